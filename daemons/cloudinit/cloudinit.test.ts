@@ -1,9 +1,9 @@
 import t from 'tap'
+import { helpText, readSettings, type Settings } from './cloudinit-flags.ts'
 import { fillRemotes, remotesOf } from './fetch.ts'
 import { describeStep, stepJson } from './plan/describe.ts'
 import { mergePlans } from './plan/merge.ts'
 import type { FileStep, Remote, Step } from './plan/plan.ts'
-import { helpText, readSettings, type Settings } from './settings.ts'
 import { formatState, NO_STATE, parseState, withApplied } from './state.ts'
 
 const origin = { path: 'x', line: 0, column: 0 }

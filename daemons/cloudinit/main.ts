@@ -1,7 +1,7 @@
 import { FlagError } from '#lib/cli/flags.ts'
 import { describeFailure } from '#lib/errors.ts'
+import { type Call, helpText, readSettings } from './cloudinit-flags.ts'
 import { runProgram } from './host/program.ts'
-import { type Call, helpText, readSettings } from './settings.ts'
 
 /** The original's status for a command line that is wrong. */
 const EXIT_USAGE = 2

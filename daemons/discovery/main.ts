@@ -1,6 +1,6 @@
 import { describeFailure } from '#lib/errors.ts'
+import { helpText, readSettings } from './discovery-flags.ts'
 import { DiscoveryService } from './host/service.ts'
-import { helpText, readSettings } from './settings.ts'
 
 /** `CLOSE_GRACE_MS` is how long answers that are under way may take at the end. */
 const CLOSE_GRACE_MS = 500

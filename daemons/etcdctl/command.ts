@@ -1,6 +1,6 @@
 import type { FlagSpec, Flags } from '#lib/cli/flags.ts'
+import type { Settings } from './etcdctl-flags.ts'
 import type { Io } from './io.ts'
-import type { Settings } from './settings.ts'
 
 /** One call of a command. */
 export interface Call {

@@ -1,11 +1,11 @@
 import t from 'tap'
 import { parseFlags } from '#lib/cli/flags.ts'
 import type { EtcdNode, KeysResponse } from '#lib/etcd/types.ts'
+import { GLOBAL_FLAGS, parseEndpoint, readSettings } from './etcdctl-flags.ts'
 import { renderListing, renderResponse } from './format.ts'
 import { curlCommand } from './host/connect.ts'
 import { COMMANDS, runProgram } from './host/program.ts'
 import type { Io } from './io.ts'
-import { GLOBAL_FLAGS, parseEndpoint, readSettings } from './settings.ts'
 
 /** Runs a command line that reaches no server. */
 async function run(words: string[], options: Partial<Io> = {}) {

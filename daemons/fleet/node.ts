@@ -71,8 +71,8 @@ export class FleetNode {
     this.#leases = new Mirror({ store, directory: keys.leases, clock, log })
     const isMember = (): boolean => this.presence.trouble === undefined
     const onMember = (): void => {
-      this.agent.ring()
-      this.engine?.ring()
+      this.agent.wake()
+      this.engine?.wake()
     }
     const onReturn = (isLost: boolean): void => this.#returned(isLost)
     this.presence = new Presence({ ...options, registry, ttlMs, onMember, onReturn })
@@ -81,7 +81,7 @@ export class FleetNode {
       jobs,
       machine: () => this.#machine(),
       isMember,
-      onHeld: () => this.#reporter.ring(),
+      onHeld: () => this.#reporter.wake(),
     })
     this.#reporter = new Reporter({
       registry,
@@ -97,10 +97,10 @@ export class FleetNode {
       isOnline: () => isMember() && this.agent.isReady && jobs.isFresh && this.#leases.isFresh,
       keeping: () => keepingOf(this.#leases.tree),
     })
-    this.#leases.onChange(() => this.#reporter.ring())
+    this.#leases.onChange(() => this.#reporter.wake())
     this.#self.onChange(() => {
-      this.agent.ring()
-      if (this.#machine() === undefined) this.presence.ring()
+      this.agent.wake()
+      if (this.#machine() === undefined) this.presence.wake()
     })
     const intervalMs = options.engineIntervalMs
     const patienceMs = (): number => this.presence.patienceMs

@@ -1,7 +1,7 @@
 import type { FlagSpec, Flags } from '#lib/cli/flags.ts'
 import type { Client } from './client.ts'
+import type { Settings } from './fleetctl-flags.ts'
 import type { Io } from './io.ts'
-import type { Settings } from './settings.ts'
 
 /** `Context` is what a command is run with. */
 export interface Context {

@@ -2,7 +2,7 @@ import type { FlagSpec } from '#lib/cli/flags.ts'
 import { describeFlags } from '#lib/cli/help.ts'
 import { FLEET_VERSION } from '#lib/fleet/version.ts'
 import type { Command } from './command.ts'
-import { GLOBAL_FLAGS } from './settings.ts'
+import { GLOBAL_FLAGS } from './fleetctl-flags.ts'
 import { tabulate } from './table.ts'
 
 /** Help of the program: sections, their bodies indented by a tab. */

@@ -14,9 +14,9 @@ import { RegistryClient } from './drivers/etcd.ts'
 import { patientApi } from './drivers/patience.ts'
 import { tracedApi, tracedStore } from './drivers/trace.ts'
 import { versionBanner } from './drivers/version.ts'
+import { GLOBAL_FLAGS, readSettings, type Settings } from './fleetctl-flags.ts'
 import { commandHelp, programHelp } from './help.ts'
 import { Failure, type Io } from './io.ts'
-import { GLOBAL_FLAGS, readSettings, type Settings } from './settings.ts'
 
 /** Wrong usage. */
 const USAGE_STATUS = 2

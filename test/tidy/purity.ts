@@ -86,7 +86,7 @@ const IN_BUILDER: readonly string[] = [
   'build/vm/switch/lines.ts',
   'build/vm/switch/names.ts',
   'build/vm/switch/outbox.ts',
-  'build/vm/switch/settings.ts',
+  'build/vm/switch/switch-settings.ts',
   'build/vm/switch/station/arp.ts',
   'build/vm/switch/station/dns.ts',
   'build/vm/switch/station/ethernet.ts',

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import t from 'tap'
 import { WebSource } from './host/web.ts'
-import { readSettings } from './settings.ts'
+import { readSettings } from './update-conf.ts'
 
 const FILE = Buffer.from(Array.from({ length: 100_000 }, (_, index) => index % 251))
 

@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises'
 import { FlagError } from '#lib/cli/flags.ts'
 import { describeFailure } from '#lib/errors.ts'
 import { install, type Output } from './host/install.ts'
-import { helpText, readKernelWords, readSettings, type Settings } from './settings.ts'
+import { helpText, readKernelWords, readSettings, type Settings } from './install-flags.ts'
 
 const EXIT_USAGE = 2
 /** `STEPS` is how often it says how far it is. */

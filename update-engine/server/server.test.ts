@@ -11,9 +11,9 @@ import { eventOf } from '../omaha/events.ts'
 import { encodeRequest, FLATCAR_APP, ORLOP_APP } from '../omaha/request.ts'
 import { exportState, importState } from './host/backup.ts'
 import { openDatabase } from './host/database.ts'
-import { readSecret } from './host/door.ts'
 import { UpdateServer } from './host/server.ts'
 import { makeToken, removeToken } from './host/tokens.ts'
+import { readSecret } from './host/update-path.ts'
 import { Writer } from './host/writer.ts'
 
 const MINUTE = 60_000

@@ -1,5 +1,5 @@
 import type { Group as GroupView, Happening, Rollout as RolloutView, Timeline } from './api.ts'
-import type { Fleet, FleetNews } from './rollout/fleet.ts'
+import type { Fleet, FleetEvent } from './rollout/fleet.ts'
 import type { Group, Machine } from './rollout/model.ts'
 
 /** More points than a page has room for say nothing more. */
@@ -40,7 +40,7 @@ function viewRollout(fleet: Fleet, group: Group, now: number): RolloutView {
 
 /** Something that happened, as the API has it. A machine has the name by which people call it now. */
 export function viewHappening(
-  { at, kind, text, group, machine, version, log }: FleetNews & { at: number },
+  { at, kind, text, group, machine, version, log }: FleetEvent & { at: number },
   machines: ReadonlyMap<string, Machine>,
 ): Happening {
   const name = machine === undefined ? undefined : machines.get(machine)?.alias

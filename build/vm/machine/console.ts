@@ -141,7 +141,7 @@ export class Console {
   async #finish(reason: Error, readRest: boolean): Promise<void> {
     clearTimeout(this.#timer)
     await this.#looking
-    if (readRest) await this.#look()
+    if (readRest) await this.#readNew()
     this.#ended = reason
     for (const check of [...this.#checks]) check()
     await this.release()
@@ -181,13 +181,13 @@ export class Console {
 
   #schedule(): void {
     this.#timer = setTimeout(() => {
-      this.#looking = this.#look().finally(() => {
+      this.#looking = this.#readNew().finally(() => {
         if (this.#finished === undefined) this.#schedule()
       })
     }, LOOK_INTERVAL_MS)
   }
 
-  async #look(): Promise<void> {
+  async #readNew(): Promise<void> {
     const buffer = Buffer.alloc(READ_BYTES)
     for (;;) {
       const { bytesRead } = await readFile(this.#file, buffer, 0, READ_BYTES, this.#bytes)

@@ -1,7 +1,7 @@
 import { UserError } from '#lib/errors.ts'
 import type { Counters } from './fabric.ts'
 import type { Direction, FaultState, LinkRule } from './faults.ts'
-import { checkAddress, checkPortName, fieldsOf, show } from './settings.ts'
+import { checkAddress, checkPortName, fieldsOf, show } from './switch-settings.ts'
 
 /** `Request` is what a switch is asked to do: one line of JSON each. */
 export type Request =

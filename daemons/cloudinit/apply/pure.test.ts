@@ -1,7 +1,7 @@
 import t from 'tap'
 import type { GroupStep, UserStep } from '../plan/plan.ts'
 import { Accounts, type AccountTexts } from './accounts.ts'
-import { editSettings } from './settings.ts'
+import { editSettings } from './env-file.ts'
 import { readInstall, unitFolder } from './unitpaths.ts'
 
 const origin = { path: 'users[0]', line: 1, column: 1 }

@@ -1,6 +1,6 @@
 import type { Findings } from './findings.ts'
+import { type Setting, settingsOf } from './section-variables.ts'
 import { ETCD } from './sections.ts'
-import { type Setting, settingsOf } from './settings.ts'
 import type { View } from './view.ts'
 
 /** A token behind a service, as etcd asks for it. */

@@ -3,11 +3,11 @@ import type { CommandStep, FileStep, Origin, SettingsStep, UnitStep, Verb } from
 import { environmentLine } from './environment.ts'
 import { checkEtcd, translateEtcd } from './etcd.ts'
 import type { Findings } from './findings.ts'
-import { whyGone } from './gone.ts'
 import { plainFile } from './plain-file.ts'
+import { whyGone } from './retired-units.ts'
 import { EXTENSION } from './schema.ts'
+import { type Setting, settingsOf } from './section-variables.ts'
 import { ETCD2, FLANNEL, FLEET, LOCKSMITH } from './sections.ts'
-import { type Setting, settingsOf } from './settings.ts'
 import type { View } from './view.ts'
 
 /** Steps of the sections of `coreos` that set programs up. */

@@ -1,7 +1,7 @@
 import type { CommandStep, Origin, UnitStep, Verb } from '../plan/plan.ts'
 import { shown } from '../source/shown.ts'
 import type { Findings } from './findings.ts'
-import { whyGone } from './gone.ts'
+import { whyGone } from './retired-units.ts'
 import { checkUnitFile, hasInstall, withoutInclude } from './unitfile.ts'
 import type { View } from './view.ts'
 

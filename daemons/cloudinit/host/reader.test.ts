@@ -2,8 +2,8 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import t from 'tap'
 import { renderFindings } from '../cloudconfig/render.ts'
+import { readSettings } from '../cloudinit-flags.ts'
 import { NO_METADATA } from '../metadata/metadata.ts'
-import { readSettings } from '../settings.ts'
 import { Reader } from './reader.ts'
 
 t.test('what a configuration says is told whatever becomes of the others that it names', async t => {

@@ -1,5 +1,5 @@
 import { posix } from 'node:path'
-import { whyGone } from '../cloudconfig/gone.ts'
+import { whyGone } from '../cloudconfig/retired-units.ts'
 import { keyLine } from '../cloudconfig/sshkey.ts'
 import { hasInstall } from '../cloudconfig/unitfile.ts'
 import type { View } from '../cloudconfig/view.ts'

@@ -7,9 +7,9 @@ import { createServer, type HttpServer } from '#lib/http/host/server.ts'
 import { methodNotAllowed, notFound, textError } from '#lib/http/reply.ts'
 import type { Request } from '#lib/http/request.ts'
 import type { Response } from '#lib/http/response.ts'
+import type { Settings } from '../discovery-flags.ts'
 import { Quota } from '../quota.ts'
 import { methodsOf, type Route, readSize, routeOf } from '../route.ts'
-import type { Settings } from '../settings.ts'
 import { Callers } from './callers.ts'
 
 /** Of a registration: a name and some URLs. */

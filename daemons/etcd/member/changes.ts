@@ -69,13 +69,13 @@ export class Changes {
         // Somebody else may have been quicker.
         if (refusal !== undefined && !roster.leaving.has(id) && !roster.removed.has(id)) done(refusal)
         else this.#leaving.push(waiting)
-        this.look()
+        this.answerRemovals()
       })
     }
   }
 
   /** The records of the cluster have changed: who waits for a member to be gone is answered. */
-  look(): void {
+  answerRemovals(): void {
     if (this.#leaving.length === 0) return
     const { removed } = this.#needs.roster
     const gone = this.#leaving.filter(({ id }) => removed.has(id))

@@ -22,7 +22,7 @@ export class MemberClock {
    *
    * @param others what the wall clocks of other members are ahead of the clock of `nowMs`, as far as it is known
    */
-  look(nowMs: number, wallMs: number, others: readonly number[]): void {
+  adjust(nowMs: number, wallMs: number, others: readonly number[]): void {
     this.#aheadMs = agreedMs(wallMs - nowMs, others)
   }
 

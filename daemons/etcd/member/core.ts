@@ -349,8 +349,8 @@ export class MemberCore {
 
   #followRoster(): void {
     if (!this.machine.refreshRoster(this.raft.configuration)) return
-    this.#upkeep.look()
-    this.#changes.look()
+    this.#upkeep.checkPublished()
+    this.#changes.answerRemovals()
     this.#setPeers()
   }
 
@@ -367,7 +367,7 @@ export class MemberCore {
     this.#leader = leader
     this.#leaderTerm = term
     this.leaderSinceMs = leader === '' ? 0 : this.moment.wallMs
-    this.#transfers.look()
+    this.#transfers.leaderChanged()
     if (leader === '') return false
     this.counters.leaderChanges += 1
     this.effects.lines.push(`member ${leader} leads term ${term}`)

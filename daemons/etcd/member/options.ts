@@ -1,6 +1,6 @@
-import type { Settings } from '../raft/settings.ts'
+import type { Settings } from '../raft/raft-settings.ts'
 import type { Entry, HardState, MemberId, SnapshotMeta } from '../raft/types.ts'
-import type { LogOptions } from '../wal/settings.ts'
+import type { LogOptions } from '../wal/log-options.ts'
 import type { Founder } from './recovery.ts'
 
 /**

@@ -27,7 +27,7 @@ t.test('the clock of most', async t => {
   t.equal(agreedMs(-40, [0, 2, 4]), 0, 'in the middle, and no further than it must')
   t.equal(agreedMs(3600, [-40, 0, 1, 2]), 1)
   const clock = new MemberClock(100, 1_000_000)
-  clock.look(200, 1_040_100, [999_900, 999_902])
+  clock.adjust(200, 1_040_100, [999_900, 999_902])
   t.equal(clock.wallMs(200.5), 1_000_102, 'that of this member was set, and the others stay')
 })
 

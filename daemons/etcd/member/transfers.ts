@@ -59,7 +59,7 @@ export class Transfers {
   }
 
   /** Another member leads now, or nobody. */
-  look(): void {
+  leaderChanged(): void {
     const { leader } = this.#needs.raft
     if (leader === '' || this.#waiting.length === 0) return
     const waiting = this.#waiting

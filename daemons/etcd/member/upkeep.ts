@@ -65,7 +65,7 @@ export class Upkeep {
   }
 
   /** The records of the cluster have changed, or who leads. */
-  look(): void {
+  checkPublished(): void {
     const { raft, roster } = this.#needs
     if (this.isPublished || raft.leader === '' || roster.version === undefined || !this.#isKnown()) return
     this.isPublished = true
@@ -92,11 +92,11 @@ export class Upkeep {
     const { moment, clock, raft, roster, changes } = this.#needs
     const { nowMs, wallMs, isFull, peers } = moment
     const others = peers.map(({ clockAheadMs }) => clockAheadMs).filter(ahead => ahead !== undefined)
-    clock.look(nowMs, wallMs, others)
+    clock.adjust(nowMs, wallMs, others)
     if (isFull) this.#tickFull(nowMs)
     else this.#hasSteppedAside = false
     if (raft.leader === '') return
-    this.look()
+    this.checkPublished()
     if (!this.#isPublishing && this.#isMember() && !this.#isKnown()) this.#publish()
     if (raft.role !== 'leader') return
     if (!this.#isVersioning && roster.version === undefined && roster.members.length > 0)

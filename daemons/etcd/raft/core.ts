@@ -3,8 +3,8 @@ import { type Message, type MessageType, newMessage } from './message.ts'
 import { Outbox } from './outbox.ts'
 import { Progress } from './progress.ts'
 import { majorityValue } from './quorum.ts'
+import { type Settings, settingsFrom } from './raft-settings.ts'
 import { Reads } from './reads.ts'
-import { type Settings, settingsFrom } from './settings.ts'
 import type { Configuration, Entry, HardState, MemberId, Snapshot, SnapshotMeta } from './types.ts'
 
 /** `Role` is what a member is at the moment. A pre-candidate asks whether it could win and has changed nothing yet. */

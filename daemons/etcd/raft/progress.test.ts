@@ -3,7 +3,7 @@ import { seeded } from '#lib/seeded.ts'
 import { InvariantError } from './assert.ts'
 import { Inflights } from './inflights.ts'
 import { Progress } from './progress.ts'
-import { DEFAULTS } from './settings.ts'
+import { DEFAULTS } from './raft-settings.ts'
 
 t.test('the window agrees with a list', t => {
   const seed = 3

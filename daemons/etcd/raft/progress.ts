@@ -1,6 +1,6 @@
 import { invariant } from './assert.ts'
 import { Inflights } from './inflights.ts'
-import type { Settings } from './settings.ts'
+import type { Settings } from './raft-settings.ts'
 import type { MemberId } from './types.ts'
 
 /**

@@ -2,6 +2,13 @@ import { failpoint } from '#lib/failpoint.ts'
 import type { Answer, Disk, DiskError, File } from '../member/env.ts'
 import type { Entry, HardState } from '../raft/types.ts'
 import { type Chain, frameBytes, sealFrame } from './frame.ts'
+import {
+  type LogOptions,
+  type LogPosition,
+  SEGMENT_BYTES_FIRST,
+  SEGMENT_BYTES_MAX,
+  SEGMENT_GROWTH,
+} from './log-options.ts'
 import { firstNeeded, type SegmentName, segmentFile, temporaryFile } from './names.ts'
 import { Preparation } from './preparation.ts'
 import { problem } from './problem.ts'
@@ -14,13 +21,6 @@ import {
   MARK_BODY_BYTES,
   type Mark,
 } from './record.ts'
-import {
-  type LogOptions,
-  type LogPosition,
-  SEGMENT_BYTES_FIRST,
-  SEGMENT_BYTES_MAX,
-  SEGMENT_GROWTH,
-} from './settings.ts'
 
 /*
  * The log on disk. Duties between the log and its host:

@@ -2,6 +2,7 @@ import type { Answer, Disk, DiskError, File } from '../member/env.ts'
 import { frameBytes, sealFrame } from './frame.ts'
 import type { Contents } from './history.ts'
 import { Log } from './log.ts'
+import { type LogOptions, SEGMENT_BYTES_FIRST } from './log-options.ts'
 import {
   folderAbove,
   isTemporaryFile,
@@ -14,7 +15,6 @@ import { Preparation } from './preparation.ts'
 import { problem } from './problem.ts'
 import { Body, HEAD_BODY_BYTES, type Identity, type Mark } from './record.ts'
 import { type Scan, scanLog } from './scan.ts'
-import { type LogOptions, SEGMENT_BYTES_FIRST } from './settings.ts'
 
 /** Zeros over a torn tail are written in such slices. */
 const SLICE_BYTES = 256 * 1024

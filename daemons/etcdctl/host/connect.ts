@@ -4,9 +4,9 @@ import { EtcdClient } from '#lib/etcd/host/client.ts'
 import type { TlsFiles } from '#lib/etcd/host/transport.ts'
 import type { EtcdRequest } from '#lib/etcd/request.ts'
 import type { Call } from '../command.ts'
+import { parseEndpoint, type Settings } from '../etcdctl-flags.ts'
 import { ExitCode, Failure, failure, messageOf } from '../exit.ts'
 import type { Io } from '../io.ts'
-import { parseEndpoint, type Settings } from '../settings.ts'
 
 const DIAL_TIMEOUT_MS = 30_000
 

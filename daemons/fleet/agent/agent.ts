@@ -1,14 +1,14 @@
 import type { Machine } from '#lib/fleet/model.ts'
-import { Bell } from '../bell.ts'
 import type { Clock } from '../clock.ts'
 import type { Log } from '../log.ts'
 import type { Jobs } from '../registry/jobs.ts'
 import { reason } from '../registry/mirror.ts'
 import type { UnitManager } from '../systemd/manager.ts'
+import { Wakeup } from '../wakeup.ts'
+import { ChangedUnits } from './changed-units.ts'
 import { desiredUnits } from './desired.ts'
 import type { UnitFiles } from './files.ts'
 import { adopt, decodeMemory, encodeMemory } from './memory.ts'
-import { News } from './news.ts'
 import { type Held, type Step, stepsTo } from './steps.ts'
 import { Troubles } from './troubles.ts'
 
@@ -66,8 +66,8 @@ const STALE_MS_MAX = 60_000
  */
 export class Agent {
   readonly #options: AgentOptions
-  readonly #bell = new Bell()
-  readonly #news = new News()
+  readonly #wakeup = new Wakeup()
+  readonly #changedUnits = new ChangedUnits()
   readonly #held = new Map<string, Held>()
   readonly #troubles: Troubles
   // Units that were unloaded while they still ended: if they fail at it, systemd remembers them until it is told not to.
@@ -82,8 +82,8 @@ export class Agent {
     this.#options = options
     this.#troubles = new Troubles(options.clock)
     options.jobs.onDecision(names => {
-      this.#news.hear(names)
-      this.#bell.ring()
+      this.#changedUnits.add(names)
+      this.#wakeup.request()
     })
   }
 
@@ -103,9 +103,9 @@ export class Agent {
   }
 
   /** Has it look again: this machine's metadata have changed. */
-  ring(): void {
-    this.#news.hear(undefined)
-    this.#bell.ring()
+  wake(): void {
+    this.#changedUnits.add(undefined)
+    this.#wakeup.request()
   }
 
   /** Runs until the signal ends it; units go on. */
@@ -119,7 +119,7 @@ export class Agent {
       } catch (error) {
         log.warn(`the agent could not do its round: ${reason(error)}`)
       }
-      await this.#bell.wait(clock, pauseMs, signal)
+      await this.#wakeup.wait(clock, pauseMs, signal)
       await clock.sleep(GATHER_MS, signal)
     }
   }
@@ -167,7 +167,7 @@ export class Agent {
     await jobs.refresh()
     // The store may have gone while texts were read.
     if (!jobs.isFresh) return RETRY_MS
-    this.#news.clear()
+    this.#changedUnits.clear()
     const desired = desiredUnits({ jobs: jobs.all.values(), broken: jobs.broken.values(), machine })
     const steps = stepsTo(desired, this.#held, machineId)
     // Where nothing is to be done any more, what once failed is of no interest.
@@ -176,8 +176,8 @@ export class Agent {
       steps.unshift({ type: 'reload' })
     await this.#carryOut(steps, {
       // What takes long is broken off when this machine may have lost its units, and passes over what changed meanwhile.
-      mayGoOn: () => isMember() && jobs.isFresh && !this.#news.areOfAll,
-      isNew: name => this.#news.has(name),
+      mayGoOn: () => isMember() && jobs.isFresh && !this.#changedUnits.hasAll,
+      isNew: name => this.#changedUnits.has(name),
       hashOf: name => desired.units.get(name)?.job.hash ?? '',
       demandOf: name => desired.units.get(name)?.job.restart?.id ?? '',
     })

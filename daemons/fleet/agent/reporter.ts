@@ -2,11 +2,11 @@ import type { UnitState } from '#lib/fleet/model.ts'
 import { encodeState } from '#lib/fleet/registry/codec.ts'
 import { KEPT_SECONDS } from '#lib/fleet/registry/keeping.ts'
 import type { Registry } from '#lib/fleet/registry/registry.ts'
-import { Bell } from '../bell.ts'
 import type { Clock } from '../clock.ts'
 import type { Log } from '../log.ts'
 import { reason } from '../registry/mirror.ts'
 import type { UnitManager } from '../systemd/manager.ts'
+import { Wakeup } from '../wakeup.ts'
 import type { Held } from './steps.ts'
 import type { Troubles } from './troubles.ts'
 
@@ -82,7 +82,7 @@ interface Life {
 /** Publishes what systemd has of the units that the agent holds: each change at once, and else only new life. */
 export class Reporter {
   readonly #options: ReporterOptions
-  readonly #bell = new Bell()
+  readonly #wakeup = new Wakeup()
   readonly #published = new Map<string, Published>()
   /** When the registry was last asked what it has of this machine. */
   #askedAt = Number.NEGATIVE_INFINITY
@@ -92,8 +92,8 @@ export class Reporter {
   }
 
   /** Units have changed, or the store has lost what was published. */
-  ring(): void {
-    this.#bell.ring()
+  wake(): void {
+    this.#wakeup.request()
   }
 
   /**
@@ -104,13 +104,13 @@ export class Reporter {
   forget(isLost: boolean): void {
     this.#askedAt = Number.NEGATIVE_INFINITY
     for (const entry of this.#published.values()) if (isLost || entry.keeping === undefined) entry.renewAt = 0
-    this.#bell.ring()
+    this.#wakeup.request()
   }
 
   /** Runs until the signal ends it. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock, log, systemd } = this.#options
-    const forget = systemd.onChange(() => this.#bell.ring())
+    const forget = systemd.onChange(() => this.#wakeup.request())
     while (!signal.aborted) {
       let pauseMs = RETRY_MS
       try {
@@ -121,7 +121,7 @@ export class Reporter {
       } catch (error) {
         log.debug(`states were not published: ${reason(error)}`)
       }
-      await this.#bell.wait(clock, pauseMs, signal)
+      await this.#wakeup.wait(clock, pauseMs, signal)
       await clock.sleep(GATHER_MS, signal)
     }
     forget()

@@ -5,12 +5,12 @@ import type { Board } from '#lib/fleet/placing/board.ts'
 import { machinesOf } from '#lib/fleet/registry/machines.ts'
 import { ignore, type Registry } from '#lib/fleet/registry/registry.ts'
 import { inParallel } from '#lib/parallel.ts'
-import { Bell } from '../bell.ts'
 import type { Clock } from '../clock.ts'
 import type { Log } from '../log.ts'
 import type { FleetMetrics } from '../metrics.ts'
 import type { Jobs } from '../registry/jobs.ts'
 import { Mirror, reason } from '../registry/mirror.ts'
+import { Wakeup } from '../wakeup.ts'
 import { Keeper } from './keeper.ts'
 import { ENGINE_VERSION, LeaderLease } from './lease.ts'
 import { Leftovers } from './leftovers.ts'
@@ -66,7 +66,7 @@ export class Engine {
   readonly #options: EngineOptions
   readonly #lease: LeaderLease
   readonly #leaseMirror: Mirror
-  readonly #bell = new Bell()
+  readonly #wakeup = new Wakeup()
 
   constructor(options: EngineOptions) {
     this.#options = options
@@ -75,7 +75,7 @@ export class Engine {
     this.#lease = new LeaderLease(registry, clock, machineId, ttlSeconds)
     const directory = directoryOf(registry.keys.lease)
     this.#leaseMirror = new Mirror({ store: registry.store, directory, clock, log })
-    this.#leaseMirror.onChange(() => this.#bell.ring())
+    this.#leaseMirror.onChange(() => this.#wakeup.request())
   }
 
   /** Whether this machine leads. */
@@ -84,8 +84,8 @@ export class Engine {
   }
 
   /** Has it look again: this machine has become a member. */
-  ring(): void {
-    this.#bell.ring()
+  wake(): void {
+    this.#wakeup.request()
   }
 
   /** Takes what is known of the lease for old. */
@@ -99,12 +99,12 @@ export class Engine {
     const { clock, log, intervalMs } = this.#options
     while (!signal.aborted) {
       try {
-        if (!this.#options.isMember()) await this.#bell.wait(clock, RETRY_MS, signal)
+        if (!this.#options.isMember()) await this.#wakeup.wait(clock, RETRY_MS, signal)
         else if (!(await this.#mayRun())) {
           await this.#lease.release()
-          await this.#bell.wait(clock, FOLLOW_MS, signal)
+          await this.#wakeup.wait(clock, FOLLOW_MS, signal)
         } else if (await this.#lease.advance()) await this.#lead(signal)
-        else await this.#bell.wait(clock, this.#leaseMirror.isFresh ? FOLLOW_MS : intervalMs, signal)
+        else await this.#wakeup.wait(clock, this.#leaseMirror.isFresh ? FOLLOW_MS : intervalMs, signal)
       } catch (error) {
         log.debug(`engine: ${reason(error)}`)
         await clock.sleep(RETRY_MS, signal)
@@ -156,7 +156,7 @@ class LeaderSession {
   readonly #version: Mirror
   readonly #keeper: Keeper
   readonly #leftovers: Leftovers
-  readonly #bell = new Bell()
+  readonly #wakeup = new Wakeup()
   /** Until then, machines that are not there are waited for. */
   readonly #patientUntil: number
   #isOver = false
@@ -169,7 +169,7 @@ class LeaderSession {
     const { store, keys } = registry
     const machines = new Mirror({ store, directory: keys.machines, clock, log })
     this.#machines = machines
-    this.#machines.onChange(() => this.#bell.ring())
+    this.#machines.onChange(() => this.#wakeup.request())
     this.#version = new Mirror({ store, directory: directoryOf(keys.engineVersion), clock, log })
     this.#version.onChange(() => this.#heedVersion())
     const lifeMs = Math.max(agentTtlMs, KEPT_LEASES * 5 * intervalMs)
@@ -182,13 +182,13 @@ class LeaderSession {
   async run(signal: AbortSignal): Promise<void> {
     const ending = new AbortController()
     const both = AbortSignal.any([signal, ending.signal])
-    const forget = this.#options.jobs.onDecision(() => this.#bell.ring())
+    const forget = this.#options.jobs.onDecision(() => this.#wakeup.request())
     const parts = [this.#machines, this.#version, this.#keeper, this.#leftovers]
     const work = [...parts.map(part => part.run(both)), this.#renew(both)]
     try {
       while (!both.aborted && !this.#isOver) {
         const pauseMs = await this.#round()
-        await this.#bell.wait(this.#options.clock, pauseMs, both)
+        await this.#wakeup.wait(this.#options.clock, pauseMs, both)
         await this.#options.clock.sleep(GATHER_MS, both)
       }
     } finally {
@@ -203,7 +203,7 @@ class LeaderSession {
     if (!isNewer(this.#version.tree.group('version').get(''))) return
     this.#options.log.info('the cluster is led by newer engines from now on')
     this.#isOver = true
-    this.#bell.ring()
+    this.#wakeup.request()
   }
 
   /** Keeps the lease, apart from the rounds, which may take long. */
@@ -220,7 +220,7 @@ class LeaderSession {
         if (!this.#lease.isHeld) this.#isOver = true
       }
     }
-    this.#bell.ring()
+    this.#wakeup.request()
   }
 
   /** One look at the cluster, and what follows from it. Gives the time until the next one. */

@@ -3,10 +3,10 @@ import type { EtcdNode } from '#lib/etcd/types.ts'
 import { letsKeepStates } from '#lib/fleet/registry/codec.ts'
 import { encodeKeeping, isKept, keepingOf, listedStates } from '#lib/fleet/registry/keeping.ts'
 import { ignore, type Registry } from '#lib/fleet/registry/registry.ts'
-import { Bell } from '../bell.ts'
 import type { Clock } from '../clock.ts'
 import type { Log } from '../log.ts'
 import { type Mirror, reason } from '../registry/mirror.ts'
+import { Wakeup } from '../wakeup.ts'
 
 /** `KeeperOptions` is what keeps states. */
 export interface KeeperOptions {
@@ -37,7 +37,7 @@ const RETRY_MS = 1_000
  */
 export class Keeper {
   readonly #options: KeeperOptions
-  readonly #bell = new Bell()
+  readonly #wakeup = new Wakeup()
   /** Since when every daemon understands it; undefined while one does not. */
   #calmSince: number | undefined
   #isKeeping = false
@@ -47,7 +47,7 @@ export class Keeper {
 
   constructor(options: KeeperOptions) {
     this.#options = options
-    options.machines.onChange(() => this.#bell.ring())
+    options.machines.onChange(() => this.#wakeup.request())
   }
 
   /** Keeps states until the signal ends it. What is kept then goes on for a while: the next leader goes on with it. */
@@ -60,7 +60,7 @@ export class Keeper {
       } catch (error) {
         log.debug(`states are not kept: ${reason(error)}`)
       }
-      await this.#bell.wait(clock, pauseMs, signal)
+      await this.#wakeup.wait(clock, pauseMs, signal)
     }
   }
 
@@ -69,7 +69,7 @@ export class Keeper {
     const { clock, machines, leases, lifeMs, calmMs } = this.#options
     const now = clock.now()
     // What is not known to have changed is as it was.
-    if (machines.isFresh && leases.isFresh) this.#look(now)
+    if (machines.isFresh && leases.isFresh) this.#trackCalm(now)
     else if (!this.#isKeeping) return RETRY_MS
     const calmAt = this.#calmSince === undefined ? Number.POSITIVE_INFINITY : this.#calmSince + calmMs
     const keepMs = lifeMs * KEEP_PART
@@ -83,7 +83,7 @@ export class Keeper {
   }
 
   /** Who leads after another one that kept states goes on with it at once. */
-  #look(now: number): void {
+  #trackCalm(now: number): void {
     const { machines, leases, calmMs } = this.#options
     const objects = [...machines.tree.groups()].map(id => machines.tree.group(id).get('object'))
     if (objects.some(object => object !== undefined && !letsKeepStates(object))) this.#calmSince = undefined

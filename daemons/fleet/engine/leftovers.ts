@@ -3,11 +3,11 @@ import { letsKeepStates } from '#lib/fleet/registry/codec.ts'
 import { isKept, listedStates } from '#lib/fleet/registry/keeping.ts'
 import { ignore, type Registry } from '#lib/fleet/registry/registry.ts'
 import { inParallel } from '#lib/parallel.ts'
-import { Bell } from '../bell.ts'
 import type { Clock } from '../clock.ts'
 import type { Log } from '../log.ts'
 import type { Jobs } from '../registry/jobs.ts'
 import { type Mirror, reason } from '../registry/mirror.ts'
+import { Wakeup } from '../wakeup.ts'
 
 /** `LeftoverOptions` is what takes leftovers away. */
 export interface LeftoverOptions {
@@ -44,7 +44,7 @@ const RETRY_MS = 5_000
  */
 export class Leftovers {
   readonly #options: LeftoverOptions
-  readonly #bell = new Bell()
+  readonly #wakeup = new Wakeup()
   #present: ReadonlySet<string> = new Set()
   #statesAt: number
   #heartbeatsAt: number
@@ -53,7 +53,7 @@ export class Leftovers {
     this.#options = options
     this.#statesAt = options.patientUntil
     this.#heartbeatsAt = options.patientUntil
-    options.machines.onChange(() => this.#look())
+    options.machines.onChange(() => this.#trackMachines())
   }
 
   async run(signal: AbortSignal): Promise<void> {
@@ -75,11 +75,11 @@ export class Leftovers {
         await clock.sleep(RETRY_MS, signal)
       }
       const dueAt = Math.min(this.#statesAt, this.#heartbeatsAt)
-      await this.#bell.wait(clock, Math.max(0, dueAt - clock.now()), signal)
+      await this.#wakeup.wait(clock, Math.max(0, dueAt - clock.now()), signal)
     }
   }
 
-  #look(): void {
+  #trackMachines(): void {
     const { machines, clock, patientUntil } = this.#options
     const { tree } = machines
     const present = new Set([...tree.groups()].filter(id => mayHaveKept(tree.group(id).get('object'))))
@@ -89,7 +89,7 @@ export class Leftovers {
     const now = clock.now()
     this.#statesAt = Math.min(this.#statesAt, Math.max(now + STATES_MS, patientUntil))
     this.#heartbeatsAt = Math.min(this.#heartbeatsAt, Math.max(now + HEARTBEATS_MS, patientUntil))
-    this.#bell.ring()
+    this.#wakeup.request()
   }
 
   async #states(): Promise<Leftover[]> {

@@ -2,10 +2,10 @@ import { ClusterError, ErrorCode, hasCode, isUnreachable } from '#lib/etcd/error
 import type { Machine } from '#lib/fleet/model.ts'
 import { decodeMachine, encodeMachine } from '#lib/fleet/registry/codec.ts'
 import { ignore, type Registry } from '#lib/fleet/registry/registry.ts'
-import { Bell } from '../bell.ts'
 import type { Clock } from '../clock.ts'
 import type { Log } from '../log.ts'
 import { reason } from '../registry/mirror.ts'
+import { Wakeup } from '../wakeup.ts'
 
 /** `PresenceOptions` says how presence is kept. */
 export interface PresenceOptions {
@@ -75,7 +75,7 @@ export function claim(found: Machine | undefined, own: Machine): Claim {
 /** Keeps this machine's entry in the registry, by which the others know that it lives. */
 export class Presence {
   readonly #options: PresenceOptions
-  readonly #bell = new Bell()
+  readonly #wakeup = new Wakeup()
   #value: string | undefined
   #lastBeatAt = Number.NEGATIVE_INFINITY
   /** The first beat since the last one that failed; undefined while they fail. */
@@ -113,7 +113,7 @@ export class Presence {
     while (!signal.aborted) {
       const isBeating = await this.#beat()
       if (isBeating) pauseMs = RETRY_MS_MIN
-      if (isBeating) await this.#bell.wait(clock, ttlMs * BEAT_PART, signal)
+      if (isBeating) await this.#wakeup.wait(clock, ttlMs * BEAT_PART, signal)
       else await clock.sleep(pauseMs, signal)
       if (!isBeating)
         pauseMs = Math.min(pauseMs * 2, RETRY_MS_MAX, Math.max(RETRY_MS_MIN, ttlMs * RETRY_PART))
@@ -121,8 +121,8 @@ export class Presence {
   }
 
   /** The entry was seen to be gone, as after a time in which this machine stood still: it comes back at once. */
-  ring(): void {
-    this.#bell.ring()
+  wake(): void {
+    this.#wakeup.request()
   }
 
   /** Takes the entry away, for a machine that leaves in order. */

@@ -1,7 +1,7 @@
 import { request as ask, ClientAgent, type ClientTls, openLines } from '#lib/http/host/client.ts'
 import { RequestError } from '../client.ts'
+import { parseEndpoint } from '../fleetctl-flags.ts'
 import type { ApiTransport, ConnectOptions } from '../io.ts'
-import { parseEndpoint } from '../settings.ts'
 import { readCertificates } from './certificates.ts'
 import { hostAndPort, openTunnel } from './tunnel.ts'
 

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { parseFlags } from '#lib/cli/flags.ts'
 import { readConfig } from './config.ts'
-import { FLAGS, isSameStore, readStore } from './settings.ts'
+import { FLAGS, isSameStore, readStore } from './locksmith-flags.ts'
 
 t.test('when the machine may restart', t => {
   t.same(readConfig({}), { strategy: 'reboot', window: undefined })

@@ -1,6 +1,6 @@
 import { UserError } from '#lib/errors.ts'
 import type { Strategy } from './decide.ts'
-import type { Environment } from './settings.ts'
+import type { Environment } from './locksmith-flags.ts'
 import { parseWindow, type RebootWindow } from './window.ts'
 
 /** `Config` is what the environment tells the daemon, beside how the lock is reached. */

@@ -12,8 +12,8 @@ import {
   type Wait,
 } from './decide.ts'
 import type { Holding, Need } from './holding.ts'
+import type { StoreSettings } from './locksmith-flags.ts'
 import { isHolder, LockError } from './semaphore.ts'
-import type { StoreSettings } from './settings.ts'
 import { lookAtWindow, type RebootWindow } from './window.ts'
 import type { CoordinatorState, World } from './world.ts'
 
@@ -61,7 +61,7 @@ export class Daemon {
   async run(): Promise<void> {
     while (!this.#stopping.signal.aborted) {
       try {
-        const facts = await this.#look()
+        const facts = await this.#gatherFacts()
         await this.#announce(facts)
         const step = this.#decide(facts)
         if (step.do === 'end') return this.#say(`${step.why}: nothing to do`)
@@ -98,7 +98,7 @@ export class Daemon {
     }
   }
 
-  async #look(): Promise<Facts> {
+  async #gatherFacts(): Promise<Facts> {
     const { machine } = this.#world
     const { strategy, store, window } = this.#settings
     const [boot, need, holding] = [await machine.boot(), await machine.need(), await machine.holding()]

@@ -1,6 +1,6 @@
 import type { Failure } from './failure.ts'
 import type { Holding, Need, Outcome } from './holding.ts'
-import { isSameStore, type StoreSettings } from './settings.ts'
+import { isSameStore, type StoreSettings } from './locksmith-flags.ts'
 import type { WindowLook } from './window.ts'
 
 /*

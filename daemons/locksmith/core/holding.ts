@@ -1,5 +1,5 @@
 import { fieldsOf, textOf } from './failure.ts'
-import type { StoreSettings } from './settings.ts'
+import type { StoreSettings } from './locksmith-flags.ts'
 
 /** An installed update that waits for the restart: what the update agent says in /run/update_engine/need-reboot. */
 export interface Need {

@@ -1,6 +1,6 @@
 import type { Holding, Need, Outcome } from './holding.ts'
 import type { RebootLock } from './lock.ts'
-import type { StoreSettings } from './settings.ts'
+import type { StoreSettings } from './locksmith-flags.ts'
 
 /** `World` is what the daemon touches of the world: a machine, or a simulated one. */
 export interface World {

@@ -1,5 +1,5 @@
 import type { RebootLock } from '../core/lock.ts'
-import type { StoreSettings } from '../core/settings.ts'
+import type { StoreSettings } from '../core/locksmith-flags.ts'
 import type { RestartingMachine } from '../core/world.ts'
 
 /** A way to the reboot lock. */

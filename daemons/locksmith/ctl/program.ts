@@ -1,7 +1,7 @@
 import { FlagError, type Flags, parseFlags } from '#lib/cli/flags.ts'
 import { columns, describeFlags } from '#lib/cli/help.ts'
 import { describeFailure } from '#lib/errors.ts'
-import { FLAGS, readStore } from '../core/settings.ts'
+import { FLAGS, readStore } from '../core/locksmith-flags.ts'
 import { COMMANDS, type Command } from './commands.ts'
 import type { Io } from './io.ts'
 

@@ -2,8 +2,8 @@ import { readFile } from 'node:fs/promises'
 import { EtcdClient } from '#lib/etcd/host/client.ts'
 import type { EtcdRequest } from '#lib/etcd/request.ts'
 import { RebootLock } from '../core/lock.ts'
+import type { StoreSettings } from '../core/locksmith-flags.ts'
 import { Places } from '../core/places.ts'
-import type { StoreSettings } from '../core/settings.ts'
 import type { Connection } from '../ctl/io.ts'
 
 /** For a request to all endpoints in turn. */

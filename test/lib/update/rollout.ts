@@ -4,7 +4,7 @@ import { placeInLine } from '../../../update-engine/release/choice.ts'
 import type { Policy } from '../../../update-engine/server/api.ts'
 import { FakeMachine, type Fate } from '../../../update-engine/server/fake/machine.ts'
 import { command } from '../../../update-engine/server/rollout/command.ts'
-import { Fleet, type FleetNews } from '../../../update-engine/server/rollout/fleet.ts'
+import { Fleet, type FleetEvent } from '../../../update-engine/server/rollout/fleet.ts'
 import { DEFAULT_POLICY } from '../../../update-engine/server/rollout/model.ts'
 
 const MINUTE = 60_000
@@ -31,7 +31,7 @@ export interface Played {
   offered: number
   good: number
   state: string | undefined
-  news: FleetNews[]
+  news: FleetEvent[]
 }
 
 interface Actor {
@@ -55,7 +55,7 @@ export class RolloutWorld {
   readonly #fleet: Fleet
   readonly #policy: Policy
   readonly #broken = new Set<string>()
-  readonly #news: FleetNews[] = []
+  readonly #news: FleetEvent[] = []
   #now = BEGIN
   #halted = false
   #stageAt = BEGIN
@@ -64,7 +64,7 @@ export class RolloutWorld {
   constructor(play: Play) {
     this.#play = play
     this.#policy = { ...DEFAULT_POLICY, ...play.policy }
-    const news = (one: FleetNews): void => this.#hear(one)
+    const news = (one: FleetEvent): void => this.#hear(one)
     this.#fleet = new Fleet({ machine: () => {}, group: () => {}, news })
   }
 
@@ -173,7 +173,7 @@ export class RolloutWorld {
     if (begun.length >= periodLimit.machines) this.#broken.add('too many in the period')
   }
 
-  #hear(news: FleetNews): void {
+  #hear(news: FleetEvent): void {
     this.#news.push(news)
     if (news.kind === 'halted') this.#halted = true
     if (news.kind !== 'stage') return

@@ -31,7 +31,7 @@ export class BootSupply {
   }
 
   /** Looks for the files in the running slot, and where an attempt before has left them. */
-  async look(esp: Esp, running: SlotName): Promise<void> {
+  async findLocal(esp: Esp, running: SlotName): Promise<void> {
     for (const name of BOOT_NAMES)
       for (const path of [join(esp.folder, running, name), this.#placeOf(name)])
         if (!this.#paths.has(name) && (await holdsFile(path, this.#release.boot[name])))

@@ -108,7 +108,7 @@ async function planDownload(
   await findWritten(target, wanted)
   const missing = missingOf(wanted)
   const stream = new ChunkStream(source, `${image.folder}/${image.root.name}`, missing, rangeBytesOf(rate))
-  await machine.withEsp('ro', esp => supply.look(esp, running.slot))
+  await machine.withEsp('ro', esp => supply.findLocal(esp, running.slot))
   const bytes = stream.bytesAhead + supply.bytesAhead
   if (downloadMax > 0 && bytes > downloadMax)
     throw new UpdateError(

@@ -6,7 +6,7 @@ import { encodeRequest } from '../../omaha/request.ts'
 import { CODES, UpdateError } from '../../release/failure.ts'
 import { type Offer, readOffer } from '../offer.ts'
 import { shortenReason } from '../reason.ts'
-import type { Settings } from '../settings.ts'
+import type { Settings } from '../update-conf.ts'
 import type { Machine, Running } from './machine.ts'
 import type { Outcome, Store } from './store.ts'
 

@@ -2,8 +2,8 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { collectGarbage } from '#lib/host/collect.ts'
 import { ClientAgent, ClientError, type ClientResponse, request } from '#lib/http/host/client.ts'
 import { UpdateError } from '../../release/failure.ts'
-import type { Settings } from '../settings.ts'
 import type { ByteRange, Source } from '../source.ts'
+import type { Settings } from '../update-conf.ts'
 
 const REDIRECTS_MAX = 5
 /** Failures in a row before the next mirror is asked. */

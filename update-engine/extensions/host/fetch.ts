@@ -1,7 +1,7 @@
 import { UserError } from '#lib/errors.ts'
 import { fetchExtension } from '../../agent/host/extensions.ts'
 import type { Machine } from '../../agent/host/machine.ts'
-import { mirrorsOf, settingsOf } from '../../agent/host/settings.ts'
+import { mirrorsOf, settingsOf } from '../../agent/host/read-update-conf.ts'
 import { Store } from '../../agent/host/store.ts'
 import { WebSource } from '../../agent/host/web.ts'
 import { ARCH } from '../../release/channel.ts'

@@ -1,7 +1,7 @@
 import { constants, type FileHandle, open, realpath } from 'node:fs/promises'
 import { errorCode, UserError } from '#lib/errors.ts'
 import { COLUMNS, type Disk, type Need, parseDisks, takeDisk, takeSmallest } from '../disks.ts'
-import { SMALLEST } from '../settings.ts'
+import { SMALLEST } from '../install-flags.ts'
 import type { Target } from '../write.ts'
 import { runTool } from './run.ts'
 

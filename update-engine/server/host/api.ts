@@ -60,7 +60,8 @@ export async function answerApi(
   try {
     if (path === 'session') return await answerSession(request, visitor, desk)
     if (visitor.role === 'none') throw new ApiError(401, 'a token is needed: orlop serve token makes one')
-    if (request.method === 'GET' || request.method === 'HEAD') return json(200, look(path, request, desk))
+    if (request.method === 'GET' || request.method === 'HEAD')
+      return json(200, answerGet(path, request, desk))
     return json(200, await change(path, request, visitor, desk))
   } catch (error) {
     if (error instanceof ApiError) return refusal(error.status, error.message, error.field)
@@ -86,7 +87,7 @@ async function answerSession(request: Request, visitor: Visitor, desk: ApiDesk):
   return json(200, { role: known.role } satisfies Session, cookie)
 }
 
-function look(path: string, request: Request, { fleet, store, catalog, now }: ApiDesk): unknown {
+function answerGet(path: string, request: Request, { fleet, store, catalog, now }: ApiDesk): unknown {
   const query = new URLSearchParams(request.query)
   const [kind, id, part, ...more] = path.split('/').map(decode)
   if (more.length > 0) throw unknown(path)

@@ -6,7 +6,7 @@ import {
   Metrics,
   type Sample,
 } from '#lib/metrics/metrics.ts'
-import type { Fleet, FleetNews } from '../rollout/fleet.ts'
+import type { Fleet, FleetEvent } from '../rollout/fleet.ts'
 
 const SECONDS = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.02, 0.05, 0.1, 0.5, 1]
 /** Versions and codes are what machines say: nobody may fill a monitoring server by lies. */
@@ -53,7 +53,7 @@ export class Numbers {
     this.#checks.add(1, labels)
   }
 
-  happened({ kind, version = '', code = 0 }: FleetNews): void {
+  happened({ kind, version = '', code = 0 }: FleetEvent): void {
     if (kind !== 'failed' && kind !== 'silent') return
     const known = labelText({ version, code: kind === 'silent' ? 'silent' : String(code) })
     if (this.#failureLabels.size < SERIES_MAX) this.#failureLabels.add(known)

@@ -8,9 +8,9 @@ import { playFleet } from '../fake/host/play.ts'
 import { type Given, readAddress, readNumber, readUrl, SERVE_TASKS } from '../options.ts'
 import { exportState, importState } from './backup.ts'
 import { databaseFile, openDatabase } from './database.ts'
-import { readSecret } from './door.ts'
 import { UpdateServer } from './server.ts'
 import { listTokens, makeToken, removeToken } from './tokens.ts'
+import { readSecret } from './update-path.ts'
 
 /** `ServeContext` is what the program says, and how it is ended. */
 export interface ServeContext {

@@ -12,11 +12,11 @@ import { identify } from './access.ts'
 import { answerApi, json } from './api.ts'
 import { type Catalog, readCatalog } from './catalog.ts'
 import { lineOf, lockFolder } from './database.ts'
-import { Door } from './door.ts'
 import { answerOmaha } from './omaha.ts'
 import { Pages } from './pages.ts'
 import { State, type StateSettings } from './state.ts'
 import { TokenGate } from './tokens.ts'
+import { UpdatePath } from './update-path.ts'
 
 /** `ServerSettings` says how an update server is run. */
 export interface ServerSettings extends StateSettings {
@@ -46,7 +46,7 @@ export class UpdateServer {
   readonly #lock: DatabaseSync
   readonly #http: HttpServer
   readonly #gate: TokenGate
-  readonly #door: Door
+  readonly #updatePath: UpdatePath
   readonly #now: () => number
   readonly #pages = new Pages()
   readonly #warned = new Set<string>()
@@ -57,7 +57,7 @@ export class UpdateServer {
   private constructor(settings: ServerSettings) {
     this.#settings = settings
     this.#now = settings.now ?? Date.now
-    this.#door = new Door(settings.secret)
+    this.#updatePath = new UpdatePath(settings.secret)
     this.#lock = lockFolder(settings.data)
     try {
       this.state = new State(settings, this.#now)
@@ -131,7 +131,7 @@ export class UpdateServer {
       end('refused', textError(413, `a request may have ${REQUEST_BYTES_MAX} bytes`))
       return
     }
-    const isMachine = this.#door.opens(request.path)
+    const isMachine = this.#updatePath.admits(request.path)
     if (isMachine === false) {
       end('refused', textError(501, 'machines do not ask here; is SERVER in their update.conf right?'))
       return

@@ -1,5 +1,5 @@
 import { rowOf } from '../list.ts'
-import { Fleet, type FleetNews } from '../rollout/fleet.ts'
+import { Fleet, type FleetEvent } from '../rollout/fleet.ts'
 import type { Machine } from '../rollout/model.ts'
 import { countFleet, viewGroup, viewHappening } from '../views.ts'
 import { Hook } from './hook.ts'
@@ -87,7 +87,7 @@ export class State {
     if (!this.streams.isEmpty) this.streams.send('machine', rowOf(machine))
   }
 
-  #tellNews(news: FleetNews): void {
+  #tellNews(news: FleetEvent): void {
     const happening = viewHappening(this.store.happened(news, this.#now()), this.fleet.machines)
     this.numbers.happened(news)
     this.streams.send('happening', happening)

@@ -1,6 +1,6 @@
 import type { DatabaseSync } from 'node:sqlite'
 import { setTimeout as pause, setImmediate as turn } from 'node:timers/promises'
-import type { FleetNews } from '../rollout/fleet.ts'
+import type { FleetEvent } from '../rollout/fleet.ts'
 import type { Group, Machine } from '../rollout/model.ts'
 import { databaseFile, openDatabase } from './database.ts'
 import { readGroups, readMachines } from './rows.ts'
@@ -8,7 +8,7 @@ import type { Batch } from './writer.ts'
 import { type Writing, WritingThread } from './writing.ts'
 
 /** Something that happened, as it is kept. */
-export interface Kept extends FleetNews {
+export interface Kept extends FleetEvent {
   number: number
   at: number
 }
@@ -104,7 +104,7 @@ export class Store {
   }
 
   /** Gives what was made of it. */
-  happened(news: FleetNews, at: number): Kept {
+  happened(news: FleetEvent, at: number): Kept {
     const kept = { ...news, number: ++this.#lastHappening, at }
     const { happenings } = this.#urgent
     happenings.push(kept)

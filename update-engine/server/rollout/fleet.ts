@@ -3,7 +3,7 @@ import type { Policy, Reason } from '../api.ts'
 import { advance, limitOf, nextStageAt } from './advance.ts'
 import { GroupCount } from './count.ts'
 import { type Decision, decide } from './decide.ts'
-import { afterSilence, hear, type News, type Told } from './life.ts'
+import { afterSilence, hear, type MachineEvent, type Told } from './life.ts'
 import {
   DEFAULT_POLICY,
   type Floors,
@@ -20,12 +20,12 @@ export interface FleetEvents {
   /** @param isDurable it must not be lost once it is answered: more than the time of a check */
   machine(machine: Machine, before: Machine | undefined, isDurable: boolean): void
   group(group: Group): void
-  news(news: FleetNews): void
+  news(news: FleetEvent): void
 }
 
 /** Something that happened. */
-export interface FleetNews extends Omit<News, 'kind'> {
-  kind: News['kind'] | 'began' | 'stage' | 'halted' | 'done' | 'paused' | 'resumed' | 'policy'
+export interface FleetEvent extends Omit<MachineEvent, 'kind'> {
+  kind: MachineEvent['kind'] | 'began' | 'stage' | 'halted' | 'done' | 'paused' | 'resumed' | 'policy'
   group: string
   machine?: string
 }
@@ -44,7 +44,7 @@ const BREAK_MS = 5 * 60_000
 const REASON_MACHINES_MAX = 5
 const NO_FLOORS: Floors = new Map()
 /** `CASUAL` is what a machine tells again when it was forgotten. */
-const CASUAL: ReadonlySet<FleetNews['kind']> = new Set(['joined', 'moved', 'heard'])
+const CASUAL: ReadonlySet<FleetEvent['kind']> = new Set(['joined', 'moved', 'heard'])
 
 /** All that a server knows of machines and roll-outs, in memory. Time is given, nothing is asked for. */
 export class Fleet {
@@ -207,7 +207,7 @@ export class Fleet {
   }
 
   /** Has the roll-out of a group go on, or halt. */
-  #proceed(id: string, now: number, news: readonly News[]): void {
+  #proceed(id: string, now: number, news: readonly MachineEvent[]): void {
     const group = this.groups.get(id)!
     let { rollout } = group
     if (rollout === undefined) return
@@ -254,7 +254,7 @@ export class Fleet {
   }
 
   /** Replaces the roll-out of a group, says so, and gives its waiting machines their new reasons. */
-  change(group: Group, rollout: Rollout, news: Omit<FleetNews, 'group'>, now: number): void {
+  change(group: Group, rollout: Rollout, news: Omit<FleetEvent, 'group'>, now: number): void {
     const isOther = group.rollout?.version !== rollout.version
     const changed = this.#setRollout(group, rollout)
     this.#events.news({ version: rollout.version, ...news, group: group.id })
@@ -325,7 +325,7 @@ export class Fleet {
     this.#events.machine(machine, before, isDurable)
   }
 
-  #tell({ id, group }: Machine, news: readonly News[]): void {
+  #tell({ id, group }: Machine, news: readonly MachineEvent[]): void {
     for (const one of news) this.#events.news({ ...one, group, machine: id })
   }
 }

@@ -17,7 +17,7 @@ export interface Told {
 }
 
 /** Something that happened to a machine. */
-export interface News {
+export interface MachineEvent {
   kind:
     | 'joined'
     | 'moved'
@@ -40,7 +40,7 @@ export interface News {
 /** A machine after a request, and what is new about it. */
 export interface Heard {
   machine: Machine
-  news: News[]
+  news: MachineEvent[]
 }
 
 /** `FAILED_MAX` bounds what is remembered of failures on one machine. */
@@ -55,7 +55,7 @@ const STEPS = ['offered', 'downloading', 'downloaded', 'installed'] as const
 
 /** Applies what a machine tells to what is known of it. */
 export function hear(known: Machine | undefined, told: Told, now: number): Heard {
-  const news: News[] = []
+  const news: MachineEvent[] = []
   const { alias, group, version } = told
   const before = known ?? newMachine(told, now)
   let machine: Machine = { ...before, alias, version, lastSeen: now }
@@ -88,7 +88,7 @@ function newMachine({ machineId, alias, group, version }: Told, now: number): Ma
   }
 }
 
-function applyEvent(machine: Machine, event: OmahaEvent, told: Told, news: News[]): Machine {
+function applyEvent(machine: Machine, event: OmahaEvent, told: Told, news: MachineEvent[]): Machine {
   const step = stepOf(event)
   // Whether a version is good is told by its running, below.
   if (step === undefined || step === 'good') return machine
@@ -109,7 +109,7 @@ function applyEvent(machine: Machine, event: OmahaEvent, told: Told, news: News[
   return { ...machine, state: step, reason: undefined, grant: next }
 }
 
-function applyFailure(machine: Machine, event: OmahaEvent, news: News[]): Machine {
+function applyFailure(machine: Machine, event: OmahaEvent, news: MachineEvent[]): Machine {
   const { grant } = machine
   const code = event.errorCode ?? 0
   const [first = '', ...rest] = (event.reason ?? '').split('\n')
@@ -142,7 +142,7 @@ function isOpenGrant({ state }: Machine): boolean {
 }
 
 /** Looks at the version that runs: it says how an installed one ended, whatever was reported. */
-function judge(machine: Machine, told: Told, news: News[]): Machine {
+function judge(machine: Machine, told: Told, news: MachineEvent[]): Machine {
   const { grant, state } = machine
   if (grant === undefined) return machine
   const { version } = grant

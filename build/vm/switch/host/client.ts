@@ -6,7 +6,7 @@ import { connectUnix } from '../../machine/sockets.ts'
 import type { Request, SwitchStatus } from '../control.ts'
 import type { Direction, LinkRule } from '../faults.ts'
 import { LineReader } from '../lines.ts'
-import { CONTROL } from '../settings.ts'
+import { CONTROL } from '../switch-settings.ts'
 
 /** `REQUEST_TIMEOUT_MS` is what a request may take unless the caller says otherwise. */
 export const REQUEST_TIMEOUT_MS = 10_000

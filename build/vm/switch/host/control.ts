@@ -2,7 +2,7 @@ import type { Server, Socket } from 'node:net'
 import { describeFailure } from '#lib/errors.ts'
 import { LINE_BYTES_MAX, parseRequest, type Request } from '../control.ts'
 import { LineReader } from '../lines.ts'
-import { CONTROL } from '../settings.ts'
+import { CONTROL } from '../switch-settings.ts'
 import { closeServer, type SocketFolder } from './listener.ts'
 
 /** `CLIENTS_MAX` is who controls the switch at the same time. */

@@ -5,7 +5,7 @@
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describeFailure } from '#lib/errors.ts'
-import { parseSettings, SETTINGS_FILE } from '../settings.ts'
+import { parseSettings, SETTINGS_FILE } from '../switch-settings.ts'
 import { Switch } from './switch.ts'
 
 const [folder] = process.argv.slice(2)

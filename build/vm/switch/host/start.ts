@@ -11,7 +11,7 @@ import {
   parseSettings,
   SETTINGS_FILE,
   type SwitchSettings,
-} from '../settings.ts'
+} from '../switch-settings.ts'
 import { SwitchClient } from './client.ts'
 
 /** `RECORD` says which process it is. */

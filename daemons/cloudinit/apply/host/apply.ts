@@ -11,7 +11,7 @@ import {
   type SettingsStep,
   type Step,
 } from '../../plan/plan.ts'
-import { editSettings } from '../settings.ts'
+import { editSettings } from '../env-file.ts'
 import { applyDirectory, applyFile, applyLink, makeParents } from './files.ts'
 import { applyFilesystem } from './filesystems.ts'
 import { locate, readText, type Target } from './machine.ts'

@@ -32,8 +32,8 @@ const MODE_BITS = 0o7777
 /** Suffix of a link until it has its name. */
 const NEW = '.orlop-new'
 
-/** `look` gives what is at a path itself, not behind a link; undefined when there is nothing. */
-export async function look(path: string): Promise<Stats | undefined> {
+/** `lstatIfThere` gives what is at a path itself, not behind a link; undefined when there is nothing. */
+export async function lstatIfThere(path: string): Promise<Stats | undefined> {
   try {
     return await lstat(path)
   } catch (error) {
@@ -50,7 +50,7 @@ export async function look(path: string): Promise<Stats | undefined> {
  */
 export async function applyFile(step: FileStep, owner: Owner | undefined, target: Target): Promise<boolean> {
   const path = locate(target, step.path)
-  const there = await look(path)
+  const there = await lstatIfThere(path)
   if (there?.isDirectory()) throw new UserError(`${step.path} is a directory, and not replaced by a file`)
   const old = there?.isFile() ? await readFile(path) : undefined
   if (step.content === undefined && step.append.length === 0 && old !== undefined)
@@ -83,7 +83,7 @@ export async function applyDirectory(
   target: Target,
 ): Promise<boolean> {
   const path = locate(target, step.path)
-  let there = await look(path)
+  let there = await lstatIfThere(path)
   // A link to a directory is one, as for mkdir -p.
   if (there?.isSymbolicLink() && !step.overwrite) {
     await needDirectory(path, step.path)
@@ -106,9 +106,9 @@ export async function applyDirectory(
 /** Makes a link be. Hard links are to paths of the plan, symbolic ones to whatever they say. */
 export async function applyLink(step: LinkStep, owner: Owner | undefined, target: Target): Promise<boolean> {
   const path = locate(target, step.path)
-  const there = await look(path)
+  const there = await lstatIfThere(path)
   if (step.hard) {
-    const same = await look(locate(target, step.target))
+    const same = await lstatIfThere(locate(target, step.target))
     if (same === undefined) throw new UserError(`${step.path}: there is no ${step.target} to link to`)
     if (there !== undefined && there.ino === same.ino && there.dev === same.dev) return false
   } else if (there?.isSymbolicLink() && (await readlink(path)) === step.target) return false

@@ -4,7 +4,7 @@ import { UserError } from '#lib/errors.ts'
 import { replaceFile, syncDirectory } from '#lib/host/durable.ts'
 import type { GroupStep, KeysStep, Ownership, UserStep } from '../../plan/plan.ts'
 import { Accounts, type AccountTexts, type Home } from '../accounts.ts'
-import { look, makeParents, type Owner } from './files.ts'
+import { lstatIfThere, makeParents, type Owner } from './files.ts'
 import { locate, readText, type Target } from './machine.ts'
 
 /** The files, those first that others point to: who is cut off between two leaves nothing that names nobody. */
@@ -94,7 +94,7 @@ export class People {
     for (const [name, mode] of FILES) {
       if (texts[name] === this.#texts[name]) continue
       const path = locate(this.#target, `/etc/${name}`)
-      const there = await look(path)
+      const there = await lstatIfThere(path)
       await replaceFile(
         path,
         async file => {
@@ -113,10 +113,10 @@ export class People {
 
   async #makeHome({ path, uid, gid }: Home): Promise<void> {
     const place = locate(this.#target, path)
-    if ((await look(place)) !== undefined) return
+    if ((await lstatIfThere(place)) !== undefined) return
     await makeParents(path, this.#target)
     const skeleton = locate(this.#target, '/etc/skel')
-    if ((await look(skeleton))?.isDirectory()) {
+    if ((await lstatIfThere(skeleton))?.isDirectory()) {
       await cp(skeleton, place, { recursive: true, verbatimSymlinks: true })
       for (const name of await readdir(place, { recursive: true }))
         if (this.#target.chown) await lchown(posix.join(place, name), uid, gid)
@@ -130,7 +130,7 @@ export class People {
 
   async #ownFolder(path: string, { uid, gid }: Owner): Promise<void> {
     const place = locate(this.#target, path)
-    const there = await look(place)
+    const there = await lstatIfThere(place)
     // A link of the user's own making would lead us, who may write anywhere, to another place.
     if (there?.isSymbolicLink()) throw new UserError(`${path} is a link; keys are put in no other folder`)
     if (there !== undefined) return

@@ -4,7 +4,7 @@ import { UserError } from '#lib/errors.ts'
 import { syncDirectory } from '#lib/host/durable.ts'
 import type { CommandStep, FileStep, UnitStep } from '../../plan/plan.ts'
 import { isNetworkUnit, readInstall, type UnitLink, unitFolder } from '../unitpaths.ts'
-import { applyFile, look, makeParents } from './files.ts'
+import { applyFile, lstatIfThere, makeParents } from './files.ts'
 import { complaint, locate, readText, type Target } from './machine.ts'
 
 /** `UNIT_FOLDERS` is where unit files are, those that count first (systemd.unit(5), UNIT FILE LOAD PATH). */
@@ -112,7 +112,7 @@ export class Units {
 
   async #mask(path: string): Promise<boolean> {
     const place = locate(this.#target, path)
-    const there = await look(place)
+    const there = await lstatIfThere(place)
     if (there?.isSymbolicLink() && (await readlink(place)) === NOWHERE) return false
     if (there?.isDirectory()) throw new UserError(`${path} is a directory, and not replaced by a mask`)
     await this.#link({ path, target: NOWHERE })
@@ -121,7 +121,7 @@ export class Units {
 
   async #unmask(path: string): Promise<boolean> {
     const place = locate(this.#target, path)
-    const there = await look(place)
+    const there = await lstatIfThere(place)
     const masked = there?.isSymbolicLink() ? (await readlink(place)) === NOWHERE : there?.size === 0
     if (!masked) return false
     await unlink(place)
@@ -139,7 +139,7 @@ export class Units {
     let changed = false
     for (const link of links) {
       const place = locate(this.#target, link.path)
-      const there = await look(place)
+      const there = await lstatIfThere(place)
       if (there?.isSymbolicLink() && (await readlink(place)) === link.target) continue
       if (there !== undefined && !there.isSymbolicLink())
         throw new UserError(`${link.path} is in the way of enabling ${name}`)
@@ -155,7 +155,7 @@ export class Units {
     for (const folder of UNIT_FOLDERS.slice(0, 2)) {
       for (const { path } of await this.#linksOf(name, folder)) {
         const place = locate(this.#target, path)
-        if (!(await look(place))?.isSymbolicLink()) continue
+        if (!(await lstatIfThere(place))?.isSymbolicLink()) continue
         await unlink(place)
         await syncDirectory(posix.dirname(place))
         changed = true

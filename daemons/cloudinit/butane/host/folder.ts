@@ -21,7 +21,7 @@ export function localsOf(folder: string): Locals {
       const real = realpathSync(join(place, '..'))
       if (real !== root && !real.startsWith(root + sep))
         throw new UserError(`${place}: is outside of ${folder}`)
-      return look(place)
+      return readLocal(place)
     } catch (error) {
       if (errorCode(error) === 'ENOENT' || errorCode(error) === 'ENOTDIR') return undefined
       if (errorCode(error) === undefined) throw error
@@ -39,7 +39,7 @@ function realFolder(folder: string): string {
   throw new UserError(`${folder}: is no folder`, 'name the one whose files the configuration takes')
 }
 
-function look(place: string): Local | undefined {
+function readLocal(place: string): Local | undefined {
   const stats = lstatSync(place)
   if (stats.isSymbolicLink()) return { kind: 'link', target: readlinkSync(place) }
   if (stats.isDirectory()) return { kind: 'directory', names: readdirSync(place) }

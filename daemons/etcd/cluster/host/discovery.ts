@@ -91,7 +91,7 @@ class Discovery {
 
   async run(): Promise<Discovered> {
     const { id, value, log, mayBeRegistered } = this.#options
-    let { stand } = await this.#look()
+    let { stand } = await this.#readToken()
     if (stand.kind === 'full') return stand
     const wasThere = stand.found.some(registration => registration.id === id)
     if (wasThere && !mayBeRegistered)
@@ -104,7 +104,7 @@ class Discovery {
       await this.#register(value)
     }
     for (;;) {
-      const { stand: now, index, size } = await this.#look()
+      const { stand: now, index, size } = await this.#readToken()
       stand = now
       if (stand.kind !== 'open') return stand
       log(`found ${stand.found.length} of ${size} members under the discovery token, waiting for the others`)
@@ -115,13 +115,13 @@ class Discovery {
   /** Waits until the token is complete, whoever is in it. */
   async waitForAll(): Promise<readonly Registration[]> {
     for (;;) {
-      const { stand, index } = await this.#look()
+      const { stand, index } = await this.#readToken()
       if (stand.kind !== 'open') return stand.found
       await this.#watch(index + 1)
     }
   }
 
-  async #look(): Promise<{ stand: TokenStand; size: number; index: number }> {
+  async #readToken(): Promise<{ stand: TokenStand; size: number; index: number }> {
     const config = await this.#get('/_config/size')
     if (config.answer.errorCode !== undefined || config.answer.node?.value === undefined)
       throw new UserError(

@@ -10,10 +10,10 @@ const WAITING_BYTES_MAX = 64 * 1024 * 1024
 export type Handler = (request: Request, response: Response) => void
 
 /**
- * The door of the client port: it takes requests from the moment the port listens, and passes them on when there is
+ * The gate of the client port: it takes requests from the moment the port listens, and passes them on when there is
  * somebody to answer them.
  */
-export class Door {
+export class RequestGate {
   #handler: Handler | undefined
   #waiting: [Request, Response][] = []
   #waitingBytes = 0

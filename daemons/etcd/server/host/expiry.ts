@@ -18,8 +18,8 @@ export class ExpiryWatch {
   constructor(paths: readonly string[], log: (line: string) => void) {
     this.#paths = [...new Set(paths)]
     this.#log = log
-    this.#look()
-    this.#timer = setInterval(() => this.#look(), LOOK_MS)
+    this.#checkCertificates()
+    this.#timer = setInterval(() => this.#checkCertificates(), LOOK_MS)
     this.#timer.unref()
   }
 
@@ -27,7 +27,7 @@ export class ExpiryWatch {
     clearInterval(this.#timer)
   }
 
-  #look(): void {
+  #checkCertificates(): void {
     const nowMs = Date.now()
     for (const path of this.#paths) {
       const problem = problemOf(path, nowMs)

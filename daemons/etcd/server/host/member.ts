@@ -17,7 +17,7 @@ import { createPeerServer } from '../../peer/host/server.ts'
 import { type PeerTls, serverOptions } from '../../peer/host/tls.ts'
 import { PeerTransport } from '../../peer/host/transport.ts'
 import { connectionShares } from '../shares.ts'
-import { Door, type Handler } from './client-port.ts'
+import { type Handler, RequestGate } from './client-port.ts'
 import { guardMember } from './guard.ts'
 import { httpServer, Listeners } from './listeners.ts'
 import type { Log } from './logger.ts'
@@ -49,7 +49,7 @@ export interface ServerOptions {
 /** A member with its ports. */
 export class MemberServer {
   readonly #options: ServerOptions
-  readonly #door = new Door()
+  readonly #gate = new RequestGate()
   readonly #peersMax: number
   readonly #peerPort: Listeners
   readonly #clientPort: Listeners
@@ -78,14 +78,14 @@ export class MemberServer {
     })
     const make = httpServer({
       room,
-      onRequest: this.#door.answer,
+      onRequest: this.#gate.answer,
       onError: error => log('warn', 'embed', error.message),
     })
     this.#clientPort = new Listeners({ urls: config.listenClientUrls, tls: options.clientTls, make })
     const metricsDoor = httpServer({
       room,
       onRequest: (request, response) => {
-        if (/^\/(metrics|health)$/.test(request.decodedPath)) this.#door.answer(request, response)
+        if (/^\/(metrics|health)$/.test(request.decodedPath)) this.#gate.answer(request, response)
         else response.end(404, '', '404 page not found\n')
       },
     })
@@ -133,7 +133,7 @@ export class MemberServer {
       const of = { service: member, version: VERSION, cors, hostWhitelist }
       const api = new Api({ ...of, bcryptCost, clientCertAuth, setLogLevel })
       this.#closeApi = () => api.close()
-      this.#door.open(this.#withProfiles((request, response) => api.answer(request, response)))
+      this.#gate.open(this.#withProfiles((request, response) => api.answer(request, response)))
       const urls = config.advertiseClientUrls.join(' ')
       log(
         'info',

@@ -1,9 +1,9 @@
 import type { DiskError } from '../../../../daemons/etcd/member/env.ts'
 import type { Entry, HardState } from '../../../../daemons/etcd/raft/types.ts'
 import type { Log } from '../../../../daemons/etcd/wal/log.ts'
+import type { LogOptions } from '../../../../daemons/etcd/wal/log-options.ts'
 import { createLog, NO_MARK, type Opened, openLog } from '../../../../daemons/etcd/wal/open.ts'
 import type { Mark } from '../../../../daemons/etcd/wal/record.ts'
-import type { LogOptions } from '../../../../daemons/etcd/wal/settings.ts'
 import { MemoryDisk } from './memory-disk.ts'
 
 /** Where tests keep their log. */

@@ -1,9 +1,9 @@
 // The discovery service: settings, routes and quotas.
 
 import t from 'tap'
+import { helpText, readSettings } from './discovery-flags.ts'
 import { Quota } from './quota.ts'
 import { methodsOf, readSize, routeOf } from './route.ts'
-import { helpText, readSettings } from './settings.ts'
 
 const TOKEN = '0123456789abcdef0123456789abcdef'
 

@@ -1,5 +1,11 @@
 import t from 'tap'
-import { checkPortName, formatSettings, PORTS_MAX, parseSettings, type SwitchSettings } from './settings.ts'
+import {
+  checkPortName,
+  formatSettings,
+  PORTS_MAX,
+  parseSettings,
+  type SwitchSettings,
+} from './switch-settings.ts'
 
 const GOOD: SwitchSettings = {
   version: 1,

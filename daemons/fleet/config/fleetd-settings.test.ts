@@ -1,6 +1,6 @@
 import t from 'tap'
 import { UserError } from '#lib/errors.ts'
-import { readSettings } from './settings.ts'
+import { readSettings } from './fleetd-settings.ts'
 
 const FILE = '/etc/fleet/fleet.conf'
 const read = (text: string, env: Record<string, string> = {}): ReturnType<typeof readSettings> =>

@@ -1,4 +1,4 @@
-import { readSettings, type Settings } from '../settings.ts'
+import { readSettings, type Settings } from '../update-conf.ts'
 import type { Machine } from './machine.ts'
 
 const CONF = ['etc/coreos/update.conf', 'usr/share/coreos/update.conf']

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { readKernelWords, readSettings } from './settings.ts'
+import { readKernelWords, readSettings } from './install-flags.ts'
 
 const nothing = readKernelWords('quiet')
 

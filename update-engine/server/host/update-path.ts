@@ -7,7 +7,7 @@ const UPDATE = /^\/v1\/update(?:\/(?<secret>[^/]+))?\/?$/
 const SECRET = /^[\w.~-]{16,128}$/
 
 /** The path at which machines ask: for everybody, or with a secret at its end that only the machines know. */
-export class Door {
+export class UpdatePath {
   readonly #hash: Buffer | undefined
 
   constructor(secret: string | undefined) {
@@ -15,7 +15,7 @@ export class Door {
   }
 
   /** Whether a machine may ask at this path. Undefined when it is another one. */
-  opens(path: string): boolean | undefined {
+  admits(path: string): boolean | undefined {
     const found = UPDATE.exec(path)
     if (found === null) return undefined
     const secret = found.groups?.secret
