@@ -6,6 +6,7 @@ import { replaceFile } from '#lib/host/durable.ts'
 import { ask } from '../cluster/lib/ask.ts'
 import { findServer, type ServerProgram } from '../cluster/lib/programs.ts'
 import { findOriginals } from '../compat/lib/programs.ts'
+import { layReleased } from '../lib/released.ts'
 import { CASE_IDS, QUICK_IDS, selectCases } from './etcd/cases.ts'
 import { measureContents } from './etcd/host/contents.ts'
 import { type BenchContext, withClusters } from './etcd/host/context.ts'
@@ -21,11 +22,12 @@ import { replaceTable } from './report.ts'
 
 const HELP = `Compares our etcd with Debian's, in turns on this machine with the same load. Takes about 15 minutes.
 
-usage: npm run bench:etcd [-- --only CASE] [-- --rounds N] [-- --seconds N] [-- --quick] [-- --json]
+usage: npm run bench:etcd [-- --only CASE] [-- --rounds N] [-- --seconds N] [-- --against REV] [-- --quick] [-- --json]
 
   --only CASE   a case, or how cases begin (put, put-1, watch); again for more. Others keep their last values
   --rounds N    turns of each, of which the median counts (3)
   --seconds N   of each turn of a load (3)
+  --against REV our own etcd of that commit takes the place of Debian's; nothing is written
   --quick       a first look in less than 3 minutes: the loads that decide, once; nothing is written
   --json        prints the results as JSON
 
@@ -53,6 +55,7 @@ async function main(): Promise<void> {
       only: { type: 'string', multiple: true },
       rounds: { type: 'string' },
       seconds: { type: 'string' },
+      against: { type: 'string' },
       quick: { type: 'boolean' },
       json: { type: 'boolean' },
       help: { type: 'boolean', short: 'h' },
@@ -73,12 +76,16 @@ async function main(): Promise<void> {
   )
   const machine = await describeHost('none')
   const { wrk, server } = await findOriginals(process.env)
-  const theirs: ServerProgram = { name: 'original', command: [server, '--enable-v2'], env: {}, isOurs: false }
+  const folder = await openStage()
+  const theirs: ServerProgram =
+    values.against === undefined
+      ? { name: 'original', command: [server, '--enable-v2'], env: {}, isOurs: false }
+      : await layEarlier(values.against, folder)
   const started = performance.now()
   const context: BenchContext = {
     programs: { ours: await findOurs(), theirs },
     wrk,
-    folder: await openStage(),
+    folder,
     rounds,
     seconds,
     restarts: isQuick ? QUICK.restarts : rounds * RESTARTS_PER_ROUND,
@@ -89,12 +96,12 @@ async function main(): Promise<void> {
   const { versions, fsync, cases } = await measure(context, chosen)
   const { repeated } = context
   const found: EtcdResults = { cases, fsync, rounds, seconds, versions, repeated, machine }
-  const isWritten = !isQuick && !process.env.ORLOP_ETCD
+  const isWritten = !isQuick && !theirs.isOurs && !process.env.ORLOP_ETCD
   const results = isWritten ? mergeResults(await readResults(), found) : found
   const table = formatResults(results)
   if (isWritten) await writeResults(results, table)
   process.stdout.write(values.json ? `${JSON.stringify(results, undefined, 2)}\n` : `${table}\n`)
-  for (const line of missedGoals(results)) process.stderr.write(`missed: ${line}\n`)
+  if (!theirs.isOurs) for (const line of missedGoals(results)) process.stderr.write(`missed: ${line}\n`)
   if (isWritten) process.stderr.write('bench-results/etcd.json and docs/numbers.md are written\n')
 }
 
@@ -118,6 +125,23 @@ async function findOurs(): Promise<ServerProgram> {
   return { name: 'ours', command: [file, ...rest], env: {}, isOurs: true }
 }
 
+/** Tables of different hosts cannot be compared: only turns in one run show whether a change has cost speed. */
+async function layEarlier(commit: string, folder: string): Promise<ServerProgram> {
+  const sources = await layReleased(join(folder, 'earlier'), commit).catch((error: Error) => {
+    throw new UserError(
+      `--against ${commit}: ${error.message.trim().split('\n').at(-1)}`,
+      'name a commit of this clone',
+    )
+  })
+  const ours = await findServer({})
+  const [node, ...words] = ours.command
+  return {
+    ...ours,
+    name: `ours of ${commit}`,
+    command: [node, ...words.with(-1, join(sources, 'daemons/etcd/main.ts'))],
+  }
+}
+
 async function readVersions(context: BenchContext): Promise<Pair<string>> {
   return await withClusters(context, 1, async ({ ours, theirs }) => {
     const versionOf = async (url: string): Promise<string> => {
@@ -126,7 +150,9 @@ async function readVersions(context: BenchContext): Promise<Pair<string>> {
     }
     return {
       ours: `speaks as etcd ${await versionOf(ours.only.clientUrl)}`,
-      theirs: `etcd ${await versionOf(theirs.only.clientUrl)} of Debian with --enable-v2`,
+      theirs: context.programs.theirs.isOurs
+        ? context.programs.theirs.name
+        : `etcd ${await versionOf(theirs.only.clientUrl)} of Debian with --enable-v2`,
     }
   })
 }

@@ -17,11 +17,14 @@ export const releasedIsMissing: string | false = await run('git', [
   () => `this clone does not hold commit ${COMMIT}`,
 )
 
-/** `layReleased` puts the sources of the first release into a new folder. Debian's mirrors keep only the newest packages, so those are of today. */
-export async function layReleased(folder: string): Promise<string> {
+/**
+ * `layReleased` puts the sources of the first release, or of another commit, into a new folder. Debian's mirrors keep only
+ * the newest packages, so those are of today.
+ */
+export async function layReleased(folder: string, commit: string = COMMIT): Promise<string> {
   await mkdir(folder)
   const archive = `${folder}.tar`
-  await run('git', ['-C', ROOT, 'archive', '--output', archive, COMMIT])
+  await run('git', ['-C', ROOT, 'archive', '--output', archive, '--end-of-options', commit])
   await run('tar', ['-xf', archive, '-C', folder])
   await rm(archive)
   for (const name of ['packages.json', 'packages.lock.json'])
