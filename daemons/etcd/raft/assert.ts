@@ -1,4 +1,4 @@
-/** Something is so that the proof of Raft rules out: a bug, a disk that lied, or two members with one id. */
+/** `InvariantError` reports a state that Raft's proof rules out: a bug, a lying disk, or two members with one id. */
 export class InvariantError extends Error {
   constructor(message: string) {
     super(message)
@@ -6,14 +6,14 @@ export class InvariantError extends Error {
   }
 }
 
-/** Ends the work when an invariant does not hold: going on could lose what was acknowledged. */
+/** `invariant` throws if the condition is false, because continuing could lose acknowledged writes. */
 export function invariant(holds: boolean, message: string): asserts holds {
   if (!holds) throw new InvariantError(message)
 }
 
 /**
- * A member has forgotten what it had promised: its data were set back to an older state, or two processes have the same.
- * No bug leads there, and who looks after the machines can do something about it.
+ * `ForgottenError` reports that a member has lost its promises: its data was rolled back, or two processes run on
+ * copies of it. The cause is not a bug, and the operator can fix it.
  */
 export class ForgottenError extends InvariantError {
   /** Whether it is this member, as far as one can tell. */

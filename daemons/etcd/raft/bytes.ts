@@ -1,6 +1,6 @@
 import type { MemberId } from './types.ts'
 
-/** Bytes are not what was to be read. The message says of what. */
+/** `FormatError` reports malformed bytes. The message names what was being read. */
 export class FormatError extends Error {
   constructor(message: string) {
     super(message)
@@ -32,7 +32,7 @@ export class ByteWriter {
   readonly #bytes: Uint8Array
   #at: number
 
-  /** Into new bytes of so many, or into `bytes` from `at` on. */
+  /** The writer allocates that many bytes, or writes into `bytes` starting at `at`. */
   constructor(bytes: number | Uint8Array, at = 0) {
     this.#bytes = typeof bytes === 'number' ? Buffer.allocUnsafe(bytes) : bytes
     this.#at = at
@@ -63,7 +63,7 @@ export class ByteWriter {
     this.#at = at
   }
 
-  /** Eight bytes, most significant first; nobody is 0. */
+  /** Eight bytes, most significant first; the empty id is written as 0. */
   id(id: MemberId | ''): void {
     const split = Math.max(0, id.length - 8)
     this.#word(split === 0 ? 0 : Number.parseInt(id.slice(0, split), 16))
@@ -86,13 +86,13 @@ export class ByteWriter {
     this.#at += bytes.length
   }
 
-  /** Bytes behind their length. */
+  /** `block` writes length-prefixed bytes. */
   block(bytes: Uint8Array): void {
     this.varint(bytes.length)
     this.raw(bytes)
   }
 
-  /** What was written. Too little room is a bug of the caller. */
+  /** `done` returns the written bytes. Too little room is a bug of the caller. */
   done(): Uint8Array {
     if (this.#at > this.#bytes.length)
       throw new RangeError(`wrote ${this.#at} bytes into ${this.#bytes.length}`)
@@ -100,13 +100,13 @@ export class ByteWriter {
   }
 }
 
-/** Reads bytes of which nothing is known. What it returns of them shares their memory. */
+/** `ByteReader` parses untrusted bytes. The slices that it returns share their memory. */
 export class ByteReader {
   readonly #bytes: Uint8Array
   readonly #what: string
   #at = 0
 
-  /** @param what is read, for messages */
+  /** @param what names the data in error messages */
   constructor(bytes: Uint8Array, what: string) {
     this.#bytes = bytes
     this.#what = what
@@ -145,7 +145,7 @@ export class ByteReader {
     return high.toString(16) + low.toString(16).padStart(8, '0')
   }
 
-  /** An id that is somebody's. */
+  /** `member` reads an id that must not be empty. */
   member(): MemberId {
     const id = this.id()
     return id === '' ? this.#fail('a member has the id 0') : id
@@ -159,7 +159,7 @@ export class ByteReader {
     return ((bytes[at]! << 24) | (bytes[at + 1]! << 16) | (bytes[at + 2]! << 8) | bytes[at + 3]!) >>> 0
   }
 
-  /** Bytes behind their length. */
+  /** `block` reads length-prefixed bytes. */
   block(): Uint8Array {
     const length = this.varint()
     if (length > this.left) this.#fail('it ends early')

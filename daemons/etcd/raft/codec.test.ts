@@ -44,7 +44,7 @@ const MEMBERS: readonly MemberId[] = [
   'ffffffffffffffff',
 ]
 
-/** Anything that a message may be, by chance. */
+/** `someMessage` generates a random message. */
 function someMessage(random: () => number): Message {
   const pick = <T>(items: readonly T[]): T => items[Math.floor(random() * items.length)]!
   const bytes = (): Uint8Array =>

@@ -11,8 +11,8 @@ import type { Entry, MemberId, Snapshot } from './types.ts'
  *   snapshot  term │ index │ number of voters │ voters 8 each │ number of learners │ learners 8 each
  *             │ length │ data
  *
- * Numbers without a size are varints (`bytes.ts`). An entry alone ends with its data; whoever keeps several in a row
- * frames them.
+ * Numbers without a size are varints (`bytes.ts`). An entry alone ends with its data; a caller that stores several in a
+ * row must frame them.
  */
 const VERSION = 1
 const FLAG_REJECT = 1
@@ -20,7 +20,7 @@ const FLAG_SNAPSHOT = 2
 
 const ENTRY_TAGS: readonly Entry['type'][] = ['normal', 'config']
 
-/** Place + 1 is the tag on the wire: never reorder, only add at the end. */
+/** The index + 1 is the tag on the wire: never reorder, only add at the end. */
 const MESSAGE_TAGS: readonly MessageType[] = [
   'append',
   'appendAnswer',
@@ -45,12 +45,12 @@ const HEAD_BYTES_MAX = 3 + 2 * ID_BYTES + 8 * VARINT_BYTES_MAX
 const ENTRY_HEAD_BYTES_MAX = 1 + 3 * VARINT_BYTES_MAX
 const ENTRY_BYTES_MIN = 4
 
-/** The bytes of `encodeEntry`. */
+/** `entrySize` returns the length of the output of `encodeEntry`. */
 export function entrySize(entry: Entry): number {
   return 1 + varintSize(entry.term) + varintSize(entry.index) + entry.data.length
 }
 
-/** Writes an entry into bytes that have room for `entrySize` of it at `at`; where it ends. */
+/** `writeEntry` writes an entry at `at`, which needs `entrySize` bytes of room. It returns the end offset. */
 export function writeEntry(bytes: Uint8Array, at: number, entry: Entry): number {
   const writer = new ByteWriter(bytes, at)
   putEntryHead(writer, entry)
@@ -66,7 +66,7 @@ export function encodeEntry(entry: Entry): Uint8Array {
 }
 
 /**
- * The entry that these bytes are, all of them. Its data shares their memory.
+ * `decodeEntry` parses all of `bytes` as one entry, whose data shares their memory.
  *
  * @throws FormatError
  */
@@ -76,7 +76,7 @@ export function decodeEntry(bytes: Uint8Array): Entry {
   return { term, index, type, data: bytes.subarray(bytes.length - reader.left) }
 }
 
-/** Room enough for the bytes of a message; it may take less. */
+/** `messageRoom` returns an upper bound on a message's encoded size. */
 export function messageRoom(message: Message): number {
   const { entries, snapshot } = message
   let room = HEAD_BYTES_MAX
@@ -90,7 +90,7 @@ export function encodeMessage(message: Message): Uint8Array {
   return bytes.subarray(0, writeMessage(bytes, 0, message))
 }
 
-/** Writes a message into bytes that have `messageRoom` for it at `at`; where it ends. */
+/** `writeMessage` writes a message at `at`, which needs `messageRoom` bytes. It returns the end offset. */
 export function writeMessage(bytes: Uint8Array, at: number, message: Message): number {
   const { entries, snapshot } = message
   const writer = new ByteWriter(bytes, at)
@@ -116,7 +116,7 @@ export function writeMessage(bytes: Uint8Array, at: number, message: Message): n
 }
 
 /**
- * The message that these bytes are, all of them. Its entries share their memory.
+ * `decodeMessage` parses all of `bytes` as one message, whose entries share their memory.
  *
  * @throws FormatError for another version, an unknown type or flag, a number too large, bytes too few or too many
  */

@@ -7,10 +7,10 @@ import { type Settings, settingsFrom } from './raft-settings.ts'
 import { Reads } from './reads.ts'
 import type { Configuration, Entry, HardState, MemberId, Snapshot, SnapshotMeta } from './types.ts'
 
-/** `Role` is what a member is at the moment. A pre-candidate asks whether it could win and has changed nothing yet. */
+/** `Role` names a member's current state. A pre-candidate asks whether it could win and has changed nothing yet. */
 export type Role = 'follower' | 'preCandidate' | 'candidate' | 'leader'
 
-/** `RaftOptions` is what a member starts with: nothing, or what its disk holds. */
+/** `RaftOptions` holds a member's initial state, which is empty or read from its disk. */
 export interface RaftOptions {
   id: MemberId
   /** The members as of `applied`: the snapshot's; without one, usually nobody (`foundingLog`). */
@@ -18,18 +18,18 @@ export interface RaftOptions {
   hardState?: HardState | undefined
   /** Where the log starts when it does not start at 1. */
   snapshot?: SnapshotMeta | undefined
-  /** The entries behind the snapshot, without a gap. */
+  /** The entries after the snapshot, without a gap. */
   entries?: readonly Entry[] | undefined
   /** Up to here the host has applied; default: the end of the snapshot. */
   applied?: number | undefined
-  /** Evenly from 0 up to but not including 1. Decides election timeouts; seeded, all repeats. */
+  /** A uniform random number in [0, 1), for election timeouts. A seeded source makes runs repeatable. */
   random: () => number
   settings?: Partial<Settings> | undefined
 }
 
 /**
- * All that a member knows. The files beside this one hold what it does, as functions of this state: `roles` and
- * `election`, `replication` and `snapshot`, `membership`, `transfer`, `read`, `proposal`.
+ * `Core` holds a member's whole state. The files beside this one hold its behaviour, as functions of this state:
+ * `roles` and `election`, `replication` and `snapshot`, `membership`, `transfer`, `read`, `proposal`.
  */
 export class Core {
   readonly id: MemberId
@@ -51,17 +51,17 @@ export class Core {
   /** Those of them that vote, for loops on the hot path. */
   voters: Progress[] = []
 
-  /** Ticks since the leader was heard; on a leader since it last looked whom it hears. */
+  /** Ticks since the leader was heard; on a leader since its last quorum check. */
   electionElapsed = 0
   heartbeatElapsed = 0
   /** A follower campaigns after so many ticks: at least `electionTicks`, less than twice. */
   timeoutTicks = 0
-  /** Who answered a campaign, and how. */
+  /** The votes received in the current campaign. */
   readonly votes = new Map<MemberId, boolean>()
 
   /** The term whose leader wants this member to take over as soon as it may. */
   calledTerm = -1
-  /** To whom leadership is being handed. */
+  /** The target of a leadership transfer in progress. */
   transferee: MemberId | '' = ''
   /** Leader: the last change of members in its log; until it is applied there is no other. */
   changeIndex = 0
@@ -69,12 +69,12 @@ export class Core {
   uncommittedBytes = 0
   /** Leader: appends may be due; `ready` sends them, all that came together in one message. */
   appendsDue = false
-  /** Follower: proposals to hand on with the next `ready`. */
+  /** Follower: proposals to forward with the next `ready`. */
   forwards: Entry[] = []
   forwardBytes = 0
   /** Proposals of followers that were refused here, since the start. */
   proposalsDropped = 0
-  /** The newest snapshot of the host, for followers that need entries which are forgotten. */
+  /** The newest snapshot of the host, for followers that need compacted entries. */
   snapshot: Snapshot | undefined
   /** Scratch for counting: one number a voter. */
   readonly #values: number[] = []
@@ -97,12 +97,12 @@ export class Core {
     this.resetTimeout()
   }
 
-  /** What must survive a crash. */
+  /** `hardState` returns the state that must survive a crash. */
   hardState(): HardState {
     return { term: this.term, vote: this.vote, commit: this.log.committed }
   }
 
-  /** Takes up a configuration; what is known of members that stay, stays. */
+  /** `setConfiguration` adopts a configuration, and keeps the progress of members that remain. */
   setConfiguration(configuration: Configuration): void {
     this.configuration = { voters: [...configuration.voters], learners: [...configuration.learners] }
     const members = new Set([...configuration.voters, ...configuration.learners])
@@ -114,7 +114,7 @@ export class Core {
         known.voter = voter
       } else {
         const added = new Progress(id, voter, this.log.last + 1, this.settings)
-        // It must not count as lost before it had the time to answer.
+        // A new member must not count as inactive before it has had time to answer.
         added.active = true
         added.wanted = true
         this.progress.set(id, added)

@@ -6,13 +6,13 @@ import { becomeCandidate, becomeFollower, becomeLeader, becomePreCandidate } fro
 import { TRANSFER } from './transfer.ts'
 import type { MemberId } from './types.ts'
 
-/** `Campaign` says how to campaign: ask first, in earnest, or in earnest because the leader asked for it. */
+/** `Campaign` names the kind of election: a pre-vote, a real one, or a real one that the leader requested. */
 export type Campaign = 'preVote' | 'vote' | 'transfer'
 
 /** `mayCampaign` tells whether this member would campaign if it were told to. */
 export function mayCampaign(core: Core): boolean {
   if (core.role === 'leader' || !core.promotable) return false
-  // A committed change of members that is not applied: it would count votes by a configuration that is over.
+  // With a committed membership change not yet applied, it would count votes by an outdated configuration.
   const { log } = core
   return log.lastChange(log.applied, log.committed) === 0
 }
@@ -28,7 +28,7 @@ export function campaign(core: Core, kind: Campaign): void {
   }
   becomeCandidate(core)
   askVotes(core, kind)
-  // Its own vote counts as late as others may know of it: when it is durable. Otherwise, after a crash, it could vote
+  // Its own vote counts only once it is durable, like a vote sent to others. Otherwise, after a crash, it could vote
   // again in this term, or be elected for it a second time with another log.
   core.outbox.promise(core.message('voteAnswer', core.id))
 }
@@ -74,9 +74,9 @@ export function handleVote(core: Core, message: Message): void {
 }
 
 /**
- * Two ask at the same moment, with logs of the same end: both would get their yes, open the same term, and split its
- * votes, and the cluster would wait for another timeout. So one of them, and only one, lets the other go first. Nothing
- * is promised by that: if the other falls, its own next timeout finds this one as willing as before.
+ * `givesWay` breaks the tie between two simultaneous pre-candidates whose logs end alike. Otherwise both would win the
+ * pre-vote, start the same term and split its votes, which costs another timeout. Exactly one of them yields. That
+ * promises nothing: if the other crashes, this one campaigns at its next timeout as before.
  */
 function givesWay(core: Core, { from, term, index, logTerm }: Message): boolean {
   const { log } = core
@@ -90,25 +90,25 @@ function givesWay(core: Core, { from, term, index, logTerm }: Message): boolean 
 }
 
 /**
- * Says up to where the log is known to be committed: `commit`, and the term of the entry there as `hintTerm`. Without a
- * leader nobody else would, and whoever does not know that a change of members is committed counts by the old ones.
+ * `tellCommit` adds the commit index as `commit`, and that entry's term as `hintTerm`. Without a leader nothing else
+ * spreads it, and a member that misses the commit of a membership change counts votes by the old configuration.
  */
 export function tellCommit(core: Core, message: Message): void {
   message.commit = core.log.committed
   message.hintTerm = core.log.termOf(core.log.committed)
 }
 
-/** What is committed once is committed for ever, and logs that agree on an entry agree on all before it. */
+/** `learnCommit` is safe because commits are permanent, and logs that agree on an entry agree on all before it. */
 function learnCommit(core: Core, { commit, hintTerm }: Message): void {
   if (core.role !== 'leader' && commit > core.log.committed && core.log.matches(commit, hintTerm))
     core.log.commit(commit)
 }
 
-/** Candidate: counts an answer to what it asks at the moment. */
+/** Candidate: counts an answer to the current campaign. */
 export function handleVoteAnswer(core: Core, message: Message): void {
   learnCommit(core, message)
   if (core.role !== (message.type === 'voteAnswer' ? 'candidate' : 'preCandidate')) return
-  // A yes from an earlier question, about another term.
+  // This grant answers an earlier pre-vote, for another term.
   if (core.role === 'preCandidate' && !message.reject && message.term !== core.term + 1) return
   count(core, message.from, !message.reject)
 }
@@ -117,7 +117,7 @@ function count(core: Core, from: MemberId, granted: boolean): void {
   if (core.progress.get(from)?.voter !== true || core.votes.has(from)) return
   core.votes.set(from, granted)
   let [yes, no] = [0, 0]
-  // By the voters of now: the configuration may have changed since the question.
+  // Only current voters count, because the configuration may have changed since the request.
   for (const { id } of core.voters) {
     const vote = core.votes.get(id)
     if (vote === true) yes += 1
@@ -133,7 +133,7 @@ function count(core: Core, from: MemberId, granted: boolean): void {
 /** The leader wants this member to take over. */
 export function handleTimeoutNow(core: Core): void {
   invariant(core.role !== 'leader', 'a leader was told to take over from another one of its term')
-  // Who has a change of members to apply cannot at once, but with the tick after that.
+  // A member with a membership change still to apply campaigns on the first tick after applying it.
   if (mayCampaign(core)) campaign(core, 'transfer')
   else core.calledTerm = core.term
 }

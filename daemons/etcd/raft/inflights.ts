@@ -27,7 +27,7 @@ export class Inflights {
     return this.#count
   }
 
-  /** No further message may go. One message may pass the bound of bytes: else a long entry would never go. */
+  /** Whether the window is full. One message may exceed the byte limit, or a large entry could never be sent. */
   get full(): boolean {
     return this.#count === this.#countMax || this.#bytes >= this.#bytesMax
   }
@@ -41,7 +41,7 @@ export class Inflights {
     this.#bytes += bytes
   }
 
-  /** Forgets what ends at or before `index`: the follower has it. */
+  /** `freeTo` drops the messages that end at or before `index`, because the follower has them. */
   freeTo(index: number): void {
     while (this.#count > 0 && this.#lasts[this.#first]! <= index) {
       this.#bytes -= this.#sizes[this.#first]!

@@ -5,17 +5,15 @@ import { Writes } from './writes.ts'
 /** The term of an index that the log does not know; equal to none. */
 export const NO_TERM = -1
 
-/**
- * `ENTRY_OVERHEAD_BYTES` is what an entry counts for beside its data, in bytes: without it, empty entries would know no bound.
- */
+/** `ENTRY_OVERHEAD_BYTES` is added to each entry's size, so that byte limits also bound empty entries. */
 export const ENTRY_OVERHEAD_BYTES = 32
 
-/** `entryBytes` gives what an entry counts for where a bound in bytes is named. */
+/** `entryBytes` returns the size of an entry as byte limits count it. */
 export function entryBytes(entry: Entry): number {
   return entry.data.length + ENTRY_OVERHEAD_BYTES
 }
 
-/** `entriesBytes` gives what all of them count for. */
+/** `entriesBytes` sums `entryBytes` over the entries. */
 export function entriesBytes(entries: readonly Entry[]): number {
   let bytes = 0
   for (const entry of entries) bytes += entryBytes(entry)
@@ -23,7 +21,7 @@ export function entriesBytes(entries: readonly Entry[]): number {
 }
 
 /**
- * The log in memory since the last compaction, with the marks of what has become of it.
+ * `Log` holds the entries since the last compaction in memory, with marks that track their progress.
  *
  *     offset         applied  handed  committed            last
  *       │              │        │        │                   │
@@ -40,7 +38,7 @@ export class Log {
   #offsetTerm: number
   #snapshot: Snapshot | undefined
   readonly #writes = new Writes()
-  /** Never lost any more. */
+  /** Entries up to this index can no longer be lost. */
   committed: number
   /** Given to the host to be applied. */
   handed: number
@@ -117,15 +115,15 @@ export class Log {
     return this.termOf(index) === term
   }
 
-  /** Whether a log that ends so holds all that this one may have committed (paper, 5.4.1). */
+  /** Whether a log that ends at `index` and `term` holds all that this one may have committed (paper, 5.4.1). */
   isUpToDate(index: number, term: number): boolean {
     const own = this.lastTerm
     return term > own || (term === own && index >= this.last)
   }
 
   /**
-   * The entries from `from` to `to`, both included, until their bytes pass the bound; one comes always. What is shared
-   * is the entries, not the array.
+   * `slice` returns the entries from `from` to `to` inclusive, up to `bytesMax` but always at least one. The array is
+   * new, but the entries are shared.
    */
   slice(from: number, to: number, bytesMax: number): Entry[] {
     invariant(from > this.#offset && to <= this.last, `entries ${from} to ${to} are not in the log`)
@@ -139,7 +137,7 @@ export class Log {
     return this.#entries.slice(from - this.#offset - 1, end - this.#offset)
   }
 
-  /** The last change of members among the entries behind `after` up to `to`; 0 when there is none. */
+  /** `lastChange` returns the index of the last membership change in (`after`, `to`], or 0. */
   lastChange(after: number, to: number): number {
     for (let index = to; index > after; index--) {
       if (this.#entries[index - this.#offset - 1]!.type === 'config') return index
@@ -147,7 +145,7 @@ export class Log {
     return 0
   }
 
-  /** What the entries behind `after` up to `to` count for. */
+  /** `bytesOf` returns the size of the entries in (`after`, `to`]. */
   bytesOf(after: number, to: number): number {
     let bytes = 0
     for (let index = after + 1; index <= to; index++)
@@ -155,7 +153,7 @@ export class Log {
     return bytes
   }
 
-  /** Up to where entries can go so that those behind have at most so many bytes. */
+  /** `endOfSurplus` returns the index to compact to, so that at most `bytesMax` bytes remain. */
   endOfSurplus(bytesMax: number): number {
     let index = this.last
     for (let bytes = 0; index > this.#offset; index--) {
@@ -165,7 +163,7 @@ export class Log {
     return index
   }
 
-  /** Where the logs can agree at best, given that the other has `term` at `index`: skips whole terms of ours. */
+  /** `agreement` returns the last index that can match a log with `term` at `index`. It skips whole terms of ours. */
   agreement(index: number, term: number): number {
     let at = Math.min(index, this.last)
     while (at > this.#offset && this.termOf(at) > term) at -= 1
@@ -179,8 +177,8 @@ export class Log {
   }
 
   /**
-   * Takes a leader's entries that follow `index`; where ours contradict them, ours go, with all behind them (paper,
-   * 5.3). Entries that are there already stay, so that a late message removes nothing.
+   * Takes a leader's entries that follow `index`; where ours contradict them, it removes ours and all after them
+   * (paper, 5.3). Entries that are there already stay, so that a late message removes nothing.
    *
    * @returns up to where the logs agree now, or `NO_TERM` when they do not agree at `index`
    */
@@ -208,7 +206,7 @@ export class Log {
     this.#writes.cut(from - 1)
   }
 
-  /** Commits up to `index`; false when that is old. */
+  /** Commits up to `index`; false when it was committed already. */
   commit(index: number): boolean {
     if (index <= this.committed) return false
     if (index > this.last)
@@ -220,7 +218,7 @@ export class Log {
     return true
   }
 
-  /** What is to be applied next: committed and durable here. */
+  /** `nextToApply` returns the next entries that are both committed and durable here. */
   nextToApply(bytesMax: number): Entry[] {
     const to = Math.min(this.committed, this.stable)
     if (to <= this.handed) return []
@@ -258,7 +256,7 @@ export class Log {
     return snapshot
   }
 
-  /** Opens a write that holds all that was taken; its number. */
+  /** `startWrite` opens a write for everything taken so far, and returns its number. */
   startWrite(): number {
     return this.#writes.start(this.taken)
   }

@@ -6,28 +6,30 @@ import { becomeFollower } from './roles.ts'
 import type { Configuration, Entry, HardState, MemberId } from './types.ts'
 
 /**
- * One step from a configuration to the next. Steps of one member keep the majorities of both sharing a voter.
+ * `ChangeKind` names one step between configurations. A step changes one member, so the old and new majorities always
+ * share a voter.
  *
- * A change takes effect when it is applied. So a voter that fell before it heard of the commit counts by the old
- * configuration, and may need the vote of who is no voter any more. Therefore a voter that is to go is made a learner
- * first (`demote`) and goes (`remove`) when that is applied; both steps are the host's to propose, duty 16. Why nobody
- * is needed any more when it goes: the leader proposes the second step only after it has applied the first one, so
- * every message with the second tells of the first one's commit, and whoever has the second durably has that commit
- * durably too. Once the second is committed, a majority of the voters knows the new configuration for good, and among
- * any majority of them who has the best log is one of these, and wins by the votes of those that are left. Until then
- * the learner is there, votes when it is asked, and tells who asks it of the commit (`learnCommit` in `election.ts`).
+ * A change takes effect when it is applied. A voter that crashed before it learned of the commit still counts by the
+ * old configuration, and may need the vote of a former voter. A leaving voter therefore first becomes a learner
+ * (`demote`), and is removed (`remove`) once that is applied. The host proposes both steps (duty 16).
+ *
+ * The member is no longer needed after `remove`. The leader proposes it only after applying `demote`, so every message
+ * that carries `remove` also carries the commit of `demote`, and a member that has stored the one durably has stored
+ * the other too. Once `remove` is committed, a majority of the voters knows the new configuration for good. In any
+ * majority, the voter with the best log is one of these, and wins with the votes of the remaining voters. Until then
+ * the learner keeps running, votes when asked, and passes the commit on to candidates (`learnCommit` in `election.ts`).
  */
 export type ChangeKind = 'addVoter' | 'addLearner' | 'promote' | 'remove' | 'demote'
 
-/** A change of members as it stands in the log. */
+/** A change of members as it is stored in the log. */
 export interface MembershipChange {
   kind: ChangeKind
   member: MemberId
-  /** For the host: addresses and whatever else it keeps of a member. */
+  /** The host's data about the member, such as its addresses. */
   context: Uint8Array
 }
 
-/** `nextConfiguration` gives what a change makes of a configuration; a sentence when it cannot be made. */
+/** `nextConfiguration` returns the configuration after a change, or the reason why the change is invalid. */
 export function nextConfiguration(now: Configuration, change: MembershipChange): Configuration | string {
   const { kind, member } = change
   const isVoter = now.voters.includes(member)
@@ -56,35 +58,35 @@ export function nextConfiguration(now: Configuration, change: MembershipChange):
 }
 
 /**
- * Takes up a committed change, on every member when it applies the entry. A change that cannot be made changes
- * nothing, on any member; the answer says why.
+ * `applyConfiguration` runs on every member when it applies a committed change. An invalid change has no effect on any
+ * member, and the result gives the reason.
  */
 export function applyConfiguration(core: Core, change: MembershipChange): string | undefined {
   const next = nextConfiguration(core.configuration, change)
   if (typeof next === 'string') return next
   core.setConfiguration(next)
   if (core.role !== 'leader') {
-    // A leader that is none any more needs no protection from an election.
+    // A removed or demoted leader needs no protection from an election.
     const leaves = change.kind === 'remove' || change.kind === 'demote'
     if (leaves && change.member === core.leader) becomeFollower(core, core.term, '')
     return undefined
   }
   const own = core.progress.get(core.id)
   if (own?.voter !== true) {
-    // It has led up to its own end (paper, section 6); the others have been told of the commit.
+    // The leader has led until its own removal (paper, section 6), and has sent the commit to the others.
     nameSuccessor(core)
     becomeFollower(core, core.term, '')
     return undefined
   }
   if (core.progress.get(core.transferee)?.voter !== true) core.transferee = ''
-  // A smaller majority may hold more.
+  // A smaller majority may already hold more entries, so the commit index can advance.
   advanceCommit(core)
   confirmReads(core)
   core.appendsDue = true
   return undefined
 }
 
-/** Spares the cluster an election timeout, where somebody has all that there is. */
+/** `nameSuccessor` saves the cluster an election timeout if an active voter has the whole log. */
 function nameSuccessor(core: Core): void {
   const { voters, log, outbox } = core
   const successor = voters.find(({ active, match }) => active && match === log.last)
@@ -95,8 +97,8 @@ function nameSuccessor(core: Core): void {
 export type Founder = Pick<MembershipChange, 'member' | 'context'>
 
 /**
- * `foundingLog` gives what every founding member of a cluster starts with, and has made durable before: a log that adds all of
- * them, as if a leader of term 1 had committed it. Thus who joins later and gets the log from its start finds them there.
+ * `foundingLog` returns the log that every founder makes durable before it starts. The log adds all founders, as if a
+ * leader of term 1 had committed it, so a member that joins later and replays the log learns of them.
  *
  * @param founders in the same order on every member
  */
@@ -113,7 +115,7 @@ export function foundingLog(founders: readonly Founder[]): { hardState: HardStat
 }
 
 const VERSION = 1
-/** Place + 1 is the tag in the log: never reorder, only add at the end. */
+/** The index + 1 is the tag in the log: never reorder, only add at the end. */
 const KINDS: readonly ChangeKind[] = ['addVoter', 'addLearner', 'promote', 'remove', 'demote']
 
 /** The data of a `config` entry: version, kind, member, length and bytes of the context. */

@@ -1,7 +1,7 @@
 import type { Entry, MemberId, Snapshot } from './types.ts'
 
 /**
- * `MessageType` is what members tell each other.
+ * `MessageType` lists the messages between members.
  *
  * | type | from → to | fields beside `term` |
  * |---|---|---|
@@ -46,7 +46,7 @@ export interface Message {
   hintTerm: number
   context: number
   reject: boolean
-  /** Shared with the log of who made it: never to be changed. */
+  /** Shared with the sender's log, so they must never be changed. */
   entries: readonly Entry[]
   snapshot: Snapshot | undefined
 }
@@ -56,7 +56,7 @@ export function isAnswer(type: MessageType): boolean {
   return type.endsWith('Answer')
 }
 
-/** Marks an append that only tells of the commit: an answer would tell nothing new. */
+/** `QUIET` marks an append that only carries the commit index, and so needs no answer. */
 export const QUIET = 1
 
 const NO_ENTRIES: readonly Entry[] = []

@@ -19,7 +19,7 @@ export class Outbox {
     push(this.#now, message)
   }
 
-  /** Sends when all that the member knows now is durable. */
+  /** `promise` sends a message once the member's current state is durable. */
   promise(message: Message): void {
     push(this.#next, message)
   }
@@ -71,8 +71,8 @@ export class Outbox {
 const NOTHING: readonly Message[] = []
 
 /**
- * An acknowledgement takes the place of the one before it, which has not gone and says less: a follower that gets ten
- * appends during one sync answers once.
+ * `push` merges an acknowledgement into the unsent one before it, so a follower that gets ten appends during one sync
+ * answers once.
  */
 function push(messages: Message[], message: Message): void {
   const before = messages[messages.length - 1]

@@ -13,13 +13,13 @@ import type { MemberId } from './types.ts'
  *       ▲   refused, unreachable                    │
  *       └───────────────────────────────────────────┘ received, or failed
  *
- * - probe: it is unknown where the logs part; one message, then wait for its answer or for a heartbeat's.
+ * - probe: it is unknown where the logs diverge; one message, then wait for its answer or for a heartbeat's.
  * - replicate: the logs agree; messages follow one another without waiting, up to the window.
  * - snapshot: a snapshot is on its way; nothing else is sent.
  */
 export type ProgressState = 'probe' | 'replicate' | 'snapshot'
 
-/** `Progress` is what the leader knows of one member, itself included. Invariant: `match < next`. */
+/** `Progress` holds the leader's view of one member, itself included. Invariant: `match < next`. */
 export class Progress {
   readonly id: MemberId
   voter: boolean
@@ -28,15 +28,15 @@ export class Progress {
   match = 0
   /** The next entry to send. */
   next: number
-  /** The commit it was last told. */
+  /** The commit index last sent to the member. */
   commitTold = 0
   /** Where the snapshot on its way ends; 0 in the other states. */
   snapshotIndex = 0
-  /** Whether it was heard since the leader last looked (check-quorum). */
+  /** Whether the member has answered since the leader's last quorum check. */
   active = false
   /** A probe is unanswered. */
   probing = false
-  /** It must get an append, be it an empty one: its answer says where it stands. */
+  /** The member must get an append, even an empty one, because its answer shows how far its log matches. */
   wanted = false
   /** The last round of reads that it has confirmed. */
   readRound = 0
@@ -88,7 +88,7 @@ export class Progress {
     }
   }
 
-  /** Notes that the log agrees up to `index`; whether that is news. */
+  /** `acknowledged` records that the log matches up to `index`, and returns whether `match` advanced. */
   acknowledged(index: number): boolean {
     this.inflights.freeTo(index)
     if (index <= this.match) return false
@@ -98,7 +98,7 @@ export class Progress {
   }
 
   /**
-   * Notes that the append behind `refused` did not fit; false when the answer is out of date.
+   * Notes that the append after `refused` did not fit; false when the answer is out of date.
    *
    * @param agree where the logs may agree, by the follower's hint
    */
@@ -108,7 +108,7 @@ export class Progress {
       this.becomeProbe()
       return true
     }
-    // A probe goes one at a time, so an answer about another place is old.
+    // Only one probe is in flight, so an answer about another index is stale.
     if (this.state === 'snapshot' || this.next - 1 !== refused) return false
     this.next = Math.max(Math.min(refused, agree + 1), this.match + 1)
     this.probing = false

@@ -5,10 +5,11 @@ import { appendEntry } from './replication.ts'
 import type { Entry } from './types.ts'
 
 /**
- * `Proposed` is what became of a proposal. The first two say that it is on its way, not that it will be committed.
+ * `Proposed` gives the immediate result of a proposal. The first two say that it is on its way, not that it will be
+ * committed.
  *
  * - `appended`: it is in this leader's log.
- * - `forwarded`: it goes to the leader, which may refuse it without a word.
+ * - `forwarded`: it goes to the leader, which may drop it silently.
  * - `noLeader`: nobody leads as far as known.
  * - `busy`: too much is not committed yet.
  * - `transferring`: leadership is being handed over.
@@ -31,7 +32,7 @@ export function propose(core: Core, type: Entry['type'], data: Uint8Array): Prop
 function admit(core: Core, type: Entry['type'], data: Uint8Array): Proposed {
   if (core.transferee !== '') return 'transferring'
   if (type === 'config' && !mayChange(core)) return 'changePending'
-  // One entry goes always: else a long one would never.
+  // One entry is always admitted, or a large one never would be.
   const bytes = core.uncommittedBytes + data.length + ENTRY_OVERHEAD_BYTES
   if (core.uncommittedBytes > 0 && bytes > core.settings.uncommittedBytesMax) return 'busy'
   core.uncommittedBytes = bytes
@@ -49,7 +50,7 @@ function mayChange(core: Core): boolean {
   return core.changeIndex <= core.log.applied && core.hasCommittedInTerm
 }
 
-/** Leader: takes proposals that a follower hands on. A refused one is dropped: its host asks again. */
+/** Leader: takes proposals that a follower forwards. A refused one is dropped: its host asks again. */
 export function handlePropose(core: Core, message: Message): void {
   for (const { type, data } of message.entries) {
     const taken = core.role === 'leader' && admit(core, type, data) === 'appended'
@@ -57,7 +58,7 @@ export function handlePropose(core: Core, message: Message): void {
   }
 }
 
-/** Follower: hands on what was proposed since the last `ready`, in messages of `appendBytesMax`. */
+/** Follower: forwards the proposals made since the last `ready`, in messages of `appendBytesMax`. */
 export function flushForwards(core: Core): void {
   const { forwards } = core
   const { appendBytesMax } = core.settings

@@ -1,4 +1,4 @@
-/** `VoteResult` is what a vote has come to so far. */
+/** `VoteResult` gives the state of an election so far. */
 export type VoteResult = 'won' | 'lost' | 'open'
 
 /** `majority` says how many of so many voters are a majority: any two majorities share a voter. */

@@ -1,4 +1,4 @@
-/** `Settings` is what may be set on a member. The bounds keep memory and messages finite, whatever the others do. */
+/** `Settings` configures a member. The bounds keep memory and messages finite, whatever the others do. */
 export interface Settings {
   /** Ticks between two heartbeats of a leader. */
   heartbeatTicks: number
@@ -6,9 +6,12 @@ export interface Settings {
   electionTicks: number
   /** Asks whether an election could be won before it disturbs anybody (thesis, 9.6). */
   preVote: boolean
-  /** A leader that does not hear from a majority steps down; who hears from a leader gives no vote (thesis, 6.2). */
+  /**
+   * A leader that does not hear from a majority steps down; a member that hears from a leader grants no vote (thesis,
+   * 6.2).
+   */
   checkQuorum: boolean
-  /** Data of entries in one append message; one entry always goes, however long. */
+  /** Data of entries in one append message; one entry is always allowed, however long. */
   appendBytesMax: number
   /** Append messages under way to one follower. */
   inflightMessagesMax: number
@@ -16,7 +19,7 @@ export interface Settings {
   inflightBytesMax: number
   /** Data of entries that the leader has not committed yet, and of those a follower hands on at once. */
   uncommittedBytesMax: number
-  /** Data of entries that one `Ready` hands over to be applied; one entry always goes. */
+  /** Data of entries that one `Ready` hands over to be applied; one entry is always allowed. */
   applyBytesMax: number
   /** Writes that the host has taken and not yet reported as durable. */
   writesInFlightMax: number
@@ -40,7 +43,7 @@ export const DEFAULTS: Readonly<Settings> = {
 }
 
 /**
- * The defaults with what is set.
+ * `settingsFrom` fills in the defaults.
  *
  * @throws RangeError when a number cannot work
  */

@@ -20,7 +20,7 @@ function entriesOf(terms: readonly number[], first = 1): Entry[] {
   return terms.map((term, at) => ({ term, index: first + at, type: 'normal', data: NO_DATA }))
 }
 
-/** Takes all there is, with a disk that is done at once. */
+/** `run` handles every `Ready`, with a disk that finishes at once. */
 function run(raft: Raft): Ready[] {
   const all: Ready[] = []
   while (raft.hasReady()) {

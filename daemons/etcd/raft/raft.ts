@@ -23,16 +23,16 @@
  *     saved from the index of the first one on, which may be less than what was saved before; a snapshot replaces
  *     the whole log.
  *  3. When a `Ready` has a `write` other than 0, sync, and when all up to it is durable call `persisted(write)`. The
- *     next `ready()` need not wait for that: take it, save it behind, let one sync serve many, and report the last of
- *     them only. Up to `writesInFlightMax` may be under way. Without `mustSync` the hard state tells of the commit
- *     only: it may stay in a buffer, or be left out.
+ *     next `ready()` need not wait for that: take it, save it next, let one sync serve many, and report the last of
+ *     them only. Up to `writesInFlightMax` may be under way. Without `mustSync` only the commit index has changed, so
+ *     the hard state may stay in a buffer, or be left out.
  *  4. `messages` may be sent at once, beside the write of the same `Ready`: a leader's appends travel while its own
- *     disk is at work. What must wait for the disk (votes, acknowledgements, the leader's count of its own copy) the
- *     core keeps back until `persisted` and gives out with a later `ready()`. So there is nothing to be sorted here.
- *  5. Messages may be lost, repeated, and come in another order; in order is faster. Tell of what was surely lost with
+ *     disk is at work. The core holds back everything that depends on the disk (votes, acknowledgements, the leader's
+ *     count of its own copy) until `persisted`, and returns it from a later `ready()`. The host need not sort messages.
+ *  5. Messages may be lost, repeated, and come in another order; in order is faster. Report known losses with
  *     `unreachable`. Drop messages of another cluster, and those for another member.
- *  6. A write or sync that fails is the end: end the process without `persisted`, without another try. What the disk
- *     holds then is unknown (a failed fsync forgets), and only a fresh start, which reads it, finds out.
+ *  6. A failed write or sync is fatal: exit without `persisted` and without a retry. The disk's contents are then
+ *     unknown (a failed fsync drops data), and only a restart, which reads them, finds out.
  *  7. Apply `committed` in order, each entry once; all of it is durable here already. Then `applied(index)`. Between
  *     the two may be any number of turns. An entry of type `config` is decoded (`decodeChange`) and given to
  *     `applyConfiguration` at its place, before `applied` of it: on every member, or on none if the host's own rules
@@ -47,26 +47,26 @@
  *     it has all of it.
  * 11. A read waits for its `ReadState`, then until `index` is applied, then reads what is applied. `READ_LOST` as
  *     index: ask again. Reads have numbers that the host does not use twice at a time.
- * 12. A proposal has no answer but its being applied. One that was refused, dropped by the leader, or lost with it,
- *     never is; so the host marks its proposals, waits with a limit, and may propose again if it then takes care that
- *     what is applied twice counts once.
- * 13. At a restart give back what was saved: hard state, the newest snapshot's meta, the entries behind it, and the
- *     configuration as of `applied`. Committed entries behind `applied` come again. Of what was not reported as
- *     `persisted` the disk may hold the beginning. Make durable first what was read: who was killed, while the
- *     machine went on, finds entries that are in the page cache only, and the core takes all it is given as durable.
- * 14. The founding members of a cluster start with the log of `foundingLog`, saved before, and an empty
- *     configuration, like one that is added later, which starts with an empty log and waits. So all build the
- *     configuration from the same entries. (A configuration that is given and in neither log nor snapshot is known
- *     only to those to whom it was given: whoever joins and gets the log from its start would never learn of it.)
- *     Ids are not used again: a member that lost its disk comes back under another one.
+ * 12. A proposal is acknowledged only by being applied. That never happens if it was refused, dropped by the leader or
+ *     lost with it. The host therefore tags its proposals and waits with a timeout. It may propose again if it makes
+ *     sure that a duplicate counts once.
+ * 13. At a restart give back what was saved: hard state, the newest snapshot's meta, the entries after it, and the
+ *     configuration as of `applied`. Committed entries after `applied` come again. The disk may hold a prefix of the
+ *     writes not reported as `persisted`. First sync the data that was read: a process that was killed while the
+ *     machine kept running finds entries that are only in the page cache, and the core treats all its input as durable.
+ * 14. The founding members of a cluster start with the log of `foundingLog`, saved before, and an empty configuration,
+ *     like one that is added later, which starts with an empty log and waits. So all build the configuration from the
+ *     same entries. (A configuration that is given and in neither log nor snapshot is known only to those to whom it
+ *     was given: a member that joins and gets the log from its start would never learn of it.) Ids are not used again:
+ *     a member that lost its disk comes back under another one.
  * 15. `campaign()` spares a fresh single member the first timeout.
- * 16. To remove a voter, propose `demote` of it, and when that is applied, `remove`: whoever leads then sees to it, as
- *     who has asked may be gone. The member may end when the second is applied. (`ChangeKind` in `membership.ts` tells
+ * 16. To remove a voter, propose `demote` of it, and when that is applied, `remove`: the current leader does that, as
+ *     the requester may be gone. The member may end when the second is applied. (`ChangeKind` in `membership.ts` tells
  *     why. `remove` of a voter at once is for a cluster whose other members are lost.)
  *
- * Why several writes may be under way, and what that costs: an acknowledgement speaks of the moment at which it was
- * made. Kept back until its write is durable, it is the same as one that travelled slowly. What it must not do is to
- * be given out for a write that only looks like its own; `writes.ts` tells how that could be.
+ * Several writes may be in flight because an acknowledgement describes the moment at which it was made. Holding it back
+ * until its write is durable is the same as a slow delivery. It must never be released by a write that only resembles
+ * its own; `writes.ts` shows how that could happen.
  */
 
 import { invariant } from './assert.ts'
@@ -83,14 +83,14 @@ import { step, tick } from './step.ts'
 import { type Transfer, transfer } from './transfer.ts'
 import type { Configuration, MemberId, Snapshot } from './types.ts'
 
-/** `MemberProgress` is what the leader knows of a member, for people and metrics. */
+/** `MemberProgress` holds the leader's view of a member, for people and metrics. */
 export interface MemberProgress {
   id: MemberId
   voter: boolean
   state: ProgressState
   match: number
   next: number
-  /** Whether it was heard of late. */
+  /** Whether the member has answered recently. */
   active: boolean
 }
 
@@ -101,7 +101,7 @@ export class Raft {
 
   /**
    * @throws RangeError for settings that cannot work
-   * @throws InvariantError when what the disk gave back cannot be: entries missing or committed ones lost
+   * @throws InvariantError when the saved state is impossible: entries missing or committed ones lost
    */
   constructor(options: RaftOptions) {
     this.#core = new Core(options)
@@ -113,7 +113,7 @@ export class Raft {
     tick(this.#core)
   }
 
-  /** A message has come, from whomever, however old. */
+  /** `step` handles a message from any sender, however old. */
   step(message: Message): void {
     step(this.#core, message)
   }
@@ -128,7 +128,7 @@ export class Raft {
     return propose(this.#core, 'config', encodeChange(change))
   }
 
-  /** A committed change takes effect. The answer says why it changes nothing, the same on every member. */
+  /** `applyConfiguration` applies a committed change, or returns why it is invalid, the same on every member. */
   applyConfiguration(change: MembershipChange): string | undefined {
     return applyConfiguration(this.#core, change)
   }
@@ -160,7 +160,7 @@ export class Raft {
     return hasReady(this.#core, this.#given)
   }
 
-  /** All there is to be done since the last time. */
+  /** `ready` returns all work that has accumulated since the last call. */
   ready(): Ready {
     return takeReady(this.#core, this.#given)
   }
@@ -188,17 +188,17 @@ export class Raft {
     this.#core.log.compact(index)
   }
 
-  /** Up to where `compact` has to go for the log to keep at most so many bytes; what it forgets is for the host to say. */
+  /** `endOfSurplus` returns how far to `compact` to keep at most `bytesMax` bytes. The host decides whether to. */
   endOfSurplus(bytesMax: number): number {
     return this.#core.log.endOfSurplus(bytesMax)
   }
 
-  /** Messages to this member are being lost. */
+  /** Messages to member `id` are being lost. */
   unreachable(id: MemberId): void {
     reportUnreachable(this.#core, id)
   }
 
-  /** The snapshot to this member has arrived, or has not. */
+  /** `snapshotSent` reports whether the snapshot reached member `id`. */
   snapshotSent(id: MemberId, received: boolean): void {
     reportSnapshot(this.#core, id, received)
   }
@@ -219,7 +219,7 @@ export class Raft {
     return this.#core.vote
   }
 
-  /** Who leads as far as known, or ''. */
+  /** The known leader, or ''. */
   get leader(): MemberId | '' {
     return this.#core.leader
   }
@@ -250,7 +250,7 @@ export class Raft {
     return this.#core.log.stable
   }
 
-  /** To whom this leader is handing over, or ''. */
+  /** The target of this leader's transfer, or ''. */
   get transferee(): MemberId | '' {
     return this.#core.transferee
   }

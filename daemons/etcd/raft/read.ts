@@ -37,7 +37,7 @@ function answer(core: Core, from: MemberId | '', context: number, index: number)
   core.outbox.send(message)
 }
 
-/** Leader: a follower asks for its reads. Too many at a time, or asked of the wrong one: it will ask again. */
+/** Leader: handles a follower's read request. A busy member or a non-leader drops it, and the follower retries. */
 export function handleReadIndex(core: Core, message: Message): void {
   if (core.role === 'leader' && !core.reads.full) takeRead(core, message.from, message.context)
 }
@@ -48,7 +48,7 @@ export function flushReads(core: Core): void {
   if (core.role === 'leader' && reads.hasFresh) {
     reads.startRound()
     confirmReads(core)
-    // Alone it has confirmed itself already.
+    // A single voter has already confirmed the round itself.
     if (reads.roundWaited > 0) sendHeartbeats(core)
   } else if (reads.hasAsking) {
     const message = core.message('readIndex', core.leader)

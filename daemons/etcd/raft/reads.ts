@@ -27,7 +27,7 @@ interface Question {
   ticks: number
 }
 
-/** Questions are numbered upwards from anywhere below. */
+/** Question numbers count up from a random start below this bound. */
 const QUESTION_START_MAX = 2 ** 52
 
 /**
@@ -107,7 +107,7 @@ export class Reads {
     this.#early = []
   }
 
-  /** Leader: starts a round for what is fresh; its number. */
+  /** Leader: starts a round for the fresh reads, and returns its number. */
   startRound(): number {
     this.round += 1
     for (const read of this.#fresh) {
@@ -118,7 +118,7 @@ export class Reads {
     return this.round
   }
 
-  /** Leader: a majority has confirmed the round; the reads of others, for the leader to answer. */
+  /** Leader: completes the rounds that a majority confirmed. It returns the followers' reads, to be answered. */
   confirm(round: number): readonly Request[] {
     let count = 0
     while (count < this.#rounds.length && this.#rounds[count]!.round <= round) count += 1
@@ -136,7 +136,7 @@ export class Reads {
     this.#asking.push(context)
   }
 
-  /** Follower: one question for all that wait; its number. */
+  /** Follower: groups all waiting reads into one question, and returns its number. */
   ask(): number {
     this.#question += 1
     this.#questions.push({ context: this.#question, reads: this.#asking, ticks: 0 })
@@ -181,7 +181,7 @@ export class Reads {
     }
   }
 
-  /** What the host gets next. */
+  /** `takeDone` returns the finished reads for the host. */
   takeDone(): readonly ReadState[] {
     if (this.#done.length === 0) return NOTHING
     const done = this.#done

@@ -7,7 +7,7 @@ import { countOwn, flushAppends } from './replication.ts'
 import { step } from './step.ts'
 import type { Entry, HardState, Snapshot } from './types.ts'
 
-/** `Ready` is what the host has to do now. The duties are numbered in `raft.ts`. */
+/** `Ready` lists the work that the host has to do now. The duties are numbered in `raft.ts`. */
 export interface Ready {
   /** To be reported to `persisted` when all of this `Ready` that is to be saved is durable; 0: nothing to report. */
   write: number
@@ -27,7 +27,7 @@ export interface Ready {
   mustSync: boolean
 }
 
-/** The hard state that the host has been given last; decides what is news. */
+/** `Given` holds the hard state last given to the host, to detect changes. */
 export interface Given {
   hardState: HardState
 }
@@ -45,7 +45,7 @@ export function hasReady(core: Core, given: Given): boolean {
   return log.hasToWrite || mustSave(core, given) || given.hardState.commit !== log.committed
 }
 
-/** All that is to be done since the last time. */
+/** `takeReady` returns all work that has accumulated since the last call. */
 export function takeReady(core: Core, given: Given): Ready {
   flush(core)
   const { log, outbox, reads } = core
@@ -87,13 +87,13 @@ export function finishWrites(core: Core, write: number): void {
   for (const message of core.outbox.release(write)) keepPromise(core, message)
 }
 
-/** What was promised holds now. A candidate promises its own vote to itself. */
+/** `keepPromise` sends a message whose state is now durable. A candidate's own vote goes to itself. */
 function keepPromise(core: Core, message: Message): void {
   if (message.to === core.id) step(core, message)
   else core.outbox.send(message)
 }
 
-/** What came together since the last `ready` goes out together. */
+/** `flush` batches everything queued since the last `ready`. */
 function flush(core: Core): void {
   flushReads(core)
   if (core.role === 'leader') {

@@ -20,8 +20,8 @@ export function countOwn(core: Core, index: number): void {
 }
 
 /**
- * Leader: commits what a majority holds durably, if it is of the leader's own term; older entries are committed by
- * what follows them only (paper, 5.4.2 and figure 8).
+ * Leader: commits what a majority holds durably, if it is of the leader's own term; older entries are committed only
+ * through later ones (paper, 5.4.2 and figure 8).
  */
 export function advanceCommit(core: Core): void {
   const { log } = core
@@ -34,7 +34,7 @@ export function advanceCommit(core: Core): void {
   core.appendsDue = true
 }
 
-/** Leader: sends all that may go: new entries as far as the windows reach, and news of the commit. */
+/** Leader: sends new entries as far as the windows allow, and the new commit index. */
 export function flushAppends(core: Core): void {
   core.appendsDue = false
   for (const progress of core.progress.values()) {
@@ -45,7 +45,7 @@ export function flushAppends(core: Core): void {
   }
 }
 
-/** Sends the next append if one may go and says something new; whether another one may follow. */
+/** `sendAppend` sends the next append if it is allowed and useful. It returns whether another may follow. */
 function sendAppend(core: Core, progress: Progress): boolean {
   if (progress.paused) return false
   const { log } = core
@@ -81,7 +81,7 @@ export function handleAppend(core: Core, message: Message): void {
   const { log } = core
   const answer = core.message('appendAnswer', message.from)
   if (message.index < log.committed) {
-    // An old message. What is committed agrees, so that is what may be said.
+    // The message is old. Committed entries always match, so the commit index is safe to acknowledge.
     answer.index = log.committed
     core.outbox.promise(answer)
     return
@@ -96,7 +96,7 @@ export function handleAppend(core: Core, message: Message): void {
     core.outbox.send(answer)
     return
   }
-  // What follows `agreed` in our log is not compared yet, so the leader's commit does not speak of it.
+  // Our entries after `agreed` have not been compared yet, so the leader's commit index does not cover them.
   log.commit(Math.min(message.commit, agreed))
   if (message.context === QUIET) return
   answer.index = agreed
@@ -127,14 +127,14 @@ export function handleAppendAnswer(core: Core, message: Message): void {
   continueTransfer(core, progress)
 }
 
-/** The logs agree now, so entries may follow one another. */
+/** `resume` returns to pipelined replication once the logs agree. */
 function resume(core: Core, progress: Progress, index: number): void {
   if (progress.state === 'replicate' || index < progress.match) return
   // A snapshot under way is needed no more as soon as the log can go on from there.
   if (progress.state === 'probe' || progress.match >= core.log.first - 1) progress.becomeReplicate()
 }
 
-/** Leader: says that it is there, how far all may commit, and which round of reads waits. */
+/** Leader: sends heartbeats with each follower's safe commit index and the pending round of reads. */
 export function sendHeartbeats(core: Core): void {
   core.heartbeatElapsed = 0
   const context = core.reads.roundWaited

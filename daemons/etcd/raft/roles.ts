@@ -5,7 +5,7 @@ import type { MemberId } from './types.ts'
 
 const NO_DATA = new Uint8Array(0)
 
-/** Follows whoever leads `term`; '' as long as that is unknown. */
+/** `becomeFollower` follows the leader of `term`. `leader` is '' while it is unknown. */
 export function becomeFollower(core: Core, term: number, leader: MemberId | ''): void {
   invariant(term >= core.term, `term ${term} came after ${core.term}`)
   // A read belongs to the leader that was asked.
@@ -55,13 +55,13 @@ export function becomeLeader(core: Core): void {
   }
   // Its own copy counts as far as it is durable, no further: the disk may still be at work for an older term.
   countOwn(core, log.stable)
-  // Whether one of these is committed is not known yet; until the last one is applied there may be no further change.
+  // These entries may or may not be committed. No further change is allowed until the last one in them is applied.
   core.changeIndex = log.lastChange(log.applied, log.last)
   core.uncommittedBytes = log.bytesOf(log.committed, log.last)
   appendEntry(core, 'normal', NO_DATA)
 }
 
-/** Forgets what belongs to a term or a role. */
+/** `leaveTerm` resets the state that belongs to a term or a role. */
 function leaveTerm(core: Core, term: number): void {
   if (term !== core.term) {
     core.term = term

@@ -4,9 +4,9 @@ import type { Message } from './message.ts'
 import type { Progress } from './progress.ts'
 import type { MemberId, Snapshot } from './types.ts'
 
-/** Leader: the follower needs entries that are forgotten, so it gets the snapshot that replaced them. */
+/** Leader: the follower needs compacted entries, so it gets the snapshot that replaced them. */
 export function sendSnapshot(core: Core, progress: Progress): void {
-  // It is large: not to somebody who has not been heard of late.
+  // A snapshot is large, so it goes only to a member that has answered recently.
   if (!progress.active) return
   const { snapshot } = core
   invariant(
@@ -34,7 +34,7 @@ export function handleSnapshot(core: Core, message: Message): void {
   core.outbox.promise(answer)
 }
 
-/** `isWanted` tells whether it holds more than is committed here. This member may be missing in it: it was added later. */
+/** `isWanted` tells whether a snapshot is ahead of this log. It need not list this member, which may be newer. */
 function isWanted(core: Core, { meta }: Snapshot): boolean {
   const { log } = core
   if (meta.index <= log.committed) return false
@@ -52,12 +52,12 @@ export function reportSnapshot(core: Core, id: MemberId, received: boolean): voi
   if (core.role !== 'leader' || progress?.state !== 'snapshot') return
   if (!received) progress.snapshotIndex = 0
   progress.becomeProbe()
-  // The follower's answer or its next heartbeat's says when to go on: at once it would ask for the same again.
+  // The leader waits for the next append or heartbeat answer. Probing at once would trigger the same snapshot again.
   progress.probing = true
   core.appendsDue = true
 }
 
-/** Leader, from the host: messages to this member are being lost. What is under way is not waited for. */
+/** Leader, from the host: messages to member `id` are being lost, so it stops waiting for those in flight. */
 export function reportUnreachable(core: Core, id: MemberId): void {
   const progress = core.progress.get(id)
   if (core.role !== 'leader' || progress?.state !== 'replicate') return

@@ -30,7 +30,7 @@ t.test('a seed repeats its run', t => {
   t.end()
 })
 
-/** Those that need a rarer chain of events than a few seconds bring; test/sim finds them. */
+/** These bugs need a rarer chain of events than a few seconds produce. test/sim finds them. */
 const RARE = ['voteTellsNothing']
 const SEEDS_MAX = 1000
 

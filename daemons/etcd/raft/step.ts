@@ -24,7 +24,7 @@ import { handleSnapshot } from './snapshot.ts'
 import { TRANSFER } from './transfer.ts'
 import type { MemberId } from './types.ts'
 
-/** One tick of the clock: heartbeats of a leader, patience of everybody else. */
+/** `tick` drives a leader's heartbeats and the other members' election timeouts. */
 export function tick(core: Core): void {
   const { settings } = core
   core.electionElapsed += 1
@@ -36,7 +36,7 @@ export function tick(core: Core): void {
     }
     if (core.electionElapsed < core.timeoutTicks) return
     core.electionElapsed = 0
-    // Who may not campaign has lost its leader all the same: it must not go on keeping its vote from others for it.
+    // A member that may not campaign must still forget the lost leader, or it would keep refusing votes to others.
     if (core.leader !== '' && !mayCampaign(core)) becomeFollower(core, core.term, '')
     campaign(core, settings.preVote ? 'preVote' : 'vote')
     return
@@ -44,14 +44,14 @@ export function tick(core: Core): void {
   core.heartbeatElapsed += 1
   if (core.electionElapsed >= settings.electionTicks) {
     core.electionElapsed = 0
-    // Who was to take over has not done so.
+    // The transfer target has not taken over in time.
     core.transferee = ''
     if (settings.checkQuorum) checkQuorum(core)
   }
   if (core.role === 'leader' && core.heartbeatElapsed >= settings.heartbeatTicks) sendHeartbeats(core)
 }
 
-/** One message, from whomever. */
+/** `step` handles one message from any sender. */
 export function step(core: Core, message: Message): void {
   if (message.term === 0) {
     stepTermless(core, message)
@@ -63,7 +63,7 @@ export function step(core: Core, message: Message): void {
   }
 }
 
-/** Messages between a member and whom it takes for the leader. The term does not matter to them. */
+/** `stepTermless` handles messages between a member and its presumed leader, for which the term does not matter. */
 function stepTermless(core: Core, message: Message): void {
   if (message.type === 'propose') handlePropose(core, message)
   else if (message.type === 'readIndex') handleReadIndex(core, message)
@@ -71,9 +71,9 @@ function stepTermless(core: Core, message: Message): void {
 }
 
 /**
- * An old leader or candidate is told of the term, and steps down. Without that a member with a newer term than all
- * others, which hears their leader and may not disturb it (pre-vote, check-quorum), would stay apart; and a candidate
- * would run behind the terms of one that counts by an older configuration and does not ask it.
+ * `answerOld` sends the current term to a stale leader or candidate, which then steps down. Otherwise a member with a
+ * newer term than all others would stay isolated, since it may not disturb their leader (pre-vote, check-quorum). A
+ * candidate would also keep trailing the terms of a member that has an older configuration and never asks it.
  */
 function answerOld(core: Core, { type, from }: Message): void {
   const answerType = ANSWERS_TO_OLD[type]
@@ -92,14 +92,14 @@ const ANSWERS_TO_OLD: { readonly [type in MessageType]?: MessageType } = {
   preVote: 'preVoteAnswer',
 }
 
-/** A newer term: follow it, unless somebody who does not hear the leader disturbs us who do. */
+/** `takeUpTerm` adopts a newer term, but ignores a candidate while this member still hears from the leader. */
 function takeUpTerm(core: Core, message: Message): boolean {
   const { type, from, term } = message
   if (type === 'vote' || type === 'preVote') {
     const hearsLeader = core.leader !== '' && core.electionElapsed < core.settings.electionTicks
     if (core.settings.checkQuorum && hearsLeader && message.context !== TRANSFER) return false
   }
-  // Nobody has opened that term yet: it is asked whether it may be.
+  // A pre-vote only asks about that term. No member has started it yet.
   if (type === 'preVote' || (type === 'preVoteAnswer' && !message.reject)) return true
   const ofLeader = type === 'append' || type === 'heartbeat' || type === 'snapshot'
   becomeFollower(core, term, ofLeader ? from : '')
@@ -145,7 +145,7 @@ function stepInTerm(core: Core, message: Message): void {
   }
 }
 
-/** The leader of this term speaks: it is followed, also by who would have led. */
+/** `hearLeader` follows the leader of this term, even if this member was a candidate. */
 function hearLeader(core: Core, message: Message): void {
   if (core.role === 'leader') throw twoLeaders(core.term, core.id, message.from)
   if (core.role !== 'follower' || core.leader !== message.from) {

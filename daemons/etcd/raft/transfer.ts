@@ -2,10 +2,10 @@ import type { Core } from './core.ts'
 import type { Progress } from './progress.ts'
 import type { MemberId } from './types.ts'
 
-/** Marks a vote that the leader itself has asked for: nobody need protect it. */
+/** `TRANSFER` marks an election that the leader requested, so voters need not protect the leader from it. */
 export const TRANSFER = 1
 
-/** `Transfer` is what became of the wish to hand over leadership. */
+/** `Transfer` gives the result of a request to hand over leadership. */
 export type Transfer = 'started' | 'notLeader' | 'notVoter' | 'alreadyLeader'
 
 /**

@@ -1,8 +1,8 @@
 /**
- * What a replicated log is made of: the words that core, log on disk and store share.
+ * The types of the replicated log, shared by the core, the log on disk and the store.
  *
- * Terms and indexes are safe integers; 0 means "before the first". Bytes are never copied and never changed: who
- * hands over a `Uint8Array` gives it away.
+ * Terms and indexes are safe integers; 0 means "before the first". Bytes are never copied and never changed: passing a
+ * `Uint8Array` transfers its ownership.
  */
 
 /** A member's 64 bits as lower-case hex without padding. Never empty: '' where one may be missing means nobody. */
@@ -16,22 +16,22 @@ export interface Entry {
   data: Uint8Array
 }
 
-/** `HardState` is what a member must find again after a crash, beside its entries (paper, figure 2: persistent state). */
+/** `HardState` must survive a crash, along with the entries (paper, figure 2: persistent state). */
 export interface HardState {
   term: number
-  /** Whom this member voted for in this term. */
+  /** The candidate that this member voted for in this term. */
   vote: MemberId | ''
   /** Saved for a faster start only; it may be older than what was committed. */
   commit: number
 }
 
-/** `Configuration` is who belongs to the cluster. Learners receive the log and do not vote. No id stands in both. */
+/** `Configuration` lists the members. Learners receive the log and do not vote. No id is in both lists. */
 export interface Configuration {
   voters: MemberId[]
   learners: MemberId[]
 }
 
-/** `SnapshotMeta` says where a snapshot stands in the log: it replaces everything up to and including `index`. */
+/** `SnapshotMeta` gives a snapshot's position in the log: it replaces everything up to and including `index`. */
 export interface SnapshotMeta {
   term: number
   index: number

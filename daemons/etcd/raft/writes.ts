@@ -1,10 +1,10 @@
 import { invariant } from './assert.ts'
 
 /**
- * The writes that the host has taken and not yet reported as durable, oldest first. For each, the last index that it
- * makes durable. They finish in order, several at once when they shared a sync.
+ * `Writes` tracks the writes that the host has taken and not yet reported as durable, oldest first, each with the last
+ * index that it makes durable. They finish in order, several at once when they shared a sync.
  *
- * Why a write's index is cut when the log is: otherwise an entry could count as durable that is not.
+ * A write's index is cut when the log is truncated. Otherwise an entry could wrongly count as durable:
  *
  * 1. Write 1 takes entry 5 of term 2.
  * 2. A leader of term 3 replaces it: write 2 takes entry 5 of term 3.
@@ -27,7 +27,7 @@ export class Writes {
     return this.#latest
   }
 
-  /** Takes the next write, which makes the log durable up to `last`; its number. */
+  /** `start` registers a write that makes the log durable up to `last`, and returns its number. */
   start(last: number): number {
     this.#latest += 1
     this.#numbers.push(this.#latest)
@@ -40,7 +40,7 @@ export class Writes {
     for (let at = 0; at < this.#lasts.length; at++) this.#lasts[at] = Math.min(this.#lasts[at]!, last)
   }
 
-  /** All up to `number` are durable; the last index that this makes durable. */
+  /** `finish` completes all writes up to `number`, and returns the last index that they make durable. */
   finish(number: number): number {
     invariant(number <= this.#latest, `write ${number} was reported as durable and never taken`)
     let durable = 0

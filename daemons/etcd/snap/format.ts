@@ -29,10 +29,10 @@ const ID_BYTES = 8
 /** Most bytes of the body of a header. */
 export const HEADER_BODY_BYTES_MAX = BODY_START_BYTES + MEMBERS_MAX * ID_BYTES
 
-/** `SnapshotFormatError` is what a snapshot file says is not what it should: damaged, cut off, or no snapshot. */
+/** `SnapshotFormatError` reports a file that is damaged, truncated or not a snapshot. */
 export class SnapshotFormatError extends Error {}
 
-/** A header; its checksum, at byte 12, is where the first chunk's begins. */
+/** `encodeHeader` builds the header. Its checksum, at byte 12, seeds that of the first chunk. */
 export function encodeHeader(meta: SnapshotMeta): Uint8Array {
   const { voters, learners } = meta.configuration
   const members = voters.length + learners.length
@@ -95,7 +95,7 @@ function headerChecksum(bytes: Uint8Array): number {
   return crc32c(crc32c(0, bytes, 0, 12), bytes, HEADER_START_BYTES)
 }
 
-/** `encodeChunkStart` gives what stands before the data of a chunk. Its checksum is at byte 4. */
+/** `encodeChunkStart` builds the prefix of a chunk. Its checksum is at byte 4. */
 export function encodeChunkStart(before: number, data: Uint8Array): Uint8Array {
   if (data.length < 1 || data.length > CHUNK_BYTES_MAX)
     throw new RangeError(`a chunk of ${data.length} bytes`)
@@ -105,7 +105,7 @@ export function encodeChunkStart(before: number, data: Uint8Array): Uint8Array {
   return bytes
 }
 
-/** The checksum that a chunk with this data should have behind one with `before`. */
+/** `chunkChecksum` computes a chunk's checksum, continuing from the previous checksum `before`. */
 export function chunkChecksum(before: number, start: Uint8Array, data: Uint8Array): number {
   return crc32c(crc32c(before, start, 0, 4), data)
 }

@@ -13,10 +13,10 @@ import {
   SnapshotFormatError,
 } from './format.ts'
 
-/** `ChunkReceiver` is who is given the data of a snapshot, chunk by chunk; what it throws ends the reading. */
+/** `ChunkReceiver` receives a snapshot's data chunk by chunk. Throwing ends the read. */
 export type ChunkReceiver = (data: Uint8Array) => void
 
-/** Codes of answers about what is in the file, not about the disk. */
+/** The error code for bad file contents, as opposed to disk errors. */
 const DAMAGED = 'ECORRUPT'
 
 /**
@@ -64,7 +64,7 @@ class SnapshotReader {
     })
   }
 
-  /** A chunk, or the end. A chunk is read together with the start of what follows only in the file's cache: twice. */
+  /** `#next` reads a chunk or the footer. Its first bytes are read twice, the second time from the file cache. */
   #next(): void {
     this.#read(CHUNK_START_BYTES, start => {
       const length = get32(start, 0)
@@ -96,7 +96,7 @@ class SnapshotReader {
     })
   }
 
-  /** Reads from where the reader stands; what `then` throws about the format is the answer. */
+  /** `#read` reads at the current offset. A format error that `then` throws becomes the reader's result. */
   #read(length: number, then: (bytes: Uint8Array) => void): void {
     this.#file.read(this.#offset, length, (error, bytes) => {
       if (error !== undefined) {

@@ -48,7 +48,7 @@ function save(
   return value
 }
 
-/** What the newest one says: its index and its data. */
+/** `load` returns the index and data of the newest snapshot. */
 function load(disk: MemoryDisk, store: SnapshotStore, before = ALL): [number, string] | undefined {
   const { error, value } = finish<StoredSnapshot | undefined>(disk, done => store.newest(before, done))
   if (error !== undefined) throw new Error(error.message)

@@ -8,7 +8,7 @@ import type { Mark } from '../wal/record.ts'
 import { CHUNK_BYTES_MAX, encodeChunkStart, encodeFooter, encodeHeader } from './format.ts'
 import { type ChunkReceiver, readSnapshot } from './reader.ts'
 
-/** `RETAINED` is how many snapshots are kept when nothing else is said. */
+/** The default number of snapshots to keep. */
 const RETAINED = 5
 /** Fewer are never kept: the newest may not be marked in the log yet, and if it never is, the one before it counts. */
 const RETAINED_MIN = 2
@@ -26,7 +26,7 @@ export interface SnapshotOptions {
 export interface StoredSnapshot {
   meta: SnapshotMeta
   path: string
-  /** Its chunks. The answer comes with an error when the file has changed since. */
+  /** `read` streams the chunks. It fails if the file has changed since it was checked. */
   read(receive: ChunkReceiver, done: Answer): void
 }
 
@@ -34,7 +34,7 @@ export interface StoredSnapshot {
  * The snapshots of a member in their folder. A snapshot is written under a temporary name, synced, renamed, and the
  * folder synced: a name that ends with `.snap` is a whole snapshot, or the disk has damaged it.
  *
- * Between two chunks the event loop turns, so that the world goes on while a large state is written.
+ * Between two chunks the event loop turns, so that other work continues while a large state is written.
  */
 export class SnapshotStore {
   readonly #disk: Disk
@@ -75,7 +75,7 @@ export class SnapshotStore {
    *
    * @param chunks of any length, best 64 KiB to 1 MiB, as each is a write; asked for the next one when the last is
    *   written. They must show one state, though the store goes on in between
-   * @param done answers the oldest snapshot that is kept: what the log may be released up to
+   * @param done answers the oldest snapshot that is kept: the log may be released up to it
    */
   save(meta: SnapshotMeta, chunks: Iterator<Uint8Array>, done: Answer<Mark>): void {
     if (this.#isSaving) {
@@ -113,8 +113,8 @@ export class SnapshotStore {
   }
 
   /**
-   * The newest whole snapshot, or undefined. A damaged one is renamed `.broken`, which the log is told of, and the one
-   * before it is tried.
+   * The newest whole snapshot, or undefined. A damaged one is renamed `.broken`, with a line in the operator's log, and
+   * the one before it is tried.
    *
    * @param before only one with a lower index
    */
@@ -130,8 +130,8 @@ export class SnapshotStore {
   }
 
   /**
-   * Removes the snapshots behind `index`: the log goes on without them, so it will never know them. Left there, they
-   * would count among those that are kept, and push out the ones that it does know.
+   * `removeBehind` removes the snapshots after `index`, which the log will never mark. They would otherwise count as
+   * retained, and push out the snapshots that the log does know.
    */
   removeBehind(index: number, done: Answer): void {
     this.#listed((error, files) => {
@@ -242,7 +242,7 @@ class Writer {
   readonly #header: Uint8Array
   readonly #source: Iterator<Uint8Array>
   readonly #done: (error: DiskError | undefined) => void
-  /** What is left of a chunk that is too long for one. */
+  /** The rest of a source chunk that exceeds `CHUNK_BYTES_MAX`. */
   #rest: Uint8Array | undefined
   #offset = 0
   #checksum: number
@@ -313,7 +313,7 @@ export function snapshotFile({ term, index }: Mark): string {
   return `${hex(term)}-${hex(index)}.snap`
 }
 
-/** `parseSnapshotFile` says where the snapshot of a file stands, or undefined when it is none. */
+/** `parseSnapshotFile` returns the term and index in a snapshot's file name, or undefined for other files. */
 export function parseSnapshotFile(file: string): Mark | undefined {
   const match = FILE.exec(file)
   if (match === null) return undefined

@@ -4,12 +4,12 @@ import { LISTING_CHARS_MAX, renderAction, renderEvent, renderGet } from './rende
 import type { ReadRequest } from './request.ts'
 import type { Store } from './store.ts'
 
-/** `Answer` is what goes back to a client, but for the headers that tell of cluster and raft. */
+/** `Answer` holds a response to a client, except for the cluster and Raft headers. */
 export interface Answer {
   status: number
-  /** For X-Etcd-Index. */
+  /** The value of X-Etcd-Index. */
   index: number
-  /** A refusal: without the headers of raft. */
+  /** An error is sent without the Raft headers. */
   isError: boolean
   /** JSON with its line end. */
   body: string
@@ -34,7 +34,7 @@ export function answerRead(store: Store, request: ReadRequest, nowMs: number): A
   return { status: 200, index: store.index, isError: false, body }
 }
 
-/** The answer to what was refused, here or before the store was asked. */
+/** `answerError` builds the answer to a request that was refused, by the store or earlier. */
 export function answerError(error: StoreError): Answer {
   return { status: statusOfError(error), index: error.index, isError: true, body: renderError(error) }
 }

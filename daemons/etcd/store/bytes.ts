@@ -4,7 +4,7 @@ import { UserError } from '#lib/errors.ts'
 const VARINT_BYTES_MAX = 8
 const START_BYTES = 64 * 1024
 
-/** Bytes that grow: the writing half of the codecs of this folder. Numbers are little-endian base 128 or IEEE 754. */
+/** `ByteWriter` is a growing buffer for this folder's codecs. Numbers are little-endian base 128 or IEEE 754. */
 export class ByteWriter {
   #bytes: Buffer
   #length = 0
@@ -40,7 +40,7 @@ export class ByteWriter {
     this.#length = writeText(this.#bytes, value, length, this.#length)
   }
 
-  /** What was written, in memory of its own; then it starts again. */
+  /** `take` returns a copy of the written bytes and resets the writer. */
   take(): Buffer {
     const taken = Buffer.from(this.#bytes.subarray(0, this.#length))
     this.#length = 0
@@ -85,7 +85,7 @@ export function writeText(bytes: Buffer, value: string, length: number, at: numb
   return start + length
 }
 
-/** The reading half. Everything it does not understand is a `UserError` that begins with `what`. */
+/** `ByteReader` reads those bytes back. Malformed input throws a `UserError` that begins with `what`. */
 export class ByteReader {
   readonly #bytes: Buffer
   readonly #what: string

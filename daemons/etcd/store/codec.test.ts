@@ -177,7 +177,7 @@ t.test('garbage is refused or means one thing', t => {
     try {
       const { session, sequence, operation, clockMs } = decodeCommand(bytes)
       const again = encodeCommand(session, sequence, operation, clockMs)
-      // Bytes that are no UTF-8 read as replacements: those alone may be spelled otherwise.
+      // Invalid UTF-8 decodes to replacement characters. Only such input may encode differently.
       if (!again.equals(bytes) && !JSON.stringify(operation).includes('\ufffd'))
         t.fail(`round ${round}: ${bytes.toString('hex')} is ${JSON.stringify(operation)}`)
     } catch (error) {

@@ -11,11 +11,12 @@ import type { Operation } from './operation.ts'
  *   kind   version  type  flags  session  sequence  [path]  [value]  [expiry  [clock]]  [prevValue]  [prevIndex]  [now]
  *
  * `kind` tells which store an entry is for: 1 is this one, all others are free. A member that meets a kind or version
- * it does not know must stop and say so: to skip an entry is to differ from the others for ever. Texts are UTF-8 behind
+ * it does not know must stop and say so: to skip an entry is to differ from the others for ever. Texts are UTF-8 after
  * their length, counts are varints, times are doubles. The flags say which optional parts follow, so that every
- * operation has exactly one spelling, and the decoder refuses any other.
+ * operation has exactly one encoding, and the decoder refuses any other.
  *
- * `clock` is that of the member from whose it counted the expiry: the leader moves both to its own (`retimeCommand`).
+ * `clock` is the wall clock from which the proposer computed the expiry. The leader moves both to its own
+ * (`retimeCommand`).
  */
 export const KIND_V2 = 1
 export const CODEC_VERSION = 1
@@ -41,7 +42,7 @@ const TYPES = [
   'sync',
 ] as const satisfies readonly Operation['type'][]
 
-/** Flags that may stand with each type, in the order of TYPES. */
+/** Flags allowed for each type, in the order of TYPES. */
 const ALLOWED = [
   DIR | REFRESH | EXPIRES | CLOCKED,
   DIR | UNIQUE | EXPIRES | CLOCKED,
@@ -55,11 +56,11 @@ const HEADER_BYTES = 4
 const TIME_BYTES = 8
 
 /**
- * An operation and who waits for its result: `session` is a number that a member draws when it starts, `sequence` counts
- * its proposals. Both 0: nobody waits.
+ * `Command` holds an operation and identifies the request that waits for it. A member picks `session` at random when it
+ * starts, and `sequence` counts its proposals. Both are 0 if nobody waits.
  */
 export interface Command {
-  /** Whose operation it is. A second store has commands of another kind. */
+  /** The store that the operation is for. A second store has commands of another kind. */
   store: 'v2'
   session: number
   sequence: number
@@ -71,7 +72,7 @@ export interface Command {
 /**
  * The bytes of an entry.
  *
- * @param clockMs wall clock of the proposer, which is kept beside an expiry; 0: none is
+ * @param clockMs wall clock of the proposer, which is kept beside an expiry; 0 stores none
  */
 export function encodeCommand(
   session: number,
@@ -137,7 +138,7 @@ function flagsOf(operation: Operation): number {
 /**
  * The command of an entry. Its texts share no memory with the bytes.
  *
- * @throws UserError for bytes that are none: damaged, or written by a version that knows more
+ * @throws UserError for bytes that are damaged, or written by a newer version
  */
 export function decodeCommand(bytes: Uint8Array): Command {
   const reader: ByteReader = new ByteReader(bytes, 'an entry of the log')
@@ -160,9 +161,10 @@ export function decodeCommand(bytes: Uint8Array): Command {
 }
 
 /**
- * Moves the expiry of a command from the clock of its proposer to that of the leader, who expires: else a member whose
- * clock is behind writes keys that are gone at once, and one whose clock is ahead writes keys that stay too long. To be
- * done before the entry is in the log. Bytes without an expiry, or that are no command, come back as they are.
+ * Moves the expiry of a command from the clock of its proposer to that of the leader, which expires keys. Otherwise a
+ * member whose clock is behind writes keys that are gone at once, and one whose clock is ahead writes keys that stay
+ * too long. Call it before the entry is in the log. Bytes without an expiry, or that are no command, come back as they
+ * are.
  *
  * @param nowMs wall clock of the leader
  * @returns `bytes` when nothing changes, else a copy
@@ -174,12 +176,12 @@ export function retimeCommand(bytes: Uint8Array, nowMs: number): Uint8Array {
   const { session, sequence, operation, clockMs } = command
   if (!('expiresAtMs' in operation)) return bytes
   const movedMs = operation.expiresAtMs + nowMs - clockMs
-  // Times at the edge of what can be counted stay: they are centuries away.
+  // Times at the edge of the safe range stay unchanged, because they are centuries away.
   if (!Number.isSafeInteger(movedMs) || movedMs === PERMANENT) return bytes
   return encodeCommand(session, sequence, { ...operation, expiresAtMs: movedMs }, nowMs)
 }
 
-/** Bytes that are no command have to be refused where entries are applied, by all members alike. */
+/** `decodeIfAny` ignores invalid bytes. They must be rejected when the entry is applied, by all members alike. */
 function decodeIfAny(bytes: Uint8Array): Command | undefined {
   try {
     return decodeCommand(bytes)

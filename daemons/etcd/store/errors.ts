@@ -1,7 +1,7 @@
 import { strip } from './path.ts'
 import { quote } from './quote.ts'
 
-/** `Meaning` is what a code means: the message on the wire and the HTTP status. */
+/** `Meaning` holds an error code's message on the wire and its HTTP status. */
 interface Meaning {
   readonly message: string
   readonly status: number
@@ -64,12 +64,12 @@ const MEANINGS = new Map<number, Meaning>([
 ])
 
 /**
- * A refusal that belongs to the protocol. It is answered, never thrown, and carries no stack: a client that loses a
- * compare-and-swap again and again is everyday work.
+ * `StoreError` is a protocol error. It is returned, never thrown, and has no stack trace, because it is routine: a
+ * client may lose a compare-and-swap again and again.
  */
 export class StoreError {
   readonly code: number
-  /** What it was about; a path of the store with its prefix, or a sentence. Left out on the wire when empty. */
+  /** The subject: a path of the store with its prefix, or a sentence. Left out on the wire when empty. */
   readonly cause: string
   /** The store's index when it was refused; 0 where the store was not reached. */
   readonly index: number
@@ -86,7 +86,7 @@ export function statusOfError(error: StoreError): number {
   return MEANINGS.get(error.code)?.status ?? 400
 }
 
-/** The message of a code as it stands on the wire; empty for one that is not in the catalogue. */
+/** The message of a code as it appears on the wire; empty for one that is not in the catalogue. */
 export function messageOf(code: number): string {
   return MEANINGS.get(code)?.message ?? ''
 }

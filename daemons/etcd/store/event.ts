@@ -1,6 +1,6 @@
 import { type Node, viewOfDirectory } from './node.ts'
 
-/** `Action` is what happened, as it stands on the wire. */
+/** `Action` names the kind of an event, as it appears on the wire. */
 export type Action =
   | 'get'
   | 'set'
@@ -11,20 +11,20 @@ export type Action =
   | 'compareAndDelete'
   | 'expire'
 
-/** A change of the store: result of an operation, part of the history, and what watchers are told. Never changes. */
+/** An `Event` is an immutable change of the store. It serves as the result, in the history and for watchers. */
 export class Event {
   readonly action: Action
-  /** Where it happened, with the prefix. */
+  /** The node's path, with the prefix. */
   readonly path: string
-  /** The index it took. */
+  /** The store index of the change. */
   readonly index: number
   /** After the change. */
   readonly node: Node
   /** Before it; undefined when there was nothing. */
   readonly prevNode: Node | undefined
-  /** Only the time of expiry was renewed: kept in the history, told to nobody. */
+  /** Only the expiry was renewed. The event is kept in the history, but not sent to watchers. */
   readonly refresh: boolean
-  /** Its JSON as bytes once somebody wanted them: one for all watchers. Owned by render.ts. */
+  /** The JSON bytes, cached on first use and shared by all watchers. Owned by render.ts. */
   bytes: Buffer | undefined
 
   constructor(

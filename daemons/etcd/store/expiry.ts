@@ -2,11 +2,11 @@ import assert from 'node:assert'
 
 /** When a node expires. Belongs to one node at a time. */
 export class Due {
-  /** Where the node is. */
+  /** The node's path. */
   readonly path: string
   /** Milliseconds since 1970. */
   readonly atMs: number
-  /** Index of the operation that said so: no two are equal, so that every member expires in the same order. */
+  /** The index of the operation that set it. It is unique, so every member expires nodes in the same order. */
   readonly index: number
   /** Its place in the queue; -1 when it is not there. */
   place: number
@@ -19,9 +19,7 @@ export class Due {
   }
 }
 
-/**
- * `ExpiryQueue` is what expires, the earliest first: a binary heap in which each one knows its place and so can leave at once.
- */
+/** `ExpiryQueue` is a binary heap of expiries, earliest first. Each knows its position, for fast removal. */
 export class ExpiryQueue {
   readonly #heap: Due[] = []
 
@@ -40,7 +38,7 @@ export class ExpiryQueue {
     this.#rise(due, this.#heap.length - 1)
   }
 
-  /** Takes out one that is in; for one that is undefined, as of a permanent node, it does nothing. */
+  /** `remove` takes out a queued expiry. It does nothing for undefined, which permanent nodes have. */
   remove(due: Due | undefined): void {
     if (due === undefined) return
     const place = due.place

@@ -3,8 +3,8 @@ import type { Node } from './node.ts'
 import type { StoreState } from './store.ts'
 
 /**
- * Two numbers of 32 bits that take in texts and numbers: FNV-1a with two primes and a last stir, good enough to tell
- * states of a simulation apart, no more.
+ * `Digest` hashes strings and numbers into two 32-bit words: FNV-1a with two primes and a final mix. It is only good
+ * enough to tell the states of a simulation apart.
  */
 class Digest {
   #low = 0x811c9dc5
@@ -22,7 +22,7 @@ class Digest {
     return this
   }
 
-  /** The rest of a node; where it is comes before. */
+  /** `node` hashes a node's fields. The caller hashes its path first. */
   node(node: Node): this {
     this.number(node.children === undefined ? 0 : 1).number(node.value === undefined ? 0 : 1)
     this.text(node.value ?? '')
@@ -55,8 +55,8 @@ class Digest {
 }
 
 /**
- * 16 hex digits that are equal where index, nodes and history are: what members at one index must agree on. The order
- * in which nodes came does not count. Costs a walk of everything: for simulators and checks.
+ * `hashState` hashes index, nodes and history into 16 hex digits, on which members at the same index must agree.
+ * Insertion order does not matter. It walks the whole store, so it is meant for simulators and checks.
  */
 export function hashState(state: StoreState): string {
   let low = 0

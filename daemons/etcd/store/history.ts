@@ -2,7 +2,7 @@ import assert from 'node:assert'
 import { EVENT_INDEX_CLEARED, StoreError } from './errors.ts'
 import type { Event } from './event.ts'
 
-/** Events that the original keeps, so that clients know when to give up and read again. */
+/** The history is as long as the original's, so that clients know when to give up and read again. */
 export const HISTORY_EVENTS = 1000
 
 /**
@@ -50,8 +50,8 @@ export class History {
   }
 
   /**
-   * The first event from index `since` on that a watcher of `path` would have seen; undefined when there is none.
-   * It does see hidden keys, as the original does when it looks back.
+   * The first event from index `since` on that a watcher of `path` would have seen; undefined when there is none. It
+   * does see hidden keys, as the original does in its history.
    *
    * @returns a StoreError 401 with index 0 when `since` is before what is kept
    */
@@ -77,9 +77,7 @@ export class History {
   }
 }
 
-/**
- * `concerns` tells whether an event is at the path, below it where the watcher is recursive, or removed a directory above it.
- */
+/** `concerns` tells whether an event is at `path`, below it (if recursive), or removed a directory above it. */
 function concerns(event: Event, path: string, recursive: boolean): boolean {
   if (event.path === path) return true
   if (recursive && isBelow(event.path, path)) return true

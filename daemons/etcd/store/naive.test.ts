@@ -1,5 +1,5 @@
 // The store against a second one that is slow and plain: no tree, no codec, no index structures. Seeded operations,
-// results, state, index, JSON and what each watcher is told must be the same.
+// results, state, index, JSON and each watcher's events must be the same.
 
 import t from 'tap'
 import { seededBelow } from '#lib/seeded.ts'

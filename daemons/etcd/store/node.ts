@@ -5,23 +5,22 @@ export const PERMANENT = 0
 /** Children of a directory as events show it: never any. */
 const NO_CHILDREN: Map<string, Node> = new Map()
 
-/** `UNKNOWN` says whether a value needs escaping in JSON: found out when it is first rendered, and kept. */
+/** These values cache whether a node's value needs escaping in JSON. It is `UNKNOWN` until first rendered. */
 export const UNKNOWN = 0
 export const PLAIN = 1
 export const SPECIAL = 2
 
 /**
- * A file or a directory; also what an event tells of one. Both have one shape, so that the engine sees one.
+ * A `Node` is a file or a directory, in the tree or in an event. All share one hidden class.
  *
  * Invariants:
- * 1. A file never changes: whoever writes it puts a new Node in its place, with a higher modifiedIndex. Events, history
- *    and snapshots may therefore hold it without copying.
- * 2. Of a directory only `children` and `due` change, never an index.
- * 3. `due` of a node in the tree is in the queue of expiries; of a node that was replaced it is out of the queue and
- *    says what the node had.
+ * 1. A file never changes: a write puts a new Node in its place, with a higher modifiedIndex. Events, history and
+ *    snapshots may therefore hold it without copying.
+ * 2. In a directory, only `children` and `due` change, never an index.
+ * 3. `due` of a node in the tree is in the queue of expiries. A replaced node keeps its old `due`, outside the queue.
  */
 export class Node {
-  /** A file's value; undefined for directories, and in events that tell what is gone. */
+  /** A file's value; undefined for directories, and in events for removed nodes. */
   readonly value: string | undefined
   /** A directory's children by name; undefined for files. */
   readonly children: Map<string, Node> | undefined
@@ -61,12 +60,12 @@ export function newDirectory(created: number, modified: number, due: Due | undef
   return new Node(undefined, new Map(), created, modified, due)
 }
 
-/** `viewOfDirectory` gives what an event tells of a directory: no children, and perhaps another index than the tree keeps. */
+/** `viewOfDirectory` builds a directory for an event. It has no children; its index may differ from the tree's. */
 export function viewOfDirectory(created: number, modified: number, due: Due | undefined): Node {
   return new Node(undefined, NO_CHILDREN, created, modified, due)
 }
 
-/** `viewOfGone` gives what an event tells of a node that is gone: neither value nor expiry. */
+/** `viewOfGone` builds a removed node for an event, without value or expiry. */
 export function viewOfGone(node: Node, index: number): Node {
   return new Node(undefined, node.children && NO_CHILDREN, node.createdIndex, index, undefined)
 }

@@ -14,7 +14,7 @@ export type Operation =
   | CompareDeleteOperation
   | SyncOperation
 
-/** Puts a file in place of what may be there, or makes a directory. */
+/** `SetOperation` creates or replaces a file, or creates a directory. */
 export interface SetOperation {
   type: 'set'
   path: string
@@ -25,7 +25,7 @@ export interface SetOperation {
   refresh: boolean
 }
 
-/** Makes what must not exist; `unique` makes a child of `path` that is named by the index. */
+/** Creates a node that must not exist yet; `unique` makes a child of `path` that is named by the index. */
 export interface CreateOperation {
   type: 'create'
   path: string
@@ -35,7 +35,7 @@ export interface CreateOperation {
   unique: boolean
 }
 
-/** Changes what must exist. */
+/** Changes a node that must exist. */
 export interface UpdateOperation {
   type: 'update'
   path: string

@@ -1,13 +1,13 @@
-/** `CLUSTER_PREFIX` is where the cluster keeps its own data: members, version. */
+/** `CLUSTER_PREFIX` holds the cluster's own data: members and version. */
 export const CLUSTER_PREFIX = '/0'
-/** `KEYS_PREFIX` is where the keys of users are; never shown to them. */
+/** `KEYS_PREFIX` holds the users' keys. Users never see the prefix. */
 export const KEYS_PREFIX = '/1'
-/** `AUTH_PREFIX` is where users and roles are. */
+/** `AUTH_PREFIX` holds users and roles. */
 export const AUTH_PREFIX = '/2'
 
 /**
- * A path with one leading slash, no trailing one, no empty element, no `.` and no `..`. What leads above the root
- * stays at the root, so that no key leaves its prefix.
+ * A path with one leading slash, no trailing one, no empty element, no `.` and no `..`. A `..` that leads above the
+ * root stays at the root, so that no key leaves its prefix.
  */
 export function cleanPath(path: string): string {
   return isClean(path) ? path : rebuild(path)
@@ -53,7 +53,7 @@ export function isHiddenName(name: string): boolean {
 
 /**
  * Order of texts by their UTF-8 bytes, as the original sorts keys. It differs from the order of JavaScript only where
- * halves of pairs (U+D800 to U+DFFF, for what is above U+FFFF) meet U+E000 to U+FFFF.
+ * surrogates (U+D800 to U+DFFF, for code points above U+FFFF) meet U+E000 to U+FFFF.
  */
 export function compareBytes(a: string, b: string): number {
   const length = Math.min(a.length, b.length)

@@ -23,14 +23,14 @@ export function quote(text: string): string {
   return isPlain(text) ? `"${text}"` : `"${escaped(text)}"`
 }
 
-/** `escaped` gives what stands between the quotation marks. */
+/** `escaped` returns the contents of the JSON string, without the quotation marks. */
 export function escaped(text: string): string {
   let out = ''
   let done = 0
   for (let at = 0; at < text.length; at++) {
     const code = text.charCodeAt(at)
     if (code < 128 ? SPECIAL[code] === 0 : code < LINE_SEPARATOR || !isOdd(code)) continue
-    // Both halves of a pair stand for themselves, a half alone stands for nothing.
+    // A surrogate pair is kept as it is. A lone surrogate is replaced.
     if (isHigh(code) && isLow(text.charCodeAt(at + 1))) {
       at += 1
       continue

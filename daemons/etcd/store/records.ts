@@ -4,9 +4,9 @@ import { Due } from './expiry.ts'
 import { Node, viewOfDirectory } from './node.ts'
 
 /**
- * `TAG_BEGIN` is what a snapshot is made of. It is a row of frames: the length of the frame in 4 bytes, little-endian, then
- * whole records. A record begins with one of these tags. The place of a node is not in its record: ENTER and LEAVE go down and
- * up, AT goes anywhere.
+ * A snapshot is a sequence of frames, each a 4-byte little-endian length followed by whole records. A record begins
+ * with one of these tags. A node's record does not hold its path: ENTER and LEAVE move down and up, and AT jumps to any
+ * directory.
  */
 export const TAG_BEGIN = 1
 export const TAG_ENTER = 2
@@ -39,7 +39,7 @@ const ACTIONS = [
   'expire',
 ] as const satisfies readonly Action[]
 
-/** Indexes, value and expiry of a node; `due` stands for what the node has. */
+/** `writeNode` writes a node's indexes, value and expiry. It uses `due` in place of the node's own. */
 export function writeNode(out: ByteWriter, node: Node, due: Due | undefined): void {
   let flags = 0
   if (node.value !== undefined) flags |= HAS_VALUE

@@ -16,7 +16,7 @@ export function renderEvent(event: Event, nowMs: number): string {
   return `{"action":"${event.action}","node":${node},"prevNode":${renderNode(prevNode, key, nowMs)}}\n`
 }
 
-/** The same as bytes, made once for all that watch; a time to live in it is that of the first time. */
+/** `bytesOfEvent` renders an event once for all watchers, so its time to live is that of the first rendering. */
 export function bytesOfEvent(event: Event, nowMs: number): Buffer {
   event.bytes ??= Buffer.from(renderEvent(event, nowMs))
   return event.bytes
@@ -27,7 +27,7 @@ export function renderAction(event: Event): string {
   return `{"action":"${event.action}"}\n`
 }
 
-/** `Listing` says how a read wants directories. */
+/** `Listing` says how a read lists directories. */
 export interface Listing {
   /** All levels, not one. */
   recursive: boolean
@@ -36,8 +36,8 @@ export interface Listing {
 }
 
 /**
- * Characters of an answer. Keys are written in full, so a chain of directories costs its length squared, and what a
- * string of the engine can hold (about 2^29) is reached by few bytes of requests.
+ * The most characters in an answer. Keys are written in full, so nested directories cost their depth squared, and small
+ * requests could reach the engine's string limit (about 2^29).
  */
 export const LISTING_CHARS_MAX = 256 * 1024 * 1024
 
@@ -61,7 +61,7 @@ function renderNode(node: Node, key: string, nowMs: number): string {
   return `${head(node, key, nowMs)}${tail(node)}`
 }
 
-/** All that stands before `nodes`. What shows no key is the root, a directory that never expires. */
+/** `head` renders the fields before `nodes`. Only the root has no key; it is a directory that never expires. */
 function head(node: Node, key: string, nowMs: number): string {
   if (key === '') return '{"dir":true'
   let out = `{"key":${key}`
@@ -71,7 +71,7 @@ function head(node: Node, key: string, nowMs: number): string {
   return out
 }
 
-/** All that stands after `nodes`; the root has no indexes. */
+/** `tail` renders the fields after `nodes`. The root has no indexes. */
 function tail(node: Node): string {
   if (node.modifiedIndex === 0) return '}'
   return `,"modifiedIndex":${node.modifiedIndex},"createdIndex":${node.createdIndex}}`
@@ -102,13 +102,13 @@ export function renderTime(ms: number): string {
 /** A directory whose children are being written. */
 interface Open {
   node: Node
-  /** What its children's keys begin with, escaped. */
+  /** The escaped prefix of its children's keys. */
   prefix: string
   children: Iterator<[string, Node]>
   isFirst: boolean
 }
 
-/** A directory with what is in it. A stack of its own, because how deep keys go is the user's choice. */
+/** `renderDirectory` uses an explicit stack, because users choose how deep keys go. */
 function renderDirectory(path: string, directory: Node, listing: Listing, nowMs: number): string | undefined {
   const parts: string[] = []
   let length = 0
@@ -137,7 +137,7 @@ function renderDirectory(path: string, directory: Node, listing: Listing, nowMs:
       length += text.length
       parts.push(text)
     }
-    // Half of it is for what is not counted: brackets, commas, the indexes of directories.
+    // Half of the limit is reserved for uncounted text: brackets, commas and the indexes of directories.
     if (length > LISTING_CHARS_MAX / 2) return undefined
   }
   return parts.join('')

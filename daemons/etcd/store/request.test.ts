@@ -13,7 +13,7 @@ function refusalOf(method: Method, query: string, body = ''): [number, string, n
 }
 
 t.test('each parameter is checked, in the order of the original', t => {
-  // Every wrong parameter, in the order in which they are looked at.
+  // Every wrong parameter, in the order in which they are checked.
   const wrong: [parameter: string, code: number, cause: string][] = [
     ['prevIndex=', 203, 'invalid value for "prevIndex"'],
     ['waitIndex=-1', 203, 'invalid value for "waitIndex"'],

@@ -21,18 +21,18 @@ const NANOSECONDS_PER_MS = 1_000_000n
 /** The methods of /v2/keys; any other is answered 405 before it comes here. */
 export type Method = 'GET' | 'HEAD' | 'PUT' | 'POST' | 'DELETE'
 
-/** `KeysRequest` is what a request wants, ready to be done. */
+/** `KeysRequest` is a parsed and validated request. */
 export type KeysRequest = WriteRequest | ReadRequest | WatchRequest
 
-/** Wants a change to be agreed on. */
+/** A request for a change, which must be replicated. */
 export interface WriteRequest {
   kind: 'write'
   operation: Operation
-  /** Answer with the action alone; never for what deletes. */
+  /** Answer with the action alone; never for deletions. */
   noValueOnSuccess: boolean
 }
 
-/** Wants to read, after the whole cluster has confirmed it when `quorum`. */
+/** A read. With `quorum`, it waits for the cluster's confirmation first. */
 export interface ReadRequest {
   kind: 'read'
   path: string
@@ -41,7 +41,7 @@ export interface ReadRequest {
   quorum: boolean
 }
 
-/** Wants to be told. */
+/** A request to watch for changes. */
 export interface WatchRequest {
   kind: 'watch'
   path: string
@@ -50,8 +50,8 @@ export interface WatchRequest {
   /** 0: from now on. */
   waitIndex: number
   /**
-   * Ours, and left out where nobody asks for it: the answer has all events that are there when it is sent, a line each.
-   * The original passes over the parameter and answers with the first one.
+   * `several` is our extension, absent unless requested. The answer has all events pending when it is sent, one per
+   * line. The original ignores the parameter and answers with the first event.
    */
   several?: true
 }
@@ -124,7 +124,7 @@ function operationOf(method: 'PUT' | 'POST' | 'DELETE', path: string, wanted: Pa
   return { type: 'set', path, dir, value, expiresAtMs, refresh }
 }
 
-/** The order of the lines is the order in which the original looks. */
+/** `check` validates the parameters in the same order as the original. */
 function check(form: Form, method: Method, nowMs: number): Parameters | StoreError {
   const prevIndex = readIndex(form.prevIndex)
   if (prevIndex === undefined) return refuse(BAD_INDEX, 'invalid value for "prevIndex"')
@@ -224,8 +224,8 @@ function readUint64(text: string): number | bigint | undefined {
 }
 
 /**
- * When something expires that has so many seconds to live. The original counts in nanoseconds of 64 bits that wrap:
- * with a time to live of centuries it comes to some other time, perhaps long ago.
+ * `readTtl` converts a time to live in seconds to an expiry time. Like the original, it counts in 64-bit nanoseconds
+ * that wrap, so a time to live of centuries gives some other time, perhaps in the past.
  */
 function readTtl(text: string, nowMs: number): number | undefined {
   const seconds = readUint64(text)

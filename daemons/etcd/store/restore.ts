@@ -15,7 +15,8 @@ interface Level {
 
 /**
  * Reads a snapshot, given in pieces of any size, into a state of its own. Nothing of a store is touched before `finish`
- * has found it whole. It trusts no byte, but is not made against forgery: whoever stores snapshots adds a checksum.
+ * has found it whole. It trusts no byte, but is not made against forgery: the code that stores snapshots adds a
+ * checksum.
  */
 export class SnapshotReader {
   readonly #tree = new Tree()

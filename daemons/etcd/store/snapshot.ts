@@ -7,11 +7,11 @@ import * as records from './records.ts'
 import type { StoreState } from './store.ts'
 import { nameOf, type Saver, type Tree } from './tree.ts'
 
-/** A chunk ends when it has so many bytes, or has looked at so many nodes and events. */
+/** A chunk ends after this many bytes, or after this many nodes and events were visited. */
 const CHUNK_BYTES = 64 * 1024
 const CHUNK_STEPS_MAX = 2000
 
-/** Something that left the tree before it was its turn. */
+/** A node that left the tree before the walk reached it. */
 interface Gone {
   path: string
   node: Node
@@ -29,10 +29,10 @@ interface Level {
  *
  * 1. A file never changes, and every change has a higher index than all before. So a node of the tree belongs to the
  *    snapshot if its modifiedIndex is not above the index at which the snapshot began; newer ones are passed over.
- * 2. The walk uses the live maps. What was put in or taken out behind or before it does not disturb it.
- * 3. What belongs to the snapshot and has not been written is noted when it leaves the tree, once: the node holds the
- *    number of the snapshot that has it. The notes are written after the walk.
- * 4. Of a directory only the time of expiry changes in place; the first old one is noted.
+ * 2. The walk uses the live maps. Insertions and removals, behind or ahead of it, do not disturb it.
+ * 3. An unwritten node of the snapshot is noted once when it leaves the tree: the node holds the number of the snapshot
+ *    that has it. The notes are written after the walk.
+ * 4. Only a directory's expiry changes in place; the first old one is noted.
  *
  * So an operation pays a comparison for each node it replaces or removes, and memory grows by what is removed at most.
  */
@@ -48,13 +48,13 @@ export class SnapshotWriter implements Saver {
   readonly #levels: Level[] = []
   #step: 'begin' | 'walk' | 'gone' | 'history' | 'done' = 'begin'
   #written = 0
-  /** Place in what `#step` goes through. */
+  /** The position in the list that the current `#step` writes. */
   #at = 0
 
   /**
    * Begins at the present state; only one may be under way.
    *
-   * @param roomBytes left free before each chunk, for who puts it into something larger
+   * @param roomBytes left free before each chunk, for the caller's own header
    */
   constructor(state: StoreState, roomBytes = 0) {
     this.#roomBytes = roomBytes
@@ -81,7 +81,7 @@ export class SnapshotWriter implements Saver {
     return chunk
   }
 
-  /** Gives up; the tree no longer minds it. */
+  /** `abandon` stops the snapshot and detaches it from the tree. */
   abandon(): void {
     this.#step = 'done'
     if (this.#tree.saver === this) this.#tree.saver = undefined
@@ -131,7 +131,7 @@ export class SnapshotWriter implements Saver {
   #walk(): void {
     const level = this.#levels.at(-1)
     if (level === undefined) {
-      // All that belongs to it is written or noted.
+      // Every node of the snapshot is now written or noted.
       this.#tree.saver = undefined
       this.#sortGone()
       this.#step = 'gone'

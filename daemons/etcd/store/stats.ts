@@ -15,7 +15,7 @@ export class Stats {
   compareAndDeleteSuccess = 0
   compareAndDeleteFail = 0
   expireCount = 0
-  /** Kept by the hub of the watchers, filled in when somebody asks. */
+  /** `Watchers` keeps this count. It is filled in on request. */
   watchers = 0
 }
 

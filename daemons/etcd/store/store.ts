@@ -31,7 +31,7 @@ const EXPIRY_MIN_MS = 946_684_800_000
 /** Digits of a key that is named by its index. */
 const UNIQUE_DIGITS = 20
 
-/** `StoreState` is what a snapshot holds and a store begins with. */
+/** `StoreState` holds the contents of a snapshot, from which a store can start. */
 export interface StoreState {
   index: number
   tree: Tree
@@ -47,7 +47,7 @@ export interface StoreState {
  * Members that apply the same operations in the same order have the same tree, history and index; watchers, statistics
  * and reads are each member's own.
  *
- * What the host owes:
+ * The duties of the host:
  * 1. It applies every committed operation once, in the order of the log.
  * 2. A WatchSink, when woken, calls the store only to take from or remove the watcher it is woken for.
  * 3. A `Node` that `read` gave is rendered before the next operation is applied.
@@ -79,12 +79,12 @@ export class Store {
     return this.#tree.expiries.first()?.atMs
   }
 
-  /** All of it, to be saved or looked at; only the store may change it. */
+  /** The whole state, for saving or inspection. Only the store may change it. */
   get state(): StoreState {
     return { index: this.#index, tree: this.#tree, history: this.#history }
   }
 
-  /** Applies what was agreed on. A sync has no result of its own: its events are in the history. */
+  /** Applies a committed operation. A sync has no result of its own: its events are in the history. */
   apply(operation: Operation): Event | StoreError | undefined {
     switch (operation.type) {
       case 'set':
@@ -140,8 +140,8 @@ export class Store {
   }
 
   /**
-   * Takes over the state of a snapshot. Those who watch are told what they missed as far as its history knows; where
-   * it does not reach back that far they are closed, and learn by asking again that their index is gone.
+   * `restore` adopts the state of a snapshot. Watchers get the events that they missed from its history. If that does
+   * not reach back far enough, they are closed, and their next request reports that the index is gone.
    */
   restore(state: StoreState): void {
     const missed = this.#index + 1
@@ -193,7 +193,7 @@ export class Store {
     return result
   }
 
-  /** Puts a new node in its place; of what is there only a file gives way, and only to a set. */
+  /** `#place` inserts a new node. Only a set may replace an existing node, and only a file. */
   #place(action: Action, operation: SetOperation | CreateOperation, refresh: boolean): Event | StoreError {
     const next = this.#index + 1
     const { dir } = operation
@@ -202,7 +202,7 @@ export class Store {
     if (isReadOnly(path)) return this.#refuse(ROOT_READ_ONLY, '/')
     const tree = this.#tree
     if (refresh && tree.find(path) === undefined) return tree.explain(path, this.#index)
-    // Where directories are missing nothing can stand in the way any more, so making them is not premature.
+    // Creating missing parents now is safe, because no later check can fail below a new directory.
     const parent = tree.makeParent(path, this.#index, next)
     if (parent instanceof StoreError) return parent
     const name = nameOf(path)
@@ -244,7 +244,7 @@ export class Store {
     return result
   }
 
-  /** The file at a path when it is as expected. Its value says nothing when '', its index when 0. */
+  /** `#compare` returns the file if it matches. A `prevValue` of '' and a `prevIndex` of 0 are not compared. */
   #compare(path: string, prevValue: string, prevIndex: number): Node | StoreError {
     const node = this.#tree.find(path)
     if (node === undefined) return this.#tree.explain(path, this.#index)

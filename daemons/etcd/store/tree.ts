@@ -3,7 +3,7 @@ import { KEY_NOT_FOUND, NOT_A_DIRECTORY, StoreError } from './errors.ts'
 import { type Due, ExpiryQueue } from './expiry.ts'
 import { type Node, newDirectory } from './node.ts'
 
-/** `Saver` is who must see what changes, before it does, while the tree is being saved. */
+/** A `Saver` is notified before each change while the tree is being saved. */
 export interface Saver {
   /** A node at `path` is about to leave the tree, alone or with what is in it, or to be replaced. */
   beforeLeave(path: string, node: Node): void
@@ -11,13 +11,13 @@ export interface Saver {
   beforeDue(directory: Node): void
 }
 
-/** The nodes by path and what of them expires. It knows places, not the rules of operations. */
+/** `Tree` holds the nodes by path, and their expiries. It does not know the rules of operations. */
 export class Tree {
   readonly root: Node
   readonly expiries = new ExpiryQueue()
   /** Undefined while nobody saves the tree. */
   saver: Saver | undefined = undefined
-  /** How often it was saved: each time has a number. */
+  /** The number of saves so far, which also identifies each one. */
   saves = 0
 
   constructor() {
@@ -39,7 +39,7 @@ export class Tree {
     }
   }
 
-  /** Why `find` found nothing: the first element that is missing, or the file that is in the way. */
+  /** `explain` says why `find` found nothing: the first element that is missing, or the file that is in the way. */
   explain(path: string, index: number): StoreError {
     let node = this.root
     for (let start = 1; ; ) {
@@ -114,7 +114,7 @@ export class Tree {
     return parent
   }
 
-  /** Empties a directory that left the tree, level by level: its depth is the user's choice, the stack is not. */
+  /** `#clear` empties a removed directory without recursion, because users choose its depth. */
   #clear(path: string, directory: Node): void {
     const left: [string, Node][] = [[path, directory]]
     for (let item = left.pop(); item !== undefined; item = left.pop()) {
@@ -125,7 +125,7 @@ export class Tree {
         this.#forget(below, child)
         if (child.children !== undefined) left.push([below, child])
       }
-      // The history may hold the directory for long; it shall not hold what was in it.
+      // The history may keep the directory for a long time, and must not keep its contents alive.
       children!.clear()
     }
   }

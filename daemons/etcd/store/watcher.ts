@@ -1,13 +1,13 @@
 import type { Event } from './event.ts'
 import type { Place } from './watchers.ts'
 
-/** Events that may wait for one watcher; at one more it is dropped. */
+/** The most events queued for one watcher. One more drops the watcher. */
 export const WATCHER_EVENTS_MAX = 100
 
-/** Of all watchers for whom nothing waits. */
+/** The empty queue that all idle watchers share. */
 const NOTHING: Event[] = []
 
-/** Whoever sends events to a client. */
+/** A `WatchSink` sends events to a client. */
 export interface WatchSink {
   /**
    * Events wait in the watcher, or it was closed. Called while the store works: it may take from this watcher and
@@ -16,7 +16,7 @@ export interface WatchSink {
   wake(watcher: Watcher): void
 }
 
-/** One client's wish to be told. Events wait in it until they are taken; the connection sets the pace. */
+/** A `Watcher` queues one client's events until they are taken, so the connection sets the pace. */
 export class Watcher {
   readonly path: string
   readonly recursive: boolean
@@ -32,7 +32,7 @@ export class Watcher {
   /** Closed because too many events waited: some are lost. */
   overflowed = false
 
-  /** Where the hub has it, and its neighbours there. Owned by the hub. */
+  /** The watcher's place in the tree of `Watchers`, and its neighbours in the list there. Owned by `Watchers`. */
   place: Place | undefined = undefined
   next: Watcher | undefined = undefined
   previous: Watcher | undefined = undefined
@@ -72,7 +72,7 @@ export class Watcher {
     return event
   }
 
-  /** Lets an event wait, for the hub. What is replayed from the history comes all at once and has no bound but it. */
+  /** `offer` queues an event. Replayed events arrive all at once, bounded only by the length of the history. */
   offer(event: Event): void {
     if (this.#waiting === NOTHING) this.#waiting = []
     else if (this.#taken > WATCHER_EVENTS_MAX) {

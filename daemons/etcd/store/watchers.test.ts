@@ -1,4 +1,4 @@
-// Each watcher is told of the right events, new ones and those of the history (docs/protocols/etcd.md, "Watches").
+// Each watcher gets the right events, new ones and those of the history (docs/protocols/etcd.md, "Watches").
 
 import t from 'tap'
 import { StoreError } from './errors.ts'

@@ -6,11 +6,11 @@ import { WATCHER_EVENTS_MAX, type Watcher } from './watcher.ts'
 /**
  * A watched path. Places form a tree like the keys, made of watched paths only:
  *
- *     /1 ── conf ── db      exact: w1 ⇄ w2      told of /1/conf/db itself
- *                           deep:  w3           told of it and all below
+ *     /1 ── conf ── db      exact: w1 ⇄ w2      watch /1/conf/db itself
+ *                           deep:  w3           watches it and all below
  *
- * An event goes down from the root along its own path and meets at each place the deep ones, at its end both. So it
- * costs its depth and the watchers it is for, however many others there are.
+ * An event descends from the root along its own path. It collects the deep watchers at each place, and both kinds at
+ * the end. Its cost depends only on its depth and on the watchers that it concerns.
  */
 export class Place {
   readonly above: Place | undefined
@@ -31,7 +31,7 @@ export class Place {
 export class Watchers {
   readonly #root = new Place(undefined, '')
   #count = 0
-  /** Watchers that were looked at since the start, for tests of how the work grows. */
+  /** Watchers that were visited since the start, for tests of how the work grows. */
   visits = 0
   /** Filled and emptied by one event; kept to be used again. */
   readonly #chosen: Watcher[] = []
@@ -68,7 +68,7 @@ export class Watchers {
     prune(place)
   }
 
-  /** Tells those whom an event concerns: at its path, and recursive ones above where nothing between is hidden. */
+  /** `notify` reaches the watchers of the event's path, and recursive ones above it with no hidden name between. */
   notify(event: Event): void {
     if (this.#count === 0) return
     const { path } = event
@@ -94,10 +94,10 @@ export class Watchers {
   }
 
   /**
-   * Tells those who watch what an event removes: `node`, still with its children, and all below it. They learn of the
-   * event of the node, even where their own path is deeper or hidden.
+   * `notifyRemoved` notifies the watchers of `node`, which still has its children, and of everything below it. They all
+   * get the event of `node`, even if their own path is deeper or hidden.
    *
-   * A stream at the very path is told again by `notify`, so twice; the original does that, for files too.
+   * A stream at the very path gets the event again from `notify`, so twice; the original does that, for files too.
    */
   notifyRemoved(event: Event, node: Node): void {
     if (this.#count === 0) return
@@ -109,7 +109,7 @@ export class Watchers {
       this.#choose(place.deep)
       this.#choose(place.exact)
       if (children === undefined || place.below === undefined) continue
-      // The smaller of the two leads.
+      // Iterate over the smaller of the two maps.
       const names = children.size < place.below.size ? children.keys() : place.below.keys()
       for (const name of names) {
         const below = place.below.get(name)
@@ -136,7 +136,7 @@ export class Watchers {
     for (let watcher = first; watcher !== undefined; watcher = watcher.next) this.#chosen.push(watcher)
   }
 
-  /** After the choice, so that a watcher which leaves when it is woken disturbs no walk. */
+  /** `#tell` runs after the watchers are chosen, so that one that unregisters when woken cannot disturb the walk. */
   #tell(event: Event): void {
     const chosen = this.#chosen
     this.visits += chosen.length

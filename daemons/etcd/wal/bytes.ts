@@ -63,10 +63,7 @@ export function getId(bytes: Uint8Array, at: number): MemberId | '' {
   return high.toString(16) + low.toString(16).padStart(ID_DIGITS / 2, '0')
 }
 
-/**
- * `lastNonzero` says where the last byte that is not zero stands in `bytes` from `start` to before `end`; -1 when all are
- * zeros.
- */
+/** `lastNonzero` returns the index of the last nonzero byte in [`start`, `end`), or -1. */
 export function lastNonzero(bytes: Uint8Array, start: number, end: number): number {
   for (let at = end - 1; at >= start; at--) if (bytes[at] !== 0) return at
   return -1

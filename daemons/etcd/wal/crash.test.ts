@@ -1,4 +1,4 @@
-// What a power cut leaves, in every way it can; and what rot leaves, bit by bit.
+// The tests cover every state that a power cut can leave, and bit rot in each bit.
 
 import t from 'tap'
 import { seeded } from '#lib/seeded.ts'
@@ -13,7 +13,7 @@ const { append, entry, FOLDER, hardState, newLog, reopen, summary } = harness
 const withBug = (name: string) =>
   importPlanted<typeof harness>(name, import.meta.resolve('../../../test/lib/etcd/wal/harness.ts'))
 
-/** What is used of a test here. */
+/** The part of the test object that is used here. */
 interface Tapped {
   fail(message: string): unknown
 }
@@ -30,14 +30,14 @@ function unsynced(before: number, bytes: number): { disk: MemoryDisk; path: stri
   return { disk, path, offset }
 }
 
-/** Where the zeros at the end begin. */
+/** `usedBytes` returns the offset of the trailing zeros. */
 function usedBytes(bytes: Uint8Array): number {
   let end = bytes.length
   while (end > 0 && bytes[end - 1] === 0) end -= 1
   return end
 }
 
-/** That what was acknowledged is there, nothing is made up, and the log goes on after the repair. */
+/** `checkStart` checks that acknowledged entries survive, none is invented, and the repaired log accepts appends. */
 function checkStart(t: Tapped, disk: MemoryDisk, before: number, name: string): void {
   const { error, value } = reopen(disk)
   if (error !== undefined) {

@@ -1,7 +1,7 @@
 /**
  * CRC-32C (Castagnoli, polynomial 0x1EDC6F41, reflected), eight bytes a step by eight tables.
  *
- * Why not `crc32` of node:zlib, which is native: that is the polynomial of Ethernet. Castagnoli's finds every error of
+ * The native `crc32` of node:zlib is not used, because it has Ethernet's polynomial. Castagnoli's finds every error of
  * up to five bits in a record of up to 655 bytes, the size of most of ours; Ethernet's only up to 33 bytes. The price,
  * measured on 300 bytes: 0.56 µs here against 0.22 µs there, under one percent of a core at 25,000 records a second.
  *
@@ -31,10 +31,7 @@ function makeTables(): Int32Array {
   return tables
 }
 
-/**
- * The checksum of what `seed` is the checksum of, followed by `bytes` from `start` up to but not including `end`.
- * Begins with seed 0. From 0 to 2^32-1.
- */
+/** `crc32c` extends the checksum `seed` (0 to begin) over [`start`, `end`). The result is from 0 to 2^32-1. */
 export function crc32c(seed: number, bytes: Uint8Array, start = 0, end = bytes.length): number {
   const tables = TABLES
   let crc = ~seed

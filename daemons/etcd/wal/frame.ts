@@ -3,12 +3,11 @@ import { crc32c } from './crc32c.ts'
 
 /*
  * The log is a chain of frames. One frame is one group commit: all records that were written and synced together. So a
- * frame was acknowledged as a whole or not at all, and the next frame is written only after this one was synced:
- * whatever stands behind a frame proves that it had been durable. This is what tells a torn write from corruption
- * (tail.ts).
+ * frame was acknowledged as a whole or not at all, and the next frame is written only after this one was synced: any
+ * data after a frame proves that it had been durable. This distinguishes a torn write from corruption (tail.ts).
  *
  *   0   body bytes         32 bit, without padding, at least 1
- *   4   zero sectors       32 bit, pieces of sectors in this frame that hold only zeros by right
+ *   4   zero sectors       32 bit, pieces of sectors in this frame that were written as all zeros
  *   8   number             64 bit, of the frame in the log, from 1, without gaps, over all segments
  *   16  offset             32 bit, of this header in its segment: a frame in a wrong place is noticed
  *   20  previous           32 bit, the check of the frame before: an old frame in the right place is noticed
@@ -19,9 +18,9 @@ import { crc32c } from './crc32c.ts'
  * A frame begins at a multiple of 32, so a header lies in one sector: there, or lost, never in parts.
  */
 
-/** Bytes of a frame's header, and what a frame's place and length are multiples of. */
+/** The size of a frame's header. Frame offsets and lengths are multiples of it. */
 export const HEADER_BYTES = 32
-/** `SECTOR_BYTES` is what a disk writes whole or not at all. Disks with larger sectors lose several of these together. */
+/** A disk writes `SECTOR_BYTES` atomically. Disks with larger sectors lose several of these together. */
 export const SECTOR_BYTES = 512
 /** Most bytes of a body. Larger than the largest append with everything that can wait beside it (log.ts). */
 export const BODY_BYTES_MAX = 48 * 1024 * 1024
@@ -30,7 +29,7 @@ const NUMBER_HIGH_MAX = 0x1f_ffff
 /** Fills the frame up. Four bits are set, so that no single flipped bit makes the end of a frame look unwritten. */
 export const END_MARK = 0xa5
 
-/** `Chain` says where the chain of frames stands: what the next one continues. */
+/** `Chain` identifies the last frame, which the next one continues. */
 export interface Chain {
   /** Number of the last frame; 0 before the first. */
   number: number
@@ -55,7 +54,7 @@ export function frameBytes(bodyBytes: number): number {
 }
 
 /**
- * Completes a frame whose body stands in `buffer` from HEADER_BYTES on; the buffer has room for the padding.
+ * Completes a frame whose body is in `buffer` from HEADER_BYTES on; the buffer has room for the padding.
  *
  * @param offset of the frame in its segment
  * @returns the check, which the next frame continues
@@ -94,15 +93,15 @@ export function readHeader(bytes: Uint8Array, at: number): FrameHeader | undefin
   }
 }
 
-/** `isBodyWhole` tells whether the frame whose header was read at `at` holds the body that its header speaks of. */
+/** `isBodyWhole` tells whether the body of the frame at `at` is complete and matches its header's checksum. */
 export function isBodyWhole(bytes: Uint8Array, at: number, header: FrameHeader): boolean {
   const end = at + frameBytes(header.bodyBytes)
   return end <= bytes.length && crc32c(0, bytes, at + HEADER_BYTES, end) === header.bodyChecksum
 }
 
 /**
- * `zeroSectorsIn` says how many pieces of sectors in `bytes` from `start` to before `end` hold only zeros, where `start` stands
- * at `offset` of the file. More of them than there were in the write tells that sectors of it are missing.
+ * `zeroSectorsIn` counts the all-zero pieces of sectors in [`start`, `end`), where `start` is at `offset` in the file.
+ * A higher count than at the time of the write shows that sectors are missing.
  */
 export function zeroSectorsIn(bytes: Uint8Array, start: number, end: number, offset: number): number {
   let count = 0

@@ -1,31 +1,31 @@
 import type { Entry, HardState } from '../raft/types.ts'
 import type { Head, Identity, Mark, RecordVisitor } from './record.ts'
 
-/** `Contents` is what the log says, as Raft wants it at a start. */
+/** `Contents` holds the log's state in the form that Raft needs at startup. */
 export interface Contents {
   identity: Identity
   /** Its commit is at least the snapshot's index and at most that of the last entry. */
   hardState: HardState
-  /** Behind the snapshot, without gaps. */
+  /** The entries after the snapshot, without gaps. */
   entries: Entry[]
 }
 
 /** Records contradict one another. */
 export class HistoryError extends Error {}
 
-/** The log does not go with the snapshot that its reader has; an other one may. */
+/** The log does not match the reader's snapshot. Another snapshot may match. */
 export class MarkError extends Error {}
 
 /**
- * Folds records into what they mean. An entry replaces the one of its index and all behind it: a follower whose
- * entries contradicted the leader's has written the leader's after its own.
+ * `History` replays records into the log's contents. An entry replaces the one of its index and all after it: a
+ * follower whose entries contradicted the leader's has written the leader's after its own.
  */
 export class History implements RecordVisitor {
   readonly #after: Mark
   #identity: Identity | undefined
   #hardState: HardState = { term: 0, vote: '', commit: 0 }
   #entries: Entry[] = []
-  /** Of the last entry that was seen at the snapshot's index; -1 before. */
+  /** The term of the last entry seen at the snapshot's index; -1 until there is one. */
   #termAtSnapshot = -1
   #marked = false
   #lastIndex = 0
@@ -41,7 +41,7 @@ export class History implements RecordVisitor {
     }
   }
 
-  /** Of the last record: never lower than that of the last entry. What the name of the next segment is made of. */
+  /** The index of the last record, never lower than the last entry's. The next segment is named after it. */
   get lastIndex(): number {
     return this.#lastIndex
   }
@@ -59,7 +59,7 @@ export class History implements RecordVisitor {
     return this.#heads
   }
 
-  /** Of the last head. */
+  /** The segment number in the last head. */
   get segment(): number {
     return this.#segment
   }
@@ -107,13 +107,13 @@ export class History implements RecordVisitor {
     this.#lastIndex = Math.max(this.#lastIndex, mark.index)
     if (mark.index !== this.#after.index || mark.term !== this.#after.term) return
     this.#marked = true
-    // A snapshot that came from the leader, and contradicts what was here: nothing of that is left.
+    // A leader's snapshot that contradicts the local entries discards them all.
     if (this.#termAtSnapshot !== mark.term) this.#entries.length = 0
     this.#termAtSnapshot = mark.term
   }
 
   /**
-   * What all of it comes to.
+   * `contents` returns the result of the replay.
    *
    * @throws MarkError when the log does not go with the snapshot; HistoryError when it contradicts itself
    */

@@ -11,7 +11,7 @@ import type { Identity } from './record.ts'
 export const SEGMENT_BYTES_FIRST = 4 * 1024 * 1024
 export const SEGMENT_BYTES_MAX = 64 * 1024 * 1024
 export const SEGMENT_GROWTH = 2
-/** Settings, for tests and simulation; service has the defaults. */
+/** Settings, for tests and simulation; production uses the defaults. */
 export interface LogOptions {
   segmentBytesFirst?: number
   segmentBytesMax?: number
@@ -19,7 +19,7 @@ export interface LogOptions {
   onSpace?: (isLow: boolean) => void
 }
 
-/** `LogPosition` says where the log stands on disk when it is opened. */
+/** `LogPosition` describes the end of the log on disk when it is opened. */
 export interface LogPosition {
   identity: Identity
   segments: SegmentName[]

@@ -1,4 +1,4 @@
-// What an operator's day brings: appends, starts, segments, snapshots, a full disk, a failing one.
+// The tests cover everyday operation: appends, starts, segments, snapshots, a full disk and a failing one.
 
 import t from 'tap'
 import {

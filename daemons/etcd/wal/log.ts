@@ -25,27 +25,27 @@ import {
 /*
  * The log on disk. Duties between the log and its host:
  *
- * 1. What `append` was given is durable when its answer comes without an error, not before. Answers come in the order of
- *    the appends. All that is appended while a sync is under way goes into one frame: one write, one sync.
+ * 1. An append is durable when its answer comes without an error, not before. Answers come in the order of the appends.
+ *    All that is appended while a sync is under way goes into one frame: one write, one sync.
  * 2. After a failed write or sync the log is dead: everything that waits gets the error, and so does all further use.
  *    Nothing is tried again, as the kernel may have dropped what it could not write. The host ends the process.
- * 3. A full disk is noticed before it hurts. The log writes only into room that was filled with zeros and synced before;
- *    the next segment is made while the one before fills up, and is ready before that is full. When there is no room
- *    to make it, `isLow` is true and `onSpace` is called: the host refuses new work from clients and keeps the rest
- *    of the segment for what the cluster itself must write (elections, commits, members). An append that does not even
- *    fit there is refused with ENOSPC before a byte of it is written; the same append may come again later. Reading
- *    goes on. The host calls `retrySpace` now and then, and after it has removed snapshots or segments.
+ * 3. A full disk is noticed before it hurts. The log writes only into room that was filled with zeros and synced
+ *    before; the next segment is made while the one before fills up, and is ready before that is full. When there is no
+ *    room to make it, `isLow` is true and `onSpace` is called: the host refuses new work from clients and keeps the
+ *    rest of the segment for what the cluster itself must write (elections, commits, members). An append that does not
+ *    even fit there is refused with ENOSPC before a byte of it is written; the same append may come again later.
+ *    Reading goes on. The host calls `retrySpace` now and then, and after it has removed snapshots or segments.
  * 4. `append` that returns an error has taken nothing and will not call back.
  * 5. A hard state that differs in its commit only need not be durable: `remember` it, the next frame takes it along.
  */
 
 /** Most bytes of one append. */
 export const APPEND_BYTES_MAX = 32 * 1024 * 1024
-/** `WAITING_BYTES_MAX` bounds what may wait for a sync beside one append. */
+/** `WAITING_BYTES_MAX` bounds the bytes that may wait for a sync beside one append. */
 export const WAITING_BYTES_MAX = 8 * 1024 * 1024
 /** Appends that may wait for a sync. */
 export const WAITING_APPENDS_MAX = 16_384
-/** A body buffer that has grown beyond is given back after use. */
+/** A body buffer that grew beyond this size is freed after use. */
 const BUFFER_BYTES_KEPT = 2 * 1024 * 1024
 const BUFFER_BYTES_FIRST = 64 * 1024
 /** The next segment is ready when this one is filled to 1/PACE: what is left then is the reserve of duty 3. */
@@ -63,7 +63,7 @@ export class Log {
   #size: number
   #offset: number
   #chain: Chain
-  /** Of what was given here, and of what is in frames: the latter is what the next segment's head says. */
+  /** The last appended and the last written values. The next segment's head records the written ones. */
   #lastIndex: number
   #writtenIndex: number
   #hardState: HardState
@@ -71,10 +71,10 @@ export class Log {
   /** `#hardState` is not in a frame yet. */
   #hardStateWaits = false
 
-  /** What is appended now goes here. */
+  /** The body that collects new appends. */
   #waiting = new Body(BUFFER_BYTES_FIRST)
   #waitingDone: Answer[] = []
-  /** What is being written; the same two bodies change places for ever. */
+  /** The body being written. The two bodies swap at each write. */
   #flying = new Body(BUFFER_BYTES_FIRST)
   #flyingDone: Answer[] = []
   #flyingBytes = 0
@@ -106,7 +106,7 @@ export class Log {
     this.#next = this.#prepareNext()
   }
 
-  /** There was no room for the next segment: refuse what need not be written. */
+  /** There was no room for the next segment, so the host should refuse optional writes. */
   get isLow(): boolean {
     return this.#isLow
   }
@@ -145,13 +145,13 @@ export class Log {
     return undefined
   }
 
-  /** Has the next frame say this hard state too; nobody is told when. */
+  /** `remember` adds a hard state to the next frame, without a callback. */
   remember(hardState: HardState): void {
     this.#hardState = hardState
     this.#hardStateWaits = true
   }
 
-  /** Says in the log that a snapshot is durable, which must be so already. As `append`. */
+  /** `mark` records a snapshot, which must be durable already. It answers like `append`. */
   mark(mark: Mark, done: Answer): DiskError | undefined {
     const refusal = this.#refusal(MARK_BODY_BYTES)
     if (refusal !== undefined) return refusal
@@ -163,8 +163,8 @@ export class Log {
   }
 
   /**
-   * Removes the segments that nobody needs who has a snapshot at `index`; that snapshot must be marked. Give it the
-   * oldest snapshot that is kept, so that each of them can be started from.
+   * Removes the segments that a snapshot at `index` makes unnecessary; that snapshot must be marked. Give it the oldest
+   * snapshot that is kept, so that each of them can be started from.
    */
   release(index: number, done: Answer): DiskError | undefined {
     if (this.#failure !== undefined) return this.#failure
@@ -230,7 +230,7 @@ export class Log {
     return problem('ENOSPC', `no space left for the log in ${this.#folder}`)
   }
 
-  /** Writes what waits, when nothing is under way. */
+  /** `#flush` writes the pending appends, unless the log is busy. */
   #flush(): void {
     if (this.#isBusy) return
     if (this.#failure !== undefined || this.#waitingDone.length === 0) {
@@ -288,7 +288,7 @@ export class Log {
     this.#flyingDone = []
     this.#isBusy = false
     this.#advance()
-    // The disk works on what waits while the answers are given.
+    // The next write starts first, so that the disk works while callbacks run.
     this.#flush()
     answerAll(done, undefined)
   }
@@ -355,7 +355,7 @@ export class Log {
 
   #adopt(name: SegmentName, file: File, offset: number, chain: Chain): void {
     failpoint('wal.cut.afterFolderSync')
-    // All of the old one is synced; that it cannot be closed would harm nobody.
+    // The old segment is fully synced, so a failure to close it is harmless.
     this.#file.close(() => undefined)
     this.#segments.push(name)
     this.#file = file
@@ -399,7 +399,7 @@ export class Log {
     this.#options.onSpace?.(isLow)
   }
 
-  /** What waits does not fit and was not begun: it is given back. */
+  /** `#refuseWaiting` fails the pending appends, which do not fit and were not started. */
   #refuseWaiting(): void {
     const done = this.#waitingDone
     this.#waitingDone = []

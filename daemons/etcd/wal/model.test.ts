@@ -14,7 +14,7 @@ const { entry, hardState } = harness
 const CRASHES = 8
 const DEEDS_MAX = 60
 
-/** What the log should say: the term of each entry, the first at index 1, and the commit. */
+/** The log's expected contents: the term of each entry, the first at index 1, and the commit. */
 interface Model {
   terms: number[]
   commit: number
@@ -25,10 +25,10 @@ class Run {
   readonly #harness: typeof harness
   #disk: MemoryDisk
   #log: Log
-  /** What a start may find: the acknowledged state first, then one for each append that is not answered. */
+  /** The states that a start may find: the acknowledged state first, then one for each append that is not answered. */
   #states: Model[] = [{ terms: [], commit: 0 }]
   #term = 1
-  /** Marked durably, and what may be marked without having been answered. */
+  /** The durable marks, and those that may be durable without an answer. */
   #marks: Mark[] = [NO_MARK]
   released = 0
   refused = 0

@@ -39,8 +39,8 @@ export function hex(value: number): string {
 }
 
 /**
- * `firstNeeded` says which segment to begin reading at to find everything behind `index`, and the mark of a snapshot there: the
- * last one that was begun when the log did not reach `index` yet. What stands before is needed by nobody who has that snapshot.
+ * `firstNeeded` returns the first segment to read for the entries after `index` and the snapshot mark there. That is
+ * the last segment begun before the log reached `index`. A reader with that snapshot needs no earlier one.
  */
 export function firstNeeded(segments: readonly SegmentName[], index: number): number {
   let first = 0

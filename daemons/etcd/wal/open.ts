@@ -16,7 +16,7 @@ import { problem } from './problem.ts'
 import { Body, HEAD_BODY_BYTES, type Identity, type Mark } from './record.ts'
 import { type Scan, scanLog } from './scan.ts'
 
-/** Zeros over a torn tail are written in such slices. */
+/** Zeros over a torn tail are written in slices of this size. */
 const SLICE_BYTES = 256 * 1024
 /** A member without a snapshot. */
 export const NO_MARK: Mark = { term: 0, index: 0 }
@@ -24,7 +24,7 @@ export const NO_MARK: Mark = { term: 0, index: 0 }
 /** A log that was opened. */
 export interface Opened extends Contents {
   log: Log
-  /** What was cut off because a crash had torn it, for the operator's log; undefined when nothing. */
+  /** The torn tail that was cut off, for the operator's log; undefined if there was none. */
   repaired: Repair | undefined
 }
 
@@ -133,7 +133,7 @@ export function createLog(
   })
 }
 
-/** `hasLog` tells whether a folder holds a log: ENOENT and an empty folder are no. */
+/** `hasLog` tells whether a folder holds a log. A missing or empty folder does not. */
 export function hasLog(disk: Disk, folder: string, done: Answer<boolean>): void {
   disk.list(folder, (error, files) => {
     if (error !== undefined && error.code !== 'ENOENT') return done(error, false)
@@ -161,13 +161,13 @@ function sweep(disk: Disk, folder: string, files: readonly string[], done: Answe
 }
 
 /**
- * Writes zeros where the torn frame was. The room stays as it is for the frames to come, and no piece of the torn one
- * is left to be met behind them. A crash in the middle leaves fewer pieces of a torn frame, which is one still.
+ * `repair` overwrites the torn frame with zeros. The space stays allocated for later frames, and no remnant can appear
+ * after them. A crash during the repair leaves a frame that is still recognized as torn.
  */
 function repair(file: File, offset: number, bytes: number, done: Answer): void {
   const zeros = new Uint8Array(Math.min(bytes, SLICE_BYTES))
   const steps: ((next: Answer) => void)[] = []
-  // From the back: as long as the header is there, it tells how long the frame was.
+  // The header is erased last, because it gives the frame's length.
   for (let end = bytes; end > 0; end -= SLICE_BYTES) {
     const start = Math.max(0, end - SLICE_BYTES)
     steps.push(next => file.write(offset + start, [zeros.subarray(0, end - start)], next))

@@ -1,7 +1,7 @@
 import type { Disk, DiskError, File } from '../member/env.ts'
 import { problem } from './problem.ts'
 
-/** Zeros are written in such slices, so that syncs of the log need not wait long behind them. */
+/** Zeros are written in slices of this size, so that syncs of the log need not wait long behind them. */
 const SLICE_BYTES = 256 * 1024
 /** After so many bytes of zeros they are synced. */
 const SYNC_BYTES = 1 * 1024 * 1024
@@ -55,13 +55,13 @@ export class Preparation {
     return file
   }
 
-  /** Makes it at least so long, now. */
+  /** `demand` makes the segment at least `bytes` long, and finishes it now. */
   demand(bytes: number): void {
     this.#bytes = Math.max(this.#bytes, bytes)
     this.advance(1)
   }
 
-  /** Goes on until that part of it is there: from 0 to 1. */
+  /** `advance` writes until the fraction `part` (0 to 1) of the segment exists. */
   advance(part: number): void {
     this.#goal = Math.max(this.#goal, Math.ceil(this.#bytes * Math.min(1, part)))
     if (!this.#working && !this.#failed) this.#step()
@@ -82,7 +82,7 @@ export class Preparation {
     if (this.#written >= this.#goal && this.#written < this.#bytes) return
     this.#working = true
     if (this.#file === undefined) {
-      // One may be left of a failure whose remains could not be removed.
+      // An earlier failure may have left a file that could not be removed.
       this.#disk.remove(this.path, () =>
         this.#disk.open(this.path, { create: true }, (error, file) => {
           if (error === undefined) this.#file = file

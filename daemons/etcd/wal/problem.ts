@@ -1,15 +1,15 @@
 import type { DiskError } from '../member/env.ts'
 
 /*
- * What log and snapshots answer beyond what the disk itself does (`ENOSPC`, `EIO`, `ENOENT`, …):
+ * The log and the snapshots add these error codes to the disk's own (`ENOSPC`, `EIO`, `ENOENT`, …):
  *
- *   ECORRUPT   what is stored is damaged; starting could make the cluster lose what it acknowledged
+ *   ECORRUPT   stored data is damaged; starting could make the cluster lose what it acknowledged
  *   EMARK      the log does not reach back to the snapshot that was named, or knows nothing of it
  *   EVERSION   a later version of this program wrote the log
- *   EAGAIN     more waits than may wait: append again after an answer
+ *   EAGAIN     too many appends are pending: append again after an answer
  *   EFBIG      one append is larger than any may be
  *   ECLOSED    used after close, or after a failed write or sync
- *   EBUSY      done already at this moment: a second snapshot, a lock that another process holds
+ *   EBUSY      already in progress: a second snapshot, a lock that another process holds
  */
 
 /** An error in the shape of the disk's. */

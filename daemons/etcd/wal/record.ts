@@ -49,17 +49,17 @@ export interface Mark {
   index: number
 }
 
-/** `Head` is what stands at the start of each segment, so that the ones before can go. */
+/** A `Head` starts each segment, so that earlier segments can be removed. */
 export interface Head {
   identity: Identity
   segment: number
-  /** Of the last entry or mark before this segment. */
+  /** The index of the last entry or mark before this segment. */
   lastIndex: number
   /** The last one before this segment. */
   hardState: HardState
 }
 
-/** `RecordVisitor` is who is told of the records of a body, in their order. */
+/** A `RecordVisitor` receives the records of a body in order. */
 export interface RecordVisitor {
   head(head: Head): void
   hardState(state: HardState): void
@@ -69,9 +69,9 @@ export interface RecordVisitor {
 
 /** A frame under construction: room for its header, then the records so far. */
 export class Body {
-  /** Larger than what is used; it moves when it grows. */
+  /** The buffer has spare capacity, and is reallocated when it grows. */
   bytes: Uint8Array
-  /** Of the records. */
+  /** The size of the records in bytes. */
   length = 0
 
   constructor(bytes: number) {
@@ -105,7 +105,7 @@ export class Body {
     put64(this.bytes, at + 8, mark.index)
   }
 
-  /** Begins a record and makes room for it and for the frame's padding; where its content goes. */
+  /** `#begin` starts a record, with room for it and the frame's padding. It returns the offset of its content. */
   #begin(type: number, length: number): number {
     const at = HEADER_BYTES + this.length
     const needed = at + RECORD_BYTES + length + HEADER_BYTES
@@ -129,9 +129,9 @@ export function entryBodyBytes(entry: Entry): number {
 }
 
 /**
- * Tells a visitor of all records between `start` and `end`. The data of entries shares the memory of `bytes`.
+ * `readBody` visits all records between `start` and `end`. The data of entries shares the memory of `bytes`.
  *
- * @throws VersionError; RangeError or FormatError when they are no records; what was read before has been told
+ * @throws VersionError; RangeError or FormatError for malformed records, after the earlier ones were visited
  */
 export function readBody(bytes: Uint8Array, start: number, end: number, visitor: RecordVisitor): void {
   let at = start

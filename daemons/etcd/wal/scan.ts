@@ -7,21 +7,21 @@ import { type Mark, readBody, VersionError } from './record.ts'
 import { readSegment, readTail, type SegmentEnd } from './segment-reader.ts'
 import { judgeTail } from './tail.ts'
 
-/** `Scan` is what reading the log came to, with the last segment still open. */
+/** `Scan` holds the result of reading the log, with the last segment still open. */
 export interface Scan {
   contents: Contents
-  /** All there are, oldest first. */
+  /** All segments, oldest first. */
   segments: SegmentName[]
-  /** Of segments that never became part of the log. */
+  /** The files of segments that never became part of the log. */
   temporaryFiles: string[]
   file: File
-  /** Of the last segment, bytes. */
+  /** The size of the last segment in bytes. */
   size: number
   /** Where the next frame goes, and what it continues. */
   offset: number
   chain: Chain
   lastIndex: number
-  /** What stands behind `offset` and was never acknowledged. */
+  /** The number of bytes after `offset`, which were never acknowledged. */
   tornBytes: number
 }
 

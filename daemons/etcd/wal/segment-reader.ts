@@ -6,26 +6,26 @@ const WINDOW_BYTES = 1024 * 1024
 
 /** `SegmentEnd` says where the frames of a segment end. */
 export interface SegmentEnd {
-  /** Of what is no frame of the chain any more. */
+  /** The offset just after the last frame of the chain. */
   offset: number
   chain: Chain
 }
 
-/** `SegmentReading` is what a reader of a segment needs. */
+/** `SegmentReading` holds the inputs and callbacks of `readSegment`. */
 export interface SegmentReading {
   file: File
   size: number
-  /** What the first frame continues; undefined takes the first frame's word for it. */
+  /** The chain that the first frame must continue. If undefined, the first frame is trusted. */
   chain: Chain | undefined
-  /** A body, whole and in its place, from `start` to before `end`. What it throws is corruption of that frame. */
+  /** `onBody` gets each verified body in [`start`, `end`). If it throws, the frame counts as corrupt. */
   onBody(bytes: Uint8Array, start: number, end: number): void
   /** Called once: with the disk's error, with what `onBody` threw and where, or with the end. */
   onEnd(error: DiskError | undefined, end: SegmentEnd, thrown?: unknown): void
 }
 
 /**
- * Reads the frames of one segment up to the first place where the chain does not go on. What that place is, the end of
- * the log, a torn write or corruption, is for others to judge.
+ * `readSegment` reads a segment's frames until the chain stops. The caller decides whether that is the end of the log,
+ * a torn write or corruption.
  */
 export function readSegment(reading: SegmentReading): void {
   new SegmentReader(reading).run()
@@ -126,7 +126,7 @@ export function readTail(
   answer: (error: DiskError | undefined, tail: Uint8Array) => void,
 ): void {
   let end = size
-  // From the end, as most of it is room that nobody has written to.
+  // The search runs backwards, as most of the range is unwritten space.
   const step = (): void => {
     const start = Math.max(offset, end - WINDOW_BYTES)
     if (start >= end) {

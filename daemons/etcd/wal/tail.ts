@@ -10,25 +10,26 @@ import {
 } from './frame.ts'
 
 /**
- * The end of the log after a crash: torn, to be cut off, or corrupt, to be refused.
+ * This module decides whether the log's tail after a crash is torn (and cut off) or corrupt (and refused).
  *
- * What a crash can do. Room for frames is zeros that were synced. One frame is written at a time, and the next only
- * after it was synced. So at most the last frame is not durable, and of it every sector is either there or still zeros
- * (in the part that belongs to the frame). It was never acknowledged, as acknowledging follows the sync. Some disks cut
- * within a sector; then what they wrote of the frame is a beginning, and zeros follow to the end of the file.
+ * A crash can do only limited damage. Frames are written over synced zeros. One frame is written at a time, and the
+ * next only after it was synced. So at most the last frame is not durable, and of it every sector is either there or
+ * still zeros (in the part that belongs to the frame). It was never acknowledged, as acknowledging follows the sync.
+ * Some disks cut within a sector; then what they wrote of the frame is a beginning, and zeros follow to the end of the
+ * file.
  *
- * What therefore is **torn**, with nothing but zeros behind the frame:
+ * A tail is therefore **torn** if only zeros follow the frame and it has:
  * 1. a beginning of the frame and then zeros only (also within the header);
  * 2. a whole header, and more pieces of sectors that are zeros than the header counts;
- * 3. no header and nothing else in its sector, with pieces of the rest anywhere in the length that a frame can have, and
- *    no header of a later frame among them.
+ * 3. no header and nothing else in its sector, with pieces of the rest anywhere in the length that a frame can have,
+ *    and no header of a later frame among them.
  *
  * All else is **corrupt**: something acknowledged may be lost, and a member that forgets what it acknowledged can make
  * the cluster lose it, so it must not start. Above all a last frame with all its sectors and a wrong checksum: nothing
  * proves that it was acknowledged, nothing that it was not, and only refusing is always safe.
  *
- * What this cannot tell: a disk that turns a whole sector of the **last** frame into zeros after it was synced. Every
- * frame behind would prove it; there is none.
+ * One case is undetectable: a disk that zeroes a whole sector of the **last** frame after it was synced. Any later
+ * frame would reveal that, but there is none.
  *
  * Source: the argument of Alagappan and others, protocol-aware recovery for consensus-based storage (FAST 2018), §3.3,
  * that torn and corrupt can be told apart by what is written later; here frames serve as their identifiers.
