@@ -1,2 +1,2 @@
-/** What this program offers to others that work on its data: `etcdctl backup`. */
+/** This module exports what other programs need to work on etcd's data: `etcdctl backup`. */
 export { type BackupPlan, type BackupReport, backUpData } from './backup/host/copy.ts'

@@ -7,7 +7,7 @@ import { readYaml } from './config/yaml.ts'
 import { runServer } from './server/host/run.ts'
 
 /**
- * The server `etcd`: a member of a cluster, or a proxy before one.
+ * The server `etcd`: a member of a cluster, or a proxy in front of one.
  *
  * @param args without the name of the program
  * @returns the status of the process: 0 after it was removed from its cluster, 1 after an error, 2 for wrong flags. A
@@ -47,5 +47,5 @@ async function readText(path: string): Promise<string> {
 
 export type { Config }
 
-// Called as a file of its own, as tests do; in the binary, its entry calls `main`.
+// Tests run this file directly. In the binary, the entry point calls `main`.
 if (import.meta.main) void main(process.argv.slice(2)).then(status => process.exit(status))

@@ -18,11 +18,11 @@ import { StoreError } from '../store/errors.ts'
 import { quote } from '../store/quote.ts'
 import { type ApiContext, clusterHeader, jsonReply, send } from './context.ts'
 
-/** `AUTH` is where users and roles are. */
+/** `AUTH` is the URL path of users and roles. */
 export const AUTH = '/v2/auth'
 const NO_PERMISSIONS: Permissions = { kv: { read: null, write: null } }
 const DONE: Reply = { status: 200, headers: 'Content-Type: application/json\r\n', body: '' }
-/** To whoever may not. */
+/** The reply to a client that lacks permission. */
 export const INSUFFICIENT = jsonMessage(401, 'Insufficient credentials')
 
 interface UserRequest {
@@ -56,7 +56,7 @@ export class AccountsPart {
     this.#head = clusterHeader(service)
   }
 
-  /** @param path without escapes: a name may hold whatever a path can, but no slash */
+  /** @param path percent-decoded: a name may hold whatever a path can, but no slash */
   answer(request: Request, path: string, response: Response, cors: string): void {
     const [kind = '', name, ...more] = path
       .slice(AUTH.length + 1)
@@ -190,7 +190,7 @@ export class AccountsPart {
     return outcome === undefined ? jsonReply(200, `${renderRole(changed)}\n`) : replyOf(outcome)
   }
 
-  /** A user with what its roles allow. */
+  /** `#renderUser` renders a user with the permissions of its roles. */
   #renderUser({ user, roles }: User): string | AuthError {
     const shown: string[] = []
     for (const name of roles ?? []) {

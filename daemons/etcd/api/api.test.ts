@@ -121,7 +121,7 @@ t.test('keys: what is refused', async t => {
   })
   const large = await ask('PUT', '/v2/keys/a', { form: `value=${'x'.repeat(11 * 1024 * 1024)}` })
   t.match(large, { status: 400, body: /"cause":"http: request body too large"/ })
-  // A body that is no form counts for nothing, and the key becomes empty.
+  // A body that is not a form is ignored, so the value becomes empty.
   const ignored = await ask('PUT', '/v2/keys/a', { json: '{"value":"x"}' })
   t.match(JSON.parse(ignored.body), { node: { value: '' } })
   service.failure = new Failure('timeout', false)
@@ -255,7 +255,7 @@ t.test('watches: an event for ten thousand', async t => {
   const COUNT = 10_000
   const PER_SOCKET = 50
   let events = 0
-  // A connection has one answer at a time, and up to 64 requests behind it: the first of each is told at once.
+  // A connection serves one request at a time and queues up to 64. The first on each gets the event at once.
   const sockets = Array.from({ length: COUNT / PER_SOCKET }, () => connect(port, '127.0.0.1'))
   for (const socket of sockets) {
     socket.on('data', data => (events += (data.toString('latin1').match(/"action"/g) ?? []).length))

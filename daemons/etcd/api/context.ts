@@ -5,10 +5,10 @@ import type { Response } from '#lib/http/response.ts'
 import type { MemberService } from '../member/service.ts'
 import type { Traffic } from './traffic.ts'
 
-/** `ApiContext` is what the parts of the API share. */
+/** `ApiContext` holds the dependencies that the parts of the API share. */
 export interface ApiContext {
   service: MemberService
-  /** What `/version` says of this program. */
+  /** The version that `/version` reports. */
   version: string
   /** Milliseconds since 1970. */
   now(): number
@@ -18,14 +18,14 @@ export interface ApiContext {
 }
 
 /**
- * A part of the API: answers requests for the paths it was given, which are without escapes. `cors` are the headers that
- * go with every answer.
+ * A `Part` answers requests for its own paths, which arrive percent-decoded. `cors` holds the headers that go with
+ * every answer.
  */
 export type Part = (request: Request, path: string, response: Response, cors: string) => void
 
-/** Of answers in JSON. */
+/** The content type of JSON answers. */
 export const JSON_TYPE = headerBlock([['Content-Type', 'application/json']])
-/** Of answers in plain words. */
+/** The content type of plain text answers. */
 export const TEXT_TYPE = headerBlock([['Content-Type', 'text/plain; charset=utf-8']])
 
 /** `X-Etcd-Cluster-Id` of this cluster. */
@@ -33,12 +33,12 @@ export function clusterHeader(service: MemberService): string {
   return headerLine('X-Etcd-Cluster-Id', service.clusterId)
 }
 
-/** Answers with a whole reply, in front of it the headers of CORS, behind its own those that follow. */
+/** `send` sends a whole reply. The CORS headers come first, then the reply's own, then `headers`. */
 export function send(response: Response, cors: string, reply: Reply, headers = ''): void {
   response.end(reply.status, cors + reply.headers + headers, reply.body)
 }
 
-/** JSON with its line end. */
+/** `jsonReply` wraps a JSON body. The caller supplies any trailing newline. */
 export function jsonReply(status: number, body: string): Reply {
   return { status, headers: JSON_TYPE, body }
 }

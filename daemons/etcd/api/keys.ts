@@ -17,9 +17,9 @@ import { type ApiContext, clusterHeader, JSON_TYPE, send } from './context.ts'
 import type { Watches } from './host/watches.ts'
 import { type Kind, kindOf, type Traffic } from './traffic.ts'
 
-/** `KEYS` is where the keys are. */
+/** `KEYS` is the URL path of the keys. */
 export const KEYS = '/v2/keys'
-/** Of a form, as Go takes it. */
+/** The largest form, the same as in Go. */
 export const FORM_BYTES_MAX = 10 * 1024 * 1024
 const FORM_TYPE = 'application/x-www-form-urlencoded'
 /** In the order in which the original names them. */
@@ -36,7 +36,7 @@ export class Keys {
   readonly #guard: Guard
   readonly #clock: () => number
   readonly #traffic: Traffic
-  /** Type and cluster. */
+  /** The `Content-Type` and `X-Etcd-Cluster-Id` headers. */
   readonly #head: string
 
   constructor({ service, now, clock, traffic }: ApiContext, watches: Watches, guard: Guard) {
@@ -49,7 +49,7 @@ export class Keys {
     this.#head = JSON_TYPE + clusterHeader(service)
   }
 
-  /** @param path without escapes */
+  /** @param path percent-decoded */
   answer(request: Request, path: string, response: Response, cors: string): void {
     const { method, query } = request
     if (!METHODS.includes(method)) {
@@ -132,25 +132,25 @@ export class Keys {
   }
 }
 
-/** The answer to a change or a read that did not come about. */
+/** `answerFailure` builds the answer to a failed write or read. */
 export function answerFailure(failure: Failure): Answer {
   return answerError(new StoreError(RAFT_INTERNAL, failure.text, 0))
 }
 
-/** `isRecursive` tells whether it is about all below a key too. */
+/** `isRecursive` tells whether a request also covers everything below its key. */
 function isRecursive(wanted: KeysRequest): boolean {
   if (wanted.kind !== 'write') return wanted.recursive
   return wanted.operation.type === 'delete' && wanted.operation.recursive
 }
 
-/** `raftHeaders` says how far this member is: goes with what the store has answered. */
+/** `raftHeaders` reports this member's commit index and term. The headers accompany the store's answers. */
 export function raftHeaders({ committedIndex, term }: MemberService): string {
   return `X-Raft-Index: ${committedIndex}\r\nX-Raft-Term: ${term}\r\n`
 }
 
 /**
- * `hasForm` says whether the body is a form, as any other counts as empty (docs/protocols/etcd.md, "Transport"), or
- * what is wrong with its type.
+ * `hasForm` returns whether the body is a form, or an error text for a malformed content type. Any other body counts as
+ * empty (docs/protocols/etcd.md, "Transport").
  */
 function hasForm(request: Request): boolean | string {
   if (request.method !== 'PUT' && request.method !== 'POST') return false

@@ -9,7 +9,7 @@ import { quote } from '../store/quote.ts'
 import { INSUFFICIENT } from './accounts.ts'
 import { type ApiContext, clusterHeader, jsonReply, send } from './context.ts'
 
-/** `MEMBERS` is where the members are. */
+/** `MEMBERS` is the URL path of the members. */
 export const MEMBERS = '/v2/members'
 const METHODS = ['GET', 'POST', 'DELETE', 'PUT']
 const JSON_TYPE = 'application/json'
@@ -27,7 +27,7 @@ export class Members {
     this.#head = clusterHeader(service)
   }
 
-  /** @param path without escapes */
+  /** @param path percent-decoded */
   answer(request: Request, path: string, response: Response, cors: string): void {
     const reply = (reply: Reply): void => send(response, cors, reply, this.#head)
     const rest = path.slice(MEMBERS.length).replace(/^\//, '')
@@ -86,7 +86,7 @@ export class Members {
   }
 }
 
-/** `/v2/machines`: the client URLs of all, as old clients want them. */
+/** `renderMachines` lists all members' client URLs for `/v2/machines`, in the format that old clients expect. */
 export function renderMachines(members: readonly ClusterMember[]): string {
   return members
     .flatMap(({ clientUrls }) => clientUrls)
@@ -130,13 +130,13 @@ function readPeerUrls(request: Request): string[] | Reply {
   }
 }
 
-/** In the original's words, which tell a client of any language enough. */
+/** `wrongType` uses the original's message, which is clear enough for a client in any language. */
 function wrongType(value: unknown, wanted: string): string {
   const found = typeof value === 'boolean' ? 'bool' : Array.isArray(value) ? 'array' : typeof value
   return `json: cannot unmarshal ${found} into Go struct field .peerURLs of type ${wanted}`
 }
 
-/** What is cut short is named as the original names it; the rest in the words of our parser. */
+/** `jsonProblem` uses the original's message for truncated JSON, and our parser's for other errors. */
 function jsonProblem({ message }: SyntaxError, length: number): string {
   const at = /at position (\d+)/.exec(message)
   const isShort = length === 0 || message.startsWith('Unexpected end') || Number(at?.[1]) >= length

@@ -1,7 +1,7 @@
 import { Metrics, type Sample } from '#lib/metrics/metrics.ts'
 import type { MemberService, PeerStatistics } from '../member/service.ts'
 
-/** `ProcessFacts` is what a program knows of its own process; undefined where it cannot be told. */
+/** `ProcessFacts` holds statistics of this process. A value that cannot be read is undefined. */
 export interface ProcessFacts {
   cpuSeconds: number
   residentBytes: number
@@ -11,7 +11,7 @@ export interface ProcessFacts {
   openFilesMax: number | undefined
 }
 
-/** Seconds, as the original's: from a millisecond on, each twice the one before. */
+/** Histogram buckets in seconds, as in the original: they start at 1 ms and double. */
 const DURATIONS = Array.from({ length: 14 }, (_, at) => 0.001 * 2 ** at)
 const MS = 1000
 

@@ -5,9 +5,9 @@ import { quote } from '../store/quote.ts'
 import { renderStats } from '../store/stats.ts'
 import { type ApiContext, jsonReply } from './context.ts'
 
-/** `STATISTICS` is where the statistics are. */
+/** `STATISTICS` is the URL path of the statistics. */
 export const STATISTICS = '/v2/stats'
-/** `STATES` is what a role is called. */
+/** `STATES` maps each Raft role to its name in the API. */
 export const STATES = {
   leader: 'StateLeader',
   follower: 'StateFollower',

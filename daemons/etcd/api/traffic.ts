@@ -1,11 +1,11 @@
 import { type Counter, type Histogram, labelText, type Metrics } from '#lib/metrics/metrics.ts'
 import type { KeysRequest } from '../store/request.ts'
 
-/** `Kind` is what is asked of the keys, as the original counts it: a read that goes through the log is a `QGET`. */
+/** `Kind` classifies key requests as the original counts them: a quorum read is a `QGET`. */
 export type Kind = 'GET' | 'QGET' | 'PUT' | 'POST' | 'DELETE'
 
 const KINDS: readonly Kind[] = ['GET', 'QGET', 'PUT', 'POST', 'DELETE']
-/** Seconds: from half a millisecond on, each twice the one before. */
+/** Histogram buckets in seconds: they start at 0.5 ms and double. */
 const DURATIONS = Array.from({ length: 13 }, (_, at) => 0.0005 * 2 ** at)
 const MS = 1000
 
@@ -32,7 +32,7 @@ export class Traffic {
     this.#watches = metrics.counter('etcd_debugging_store_watch_requests_total', 'Watches that were begun.')
     this.#healthy = metrics.counter('etcd_server_health_success', 'Answers that this member is healthy.')
     this.#unhealthy = metrics.counter('etcd_server_health_failures', 'Answers that it is not.')
-    // What has not happened yet is 0, so that its growth can be seen from the first time on.
+    // The counters start at 0, so that their first increase is visible.
     for (const counter of [this.#watches, this.#healthy, this.#unhealthy]) counter.add(0)
   }
 
@@ -41,12 +41,12 @@ export class Traffic {
     this.#received.add(1, this.#labels.get(kind))
   }
 
-  /** It came about, after so many milliseconds. */
+  /** A request succeeded after `ms` milliseconds. */
   succeeded(kind: Kind, ms: number): void {
     this.#durations.get(kind)!.observe(ms / MS)
   }
 
-  /** It was answered with a status of 400 or more. */
+  /** A request was answered with a status of 400 or more. */
   failed(kind: Kind, status: number): void {
     this.#failed.add(1, labelText({ code: String(status), method: kind }))
   }

@@ -2,7 +2,7 @@ import type { MemberService } from '../member/service.ts'
 import type { MemberProgress } from '../raft/raft.ts'
 import { STATES } from './statistics.ts'
 
-/** `MemoryFacts` is what a program knows of its memory, in bytes. */
+/** `MemoryFacts` holds the memory use of this process, in bytes. */
 export interface MemoryFacts {
   residentBytes: number
   heapBytes: number
@@ -11,7 +11,7 @@ export interface MemoryFacts {
   externalBytes: number
 }
 
-/** `VariableFacts` is what `/debug/vars` tells of the process. */
+/** `VariableFacts` holds the process data for `/debug/vars`. */
 export interface VariableFacts {
   commandLine: readonly string[]
   openFilesMax: number | undefined
@@ -25,8 +25,8 @@ const PROGRESS = {
 } as const satisfies Record<MemberProgress['state'], string>
 
 /**
- * `/debug/vars` as Go's expvar writes it: a line for each variable. Of `memstats` those that mean something here, by the
- * names that tools look for.
+ * `renderVariables` writes `/debug/vars` as Go's expvar does, one line per variable. `memstats` has only the fields
+ * that make sense here, under the names that tools expect.
  */
 export function renderVariables(service: MemberService, facts: VariableFacts): string {
   const { residentBytes, heapBytes, heapUsedBytes, externalBytes } = facts.memory
@@ -49,7 +49,7 @@ export function renderVariables(service: MemberService, facts: VariableFacts): s
 
 function raftStatus(service: MemberService): unknown {
   const progress = service.progress().map(({ id, match, next, state }) => {
-    // A leader has all that it has.
+    // The leader is always up to date with its own log.
     const name = id === service.id ? PROGRESS.replicate : PROGRESS[state]
     return [id, { match, next, state: name }] as const
   })

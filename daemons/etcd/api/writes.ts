@@ -11,9 +11,9 @@ import { type ApiContext, clusterHeader, JSON_TYPE, send } from './context.ts'
 import { answerFailure } from './keys.ts'
 import type { Traffic } from './traffic.ts'
 
-/** `WRITES` is where many keys are written by one request. */
+/** `WRITES` is the URL path for writing many keys in one request. */
 export const WRITES = '/v2/writes'
-/** In one request. */
+/** The most writes in one request. */
 export const WRITES_MAX = 1000
 /** Fields of a write beside its key: the parameters of `PUT /v2/keys`. */
 const FIELDS: ReadonlySet<string> = new Set([
@@ -27,8 +27,9 @@ export interface Write {
 }
 
 /**
- * `Writes` answers `/v2/writes`, which the original does not have (docs/protocols/etcd.md, "Many writes in one
- * request"): each write is one of its own, as if it had come by `PUT /v2/keys`, and has its line in the answer.
+ * `Writes` answers `/v2/writes`, which the original does not have
+ * (docs/protocols/etcd.md, "Many writes in one request"): each write is independent, as if it had come by `PUT
+ * /v2/keys`, and has its line in the answer.
  */
 export class Writes {
   readonly #service: MemberService
@@ -65,7 +66,7 @@ export class Writes {
     })
   }
 
-  /** All are proposed in one turn: the cluster agrees on them together. */
+  /** `#do` proposes all writes in one turn, so that the cluster commits them together. */
   #do(writes: readonly Write[], response: Response, cors: string): void {
     const lines: string[] = []
     let missing = writes.length
@@ -92,7 +93,7 @@ export class Writes {
   }
 }
 
-/** Reads a list of writes; text that says what is wrong with it as a whole. */
+/** `readWrites` parses a list of writes. It returns an error text if the list as a whole is invalid. */
 export function readWrites(body: string, nowMs: number): Write[] | string {
   let list: unknown
   try {
@@ -108,12 +109,12 @@ export function readWrites(body: string, nowMs: number): Write[] | string {
     const { key: given, ...fields } = (typeof item === 'object' ? item : null) ?? {}
     if (typeof given !== 'string' || !given.startsWith('/'))
       return `write ${at + 1}: key must be a path that begins with /`
-    // The path of a request comes clean. This one must be, before anybody asks who may write it.
+    // A request's path arrives normalized, but this key does not. It must be normalized before the permission check.
     const key = canonicalPath(given)
     const wrong = Object.entries(fields).find(([name, value]) => !FIELDS.has(name) || !isPlain(value))
     if (wrong !== undefined) return `write ${at + 1}: ${wrong[0]} is not known, or has no plain value`
     const wanted = readRequest('PUT', key, '', encodeForm(fields as Record<string, string>), nowMs)
-    // PUT is never anything else.
+    // A PUT never parses as a read or a watch.
     writes.push({ key, wanted: wanted as WriteRequest | StoreError })
   }
   return writes

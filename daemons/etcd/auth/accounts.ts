@@ -5,7 +5,7 @@ import type { Operation } from '../store/operation.ts'
 import { AUTH_PREFIX } from '../store/path.ts'
 import { AuthError, GUEST, GUEST_ROLE, ROOT, ROOT_ROLE, type Role, rolesOf, type User } from './rules.ts'
 
-/** `Outcome` is what a change led to; undefined: it is made. */
+/** `Outcome` is the error of a change, or undefined on success. */
 export type Outcome = AuthError | Failure | StoreError | undefined
 
 const USERS = `${AUTH_PREFIX}/users`
@@ -13,8 +13,8 @@ const ROLES = `${AUTH_PREFIX}/roles`
 const ENABLED = `${AUTH_PREFIX}/enabled`
 
 /**
- * Users and roles, kept in the store like the original keeps them: as JSON below `/2`, in folders that the first change
- * makes. So they are replicated like all else, and take their share of the indexes.
+ * `Accounts` keeps users and roles in the store, as the original does: as JSON below `/2`, in folders that the first
+ * change creates. They are therefore replicated like any key, and changes to them advance the index.
  */
 export class Accounts {
   readonly #service: MemberService
@@ -24,7 +24,7 @@ export class Accounts {
     this.#service = service
   }
 
-  /** Whether users are asked for. Looked up for every request, as another member may have changed it. */
+  /** Whether authentication is on. Looked up for every request, as another member may have changed it. */
   get isEnabled(): boolean {
     return this.#find(ENABLED)?.value === 'true'
   }

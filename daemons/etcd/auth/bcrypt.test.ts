@@ -8,7 +8,7 @@ function hash(password: string, like: string): string {
   return work.result()
 }
 
-// Published vectors: OpenBSD's and those that jBCrypt and others check themselves by.
+// Published test vectors from OpenBSD, jBCrypt and others.
 const VECTORS: [password: string, hash: string][] = [
   ['a', '$2a$06$m0CrhHm10qJ3lXRY.5zDGO3rS2KdeeWLuGmsfGlMfOxih58VYVfxe'],
   ['abc', '$2a$06$If6bvum7DFjUnE9p2uDeDu0YHzrHM6tf.iqN8.yx.jNN1ILEf7h0i'],

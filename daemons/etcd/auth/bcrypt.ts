@@ -1,7 +1,7 @@
 import { timingSafeEqual } from 'node:crypto'
 import { Blowfish } from './blowfish.ts'
 
-/** Bytes of a password that count, its ending zero included. */
+/** The most password bytes that bcrypt uses, including the terminating zero. */
 export const PASSWORD_BYTES_MAX = 72
 export const SALT_BYTES = 16
 const COST_MIN = 4
@@ -9,13 +9,13 @@ const COST_MAX = 31
 const ALPHABET = './ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789'
 const HASH = /^\$2[aby]\$(\d\d)\$([./A-Za-z0-9]{22})([./A-Za-z0-9]{31})$/
 const HASH_BYTES = 23
-/** `OrpheanBeholderScryDoubt`, encrypted so many times. */
+/** `OrpheanBeholderScryDoubt`, encrypted `TEXT_ROUNDS` times. */
 const TEXT = [0x4f727068, 0x65616e42, 0x65686f6c, 0x64657253, 0x63727944, 0x6f756274]
 const TEXT_ROUNDS = 64
 
 /**
- * bcrypt (Provos and Mazières 1999), `$2a$`, as a machine that is driven step by step: it is slow on purpose, and who
- * drives it lets others have their turn between two steps.
+ * `Bcrypt` computes a `$2a$` hash (Provos and Mazières 1999) in steps. bcrypt is slow on purpose, so the caller lets
+ * other work run between steps.
  */
 export class Bcrypt {
   readonly #salt: Uint8Array
@@ -38,7 +38,7 @@ export class Bcrypt {
     this.#cipher.expand(this.#keyWords, this.#saltWords)
   }
 
-  /** Does so many rounds; whether it is done. */
+  /** `step` runs up to `rounds` rounds and returns whether the hash is finished. */
   step(rounds: number): boolean {
     for (let round = 0; round < rounds && this.#left > 0; round++) {
       this.#cipher.expand(this.#keyWords, undefined)
@@ -66,7 +66,7 @@ export class Bcrypt {
   }
 }
 
-/** `readHash` gives what is needed to hash again as a hash was made; undefined for what is no hash. */
+/** `readHash` returns the cost and salt of a hash, or undefined if it is malformed. */
 export function readHash(hash: string): { cost: number; salt: Uint8Array } | undefined {
   const parts = HASH.exec(hash)
   const cost = Number(parts?.[1])
@@ -74,14 +74,14 @@ export function readHash(hash: string): { cost: number; salt: Uint8Array } | und
   return { cost, salt: decode64(parts[2]!, SALT_BYTES) }
 }
 
-/** `areEqual` tells whether two hashes are of the same password and salt, in a time that tells nothing. */
+/** `areEqual` tells whether two hashes are of the same password and salt, in constant time. */
 export function areEqual(a: string, b: string): boolean {
   const [left, right] = [HASH.exec(a), HASH.exec(b)]
   if (left === null || right === null) return false
   return timingSafeEqual(Buffer.from(left.slice(1).join('$')), Buffer.from(right.slice(1).join('$')))
 }
 
-/** Words of four bytes, the first byte the highest; from the front again where bytes are lacking. */
+/** `wordsOf` reads big-endian 32-bit words, wrapping around when the bytes run out. */
 function wordsOf(bytes: Uint8Array, count: number): Uint32Array {
   const words = new Uint32Array(count)
   for (let at = 0; at < count * 4; at++)

@@ -8,12 +8,15 @@ const BOX = 256
 const BOXES = 4
 const WORDS = SUBKEYS + BOXES * BOX
 const WORD_BITS = 32n
-/** Beyond the bits that are used, so that rounding does not reach them. */
+/** Extra precision, so that rounding errors do not reach the bits that are used. */
 const GUARD_BITS = 64n
 
 let initial: Uint32Array | undefined
 
-/** The state before any key: the fraction of pi in words of 32 bits. Reckoned once, as 4 kB of digits would only look so. */
+/**
+ * `initialWords` returns the state before any key: the fraction of pi in 32-bit words. It is computed once, because a 4
+ * kB table of digits could not be checked by eye.
+ */
 function initialWords(): Uint32Array {
   if (initial !== undefined) return initial
   const bits = BigInt(WORDS) * WORD_BITS + GUARD_BITS

@@ -8,10 +8,10 @@ import { Guard } from './guard.ts'
 import { Passwords } from './passwords.ts'
 import { AuthError, allows, changeRole, changeUser, type Role, readBasic, type User } from './rules.ts'
 
-/** Low, for the time of the tests; still several turns. */
+/** The cost is low to keep the tests fast, but a hash still takes several turns. */
 const COST = 6
 
-/** Work for later turns, done when it is asked for. */
+/** `Turns` queues deferred work until the test runs it. */
 class Turns {
   #waiting: (() => void)[] = []
   /** Turns taken so far. */

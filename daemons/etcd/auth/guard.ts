@@ -65,7 +65,7 @@ export class Guard {
     })
   }
 
-  /** Who asks: a user who has proved it, a guest who names nobody, or undefined for a proof that failed. */
+  /** `#whoIs` finds the authenticated user. It gives 'guest' without credentials, and undefined for wrong ones. */
   #whoIs(request: Request, done: (user: User | 'guest' | undefined) => void): void {
     const header = request.header('authorization')
     if (header === undefined) {

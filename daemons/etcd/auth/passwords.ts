@@ -1,25 +1,25 @@
 import { createHash } from 'node:crypto'
 import { areEqual, Bcrypt, readHash, SALT_BYTES } from './bcrypt.ts'
 
-/** Passwords that were right are remembered, as hashing takes longer than all else together. */
+/** Correct passwords are cached, because hashing takes longer than the rest of a request. */
 const REMEMBERED_MAX = 1024
 /** Rounds of bcrypt in one turn of the event loop: a few milliseconds. */
 const ROUNDS_PER_TURN = 16
-/** Hashes that are reckoned at once; each keeps others waiting. */
+/** The most hashes computed concurrently. Each one delays other work. */
 const AT_ONCE_MAX = 64
 
-/** `PasswordEnv` is what passwords need of the outside. */
+/** `PasswordEnv` gives `Passwords` randomness and scheduling. */
 export interface PasswordEnv {
   randomBytes(length: number): Uint8Array
   /** Calls back in another turn. */
   later(callback: () => void): void
 }
 
-/** Hashes passwords and compares them, without keeping others from their turn. */
+/** `Passwords` hashes and checks passwords without blocking the event loop. */
 export class Passwords {
   readonly #env: PasswordEnv
   readonly #cost: number
-  /** What was right: digest of hash and password. */
+  /** The cache of successful checks, as digests of hash and password. */
   readonly #right = new Set<string>()
   #atOnce = 0
 
@@ -35,7 +35,7 @@ export class Passwords {
 
   /** Whether a password is the one that a hash was made of. */
   check(password: string, hash: string, done: (isRight: boolean) => void): void {
-    // A changed password has another hash, so what was right of the old one is never found again.
+    // A changed password has a new hash, so the cache entry of the old one never matches again.
     const key = createHash('sha256').update(`${hash}\0${password}`).digest('base64')
     if (this.#right.has(key)) {
       done(true)

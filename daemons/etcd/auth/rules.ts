@@ -1,4 +1,4 @@
-/** `Permissions` is what a role allows: patterns of keys to read and to write. `null` where the client has given none. */
+/** `Permissions` lists the key patterns that a role may read and write; `null` where the client gave none. */
 export interface Permissions {
   kv: { read: string[] | null; write: string[] | null }
 }
@@ -16,7 +16,7 @@ export interface User {
   roles: string[] | null
 }
 
-/** `AuthError` says why a change of users or roles is refused: what the client is told, after `auth: `. */
+/** `AuthError` says why a change of users or roles is refused. The client sees `text` after `auth: `. */
 export class AuthError {
   readonly status: number
   readonly text: string
@@ -29,12 +29,12 @@ export class AuthError {
 
 /** The name of the user and of the role that may do everything. */
 export const ROOT = 'root'
-/** The role of those who do not say who they are. */
+/** The role of clients that send no credentials. */
 export const GUEST = 'guest'
 
 /** The role that may do everything; it is not stored. */
 export const ROOT_ROLE: Role = { role: ROOT, permissions: { kv: { read: ['/*'], write: ['/*'] } } }
-/** `GUEST_ROLE` is what guests may when nobody has said otherwise. */
+/** `GUEST_ROLE` holds the default permissions of guests. */
 export const GUEST_ROLE: Role = { role: GUEST, permissions: { kv: { read: ['/*'], write: ['/*'] } } }
 
 /**
@@ -58,9 +58,9 @@ export function rolesOf(user: User): string[] {
   return user.user === ROOT && !roles.includes(ROOT) ? [...roles, ROOT].toSorted() : roles
 }
 
-/** `UserChange` is what is to become of a user. */
+/** `UserChange` describes an update to a user. */
 export interface UserChange {
-  /** Hash of the new password; '' leaves it. */
+  /** Hash of the new password; '' keeps the old one. */
   password: string
   grant: readonly string[]
   revoke: readonly string[]
@@ -83,7 +83,7 @@ export function changeUser(user: User, change: UserChange): User | AuthError {
   return { user: user.user, password, roles: [...roles].toSorted() }
 }
 
-/** The role after patterns were granted and revoked; one that was not granted is revoked without a word. */
+/** `changeRole` grants and revokes patterns. It silently skips revoking a pattern that was never granted. */
 export function changeRole(role: Role, grant: Permissions, revoke: Permissions): Role | AuthError {
   const merged: Permissions = { kv: { read: null, write: null } }
   for (const kind of ['read', 'write'] as const) {

@@ -16,27 +16,27 @@ export interface DataFolders {
   snap: string
 }
 
-/** All that a member has, up to the last entry of its log. */
+/** `MemberState` holds a member's whole state, up to the last entry of its log. */
 export interface MemberState {
-  /** Whose it is. */
+  /** The member and cluster that the state belongs to. */
   identity: Identity
   machine: StateMachine
   /** The last entry that it holds. */
   last: Mark
 }
 
-/** Another member of the original has this address until it is told its own. */
+/** As in the original, the new member has this address until it is given its own. */
 const PEER_URLS = ['http://localhost:2380']
 const NOBODY: Configuration = { voters: [], learners: [] }
 
 /**
- * Reads a member's data without changing them: the newest snapshot that the log knows, and all entries behind it. Also
- * those that it does not know to be committed, as `--force-new-cluster` does: what was acknowledged is among them, and
- * what was not may have come about.
+ * `readState` reads a member's data without changing it: the newest snapshot marked in the log, and all later entries.
+ * Like `--force-new-cluster`, it includes entries not known to be committed: acknowledged writes are among them, and
+ * the others may have taken effect.
  *
  * @param disk must not rename or remove anything (`host/live-disk.ts`)
  * @param note a line for the operator
- * @param done answers ENOENT when there is no log, or as log and snapshots do
+ * @param done answers ENOENT when there is no log, or the error from reading the log or a snapshot
  */
 export function readState(
   disk: Disk,
@@ -118,7 +118,7 @@ function applyAll(machine: StateMachine, start: Configuration, from: Mark, entri
 }
 
 /**
- * Writes a state as the data of another member, alone in another cluster: none that knew the old one takes it for that.
+ * `writeState` writes a state as the only member of a new cluster, so that nobody mistakes it for the old member.
  *
  * @param folders must not exist or be empty
  */
@@ -156,7 +156,7 @@ export function writeState(
   })
 }
 
-/** Its log will be short; the member makes longer segments as it needs them. */
+/** The backup's log will be short; the member makes longer segments as it needs them. */
 const SEGMENT_BYTES = 64 * 1024
 
 function alone(machine: StateMachine, id: MemberId): void {

@@ -5,12 +5,12 @@ export const ORIGIN_FILE = 'origin.json'
 
 const ID = /^[1-9a-f][0-9a-f]{0,15}$/
 
-/** An origin as it is kept. */
+/** `encodeOrigin` serializes an origin for `ORIGIN_FILE`. */
 export function encodeOrigin(origin: Origin): string {
   return `${JSON.stringify(origin, undefined, 2)}\n`
 }
 
-/** `decodeOrigin` gives what `encodeOrigin` writes; undefined for anything else. */
+/** `decodeOrigin` parses what `encodeOrigin` writes; undefined for anything else. */
 export function decodeOrigin(text: string): Origin | undefined {
   let value: unknown
   try {
@@ -29,7 +29,7 @@ export function encodeProxyCluster(peerUrls: readonly string[]): string {
   return JSON.stringify({ PeerURLs: peerUrls })
 }
 
-/** `decodeProxyCluster` gives what `encodeProxyCluster` or the original writes; undefined for anything else. */
+/** `decodeProxyCluster` parses what `encodeProxyCluster` or the original writes; undefined for anything else. */
 export function decodeProxyCluster(text: string): string[] | undefined {
   try {
     const value: unknown = JSON.parse(text)

@@ -4,34 +4,37 @@ import { clusterId, memberId } from '../member/identity.ts'
 import type { ClusterMember } from '../member/service.ts'
 import type { MemberId } from '../raft/types.ts'
 
-/** A founding member, or one that is joined. */
+/** A `Founder` is a founding member, or an existing member of the cluster being joined. */
 export interface Founder {
   id: MemberId
   name: string
   peerUrls: readonly string[]
 }
 
-/** With what a member begins its life. It is kept beside the log, as a start may be cut short before the log is whole. */
+/**
+ * `Origin` holds a member's initial identity and peers. It is stored beside the log, because the first start may be
+ * interrupted before the log is complete.
+ */
 export interface Origin {
   id: MemberId
   clusterId: string
   /** All founding members in the order of their ids; empty for one that joins. */
   founders: readonly Founder[]
-  /** For one that joins: the members that are there, with their peer URLs. */
+  /** The existing members and their peer URLs, if this member joins a cluster. */
   peers: readonly Founder[]
 }
 
-/** `DataState` is what a data directory holds. */
+/** `DataState` classifies the contents of a data directory. */
 export type DataState = 'empty' | 'member' | 'proxy' | 'both'
 
 /**
- * `FirstStep` is what a start begins with. A data directory that was used decides alone (docs/protocols/etcd.md,
- * "Start").
+ * `FirstStep` names the way a server starts. A used data directory overrides the flags
+ * (docs/protocols/etcd.md, "Start").
  */
 export type FirstStep = 'restart' | 'proxy' | 'static' | 'existing' | 'discovery' | 'srv' | 'rejoin'
 
 /**
- * Decides what a start begins with.
+ * `firstStep` decides how the server starts.
  *
  * @throws UserError when the data directory contradicts itself or the flags
  */
@@ -60,9 +63,9 @@ export function firstStep(state: DataState, config: Config): FirstStep {
 }
 
 /**
- * Founds from a list of all members.
+ * `foundingOrigin` builds the origin of a founder from the list of all members.
  *
- * @param token tells clusters apart that are founded alike
+ * @param token distinguishes clusters that are founded with the same list
  * @throws UserError with the original's words when the list and this member's settings do not go together
  */
 export function foundingOrigin(
@@ -80,7 +83,7 @@ export function foundingOrigin(
   return { id, clusterId: clusterId(founders.map(founder => founder.id)), founders, peers: [] }
 }
 
-/** `PeerAnswer` is what somebody at a peer URL says of his cluster. */
+/** `PeerAnswer` describes the cluster as the member at a peer URL reports it. */
 export interface PeerAnswer {
   url: string
   clusterId: string
@@ -88,10 +91,11 @@ export interface PeerAnswer {
 }
 
 /**
- * Refuses to found when a member of the same id has run already: its log is gone, and what it has promised with it. Also
- * when another founder is of another cluster: nothing has been written yet, and later the two would never speak.
+ * `checkNotBootstrapped` refuses to found a cluster if a member with this id has run before: its log is lost, and its
+ * promises with it. It also refuses if another founder has a different cluster id: nothing is written yet, and the two
+ * could never communicate later.
  *
- * @param answers of those of the founders that are up
+ * @param answers from the founders that are up
  * @throws UserError
  */
 export function checkNotBootstrapped(origin: Origin, answers: readonly PeerAnswer[]): void {
@@ -143,7 +147,7 @@ export function joiningOrigin(
 /**
  * The origin of a member that the cluster knows already by its peer URLs.
  *
- * @throws UserError when it has run before: its log is gone, and what it has promised with it
+ * @throws UserError when it has run before: its log is gone, and its promises with it
  */
 export function originOf(
   self: ClusterMember,
@@ -163,7 +167,7 @@ export function originOf(
 /** `SameUrls` says whether two lists name the same places. */
 export type SameUrls = (left: readonly string[], right: readonly string[]) => boolean
 
-/** By their texts, in any order. */
+/** `sameUrls` compares two lists of URLs as text, in any order. */
 export function sameUrls(left: readonly string[], right: readonly string[]): boolean {
   const sorted = right.toSorted()
   return left.length === right.length && left.toSorted().every((url, at) => url === sorted[at])

@@ -5,7 +5,7 @@ import { type SameUrls, sameUrls } from './plan.ts'
 
 /**
  * The next step of a member that has lost its disk. Its old id may not come back: others may count on votes and entries
- * that are lost. So it is removed, and added under a new id; each step can be repeated after a start that was cut short.
+ * that are lost. So it is removed, and added under a new id; each step can be repeated after an interrupted start.
  */
 export type RejoinStep =
   | { kind: 'remove'; id: MemberId }

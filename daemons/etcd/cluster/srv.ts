@@ -1,22 +1,22 @@
 import { UserError } from '#lib/errors.ts'
 
-/** `SrvRecord` is what a server record of DNS says. */
+/** `SrvRecord` holds the target of a DNS SRV record. */
 export interface SrvRecord {
   name: string
   port: number
 }
 
-/** `srvNames` gives the names of the records that list the founders of a domain (docs/protocols/etcd.md, "Start"). */
+/** `srvNames` returns the names of the records that list the founders of a domain (docs/protocols/etcd.md, "Start"). */
 export function srvNames(domain: string, suffix: string): { secure: string; plain: string } {
   const dash = suffix === '' ? '' : `-${suffix}`
   return { secure: `_etcd-server-ssl${dash}._tcp.${domain}`, plain: `_etcd-server${dash}._tcp.${domain}` }
 }
 
 /**
- * The founders as records name them. Nobody's name stands there but this member's, which finds itself by the addresses
- * its own URLs have: the others are called after their number.
+ * `clusterOfRecords` lists the founders from SRV records. Records carry no member names, so this member finds its own
+ * by the addresses of its URLs, and the others are numbered.
  *
- * @param isOwn whether a place of the records is one of this member
+ * @param isOwn whether a record points to this member
  * @throws UserError when no record is this member's
  */
 export function clusterOfRecords(

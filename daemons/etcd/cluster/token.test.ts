@@ -1,4 +1,4 @@
-// Discovery tokens and server records of DNS, without either.
+// The tests cover discovery tokens and SRV records, without a discovery service or DNS.
 
 import t from 'tap'
 import { clusterOfRecords, srvNames } from './srv.ts'

@@ -2,7 +2,7 @@ import { UserError } from '#lib/errors.ts'
 import { readInitialCluster } from '../config/urls.ts'
 import type { MemberId } from '../raft/types.ts'
 
-/** `Registration` is what one has registered under a discovery token. */
+/** `Registration` is one member's entry under a discovery token. */
 export interface Registration {
   id: MemberId
   /** `name=url,name=url`. */
@@ -10,16 +10,16 @@ export interface Registration {
   createdIndex: number
 }
 
-/** `TokenStand` says how a token stands for one member. */
+/** `TokenStand` is the state of a token as one member sees it. */
 export type TokenStand =
-  /** Somebody else is to come. `isRegistered`: this member is among those that count. */
+  /** More members must register. `isRegistered` says whether this member is among those that count. */
   | { kind: 'open'; isRegistered: boolean; found: readonly Registration[] }
   /** All are there, this member among them. */
   | { kind: 'complete'; found: readonly Registration[] }
   /** All are there, without this member. */
   | { kind: 'full'; found: readonly Registration[] }
 
-/** Members of a cluster that a token is for. */
+/** The largest cluster that a token can be for. */
 export const TOKEN_SIZE_MAX = 100
 
 /**
@@ -37,7 +37,7 @@ export function readSize(text: string): number {
   return size
 }
 
-/** Judges a token: the first `size` that came count, whatever comes after them does not. */
+/** `judgeToken` counts the first `size` registrations and ignores later ones. */
 export function judgeToken(all: readonly Registration[], size: number, id: MemberId): TokenStand {
   const found = all.toSorted((a, b) => a.createdIndex - b.createdIndex).slice(0, size)
   const isRegistered = found.some(registration => registration.id === id)
@@ -46,7 +46,7 @@ export function judgeToken(all: readonly Registration[], size: number, id: Membe
 }
 
 /**
- * Makes the founding members of what was registered.
+ * `clusterOfToken` turns registrations into the list of founding members.
  *
  * @throws UserError with the original's words
  */
@@ -68,7 +68,7 @@ export function clusterOfToken(found: readonly Registration[]): Map<string, stri
   return cluster
 }
 
-/** `registrationOf` gives what a member registers. */
+/** `registrationOf` returns the value that a member registers. */
 export function registrationOf(name: string, peerUrls: readonly string[]): string {
   return peerUrls.map(url => `${name}=${url}`).join(',')
 }

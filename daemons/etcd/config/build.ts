@@ -10,7 +10,7 @@ const ELECTION_PER_HEARTBEAT_MIN = 5
 const LOG_LEVELS: readonly LogLevel[] = ['debug', 'info', 'warn', 'error']
 
 /**
- * Makes the settings out of flags and refuses what contradicts itself.
+ * `buildConfig` builds the settings from the flags and rejects contradictory ones.
  *
  * @throws UserError with the original's words where it has any
  */

@@ -1,8 +1,11 @@
 import { UserError } from '#lib/errors.ts'
 
-/** Of TLS 1.3: like the original, these cannot be chosen. */
+/** The TLS 1.3 suites. As in the original, they are not configurable. */
 const TLS13 = 'TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256:TLS_AES_128_GCM_SHA256'
-/** `TLS_` key exchange, signature, `_WITH_` cipher, mode and hash: those with forward secrecy and without known flaws. */
+/**
+ * `NAME` matches `TLS_` key exchange, signature, `_WITH_` cipher, mode and hash, for suites with forward secrecy and no
+ * known flaws.
+ */
 const NAME =
   /^TLS_ECDHE_(ECDSA|RSA)_WITH_(AES_128|AES_256|CHACHA20_POLY1305)(_GCM|_CBC)?(_SHA|_SHA256|_SHA384)?$/
 const KNOWN = new Set([
@@ -15,9 +18,9 @@ const KNOWN = new Set([
 ])
 
 /**
- * Cipher suites by the names of IANA, as `--cipher-suites` has them, in OpenSSL's notation.
+ * `readCiphers` converts the IANA names in `--cipher-suites` to OpenSSL's notation.
  *
- * @returns '' for none given: those of Node
+ * @returns '' when none are given, which means Node's defaults
  * @throws UserError for a name that is unknown or no longer safe
  */
 export function readCiphers(names: readonly string[]): string {

@@ -10,7 +10,7 @@ export interface TlsSettings {
   autoTls: boolean
 }
 
-/** Of the peer port. */
+/** `PeerTlsSettings` adds the settings that only the peer port has. */
 export interface PeerTlsSettings extends TlsSettings {
   allowedCommonName: string
   allowedHostname: string
@@ -60,27 +60,27 @@ export interface Config {
   forceNewCluster: boolean
   /** A member that has lost its disk takes its place again. */
   rejoin: boolean
-  /** Of TLS before 1.3, in OpenSSL's notation; '' for those of Node. */
+  /** The cipher suites for TLS before 1.3, in OpenSSL's notation; '' for Node's defaults. */
   ciphers: string
   listenMetricsUrls: readonly string[]
   metrics: 'basic' | 'extensive'
   bcryptCost: number
   /** Profiles at /debug/pprof/. */
   enablePprof: boolean
-  /** For tests: faster, and nothing survives a power cut. */
+  /** Skips syncs, for tests. It is faster, but nothing survives a power cut. */
   unsafeNoFsync: boolean
   logger: 'capnslog' | 'zap'
   logLevel: LogLevel
-  /** Of parts of the program that differ. */
+  /** Per-package overrides of `logLevel`. */
   packageLevels: ReadonlyMap<string, LogLevel>
   /** `stdout`, `stderr` or paths of files. */
   logOutputs: readonly string[]
 }
 
-/** `Start` is what to do with a command line. */
+/** `Start` says whether a command line runs the server or exits at once. */
 export type Start =
   | { kind: 'run'; config: Config; notices: readonly Notice[] }
-  /** Write this and end. */
+  /** Print `out` and `err`, and exit with `status`. */
   | { kind: 'end'; status: number; out: string; err: string }
 
 /** A line for the log about the settings themselves. */

@@ -1,11 +1,11 @@
 import type { TlsSettings } from './config.ts'
 
 /**
- * `demandsCertificates` tells whether whoever connects to an encrypted port must show a certificate. Naming authorities demands
- * it by itself, as in the original: on the side that listens they are good for nothing else.
+ * `demandsCertificates` tells whether clients of a TLS port must present a certificate. As in the original, a trusted
+ * CA file alone requires one, because a listener has no other use for it.
  *
- * Certificates that members make themselves (`--peer-auto-tls`) are signed by nobody, so authorities alone demand
- * nothing of members that have only those.
+ * Certificates that members make themselves (`--peer-auto-tls`) are self-signed, so a CA file alone requires nothing of
+ * members that have only those.
  */
 export function demandsCertificates(port: 'client' | 'peer', tls: TlsSettings): boolean {
   if (tls.clientCertAuth) return true

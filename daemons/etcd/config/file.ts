@@ -75,7 +75,7 @@ function nestedFlags(
   return flags
 }
 
-/** An empty value is none: files are often templates whose variable was empty. */
+/** `push` skips empty values: files are often templates whose variable was empty. */
 function push(flags: [string, string][], name: string, value: unknown, where: string): void {
   if (value === null || (typeof value === 'string' && isNullWord(value))) return
   const text = Array.isArray(value) ? value.map(item => scalar(item, where)).join(',') : scalar(value, where)

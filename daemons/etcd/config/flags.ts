@@ -88,7 +88,7 @@ const LOGGING: readonly Row[] = [
   ['unsafe-no-fsync', 'bool', 'false', 'for tests: a power cut loses what was acknowledged'],
   ['version', 'bool', 'false', 'print the version and end'],
 ]
-/** Of the v3 API and of tuning that there is no need for here. */
+/** Flags for the v3 API, and for tuning that is not needed here. */
 const ACCEPTED: readonly Row[] = [
   ['auto-compaction-mode', 'string', 'periodic', ''],
   ['auto-compaction-retention', 'string', '0', ''],
@@ -111,7 +111,7 @@ const ACCEPTED: readonly Row[] = [
   ['socket-reuse-address', 'bool', 'false', ''],
   ['socket-reuse-port', 'bool', 'false', ''],
 ]
-/** Of the versions 0.4 and 2: some mean something still (`OLD_NAMES`). */
+/** Flags of versions 0.4 and 2. Some still have an effect (`OLD_NAMES`). */
 const OLD: readonly Row[] = [
   ['addr', 'string', '', ''],
   ['bind-addr', 'string', '', ''],
@@ -120,7 +120,7 @@ const OLD: readonly Row[] = [
   ['peer-bind-addr', 'string', '', ''],
   ['peer-ca-file', 'string', '', ''],
 ]
-/** Read and forgotten. Each takes a value or none, as in 0.4. */
+/** `IGNORED` lists flags that are parsed and discarded. Each takes a value or none, as in 0.4. */
 export const IGNORED: ReadonlyMap<string, FlagType> = new Map<string, FlagType>([
   ['cluster-active-size', 'string'],
   ['cluster-remove-delay', 'string'],
@@ -139,7 +139,7 @@ export const IGNORED: ReadonlyMap<string, FlagType> = new Map<string, FlagType>(
   ['vv', 'bool'],
 ])
 
-/** Old flags that give an address, and the flag whose URL it is today. */
+/** `OLD_NAMES` maps old address flags to the URL flags that replaced them. */
 export const OLD_NAMES: ReadonlyMap<string, string> = new Map([
   ['addr', 'advertise-client-urls'],
   ['bind-addr', 'listen-client-urls'],

@@ -1,7 +1,7 @@
 import { describeFlags } from '#lib/cli/help.ts'
 import { FLAG_GROUPS } from './flags.ts'
 
-/** `VERSION` is what clients are told, so that tools which compare versions go on. */
+/** `VERSION` is reported to clients, so that tools which compare versions keep working. */
 export const VERSION = '3.4.23'
 
 const INTRODUCTION = `etcd: a replicated store of keys and values

@@ -6,7 +6,10 @@ import { isEncrypted } from './urls.ts'
 const V3 = 'it is about the v3 API, which is not spoken here'
 const TUNING = 'it tunes what is built differently here'
 
-/** Flags that are read so that command lines of the original start, why they change nothing, and what they mean anyway. */
+/**
+ * `IDLE` lists flags that are accepted only so that the original's command lines work. Each row says why the flag has
+ * no effect, and which values match the behaviour anyway.
+ */
 const IDLE: readonly (readonly [name: string, why: string, ...harmless: string[]])[] = [
   ['max-wals', 'files of the log go when a snapshot has what they hold'],
   ['max-request-bytes', 'as in the original, it is about the v3 API; requests of v2 may have 10 MiB'],
@@ -38,7 +41,7 @@ const IDLE: readonly (readonly [name: string, why: string, ...harmless: string[]
   ['socket-reuse-port', TUNING],
 ]
 
-/** A line for each flag that was given and changes nothing: nothing is ignored in silence. */
+/** `idleNotices` warns about each given flag that has no effect, so that none is ignored silently. */
 export function idleNotices(flags: Flags): Notice[] {
   const notices: Notice[] = []
   for (const [name, why, ...harmless] of IDLE)
@@ -47,7 +50,7 @@ export function idleNotices(flags: Flags): Notice[] {
   return notices
 }
 
-/** Lines about certificates for URLs that do not use them, in the original's words; and about risks that were asked for. */
+/** `riskNotices` warns, in the original's words, about certificates for URLs without TLS, and about risky flags. */
 export function riskNotices(config: Config): Notice[] {
   const notices: Notice[] = []
   const warn = (from: string, text: string) => notices.push({ level: 'warn', from, text })
@@ -82,9 +85,7 @@ export function riskNotices(config: Config): Notice[] {
   return notices
 }
 
-/**
- * `authorityNotices` gives what authorities do of whom nothing more is said: whoever named them may have meant something else.
- */
+/** `authorityNotices` explains the effect of a CA file given on its own, since the operator may expect another. */
 function authorityNotices(kind: 'client' | 'peer', tls: TlsSettings): string[] {
   const prefix = kind === 'peer' ? '--peer-' : '--'
   if (demandsCertificates(kind, tls))

@@ -1,6 +1,6 @@
 import { UserError } from '#lib/errors.ts'
 
-/** From which weight on lines are written. */
+/** `LogLevel` sets the lowest severity that is logged. */
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error'
 
 const LEVELS: ReadonlyMap<string, LogLevel> = new Map([

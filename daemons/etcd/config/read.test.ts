@@ -1,4 +1,4 @@
-// Flags, environment and file: who wins, what is refused and in which words.
+// The tests cover flags, environment and file: their precedence, invalid settings and the error messages.
 
 import t from 'tap'
 import { UserError } from '#lib/errors.ts'

@@ -8,18 +8,16 @@ import { helpText, versionText } from './help.ts'
 import { idleNotices, riskNotices } from './idle.ts'
 import { wordForFlag, wordOfVariable } from './words.ts'
 
-/** A configuration file as YAML has it. */
+/** `ConfigFile` holds a configuration file as parsed YAML. */
 export interface ConfigFile {
   path: string
   value: unknown
 }
 
-/** Variables that begin with ETCD_ and are none of ours: of the program that clients use, and of units. */
+/** `FOREIGN` matches ETCD_ variables that belong to the client program or to units, not to the server. */
 const FOREIGN = /^ETCD_(VERSION|UNSUPPORTED_ARCH)$/
 
-/**
- * The file that a command line or the environment names, or undefined. Flags that are wrong are no matter here.
- */
+/** The file that a command line or the environment names, or undefined. Invalid flags are reported elsewhere. */
 export function findConfigFile(
   args: readonly string[],
   env: Readonly<Record<string, string | undefined>>,
@@ -125,8 +123,8 @@ function readFile({ path, value }: ConfigFile, notices: Notice[]): Flags {
 }
 
 /**
- * Flags of old versions set those that have taken their place. An old variable beside the new setting is left over in
- * some file, and says nothing.
+ * `addOldNames` maps old flags to their replacements. An old variable beside the new setting is ignored, as a leftover
+ * in some file.
  */
 function addOldNames(flags: Flags, fromEnvironment: ReadonlySet<string>, notices: Notice[]): void {
   const isLeftOver = (old: string, name: string): boolean => {

@@ -4,9 +4,7 @@ const SCHEMES = new Set(['http', 'https', 'unix', 'unixs'])
 const IPV4 = /^\d{1,3}(\.\d{1,3}){3}$/
 const URL_PARTS = /^([a-z][a-z0-9+.-]*):\/\/([^/?#]*)([^?#]*)(.*)$/i
 
-/**
- * `Target` says where a URL points to, taken apart. A unix socket's path stands in `host`, relative to the working directory.
- */
+/** `Target` is a parsed URL. `host` holds the path of a unix socket, relative to the working directory. */
 export interface Target {
   scheme: 'http' | 'https' | 'unix' | 'unixs'
   /** Without brackets. */
@@ -29,7 +27,7 @@ export function readUrls(text: string): string[] {
 }
 
 /**
- * As `readUrls`, of a list.
+ * `checkUrls` is like `readUrls`, but takes an array.
  *
  * @throws UserError with the original's words
  */
@@ -40,7 +38,7 @@ export function checkUrls(urls: readonly string[]): string[] {
   return plain.toSorted()
 }
 
-/** `HTTP://` means `http://`: all that compares URLs may rely on one form. */
+/** `withPlainScheme` lowercases the scheme, so that code which compares URLs can rely on one form. */
 function withPlainScheme(url: string): string {
   return url.replace(/^[a-z][a-z0-9+.-]*:\/\//i, scheme => scheme.toLowerCase())
 }
@@ -68,7 +66,7 @@ export function parseTarget(url: string): Target {
 }
 
 /**
- * Demands that a server can listen there: an address or `localhost`, as a name may mean another machine tomorrow.
+ * `checkBindable` requires an IP address or `localhost`, because a name may point to another machine tomorrow.
  *
  * @throws UserError with the original's words
  */
@@ -84,7 +82,7 @@ export function isAddress(host: string): boolean {
   return IPV4.test(host) && host.split('.').every(part => Number(part) <= 255)
 }
 
-/** `isEncrypted` tells whether it is spoken encrypted there. */
+/** `isEncrypted` tells whether a URL uses TLS. */
 export function isEncrypted(url: string): boolean {
   return url.startsWith('https:') || url.startsWith('unixs:')
 }
@@ -92,7 +90,7 @@ export function isEncrypted(url: string): boolean {
 /**
  * Reads `name=url,name=url,other=url`.
  *
- * @returns names in the order in which they first stood, each with its URLs, sorted
+ * @returns names in the order in which they first appear, each with its URLs, sorted
  * @throws UserError with the original's words
  */
 export function readInitialCluster(text: string): Map<string, string[]> {

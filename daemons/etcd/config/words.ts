@@ -4,8 +4,8 @@ import { integerOfWord, truthOfWord } from '#lib/text/scalar.ts'
 const QUOTED = /^(["'])(.*)\1$/s
 
 /**
- * A setting as its flag takes it, from a text as people write it into files: `yes`, `On`, `1_000` or `1e4` where a truth
- * or a number is wanted. What is none stays as it is, for the flag to refuse.
+ * `wordForFlag` normalizes booleans and numbers as people write them in files: `yes`, `On`, `1_000`, `1e4`. Other text
+ * passes through, so that the flag can reject it.
  */
 export function wordForFlag(type: FlagType, text: string): string {
   const word = text.trim()
@@ -15,8 +15,8 @@ export function wordForFlag(type: FlagType, text: string): string {
 }
 
 /**
- * The same for the value of a variable. Files of variables are read by many programs, some of which leave in the value
- * what other ones take away: the end of a line from Windows, and quotes around it.
+ * `wordOfVariable` does the same for an environment variable. It also strips Windows line endings and surrounding
+ * quotes, which only some readers of environment files remove.
  */
 export function wordOfVariable(type: FlagType, value: string): string {
   const word = value.trim()

@@ -3,8 +3,8 @@ import { UserError } from '#lib/errors.ts'
 import { describeMistake } from '#lib/text/mistake.ts'
 
 /**
- * Reads YAML into texts, lists and mappings: each flag knows what it takes, and `0123` is a name as much as a number. The
- * only place that knows which library does it.
+ * `readYaml` parses YAML into strings, lists and mappings only: each flag knows its type, and `0123` may be a name or a
+ * number. No other code here depends on the YAML library.
  *
  * @throws UserError with the place of what is wrong
  */

@@ -1,30 +1,30 @@
 import * as fs from 'node:fs'
 import type { Answer, Disk, DiskError, File } from '../member/env.ts'
 
-/** Folders and files of a member are nobody else's business. */
+/** A member's folders and files are private to its user. */
 const FOLDER_MODE = 0o700
 const FILE_MODE = 0o600
 /** Pieces that the kernel takes in one call (IOV_MAX). */
 const PIECES_MAX = 1024
 /**
- * Up to so many bytes are written at once, not by a thread of the pool: the kernel only copies them, in less time than it
- * takes to wake a thread and to be woken by it. The log's writes are so short, and each is waited for.
+ * Writes up to this size are synchronous and bypass the thread pool: the kernel only copies the bytes, which is faster
+ * than a round trip to a thread. The log's writes are this short, and each is waited for.
  */
 const AT_ONCE_BYTES_MAX = 64 * 1024
 
-/** Between two tries to open a file while too many are open, and how many there are. */
+/** The delay between tries to open a file while too many are open, and the number of tries. */
 const OPEN_RETRY_MS = 100
 const OPEN_TRIES_MAX = 300
 
 type OpenDone = (error: NodeJS.ErrnoException | null, descriptor: number) => void
 
-/** `NodeDiskOptions` is what a caller may want to know of the disk. */
+/** `NodeDiskOptions` configures the disk and lets a caller observe it. */
 export interface NodeDiskOptions {
   /** Called after each sync of a file, with how long it took in milliseconds. */
   onSync?: (path: string, durationMs: number) => void
   /** Opens files for reading only: for a backup of what may not be changed. */
   isReadOnly?: boolean
-  /** Answers without a sync: what a power cut spares is a matter of luck. */
+  /** Reports success without syncing, so a power cut may lose anything. */
   skipsSync?: boolean
 }
 
@@ -48,8 +48,8 @@ export function nodeDisk(options: NodeDiskOptions = {}): Disk {
 }
 
 /**
- * Opens a file, and waits for its turn where this process or the machine has as many open as there may be: clients of
- * any program may have taken them, and nothing has happened yet.
+ * `openFile` retries while the process or the machine is out of file descriptors. Clients of any program may have used
+ * them up, and the failed open has changed nothing.
  */
 function openFile(path: string, flags: string, done: OpenDone, triesLeft = OPEN_TRIES_MAX): void {
   fs.open(path, flags, FILE_MODE, (error, descriptor) => {
@@ -137,7 +137,7 @@ class NodeFile implements File {
 
   #writeMany(offset: number, pieces: Uint8Array[], done: Answer): void {
     if (pieces.length === 0) {
-      // Also nothing is answered later.
+      // Even an empty write calls back asynchronously.
       process.nextTick(done, undefined)
       return
     }
@@ -163,7 +163,7 @@ class NodeFile implements File {
     fs.ftruncate(this.#descriptor, length, error => done(map(error)))
   }
 
-  /** Data and length of the file, not its times: the journal of the file system is left alone where it can be. */
+  /** `sync` flushes the file's data and length but not its times, to avoid the file system's journal if possible. */
   sync(done: Answer): void {
     const { onSync, skipsSync } = this.#options
     if (skipsSync === true) {
@@ -186,7 +186,7 @@ class NodeFile implements File {
   }
 }
 
-/** A file as long as this process may make one (RLIMIT_FSIZE) has no room, and may have it later: as on a full disk. */
+/** `map` treats the file size limit (RLIMIT_FSIZE) like a full disk: there is no room now, but may be later. */
 function map(error: NodeJS.ErrnoException | null): DiskError | undefined {
   if (error === null) return undefined
   return { code: error.code === 'EFBIG' ? 'ENOSPC' : (error.code ?? 'EIO'), message: error.message }

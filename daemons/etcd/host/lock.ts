@@ -1,31 +1,31 @@
 import * as fs from 'node:fs'
 import { UserError } from '#lib/errors.ts'
 
-/** After so many tries to take a lock that others come and go with, this one gives up. */
+/** `acquireLock` gives up after this many tries while other processes keep taking and releasing the lock. */
 const TRIES_MAX = 8
-/** Fields of /proc/PID/stat behind the name of the program, which may hold blanks; the 20th there is its start. */
+/** The start time is the 20th field of /proc/PID/stat after the program's name, which may contain spaces. */
 const START_FIELD = 19
 
 /** A lock that this process holds. */
 export interface Lock {
-  /** Gives it back. */
+  /** Releases the lock. */
   release(): void
 }
 
-/** `Holder` is who holds a lock: a number alone may belong to another process by now. */
+/** `Holder` identifies the process that holds a lock. A pid alone is not enough, because pids are reused. */
 interface Holder {
   pid: number
   /** When it started, in ticks since boot. */
   start: string
   boot: string
-  /** Of the lock file itself: a copy of it, with the data directory around it, locks nothing. Older ones do not say. */
+  /** The lock file's device and inode, so that a copied data directory is not locked. Older lock files lack it. */
   file?: string
 }
 
 /**
  * Takes the lock file of a data directory for this process, so that no second server writes to it. A lock that a dead
  * process has left is taken over: the kernel keeps no locks that Node could use, so the file names its holder by pid,
- * start and boot, and whether that one lives can be told exactly. Processes of another pid namespace cannot be seen:
+ * start and boot, which tells exactly whether the holder is alive. Processes of another pid namespace cannot be seen:
  * do not give one directory to two containers.
  *
  * @throws UserError that names the holder
@@ -44,7 +44,7 @@ export function acquireLock(path: string): Lock {
       const isCopy = holder?.file !== undefined && holder.file !== identityOf(path)
       if (holder !== undefined && !isCopy && isAlive(holder))
         throw new UserError(`${path}: the data directory is in use by process ${holder.pid}`)
-      // Also what is no holder: a power cut may leave the name without the content.
+      // An unparsable lock file is removed too: a power cut may leave the name without the content.
       if (!takeAway(path, text))
         throw new UserError(`${path}: the data directory was taken by another process just now`)
     }
@@ -54,7 +54,7 @@ export function acquireLock(path: string): Lock {
   throw new UserError(`${path}: the lock cannot be taken`, 'remove the file if no server uses the directory')
 }
 
-/** The name appears together with the content, or not at all. */
+/** `tryLink` uses a hard link, so that the lock file appears atomically with its content. */
 function tryLink(draft: string, path: string): boolean {
   try {
     fs.linkSync(draft, path)
@@ -91,7 +91,7 @@ function isAlive(holder: Holder): boolean {
   return holder.boot === bootId() && holder.start === startOf(holder.pid)
 }
 
-/** When a process started, or undefined when there is none, or only its remains. */
+/** `startOf` returns a process's start time, or undefined if it does not exist or is a zombie. */
 function startOf(pid: number): string | undefined {
   const stat = readOr(`/proc/${pid}/stat`, '')
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
@@ -102,7 +102,7 @@ function bootId(): string {
   return readOr('/proc/sys/kernel/random/boot_id', '').trim()
 }
 
-/** `identityOf` says which file it is, whatever it is called; '' when it has just gone. */
+/** `identityOf` returns a file's device and inode, or '' if it has just been removed. */
 function identityOf(path: string): string {
   const stat = fs.statSync(path, { bigint: true, throwIfNoEntry: false })
   return stat === undefined ? '' : `${stat.dev}:${stat.ino}`

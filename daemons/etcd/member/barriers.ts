@@ -1,26 +1,26 @@
 import type { Failure } from './service.ts'
 
-/** Barriers that wait; the next is refused. */
+/** The most barriers that may wait. Further ones are refused. */
 export const BARRIERS_MAX = 65_536
 
-/** A reader that waits for what is applied here to be new enough. */
+/** A reader that waits until this member's applied state is recent enough. */
 interface Waiting {
   done: (failure: Failure | undefined) => void
   startedMs: number
 }
 
-/** Those who share one question to the cluster. */
+/** A `Round` groups the readers that share one read index request. */
 interface Round {
   number: number
-  /** Its answer; until then undefined. */
+  /** The read index; undefined until the answer arrives. */
   index: number | undefined
   waiting: Waiting[]
 }
 
 /**
- * Reads that must be linearizable (thesis, 6.4): all that come together share one question.
+ * `Barriers` makes reads linearizable (thesis, 6.4). Reads that arrive together share one read index request.
  *
- *   fresh ──ask──► rounds ──answer──► ripe when the index is applied ──► done
+ *   fresh ──ask──► rounds ──answer──► ready when the index is applied ──► done
  */
 export class Barriers {
   #fresh: Waiting[] = []
@@ -41,7 +41,7 @@ export class Barriers {
     this.#count += 1
   }
 
-  /** Asks for all that wait, by a number; when it was not taken they go on waiting. */
+  /** `ask` makes one numbered request for all new readers. If `take` refuses it, they keep waiting. */
   ask(take: (number: number) => boolean): void {
     if (this.#fresh.length === 0) return
     this.#number += 1
@@ -50,7 +50,7 @@ export class Barriers {
     this.#fresh = []
   }
 
-  /** The answer to a question: the index to wait for, or undefined: it is to be asked again. */
+  /** `answer` records the index that a round must wait for. Undefined means that the request must be repeated. */
   answer(number: number, index: number | undefined): void {
     const at = this.#rounds.findIndex(round => round.number === number)
     const round = this.#rounds[at]
@@ -60,11 +60,11 @@ export class Barriers {
       return
     }
     this.#rounds.splice(at, 1)
-    // In front: they have waited for longer.
+    // These readers go first, because they have waited longer.
     this.#fresh = round.waiting.concat(this.#fresh)
   }
 
-  /** Answers those whose index is applied. */
+  /** `applied` answers the readers whose index has been applied. */
   applied(index: number): void {
     if (this.#rounds.length === 0) return
     const ripe = this.#rounds.filter(round => round.index !== undefined && round.index <= index)
@@ -73,7 +73,7 @@ export class Barriers {
     for (const round of ripe) this.#finish(round.waiting, undefined)
   }
 
-  /** Gives up those who began before. */
+  /** `expire` fails the readers that started before `startedBeforeMs`. */
   expire(startedBeforeMs: number, failure: () => Failure): void {
     for (const round of this.#rounds) round.waiting = this.#keep(round.waiting, startedBeforeMs, failure)
     this.#fresh = this.#keep(this.#fresh, startedBeforeMs, failure)

@@ -1,13 +1,13 @@
 import { ByteReader, ByteWriter } from '../store/bytes.ts'
 
 /**
- * `ChangeContext` is what this program keeps beside a change of members in the log: who waits for it, and where the member is
- * reached.
+ * `ChangeContext` accompanies a membership change in the log. It identifies the waiting request and holds the member's
+ * peer URLs.
  *
  *   version │ session │ sequence │ count │ peer URLs
  */
 export interface ChangeContext {
-  /** As in commands of the store; 0 for founders and what was forced. */
+  /** As in commands of the store; 0 for founders and forced changes. */
   session: number
   sequence: number
   peerUrls: readonly string[]
@@ -15,10 +15,10 @@ export interface ChangeContext {
 
 const VERSION = 1
 const BYTES_FIRST = 256
-/** More are never meant. */
+/** A larger count can only be an error. */
 const URLS_MAX = 1024
 
-/** As the context of a change in the log. */
+/** `encodeContext` serializes the context for the log. */
 export function encodeContext({ session, sequence, peerUrls }: ChangeContext): Uint8Array {
   const writer = new ByteWriter(BYTES_FIRST)
   writer.byte(VERSION)

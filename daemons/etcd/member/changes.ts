@@ -9,14 +9,14 @@ import { refuseAdding, refuseRemoving } from './reconfiguration.ts'
 import { peersRecord, type Roster } from './roster.ts'
 import { type ChangeRefusal, type ClusterMember, Failure } from './service.ts'
 
-/** Somebody waits until a member is gone. */
+/** A request that waits for a member's removal. */
 interface Leaving {
   id: MemberId
   done: (refusal: ChangeRefusal | undefined) => void
   sinceMs: number
 }
 
-/** `ChangesNeeds` is what `Changes` needs of its member. */
+/** `ChangesNeeds` lists the parts of the member that `Changes` uses. */
 export interface ChangesNeeds {
   id: MemberId
   moment: Pick<Moment, 'nowMs' | 'wallMs' | 'peers'>
@@ -66,7 +66,7 @@ export class Changes {
       this.#propose('remove', id, [], done)
     } else {
       this.#propose('demote', id, [], refusal => {
-        // Somebody else may have been quicker.
+        // Another request may have demoted or removed the member first.
         if (refusal !== undefined && !roster.leaving.has(id) && !roster.removed.has(id)) done(refusal)
         else this.#leaving.push(waiting)
         this.answerRemovals()
@@ -74,7 +74,7 @@ export class Changes {
     }
   }
 
-  /** The records of the cluster have changed: who waits for a member to be gone is answered. */
+  /** `answerRemovals` runs after the roster changes, and answers the requests whose member is now removed. */
   answerRemovals(): void {
     if (this.#leaving.length === 0) return
     const { removed } = this.#needs.roster
@@ -83,7 +83,7 @@ export class Changes {
     for (const { done } of gone) done(undefined)
   }
 
-  /** Leader: removes who votes no more and is to go, one after the other, whoever had asked for it. */
+  /** `finishRemovals` runs on the leader. It removes demoted members one at a time, no matter who asked. */
   finishRemovals(): void {
     const [id] = this.#needs.roster.leaving
     if (id === undefined || this.#isRemoving) return
@@ -93,12 +93,12 @@ export class Changes {
     })
   }
 
-  /** Gives up what began before then. */
+  /** `expire` fails the removals that started before `beforeMs`. */
   expire(beforeMs: number): void {
     this.#endBefore(beforeMs, new Failure('timeout', false))
   }
 
-  /** Answers all that wait. */
+  /** `end` fails all pending removals. */
   end(): void {
     this.#endBefore(Number.POSITIVE_INFINITY, new Failure('stopped', false))
   }
@@ -187,7 +187,7 @@ export class Changes {
     return new Map(this.#needs.moment.peers.map(({ id, activeSinceMs }) => [id, activeSinceMs]))
   }
 
-  /** The answer has no place for the reason, so the log tells it. */
+  /** `#unhealthy` logs the reason, because the response has no field for it. */
   #unhealthy(what: string, why: string | undefined): ChangeRefusal | undefined {
     if (why === undefined) return undefined
     this.#needs.log(`rejecting ${what}: ${why}; --strict-reconfig-check=false would allow it`)

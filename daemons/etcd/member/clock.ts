@@ -1,16 +1,16 @@
 /**
- * The clock by which a leader lets keys live: the one that most members agree on. Each wall clock is seen as what it is
- * ahead of this member's own clock that never goes back, so that one that is set while the others stay is outvoted, also
- * when it is the leader's own: after a suspend, or before its time server is found.
+ * `MemberClock` gives the time by which a leader expires keys: the time that most members agree on. It tracks each wall
+ * clock as an offset from this member's monotonic clock, so a single clock that jumps is outvoted. That includes the
+ * leader's own, after a suspend or before its time server is found.
  *
- * The original takes the leader's clock: of a machine that was suspended, keys live as much longer as it slept, and all
- * of them end at once when it is set.
+ * The original takes the leader's clock. After a suspend, keys there live longer by the time that the machine slept,
+ * and all expire at once when its clock is corrected.
  */
 export class MemberClock {
   #aheadMs: number
 
   /**
-   * @param nowMs of the clock that never goes back
+   * @param nowMs monotonic time
    * @param wallMs since 1970
    */
   constructor(nowMs: number, wallMs: number) {
@@ -18,9 +18,9 @@ export class MemberClock {
   }
 
   /**
-   * Looks at the clocks anew.
+   * `adjust` recomputes the offset from the current clocks.
    *
-   * @param others what the wall clocks of other members are ahead of the clock of `nowMs`, as far as it is known
+   * @param others the known offsets of other members' wall clocks from `nowMs`
    */
   adjust(nowMs: number, wallMs: number, others: readonly number[]): void {
     this.#aheadMs = agreedMs(wallMs - nowMs, others)
@@ -32,7 +32,7 @@ export class MemberClock {
   }
 }
 
-/** The middle one of all; of two in the middle what is between them and nearest to one's own. Pure. */
+/** `agreedMs` returns the median. Between two middle values, it picks the point nearest to `own`. It is pure. */
 export function agreedMs(own: number, others: readonly number[]): number {
   const all = [own, ...others].sort((a, b) => a - b)
   const low = all[Math.floor((all.length - 1) / 2)]!

@@ -57,7 +57,7 @@ t.test('a follower that was away gets a snapshot', async t => {
   const back = world.start(away!.id, [], { snapshotCount: 50, snapshotCatchUp: 5 })
   world.until('it has caught up', () => back.member?.appliedIndex === leader.member!.appliedIndex)
   t.equal(hashOf(back), hashOf(leader))
-  // When it starts again its snapshot is all that there is: who the others are it can only have from there.
+  // After the restart, the member has only its snapshot from which to learn about the other members.
   ;(back.member as RunningMember).takeSnapshot()
   world.run(1000)
   world.kill(away!.id)
@@ -93,7 +93,7 @@ for (const aheadMs of [-30_000, 30_000]) {
       const [odd] = others(world, leader)
       odd!.aheadMs = aheadMs
       const has = (): boolean => leader.member!.store.state.tree.find('/1/sign') !== undefined
-      // What a daemon beside that member does: the time to live is counted from the member's clock.
+      // Like a daemon on that member's machine, `sign` counts the time to live from the member's clock.
       const sign = (): Operation => {
         const expiresAtMs = WALL_MS + world.nowMs + odd!.aheadMs + 10_000
         return { type: 'set', path: '/1/sign', dir: false, value: 'here', expiresAtMs, refresh: false }
@@ -148,7 +148,7 @@ t.test('keys live by the clock that most members agree on, whoever leads and wha
   t.ok(has(), 'its clock is set, and nothing ends for that')
   world.run(2500)
   t.notOk(has())
-  // One that slept comes to lead: the clock of the leader before is the right one.
+  // A member that was suspended becomes leader. The previous leader's clock is the correct one.
   const [odd] = others(world, leader)
   odd!.aheadMs = -40_000
   world.run(1000)
@@ -211,7 +211,7 @@ t.test('a leader that is removed ends itself after a while, the others go on', a
   t.notOk(world.write(next, set('x', 'y')) instanceof Failure)
 })
 
-/** As it knows itself; undefined when it is no member. */
+/** `isVoter` gives the node's own view, or undefined if it is not a member. */
 function isVoter({ id, member }: Node): boolean | undefined {
   const self = member!.members().find(member => member.id === id)
   return self === undefined ? undefined : !self.isLearner
@@ -223,7 +223,7 @@ t.test('a leader of two that is removed, and another that falls before it hears 
   const leader = world.leader()
   const [other] = others(world, leader)
   let result: unknown = 'none'
-  // The other one has the change and falls before it knows that it is committed.
+  // The other one has the change and crashes before it knows that it is committed.
   let appends = 0
   world.loses = message => {
     if (message.to === other!.id && message.type === 'append' && message.entries.length > 0) appends += 1

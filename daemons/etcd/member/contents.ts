@@ -5,9 +5,9 @@ import type { Store, StoreState } from '../store/store.ts'
 import { Sessions } from './sessions.ts'
 
 /*
- * What a snapshot holds: one chunk of the member's own (version, sessions), then parts, each chunk a part's tag of one
- * byte and bytes of it. Part 1 is the v2 store; other stores have tags of their own. Who the members are is in the store,
- * who votes in the snapshot's meta.
+ * A snapshot starts with a header chunk (version, sessions). Each further chunk holds a one-byte part tag and bytes of
+ * that part. Part 1 is the v2 store; other stores have their own tags. The member records are in the store, and the
+ * voters are in the snapshot's meta.
  *
  *   length 32 bit │ version │ sessions        tag │ length 32 bit │ bytes       tag │ …
  */
@@ -20,13 +20,16 @@ const PIECE_BYTES_MAX = 64 * 1024 * 1024
 const WHAT = 'the snapshot'
 const HEADER_BYTES_FIRST = 4096
 
-/** State as a snapshot brings it. */
+/** `Contents` holds the state read from a snapshot. */
 export interface Contents {
   sessions: Sessions
   store: StoreState
 }
 
-/** Writes the state of this moment in chunks, while it goes on changing. Abandon it when it is not read to its end. */
+/**
+ * `ContentsWriter` writes a point-in-time copy of the state in chunks, while the state keeps changing. Call `abandon`
+ * if it is not read to the end.
+ */
 export class ContentsWriter implements Iterator<Uint8Array> {
   /** Written so far. */
   bytes = 0

@@ -23,14 +23,14 @@ import { Snapshots } from './snapshots.ts'
 import { Transfers } from './transfers.ts'
 import { Upkeep } from './upkeep.ts'
 
-/** A member that was removed goes on so long, so that its last answers go out. */
+/** A member that was removed keeps running for this long, so that its last answers go out. */
 const REMOVED_MS = 1000
 const NOTHING = new Uint8Array(0)
 
 /**
- * A member as Raft is one: inputs go in, `Effects` come out, and nothing else is touched. `running.ts` is its host.
+ * `MemberCore` is pure, like `Raft`: it takes inputs and produces `Effects`. `running.ts` is its host.
  *
- *   write, readBarrier, received, tick, saved, …          each after the host has told the `Moment`
+ *   write, readBarrier, received, tick, saved, …          each after the host has set the `Moment`
  *                       │
  *   ┌───────────────────▼────────────────────────────┐
  *   │ Raft ── proposer, barriers, changes, transfers,│
@@ -60,7 +60,7 @@ export class MemberCore {
   readonly #changes: Changes
   readonly #upkeep: Upkeep
   readonly #clock: MemberClock
-  /** What Raft gave out last, until it is applied. */
+  /** Raft's latest `Ready`, until it is applied. */
   #ready: Ready | undefined
   /** The last write that is durable and not reported. */
   #durable = 0
@@ -71,7 +71,7 @@ export class MemberCore {
   #leavesAtMs = Number.POSITIVE_INFINITY
   #leavesFor = ''
 
-  /** @param random evenly from 0 up to but not including 1 */
+  /** @param random uniform in [0, 1) */
   constructor(options: FullOptions, recovered: Recovered, moment: Moment, random: () => number) {
     const { meta, contents, hardState, entries } = recovered
     const { electionTicks, heartbeatTicks, settings } = options
@@ -130,16 +130,16 @@ export class MemberCore {
 
   // Inputs.
 
-  /** It has read its disk, and begins to live. */
+  /** `start` runs once the disk has been read. */
   start(): void {
-    // Behind the snapshot there may be no entry whose application would have its records read.
+    // The roster is read now, because there may be no entry after the snapshot to trigger that.
     this.machine.refreshRoster(this.raft.configuration)
     this.#setPeers()
     const { appliedIndex } = this.raft
     if (appliedIndex > 0) this.#options.probe?.applied(appliedIndex)
   }
 
-  /** Alone it has nobody to wait for. */
+  /** `campaignAlone` starts an election at once if this member is the only voter. */
   campaignAlone(): void {
     const { voters } = this.raft.configuration
     if (voters.length === 1 && voters[0] === this.id) this.raft.campaign()
@@ -196,7 +196,7 @@ export class MemberCore {
   unreachable(id: MemberId): void {
     if (this.isOver) return
     this.raft.unreachable(id)
-    // What was handed on to a leader may be lost with the connection.
+    // Proposals forwarded to the leader may be lost with the connection.
     if (id === this.raft.leader) this.proposer.lost()
   }
 
@@ -213,13 +213,13 @@ export class MemberCore {
     if (this.moment.nowMs >= this.#leavesAtMs) this.exit('removed', this.#leavesFor)
   }
 
-  /** All of a `Save` that has a `write` is durable. */
+  /** `saved` reports that a `Save` with a `write` number is fully durable. */
   saved({ write, hardState, seen }: Save): void {
     this.#options.probe?.durable(hardState, seen)
     this.#durable = write
   }
 
-  /** It was removed from the cluster. */
+  /** `leave` schedules the exit of a member that was removed from the cluster. */
   leave(why: string): void {
     if (this.#leavesFor !== '') return
     this.#leavesAtMs = this.moment.nowMs + REMOVED_MS
@@ -237,9 +237,9 @@ export class MemberCore {
     this.#end({ reason, message })
   }
 
-  // A turn: everything that has come together is dealt with.
+  // A turn processes all inputs that arrived together.
 
-  /** Begins a turn: Raft hears what is durable, and what readers ask. */
+  /** `beginTurn` passes durable writes and pending reads to Raft. */
   beginTurn(): void {
     const { raft } = this
     if (this.#durable > 0) {
@@ -249,7 +249,7 @@ export class MemberCore {
     this.#barriers.ask(number => raft.readIndex(number) === 'taken')
   }
 
-  /** Takes what Raft gives out next, to be sent and saved before `apply`; false when there is nothing. */
+  /** `step` takes Raft's next `Ready`, to be sent and saved before `apply`. It returns false if there is none. */
   step(): boolean {
     if (this.isOver || !this.raft.hasReady()) return false
     const ready = this.raft.ready()
@@ -262,7 +262,7 @@ export class MemberCore {
     return true
   }
 
-  /** Applies what the last step has found to be committed, beside the disk that is at work. */
+  /** `apply` applies the entries that the last step found committed, while the disk is still writing. */
   apply(): void {
     const { committed, snapshot, readStates } = this.#ready!
     this.#ready = undefined
@@ -271,7 +271,7 @@ export class MemberCore {
       this.#barriers.answer(context, index === READ_LOST ? undefined : index)
   }
 
-  /** Ends a turn; whether there is cause for another at once. */
+  /** `endTurn` returns whether another turn is needed at once. */
   endTurn(): boolean {
     if (this.isOver) return false
     this.#barriers.applied(this.raft.appliedIndex)
@@ -300,7 +300,7 @@ export class MemberCore {
     this.machine.restore(incoming.contents)
     this.#followRoster()
     probe?.applied(incoming.meta.index)
-    // Those that it holds have no result any more.
+    // The results of proposals that the snapshot covers are lost.
     this.proposer.restored()
   }
 
@@ -329,8 +329,8 @@ export class MemberCore {
     counters.proposalsCommitted = counters.proposalsApplied
     if (!machine.rosterChanged) return
     this.#followRoster()
-    // Who was removed leaves. If this member fell and found the change again without knowing that it is committed, it
-    // would need the vote of who is gone.
+    // The commit index is saved because a removed member exits. If this member crashed and found the change again
+    // without knowing that it is committed, it would need the removed member's vote.
     if (this.#given === undefined) return
     const known = { write: 0, hardState: this.#given, entries: [], snapshot: undefined, seen: undefined }
     this.effects.saves.push(known)
@@ -355,12 +355,12 @@ export class MemberCore {
   }
 
   #setPeers(): void {
-    // One that joins has no records, and until it has caught up those of long ago: who leads may not be in them.
+    // A joining member has no records, or only old ones until it catches up, so they may not include the leader.
     const told = this.#upkeep.isPublished ? new Map() : this.#options.peers
     this.effects.peers = this.machine.roster.peersOf(this.id, told)
   }
 
-  /** Whether another member leads than before, or the same in another term. */
+  /** `#lookAtLeader` returns whether there is a new leader, or the same one in a new term. */
   #lookAtLeader(): boolean {
     const { leader, term } = this.raft
     if (leader === this.#leader && term === this.#leaderTerm) return false
@@ -381,7 +381,7 @@ export class MemberCore {
     answer(new Failure(kind, true))
   }
 
-  /** Answers all that wait; the first reason counts. */
+  /** `#end` answers all pending requests. Only the first reason is kept. */
   #end(end: Effects['end']): void {
     if (this.isOver) return
     this.isOver = true

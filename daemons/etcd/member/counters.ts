@@ -1,4 +1,4 @@
-/** Since the process has started. */
+/** `Counters` holds totals since the process started. */
 export interface Counters {
   leaderChanges: number
   proposalsCommitted: number
@@ -7,16 +7,16 @@ export interface Counters {
   proposalsFailed: number
   heartbeatSendFailures: number
   slowApplies: number
-  /** Append messages of the leader to others, and from the leader here. */
+  /** Append messages sent as leader, and received from the leader. */
   appendsSent: number
   appendsReceived: number
-  /** Samples of durations in milliseconds: given to whoever listens (`metrics`). */
+  /** Listeners (`metrics`) that receive durations in milliseconds. */
   onWalSync: ((ms: number) => void) | undefined
   onSnapshotSave: ((ms: number) => void) | undefined
   walBytesWritten: number
 }
 
-/** Of a process that has just started. */
+/** `freshCounters` returns counters at zero. */
 export function freshCounters(): Counters {
   return {
     leaderChanges: 0,

@@ -4,7 +4,10 @@ import type { Contents, ContentsWriter } from './contents.ts'
 import type { ExitReason } from './options.ts'
 import type { PeerStatistics } from './service.ts'
 
-/** `Moment` is what the host tells of the world before each input: the same moments and inputs lead to the same effects. */
+/**
+ * `Moment` holds the outside state, which the host sets before each input. The same moments and inputs lead to the same
+ * effects.
+ */
 export interface Moment {
   /** Milliseconds of a clock that never goes back. */
   nowMs: number
@@ -12,19 +15,19 @@ export interface Moment {
   wallMs: number
   /** The log has no room: clients' writes are refused. */
   isFull: boolean
-  /** What the transport has seen of the others. */
+  /** The transport's statistics for the other members. */
   peers: readonly PeerStatistics[]
 }
 
-/** `Save` is to be made durable, all of it at once, behind all that came before. */
+/** A `Save` must be made durable as a whole, after all earlier ones. */
 export interface Save {
   hardState: HardState | undefined
   entries: readonly Entry[]
   /** Takes the place of the whole log. */
   snapshot: Incoming | undefined
-  /** What Raft calls it; 0 when nobody waits for it. */
+  /** Raft's number for this write; 0 when nobody waits for it. */
   write: number
-  /** Of a checker that looks on. */
+  /** The value that `Probe.saving` returned, for a checker. */
   seen: unknown
 }
 
@@ -33,7 +36,7 @@ export interface Incoming {
   meta: SnapshotMeta
   chunks: Uint8Array[]
   contents: Contents
-  /** Tells the sender. */
+  /** Reports the result to the sender. */
   answer: (accepted: boolean) => void
 }
 
@@ -41,7 +44,7 @@ export interface Incoming {
 export interface Taking {
   meta: SnapshotMeta
   writer: ContentsWriter
-  /** Of the entries that were applied up to it. */
+  /** The size of the entries applied up to this snapshot. */
   bytesBefore: number
 }
 
@@ -49,8 +52,9 @@ export interface Taking {
 export type End = { reason: ExitReason; message: string } | { reason: 'stopped' }
 
 /**
- * `Effects` is what a member wants done. The core adds to it, the host (`running.ts`) does it in the order of the fields
- * and empties it. Nothing is called from within the core, so no caller can reach into a step that is half done.
+ * `Effects` lists the work that a member wants done. The core adds to it; the host (`running.ts`) does the work in the
+ * order of the fields and empties it. Nothing is called from within the core, so no caller can reach into a step that
+ * is half done.
  */
 export class Effects {
   /** To be sent; those with a snapshot are in `deliveries` too when there is one to be sent. */
@@ -61,21 +65,21 @@ export class Effects {
   /** A hard state that need not be durable. */
   remembered: HardState | undefined
   takings: Taking[] = []
-  /** Whom to speak with, and where. */
+  /** The members to connect to, and their peer URLs. */
   peers: ReadonlyMap<MemberId, readonly string[]> | undefined
-  /** The log is to look for room again. */
+  /** The log should check for free space again. */
   wantsRoom = false
-  /** For the operator's log. */
+  /** Lines for the operator's log. */
   lines: string[] = []
   /** Answers to calls, in order. */
   answers: (() => void)[] = []
   end: End | undefined
 
-  /** `answering` makes an answer an effect: it is given when the turn is over. */
+  /** `answering` wraps a callback as an effect, so that it runs when the turn is over. */
   answering<T>(done: (value: T) => void): (value: T) => void {
     return value => void this.answers.push(() => done(value))
   }
 }
 
-/** `NO_MESSAGES` stands for none without making a list. */
+/** `NO_MESSAGES` is a shared empty list, which saves an allocation. */
 export const NO_MESSAGES: readonly Message[] = []

@@ -1,7 +1,7 @@
 /**
- * `Env` is all that a member of a cluster may touch of the outside world. The server gives it the real clock, disk and
- * network; the simulator gives it its own, so that a whole cluster runs in one process on one seed. Everything answers
- * by callback and never before the call has returned: promises would hide the order in which things happen.
+ * `Env` is a member's only access to the outside world. The server gives it the real clock, disk and network; the
+ * simulator gives it its own, so that a whole cluster runs in one process on one seed. Everything answers by callback
+ * and never before the call has returned: promises would hide the order in which things happen.
  *
  * The idea comes from the simulators of FoundationDB and TigerBeetle.
  */
@@ -10,9 +10,9 @@ export interface Env {
   now(): number
   /** Milliseconds since 1970 by the wall clock, which may jump. */
   wallClock(): number
-  /** Calls back once after so many milliseconds. The result calls it off. */
+  /** `setTimer` calls back once after `delayMs`. The returned function cancels the timer. */
   setTimer(delayMs: number, callback: () => void): () => void
-  /** Evenly from 0 up to but not including 1. */
+  /** A uniform random number in [0, 1). */
   random(): number
   readonly disk: Disk
 }
@@ -20,7 +20,7 @@ export interface Env {
 /** Called once, with an error or with what was asked for. */
 export type Answer<T = void> = (error: DiskError | undefined, value: T) => void
 
-/** `DiskError` is what went wrong on a disk; `code` as the system names it: `ENOSPC`, `EIO`, `ENOENT`, `EEXIST`. */
+/** `DiskError` describes a disk failure. `code` is the system's name for it: `ENOSPC`, `EIO`, `ENOENT`, `EEXIST`. */
 export interface DiskError {
   code: string
   message: string

@@ -1,6 +1,6 @@
 import type { Failure } from './service.ts'
 
-/** `HealthNeeds` is what `checkHealth` asks of a member. */
+/** `HealthNeeds` lists the parts of the member that `checkHealth` uses. */
 export interface HealthNeeds {
   leader: string
   readBarrier: (done: (failure: Failure | undefined) => void) => void

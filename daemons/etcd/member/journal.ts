@@ -3,7 +3,7 @@ import type { SnapshotStore } from '../snap/store.ts'
 import { APPEND_BYTES_MAX, type Log } from '../wal/log.ts'
 import type { DiskError } from './env.ts'
 
-/** `Save` is what is to be saved of one `Ready`. */
+/** `Save` holds the parts of one `Ready` that must be persisted. */
 interface Save {
   hardState: HardState | undefined
   snapshot: SnapshotMeta | undefined
@@ -21,20 +21,20 @@ interface Own {
 }
 
 const NO_CHUNKS: readonly Uint8Array[] = []
-/** `APPEND_BYTES` is what goes into the log at once, well below what it takes. One entry always goes. */
+/** `APPEND_BYTES` limits one append to well below the log's maximum. A single entry is always allowed. */
 const APPEND_BYTES = APPEND_BYTES_MAX / 2
 const ENTRY_OVERHEAD_BYTES = 64
-/** Between two tries of what found no room. */
+/** The delay before retrying a write that found no disk space. */
 const RETRY_MS = 2000
 
 /**
- * Saves what the core gives out, in its order, in log and snapshots (duties 2, 3 and 8 of `raft.ts`).
+ * `Journal` writes the core's output, in order, to the log and snapshots (duties 2, 3 and 8 of `raft.ts`).
  *
  *   saves ──► queue ──► log.append ──► done             a leader's snapshot stops the queue until it is on disk and
  *                │                                      marked; one snapshot is written at a time
  *                └───► snapshots.save ──► log.mark ──► the rest of the queue
  *
- * What finds no room waits, in order, and is tried again. The queue is as long as the core has writes in flight.
+ * Saves that find no disk space wait in order and are retried. The core's writes in flight bound the queue.
  */
 export class Journal {
   readonly log: Log
@@ -42,7 +42,7 @@ export class Journal {
   readonly #setTimer: (delayMs: number, callback: () => void) => void
   readonly #failed: (error: DiskError) => void
   #queue: Save[] = []
-  /** Taken by the log and given back, in order. */
+  /** Saves that the log accepted but could not write, in order. */
   #returned: Save[] = []
   #own: Own | undefined
   /** A snapshot is being written. */
@@ -51,13 +51,13 @@ export class Journal {
   #isRetrying = false
   #isOver = false
   #snapshotIndex: number
-  /** Taken by the log. */
+  /** Bytes of entries that the log has accepted. */
   bytesWritten = 0
 
   constructor(parts: {
     log: Log
     snapshots: SnapshotStore
-    /** Of the newest snapshot that is marked. */
+    /** The index of the newest snapshot marked in the log. */
     snapshotIndex: number
     setTimer: (delayMs: number, callback: () => void) => void
     failed: (error: DiskError) => void
@@ -77,7 +77,7 @@ export class Journal {
       const length = entries[at]!.data.length + ENTRY_OVERHEAD_BYTES
       bytes += length
       if (bytes <= APPEND_BYTES || at === from) continue
-      // In pieces, each of which must be a log of its own: nothing is committed that it does not have.
+      // Each piece must leave a valid log, so its commit index may not exceed its last entry.
       const piece = entries.slice(from, at)
       this.#push(upTo(hardState, piece.at(-1)!.index), piece, doNothing)
       from = at
@@ -91,7 +91,7 @@ export class Journal {
     this.#queue.push({ hardState, snapshot: undefined, chunks: NO_CHUNKS, entries, done })
   }
 
-  /** Saves a leader's snapshot in place of all that was there, and what came with it. */
+  /** `install` replaces the whole log with a leader's snapshot, and saves the hard state and entries beside it. */
   install(
     snapshot: SnapshotMeta,
     chunks: readonly Uint8Array[],
@@ -114,7 +114,7 @@ export class Journal {
     this.#work()
   }
 
-  /** Nothing is answered any more. */
+  /** After `end`, no callback runs. */
   end(): void {
     this.#isOver = true
   }
@@ -122,7 +122,7 @@ export class Journal {
   #work(): void {
     if (this.#isOver) return
     if (this.#returned.length > 0) {
-      // Only after a wait: the log says each time that there is no room.
+      // The retry is delayed, because the log reports the lack of space on every try.
       this.#retryLater()
       return
     }
@@ -166,7 +166,7 @@ export class Journal {
     })
   }
 
-  /** There may be room again. */
+  /** `retry` requeues the failed saves, because there may be space again. */
   retry(): void {
     if (this.#returned.length > 0) {
       this.#queue = this.#returned.concat(this.#queue)
@@ -201,7 +201,7 @@ export class Journal {
     })
   }
 
-  /** The snapshot first, then its mark in the log, then what nobody needs any more goes. */
+  /** `#write` saves the snapshot, then marks it in the log, then releases the segments no longer needed. */
   #write(meta: SnapshotMeta, chunks: Iterator<Uint8Array>, done: (saved: boolean) => void): void {
     this.#isWriting = true
     this.#snapshots.save(meta, chunks, (error, oldest) => {
@@ -237,7 +237,7 @@ export class Journal {
     else this.#fail(refusal)
   }
 
-  /** One at a time; what is missed now goes with the next. */
+  /** Only one release runs at a time. The next one removes anything that is skipped now. */
   #release(index: number): void {
     this.log.release(index, error => {
       if (error !== undefined && !this.#isOver) this.#fail(error)
@@ -252,7 +252,7 @@ export class Journal {
   }
 }
 
-/** Worth another try: nothing was written. */
+/** `isTransient` recognizes errors that are worth a retry, because nothing was written. */
 function isTransient({ code }: DiskError): boolean {
   return code === 'ENOSPC' || code === 'EDQUOT' || code === 'EAGAIN'
 }

@@ -10,31 +10,31 @@ import { type Contents, ContentsWriter } from './contents.ts'
 import { isRecord, leavingRecord, peersRecord, Roster, removalRecords, stayingRecord } from './roster.ts'
 import { Sessions } from './sessions.ts'
 
-/** `TakeUp` is what a change of members needs beyond the records: the core that takes it up. */
+/** `TakeUp` applies a membership change to the Raft core, and returns the reason if it is refused. */
 export type TakeUp = (change: MembershipChange) => string | undefined
 
-/** `Applied` says whose command an entry was, and what it led to. One object for all: it is looked at before the next entry. */
+/** `Applied` names an entry's command and its result. One object is reused, so read it before the next entry. */
 export interface Applied {
   /** 0 when nobody waits, or when it was applied before. */
   session: number
   sequence: number
   result: Event | StoreError | undefined
-  /** Of a change of members: why it changed nothing. */
+  /** The reason why a membership change had no effect. */
   refusal: string | undefined
   /** It was the leader's sync. */
   isSync: boolean
-  /** The member that is no member any more, or ''. */
+  /** The member that the entry removed, or ''. */
   removed: MemberId | ''
 }
 
 /**
- * All that the log builds: store, sessions, and who belongs to the cluster. Pure: the same entries lead to the same on
- * every member.
+ * `StateMachine` holds the state built from the log: store, sessions and roster. It is pure, so the same entries lead
+ * to the same state on every member.
  */
 export class StateMachine {
   readonly store = new Store()
   readonly roster = new Roster()
-  /** The records of the cluster have changed since somebody last looked. */
+  /** The records of the cluster have changed since the last `refreshRoster`. */
   rosterChanged = true
   #sessions = new Sessions()
   readonly #applied: Applied = {
@@ -64,7 +64,7 @@ export class StateMachine {
   }
 
   /**
-   * A change of members as it is applied. Its refusals are the same on every member.
+   * `applyChange` applies a membership change. Its refusals are the same on every member.
    *
    * @throws UserError for a change of a version that is not known here
    */
@@ -105,7 +105,7 @@ export class StateMachine {
     return this.#sessions.has(session, sequence)
   }
 
-  /** Reads the records anew when they have changed; whether they had. */
+  /** `refreshRoster` rereads the records if they have changed, and returns whether they had. */
   refreshRoster(configuration: Configuration): boolean {
     if (!this.rosterChanged) return false
     this.rosterChanged = false
@@ -129,7 +129,7 @@ export class StateMachine {
     return this.store.state.tree.find(`/0/removed_members/${id}`) !== undefined
   }
 
-  /** Each store applies what is its own. */
+  /** `#change` passes a command to the store that it names. */
   #change({ store, operation }: Command): Event | StoreError | undefined {
     switch (store) {
       case 'v2':

@@ -53,7 +53,7 @@ t.test(
       for (let number = 0; number < 60; number++) world.write(node, set(`key-${number % 7}`, `${number}`))
       world.kill('a1')
       world.run(100)
-      // A leader's snapshot was saved, and the log was not told of it before the crash.
+      // A leader's snapshot was saved, but the crash came before it was marked in the log.
       const store = new SnapshotStore(node.disk, 'data/member/snap', { retained: 2 })
       const configuration = { voters: ['a1', 'b2'], learners: [] }
       let isSaved = false

@@ -5,13 +5,16 @@ import { recover } from './recovery.ts'
 import { RunningMember } from './running.ts'
 import type { MemberService } from './service.ts'
 
-/** A running member: what others may ask of it, what the network tells it, and its end. */
+/** `Member` is a running member. It serves requests, receives network events and can be stopped. */
 export interface Member extends MemberService, NetworkEvents {
-  /** Calls back once when somebody leads, and its own record and the cluster's version are agreed on: clients may come. */
+  /**
+   * `whenPublished` calls back once the member is ready for clients: there is a leader, and this member's record and
+   * the cluster version are committed.
+   */
   whenPublished(done: () => void): void
   /**
-   * Ends it: takes no new work, hands leadership over within an election timeout if it leads, answers what waits, and
-   * closes the log.
+   * `stop` accepts no new work, hands leadership over within an election timeout if it leads, answers pending requests,
+   * and closes the log.
    */
   stop(done: () => void): void
 }
@@ -19,7 +22,7 @@ export interface Member extends MemberService, NetworkEvents {
 /**
  * Reads the disk and starts a member. Nothing is called back before it returns.
  *
- * @param makeNetwork called when it is known who the member is, before it speaks
+ * @param makeNetwork called once the member's identity is known, before it sends anything
  * @param done with an error as `recover` has it, or the member that runs
  */
 export function startMember(

@@ -4,12 +4,12 @@ import type { LogOptions } from '../wal/log-options.ts'
 import type { Founder } from './recovery.ts'
 
 /**
- * `ExitReason` says why a member ended itself: its disk failed, what it holds cannot be trusted, or it was removed from the
+ * `ExitReason` says why a member ended itself: its disk failed, its data cannot be trusted, or it was removed from the
  * cluster.
  */
 export type ExitReason = 'disk' | 'corrupt' | 'removed'
 
-/** `MemberOptions` is what a member is started with; a member that has a log takes id and cluster from there. */
+/** `MemberOptions` configures a member. A member that has a log takes its id and cluster from there. */
 export interface MemberOptions {
   id: MemberId
   clusterId: string
@@ -18,9 +18,9 @@ export interface MemberOptions {
   snapFolder: string
   /** All founding members, in the same order everywhere; empty for one that joins. */
   founders: readonly Founder[]
-  /** Where others are reached, for one that joins: it speaks with them until it has caught up. */
+  /** The peer URLs that a joining member uses until it has caught up. */
   peers?: ReadonlyMap<MemberId, readonly string[]>
-  /** To be published. */
+  /** The client URLs that the member publishes. */
   clientUrls: readonly string[]
   /** A line for the operator's log. */
   log: (line: string) => void
@@ -32,32 +32,32 @@ export interface MemberOptions {
   /** Applied entries between two snapshots, and entries kept behind one for slow followers. */
   snapshotCount?: number
   snapshotCatchUp?: number
-  /** The same in bytes: whichever is reached first counts. Both grow with what a snapshot takes. */
+  /** The same in bytes: whichever is reached first counts. Both grow with the size of a snapshot. */
   snapshotBytes?: number
   snapshotCatchUpBytes?: number
   /** Snapshots to keep; 0 keeps all. */
   snapshotsRetained?: number
-  /** Makes this member the only one, with all it has. */
+  /** Makes this member the only one, keeping all its data. */
   forceNewCluster?: boolean
   /** Refuses changes of members that could cost the majority. */
   strictReconfig?: boolean
   /** `MAJOR.MINOR.0` that this program can speak. */
   clusterVersion?: string
-  /** For simulation and tests. */
+  /** Overrides for simulation and tests. */
   settings?: Partial<Settings>
   logOptions?: LogOptions
   probe?: Probe
 }
 
-/** Looks on as the log is saved, for checkers. */
+/** `Probe` lets checkers observe how the log is saved. */
 export interface Probe {
   opened(hardState: HardState, meta: SnapshotMeta | undefined, entries: readonly Entry[]): void
-  /** The result is given to `durable` when all of it is. */
+  /** The result is passed to `durable` once the whole save is durable. */
   saving(meta: SnapshotMeta | undefined, entries: readonly Entry[]): unknown
   durable(hardState: HardState | undefined, saved: unknown): void
   compacted(index: number): void
   applied(index: number): void
-  /** All that the core had given out is dealt with: what it says of itself is what was handed on. */
+  /** `turned` runs when all of the core's output is handled, so its state matches what it has handed on. */
   turned(): void
 }
 

@@ -4,12 +4,12 @@ import type { Event } from '../store/event.ts'
 import type { Failure } from './service.ts'
 import { WINDOW_COMMANDS } from './sessions.ts'
 
-/** Proposals that wait to be applied; the next is refused. */
+/** The most proposals that may wait to be applied. Further ones are refused. */
 export const PROPOSALS_MAX = 16_384
-/** Bytes of them. */
+/** The limit on their total size. */
 export const PROPOSALS_BYTES_MAX = 64 * 1024 * 1024
 
-/** `WriteResult` is what a proposal led to. */
+/** `WriteResult` is the outcome of a proposal. */
 export type WriteResult = Event | StoreError | undefined | Failure
 
 /** A proposal that waits to be applied. */
@@ -18,14 +18,14 @@ export interface Proposal {
   /** The entry; empty for a change of members. */
   data: Uint8Array
   change: MembershipChange | undefined
-  /** Why a change of members was refused is told by `refused`. */
+  /** `refusal` says why a membership change was refused. */
   done: (result: WriteResult, refusal?: string) => void
   startedMs: number
   /** Term in which it was handed to the core last; 0: not yet. */
   term: number
   /** When it is to be handed over again in that same term. */
   retryAtMs: number
-  /** How long the last wait for that was; 0: none yet. */
+  /** The last retry delay; 0 before the first retry. */
   waitedMs: number
 }
 
@@ -39,15 +39,15 @@ export class Proposals {
     return this.#waiting.size
   }
 
-  /** The number that the next one gets. */
+  /** The sequence number of the next proposal. */
   get nextSequence(): number {
     return this.#sequence + 1
   }
 
-  /** Whether no further one is taken. */
+  /** Whether further proposals are refused. */
   get isFull(): boolean {
     if (this.#waiting.size >= PROPOSALS_MAX || this.#bytes >= PROPOSALS_BYTES_MAX) return true
-    // What lags behind further would count as applied.
+    // A command that fell out of the session's window would count as applied.
     if (this.#waiting.size === 0) return false
     const oldest = this.#waiting.values().next().value!
     return this.#sequence - oldest.sequence >= WINDOW_COMMANDS - 1
@@ -76,14 +76,14 @@ export class Proposals {
     return proposal
   }
 
-  /** Takes out the oldest if it began before. */
+  /** `takeOlder` removes the oldest proposal if it started before `startedBeforeMs`. */
   takeOlder(startedBeforeMs: number): Proposal | undefined {
     if (this.#waiting.size === 0) return undefined
     const oldest = this.#waiting.values().next().value!
     return oldest.startedMs < startedBeforeMs ? this.take(oldest.sequence) : undefined
   }
 
-  /** All, oldest first. One may be taken out meanwhile. */
+  /** `all` iterates oldest first. Proposals may be removed during the iteration. */
   all(): Iterable<Proposal> {
     return this.#waiting.values()
   }

@@ -9,40 +9,40 @@ import type { Moment } from './effects.ts'
 import { type Proposal, Proposals, type WriteResult } from './proposals.ts'
 import { Failure, type FailureKind } from './service.ts'
 
-/** Work of the cluster may take so long, and two election timeouts (docs/protocols/etcd.md, "Transport"). */
+/** A request times out after this long plus two election timeouts (docs/protocols/etcd.md, "Transport"). */
 const REQUEST_MS = 5000
 /** The longest entry. */
 const ENTRY_BYTES_MAX = 16 * 1024 * 1024
-/** Sessions are even numbers by chance below, from 2 on; the next odd one is that of changes of members. */
+/** A session id is a random even number from 2 to below this bound. Membership changes use the next odd one. */
 const SESSION_MAX = 2 ** 52
 
 const NOTHING = new Uint8Array(0)
-/** It was applied, and nobody knows here with which result. */
+/** The command was applied, but this member does not know its result. */
 const UNKNOWN = new Failure('timeout', false)
 
 /**
- * `isWork` tells whether a message hands on work of clients, which a leader without room refuses; they hand it on again for a
- * while.
+ * `isWork` tells whether a message forwards client writes. A leader with a full disk drops those, and the follower
+ * retries them for a while.
  */
 export function isWork({ type, entries }: Message): boolean {
   return type === 'propose' && entries.every(entry => entry.type === 'normal')
 }
 
-/** Work of a follower's clients, counted by the clock of the member that leads. Pure. */
+/** `retimeWork` shifts the times in a follower's forwarded commands to the leader's clock. It does no I/O. */
 export function retimeWork(message: Message, nowMs: number): void {
   for (const entry of message.entries) entry.data = retimeCommand(entry.data, nowMs)
 }
 
-/** `ProposerNeeds` is what `Proposer` needs of its member. */
+/** `ProposerNeeds` lists the parts of the member that `Proposer` uses. */
 export interface ProposerNeeds {
   id: MemberId
   raft: Pick<Raft, 'leader' | 'role' | 'term' | 'propose' | 'proposeChange'>
   moment: Moment
   clock: Pick<MemberClock, 'wallMs'>
-  /** Evenly from 0 up to but not including 1. */
+  /** A uniform random number in [0, 1). */
   random: () => number
   electionMs: number
-  /** Whether nothing is taken any more. Changes of members end sooner than the member's own work. */
+  /** Whether new proposals are refused. At shutdown, membership changes stop before the member's own work. */
   isEnded: (kind: 'work' | 'change') => boolean
   /** Whether a command is part of the state. */
   wasApplied: (session: number, sequence: number) => boolean
@@ -50,11 +50,11 @@ export interface ProposerNeeds {
 }
 
 /**
- * Sees proposals through until they are applied here. A proposal has no answer but that (duty 12 of `raft.ts`), and may
- * be lost with a leader or on the way: it is handed to the core again, in time, and `sessions.ts` counts it once.
+ * `Proposer` tracks proposals until they are applied here, which is their only acknowledgement (duty 12 of `raft.ts`).
+ * A proposal may be lost with a leader or in transit, so `Proposer` resubmits it, and `sessions.ts` counts it once.
  */
 export class Proposer {
-  /** Of this process: its commands are told from all others by it. */
+  /** `session` distinguishes this process's commands from all others. */
   readonly session: number
   readonly #needs: ProposerNeeds
   readonly #proposals = new Proposals()
@@ -72,7 +72,7 @@ export class Proposer {
     this.#timeoutMs = REQUEST_MS + 2 * needs.electionMs
   }
 
-  /** Those that wait. */
+  /** The number of pending proposals. */
   get count(): number {
     return this.#proposals.count + this.#changes.count
   }
@@ -104,39 +104,39 @@ export class Proposer {
     this.#hand(changes.add(NOTHING, change, done, moment.nowMs))
   }
 
-  /** Nothing happens. */
+  /** `#refuse` reports a final failure: the proposal will never take effect. */
   #refuse(kind: FailureKind, done: (failure: Failure) => void): void {
     this.#needs.counters.proposalsFailed += 1
     done(new Failure(kind, true))
   }
 
-  /** A command was applied; whether it is one of this process shows here. */
+  /** `settle` answers the proposal of an applied command, if it came from this process. */
   settle(session: number, sequence: number, result: WriteResult, refusal: string | undefined): void {
     if (session === this.session) this.#proposals.take(sequence)?.done(result)
     else if (session === this.session + 1) this.#changes.take(sequence)?.done(result, refusal)
   }
 
-  /** A snapshot has replaced the state: what it holds has no result any more. */
+  /** `restored` runs after a snapshot replaced the state. The proposals that it covers have lost their results. */
   restored(): void {
     for (const session of [this.session, this.session + 1])
       for (const { sequence } of this.#all(session))
         if (this.#needs.wasApplied(session, sequence)) this.settle(session, sequence, UNKNOWN, undefined)
   }
 
-  /** The connection to the leader is lost, and with it perhaps what was handed on. */
+  /** `lost` schedules forwarded proposals for a retry, because the connection to the leader was lost. */
   lost(): void {
     for (const session of [this.session, this.session + 1])
       for (const proposal of this.#all(session))
         if (proposal.retryAtMs !== Number.POSITIVE_INFINITY) proposal.retryAtMs = 0
   }
 
-  /** Another leader is known, or another term of it. */
+  /** `elected` runs when there is a new leader, or the same one in a new term. */
   elected(): void {
     this.#electedMs = this.#needs.moment.nowMs
     this.retry()
   }
 
-  /** Hands over again what may be lost: of another term, or forwarded long ago. */
+  /** `retry` resubmits proposals that may be lost: those from an earlier term, or forwarded long ago. */
   retry(): void {
     const { raft, moment } = this.#needs
     if (raft.leader === '' || this.count === 0) return
@@ -145,7 +145,7 @@ export class Proposer {
         if (proposal.term !== raft.term || moment.nowMs >= proposal.retryAtMs) this.#hand(proposal)
   }
 
-  /** Gives up what has waited too long; what began before the answer has. */
+  /** `expire` fails proposals that waited too long. It returns the cutoff for their start time. */
   expire(): number {
     const beforeMs = this.#needs.moment.nowMs - this.#timeoutMs
     for (const table of [this.#proposals, this.#changes]) this.#expire(table, beforeMs)
@@ -165,7 +165,7 @@ export class Proposer {
     return session === this.session ? this.#proposals.all() : this.#changes.all()
   }
 
-  /** `timeoutKind` says in which of the original's words a request that began then has timed out. */
+  /** `timeoutKind` picks the original's timeout message for a request that started at `startedMs`. */
   timeoutKind(startedMs: number): FailureKind {
     const { raft, moment, id, electionMs } = this.#needs
     const lostMs = this.#electedMs - 2 * electionMs
@@ -178,20 +178,20 @@ export class Proposer {
     return wasLost ? 'timeoutConnectionLost' : 'timeout'
   }
 
-  /** Answers all that wait. */
+  /** `end` fails all pending proposals. */
   end(): void {
     for (const session of [this.session, this.session + 1])
       for (const { sequence } of this.#all(session))
         this.settle(session, sequence, new Failure('stopped', false), undefined)
   }
 
-  /** What this member appends as the leader counts by the clock of this moment: the proposal may have waited. */
+  /** A leader retimes a command when it appends it, because the proposal may have waited. */
   #retimed(data: Uint8Array): Uint8Array {
     const { raft, moment, clock } = this.#needs
     return raft.role === 'leader' ? retimeCommand(data, clock.wallMs(moment.nowMs)) : data
   }
 
-  /** Hands a proposal to the core; what it does not take now is handed over again. */
+  /** `#hand` submits a proposal to the core. A refused one is retried later. */
   #hand(proposal: Proposal): void {
     const { raft, moment, electionMs } = this.#needs
     const { change } = proposal
@@ -201,7 +201,7 @@ export class Proposer {
       proposal.term = raft.term
       proposal.retryAtMs = Number.POSITIVE_INFINITY
     } else if (taken === 'forwarded') {
-      // A leader that is slow has it already, most likely, and each copy makes it slower: the waits double.
+      // The delay doubles, because a slow leader probably has the proposal already and each copy slows it further.
       proposal.waitedMs = proposal.term === raft.term ? 2 * proposal.waitedMs : electionMs
       proposal.term = raft.term
       proposal.retryAtMs = moment.nowMs + proposal.waitedMs

@@ -1,10 +1,10 @@
 import type { MemberId } from '../raft/types.ts'
 import type { ClusterMember } from './service.ts'
 
-/** Others must have been reached for so long without a break. */
+/** Other members must have been connected for this long without a break. */
 export const CONNECTED_MS_MIN = 5000
 
-/** Since when others are reached, in milliseconds since 1970; 0 or missing: they are not. */
+/** When each member's connection began, in milliseconds since 1970; 0 or missing if it is not connected. */
 export type ConnectedSince = ReadonlyMap<MemberId, number>
 
 /**
@@ -28,7 +28,7 @@ export function refuseAdding(
   return undefined
 }
 
-/** `refuseRemoving` says why a member must not be removed, or undefined: those that are left could lose their majority. */
+/** `refuseRemoving` says why a member must not be removed, or undefined: the others could lose their majority. */
 export function refuseRemoving(
   self: MemberId,
   id: MemberId,
@@ -42,7 +42,7 @@ export function refuseRemoving(
   const started = left.filter(isStarted).length
   if (started < quorumOf(left.length))
     return `only ${started} of the ${left.length} members that are left have started`
-  // One that is away does not count among those that agree now.
+  // Removing a disconnected member is safe, because it is not part of the current majority.
   if (id !== self && (connected.get(id) ?? 0) === 0) return undefined
   const active = voters.filter(member => isConnected(member.id, self, connected, nowMs)).length
   if (active - 1 < quorumOf(left.length))

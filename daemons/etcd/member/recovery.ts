@@ -16,7 +16,7 @@ import { encodeContext } from './change.ts'
 import { type Contents, ContentsReader } from './contents.ts'
 import type { Answer, Disk, DiskError } from './env.ts'
 
-/** `Recovered` is what a member begins with. */
+/** `Recovered` holds the state that a member starts with. */
 export interface Recovered {
   id: MemberId
   clusterId: string
@@ -24,10 +24,10 @@ export interface Recovered {
   snapshots: SnapshotStore
   hardState: HardState
   meta: SnapshotMeta | undefined
-  /** The state of `meta`. */
+  /** The state in the snapshot that `meta` describes. */
   contents: Contents | undefined
   entries: readonly Entry[]
-  /** Nothing was there before. */
+  /** The member had no earlier data. */
   isNew: boolean
 }
 
@@ -38,7 +38,7 @@ export interface Founder {
   peerUrls: readonly string[]
 }
 
-/** `RecoveryOptions` is what the start needs to know. A log that is there says itself whose it is. */
+/** `RecoveryOptions` configures `recover`. An existing log supplies its own member and cluster ids. */
 export interface RecoveryOptions {
   id: MemberId
   clusterId: string
@@ -48,20 +48,21 @@ export interface RecoveryOptions {
   snapshotsRetained: number
   /** All founding members in the same order everywhere; empty for one that joins. */
   founders: readonly Founder[]
-  /** Makes this member the only one, with all it has. */
+  /** Makes this member the only one, keeping all its data. */
   forceNewCluster: boolean
   logOptions: LogOptions
   note: (line: string) => void
 }
 
-/** Behind every snapshot. */
+/** An index greater than that of any snapshot. */
 const NEWEST = Number.MAX_SAFE_INTEGER
 
 const NO_CONFIGURATION: Configuration = { voters: [], learners: [] }
 
 /**
- * Reads what the disk holds, or founds: the newest snapshot, the log behind it, an older one when the log does not know
- * it. Answers ECORRUPT, EMARK, EVERSION as log and snapshots do, or what the disk says.
+ * `recover` reads the newest snapshot and the log after it, or creates a log if there is none. It falls back to an
+ * older snapshot if the newest is not marked in the log. It passes on ECORRUPT, EMARK and EVERSION from the log and
+ * snapshots, and errors from the disk.
  */
 export function recover(disk: Disk, options: RecoveryOptions, done: Answer<Recovered>): void {
   new Recovery(disk, options, done).start()
@@ -145,7 +146,7 @@ class Recovery {
           this.#noteRepair(opened.repaired)
           const { log, hardState, entries } = opened
           const next = (): void => {
-            // The start before this one ended between making the log and founding.
+            // The previous start ended after it created the log but before it wrote the founders.
             if (stored === undefined && entries.length === 0 && hardState.term === 0) this.#found(log)
             else this.#load(stored, log, hardState, entries)
           }
@@ -235,7 +236,7 @@ class Recovery {
   }
 }
 
-/** `configurationOf` says who is a member behind the last entry of the log, committed or not. */
+/** `configurationOf` returns the membership after the last entry of the log, committed or not. */
 export function configurationOf(meta: SnapshotMeta | undefined, entries: readonly Entry[]): Configuration {
   let configuration = meta?.configuration ?? NO_CONFIGURATION
   for (const entry of entries) {

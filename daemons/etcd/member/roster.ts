@@ -13,11 +13,11 @@ const LEAVING = 'leaving'
 
 const NOBODY: readonly string[] = []
 
-/** `Roster` is who belongs to the cluster, as its records in the store say. */
+/** `Roster` lists the cluster's members according to the records in the store. */
 export class Roster {
   members: readonly ClusterMember[] = []
   removed: ReadonlySet<MemberId> = new Set()
-  /** Do not vote any more and are to be removed (`ChangeKind` in `../raft/membership.ts`). */
+  /** Members that no longer vote and are to be removed (`ChangeKind` in `../raft/membership.ts`). */
   leaving: ReadonlySet<MemberId> = new Set()
   version: string | undefined
 
@@ -44,9 +44,9 @@ export class Roster {
   }
 
   /**
-   * Whom a member speaks with, and where.
+   * `peersOf` returns a member's peers and their URLs.
    *
-   * @param told whom else it was told of; removed ones are left out, and the records know better where one is
+   * @param told further known peers; removed ones are left out, and URLs in the records take precedence
    */
   peersOf(id: MemberId, told: ReadonlyMap<MemberId, readonly string[]>): Map<MemberId, readonly string[]> {
     const peers = new Map(told)
@@ -62,7 +62,7 @@ export function isRecord(path: string): boolean {
   return path.charCodeAt(1) === 0x30 && path.charCodeAt(2) === 0x2f
 }
 
-/** Writes where the others reach a member; only of one that is there when `isNew` is false. */
+/** `peersRecord` writes a member's peer URLs. Unless `isNew` is set, the member must exist. */
 export function peersRecord(id: MemberId, peerUrls: readonly string[], isNew: boolean): Operation {
   const path = `${MEMBERS}/${id}/raftAttributes`
   const value = JSON.stringify({ peerURLs: peerUrls })
@@ -70,13 +70,13 @@ export function peersRecord(id: MemberId, peerUrls: readonly string[], isNew: bo
   return { type: 'update', path, value, expiresAtMs: 0, refresh: false }
 }
 
-/** Writes what a member says of itself. */
+/** `selfRecord` writes the name and client URLs that a member publishes. */
 export function selfRecord(id: MemberId, name: string, clientUrls: readonly string[]): Operation {
   const value = JSON.stringify({ name, clientURLs: clientUrls })
   return set(`${MEMBERS}/${id}/attributes`, value)
 }
 
-/** Writes on which version the cluster agreed. */
+/** `versionRecord` writes the version that the cluster agreed on. */
 export function versionRecord(version: string): Operation {
   return set(VERSION, version)
 }
@@ -86,17 +86,17 @@ export function leavingRecord(id: MemberId): Operation {
   return set(`${MEMBERS}/${id}/${LEAVING}`, 'true')
 }
 
-/** Takes that mark back; an error where there is none. */
+/** `stayingRecord` removes that mark. The operation fails if there is none. */
 export function stayingRecord(id: MemberId): Operation {
   return { type: 'delete', path: `${MEMBERS}/${id}/${LEAVING}`, dir: false, recursive: false }
 }
 
-/** Removes the records of all members: what is copied belongs to none of them. */
+/** `forgottenMembers` removes all member records, because a backup belongs to none of those members. */
 export function forgottenMembers(): Operation {
   return { type: 'delete', path: MEMBERS, dir: true, recursive: true }
 }
 
-/** `removalRecords` gives what a removal writes: the member's records go, its id never comes again. */
+/** `removalRecords` deletes a member's records and marks its id, so that it is never reused. */
 export function removalRecords(id: MemberId): Operation[] {
   return [
     { type: 'delete', path: `${MEMBERS}/${id}`, dir: true, recursive: true },
@@ -108,7 +108,7 @@ function set(path: string, value: string): Operation {
   return { type: 'set', path, dir: false, value, expiresAtMs: 0, refresh: false }
 }
 
-/** Undefined for records that do not say where it is reached. */
+/** `memberOf` returns undefined if the record with the peer URLs is missing or invalid. */
 function memberOf(id: MemberId, node: Node, { learners }: Configuration): ClusterMember | undefined {
   const peers = objectOf(node.children?.get('raftAttributes')?.value)
   if (peers === undefined) return undefined
@@ -128,7 +128,7 @@ interface RecordObject {
   clientURLs?: unknown
 }
 
-/** Undefined for what is missing or no JSON object: the store takes any text from those who write there. */
+/** `objectOf` returns undefined for anything but a JSON object, because the store accepts any text. */
 function objectOf(text: string | undefined): RecordObject | undefined {
   if (text === undefined) return undefined
   try {

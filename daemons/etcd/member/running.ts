@@ -18,12 +18,12 @@ import type { WriteResult } from './proposals.ts'
 import type { Recovered } from './recovery.ts'
 import type { ClusterMember, Failure, PeerStatistics } from './service.ts'
 
-/** Applying what came together should not take longer. */
+/** A batch that takes longer than this to apply counts as slow. */
 const SLOW_APPLY_MS = 100
 
 /**
- * The host of a member's core: it tells the core what happens, and does what the core wants done, once a turn. Clock,
- * timers, disk and network are those of its `Env`, so that the simulator runs it as it is.
+ * `RunningMember` hosts a member's core: it feeds in events, and carries out the effects once per turn. Clock, timers,
+ * disk and network are injected, so that the simulator runs it unchanged.
  */
 export class RunningMember implements Member {
   readonly id: MemberId
@@ -38,7 +38,7 @@ export class RunningMember implements Member {
   readonly #stored: SnapshotStore
   #network: Network | undefined
   #isWoken = false
-  /** Waits for the end. */
+  /** The callback of `stop`. */
   #stopped: (() => void) | undefined
 
   constructor(options: FullOptions, env: Env, recovered: Recovered) {
@@ -59,7 +59,7 @@ export class RunningMember implements Member {
     })
   }
 
-  /** Begins to live. */
+  /** `begin` starts the member. */
   begin(network: Network): void {
     this.#network = network
     this.enter().start()
@@ -68,7 +68,7 @@ export class RunningMember implements Member {
     this.#tickLater()
   }
 
-  /** `enter` gives the core for one input: it knows the moment, and what comes of it is done when this turn is over. */
+  /** `enter` returns the core for one input. It updates the `Moment` and schedules a turn to run the effects. */
   enter(): MemberCore {
     const moment = this.#moment
     moment.nowMs = this.#env.now()
@@ -81,7 +81,7 @@ export class RunningMember implements Member {
     return this.#core
   }
 
-  // What is seen of it.
+  // State.
 
   get raft(): Raft {
     return this.#core.raft
@@ -147,7 +147,7 @@ export class RunningMember implements Member {
     return this.#network?.statistics() ?? []
   }
 
-  // What is asked of it.
+  // Requests.
 
   write(operation: Operation, done: (result: WriteResult) => void): void {
     this.enter().write(operation, done)
@@ -194,7 +194,7 @@ export class RunningMember implements Member {
     core.stop()
   }
 
-  // What the network tells it.
+  // Network events.
 
   received(message: Message): void {
     this.enter().received(message)
@@ -240,7 +240,7 @@ export class RunningMember implements Member {
     if (end !== undefined) this.#end(end)
   }
 
-  /** The leader's appends travel while its own disk is at work. */
+  /** Messages are sent first, so that a leader's appends travel while its own disk writes. */
   #sendAndSave(): void {
     const { effects } = this.#core
     const { messages, deliveries, saves, remembered, takings, peers } = effects
@@ -278,7 +278,7 @@ export class RunningMember implements Member {
       for (const line of lines) this.#options.log(line)
     }
     if (answers.length === 0) return
-    // Who is answered may ask again at once.
+    // The list is replaced first, because a callback may make a new request at once.
     effects.answers = []
     for (let at = 0; at < answers.length; at++) answers[at]!()
   }
@@ -311,7 +311,7 @@ export class RunningMember implements Member {
     })
   }
 
-  /** Sends the snapshot of a message; the core is told what became of it. */
+  /** `#deliver` sends the snapshot that a message names, and reports the result to the core. */
   #deliver(message: Message): void {
     const { meta } = message.snapshot!
     const finish = (delivered: boolean): void => this.enter().raft.snapshotSent(message.to, delivered)
@@ -331,7 +331,7 @@ export class RunningMember implements Member {
     })
   }
 
-  /** The core sees what the transport knows of the others. */
+  /** `#enterSeeing` is like `enter`, but also refreshes the transport's peer statistics. */
   #enterSeeing(): MemberCore {
     this.#moment.peers = this.peers()
     return this.enter()

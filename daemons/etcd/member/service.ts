@@ -8,8 +8,8 @@ import type { Store } from '../store/store.ts'
 import type { Counters } from './counters.ts'
 
 /**
- * `MemberService` is what the public API (`api/`) and the peer port (`peer/`) may ask of a running member, and nothing more.
- * The member implements it; tests of the API give it one in memory.
+ * `MemberService` defines all that the public API (`api/`) and the peer port (`peer/`) may ask of a running member.
+ * Tests of the API use an in-memory implementation.
  */
 export interface MemberService {
   readonly id: MemberId
@@ -18,16 +18,16 @@ export interface MemberService {
   readonly name: string
   /** Milliseconds since 1970 when this process became a member. */
   readonly startedAtMs: number
-  /** What is applied here; reading it is a local read. Changed by `write` alone. */
+  /** The state applied on this member. Reading it is a local read. Only `write` changes it. */
   readonly store: Store
 
   readonly role: Role
   readonly term: number
-  /** Whom it voted for in this term, or ''. */
+  /** The member that it voted for in this term, or ''. */
   readonly vote: MemberId | ''
-  /** Who leads as far as known here, or ''. */
+  /** The known leader, or ''. */
   readonly leader: MemberId | ''
-  /** Milliseconds since 1970 since when it leads; 0 without a leader. */
+  /** When the current leader took over, in milliseconds since 1970; 0 without a leader. */
   readonly leaderSinceMs: number
   readonly committedIndex: number
   readonly appliedIndex: number
@@ -36,18 +36,18 @@ export interface MemberService {
   readonly counters: Counters
 
   /**
-   * Has the cluster agree on a change and answers when it is applied here, once, later than the call: with what it has
-   * led to, or why nobody knows. It counts once even if it had to be proposed again.
+   * `write` replicates a change. It calls `done` once, asynchronously, with the result of applying it here or with the
+   * reason why the result is unknown. The change counts once even if it had to be proposed again.
    */
   write(operation: Operation, done: (result: Event | StoreError | undefined | Failure) => void): void
-  /** Answers when a read of `store`, made within the answer, is linearizable. */
+  /** `readBarrier` calls `done` when a read of `store` inside that callback is linearizable. */
   readBarrier(done: (failure: Failure | undefined) => void): void
   /** Whether the cluster agrees within so many milliseconds; for /health. */
   checkHealth(timeoutMs: number, done: (isHealthy: boolean) => void): void
 
-  /** All members as applied here, by id, numerically. */
+  /** All members as applied here, sorted numerically by id. */
   members(): readonly ClusterMember[]
-  /** Whether a member of that id was removed; ids do not come again. */
+  /** Whether a member of that id was removed; ids are never reused. */
   wasRemoved(id: MemberId): boolean
   /** `MAJOR.MINOR.0` on which the cluster agreed, or undefined. */
   readonly clusterVersion: string | undefined
@@ -60,9 +60,9 @@ export interface MemberService {
   ): void
   /** Hands leadership to another voter; answers when it leads, or with a failure. */
   transferLeadership(to: MemberId, done: (failure: Failure | undefined) => void): void
-  /** As the leader sees the others; empty elsewhere. */
+  /** The leader's view of each member's progress; empty on other members. */
   progress(): readonly MemberProgress[]
-  /** Of the peers, as measured by the transport. */
+  /** The transport's statistics for each peer. */
   peers(): readonly PeerStatistics[]
 }
 
@@ -77,7 +77,7 @@ export interface ClusterMember {
   isLearner: boolean
 }
 
-/** `FailureKind` says why work of the cluster did not come about, or may yet: `FAILURE_TEXTS` has the original's words. */
+/** `FailureKind` says why a request failed or has an unknown outcome. `FAILURE_TEXTS` has the messages. */
 export type FailureKind =
   | 'timeout'
   | 'timeoutLeaderFailed'
@@ -103,10 +103,10 @@ export const FAILURE_TEXTS: Readonly<Record<FailureKind, string>> = {
   tooManyRequests: 'etcdserver: too many requests',
 }
 
-/** A write or a barrier that was not seen to come about. */
+/** A `Failure` reports a write or barrier that was not seen to succeed. */
 export class Failure {
   readonly kind: FailureKind
-  /** Nothing has happened and nothing will; otherwise it may still come about. */
+  /** True if the request has had no effect and never will. Otherwise it may still succeed. */
   readonly isFinal: boolean
 
   constructor(kind: FailureKind, isFinal: boolean) {
@@ -125,22 +125,22 @@ export class Failure {
  */
 export interface ChangeRefusal {
   refused: 'idExists' | 'peerUrlExists' | 'idNotFound' | 'idRemoved' | 'unhealthy' | 'failed'
-  /** For the log, and for the answer where the original gives none. */
+  /** The reason, for the log and for responses where the original gives none. */
   why: string
 }
 
-/** `PeerStatistics` is what the transport has seen of another member. */
+/** `PeerStatistics` holds the transport's measurements of another member. */
 export interface PeerStatistics {
   id: MemberId
   isActive: boolean
-  /** Milliseconds since 1970 since when it is reached without a break; 0 when it is not. */
+  /** When the current connection began, in milliseconds since 1970; 0 if there is none. */
   activeSinceMs: number
-  /** What its wall clock was last seen to be ahead of this member's clock that never goes back, in milliseconds. */
+  /** The last measured offset of the peer's wall clock from this member's monotonic clock, in milliseconds. */
   clockAheadMs: number | undefined
   bytesSent: number
   bytesReceived: number
   sendFailures: number
-  /** Of append messages, in milliseconds. */
+  /** The latency of append messages, in milliseconds. */
   latency: { current: number; average: number; standardDeviation: number; minimum: number; maximum: number }
   failures: number
   successes: number

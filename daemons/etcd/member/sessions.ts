@@ -1,14 +1,14 @@
 import type { ByteReader, ByteWriter } from '../store/bytes.ts'
 
-/** Processes that are remembered; each start of a member is one. The one whose last command is oldest goes first. */
+/** The most sessions that are kept. Each start of a member adds its own. The least recently used goes first. */
 export const SESSIONS_MAX = 256
 /**
- * `WINDOW_COMMANDS` is how far a command may lag behind the newest of its session. Whoever proposes keeps fewer waiting; what
- * lags further counts as applied already.
+ * `WINDOW_COMMANDS` limits how far a command may lag behind the newest of its session. An older command counts as
+ * applied, so a proposer keeps fewer than this pending.
  */
 export const WINDOW_COMMANDS = 65_536
 
-/** `Session` is what one process has had applied: all up to `floor`, and those of `above`. */
+/** `Session` tracks the applied commands of one process: all up to `floor`, and those in `above`. */
 interface Session {
   floor: number
   highest: number
@@ -18,14 +18,14 @@ interface Session {
 }
 
 /**
- * `Sessions` says which commands were applied, so that one that was proposed twice counts once (thesis, 6.3). Part of what is
- * replicated: the same entries lead to the same table on every member, and it travels with snapshots.
+ * `Sessions` says which commands were applied, so that one that was proposed twice counts once (thesis, 6.3). It is
+ * replicated state: the same entries lead to the same table on every member, and it travels with snapshots.
  *
  * A number is not simply compared with the last one: a command that was lost is proposed again after later ones.
  */
 export class Sessions {
   readonly #sessions = new Map<number, Session>()
-  /** The last one used: most commands of a turn come from one process. */
+  /** The last session is cached, because most commands of a turn come from one process. */
   #lastId = 0
   #last: Session | undefined
 
@@ -51,7 +51,7 @@ export class Sessions {
     return session !== undefined && (sequence <= session.floor || session.above.has(sequence))
   }
 
-  /** Writes all of it. */
+  /** `write` serializes all sessions. */
   write(writer: ByteWriter): void {
     writer.varint(this.#sessions.size)
     for (const [id, { floor, highest, above, usedAt }] of this.#sessions) {
@@ -99,7 +99,7 @@ export class Sessions {
     return session
   }
 
-  /** No two were used last by the same entry, so all members forget the same one. */
+  /** No two sessions have the same `usedAt`, so all members evict the same one. */
   #forgetOldest(): void {
     let oldest = 0
     let usedAt = Number.POSITIVE_INFINITY
@@ -119,7 +119,7 @@ function insert(session: Session, sequence: number): boolean {
   above.add(sequence)
   if (sequence > session.highest) session.highest = sequence
   const floor = session.highest - WINDOW_COMMANDS
-  // What never came until now has been given up by who proposed it.
+  // The proposer has given up on commands that are still missing below the window.
   if (floor > session.floor + above.size) {
     for (const counted of above) if (counted <= floor) above.delete(counted)
     session.floor = floor

@@ -9,19 +9,20 @@ import type { FullOptions } from './options.ts'
 
 /** Longest snapshot that is taken from another member; it is held in memory until it is on disk. */
 const SNAPSHOT_BYTES_MAX = 2 * 1024 * 1024 * 1024
-/** Between two tries of a snapshot that found no room. */
+/** The delay before retrying a snapshot that found no disk space. */
 const RETRY_MS = 5000
 
 /**
- * Of the bytes of the last snapshot, how much the log may grow until the next one, and how much of it stays for slow
- * followers: the log takes a part of the memory that the state takes, and the disk a few times what is written.
+ * These fractions of the last snapshot's size set how much the log may grow before the next snapshot, and how much is
+ * kept for slow followers. The log then needs only a fraction of the state's memory, and the disk writes only a few
+ * times the incoming data.
  */
 const GROWTH_PART = 1 / 4
 const KEPT_PART = 1 / 16
 
 const NOTHING = new Uint8Array(0)
 
-/** `SnapshotNeeds` is what `Snapshots` needs of its member. */
+/** `SnapshotNeeds` lists the parts of the member that `Snapshots` uses. */
 export interface SnapshotNeeds {
   moment: Pick<Moment, 'nowMs'>
   raft: Raft
@@ -30,20 +31,20 @@ export interface SnapshotNeeds {
   effects: Pick<Effects, 'takings' | 'deliveries' | 'lines'>
 }
 
-/** `Snapshots` decides when to take one, to whom to send it, and which to take in (duties 8 to 10 of `raft.ts`). */
+/** `Snapshots` decides when to take one, to whom to send it, and which to accept (duties 8 to 10 of `raft.ts`). */
 export class Snapshots {
   readonly #needs: SnapshotNeeds
-  /** Of the newest snapshot here. */
+  /** The index of the newest local snapshot. */
   #index: number
-  /** Of the entries that were applied since. */
+  /** The size of the entries applied since that snapshot. */
   #bytesSince = 0
-  /** Of the newest snapshot; 0 while that is not known. */
+  /** The size of the newest snapshot; 0 while it is unknown. */
   #snapshotBytes = 0
   #isTaking = false
   #notBeforeMs = 0
   /** Members that wait for a snapshot made after they were added. */
   readonly #unsent = new Set<MemberId>()
-  /** Somebody's snapshot arrives, or has arrived and is not taken up yet. */
+  /** Another member's snapshot is arriving, or has arrived and is not installed yet. */
   #isReceiving = false
   #incoming: Incoming | undefined
 
@@ -58,14 +59,14 @@ export class Snapshots {
     this.#bytesSince += bytes
   }
 
-  /** Takes one when enough was applied since the last. */
+  /** `consider` takes a snapshot if enough was applied since the last one. */
   consider(): void {
     const { raft, options } = this.#needs
     const bytesMax = Math.max(options.snapshotBytes, this.#snapshotBytes * GROWTH_PART)
     if (raft.appliedIndex - this.#index >= options.snapshotCount || this.#bytesSince >= bytesMax) this.take()
   }
 
-  /** Begins a snapshot of what is applied; whether one is under way. */
+  /** `take` starts a snapshot of the applied state, and returns whether one is in progress. */
   take(): boolean {
     if (this.#isTaking) return true
     const { moment, raft, machine, effects } = this.#needs
@@ -97,7 +98,7 @@ export class Snapshots {
     this.#unsent.clear()
   }
 
-  /** The log needs no longer hold all that the snapshot has. */
+  /** `#forget` compacts the log, which no longer needs all entries that the snapshot covers. */
   #forget(meta: SnapshotMeta): void {
     const { raft, options } = this.#needs
     this.#index = meta.index
@@ -110,7 +111,7 @@ export class Snapshots {
     options.probe?.compacted(upTo)
   }
 
-  /** The core wants to send a snapshot: the stored one, unless who is to get it was added after it was made. */
+  /** `send` delivers the stored snapshot, unless the recipient was added after it was taken. */
   send(message: Message): void {
     const { raft, effects } = this.#needs
     const { to } = message
@@ -123,7 +124,7 @@ export class Snapshots {
   offered(message: Message, meta: SnapshotMeta): SnapshotSink | undefined {
     const { raft } = this.#needs
     if (meta.index <= raft.committedIndex) {
-      // Not wanted: the core tells the leader how far it is.
+      // The snapshot is not needed. The core answers the leader with its commit index.
       raft.step({ ...message, snapshot: { meta, data: NOTHING } })
       return undefined
     }
@@ -159,7 +160,7 @@ export class Snapshots {
     }
   }
 
-  /** The core says whether it is wanted; if so the next `Ready` has it. */
+  /** `#received` lets the core decide whether to install the snapshot. If so, the next `Ready` has it. */
   #received(message: Message, incoming: Incoming): void {
     const { raft } = this.#needs
     const { meta } = incoming

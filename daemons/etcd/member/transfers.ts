@@ -3,14 +3,14 @@ import type { MemberId } from '../raft/types.ts'
 import type { Moment } from './effects.ts'
 import { Failure } from './service.ts'
 
-/** Somebody waits for another leader. */
+/** A request that waits for a leadership transfer. */
 interface Waiting {
   to: MemberId
   done: (failure: Failure | undefined) => void
   untilMs: number
 }
 
-/** `TransfersNeeds` is what `Transfers` needs of its member. */
+/** `TransfersNeeds` lists the parts of the member that `Transfers` uses. */
 export interface TransfersNeeds {
   id: MemberId
   raft: Pick<Raft, 'leader' | 'members' | 'transfer'>
@@ -37,7 +37,7 @@ export class Transfers {
   /**
    * Hands leadership to the voter that has most of the log; answers when that has worked or not.
    *
-   * @returns whether there is one that was heard of late
+   * @returns whether a recently active voter was found
    */
   stepAside(done: () => void): boolean {
     const successor = this.#successor()
@@ -47,7 +47,7 @@ export class Transfers {
   }
 
   #successor(): MemberId | undefined {
-    // Who answered is forgotten once an election timeout; who is connected is known in between.
+    // Raft resets `active` every election timeout, so the connection state fills the gap.
     const connected = new Set(
       this.#needs.moment.peers.filter(({ activeSinceMs }) => activeSinceMs > 0).map(({ id }) => id),
     )
@@ -67,7 +67,7 @@ export class Transfers {
     for (const { to, done } of waiting) if (to === leader) done(undefined)
   }
 
-  /** Gives up what takes too long. */
+  /** `expire` fails transfers that take too long. */
   expire(): void {
     if (this.#waiting.length === 0) return
     const { nowMs } = this.#needs.moment
@@ -76,7 +76,7 @@ export class Transfers {
     for (const { done } of late) done(new Failure('timeout', false))
   }
 
-  /** Answers all that wait. */
+  /** `end` fails all pending transfers. */
   end(): void {
     const waiting = this.#waiting
     this.#waiting = []

@@ -12,15 +12,15 @@ import { type Roster, selfRecord, versionRecord } from './roster.ts'
 import type { Transfers } from './transfers.ts'
 
 /**
- * A leader proposes a sync at most so often, and only while a key is due (docs/protocols/etcd.md, "Times to live"). The
- * original proposes one as long as any key has a time to live, and so each member of an idle cluster writes to its disk
- * twice a second.
+ * A leader proposes a sync at most this often, and only while a key is due (docs/protocols/etcd.md, "Times to live").
+ * The original proposes one as long as any key has a time to live, and so each member of an idle cluster writes to its
+ * disk twice a second.
  */
 const SYNC_MS = 500
-/** Between two tries to make room for the log. */
+/** The delay between tries to make room for the log. */
 const SPACE_MS = 3000
 
-/** `UpkeepNeeds` is what `Upkeep` needs of its member. */
+/** `UpkeepNeeds` lists the parts of the member that `Upkeep` uses. */
 export interface UpkeepNeeds {
   id: MemberId
   options: Pick<FullOptions, 'name' | 'clientUrls' | 'clusterVersion' | 'tickMs'>
@@ -32,13 +32,13 @@ export interface UpkeepNeeds {
   proposer: Pick<Proposer, 'propose'>
   changes: Pick<Changes, 'finishRemovals'>
   transfers: Pick<Transfers, 'stepAside'>
-  /** The log is to look for room again. */
+  /** Makes the log check for free space again. */
   seekRoom: () => void
   log: (line: string) => void
   counters: Pick<Counters, 'heartbeatSendFailures'>
 }
 
-/** `Upkeep` is what a member does by itself, again and again: publishes what it is, expires keys, agrees on a version. */
+/** `Upkeep` runs a member's periodic tasks: it publishes its record, expires keys and sets the cluster version. */
 export class Upkeep {
   readonly #needs: UpkeepNeeds
   /** The leader's sync is on its way. */
@@ -47,7 +47,7 @@ export class Upkeep {
   #syncedMs = Number.NEGATIVE_INFINITY
   #tickedMs = Number.POSITIVE_INFINITY
   #spaceMs = Number.NEGATIVE_INFINITY
-  /** Leadership was handed over, or would not be taken, since there has been no room. */
+  /** A leadership transfer was already tried since the disk filled up. */
   #hasSteppedAside = false
   #isPublishing = false
   #isVersioning = false
@@ -64,7 +64,7 @@ export class Upkeep {
     else this.#waiting.push(done)
   }
 
-  /** The records of the cluster have changed, or who leads. */
+  /** `checkPublished` runs when the cluster's records or the leader have changed. */
   checkPublished(): void {
     const { raft, roster } = this.#needs
     if (this.isPublished || raft.leader === '' || roster.version === undefined || !this.#isKnown()) return
@@ -74,7 +74,7 @@ export class Upkeep {
     for (const done of waiting) done()
   }
 
-  /** The clock has ticked, late or not. A leader that is late may lose the others, who cannot know why: it is told here. */
+  /** `onClock` logs a late tick on a leader, because it may lose its followers and they cannot know why. */
   onClock(): void {
     const { moment, options, raft, counters, log } = this.#needs
     const { nowMs } = moment
@@ -105,7 +105,7 @@ export class Upkeep {
     this.#sync(nowMs)
   }
 
-  /** A leader without room stops everybody's writes, so others may try: once, as they may have no room either. */
+  /** A leader with a full disk blocks all writes, so it steps aside. It does so once, as others may be full too. */
   #tickFull(nowMs: number): void {
     const { raft, seekRoom, transfers } = this.#needs
     if (nowMs - this.#spaceMs >= SPACE_MS) {

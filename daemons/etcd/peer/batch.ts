@@ -7,8 +7,9 @@ const SLAB_BYTES = 64 * 1024
 const EMPTY = Buffer.alloc(0)
 
 /**
- * Frames that leave together. Messages are encoded right into the memory that the socket then writes from, so each byte
- * of an entry is copied once; what was taken is never written again, as the socket may still hold it.
+ * `Batch` collects frames that are sent together. Messages are encoded directly into the memory that the socket writes
+ * from, so each byte of an entry is copied once. Memory that `take` returned is never reused, because the socket may
+ * still hold it.
  */
 export class Batch {
   #slab: Buffer = EMPTY

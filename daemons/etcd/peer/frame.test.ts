@@ -27,7 +27,7 @@ interface Frame {
   body: string
 }
 
-/** All frames of these pieces; the reader may not be asked on after it has thrown. */
+/** `readAll` returns all frames in the pieces. The reader must not be used after it has thrown. */
 function readAll(pieces: readonly Buffer[], bytesMax?: number): { frames: Frame[]; reader: FrameReader } {
   const reader = new FrameReader(bytesMax)
   const frames: Frame[] = []
@@ -90,7 +90,7 @@ t.test('no byte of a frame may be another one', t => {
     for (let bit = 0; bit < 8; bit++) {
       const bad = Buffer.from(good)
       bad[at]! ^= 1 << bit
-      // A longer length is waited for, up to the bound; nothing else is believed.
+      // A damaged length makes the reader wait, up to the bound. It rejects all other damage.
       try {
         t.same(readAll([bad]).frames, [], `byte ${at}, bit ${bit}`)
         t.ok(at < 4, `byte ${at}, bit ${bit} is noticed`)

@@ -5,27 +5,27 @@ import { crc32 } from 'node:zlib'
  *
  *   frame    length 4 │ checksum 4 │ kind 1 │ body
  *
- * Numbers are big-endian. The length is that of kind and body, the checksum theirs, too: CRC-32 as of Ethernet, which
- * Node computes natively. TCP's own sum lets one damaged segment in 65,536 pass (Stone and Partridge, "When the CRC and
- * TCP checksum disagree", 2000), and an entry that is damaged on its way would be applied by one member only.
+ * Numbers are big-endian. Length and checksum both cover kind and body. The checksum is Ethernet's CRC-32, which Node
+ * computes natively. TCP's own sum lets one damaged segment in 65,536 pass (Stone and Partridge, "When the CRC and TCP
+ * checksum disagree", 2000), and an entry that is damaged on its way would be applied by one member only.
  */
 export const FRAME_HEAD_BYTES = 9
-/** Of kind and body. An entry is far smaller; a snapshot travels in chunks. It bounds what a reader gathers. */
+/** The limit on kind plus body, and so on a reader's buffer. Entries are far smaller; snapshots come in chunks. */
 export const FRAME_BYTES_MAX = 64 * 1024 * 1024
 
-/** `Kind` is what a frame holds. Never renumber, only add. */
+/** `Kind` identifies a frame's content. Never renumber, only add. */
 export const Kind = {
   /** A message of Raft (`raft/codec.ts`). */
   MESSAGE: 1,
-  /** A question for a sign of life: `stamp 8`, which goes back as it came. */
+  /** A liveness check: `stamp 8`, which is echoed back. */
   PING: 2,
-  /** The answer to it: `stamp 8 │ wall clock of who answers, milliseconds since 1970, 8`, both as floating numbers. */
+  /** The reply to a ping: `stamp 8 │ the responder's wall clock in ms since 1970, 8`, both as doubles. */
   PONG: 3,
   /** A piece of a snapshot. */
   CHUNK: 4,
   /** The end of a snapshot: `bytes of all chunks 8 (a floating number) │ their CRC-32C 4`. */
   END: 5,
-  /** What became of a snapshot: `1` when it was accepted, else `0`. */
+  /** The result of a snapshot transfer: `1` when it was accepted, else `0`. */
   VERDICT: 6,
 } as const
 /** One of the values of `Kind`. */
@@ -35,7 +35,7 @@ const PING_BYTES = 8
 const PONG_BYTES = 16
 const END_BYTES = 12
 
-/** Bytes that no member of ours would send; the connection they came by is of no more use. */
+/** `FrameError` reports bytes that no member would send. The connection cannot be used afterwards. */
 export class FrameError extends Error {
   constructor(message: string) {
     super(message)
@@ -55,7 +55,7 @@ export function sealFrame(bytes: Buffer, start: number, end: number, kind: Kind)
   bytes.writeUInt32BE(crc32(bytes.subarray(start + 8, end)), start + 4)
 }
 
-/** The head of a frame whose body is written behind it from where it lies. */
+/** `frameHead` builds only the head, so that the body can be written after it without a copy. */
 export function frameHead(kind: Kind, body: Uint8Array): Buffer {
   const head = Buffer.allocUnsafe(FRAME_HEAD_BYTES)
   head[8] = kind
@@ -83,7 +83,7 @@ export function decodePing(body: Buffer): number {
   return finite(body.readDoubleBE(0), 'ping')
 }
 
-/** @param wallClockMs of who answers, since 1970 */
+/** @param wallClockMs the responder's clock, since 1970 */
 export function encodePong(stamp: number, wallClockMs: number): Buffer {
   const bytes = Buffer.allocUnsafe(FRAME_HEAD_BYTES + PONG_BYTES)
   bytes.writeDoubleBE(stamp, FRAME_HEAD_BYTES)
@@ -113,7 +113,7 @@ export function decodeEnd(body: Buffer): { length: number; checksum: number } {
   return { length: finite(body.readDoubleBE(0), 'end of a snapshot'), checksum: body.readUInt32BE(8) }
 }
 
-/** `encodeVerdict` gives what the receiver of a snapshot says of it. */
+/** `encodeVerdict` encodes whether the receiver accepted a snapshot. */
 export function encodeVerdict(accepted: boolean): Buffer {
   return encodeFrame(Kind.VERDICT, Buffer.of(accepted ? 1 : 0))
 }

@@ -1,9 +1,9 @@
 import type { MemberId } from '../raft/types.ts'
 
-/** `STREAM_PATH` is where one member opens the stream of its messages to another; and the name of what is spoken on it then. */
+/** The URL path at which a member opens its message stream, and the protocol that it upgrades to. */
 export const STREAM_PATH = '/orlop/raft/stream'
 export const STREAM_PROTOCOL = 'orlop-raft/1'
-/** `SNAPSHOT_PATH` is where a snapshot is handed over; and the name of what is spoken on it then. */
+/** The URL path for sending a snapshot, and the protocol that it upgrades to. */
 export const SNAPSHOT_PATH = '/orlop/raft/snapshot'
 export const SNAPSHOT_PROTOCOL = 'orlop-snapshot/1'
 
@@ -12,26 +12,26 @@ export const CLUSTER_HEADER = 'X-Etcd-Cluster-ID'
 export const FROM_HEADER = 'X-Server-From'
 export const TO_HEADER = 'X-Raft-To'
 export const VERSION_HEADER = 'X-Server-Version'
-/** Ours: which process speaks, in both directions. */
+/** `RUN_HEADER` is our addition. It identifies the sending process, in both directions. */
 export const RUN_HEADER = 'X-Server-Run'
 
 const ID = /^[1-9a-f][0-9a-f]{0,15}$/
 
-/** `Greeting` is who asks whom, in which cluster and protocol; `undefined` for a header that was not sent. */
+/** `Greeting` names the sender, recipient, cluster and protocol; `undefined` for a header that was not sent. */
 export interface Greeting {
   protocol: string | undefined
   clusterId: string | undefined
   from: MemberId | undefined
   to: MemberId | undefined
   version: string | undefined
-  /** Made anew at each start. */
+  /** The run id, which is new at each start. */
   run?: string | undefined
 }
 
 /** A greeting of ours. */
 export type OwnGreeting = { [Name in keyof Greeting]-?: string }
 
-/** `Host` is who is asked. */
+/** `Host` describes the member that receives a greeting. */
 export interface Host {
   protocol: string
   clusterId: string
@@ -59,7 +59,7 @@ export function greetingHeaders(greeting: OwnGreeting): Record<string, string> {
   }
 }
 
-/** Judges a greeting; undefined: welcome. The cluster goes first: in another one nothing else means anything. */
+/** `judgeGreeting` returns undefined to accept. It checks the cluster before the ids, which depend on it. */
 export function judgeGreeting(greeting: Greeting, host: Host): GreetingRefusal | undefined {
   const { protocol, clusterId, from, to, version } = greeting
   if (from === undefined || !ID.test(from))
@@ -84,9 +84,9 @@ export function judgeGreeting(greeting: Greeting, host: Host): GreetingRefusal |
 }
 
 /**
- * The refusal of a second process that speaks as one member.
+ * The refusal of a second process that claims the same member id.
  *
- * @param where the first one is
+ * @param where the address of the first process
  */
 export function refuseSecond(from: MemberId, where: string): GreetingRefusal {
   return {

@@ -1,13 +1,13 @@
 import type { ClusterMember } from '../member/service.ts'
 
-/** Ids are 64 bit and stand as JSON integers, which JavaScript's numbers would round. */
+/** Ids are 64 bit and are written as JSON integers, which JavaScript's numbers would round. */
 const ID_MAX = 2n ** 64n - 1n
 
-/** Members of a cluster as a peer has told them. */
+/** `PeerVersions` holds the versions that a peer reports. */
 export interface PeerVersions {
-  /** Of the program: `3.4.23`. */
+  /** The program's version, such as `3.4.23`. */
   server: string
-  /** What the cluster agreed on, or `not_decided`. */
+  /** The version that the cluster agreed on, or `not_decided`. */
   cluster: string
 }
 
@@ -24,7 +24,7 @@ function encodeMember({ id, name, peerUrls, clientUrls, isLearner }: ClusterMemb
   )
 }
 
-/** `decodeMembers` gives what `encodeMembers` or the original writes; undefined for anything else. */
+/** `decodeMembers` parses what `encodeMembers` or the original writes; undefined for anything else. */
 export function decodeMembers(text: string): ClusterMember[] | undefined {
   const list = parse(text)
   if (!Array.isArray(list)) return undefined
@@ -58,7 +58,7 @@ export function encodeVersions({ server, cluster }: PeerVersions): string {
   return `{"etcdserver":${JSON.stringify(server)},"etcdcluster":${JSON.stringify(cluster)}}`
 }
 
-/** `decodeVersions` gives what `encodeVersions` or the original writes; undefined for anything else. */
+/** `decodeVersions` parses what `encodeVersions` or the original writes; undefined for anything else. */
 export function decodeVersions(text: string): PeerVersions | undefined {
   const value = parse(text)
   if (typeof value !== 'object' || value === null) return undefined
@@ -67,7 +67,7 @@ export function decodeVersions(text: string): PeerVersions | undefined {
   return { server: etcdserver, cluster: etcdcluster }
 }
 
-/** JSON with the ids in full: the source of a number is known to the reviver before it is rounded. */
+/** `parse` keeps ids exact: the reviver reads a number's source text, which is not rounded. */
 function parse(text: string): unknown {
   try {
     return JSON.parse(text, (key: string, value: unknown, context?: { source?: string }) =>

@@ -1,12 +1,12 @@
 import { crc32 } from 'node:zlib'
 import { FRAME_BYTES_MAX, FRAME_HEAD_BYTES, FrameError } from './frame.ts'
 
-/** Length and checksum: what stands before the bytes that they are of. */
+/** The size of the length and checksum, which precede the bytes that they cover. */
 const PREFIX_BYTES = 8
 const EMPTY = Buffer.alloc(0)
 
 /**
- * Frames out of the bytes of a connection, however the network has cut them:
+ * `FrameReader` extracts frames from the bytes of a connection, however the network has cut them:
  *
  *     push(bytes)  ─►  next() ─► true: kind, body ─► next() ─► … ─► false  ─►  push(bytes)
  *
@@ -19,12 +19,12 @@ export class FrameReader {
   readonly #bytesMax: number
   #bytes: Buffer = EMPTY
   #at = 0
-  // The beginning of a frame, and how many bytes of it there are; of it all, once its length is known.
+  // The pieces of a partial frame, their size, and the size of the whole frame once it is known.
   #pieces: Buffer[] = []
   #held = 0
   #wanted = PREFIX_BYTES
 
-  /** @param bytesMax of kind and body of one frame */
+  /** @param bytesMax the limit on kind and body of one frame */
   constructor(bytesMax: number = FRAME_BYTES_MAX) {
     this.#bytesMax = bytesMax
   }
@@ -34,14 +34,14 @@ export class FrameReader {
     return this.#held > 0 || this.#at < this.#bytes.length
   }
 
-  /** Takes what was read; only after `next` has answered false, or at first. The bytes may not change any more. */
+  /** `push` may be called only at first or after `next` returned false. The bytes must not change afterwards. */
   push(bytes: Buffer): void {
     this.#bytes = bytes
     this.#at = 0
   }
 
   /**
-   * Whether there is another whole frame; then `kind` and `body` are its.
+   * `next` returns whether another whole frame is available, and if so sets `kind` and `body`.
    *
    * @throws FrameError for a frame above the bound or damaged; nothing can be read after it
    */
@@ -73,7 +73,7 @@ export class FrameReader {
     return true
   }
 
-  /** Moves what is still wanted of this frame, and no more, to its beginning; whether that is all. */
+  /** `#fill` adds the missing bytes, and no more, to the partial frame. It returns whether all are there. */
   #fill(): boolean {
     const take = Math.min(this.#wanted - this.#held, this.#bytes.length - this.#at)
     if (take > 0) {
@@ -92,7 +92,7 @@ export class FrameReader {
     return false
   }
 
-  /** All of it has been used: it must not be kept alive by an idle connection. */
+  /** `#letGo` drops the consumed buffer, so that an idle connection does not keep it alive. */
   #letGo(): void {
     this.#bytes = EMPTY
     this.#at = 0

@@ -1,11 +1,11 @@
 import type { MemberId } from '../raft/types.ts'
 
 /**
- * Tells when a second process speaks as one member: a machine was cloned, or a data directory copied and started
- * elsewhere. Each process has a mark of its own, made at its start.
+ * `Runs` detects a second process with a member's id: a machine was cloned, or a data directory was copied and started
+ * elsewhere. Each process generates a run id at its start.
  *
- * Who answers at the member's own URL is the member. Where nobody does, a restart is told from a twin by what follows: a
- * process that was replaced by a later one is dead, and does not come back.
+ * The process that answers at the member's own URL is the real member. If none answers, later connections distinguish a
+ * restart from a clone: after a restart, the replaced process is dead and never reconnects.
  */
 export class Runs {
   readonly #heard = new Map<MemberId, { now: string; before: string }>()
@@ -13,8 +13,8 @@ export class Runs {
   /**
    * Whether a process is a second one.
    *
-   * @param run its mark; undefined for a program that makes none
-   * @param reached the mark of who answers at the member's URL; undefined when nobody does
+   * @param run its run id; undefined for a program that makes none
+   * @param reached the run id of the process that answers at the member's URL; undefined when nobody does
    */
   isSecond(id: MemberId, run: string | undefined, reached: string | undefined): boolean {
     if (run === undefined) return false
@@ -23,7 +23,7 @@ export class Runs {
     return heard !== undefined && run === heard.before && run !== heard.now
   }
 
-  /** A process speaks as that member now. */
+  /** `hear` records which process is now connected as that member. */
   hear(id: MemberId, run: string | undefined): void {
     const heard = this.#heard.get(id)
     if (run === undefined || heard?.now === run) return

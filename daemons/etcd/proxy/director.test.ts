@@ -1,4 +1,4 @@
-// Whom a proxy asks, and which headers go on.
+// The tests check which endpoints a proxy tries, and which headers it forwards.
 
 import t from 'tap'
 import { Director } from './director.ts'

@@ -5,35 +5,35 @@ export interface Endpoint {
   badUntilMs: number
 }
 
-/** Chooses whom requests go to: all that have not failed lately, in any order. No I/O and no clock in here. */
+/** `Director` picks endpoints: all that have not failed recently, in random order. It has no I/O and no clock. */
 export class Director {
   #endpoints: Endpoint[] = []
   readonly #failureWaitMs: number
   readonly #random: () => number
 
-  /** @param random evenly from 0 up to but not including 1 */
+  /** @param random uniform in [0, 1) */
   constructor(failureWaitMs: number, random: () => number) {
     this.#failureWaitMs = failureWaitMs
     this.#random = random
   }
 
-  /** Where requests may go, those that failed among them. */
+  /** The URLs of all endpoints, including failed ones. */
   get urls(): readonly string[] {
     return this.#endpoints.map(({ url }) => url)
   }
 
-  /** Whether it is one of them still. */
+  /** Whether the endpoint is still in the list. */
   has(endpoint: Endpoint): boolean {
     return this.#endpoints.includes(endpoint)
   }
 
-  /** Replaces the endpoints; what is known of those that stay is kept. */
+  /** `update` replaces the endpoints, and keeps the state of those that remain. */
   update(urls: readonly string[]): void {
     const known = new Map(this.#endpoints.map(endpoint => [endpoint.url, endpoint]))
     this.#endpoints = [...new Set(urls)].map(url => known.get(url) ?? { url, badUntilMs: 0 })
   }
 
-  /** Whom to ask, one after the other. When all have failed lately, nobody. */
+  /** `turn` returns the endpoints to try, in order. It is empty if all have failed recently. */
   turn(nowMs: number): Endpoint[] {
     const fine = this.#endpoints.filter(({ badUntilMs }) => badUntilMs <= nowMs)
     for (let last = fine.length - 1; last > 0; last--) {
@@ -45,7 +45,7 @@ export class Director {
     return fine
   }
 
-  /** Nobody was reached there. */
+  /** `failed` marks an endpoint as unreachable for a while. */
   failed(endpoint: Endpoint, nowMs: number): void {
     endpoint.badUntilMs = nowMs + this.#failureWaitMs
   }

@@ -1,4 +1,4 @@
-/** Of one connection, not of the request (RFC 9110 §7.6.1). */
+/** These headers belong to one connection, not to the request (RFC 9110 §7.6.1). */
 const HOP_BY_HOP = new Set([
   'connection',
   'content-length',
@@ -14,7 +14,7 @@ const HOP_BY_HOP = new Set([
 /** The server that answers writes these itself. */
 const OWN = new Set(['date'])
 
-/** Headers that go on to a member, with the client's address added to those that it came through. */
+/** `forwardHeaders` returns the headers for the member, with the client's address added to `X-Forwarded-For`. */
 export function forwardHeaders(
   headers: readonly (readonly [string, string])[],
   address: string,
@@ -44,7 +44,7 @@ export function backwardHeaders(raw: readonly string[]): [string, string][] {
   })
 }
 
-/** A connection may name further headers that are its own. */
+/** The `Connection` header may name further hop-by-hop headers. */
 function namedByConnection(headers: readonly (readonly [string, string])[]): Set<string> {
   const named = new Set<string>()
   for (const [name, value] of headers) {

@@ -1,6 +1,6 @@
 import type { LogLevel } from '../config/levels.ts'
 
-/** `Weight` says how much a line weighs: those of the original. */
+/** `Weight` names the severity of a log line, as in the original. */
 export type Weight = 'debug' | 'info' | 'notice' | 'warn' | 'error' | 'critical'
 
 const LETTERS: Readonly<Record<Weight, string>> = {
@@ -35,10 +35,10 @@ export function isWritten(weight: Weight, level: LogLevel): boolean {
 
 /**
  * A line as the original's two loggers write it, which tools read: `2026-11-23 15:50:15.324000 I | etcdmain: text`, or
- * JSON. What breaks a line is escaped, so that nothing from outside can write lines of its own.
+ * JSON. Line breaks are escaped, so that nothing from outside can write lines of its own.
  *
  * @param atMs milliseconds since 1970
- * @param from the part of the program that speaks
+ * @param from the part of the program that logs the line
  */
 export function formatLine(
   logger: 'capnslog' | 'zap',

@@ -1,9 +1,9 @@
 import { DEFAULT_LIMITS } from '#lib/http/limits.ts'
 
-/** Connections to the peer port, however few files may be open: members, and who asks for them. */
+/** The peer port gets this many connections however low the file limit is: for members, and for member queries. */
 const PEERS_MIN = 64
 const PEERS_MAX = 1024
-/** Of all connections, the part for the peer port. */
+/** The peer port gets one in this many of all connections. */
 const PEERS_PART = 16
 
 /** `Shares` says how many may be connected to each port at once. */
@@ -13,9 +13,9 @@ export interface Shares {
 }
 
 /**
- * Parts what connections a member may have, so that neither port can take from the other or from the disk.
+ * `connectionShares` divides a member's connections, so that neither port can starve the other or the disk.
  *
- * @param all that the process leaves for clients; it keeps as much as `PEERS_MIN` takes anyway
+ * @param all the connections available for clients; the process reserves `PEERS_MIN` beyond these
  */
 export function connectionShares(all: number): Shares {
   const peers = Math.min(PEERS_MAX, Math.max(PEERS_MIN, Math.floor(all / PEERS_PART)))

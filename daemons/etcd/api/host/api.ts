@@ -22,20 +22,20 @@ import { WRITES, Writes } from '../writes.ts'
 import { processFacts, variableFacts } from './process.ts'
 import { Watches } from './watches.ts'
 
-/** `ApiOptions` is what the API needs to know beside the member. */
+/** `ApiOptions` holds the member and the settings of the API. */
 export interface ApiOptions {
   service: MemberService
   /** Version of this program, such as `3.4.23`. */
   version: string
   /** Origins of web pages that may ask, `*` for all. */
   cors?: readonly string[]
-  /** Host names that plain HTTP may be asked by; empty or `*`: any. */
+  /** Host names that plain HTTP requests may use; empty or `*` allows any. */
   hostWhitelist?: readonly string[]
-  /** Of new passwords' hashes. */
+  /** The cost of hashing new passwords. */
   bcryptCost?: number
   /** A client's certificate names a user. */
   clientCertAuth?: boolean
-  /** Sets from which weight on lines are logged; false for a word that names none. */
+  /** `setLogLevel` sets the lowest level that is logged. It returns false for an unknown level. */
   setLogLevel?: (level: string) => boolean
   /** Milliseconds since 1970. */
   now?: () => number
@@ -43,7 +43,7 @@ export interface ApiOptions {
   clock?: () => number
 }
 
-/** Within which the cluster must agree to be called healthy. */
+/** The cluster counts as healthy if it agrees on a read within this time. */
 const HEALTH_TIMEOUT_MS = 1000
 const VARIABLES_HEAD = headerLine('Content-Type', 'application/json; charset=utf-8')
 const METRICS_HEAD = headerLine('Content-Type', METRICS_TYPE)
@@ -113,7 +113,7 @@ export class Api {
     else this.#route(request, response, cors)
   }
 
-  /** Ends what has no end of its own. */
+  /** `close` ends the watches, which would not end by themselves. */
   close(): void {
     this.#watches.close()
   }
@@ -187,7 +187,7 @@ export class Api {
     else response.end(204, cors)
   }
 
-  /** What comes encrypted has proved whom it means by the certificate it has accepted. */
+  /** `#mayAsk` skips the host check under TLS: by accepting the certificate, the client confirmed the host. */
   #mayAsk(request: Request, hosts: ReadonlySet<string>): boolean {
     if (request.peer?.isEncrypted === true) return true
     return hosts.has((request.header('host') ?? '').replace(PORT, ''))

@@ -6,7 +6,7 @@ import type { VariableFacts } from '../variables.ts'
 const MICROSECONDS = 1e6
 const MS = 1000
 
-/** `processFacts` gives what the kernel tells of this process. */
+/** `processFacts` returns the kernel's statistics for this process. */
 export function processFacts(): ProcessFacts {
   const { user, system } = process.cpuUsage()
   const { rss } = process.memoryUsage()
@@ -20,7 +20,7 @@ export function processFacts(): ProcessFacts {
   }
 }
 
-/** `variableFacts` gives what `/debug/vars` tells of this process. */
+/** `variableFacts` returns the process data for `/debug/vars`. */
 export function variableFacts(): VariableFacts {
   const { rss, heapTotal, heapUsed, external } = process.memoryUsage()
   return {
@@ -40,7 +40,7 @@ function numberIn(path: string, pattern: RegExp): number | undefined {
   return found === null ? undefined : Number(found[1])
 }
 
-/** What cannot be told is left out of the text. */
+/** A value that cannot be read is left out of the metrics. */
 function attempt(read: () => number | undefined): number | undefined {
   try {
     return read()

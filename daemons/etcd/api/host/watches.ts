@@ -30,7 +30,7 @@ export class Watches {
     return this.#open.size
   }
 
-  /** Begins a watch; gives back why it cannot be. */
+  /** `begin` starts a watch, or returns the error that prevents it. */
   begin(wanted: WatchRequest, response: Response, cors: string): StoreError | undefined {
     const { store } = this.#service
     const { path, recursive, stream, waitIndex, several = false } = wanted
@@ -49,7 +49,7 @@ export class Watches {
     return undefined
   }
 
-  /** Ends all of them: the server stops. Their clients ask another member. */
+  /** `close` ends all watches when the server stops. Their clients then ask another member. */
   close(): void {
     for (const watch of [...this.#open]) watch.end()
   }
@@ -63,7 +63,10 @@ class Watch implements WatchSink {
   readonly #several: Watchers | undefined
   #isGathering = false
 
-  /** @param several what to leave when all events are sent that are there; undefined for one event, or all that come */
+  /**
+   * @param several the `Watchers` to unregister from once all pending events are sent; undefined for a single event or
+   *   a stream
+   */
   constructor(response: Response, now: () => number, open: Set<Watch>, several: Watchers | undefined) {
     this.#response = response
     this.#now = now
@@ -76,7 +79,7 @@ class Watch implements WatchSink {
     if (several === undefined) this.#send(watcher)
     else if (watcher.waiting > 0 && !this.#isGathering) {
       this.#isGathering = true
-      // The store may be in the midst of several changes.
+      // Sending is deferred because the store may be partway through a batch of changes.
       queueMicrotask(() => {
         this.#isGathering = false
         this.#send(watcher)
@@ -87,7 +90,7 @@ class Watch implements WatchSink {
     }
   }
 
-  /** Sends what waits, as far as the client takes it: what it does not take waits in the watcher, which has a bound. */
+  /** `#send` writes pending events while the client keeps up. The rest stay in the watcher's bounded queue. */
   #send(watcher: Watcher): void {
     const response = this.#response
     if (response.isEnded || response.isGone) return

@@ -8,12 +8,12 @@ import type { DiskError } from '../../member/env.ts'
 import { type DataFolders, type MemberState, readState, writeState } from '../state.ts'
 import { liveDisk } from './live-disk.ts'
 
-/** A running member removes snapshots and segments that are being read: so often they are read anew. */
+/** A running member may remove snapshots and segments while they are read, so reading is tried this many times. */
 const TRIES_MAX = 5
 const FOLDER_MODE = 0o700
 const ID_BYTES = 8
 
-/** `BackupPlan` is what a backup is made of, as the flags of `etcdctl backup` name it; '' for what is not given. */
+/** `BackupPlan` holds the folders from the flags of `etcdctl backup`; '' for a flag that is not given. */
 export interface BackupPlan {
   dataDir: string
   walDir: string
@@ -21,20 +21,21 @@ export interface BackupPlan {
   backupWalDir: string
 }
 
-/** `BackupReport` is what was written. */
+/** `BackupReport` describes the backup that was written. */
 export interface BackupReport {
-  /** The last entry of the log that it holds. */
+  /** The index of the last log entry in the backup. */
   index: number
   member: string
   cluster: string
 }
 
 /**
- * Copies what a member has into a data directory from which a new cluster of one begins (`--force-new-cluster`), under
- * new ids. The member may run meanwhile: the copy has all that was acknowledged before it began.
+ * `backUpData` copies a member's data into a data directory from which a new cluster of one begins
+ * (`--force-new-cluster`), under new ids. The member may run meanwhile: the copy has all that was acknowledged before
+ * it began.
  *
  * @param note a line for the operator about what is damaged
- * @throws UserError that names the folder; then nothing is at the place of the copy that an etcd would start from
+ * @throws UserError that names the folder; no partial copy that etcd could start from is left at the destination
  */
 export async function backUpData(plan: BackupPlan, note: (line: string) => void): Promise<BackupReport> {
   const source = join(plan.dataDir, 'member')
@@ -53,7 +54,7 @@ export async function backUpData(plan: BackupPlan, note: (line: string) => void)
       const folders = { wal, snap: join(partial, 'snap') }
       writeState(nodeDisk(), folders, identity, state, error => (error === undefined ? done() : fail(error)))
     })
-    // The names last: what has them is whole.
+    // The renames come last, so that a folder with its final name is always complete.
     if (walApart !== undefined) await moveTo(wal, walApart)
     await moveTo(partial, target)
   } catch (error) {
@@ -101,7 +102,7 @@ async function moveTo(from: string, to: string): Promise<void> {
   await syncDirectory(dirname(to))
 }
 
-/** Never 0, which stands for nobody. */
+/** `randomId` never returns 0, which means "no member". */
 function randomId(): string {
   return (randomBytes(ID_BYTES).readBigUInt64BE() || 1n).toString(16)
 }

@@ -6,12 +6,12 @@ import { problem } from '../../wal/problem.ts'
 const PAGE_BYTES = 4096
 
 /**
- * The disk of a member that may be at work, for reading alone. What a reader of snapshots would set aside or remove stays
- * where it is.
+ * `liveDisk` gives read-only access to the disk of a member that may be running. Files that the snapshot reader would
+ * rename or remove stay in place.
  *
- * A log is read while it grows. From front to back, what comes late could be there and what came before it not, which
- * looks like damage. So it is read from back to front, page by page: what was written before something that was seen is
- * there when its turn comes, as the log syncs each frame before it writes the next.
+ * The log may grow while it is read. A forward read could see a later frame but miss an earlier one, which looks like
+ * corruption. `liveDisk` therefore reads backwards, page by page. The log syncs each frame before it writes the next,
+ * so everything before a frame that was seen is already there.
  */
 export function liveDisk(): Disk {
   const disk = nodeDisk({ isReadOnly: true })

@@ -20,21 +20,21 @@ import { discoverCluster, readToken } from './discovery.ts'
 import { discoverBySrv, type Resolver, sameResolvedUrls } from './names.ts'
 import { rejoin } from './rejoin.ts'
 
-/** A peer that is asked at a founding, which may not be up yet. */
+/** The timeout for asking a peer when a cluster is founded. The peer may not be up yet. */
 const FOUNDING_ASK_MS = 1_000
 const JOINING_ASK_MS = 5_000
 
-/** `Role` is what a process becomes. */
+/** `Role` says whether the process runs as a member or as a proxy. */
 export type Role =
   /** `origin` is undefined for a member whose log is whole. */
   { kind: 'member'; origin: Origin | undefined } | { kind: 'proxy'; peerUrls: readonly string[] }
 
-/** `BootstrapOptions` is what bootstrapping needs beside the settings. */
+/** `BootstrapOptions` holds the settings and dependencies of `bootstrap`. */
 export interface BootstrapOptions {
   config: Config
   data: DataFolder
   peerTls: PeerTls | undefined
-  /** For client URLs of https. */
+  /** The TLS files for https client URLs. */
   clientTls: TlsFiles | undefined
   resolver: Resolver
   log(line: string): void
@@ -42,7 +42,7 @@ export interface BootstrapOptions {
 }
 
 /**
- * Finds out what this process is to be, and writes it down so that the next start knows.
+ * `bootstrap` decides the role of this process, and records it for the next start.
  *
  * @throws UserError with what to do about it
  */
@@ -148,7 +148,7 @@ async function proxyUrls(options: BootstrapOptions): Promise<string[]> {
   }
   if (config.discoverySrv !== '') {
     const any = { name: config.name, peerUrls: config.initialAdvertisePeerUrls }
-    // A proxy is none of the members, so every record is another's.
+    // A proxy is not a member, so no record needs to match it.
     const cluster = await discoverBySrv(config.discoverySrv, config.discoverySrvName, any, resolver, true)
     return [...cluster.values()].flat()
   }
@@ -161,7 +161,7 @@ function checkDiscovery({ discovery, discoveryProxy }: Config): void {
     throw new UserError('--discovery-proxy is not supported', 'reach the discovery service directly')
 }
 
-/** `askAll` gives what each of the peers that answer knows. */
+/** `askAll` returns the cluster as each responding peer sees it. */
 async function askAll(peerUrls: readonly string[], tls: PeerTls | undefined): Promise<PeerAnswer[]> {
   const answers = await Promise.allSettled(
     peerUrls.map(async url => ({ url, ...(await fetchMembers([url], FOUNDING_ASK_MS, tls)) })),

@@ -53,7 +53,7 @@ export class DataFolder {
     return isProxy ? 'proxy' : 'empty'
   }
 
-  /** What the member began with; undefined when that is not known, which matters only to one that had just begun. */
+  /** `readOrigin` returns undefined if no origin is recorded, which matters only to a newly created member. */
   async readOrigin(): Promise<Origin | undefined> {
     const text = await readOr(join(this.path, 'member', ORIGIN_FILE))
     if (text === undefined) return undefined

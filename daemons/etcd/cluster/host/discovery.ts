@@ -7,14 +7,14 @@ import type { MemberId } from '../../raft/types.ts'
 import { judgeToken, parseTokenUrl, type Registration, readSize, type TokenStand } from '../token.ts'
 
 const ANSWER_TIMEOUT_MS = 5_000
-/** A watch that is silent for so long is asked again: something on the way may have dropped it. */
+/** A watch is restarted after this much silence, because the network may have dropped it. */
 const WATCH_TIMEOUT_MS = 300_000
 const BODY_BYTES_MAX = 1024 * 1024
-/** Between two tries: doubled up to the 8th, then constant. */
+/** The retry delay doubles up to the 8th try, then stays constant. */
 const RETRY_MS = 2_000
 const RETRY_DOUBLINGS_MAX = 7
 
-/** `DiscoveryOptions` is what a member brings to a token. */
+/** `DiscoveryOptions` describes the member that registers under a token. */
 export interface DiscoveryOptions {
   url: string
   id: MemberId
@@ -26,11 +26,11 @@ export interface DiscoveryOptions {
   beforeRegister(): Promise<void>
   log(line: string): void
   signal?: AbortSignal
-  /** For tests. */
+  /** Tests override the retry delay. */
   retryMs?: number
 }
 
-/** `Discovered` says how it ended. */
+/** `Discovered` is the final state of the token. */
 export type Discovered = Extract<TokenStand, { kind: 'complete' | 'full' }>
 
 /**
@@ -44,7 +44,7 @@ export async function discoverCluster(options: DiscoveryOptions): Promise<Discov
 }
 
 /**
- * Reads who is registered under a token without taking part: for a proxy.
+ * `readToken` reads the registrations under a token without registering. Proxies use it.
  *
  * @throws UserError when the token is no good
  */
@@ -170,7 +170,7 @@ class Discovery {
       })
     } catch (error) {
       if (!(error instanceof ClientError) || signal?.aborted) throw error
-      // What it has missed is seen when the token is looked at again, with pauses when nobody answers.
+      // The next read of the token finds any missed change. It is delayed while the service does not answer.
       if (error.kind !== 'timeout') await this.#pauseAfter(error)
     }
   }
@@ -185,7 +185,7 @@ class Discovery {
     }
   }
 
-  /** Undefined after a pause when nobody answered, or nobody who could. */
+  /** `#tryOnce` pauses and returns undefined if the service is unreachable or answers with a server error. */
   async #tryOnce(options: ClientOptions): Promise<{ answer: KeysAnswer; index: number } | undefined> {
     const { signal } = this.#options
     try {

@@ -4,20 +4,20 @@ import { isAddress, parseTarget } from '../../config/urls.ts'
 import { type SameUrls, sameUrls } from '../plan.ts'
 import { clusterOfRecords, type SrvRecord, srvNames } from '../srv.ts'
 
-/** `Resolver` is what DNS is asked. */
+/** `Resolver` looks up names in DNS. */
 export interface Resolver {
   /** Addresses of a host; empty when it has none. */
   addresses(host: string): Promise<readonly string[]>
-  /** Server records; rejects when there are none. */
+  /** SRV records; rejects when there are none. */
   services(name: string): Promise<readonly SrvRecord[]>
 }
 
-/** Of one question to one server, and how often it is put. */
+/** The timeout of one query to one server, and the number of tries. */
 const QUERY_TIMEOUT_MS = 2_000
 const QUERY_TRIES_MAX = 3
 
 /**
- * The resolver of this machine; or other servers, that are then asked for addresses as well.
+ * `makeResolver` uses this machine's resolver, or the given servers, which then resolve addresses too.
  *
  * @param servers such as `10.0.0.1,127.0.0.1:5353`, of the variable ORLOP_DNS_SERVERS; '' for those of the machine
  * @throws UserError when these are no addresses
@@ -55,7 +55,7 @@ function setServers(dns: DnsResolver, servers: string): void {
   }
 }
 
-/** In the original's words where it has any. */
+/** `describeFailure` uses the original's message where there is one. */
 function describeFailure(error: unknown): string {
   const code = errorCode(error)
   if (code === 'ENOTFOUND' || code === 'ENODATA') return 'no such host'
@@ -64,7 +64,7 @@ function describeFailure(error: unknown): string {
   return error instanceof Error ? error.message : String(error)
 }
 
-/** Compares URLs by where they lead: names of hosts are resolved now. */
+/** `sameResolvedUrls` resolves the host names now, and returns a function that compares URLs by address. */
 export async function sameResolvedUrls(urls: readonly string[], resolver: Resolver): Promise<SameUrls> {
   const resolved = new Map<string, string>()
   for (const url of new Set(urls)) {
@@ -80,7 +80,7 @@ export async function sameResolvedUrls(urls: readonly string[], resolver: Resolv
 /**
  * The founders that the DNS of a domain names.
  *
- * @param isStranger the asker need not be among them
+ * @param isStranger this process need not be among them
  * @throws UserError when there are none, or this member is not among them
  */
 export async function discoverBySrv(

@@ -12,22 +12,22 @@ const TRIES_MAX = 30
 const RETRY_MS = 2_000
 const HEADER_TIMEOUT_MS = 8_000
 
-/** `RejoinOptions` is what a member that lost its disk needs to take its place again. */
+/** `RejoinOptions` holds the inputs for rejoining a cluster after the member lost its disk. */
 export interface RejoinOptions {
   peerUrls: readonly string[]
   /** The members as one of the others sees them now. */
   fetch(): Promise<FetchedCluster>
   equal: SameUrls
-  /** For client URLs of https. */
+  /** The TLS files for https client URLs. */
   tls: TlsFiles | undefined
   log(line: string): void
-  /** For tests. */
+  /** Tests override the retry delay. */
   retryMs?: number
 }
 
 /**
- * Removes the member that this one was and adds it anew, by the API of the others. It may be cut short and begun again
- * at any point.
+ * `rejoin` removes this member's old id and adds it again, through the other members' API. It can be interrupted and
+ * restarted at any point.
  *
  * @throws UserError when the others refuse, with what to do about it
  */
@@ -60,7 +60,7 @@ export async function rejoin(options: RejoinOptions): Promise<Origin> {
   }
 }
 
-/** No leader yet, or the strict check: both pass. */
+/** `isPassing` recognizes transient errors: there is no leader yet, or the strict check refused. */
 function isPassing(error: unknown): boolean {
   return error instanceof ClusterError || (error instanceof Error && error.name === 'EndpointError')
 }

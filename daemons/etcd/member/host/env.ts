@@ -1,6 +1,6 @@
 import type { Disk, Env } from '../env.ts'
 
-/** The real world. A timer of 0 ms means: when what is at hand is done, without a wait. */
+/** `nodeEnv` returns the real environment. A timer of 0 ms fires as soon as the current work is done. */
 export function nodeEnv(disk: Disk): Env {
   return {
     now: () => performance.now(),

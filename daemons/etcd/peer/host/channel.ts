@@ -14,35 +14,35 @@ import { type Dialled, dial } from './dial.ts'
 import type { ConnectionOwner } from './owner.ts'
 
 /**
- * `QUEUE_BYTES_MAX` bounds what waits for one peer, here and in the socket. Twice what a leader has under way to one follower
- * (`inflightBytesMax`), so that it is full only when the peer does not read.
+ * `QUEUE_BYTES_MAX` bounds the bytes queued for one peer, here and in the socket. It is twice what a leader has under
+ * way to one follower (`inflightBytesMax`), so that it is full only when the peer does not read.
  */
 const QUEUE_BYTES_MAX = 32 * 1024 * 1024
-/** Between two questions for a sign of life. */
+/** The interval between pings. */
 const PING_MS = 1000
-/** Who has answered within is there; a machine that has lost its power still looks connected for a while. */
+/** A peer counts as alive if it answered within this time. A machine without power looks connected for a while. */
 const ANSWERING_MS = 2500
-/** Between two measurements of append messages. */
+/** The least time between two latency samples of append messages. */
 const SAMPLE_MS = 100
-/** A peer that neither answers nor takes bytes for so long is given up. */
+/** A connection is dropped when the peer neither answers nor reads for this long. */
 const SILENCE_MS_MAX = 5000
 /** All that a peer sends back on this connection are pongs, and answers, which hold no entries. */
 const ANSWER_BYTES_MAX = 256
-/** For what was sent last to a peer that is one no more. */
+/** The time allowed for the last messages to reach a removed peer. */
 const LINGER_MS = 2000
-/** Above, certificates and leases are judged differently on the two machines; as the original. */
+/** Beyond this skew, two machines disagree about certificates and leases. The original has the same limit. */
 const CLOCK_DIFFERENCE_MS_MAX = 1000
 
 /**
- * The stream of our messages to one peer: connects, connects again, and forgets what cannot be sent.
+ * `Channel` streams our messages to one peer. It reconnects by itself, and drops messages that it cannot send.
  *
  * Latency of append messages is measured by pings that follow one in the stream, at most every `SAMPLE_MS`: the time
  * until the answer is that until the peer has taken the message out of its socket, and back. Time in our own socket
  * would say nothing of the peer.
  *
  * 1. Nothing is kept for a peer that is not connected: Raft sends again what still matters.
- * 2. `unreachable` is told once when a connection is lost; once when the queue is full, until it was empty; and at the
- *    end of each try to connect, when something was to be sent since the last one.
+ * 2. `unreachable` is called once when a connection is lost; once when the queue is full, until it was empty; and at
+ *    the end of each try to connect, when something was to be sent since the last one.
  */
 export class Channel {
   readonly id: MemberId
@@ -50,10 +50,10 @@ export class Channel {
   /** Milliseconds by which the clock of the peer is ahead, as far as the round trip lets one tell. */
   clockDifferenceMs = 0
   #clockAheadMs: number | undefined
-  /** The process that it is connected to. */
+  /** The run id of the connected process. */
   #run: string | undefined
   #answeredAt = 0
-  /** For the owner: it is in the list of those to be flushed. */
+  /** The owner sets this while the channel is in its list to flush. */
   isDirty = false
   readonly #owner: ConnectionOwner
   readonly #backoff: Backoff
@@ -70,7 +70,7 @@ export class Channel {
   #isFull = false
   #lastProblem = ''
   #isClockOff = false
-  // The question that is under way, NaN for none, and whether it follows an append message.
+  // The time of the outstanding ping (NaN for none), and whether it follows an append message.
   #pingAt = Number.NaN
   #isSample = false
   #lastPingAt = 0
@@ -95,18 +95,18 @@ export class Channel {
     return this.#socket !== undefined
   }
 
-  /** The process that answers where the peer is; undefined when none does, or it says no mark. */
+  /** The run id of the process that answers at the peer's URL; undefined if none does, or it sends no id. */
   get answeringRun(): string | undefined {
     const isAnswering = this.#owner.env.now() - this.#answeredAt < ANSWERING_MS
     return this.isActive && isAnswering ? this.#run : undefined
   }
 
-  /** Where the peer was reached last, or is looked for. */
+  /** The URL at which the peer was last reached, or is being dialled. */
   get url(): string {
     return this.#urls[this.#url % this.#urls.length] ?? ''
   }
 
-  /** Says where the peer is; a connection to another place ends. */
+  /** `setUrls` updates the peer's URLs, and closes a connection to any other URL. */
   setUrls(urls: readonly string[]): void {
     const { url } = this
     this.#urls = urls
@@ -114,7 +114,7 @@ export class Channel {
     if (this.url !== url) this.#socket?.destroy()
   }
 
-  /** The peer has just been heard of: tries at once, if it was to be tried later. */
+  /** `wake` skips the backoff and dials now, because the peer has just connected to us. */
   wake(): void {
     if (this.#socket !== undefined || this.#cancelDial !== undefined) return
     this.#cancelTimer?.()
@@ -173,7 +173,7 @@ export class Channel {
     }
   }
 
-  /** Ends it; what was written still arrives. */
+  /** `close` ends the stream. Bytes already written are still delivered. */
   close(): void {
     if (this.#isClosed) return
     this.flush()
@@ -234,7 +234,7 @@ export class Channel {
     this.#pingAt = Number.NaN
     this.#takenBytes = 0
     this.#answeredAt = env.now()
-    this.#lastTickAt = 0 // Its first tick is late, and begins to count.
+    this.#lastTickAt = 0 // The first tick counts as late, which starts the timeout.
     this.#activeSinceMs = env.wallClock()
     const reader = new FrameReader(ANSWER_BYTES_MAX)
     socket.on('data', bytes => this.#read(reader, bytes))
@@ -251,7 +251,7 @@ export class Channel {
     if (this.#socket !== socket) return
     this.#socket = undefined
     this.#batch.take()
-    this.#hasDropped = false // All that could be told is told here.
+    this.#hasDropped = false // `unreachable` below covers the drops so far.
     this.#activeSinceMs = 0
     this.#owner.log(`lost the connection to ${this.#name()}`)
     this.#retry()
@@ -275,7 +275,7 @@ export class Channel {
     }
   }
 
-  /** The peer does not know as yet where this member is, and answers here. */
+  /** A peer that does not know this member's URL yet sends its answers back on this stream. */
   #answer(message: Message): void {
     if (message.from !== this.id || message.to !== this.#owner.id || !isAnswer(message.type))
       throw new FrameError(`a message ${message.type} from ${message.from} to ${message.to}`)
@@ -310,10 +310,10 @@ export class Channel {
     const socket = this.#socket
     if (socket === undefined) return
     const now = this.#owner.env.now()
-    // Bytes that leave a backlog are taken by the peer; without one the kernel would take them for a dead peer, too.
+    // Only a moving backlog proves that the peer reads. Without one, the kernel accepts bytes for a dead peer too.
     const takenBytes = socket.bytesWritten - socket.writableLength
     const takes = socket.writableLength > 0 && takenBytes !== this.#takenBytes
-    // Who comes late has stood still himself, and the answer may lie in his socket.
+    // A late tick means that this process stalled, so the pong may be unread in the socket.
     const isLate = now - this.#lastTickAt > 2 * PING_MS
     this.#lastTickAt = now
     if (isLate || takes || Number.isNaN(this.#pingAt)) this.#takenAt = now
@@ -331,7 +331,7 @@ export class Channel {
     this.#cancelTimer = this.#owner.env.setTimer(PING_MS, this.#onTick)
   }
 
-  /** What is lost on a connection that stands is told of once, until all that waits was taken. */
+  /** `#lose` reports drops on an open connection only once, until the queue has drained. */
   #lose(why: string): void {
     this.#drop()
     if (this.#isFull) return

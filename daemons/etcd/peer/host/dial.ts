@@ -5,9 +5,9 @@ import { request as requestEncrypted } from '#lib/tls/host/https.ts'
 import { greetingHeaders, type OwnGreeting, RUN_HEADER } from '../handshake.ts'
 import { clientOptions, type PeerTls } from './tls.ts'
 
-/** From the first packet to the answer to the greeting. */
+/** The time limit from the first packet until the greeting is answered. */
 const DIAL_TIMEOUT_MS = 3000
-/** Of a refusal, as much as is worth a line in the log. */
+/** The most bytes of a refusal that are logged. */
 const REFUSAL_BYTES_MAX = 1024
 
 /** `Dial` says whom to connect to, and for what. */
@@ -21,21 +21,21 @@ export interface Dial {
 
 /** `DialFailure` says why there is no connection. */
 export interface DialFailure {
-  /** Of a refusal; 0 when there was no answer. */
+  /** The HTTP status of a refusal; 0 when there was no answer. */
   status: number
   why: string
 }
 
-/** `Dialled` is what came of it: a connection, with what came behind the answer and the mark of the process, or a failure. */
+/** `Dialled` is a failure, or a connection with the bytes that followed the response and the peer's run id. */
 export type Dialled = { socket: Socket; rest: Buffer; run: string | undefined } | DialFailure
 
-/** Connects and greets. Calls back once, in another turn; the result calls it off, and then nothing is called. */
+/** `dial` connects and greets. It calls `done` once, in a later turn, unless the returned function cancels it. */
 export function dial({ url, path, greeting, tls }: Dial, done: (dialled: Dialled) => void): () => void {
   const { protocol, hostname, port, host, pathname } = new URL(url)
   const isUnix = protocol.startsWith('unix')
   const isEncrypted = protocol === 'https:' || protocol === 'unixs:'
   const request = (isEncrypted ? requestEncrypted : requestPlain)({
-    // An IPv6 address stands in brackets in a URL and nowhere else.
+    // An IPv6 address has brackets in a URL and nowhere else.
     ...(isUnix ? { socketPath: host + pathname } : { host: hostname.replaceAll(/[[\]]/g, ''), port }),
     path,
     headers: { Host: host, ...greetingHeaders(greeting) },
@@ -77,7 +77,7 @@ function prepare(socket: Socket): Socket {
   return socket
 }
 
-/** The first line of an answer that is no welcome. */
+/** `readRefusal` reads the first line of a response that refuses the upgrade. */
 function readRefusal(response: IncomingMessage, done: (why: string) => void): void {
   let text = ''
   response.setEncoding('latin1')

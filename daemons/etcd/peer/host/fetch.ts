@@ -8,14 +8,14 @@ import { clientOptions, type PeerTls } from './tls.ts'
 const BODY_BYTES_MAX = 1024 * 1024
 const CLUSTER_ID = /^[0-9a-f]{1,16}$/
 
-/** `FetchedCluster` is what a peer knows of its cluster. */
+/** `FetchedCluster` describes the cluster as a peer reports it. */
 export interface FetchedCluster {
   clusterId: string
   members: ClusterMember[]
 }
 
 /**
- * Asks peers, one after the other, for the members of their cluster: the answer of the first that gives one.
+ * `fetchMembers` asks the peers in turn for their cluster's members, and returns the first answer.
  *
  * @param timeoutMs for each of them
  * @throws UserError that names each URL and what was wrong
@@ -32,7 +32,7 @@ export function fetchMembers(
 }
 
 /**
- * Asks peers, one after the other, what they run: the answer of the first that gives one.
+ * `fetchVersion` asks the peers in turn for their versions, and returns the first answer.
  *
  * @param timeoutMs for each of them
  * @throws UserError that names each URL and what was wrong

@@ -7,15 +7,15 @@ import { decodePing, encodeFrame, encodePong, FrameError, Kind } from '../frame.
 import { FrameReader } from '../reader.ts'
 import type { ConnectionOwner } from './owner.ts'
 
-/** A peer asks for a sign of life every second; one that has not for so long is gone. */
+/** A peer pings every second, so one that is silent for this long is gone. */
 const SILENCE_MS_MAX = 15_000
-/** Answers that the peer does not read. */
+/** The limit on answers that the peer has not read. */
 const UNSENT_BYTES_MAX = 64 * 1024
 
 /** The stream of messages of one peer to us; answers go back on it where there is no stream to the peer. */
 export class Inbound {
   readonly from: MemberId
-  /** Where it speaks from. */
+  /** The peer's remote address. */
   readonly address: string
   readonly #socket: Socket
   readonly #owner: ConnectionOwner
@@ -56,7 +56,7 @@ export class Inbound {
       this.#owner.received(message)
     }
     if (this.#pong === undefined) return
-    // One answer for all that came together: the last question is the one that counts.
+    // One pong answers all pings that arrived together, because only the last one matters.
     if (this.#socket.writableLength > UNSENT_BYTES_MAX) this.close()
     else this.#socket.write(this.#pong)
     this.#pong = undefined

@@ -5,10 +5,10 @@ import type { OwnGreeting } from '../handshake.ts'
 import type { Channel } from './channel.ts'
 import type { PeerTls } from './tls.ts'
 
-/** Of the outside world, what connections need. */
+/** `PeerEnv` is the part of `Env` that connections use. */
 export type PeerEnv = Pick<Env, 'now' | 'wallClock' | 'setTimer' | 'random'>
 
-/** `ConnectionOwner` is what the connections of a member ask of its transport. */
+/** `ConnectionOwner` is the transport's interface for its connections. */
 export interface ConnectionOwner {
   readonly env: PeerEnv
   readonly id: MemberId
@@ -17,7 +17,7 @@ export interface ConnectionOwner {
   greeting(to: MemberId, protocol: string): OwnGreeting
   /** Asks for `flush` at the end of this turn. */
   flushSoon(channel: Channel): void
-  /** Tells the member, in this turn; `unreachableSoon` in one of its own. */
+  /** `unreachable` notifies the member in this turn, `unreachableSoon` in a later one. */
   unreachable(id: MemberId): void
   unreachableSoon(id: MemberId): void
   received(message: Message): void

@@ -27,23 +27,23 @@ const CONNECTIONS_MAX = 1024
 /** No request here has a body. */
 const BODY_BYTES_MAX = 4096
 const JSON_TYPE = headerBlock([['Content-Type', 'application/json']])
-/** Lines about greetings that were refused, the last ones: a peer tries again every second. */
+/** The most refusals that are remembered to avoid repeated log lines. A peer retries every second. */
 const REFUSALS_KEPT_MAX = 256
-/** Node tells nobody why it hangs up; the original's words are for who looks for them. */
+/** Node gives no reason when it hangs up. The original's message is included for people who search for it. */
 const HUNG_UP =
   'a member hangs up so when it does not take the certificate here (remote error: tls: bad certificate)'
 
-/** `PeerServerOptions` is what answers on the peer port. */
+/** `PeerServerOptions` configures the server of the peer port. */
 export interface PeerServerOptions {
   /** The member, or undefined until it has started; asked at each request. */
   service(): MemberService | undefined
-  /** Where the streams go; undefined until it is known who this member is. */
+  /** The transport that takes over the streams; undefined until this member's identity is known. */
   transport(): PeerTransport | undefined
-  /** For `GET /version`: what this program is to clients. */
+  /** The version that `GET /version` reports, the same as for clients. */
   version: string
   /** Encrypts the port; a server of its own is needed for plain URLs beside it. */
   tls?: PeerTls | undefined
-  /** Apart from those of clients, who must not shut out members. */
+  /** This limit is separate from the clients', so that clients cannot shut out members. */
   connectionsMax?: number
   /** One line for the operator. */
   log(line: string): void
@@ -73,7 +73,7 @@ class PeerPort {
   /** A connection was refused before anything was asked. */
   rejected(line: string): void {
     const why = line.includes('(error "EOF"') ? `; ${HUNG_UP}` : ''
-    // Who tries again comes from another port.
+    // The port is ignored when lines are compared, because each retry comes from a new one.
     this.#logOnce(`peer port: ${line}${why}`, line.replace(/:\d+"/, '"'))
   }
 
@@ -160,7 +160,7 @@ class PeerPort {
     else transport.acceptSnapshot(from, upgraded)
   }
 
-  /** Says each thing once, as it would come again every second. */
+  /** `#logOnce` suppresses repeats, which would come every second. */
   #logOnce(line: string, what = line): void {
     if (this.#refusals.has(what)) return
     if (this.#refusals.size >= REFUSALS_KEPT_MAX) this.#refusals.clear()

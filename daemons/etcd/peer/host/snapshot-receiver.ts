@@ -9,10 +9,10 @@ import { decodeEnd, encodeVerdict, FrameError, Kind } from '../frame.ts'
 import { FrameReader } from '../reader.ts'
 import type { ConnectionOwner } from './owner.ts'
 
-/** For the next bytes. */
+/** The longest wait for the next bytes. */
 const IDLE_MS_MAX = 30_000
 
-/** A snapshot that arrives. The sink is told `done` or `failed`, once, whatever happens. */
+/** `SnapshotReceiver` reads an incoming snapshot. It always calls exactly one of the sink's `done` and `failed`. */
 export class SnapshotReceiver {
   readonly from: MemberId
   readonly #socket: Socket
@@ -41,7 +41,7 @@ export class SnapshotReceiver {
     this.#owner = owner
     this.#offer = offer
     socket.setTimeout(IDLE_MS_MAX, () => {
-      // The member takes the time it needs to make it durable; who sent it has a limit of its own.
+      // The member may take as long as it needs to make the snapshot durable. The sender has its own timeout.
       if (this.#state !== 'verdict') this.#fail(`nothing came for ${IDLE_MS_MAX} ms`)
     })
     socket.on('data', bytes => this.#read(bytes))
@@ -135,7 +135,7 @@ export class SnapshotReceiver {
     }
   }
 
-  /** Says what became of it; who sent it closes the connection. */
+  /** `#answer` sends the verdict. The sender closes the connection. */
   #answer(accepted: boolean): void {
     if (!this.#socket.destroyed) this.#socket.end(encodeVerdict(accepted))
   }

@@ -10,14 +10,14 @@ import type { ConnectionOwner } from './owner.ts'
 
 /** Longer chunks are sent in parts, so that no turn takes long. */
 const CHUNK_BYTES_MAX = 1024 * 1024
-/** For the next bytes to be taken, and for the verdict when all are. */
+/** The longest wait for the peer to read more bytes, or to send its verdict. */
 const IDLE_MS_MAX = 60_000
 const VERDICT_BYTES_MAX = 64
 const NO_BYTES = new Uint8Array(0)
 
 /**
- * Hands one snapshot over, on a connection of its own, so that the messages do not wait behind it: one chunk a turn, and
- * none while the socket is full.
+ * `SnapshotSender` sends one snapshot on its own connection, so that the messages do not wait behind it: one chunk a
+ * turn, and none while the socket is full.
  */
 export class SnapshotSender {
   readonly #owner: ConnectionOwner
@@ -30,7 +30,7 @@ export class SnapshotSender {
   #isComplete = false
   #length = 0
   #checksum = 0
-  // What is left of the chunk that was taken last.
+  // The unsent rest of the current chunk.
   #left: Uint8Array = NO_BYTES
 
   constructor(
@@ -49,7 +49,7 @@ export class SnapshotSender {
     this.#cancelDial = dial(what, dialled => this.#dialled(dialled))
   }
 
-  /** Gives up; tells so in a turn of its own. */
+  /** `cancel` aborts the transfer, and reports that in a later turn. */
   cancel(): void {
     this.#cancelDial?.()
     this.#cancelDial = undefined

@@ -38,7 +38,7 @@ function hashOf(chunks: Iterable<Uint8Array>): string {
   return hash.digest('hex')
 }
 
-/** Takes all, and notes what it is told. */
+/** `TestSink` accepts every snapshot and records the calls it gets. */
 class TestSink implements SnapshotSink {
   readonly hash = createHash('sha256')
   bytes = 0

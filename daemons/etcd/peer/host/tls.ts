@@ -6,26 +6,26 @@ import {
 } from 'node:tls'
 import type { ClientCertificate } from '#lib/http/request.ts'
 
-/** The original's words for a certificate that is good and not that of a member: tools look for them. */
+/** The original's message for a valid certificate that is not a member's. Tools search for it. */
 export const NOT_A_MEMBER = 'client certificate authentication failed'
 
-/** `PeerTls` is what the flags `--peer-…` say about encryption; files are read by who makes this. */
+/** `PeerTls` holds the TLS settings of the `--peer-…` flags. The caller reads the files. */
 export interface PeerTls {
   /**
-   * PEM, with what stands between it and the authority. Shown to clients, and by us as a client; undefined for one that
-   * only connects and shows none.
+   * The PEM certificate with its intermediates, presented both as server and as client. It is undefined for a process
+   * that only connects and presents none.
    */
   cert?: string | Buffer
   key?: string | Buffer
-  /** Authorities whose certificates are taken, on both sides; without it those of Node. */
+  /** The trusted CAs for both directions; Node's by default. */
   ca?: string | Buffer
   /** Lists of revoked certificates. */
   crl?: string | Buffer
-  /** Those that are spoken, in OpenSSL's notation; without it those of Node. */
+  /** The allowed cipher suites in OpenSSL's notation; Node's by default. */
   ciphers?: string
-  /** Whoever connects has to show a certificate of `ca`. */
+  /** Connecting peers must present a certificate signed by `ca`. */
   clientCertAuth?: boolean
-  /** As with automatic TLS: encrypted, but nobody is asked who he is. */
+  /** Encrypts without verifying identities, as with automatic TLS. */
   skipsVerification?: boolean
   /** The only common name that members have. */
   allowedCommonName?: string
@@ -33,26 +33,26 @@ export interface PeerTls {
   allowedHostname?: string
 }
 
-/** Of the listening side. */
+/** `serverOptions` returns the TLS options for listening. */
 export function serverOptions(tls: PeerTls): TlsOptions {
   const asks = tls.clientCertAuth === true || mustCheck(tls)
   return { ...materials(tls), requestCert: asks, rejectUnauthorized: asks }
 }
 
-/** Certificates and whose are taken, for the side that connects. */
+/** `PeerClientOptions` holds the certificates and trust settings for connecting. */
 export interface PeerClientOptions extends SecureContextOptions {
   rejectUnauthorized: boolean
   checkServerIdentity?: (host: string, certificate: PeerCertificate) => Error | undefined
 }
 
-/** Of the side that connects. */
+/** `clientOptions` returns the TLS options for connecting. */
 export function clientOptions(tls: PeerTls): PeerClientOptions {
   const options = { ...materials(tls), rejectUnauthorized: tls.skipsVerification !== true }
   if (!mustCheck(tls)) return options
   return { ...options, checkServerIdentity: (host, certificate) => checkServer(tls, host, certificate) }
 }
 
-/** `isAllowed` tells whether who has proved to be that may speak as a member. */
+/** `isAllowed` tells whether the holder of a verified certificate may act as a member. */
 export function isAllowed(tls: PeerTls | undefined, certificate: ClientCertificate | undefined): boolean {
   if (tls === undefined || !mustCheck(tls)) return true
   if (certificate === undefined) return false

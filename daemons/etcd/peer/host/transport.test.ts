@@ -9,7 +9,7 @@ import t, { type Test } from 'tap'
 import { FAST, TestMember, until, Way } from '../../../../test/lib/etcd/peer/member.ts'
 import { type MessageType, newMessage } from '../../raft/message.ts'
 
-/** More than between two measurements of latency, in the time of the tests. */
+/** Longer than the interval between latency samples, on the tests' clock. */
 const SAMPLE_MS = 10
 
 async function member(t: Test, id: string, options: { clusterId?: string } = {}): Promise<TestMember> {

@@ -14,18 +14,18 @@ import { SnapshotReceiver } from './snapshot-receiver.ts'
 import { SnapshotSender } from './snapshot-sender.ts'
 import type { PeerTls } from './tls.ts'
 
-/** Members that speak to us at once, of those we know and those we do not know yet. */
+/** The most inbound streams at once, from known and not yet known members. */
 const INBOUND_MAX = 64
 const RUN_BYTES = 8
 
-/** `TransportOptions` is what a transport is made of. */
+/** `TransportOptions` configures a `PeerTransport`. */
 export interface TransportOptions {
   id: MemberId
   clusterId: string
-  /** Of this program, for the logs of others. */
+  /** This program's version, for other members' logs. */
   version: string
   env: PeerEnv
-  /** For peer URLs of https. */
+  /** The TLS settings for https peer URLs. */
   tls?: PeerTls | undefined
   /** One line for the operator. */
   log(line: string): void
@@ -34,11 +34,11 @@ export interface TransportOptions {
 }
 
 /**
- * The members' network over connections of their own: one stream for each direction and peer.
+ * `PeerTransport` implements `Network` with one stream per direction and peer.
  *
- * The sender opens the stream of its messages. Who wants to send is who knows that a connection is wanted, and where; so
- * no two members that connect to each other at once have to agree whose connection lives, and one that cannot be
- * connected to still makes itself heard. The price is a second connection for each pair.
+ * The sender opens the stream of its messages, because it knows that a connection is needed, and where to. Two members
+ * that dial each other at once therefore need not agree on which connection to keep, and a member that cannot be
+ * dialled can still send. The price is a second connection for each pair.
  */
 export class PeerTransport implements Network, ConnectionOwner {
   readonly env: PeerEnv
@@ -52,7 +52,7 @@ export class PeerTransport implements Network, ConnectionOwner {
   readonly #senders = new Map<MemberId, SnapshotSender>()
   readonly #receivers = new Map<MemberId, SnapshotReceiver>()
   readonly #runs = new Runs()
-  /** The mark of this process. */
+  /** The run id, which identifies this process. */
   readonly run = randomBytes(RUN_BYTES).toString('hex')
   #events: NetworkEvents | undefined = undefined
   #dirty: Channel[] = []
@@ -68,7 +68,7 @@ export class PeerTransport implements Network, ConnectionOwner {
     this.tls = options.tls
   }
 
-  /** Whether others are let in: a member listens to them. */
+  /** Whether peers are accepted, which needs a member to receive their messages. */
   get isReady(): boolean {
     return this.#events !== undefined && !this.#isClosed
   }
@@ -80,7 +80,7 @@ export class PeerTransport implements Network, ConnectionOwner {
     return count
   }
 
-  /** Says who is told what comes. Until then nobody is let in and nothing is told. */
+  /** `begin` sets the receiver of events. Until then, no peer is accepted and no event is reported. */
   begin(events: NetworkEvents): void {
     assert(this.#events === undefined, 'a network has one member')
     this.#events = events
@@ -88,7 +88,7 @@ export class PeerTransport implements Network, ConnectionOwner {
 
   send(message: Message): void {
     const channel = this.#channels.get(message.to)
-    // Who leads may have joined, or moved, while this member was away: it can tell so only to one that answers.
+    // The leader may have joined or moved while this member was away, and can say so only once it gets an answer.
     if (channel?.isActive !== true && isAnswer(message.type))
       if (this.#inbound.get(message.to)?.answer(message) === true) return
     channel?.send(message)
@@ -138,7 +138,7 @@ export class PeerTransport implements Network, ConnectionOwner {
     return channel?.isActive ? channel.clockDifferenceMs : undefined
   }
 
-  /** Where a member runs of which another process, the one of that mark, speaks as well; undefined when none does. */
+  /** `findFirst` returns the real member's address if `run` is a second process with its id, else undefined. */
   findFirst(from: MemberId, run: string | undefined): string | undefined {
     const channel = this.#channels.get(from)
     const reached = channel?.answeringRun
@@ -153,8 +153,8 @@ export class PeerTransport implements Network, ConnectionOwner {
   }
 
   /**
-   * Takes the stream of a member's messages, in place of the one it had: its end has not been seen here yet. Who comes
-   * is up, so the stream to it need not wait for its next try.
+   * `acceptStream` replaces a member's inbound stream, whose end may not have been noticed yet. The member is evidently
+   * up, so the stream to it skips its backoff.
    */
   acceptStream(from: MemberId, { socket, rest }: Upgraded, run?: string): void {
     this.#runs.hear(from, run)
@@ -176,7 +176,7 @@ export class PeerTransport implements Network, ConnectionOwner {
     this.#receivers.set(from, receiver)
   }
 
-  /** Ends all connections; what was sent before still leaves. Nothing is told any more. */
+  /** `close` ends all connections. Messages already sent still go out, but no further event is reported. */
   close(): void {
     if (this.#isClosed) return
     this.#isClosed = true

@@ -11,7 +11,7 @@ import type { Endpoint } from '../director.ts'
 import { backwardHeaders, forwardHeaders } from '../headers.ts'
 import type { Pulse } from './pulse.ts'
 
-/** `AttemptOptions` is what an attempt needs beside the request. */
+/** `AttemptOptions` holds the dependencies of an `Attempt`. */
 export interface AttemptOptions {
   agent: ClientAgent
   config: Config

@@ -8,7 +8,7 @@ import type { Director, Endpoint } from '../director.ts'
 import { Attempt } from './attempt.ts'
 import { Pulse } from './pulse.ts'
 
-/** For an answer that a member gives by itself, whatever the others do. */
+/** The timeout for `/version`, which a member answers without the others. */
 const SIGN_OF_LIFE_MS_MAX = 3_000
 
 /** Passes requests on to members, one after the other until one is reached, and their answers back piece by piece. */
@@ -31,7 +31,7 @@ export class Forwarder {
     })
   }
 
-  /** Answers, once. */
+  /** `forward` answers the request exactly once. */
   forward(request: Request, response: Response): void {
     const turn = this.#director.turn(performance.now())
     if (turn.length === 0) {
@@ -49,7 +49,7 @@ export class Forwarder {
     attempt.next()
   }
 
-  /** Looks after no member any more. */
+  /** `close` stops probing the members. */
   close(): void {
     this.#pulse.close()
   }

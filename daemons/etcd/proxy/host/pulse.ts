@@ -1,17 +1,17 @@
 import type { Endpoint } from '../director.ts'
 
-/** So long an answer may take before somebody looks whether the member is there at all. */
+/** After a request has waited this long, the member is probed. */
 const PATIENCE_MS = 1_000
 
-/** `PulseOptions` is what it takes to feel a pulse. */
+/** `PulseOptions` holds the dependencies of `Pulse`. */
 export interface PulseOptions {
-  /** Asks a member for what it can tell by itself; resolves when it answers, rejects when it does not within a bound. */
+  /** `ask` sends a request that the member can answer alone. It rejects if no answer comes in time. */
   ask(url: string): Promise<void>
   /** Whether requests may still go there. */
   isKnown(endpoint: Endpoint): boolean
   /** A member does not answer, or still does not. */
   failed(endpoint: Endpoint): void
-  /** For tests. */
+  /** Tests override `PATIENCE_MS`. */
   patienceMs?: number
 }
 
@@ -22,9 +22,9 @@ interface Patient {
 }
 
 /**
- * Tells members that hang from those that take their time. How long an answer may take says nothing: a write waits for
- * an election, a watch for as long as nothing happens. So a member that owes an answer is asked for another one beside
- * it. One that hangs is felt on until it answers again, so that no further request has to wait for it.
+ * `Pulse` distinguishes hung members from slow ones. A timeout cannot do that: a write waits for an election, and a
+ * watch waits until something happens. So `Pulse` probes a member that has pending requests. It keeps probing a hung
+ * member until it answers again, so that no further request has to wait for it.
  */
 export class Pulse {
   readonly #options: PulseOptions

@@ -14,23 +14,23 @@ import type { Log } from '../../server/host/logger.ts'
 import { Director } from '../director.ts'
 import { Forwarder } from './forward.ts'
 
-/** While no endpoint is known, members are looked for so often. */
+/** The refresh interval while no endpoint is known. */
 const REFRESH_EMPTY_MS = 1_000
 const FETCH_TIMEOUT_MS = 5_000
 const CLOSE_GRACE_MS = 500
 const JSON_TYPE = 'Content-Type: application/json\r\n'
 
-/** `ProxyOptions` is what a proxy is made of. */
+/** `ProxyOptions` configures a `ProxyServer`. */
 export interface ProxyOptions {
   config: Config
-  /** Of the members. */
+  /** The members' peer URLs. */
   peerUrls: readonly string[]
   /** Keeps the peer URLs for the next start. */
   save(peerUrls: readonly string[]): Promise<void>
-  /** Of the port that it listens on. */
+  /** The TLS options of the listening port. */
   tls: TlsOptions | undefined
   peerTls: PeerTls | undefined
-  /** What it shows and trusts when members speak https. */
+  /** The certificate and trusted CAs for https connections to members. */
   clientFiles: TlsFiles | undefined
   log: Log
 }
@@ -80,7 +80,7 @@ export class ProxyServer {
     await this.#refresh()
   }
 
-  /** Of the port, and of connections to members, from now on. */
+  /** `setCertificates` replaces the certificates for new connections, both from clients and to members. */
   setCertificates(port: SecureContextOptions | undefined, clientFiles: TlsFiles | undefined): void {
     if (port !== undefined) this.#port.setCertificates(port)
     if (clientFiles !== undefined) this.#agent.setTls(clientTlsOf(clientFiles))

@@ -1,18 +1,15 @@
 import type { Request } from '#lib/http/request.ts'
 import type { Response } from '#lib/http/response.ts'
 
-/** Requests that wait for the member to be ready; more are told to come again. */
+/** The most requests that may wait for the member to be ready. Further ones get a 503. */
 const WAITING_MAX = 1024
-/** Of their bodies together. */
+/** The limit on the total size of their bodies. */
 const WAITING_BYTES_MAX = 64 * 1024 * 1024
 
 /** Answers requests of clients. */
 export type Handler = (request: Request, response: Response) => void
 
-/**
- * The gate of the client port: it takes requests from the moment the port listens, and passes them on when there is
- * somebody to answer them.
- */
+/** `RequestGate` queues client requests from the moment the port listens until there is a handler. */
 export class RequestGate {
   #handler: Handler | undefined
   #waiting: [Request, Response][] = []
@@ -26,7 +23,7 @@ export class RequestGate {
     } else response.end(503, '', 'the server has not started\n')
   }
 
-  /** Somebody answers from now on. */
+  /** `open` sets the handler and passes it the queued requests. */
   open(handler: Handler): void {
     this.#handler = handler
     for (const [request, response] of this.#waiting.splice(0)) handler(request, response)

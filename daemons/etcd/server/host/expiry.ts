@@ -5,14 +5,14 @@ const LOOK_MS = 3_600_000
 const DAY_MS = 24 * LOOK_MS
 
 /**
- * Says in good time that a certificate which this process shows ends, once a day: those who refuse it then are other
- * machines, and the logs of these are not where one looks.
+ * `ExpiryWatch` warns once a day before a certificate of this process expires. Afterwards the errors appear on the
+ * machines that reject it, whose logs the operator is unlikely to check.
  */
 export class ExpiryWatch {
   readonly #paths: readonly string[]
   readonly #log: (line: string) => void
   readonly #timer: NodeJS.Timeout
-  /** When it was spoken of a file last, and what was said. */
+  /** The last warning for each file, and its time. */
   readonly #said = new Map<string, { atMs: number; problem: string }>()
 
   constructor(paths: readonly string[], log: (line: string) => void) {
@@ -39,7 +39,7 @@ export class ExpiryWatch {
   }
 }
 
-/** A file that cannot be read is told of by who takes up new ones. */
+/** `problemOf` ignores an unreadable file, because the code that reloads certificates reports it. */
 function problemOf(path: string, nowMs: number): string | undefined {
   try {
     return validityProblem(readFileSync(path, 'latin1'), nowMs)

@@ -2,8 +2,8 @@ import type { NetworkEvents } from '../../member/network.ts'
 import { ForgottenError } from '../../raft/assert.ts'
 
 /**
- * A member behind its connections. What the others say may show that somebody has forgotten what was promised; that is
- * for whoever looks after the machines, and no stack helps there.
+ * `guardMember` wraps a member's network events. A message may reveal that some member has lost its promises. The
+ * operator must fix that, and a stack trace would not help.
  *
  * @param forgotten called with a line that says what to do; the process should end then
  */

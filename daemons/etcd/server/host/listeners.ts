@@ -14,10 +14,10 @@ interface Listener {
   url: string
 }
 
-/** `ListenersOptions` is what a group of listeners is made of. */
+/** `ListenersOptions` configures a group of listeners. */
 export interface ListenersOptions {
   urls: readonly string[]
-  /** For URLs of https. */
+  /** The TLS options for https URLs. */
   tls: TlsOptions | undefined
   make(tls: TlsOptions | undefined, plainToo: boolean): HttpServer
 }
@@ -67,7 +67,7 @@ export class Listeners {
 }
 
 /**
- * The answer to a client whose certificate is not taken, in a shape that clients of keys and of members both read: they
+ * The answer to a client whose certificate is rejected, in a shape that clients of keys and of members both read: they
  * show the reason as they show any error.
  */
 export function strangerReply(why: string): Reply {
@@ -91,7 +91,7 @@ export function httpServer(
 function addressOf(url: string): Address {
   const { scheme, host, port } = parseTarget(url)
   if (scheme.startsWith('unix')) return { path: host }
-  // Resolved, it may be ::1 alone, where 127.0.0.1 would be refused: the original takes the one of the old protocol.
+  // `localhost` may resolve to ::1 only, which would refuse 127.0.0.1. The original also picks IPv4.
   if (host === 'localhost') return { host: '127.0.0.1', port }
   return { host: host === '' ? '::' : host, port }
 }

@@ -7,11 +7,11 @@ const STDOUT = 1
 const STDERR = 2
 const FILE_MODE = 0o640
 
-/** Writes lines of the log. `from` is the part of the program that speaks. */
+/** Writes lines of the log. `from` is the part of the program that logs the line. */
 export type Log = (weight: Weight, from: string, text: string) => void
 
 /**
- * A logger. Lines are written at once: the last ones before an end matter most.
+ * `createLogger` writes lines synchronously, because the last ones before an exit matter most.
  *
  * @param settings `logLevel` may change while it runs
  * @throws UserError for a file that cannot be written
@@ -37,7 +37,7 @@ function openOutput(output: string): number {
   }
 }
 
-/** A pipe that nobody reads fast enough costs lines, never the server. */
+/** `writeAll` drops lines if a pipe is read too slowly, so that logging never stops the server. */
 function writeAll(descriptor: number, line: string): void {
   try {
     writeSync(descriptor, line)

@@ -24,16 +24,16 @@ import type { Log } from './logger.ts'
 import { findForeignPeer } from './peers.ts'
 import { PROFILES_PATH, Profiles } from './profiles.ts'
 
-/** `CLOSE_GRACE_MS` is how long answers and streams that are under way may take when the server ends. */
+/** `CLOSE_GRACE_MS` limits how long responses and streams in progress may take at shutdown. */
 const CLOSE_GRACE_MS = 500
 const CLUSTER_VERSION = '3.4.0'
-/** A log that is whole says itself whose it is. */
+/** Placeholder ids for a member with a complete log, which holds the real ones. */
 const UNKNOWN: Pick<Origin, 'id' | 'clusterId'> = { id: '0', clusterId: '0' }
 
-/** Fewer clients are worth a line in the log. */
+/** A client limit below this is logged as a warning. */
 const CLIENTS_FEW = 256
 
-/** `ServerOptions` is what a running member is made of. */
+/** `ServerOptions` configures a `MemberServer`. */
 export interface ServerOptions {
   config: Config
   data: DataFolder
@@ -114,7 +114,7 @@ export class MemberServer {
     void this.#checkPeers(member)
   }
 
-  /** Calls back when clients are answered. */
+  /** `whenReady` calls back once the member serves clients. */
   whenReady(done: () => void): void {
     const { config, log } = this.#options
     const member = this.#member
@@ -153,8 +153,8 @@ export class MemberServer {
   }
 
   /**
-   * A cluster of one that was made of a backup, or of what another machine left, has an old address of its member or
-   * none: who is to join must find it. The original leaves that to the operator.
+   * `#sayAddress` publishes this member's peer URLs, so that new members can find it. A cluster of one made from a
+   * backup or from another machine's data has an old address, or none. The original leaves this to the operator.
    */
   #sayAddress(member: Member): void {
     const { initialAdvertisePeerUrls: urls } = this.#options.config
@@ -167,13 +167,13 @@ export class MemberServer {
     })
   }
 
-  /** Exchanges the certificates of a port. */
+  /** Replaces the certificates of a port. */
   setCertificates(port: 'peer' | 'client', options: TlsOptions): void {
     const listeners = port === 'peer' ? [this.#peerPort] : [this.#clientPort, this.#metricsPort]
     for (const listener of listeners) listener.setCertificates(options)
   }
 
-  /** Hands leadership over, answers what waits, and closes everything. */
+  /** Hands leadership over, answers pending requests, and closes everything. */
   async stop(): Promise<void> {
     this.#isStopping = true
     const member = this.#member

@@ -1,17 +1,17 @@
 import { spawn } from 'node:child_process'
 
 const PROGRAM = 'systemd-notify'
-/** A manager that does not take its message holds nothing up for longer. */
+/** The longest wait for a service manager that does not accept the message. */
 const TELL_MS_MAX = 2_000
 
 /**
- * Tells the service manager how this process is, if it asked for it (`Type=notify`). Node has no datagram sockets of
- * the unix family, so the program of systemd does it in our name: the unit needs `NotifyAccess=all`. Failing is no
- * matter for the server; the manager will say that it waits.
+ * `notifyManager` reports this process's state to the service manager, if it asked for that (`Type=notify`). Node has
+ * no unix datagram sockets, so `systemd-notify` sends the message and the unit needs `NotifyAccess=all`. A failure does
+ * not affect the server; the manager will report that it is waiting.
  *
  * @param state such as `READY=1`
- * @param log told why it could not be
- * @returns resolves when it was told or cannot be, soon in any case
+ * @param log receives the reason for a failure
+ * @returns resolves when the message was sent or has failed, within a short timeout
  */
 export function notifyManager(state: string, log: (line: string) => void): Promise<void> {
   if ((process.env['NOTIFY_SOCKET'] ?? '') === '') return Promise.resolve()

@@ -5,8 +5,8 @@ import type { PeerTls } from '../../peer/host/tls.ts'
 const ASK_TIMEOUT_MS = 2_000
 
 /**
- * Looks once whether those whom the flags name as peers are of this member's cluster: a data directory that was copied
- * or mounted at the wrong place is found out before anybody relies on it. Who does not answer says nothing.
+ * `findForeignPeer` checks once that the peers named in the flags belong to this member's cluster. That detects a
+ * copied or wrongly mounted data directory before anything relies on it. Peers that do not answer are skipped.
  *
  * @returns why this member must not run, or undefined
  */
@@ -20,7 +20,7 @@ export async function findForeignPeer(
   for (const url of peerUrls) {
     const answer = await fetchMembers([url], ASK_TIMEOUT_MS, tls).catch(() => undefined)
     if (answer === undefined || answer.clusterId === member.clusterId) continue
-    // A place that this cluster does not know may have been given to another one since.
+    // A URL that this cluster does not know may have been reassigned to another cluster.
     if (!known.has(url) && known.size > 1) continue
     return (
       `the data directory ${dataDir} is that of member ${member.id} of cluster ${member.clusterId}, ` +

@@ -5,7 +5,7 @@ import { methodNotAllowed, notFound, type Reply, textError } from '#lib/http/rep
 import type { Request } from '#lib/http/request.ts'
 import type { Response } from '#lib/http/response.ts'
 
-/** Below it are profiles; what the original has there is for tools of Go. */
+/** The URL prefix of profiles. The original serves profiles for Go's tools there. */
 export const PROFILES_PATH = '/debug/pprof/'
 
 const SECONDS_DEFAULT = 30

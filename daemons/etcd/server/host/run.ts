@@ -23,7 +23,7 @@ import {
 } from './tls.ts'
 import { clientFilesOf, clientPortOptions, peerTlsOf } from './trust.ts'
 
-/** `Service` is what ends in order. */
+/** A `Service` can be shut down gracefully. */
 interface Service {
   stop(): Promise<void>
 }
@@ -187,7 +187,7 @@ class Run {
     await told
     this.#lock?.release()
     dieBy(signal)
-    // As the first process of a container, a signal ends nobody.
+    // A signal does not terminate the first process of a container.
     this.#end(0)
   }
 }

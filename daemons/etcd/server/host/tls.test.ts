@@ -1,4 +1,4 @@
-// Files of certificates: what is made, what is refused, and what is taken up.
+// The tests cover how certificate files are generated, rejected and reloaded.
 
 import { generateKeyPairSync, X509Certificate } from 'node:crypto'
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'

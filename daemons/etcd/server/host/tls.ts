@@ -14,10 +14,10 @@ const FOLDER_MODE = 0o700
 const FILE_MODE = 0o600
 const AUTO_DAYS = 365
 const DAY_MS = 86_400_000
-/** One of ours that ends sooner is made anew at a start. */
+/** A generated certificate that expires sooner than this is replaced at startup. */
 const FRESH_DAYS_MIN = 30
 const SERIAL_BYTES = 16
-/** Between two looks at the files of a certificate. */
+/** The interval between checks of the certificate files. */
 const RELOAD_MS = 1_000
 
 /** The paths of one port's certificate; undefined when it is plain. */
@@ -26,7 +26,7 @@ export interface CertificatePaths {
   key: string
 }
 
-/** `Material` is what the files of one port hold; undefined for those that were not named. */
+/** `Material` holds the contents of one port's TLS files; undefined for files that were not given. */
 export interface Material {
   cert: Buffer | undefined
   key: Buffer | undefined
@@ -88,7 +88,7 @@ export function readMaterial(paths: CertificatePaths | undefined, settings: TlsS
   const { trustedCaFile, crlFile } = settings
   const ca = trustedCaFile === '' ? undefined : readNamed(trustedCaFile)
   const crl = crlFile === '' ? undefined : readNamed(crlFile)
-  // Whoever trusts nothing by mistake would refuse everybody, without a word here.
+  // Without this check, an unusable CA file would silently reject every connection.
   if (ca !== undefined) checkCertificate(ca, trustedCaFile)
   if (crl !== undefined) tryMaterial({ crl }, `${crlFile} holds no list of revoked certificates in PEM`)
   if (paths === undefined) return { cert: undefined, key: undefined, ca, crl }
@@ -124,12 +124,12 @@ function tryMaterial(options: SecureContextOptions, problem: string): void {
   }
 }
 
-/** Looks now and then whether the files of a port were exchanged, and hands over the new ones; until `close`. */
+/** `CertificateWatch` polls a port's TLS files and reports new contents, until `close`. */
 export class CertificateWatch {
   readonly #timer: NodeJS.Timeout
   #version: string
 
-  /** @param changed called with what new files hold; while they cannot be read, the old ones go on */
+  /** @param changed receives the new contents; while they cannot be read, the old ones stay in use */
   constructor(
     paths: CertificatePaths | undefined,
     settings: TlsSettings,
@@ -172,7 +172,7 @@ function readNamed(path: string): Buffer {
   try {
     const bytes = readFileSync(path)
     const decoded = decodeText(bytes)
-    // Editors of Windows put a mark before PEM, or save it as UTF-16. What is no text is refused by its content.
+    // Windows editors add a byte order mark or save as UTF-16. Binary data is rejected later, when it is parsed.
     return 'text' in decoded ? Buffer.from(decoded.text) : bytes
   } catch (error) {
     if (errorCode(error) === 'ENOENT') throw new UserError(`open ${path}: no such file or directory`)

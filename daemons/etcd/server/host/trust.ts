@@ -5,7 +5,7 @@ import { demandsCertificates, isSelfMade } from '../../config/demand.ts'
 import type { PeerTls } from '../../peer/host/tls.ts'
 import type { Material } from './tls.ts'
 
-/** `peerTlsOf` gives what the transport and the port of members show and trust; undefined when no flag says anything of it. */
+/** `peerTlsOf` builds the TLS settings of the transport and the peer port; undefined if no flag sets any. */
 export function peerTlsOf(material: Material, { peerTls: settings, ciphers }: Config): PeerTls | undefined {
   const { cert, key, ca, crl } = material
   const skipsVerification = isSelfMade(settings)
@@ -23,8 +23,8 @@ export function peerTlsOf(material: Material, { peerTls: settings, ciphers }: Co
 }
 
 /**
- * `clientFilesOf` gives what this process shows and trusts when it asks client ports of https. Who has no certificate for
- * clients shows that for members, and trusts who signs those, as the original does.
+ * `clientFilesOf` returns the certificate and CAs for requests to https client ports. Without a client certificate, the
+ * process presents its peer certificate and trusts the peer CA, as the original does.
  */
 export function clientFilesOf({ clientTls }: Config, client: Material, peer: Material): TlsFiles | undefined {
   const hasOwn = clientTls.certFile !== ''
@@ -40,7 +40,7 @@ export function clientFilesOf({ clientTls }: Config, client: Material, peer: Mat
   }
 }
 
-/** Of the listening side of the client port; undefined for a port that has no certificate. */
+/** `clientPortOptions` returns the client port's TLS options, or undefined if it has no certificate. */
 export function clientPortOptions(
   material: Material,
   { clientTls, ciphers }: Config,
