@@ -2,17 +2,17 @@ import { FlagError, type FlagSpec, parseFlags } from '#lib/cli/flags.ts'
 import { describeFlags } from '#lib/cli/help.ts'
 import { UserError } from '#lib/errors.ts'
 
-/** `Settings` is what the discovery service is started with. */
+/** `Settings` configures the discovery service. */
 export interface Settings {
   listen: { host: string; port: number }
-  /** Before the token in what `/new` answers, without a slash at the end. */
+  /** The base URL that `/new` puts before a token, without a trailing slash. */
   host: string
   endpoints: string[]
   prefix: string
   sizeMax: number
   newPerHourMax: number
   ttlSeconds: number
-  /** Addresses and networks (`10.0.0.0/8`) whose word is taken for whom they speak for. */
+  /** Addresses and networks (`10.0.0.0/8`) of the proxies whose `X-Forwarded-For` is trusted. */
   trustedProxies: string[]
 }
 

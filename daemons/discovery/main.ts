@@ -2,7 +2,7 @@ import { describeFailure } from '#lib/errors.ts'
 import { helpText, readSettings } from './discovery-flags.ts'
 import { DiscoveryService } from './host/service.ts'
 
-/** `CLOSE_GRACE_MS` is how long answers that are under way may take at the end. */
+/** `CLOSE_GRACE_MS` limits how long responses in progress may take at shutdown. */
 const CLOSE_GRACE_MS = 500
 
 /**
@@ -29,7 +29,7 @@ export async function main(args: string[]): Promise<number> {
   return 0
 }
 
-// Called as a file of its own, as tests do; in the binary, its entry calls `main`.
+// Tests run this file directly. In the binary, the entry point calls `main`.
 if (import.meta.main)
   void main(process.argv.slice(2)).then(
     status => process.exit(status),

@@ -1,4 +1,4 @@
-/** Counts what each caller takes within a stretch of time, so that nobody takes all of it. No clock in here. */
+/** `Quota` limits each caller's use per time window, so that no caller takes everything. It reads no clock. */
 export class Quota {
   readonly #countMax: number
   readonly #callersMax: number
@@ -6,7 +6,7 @@ export class Quota {
   readonly #taken = new Map<string, number>()
   #windowEndMs = 0
 
-  /** @param callersMax who comes when so many are counted is refused until the stretch ends */
+  /** @param callersMax once this many callers are tracked, new ones are refused until the window ends */
   constructor(countMax: number, windowMs: number, callersMax: number) {
     this.#countMax = countMax
     this.#windowMs = windowMs

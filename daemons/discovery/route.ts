@@ -2,7 +2,7 @@
 export type Route =
   | { kind: 'root' | 'health' | 'robots' }
   | { kind: 'new'; size: string }
-  /** Passed on to the store: `key` below the registry, with the methods that it takes. */
+  /** The request is forwarded to the store. `key` lies below the registry; `isMember` decides the allowed methods. */
   | { kind: 'keys'; key: string; isMember: boolean }
   | { kind: 'unknown' }
 
@@ -26,7 +26,7 @@ export function routeOf(path: string, query: string): Route {
 /**
  * Reads how many members a token is to be for.
  *
- * @returns the number, or why it is none
+ * @returns the number, or why it is invalid
  */
 export function readSize(text: string, sizeMax: number): number | string {
   if (text === '') return SIZE_WHEN_NONE
@@ -36,7 +36,7 @@ export function readSize(text: string, sizeMax: number): number | string {
   return size
 }
 
-/** As the original: of the smallest cluster that survives the loss of a member. */
+/** The default size, as in the original: the smallest cluster that survives the loss of a member. */
 const SIZE_WHEN_NONE = 3
 
 /** The methods that a route takes, in the order they are shown. */

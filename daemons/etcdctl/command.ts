@@ -6,7 +6,7 @@ import type { Io } from './io.ts'
 export interface Call {
   /** The command's own flags. */
   flags: Flags
-  /** The words that are no flags. */
+  /** The positional arguments. */
   words: readonly string[]
   settings: Settings
   io: Io
@@ -17,7 +17,7 @@ export interface Command {
   name: string
   /** One line for the help. */
   usage: string
-  /** What stands after the flags in the help: `<key> <value>`. */
+  /** The operands shown after the flags in the help: `<key> <value>`. */
   operands?: string
   /** Paragraphs for the help. */
   description?: readonly string[]

@@ -1,7 +1,7 @@
 import type { FlagSpec, Flags } from '#lib/cli/flags.ts'
 import type { Io } from './io.ts'
 
-/** `Settings` is what the global flags and the environment say. */
+/** `Settings` holds the values of the global flags and the environment. */
 export interface Settings {
   debug: boolean
   sync: boolean
@@ -24,7 +24,7 @@ export interface Settings {
 
 const DEFAULT_ENDPOINTS = 'http://127.0.0.1:2379,http://127.0.0.1:4001'
 
-/** Flags that stand before the command. */
+/** Flags that come before the command. */
 export const GLOBAL_FLAGS: readonly FlagSpec[] = [
   { names: ['debug'], type: 'bool', usage: 'show each request as a curl command' },
   {
@@ -66,8 +66,8 @@ export const GLOBAL_FLAGS: readonly FlagSpec[] = [
 ]
 
 /**
- * Reads the settings. A flag goes before its environment variable, except that for endpoints each of the three
- * names is looked up as flag and variable in turn, the newest name first.
+ * Reads the settings. A flag overrides its environment variable, except that for endpoints each of the three names is
+ * looked up as flag and variable in turn, the newest name first.
  */
 export function readSettings(flags: Flags, env: Io['env']): Settings {
   const text = (flag: string, variable: string): string => flags.text(flag) || env[variable] || ''

@@ -1,6 +1,6 @@
 import { ClusterError } from '#lib/etcd/errors.ts'
 
-/** Status of the program by what went wrong; scripts decide by them. */
+/** `ExitCode` lists the exit statuses, on which scripts depend. */
 export const ExitCode = {
   success: 0,
   badArguments: 1,
@@ -37,7 +37,7 @@ export function plainFailure(error: unknown, prefix = ''): Failure {
   return new Failure(ExitCode.badArguments, `${prefix}${messageOf(error)}\n`)
 }
 
-/** `messageOf` gives what went wrong, in words. */
+/** `messageOf` returns the message of any thrown value. */
 export function messageOf(error: unknown): string {
   return typeof error === 'string' ? error : error instanceof Error ? error.message : String(error)
 }

@@ -1,6 +1,6 @@
 import type { BackupPlan, BackupReport } from '../etcd/client.ts'
 
-/** `Io` is what the commands touch of the world, so that they run in a process of their own or in a test alike. */
+/** `Io` is the commands' only access to the outside, so that they run alike in a process and in a test. */
 export interface Io {
   env: Readonly<Record<string, string | undefined>>
   /** Writes to standard output. */

@@ -1,4 +1,4 @@
-// Who calls, and whose word for it is taken.
+// The tests check how a caller's address is found, and which proxies are trusted to report it.
 
 import t from 'tap'
 import type { Request } from '#lib/http/request.ts'

@@ -2,16 +2,16 @@ import { BlockList, isIP, isIPv4 } from 'node:net'
 import { UserError } from '#lib/errors.ts'
 import type { Request } from '#lib/http/request.ts'
 
-/** Proxies on the way of one request. */
+/** The most proxies that are followed for one request. */
 const PROXIES_MAX = 16
 
-/** Tells who calls, also where proxies stand before the service: without it all their callers would count as one. */
+/** `Callers` finds a client's address, also behind proxies, whose clients would otherwise count as one. */
 export class Callers {
   readonly #proxies = new BlockList()
 
   /**
-   * @param proxies addresses and networks whose word is taken; anybody else may write what he likes into a header
-   * @throws UserError for what is neither
+   * @param proxies trusted addresses and networks; any other sender may forge the header
+   * @throws UserError for an entry that is neither an address nor a network
    */
   constructor(proxies: readonly string[]) {
     for (const text of proxies) {
@@ -25,11 +25,11 @@ export class Callers {
     }
   }
 
-  /** The address of whoever called first, as far as it is known from those who are trusted. */
+  /** `of` returns the original client's address, as far as trusted proxies report it. */
   of(request: Request): string {
     let caller = request.peer?.address ?? ''
     const through = (request.header('x-forwarded-for') ?? '').split(',').slice(-PROXIES_MAX)
-    // Each proxy adds at the end whom it has heard from itself.
+    // Each proxy appends the address that it received the request from.
     while (through.length > 0 && this.#isProxy(caller)) {
       const before = bare(through.pop()!)
       if (isIP(before) === 0) break
@@ -43,7 +43,7 @@ export class Callers {
   }
 }
 
-/** Some write the port as well: `10.0.0.1:4711`, `[::1]:4711`. */
+/** `bare` strips the port that some proxies add: `10.0.0.1:4711`, `[::1]:4711`. */
 function bare(text: string): string {
   const word = text.trim()
   return /^\[([^\]]+)\](?::\d+)?$/.exec(word)?.[1] ?? /^([\d.]+):\d+$/.exec(word)?.[1] ?? word

@@ -12,7 +12,7 @@ import { Quota } from '../quota.ts'
 import { methodsOf, type Route, readSize, routeOf } from '../route.ts'
 import { Callers } from './callers.ts'
 
-/** Of a registration: a name and some URLs. */
+/** A registration holds only a name and some URLs. */
 const BODY_BYTES_MAX = 16 * 1024
 const VALUE_BYTES_MAX = 4 * 1024
 const CONNECTIONS_MAX = 4096
@@ -154,7 +154,7 @@ export class DiscoveryService {
     await this.#client.keys.delete(path, { recursive: true }, AbortSignal.timeout(ANSWER_MS))
   }
 
-  /** Registrations go to a token that is there: nobody makes tokens of his own, or other keys. */
+  /** `#passOn` accepts registrations only under an existing token, so clients cannot create tokens or other keys. */
   async #passOn(key: string, request: Request, response: Response): Promise<void> {
     const { prefix } = this.#settings
     const { method, query } = request
@@ -184,7 +184,7 @@ export class DiscoveryService {
       )
       response.end(reply.status, headersOf(reply), reply.body)
     } catch (error) {
-      // Nothing has happened: who waits looks again.
+      // The watch timed out without an event. The empty answer makes the client read the token again.
       if (waits && bound.aborted && !gone.signal.aborted) response.end(200, TEXT, '')
       else if (!gone.signal.aborted) throw error
     }

@@ -79,8 +79,9 @@ export async function splitUser(
 }
 
 /**
- * Learns the members' endpoints; the one that has answered stays, as the others may not be reached from here. That nobody can be reached ends the command; any other failure leaves the given
- * endpoints in use.
+ * `sync` fetches the members' endpoints. It keeps the one that answered, since the others may be unreachable from here.
+ * The command fails if no endpoint is reachable or none is published; any other failure leaves the given endpoints in
+ * use.
  */
 async function sync({ client, deadline }: Connection, settings: Settings, io: Io): Promise<void> {
   const say = (line: string): void => (settings.debug ? io.err(line) : undefined)
@@ -100,8 +101,8 @@ async function sync({ client, deadline }: Connection, settings: Settings, io: Io
 }
 
 /**
- * SRV records, or what the flags say. Of SRV records those with TLS are taken when there are any; the original was
- * meant to refuse the others without `--insecure-discovery`, did not, and people rely on it.
+ * `findEndpoints` uses SRV records or the flags. It prefers records with TLS, but uses the others if there are none:
+ * the original was meant to refuse them without `--insecure-discovery`, did not, and people rely on that.
  */
 async function findEndpoints(settings: Settings, io: Io): Promise<string[]> {
   const { discoveryDomain, insecureDiscovery, endpoints } = settings

@@ -7,7 +7,7 @@ import type { Io } from '../io.ts'
 import { discover } from './discovery.ts'
 import { askPassword } from './password.ts'
 
-/** The world of a command that runs as a process of its own. */
+/** `processIo` returns the `Io` of the real process. */
 export function processIo(): Io {
   // `etcdctl ls | head -1` closes the pipe: nobody is left to write for.
   process.stdout.on('error', error => process.exit(errorCode(error) === 'EPIPE' ? 0 : 1))
@@ -44,7 +44,7 @@ function start(file: string, words: readonly string[], env: Readonly<Record<stri
 
 /** `startFailure` says why a program could not be started, in the words that the original has for it. */
 export function startFailure(file: string, error: Error): Error {
-  // A folder of PATH that may not be looked into gives EACCES, though the program may be nowhere.
+  // An unreadable folder in PATH gives EACCES, even if the program does not exist anywhere.
   const isAbsent = ['ENOENT', 'EACCES'].includes(errorCode(error) ?? '')
   const missing = isAbsent && !file.includes('/')
   return missing ? new Error(`exec: "${file}": executable file not found in $PATH`) : error

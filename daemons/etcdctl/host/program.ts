@@ -11,7 +11,7 @@ import { KEY_COMMANDS } from './commands/keys.ts'
 import { MEMBER_COMMANDS } from './commands/members.ts'
 import { WATCH_COMMANDS } from './commands/watch.ts'
 
-/** The version of the API that the original's 3.4 has, so that tools which compare it go on. */
+/** The version of the API that the original's 3.4 has, so that tools which compare it keep working. */
 export const VERSION = '3.4.23'
 
 const { mk, mkdir, rm, rmdir, get, ls, set, setdir, update, updatedir } = KEY_COMMANDS

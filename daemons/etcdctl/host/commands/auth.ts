@@ -65,7 +65,7 @@ export const ROLE_COMMANDS: Command = {
   ],
 }
 
-/** Commands on the check of users as a whole. */
+/** Commands that turn authentication on and off. */
 export const AUTH_COMMANDS: Command = {
   name: 'auth',
   usage: 'switch the check of users on and off',
@@ -77,7 +77,7 @@ export const AUTH_COMMANDS: Command = {
 
 type Use = (auth: AuthClient, deadline: () => AbortSignal | undefined) => Promise<string>
 
-/** Runs a part that gives the text to show; whatever goes wrong is a plain message. */
+/** `withAuth` runs `use` and prints the text that it returns. Any error becomes a plain message. */
 function withAuth(call: Call, use: Use): Promise<number> {
   return withClient(
     call,
@@ -160,7 +160,7 @@ async function roles(call: Call, change: 'grant' | 'revoke'): Promise<number> {
 async function addRole(call: Call): Promise<number> {
   const name = oneWord(call, 'Please provide a role name')
   return await withAuth(call, async (auth, deadline) => {
-    // Asked before, since the answer to adding one that exists has other words.
+    // The role is looked up first, because the server's error for an existing role has different wording.
     const exists = await auth.getRole(name, deadline()).then(
       () => true,
       () => false,

@@ -136,7 +136,7 @@ const remove: Remove = (key, { flags }, { client, deadline }) => {
   return client.keys.delete(key, options, deadline())
 }
 
-/** Writes what the words say; a directory has no value and shows nothing in the simple format. */
+/** `writing` runs a write command. A directory has no value and shows nothing in the simple format. */
 function writing(call: Call, write: Write, withValue: boolean): Promise<number> {
   return withClient(call, async connection => {
     const key = keyOf(call)
@@ -196,7 +196,7 @@ export function print({ io, settings }: Call, response: KeysResponse): void {
   if (err !== '') io.err(err)
 }
 
-/** Whatever the cluster refuses or cannot do is status 4. */
+/** `attempt` turns any error from the cluster into status 4. */
 export async function attempt<T>(work: () => Promise<T>): Promise<T> {
   try {
     return await work()
@@ -212,7 +212,7 @@ async function wantedValue({ words, io }: Call): Promise<string> {
   return value
 }
 
-/** Negative indexes match none, as the server says itself of a number that no index reaches. */
+/** `indexFlag` maps a negative index to one that is never reached, so that the server reports the mismatch. */
 function indexFlag(index: number): number {
   return index < 0 ? Number.MAX_SAFE_INTEGER : index
 }

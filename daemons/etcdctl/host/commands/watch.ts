@@ -67,7 +67,7 @@ function execWatch(call: Call): Promise<number> {
   })
 }
 
-/** Hands over each event until a status is given; an interrupt ends it with success. */
+/** `follow` passes events to `onEvent` until it returns a status. An interrupt ends it with success. */
 async function follow(
   call: Call,
   { client }: Connection,
@@ -93,8 +93,9 @@ async function follow(
 }
 
 /**
- * `key -- command…`, as the original's help has it. Without `--` after the key the key is the last word; the
- * original's last versions see it so even with `--` unless a boolean flag stands right before the key, by a mistake.
+ * `splitExec` parses `key -- command…`, as in the original's help. Without `--` after the key, the key is the last
+ * word. By mistake, the original's last versions do that even with `--`, unless a boolean flag directly precedes the
+ * key.
  */
 function splitExec(words: readonly string[]): { key: string; command: readonly string[] } {
   if (words.length < 2) throw failure(ExitCode.badArguments, 'key and command to exec required')
