@@ -13,9 +13,9 @@ import type { FleetNode } from './node.ts'
 import { LazyMirror } from './registry/lazy.ts'
 import type { Mirror } from './registry/mirror.ts'
 
-/** `ECHO_MS` is how long a reader waits for the own writes to come back: shorter than fleetctl waits for an answer (30 s). */
+/** `ECHO_MS` limits the wait for this API's writes to reach the mirror. It is below fleetctl's timeout (30 s). */
 const ECHO_MS = 25_000
-/** And for the first listing of what is read only now and then. */
+/** `FIRST_MS` limits the wait for the first listing of a lazy mirror. */
 const FIRST_MS = 10_000
 
 /** The API's view of the cluster: one node's copy of the registry, at least as new as what this API has written. */
@@ -25,9 +25,9 @@ export class NodeBackend implements Backend {
   readonly #states: LazyMirror
   readonly #machines: LazyMirror
   readonly #nextId: () => string
-  // A listing comes page by page: what was made for the one is still right for the next, and goes with its mirror.
+  // Caches the list of states between the pages of a listing. An entry is freed with its mirror.
   readonly #listed = new WeakMap<Subtree, { version: string; states: readonly UnitStateBody[] }>()
-  // Of writes to units, and to machines: each is seen by the mirror of its own directory only.
+  // The indexes of the last writes to units and to machines. A mirror sees only the writes to its directory.
   #writtenIndex = 0
   #metadataIndex = 0
 
@@ -50,13 +50,13 @@ export class NodeBackend implements Backend {
     return this.#node.metrics.text()
   }
 
-  /** Ends what it follows. */
+  /** Stops the lazy mirrors. */
   close(): void {
     this.#states.close()
     this.#machines.close()
   }
 
-  /** The store was away: copies are read anew. */
+  /** Reloads the lazy mirrors after an outage of the store. */
   reread(): void {
     this.#states.reread()
     this.#machines.reread()
@@ -116,7 +116,7 @@ export class NodeBackend implements Backend {
   }
 
   async setMetadata(machineId: string, key: string, value: string | undefined): Promise<void> {
-    // An empty value takes away also what the machine itself says.
+    // An empty value also hides the value that the machine itself publishes.
     const { store, keys } = this.#node.registry
     this.#metadataIndex = indexOf(await store.set(keys.metadata(machineId, key), value ?? ''))
   }
@@ -179,7 +179,7 @@ export class NodeBackend implements Backend {
     return { type: 'machine', name, machine: machineBody(machine) }
   }
 
-  /** Where the leader keeps states, those of a machine that is gone are gone, though they may still be there. */
+  /** Reads the states. While the leader keeps states, it hides those that lost machines have left in the store. */
   async #readStates(): Promise<States> {
     const { tree } = await read(this.#states)
     if (!this.#node.areStatesKept) return new States(tree, undefined)
@@ -198,18 +198,18 @@ export class NodeBackend implements Backend {
   }
 }
 
-/** States of units as they are to be believed. */
+/** `States` gives access to the unit states that are still valid. */
 class States {
   readonly tree: Subtree
   readonly #machines: Subtree | undefined
 
-  /** @param machines whose states alone count; undefined for all that are there */
+  /** @param machines the machines whose states count; undefined to count all states */
   constructor(tree: Subtree, machines: Subtree | undefined) {
     this.tree = tree
     this.#machines = machines
   }
 
-  /** Is another one after each change. */
+  /** A value that differs after each change. */
   get version(): string {
     return `${this.tree.version} ${this.#machines?.version}`
   }
@@ -233,7 +233,7 @@ async function read(copy: LazyMirror, index = 0): Promise<Mirror> {
   return mirror
 }
 
-/** Nothing says as yet that the store is gone: it is late, and worth another question. */
+/** `notRead` asks the client to retry: so far the store is only known to be slow, not down. */
 function notRead(what: string, waitMs: number): ApiRefusal {
   return new ApiRefusal(503, `${what} could not be read within ${waitMs / 1000} s`, SOON_SECONDS)
 }

@@ -1,4 +1,4 @@
-/** `Log` says where the daemon says what it does: a line without time, which the journal adds. */
+/** `Log` takes the daemon's log lines. They have no timestamp, because the journal adds one. */
 export interface Log {
   debug(line: string): void
   info(line: string): void
@@ -6,5 +6,5 @@ export interface Log {
   error(line: string): void
 }
 
-/** Says nothing. */
+/** `SILENT` discards all lines. */
 export const SILENT: Log = { debug() {}, info() {}, warn() {}, error() {} }

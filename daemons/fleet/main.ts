@@ -27,7 +27,7 @@ The API is served on the sockets that systemd passes (fleet.socket).
  * The daemon \`fleetd\`.
  *
  * @param args without the name of the program
- * @returns the status of the process: 0 after SIGTERM or SIGINT, 1 for what is wrong
+ * @returns the status of the process: 0 after SIGTERM or SIGINT, 1 after an error
  */
 export async function main(args: string[]): Promise<number> {
   const [first, second, ...more] = args
@@ -70,7 +70,7 @@ async function run(file: string | undefined): Promise<number> {
   return 0
 }
 
-/** A configuration that is wrong leaves the one that is in use. */
+/** `reload` keeps the current configuration if the new one is invalid. */
 async function reload(daemon: FleetDaemon, file: string | undefined): Promise<void> {
   const log = stderrLog(0)
   log.info(`Reloading configuration from ${file ?? CONFIG_FILE}`)

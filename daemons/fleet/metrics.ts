@@ -51,7 +51,7 @@ export class FleetMetrics {
     this.#failures.add(1, labelText({ type }))
   }
 
-  /** The text of Prometheus. */
+  /** Returns the metrics in the Prometheus text format. */
   text(): string {
     return this.#metrics.text()
   }

@@ -17,7 +17,7 @@ import { Jobs } from './registry/jobs.ts'
 import { Mirror, reason } from './registry/mirror.ts'
 import type { UnitManager } from './systemd/manager.ts'
 
-/** `NodeOptions` is what a machine of the fleet is made of: everything outside comes from here, so that it can be simulated. */
+/** `NodeOptions` holds all of a node's access to the outside, so that the node can be simulated. */
 export interface NodeOptions {
   store: KeyStore
   keys: Keys
@@ -25,7 +25,7 @@ export interface NodeOptions {
   files: UnitFiles
   clock: Clock
   log: Log
-  /** Of /etc/machine-id. */
+  /** The ID in /etc/machine-id. */
   machineId: string
   /** The machine as it is now. */
   describe: () => Promise<Machine>
@@ -35,13 +35,13 @@ export interface NodeOptions {
   rebalanceMax: number
 }
 
-/** Leaving in order takes at most so long with a store that does not answer. */
+/** The time limit for leaving gracefully when the store does not answer. */
 const LEAVE_MS = 10_000
 
 /**
- * One machine: presence, agent, reporter and engine over one registry. They speak with one another only through it,
- * but for two things: the agent tells the reporter what it holds, and presence has all of them read the registry anew
- * when the store has been away.
+ * `FleetNode` runs presence, agent, reporter and engine for one machine. They communicate only through the registry,
+ * with two exceptions: the agent passes its units to the reporter, and presence makes all of them reread the registry
+ * after an outage of the store.
  */
 export class FleetNode {
   readonly registry: Registry
@@ -50,7 +50,7 @@ export class FleetNode {
   readonly engine: Engine | undefined
   readonly metrics = new FleetMetrics()
   readonly presence: Presence
-  /** Told when the store answers again after it did not. */
+  /** Called when the store answers again after an outage. */
   onReturn: (() => void) | undefined
   readonly #options: NodeOptions
   readonly #reporter: Reporter
@@ -109,12 +109,12 @@ export class FleetNode {
       : new Engine({ ...options, registry, jobs, metrics, isMember, intervalMs, patienceMs })
   }
 
-  /** Whether the states of a machine last as long as its sign of life: those of one that is gone are not to be believed. */
+  /** Whether a machine's states last as long as its sign of life. If so, readers must ignore a lost machine's. */
   get areStatesKept(): boolean {
     return keepingOf(this.#leases.tree) !== undefined
   }
 
-  /** Begins; `stop` or `kill` ends it. */
+  /** Starts the node. `stop` or `kill` ends it. */
   start(): void {
     const { signal } = this.#ending
     const mirrors = [this.jobs.mirror, this.#self, this.#leases]
@@ -128,7 +128,7 @@ export class FleetNode {
     await this.#running
   }
 
-  /** Leaves in order: units are stopped and unloaded here, and the cluster need not wait to place them elsewhere. */
+  /** Leaves gracefully: units are stopped and unloaded here, and the cluster need not wait to place them elsewhere. */
   async stop(): Promise<void> {
     const { log, clock } = this.#options
     await this.kill()
@@ -139,18 +139,18 @@ export class FleetNode {
     )
     await Promise.race([left, clock.sleep(LEAVE_MS, late.signal)])
     late.abort()
-    // Nobody waits for it any more: it may take seconds.
+    // The reload may take seconds, so it runs last, when the cluster no longer waits for this machine.
     await this.agent.finish()
   }
 
-  /** The machine goes before its units are given free, so that they are not placed on it once more. */
+  /** Removes the machine before it unschedules the units, so that they are not placed on it again. */
   async #leave(units: readonly string[]): Promise<void> {
     await this.#reporter.report()
     await this.presence.leave()
     for (const name of units) await this.registry.unschedule(name, this.#options.machineId)
   }
 
-  /** This machine as the registry has it, with the metadata that were set there; undefined when it has it not. */
+  /** Returns this machine's entry in the registry, with the metadata set there; undefined if there is none. */
   #machine(): Machine | undefined {
     if (!this.#self.isFresh) return undefined
     const files = filesOf(this.#self.tree)

@@ -1,22 +1,22 @@
 import type { Clock } from './clock.ts'
 
-/** Wakes one loop: rings that come while it is at work are remembered as one. */
+/** `Wakeup` wakes one loop. Requests that arrive while the loop is busy are merged into one. */
 export class Wakeup {
   #isRequested = false
   #wake: (() => void) | undefined
 
-  /** Has the loop go on, now or when it next waits. */
+  /** Wakes the loop, now or when it next waits. */
   request(): void {
     this.#isRequested = true
     this.#wake?.()
   }
 
-  /** Whether it rang since the loop last waited. */
+  /** Whether a wakeup was requested since the loop last waited. */
   get isRequested(): boolean {
     return this.#isRequested
   }
 
-  /** Waits for a ring, at most that long. */
+  /** Waits for a request, for at most `ms`. */
   async wait(clock: Clock, ms: number, signal: AbortSignal): Promise<void> {
     if (!this.#isRequested && !signal.aborted) {
       const done = new AbortController()

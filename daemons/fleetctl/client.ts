@@ -17,7 +17,7 @@ export class RequestError extends Error {
   }
 }
 
-/** `JournalOptions` says which lines of a journal. */
+/** `JournalOptions` selects the lines of a journal. */
 export interface JournalOptions {
   machineId: string
   lines: number
@@ -37,26 +37,29 @@ export interface Client {
   /** States of all units, or of one. */
   states(name?: string): Promise<UnitStateBody[]>
   machines(): Promise<MachineBody[]>
-  /** Creates a unit, gives it another text, or says what it is wanted to be. */
+  /** Creates a unit, replaces its text, or sets its desired state. */
   put(unit: UnitBody): Promise<void>
-  /** These units and all their states by one request; undefined, or not there, where they have to be asked for one by one. */
+  /**
+   * Fetches units and all their states in one request. If the method is absent or returns undefined, the caller must
+   * fetch them one by one.
+   */
   getBulk?(names: readonly string[]): Promise<LookBody | undefined>
   /**
-   * As `put`, for units that do not need one another, by one request: all are checked before the first is written. False,
-   * or not there, where nothing was done and they have to be put one by one.
+   * Like `put`, for independent units in one request. All are checked before the first is written. If the method is
+   * absent or returns false, nothing was written and the caller must put them one by one.
    */
   putBulk?(units: readonly UnitBody[]): Promise<boolean>
-  /** False when there was none. */
+  /** Returns false if the unit did not exist. */
   destroy(name: string): Promise<boolean>
-  /** The ID by which states tell that it is done; undefined where nobody knows how to restart. */
+  /** Returns the ID that states carry after the restart, or undefined if the cluster cannot restart units. */
   restart(name: string, body: RestartBody): Promise<string | undefined>
   /** Undefined when there is no such unit. */
   why(name: string): Promise<WhyBody | undefined>
-  /** What `systemctl status` says there; undefined where it has to be asked for by SSH. */
+  /** Returns the output of `systemctl status` on that machine, or undefined if the caller must use SSH. */
   status(name: string, machineId: string): Promise<StatusBody | undefined>
-  /** Lines of a journal; undefined where they have to be asked for by SSH. */
+  /** Returns the lines of a journal, or undefined if the caller must use SSH. */
   journal(name: string, options: JournalOptions): Promise<AsyncIterable<string> | undefined>
-  /** What changes from now on; undefined where nobody tells. */
+  /** Returns the changes from now on, or undefined if the server sends no events. */
   events(): Promise<AsyncIterable<EventBody> | undefined>
   close(): void
 }

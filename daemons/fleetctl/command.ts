@@ -3,13 +3,13 @@ import type { Client } from './client.ts'
 import type { Settings } from './fleetctl-flags.ts'
 import type { Io } from './io.ts'
 
-/** `Context` is what a command is run with. */
+/** `Context` holds the inputs of a command. */
 export interface Context {
   flags: Flags
   words: readonly string[]
   settings: Settings
   io: Io
-  /** Connects when it is first asked for. */
+  /** Connects on the first call. */
   connect: () => Promise<Client>
 }
 
@@ -23,7 +23,7 @@ export interface Command {
   /** Some lines, with examples. */
   description: string
   flags?: readonly FlagSpec[]
-  /** Words after `--`, or after the first one, are not ours: those of a command to run elsewhere. */
+  /** Whether the arguments after `--`, or after the first operand, belong to a remote command. */
   passesOn?: boolean
   hidden?: boolean
   run(context: Context): Promise<number>

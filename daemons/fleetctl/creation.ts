@@ -10,14 +10,14 @@ import type { Client } from './client.ts'
 import { Failure, type Io } from './io.ts'
 import { View } from './view.ts'
 
-/** `CreationIo` is what a unit's creation touches. */
+/** `CreationIo` is the part of `Io` needed to create a unit. */
 type CreationIo = Pick<Io, 'out' | 'err' | 'readFile'>
 
 /** `Creation` says how units come into the registry for a command. */
 export interface Creation {
   io: CreationIo
   client: Pick<Client, 'unit'>
-  /** Take the text from here where the registry has another. */
+  /** Whether the local text replaces a different one in the registry. */
   replace: boolean
   /** States of units that the command may replace. */
   replaceable: readonly TargetState[]
@@ -30,8 +30,8 @@ interface Source {
 }
 
 /**
- * Parts of a list of units, one after the other, within which none needs that another is there before it: a template
- * comes before its instances, and a unit that is named twice is looked at again.
+ * `partsOf` splits a list of units into consecutive batches of independent units. A template comes in a batch before
+ * its instances, and a unit that is named twice is checked again in a new batch.
  */
 export function partsOf(words: readonly string[]): string[][] {
   const parts: string[][] = []
@@ -51,10 +51,7 @@ export function partsOf(words: readonly string[]): string[][] {
   return parts
 }
 
-/**
- * Asks at once what units, and the templates that they may be made of, are in the registry; undefined where the cluster
- * has to be asked for each.
- */
+/** `lookAhead` fetches units and their templates in bulk. It returns undefined if the cluster cannot do that. */
 export async function lookAhead(words: readonly string[], client: Client): Promise<View | undefined> {
   const names = words.map(nameFromArgument).flatMap(name => {
     const { template, instance } = splitName(name)
@@ -110,7 +107,7 @@ export async function readLocal(
   return template === undefined ? undefined : { options: parse(template, path), path, isTemplate: true }
 }
 
-/** Checks a unit as the API does, and warns of what nobody reads. */
+/** Checks a unit as the API does, and warns of options that have no effect. */
 export function checkUnit(name: string, options: readonly UnitOption[], io: CreationIo): void {
   const problem = nameProblem(name) ?? optionsProblem(options)
   if (problem !== undefined) throw new Failure(`Unit ${name}: ${problem}`)

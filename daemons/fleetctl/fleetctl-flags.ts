@@ -3,11 +3,11 @@ import { parseSeconds } from '#lib/fleet/span.ts'
 import { truthOfWord } from '#lib/text/scalar.ts'
 import { type ConnectOptions, Failure, type Io, type SshOptions } from './io.ts'
 
-/** `API_ENDPOINT` is where the API is when nobody says so; an etcd is not there. */
+/** `API_ENDPOINT` is the default address of the API. It does not apply to etcd. */
 const API_ENDPOINT = 'unix:///var/run/fleet.sock'
 const ETCD_ENDPOINTS = 'http://127.0.0.1:2379,http://127.0.0.1:4001'
 
-/** `GLOBAL_FLAGS` may stand before or after the name of any command (docs/fleetctl.md, "Global options"). */
+/** `GLOBAL_FLAGS` may appear before or after the name of any command (docs/fleetctl.md, "Global options"). */
 export const GLOBAL_FLAGS: readonly FlagSpec[] = [
   {
     names: ['endpoint'],
@@ -64,11 +64,11 @@ export const GLOBAL_FLAGS: readonly FlagSpec[] = [
 
 const ENV_PREFIX = 'FLEETCTL_'
 const UNABLE = 'Unable to initialize client'
-/** `Settings` is what the global flags say. */
+/** `Settings` holds the values of the global flags. */
 export interface Settings {
   /** Through the API of a fleetd, or at the registry itself. */
   driver: 'API' | 'etcd'
-  /** Of the registry in etcd. */
+  /** The prefix of the registry's keys in etcd. */
   keyPrefix: string
   connect: ConnectOptions
   ssh: SshOptions
@@ -118,7 +118,7 @@ export async function readSettings(flags: Flags, io: Io): Promise<Settings> {
   return { driver, keyPrefix: text('etcd-key-prefix'), connect, ssh, isDebug: on('debug') }
 }
 
-/** An API waits for its store, and for what it has written to come back. */
+/** Default timeouts. The API needs longer: it waits for its store, and for its writes to reach its mirror. */
 const REQUEST_SECONDS = { API: '30', etcd: '3' }
 
 function readDriver(text: string): Settings['driver'] {
@@ -126,7 +126,7 @@ function readDriver(text: string): Settings['driver'] {
   throw new Failure(`${UNABLE}: unrecognized driver ${JSON.stringify(text)}`)
 }
 
-/** Of a list, an API needs one. */
+/** `readEndpoints` parses a list of endpoints. The API driver uses only the first. */
 function readEndpoints(text: string, driver: Settings['driver'], io: Io): string[] {
   const given = driver === 'etcd' && text === API_ENDPOINT ? ETCD_ENDPOINTS : text
   const endpoints = given
@@ -164,7 +164,7 @@ export function parseEndpoint(endpoint: string): { socketPath: string } | { url:
   throw new Failure(`${UNABLE}: URL scheme ${JSON.stringify(scheme)} is not unix, http or https`)
 }
 
-/** A word that is neither would else switch off what keeps people safe. */
+/** `readBool` rejects unknown words, because reading them as false could switch off a safety check. */
 function readBool(name: string, text: string): boolean {
   const truth = truthOfWord(text)
   if (truth !== undefined) return truth
@@ -180,7 +180,7 @@ function seconds(name: string, text: string): number {
   return ms / 1000
 }
 
-/** `~/x` and `~user/x` of somebody who is there. */
+/** `expandHome` expands `~/x`, and `~user/x` if the user exists. */
 async function expandHome(path: string, io: Io): Promise<string> {
   const [, user, rest] = /^~([^/]*)(\/.*)$/s.exec(path) ?? []
   if (user === undefined) return path

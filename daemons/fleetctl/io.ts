@@ -1,6 +1,6 @@
 import type { KeyStore } from '#lib/fleet/registry/store.ts'
 
-/** Something wrong that ends the command: told on stderr, and the status of the process. */
+/** `Failure` ends the command with a message on stderr and an exit status. */
 export class Failure extends Error {
   readonly status: number
 
@@ -19,18 +19,18 @@ export interface ApiReply {
   retryAfter?: string | undefined
 }
 
-/** An answer that goes on. */
+/** A streamed answer of the API. */
 export interface ApiStream {
   status: number
   lines: AsyncIterable<string>
   retryAfter?: string | undefined
 }
 
-/** The way to the API. */
+/** `ApiTransport` sends requests to the API. */
 export interface ApiTransport {
   /** @throws RequestError when there is no answer */
   request(method: string, path: string, body?: string): Promise<ApiReply>
-  /** Lines of an answer that goes on; the status comes first. */
+  /** Resolves with the status, and then streams the lines of the answer. */
   stream(path: string): Promise<ApiStream>
   close(): void
 }
@@ -43,13 +43,13 @@ export interface StoreConnection {
 
 /** `ConnectOptions` says how the API, or the registry's etcd, is reached. */
 export interface ConnectOptions {
-  /** URLs: of the API one, of an etcd as many as it has. */
+  /** One URL for the API, or any number for etcd. */
   endpoints: readonly string[]
   caFile: string
   certFile: string
   keyFile: string
   skipVerify: boolean
-  /** For one request; 0 is no limit. */
+  /** The timeout of one request; 0 is no limit. */
   timeoutMs: number
   tunnel: string
   ssh: SshOptions
@@ -67,28 +67,28 @@ export interface SshOptions {
   forwardAgent: boolean
 }
 
-/** All that the program touches. */
+/** `Io` provides all of the program's access to the outside. */
 export interface Io {
   out(text: string): void
   err(text: string): void
   readonly env: Readonly<Record<string, string | undefined>>
   readonly argv: readonly string[]
-  /** What a file holds, undefined when there is none. */
+  /** Returns a file's contents, or undefined if it does not exist. */
   readFile(path: string): Promise<Uint8Array | undefined>
-  /** Milliseconds of a clock that only goes on. */
+  /** Milliseconds of a monotonic clock. */
   now(): number
   sleep(ms: number): Promise<void>
   connect(options: ConnectOptions): Promise<ApiTransport>
   connectStore(options: ConnectOptions): Promise<StoreConnection>
-  /** Another one each time. */
+  /** Returns a unique ID. */
   newId(): string
   /** Runs a program with this one's input and output; gives its status. */
   run(program: string, args: readonly string[]): Promise<number>
   /** Makes the folder that a file is to be in, for its owner only. */
   makeFolderOf(path: string): Promise<void>
-  /** Home directory of a user, undefined for one who is not there. */
+  /** Returns a user's home directory, or undefined for an unknown user. */
   homeOf(user: string): Promise<string | undefined>
-  /** Of the machine it runs on, `''` when it has none. */
+  /** Returns the local machine's ID, or `''` if it has none. */
   machineId(): Promise<string>
   /** Joins standard input and output with a unix socket until either ends. */
   joinSocket(path: string): Promise<void>

@@ -1,9 +1,9 @@
 import type { Io } from './io.ts'
 
-/** `Voice` is what something can be said by. */
+/** `Voice` writes to standard output and standard error. */
 export type Voice = Pick<Io, 'out' | 'err'>
 
-/** `Lines` is what is said of works that are done beside one another, told in the order of the works. */
+/** `Lines` buffers the output of concurrent tasks and prints it in the order of the tasks. */
 export class Lines {
   readonly #voice: Voice
   readonly #said: (() => void)[][] = []
@@ -14,7 +14,7 @@ export class Lines {
     this.#voice = voice
   }
 
-  /** By which the work of this number speaks; it is heard when that work and all before it are done. */
+  /** Returns the output of task `number`. It is printed once that task and all before it are done. */
   of(number: number): Voice {
     this.#said[number] ??= []
     const said = this.#said[number]
@@ -24,13 +24,13 @@ export class Lines {
     }
   }
 
-  /** A work is done. */
+  /** Marks a task as done. */
   done(number: number): void {
     this.#isDone[number] = true
     while (this.#isDone[this.#told] === true) this.#tell(this.#told++)
   }
 
-  /** Tells of those that were done after one that was not. */
+  /** Prints the output of finished tasks that follow an unfinished one. */
   end(): void {
     for (; this.#told < this.#isDone.length; this.#told++)
       if (this.#isDone[this.#told]) this.#tell(this.#told)

@@ -3,37 +3,37 @@ import type { UnitStateBody } from '#lib/fleet/shapes.ts'
 import type { View } from './view.ts'
 
 /**
- * `Look` is what a look found: it is as wanted, it may still become so, or it never will.
+ * `Look` is the result of one check of a unit: it has the wanted state, may still reach it, or never will.
  *
- * `news` is told at once, to whom waits. `stuck` says what is wrong when it stays so; `''` while somebody is at work who
- * knows an end, such as systemd.
+ * `news` is printed at once. `stuck` is the error to report if nothing changes. It is `''` while something that will
+ * finish by itself is at work, such as systemd.
  */
 export type Look =
   | { kind: 'done'; line: string }
   | { kind: 'wait'; news: string; stuck: string }
   | { kind: 'failed'; reason: string }
 
-/** `Expected` is what a state must be of to count. */
+/** `Expected` lists the conditions under which a reported state counts. */
 export interface Expected {
-  /** Of the text that is to run; any when undefined. */
+  /** The hash of the text that should run; undefined for any. */
   hash?: string | undefined
   /** The restart demand that is to be fulfilled. */
   restart?: string | undefined
-  /** What was before the agent has started it does not count. */
+  /** Whether to ignore states from before the agent started the unit. */
   isLaunched?: boolean
-  /** The unit had failed before: that is no news. */
+  /** Whether the unit had failed before, so that a failed state may be old. */
   hadFailed?: boolean
-  /** The failure is told with its machine, as there are several. */
+  /** Whether the unit is global. Its failures then name the machine. */
   isGlobal?: boolean
   /** How long it has been waited for. */
   waitedMs?: number
-  /** Gets the machines on which it was seen to run; where it does not any more, it was stopped. */
+  /** Collects the machines on which the unit was seen running. If it no longer runs on one, it was stopped there. */
   ranOn?: Set<string>
 }
 
 /**
- * An agent of the original does not say what it had done when systemd was in a state. It looks every five seconds, and
- * tells a second later: what it says is not from before when so much time has passed.
+ * After this time, a state from the original's agent cannot predate the command. That agent does not report its own
+ * state along with systemd's. It polls every five seconds and publishes a second later.
  */
 export const UNSURE_MS = 10_000
 
@@ -44,8 +44,8 @@ function wait(stuck: string, news = ''): Look {
 }
 
 /**
- * `lookAtState` tells whether a unit's current state is the one wanted. One that is gone, or wanted otherwise meanwhile, is
- * never.
+ * `lookAtState` checks whether a unit has the wanted state. It fails if the unit is gone, or if its desired state has
+ * changed meanwhile.
  */
 export async function lookAtState(view: View, name: string, wanted: TargetState): Promise<Look> {
   const unit = view.unit(name)
@@ -53,7 +53,7 @@ export async function lookAtState(view: View, name: string, wanted: TargetState)
   const refused = wanted === 'inactive' ? undefined : refusalOf(view, name)
   if (refused !== undefined) return { kind: 'failed', reason: refused }
   const { machineID, reason, desiredState = 'inactive' } = unit
-  // One that was unloaded has let go of its machine, too.
+  // An unloaded unit must also have been unscheduled from its machine.
   if (unit.currentState === wanted && (wanted !== 'inactive' || machineID === undefined))
     return { kind: 'done', line: await view.line(name, wanted) }
   if (desiredState !== wanted && reason === undefined) return unwanted(name, wanted, desiredState)
@@ -61,7 +61,7 @@ export async function lookAtState(view: View, name: string, wanted: TargetState)
     const look = lookAtSystemd(name, view.states(name), { hash: view.hash(name), isLaunched: true })
     if (look.kind === 'failed') return look
   }
-  // A unit that the engine has refused a machine says so; the reason goes when it gets one.
+  // A unit that the engine cannot place carries a reason until it gets a machine.
   const news = reason === undefined ? '' : `Unit ${name} cannot be placed: ${reason}`
   if (machineID === undefined) return wait(`Unit ${name} was given no machine, and no engine says why`, news)
   const machine = `its machine ${shortId(machineID)}...`
@@ -70,7 +70,7 @@ export async function lookAtState(view: View, name: string, wanted: TargetState)
     : wait(`Unit ${name} is not ${wanted}: ${machine} does nothing about it`, news)
 }
 
-/** The same for a global unit, on every machine that can run it. */
+/** `lookAtGlobal` does the check of `lookAtState` for a global unit, on every machine that can run it. */
 export async function lookAtGlobal(
   view: View,
   name: string,
@@ -110,21 +110,21 @@ function unwanted(name: string, wanted: TargetState, desired: TargetState): Look
   }
 }
 
-/** Says that the machine of a unit has it, and its systemd does not take its text. */
+/** `refusalOf` returns an error message if systemd on the unit's machine has rejected its text. */
 function refusalOf(view: View, name: string): string | undefined {
   const hash = view.hash(name)
   const state = view.states(name).find(one => one.systemdLoadState === 'error' && (one.hash ?? hash) === hash)
   return state === undefined ? undefined : failureOf(name, state, false)
 }
 
-/** What systemd has refused stands in no journal of the unit: its words are told. */
+/** `failureOf` describes a failure. It quotes systemd's refusal, which does not appear in the unit's journal. */
 function failureOf(name: string, state: UnitStateBody, isGlobal: boolean): string {
   const { reason, machineID = '' } = state
   const where = isGlobal ? ` on machine ${shortId(machineID)}...` : ''
   return `Unit ${name} has failed${where}${reason === undefined ? seeJournal(name, state, isGlobal) : `: ${reason}`}`
 }
 
-/** The command that shows the journal; of a global unit there are several. */
+/** `seeJournal` suggests the command that shows the journal. For a global unit it names the machine. */
 function seeJournal(name: string, { machineID = '' }: UnitStateBody, isGlobal: boolean): string {
   return `; see: fleetctl journal ${isGlobal ? `--machine=${shortId(machineID)} ` : ''}${name}`
 }
@@ -139,7 +139,7 @@ function lookAtStopped(name: string, states: readonly UnitStateBody[], expected:
   for (const state of states) if (runs(state)) ranOn.add(state.machineID ?? '')
   const open = states.find(state => {
     if (state.agentState !== undefined) return state.agentState !== 'loaded'
-    // One that did not run before looks as if it had been stopped; it is given the time to be.
+    // A unit that was never seen running only seems stopped, so give the agent time to stop it.
     return runs(state) || (!ranOn.has(state.machineID ?? '') && waitedMs < UNSURE_MS)
   })
   if (open === undefined) return DONE
@@ -147,8 +147,8 @@ function lookAtStopped(name: string, states: readonly UnitStateBody[], expected:
 }
 
 /**
- * `lookAtSystemd` tells whether a unit that was started is what it is meant to be. A unit that ran to its end without failing
- * has done its work, as one of type oneshot does. What is told of an older text says nothing.
+ * `lookAtSystemd` tells whether a unit that was started has reached its intended state. A unit that ran to its end
+ * without failing has done its work, as one of type oneshot does. States of an older text are ignored.
  *
  * @param states of the unit, on the machines that count
  */
@@ -173,12 +173,12 @@ export function lookAtSystemd(name: string, states: readonly UnitStateBody[], ex
   return isSure(open) ? lookAtOpen(name, open, isGlobal) : wait('')
 }
 
-/** A unit that runs goes on with what it had, and says why it does not take what is new. */
+/** `refusalIn` returns the reason why a running unit has not taken up a change and runs as before. */
 function refusalIn(name: string, { reason }: UnitStateBody): string {
   return reason === undefined ? '' : `Unit ${name}: ${reason}`
 }
 
-/** `lookAtOpen` gives what is the matter with a state that is not the one wanted. */
+/** `lookAtOpen` explains why a state is not the wanted one. */
 function lookAtOpen(name: string, state: UnitStateBody, isGlobal: boolean): Look {
   if (state.systemdLoadState !== 'loaded')
     return wait(`Unit ${name} cannot run: systemd says that it is ${state.systemdLoadState}`)
@@ -189,7 +189,7 @@ function lookAtOpen(name: string, state: UnitStateBody, isGlobal: boolean): Look
     : wait(`Unit ${name} does not change: it is ${state.systemdActiveState}`, refusalIn(name, state))
 }
 
-/** `isUnsure` tells whether a state may be one of before the start, told by an agent that does not say. */
+/** `isUnsure` checks whether a state may predate the start, for agents that report no `agentState`. */
 function isUnsure(
   { agentState, reason, systemdActiveState }: UnitStateBody,
   { isLaunched = false, hadFailed = false, waitedMs = UNSURE_MS }: Expected,

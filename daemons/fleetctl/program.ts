@@ -18,7 +18,7 @@ import { GLOBAL_FLAGS, readSettings, type Settings } from './fleetctl-flags.ts'
 import { commandHelp, programHelp } from './help.ts'
 import { Failure, type Io } from './io.ts'
 
-/** Wrong usage. */
+/** The exit status for wrong usage. */
 const USAGE_STATUS = 2
 const HELP_FLAG: FlagSpec = { names: ['help', 'h'], type: 'bool', usage: 'show this help' }
 
@@ -122,7 +122,7 @@ async function open(settings: Settings, io: Io): Promise<Client> {
   return client
 }
 
-/** A line without a command shows the help, unless there is something wrong with what it does have. */
+/** `checkGlobals` rejects bad flags on a command line without a command, which otherwise shows the help. */
 function checkGlobals(words: readonly string[]): void {
   try {
     parseFlags(GLOBAL_FLAGS, words)
@@ -168,7 +168,7 @@ function findCommand(name: string): Command {
 function parse(command: Command, words: readonly string[]): ReturnType<typeof parseFlags> {
   const specs = [...(command.flags ?? []), ...GLOBAL_FLAGS, HELP_FLAG]
   try {
-    // Of a command that is run elsewhere, the flags are its own.
+    // Flags within a remote command belong to that command.
     if (command.passesOn === true) return parseFlags(specs, words)
     const parsed = parseFlags(specs, flagsFirst(specs, words))
     const stray = parsed.rest.find(word => /^--?[a-zA-Z]/.test(word))

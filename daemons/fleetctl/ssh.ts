@@ -1,6 +1,6 @@
 import type { SshOptions } from './io.ts'
 
-/** Arguments of the OpenSSH client for a command on a machine; none is a shell. */
+/** Arguments of the OpenSSH client for a command on a machine; an empty command opens a shell. */
 export function sshArguments(
   options: SshOptions,
   host: string,
@@ -32,7 +32,7 @@ export function bastionArguments(options: SshOptions): string[] {
   return [...commonArguments(options), ...(port === '22' ? [] : ['-p', port]), `${options.user}@${host}`]
 }
 
-/** Words of a command as a shell on the other side will take them apart again. */
+/** `remoteWords` quotes a command's arguments for the remote shell. */
 export function remoteWords(command: readonly string[]): string[] {
   return command.map(shellQuote)
 }

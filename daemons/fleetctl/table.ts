@@ -24,7 +24,7 @@ function pad(cell: string, width: number | undefined, isLast: boolean): string {
   return cell + '\t'.repeat(Math.ceil((width - length(cell)) / TAB_WIDTH))
 }
 
-/** In code points, as Go counts. */
+/** `length` counts code points, as Go does. */
 function length(text: string): number {
   return [...text].length
 }

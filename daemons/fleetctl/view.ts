@@ -3,10 +3,10 @@ import type { MachineBody, UnitBody, UnitStateBody, WhyBody } from '#lib/fleet/s
 import { hashUnit } from '#lib/fleet/unit/file.ts'
 import type { Client } from './client.ts'
 
-/** More units than this are looked at in one listing. */
+/** For more units than this, one full listing replaces the single requests. */
 const SINGLE_LOOKS_MAX = 64
 
-/** Some units as they were at one look, with what machines say of them. */
+/** `View` is a snapshot of some units and the states that machines report for them. */
 export class View {
   readonly #client: Client
   readonly #units: ReadonlyMap<string, UnitBody>
@@ -20,7 +20,7 @@ export class View {
     this.#states = Map.groupBy(states, ({ name }) => name)
   }
 
-  /** Looks at these units. What it costs grows with their number, and not with what else there is, while they are few. */
+  /** Fetches these units. For a few units, the cost depends on their number and not on the size of the cluster. */
   static async of(client: Client, names: readonly string[]): Promise<View> {
     const look = await client.getBulk?.(names)
     if (look !== undefined) return new View(client, look.units, look.states)
@@ -43,7 +43,7 @@ export class View {
     return this.#states.get(name) ?? []
   }
 
-  /** Of a unit's text; undefined when there is no such unit. */
+  /** Returns the hash of a unit's text, or undefined if there is no such unit. */
   hash(name: string): string | undefined {
     const unit = this.unit(name)
     return unit === undefined ? undefined : hashUnit(unit.options ?? [])
@@ -56,7 +56,7 @@ export class View {
     return await why
   }
 
-  /** `Unit N STATE on 8a6c94dd.../10.0.0.1`, as units are told of. */
+  /** Formats a unit's result as `Unit N STATE on 8a6c94dd.../10.0.0.1`. */
   async line(name: string, state: string, machineId = this.unit(name)?.machineID ?? ''): Promise<string> {
     if (machineId === '') return `Unit ${name} ${state}`
     this.#machines ??= this.#client.machines()

@@ -222,6 +222,6 @@ t.test('thousands of units cost one look, and each has its own end', async t => 
   t.same(played.late, [{ name: 'u@7', why: '' }])
   t.equal(played.out.split('\n').length, 10_000)
   t.equal(played.asked, 2 + 2 * 8, 'one look at all of them, then at the one that is left')
-  // Of this process, as others may keep it waiting.
+  // Measure CPU time, because other processes may delay this one.
   t.ok(process.cpuUsage(began).user < 2_000_000)
 })

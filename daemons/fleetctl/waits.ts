@@ -4,25 +4,25 @@ import type { Look } from './looks.ts'
 import { View } from './view.ts'
 
 /**
- * `fleetctl` looks at the cluster so often; an attempt is as many looks as fit into its time (docs/protocols/fleet.md,
- * "fleetctl").
+ * `fleetctl` polls the cluster every `POLL_MS`. One attempt covers the polls that fit into `ATTEMPT_MS`
+ * (docs/protocols/fleet.md, "fleetctl").
  */
 const POLL_MS = 250
 const ATTEMPT_MS = 2_000
-/** After a look, so many times as long as it took. */
+/** The pause after a poll, as a multiple of the time that the poll took. */
 const REST = 2
-/** What does not move is waited for no longer than this, unless the caller has said how long. */
+/** The longest wait for a stuck unit, unless the caller has set a number of attempts. */
 const HOPELESS_MS = 60_000
 
 /** `Patience` says how long to wait. */
 export interface Patience {
   io: Io
   client: Client
-  /** 0 is as long as there is hope. */
+  /** 0 means to wait until the unit fails or is stuck. */
   attempts: number
 }
 
-/** One unit that was waited for in vain. */
+/** `Late` names a unit that did not reach the wanted state. */
 export interface Late {
   name: string
   /** `''` when there is nothing more to say than that it took too long. */
@@ -30,7 +30,7 @@ export interface Late {
 }
 
 /**
- * Looks again and again until all units are as wanted, or it is clear that they will not be.
+ * `waitAll` polls until all units are as wanted, or it is clear that they will not be.
  *
  * @returns those that are not
  */
@@ -62,7 +62,7 @@ export async function waitAll(
       else late.push({ name, why })
     }
     pending = left
-    // A cluster that takes long to answer is not asked all the time.
+    // Poll a slow cluster less often.
     const lookMs = io.now() - start - waitedMs
     if (pending.length > 0) await io.sleep(Math.max(POLL_MS, lookMs * REST))
   }
@@ -79,7 +79,7 @@ function givenUp(
   return problem !== '' && waitedMs >= HOPELESS_MS ? problem : undefined
 }
 
-/** Failures that were told of units before they were to be restarted: told in the same words, they are no news. */
+/** `OldFailures` remembers the failures reported before a restart, so that an identical one is not taken as new. */
 export class OldFailures {
   readonly #told: ReadonlyMap<string, string>
 
@@ -87,7 +87,7 @@ export class OldFailures {
     this.#told = new Map(names.map(name => [name, failuresIn(view, name)]))
   }
 
-  /** Waits over a failure that may be the old one, for as long as a machine may take to act. */
+  /** Keeps waiting on a failure that may be the old one, for as long as a machine may take to act. */
   judge(view: View, name: string, look: Look, waitedMs: number): Look {
     if (look.kind !== 'failed' || waitedMs >= STALE_MS) return look
     const told = this.#told.get(name) ?? ''
@@ -101,12 +101,12 @@ function failuresIn(view: View, name: string): string {
   return failed.length === 0 ? '' : JSON.stringify(failed)
 }
 
-/** A machine takes no longer to act on what it is told. */
+/** The longest time that a machine takes to act on a change. */
 const STALE_MS = 10_000
 
 /**
- * Looks with one eye shut for failures of the past: a unit that had failed before it was started again is told of as
- * failed until its machine has acted.
+ * `Forgiving` tolerates old failures. A unit that had failed before it was started again is reported as failed until
+ * its machine has acted.
  *
  * @param names units that had failed then
  */
@@ -121,7 +121,7 @@ export class Forgiving {
     this.#until = io.now() + STALE_MS
   }
 
-  /** A failure that may be the old one is waited over. */
+  /** Keeps waiting on a failure that may be the old one. */
   judge(view: View, name: string, look: Look): Look {
     const isOver = this.#io.now() >= this.#until || view.unit(name)?.currentState === 'launched'
     if (look.kind !== 'failed') this.#names.delete(name)

@@ -12,7 +12,7 @@ import { adopt, decodeMemory, encodeMemory } from './memory.ts'
 import { type Held, type Step, stepsTo } from './steps.ts'
 import { Troubles } from './troubles.ts'
 
-/** `AgentOptions` is what an agent needs. */
+/** `AgentOptions` holds the dependencies of an agent. */
 export interface AgentOptions {
   jobs: Jobs
   systemd: UnitManager
@@ -22,47 +22,48 @@ export interface AgentOptions {
   machineId: string
   /** This machine as the registry has it; undefined while that is not known. */
   machine: () => Machine | undefined
-  /** Whether this machine is a member of the cluster now: its sign of life is taken, and nobody else's. */
+  /** Whether this machine is a member of the cluster now: the store has accepted its sign of life, not another's. */
   isMember: () => boolean
-  /** Told after units changed. */
+  /** Called after the agent has changed units. */
   onHeld: () => void
 }
 
-/** `Stale` is what systemd was given and has not read. */
+/** `Stale` describes changes to unit files that systemd has not reloaded yet. */
 interface Stale {
   sinceMs: number
   changedMs: number
-  /** Of a unit that it would run with what it has read before. */
+  /** Whether systemd would run a unit from outdated files unless it reloads first. */
   isUrgent: boolean
 }
 
-/** `Rules` says how steps are done. */
+/** `Rules` controls how `#carryOut` runs steps. */
 interface Rules {
-  /** Asked before each step but the first: whether what the steps were made from still holds. */
+  /** Called before each step but the first. Returns whether the state behind the steps is still valid. */
   mayGoOn: () => boolean
-  /** Whether something else may be wanted of a unit by now. */
+  /** Whether the desired state of a unit may have changed since the steps were planned. */
   isNew: (name: string) => boolean
-  /** Of the text that a unit is to have; `''` for one that is to go. */
+  /** Returns the hash of a unit's desired text, or `''` if the unit is to be unloaded. */
   hashOf: (name: string) => string
-  /** The latest demand to restart it; `''` for none. */
+  /** Returns the ID of a unit's latest restart demand, or `''` if there is none. */
   demandOf: (name: string) => string
 }
 
-/** A round without an event: what failed is tried again by its own time. */
+/** The interval between rounds when no event arrives. Failed units have their own retry times. */
 const ROUND_MS = 30_000
 const RETRY_MS = 1_000
 /** Changes that come together are handled together. */
 const GATHER_MS = 20
-/** systemd reads its files anew when units have not changed for so long, or have changed all the time for so long. */
+/** The agent reloads systemd after `CALM_MS` without a change, or after `STALE_MS_MAX` of constant changes. */
 const CALM_MS = 5_000
 const STALE_MS_MAX = 60_000
 
 /**
- * Makes systemd run what the registry says, one round at a time.
+ * `Agent` makes systemd run the units that the registry asks for, one round at a time.
  *
- * It acts only on a registry it has just read, and only while its machine is a member of the cluster. When the store is
- * away it does nothing at all: what runs goes on. One that was cut off or stood still may have lost its units to others,
- * and of two machines with one ID the second has none; both wait until their sign of life is taken. A store that has lost its contents, which shows by the missing directory of jobs, is no reason to stop anything.
+ * The agent acts only on a fresh copy of the registry, and only while its machine is a member of the cluster. While the
+ * store is unreachable it does nothing, and units keep running. A machine that was cut off or suspended may have lost
+ * its units to others, and the second of two machines with one ID has none. Both wait until the store accepts their
+ * sign of life. A wiped store, recognized by the missing directory of jobs, is no reason to stop anything.
  */
 export class Agent {
   readonly #options: AgentOptions
@@ -70,10 +71,10 @@ export class Agent {
   readonly #changedUnits = new ChangedUnits()
   readonly #held = new Map<string, Held>()
   readonly #troubles: Troubles
-  // Units that were unloaded while they still ended: if they fail at it, systemd remembers them until it is told not to.
+  // Units that were unloaded while still stopping. If the stop fails, systemd keeps them until they are reset.
   readonly #ending = new Set<string>()
   #isAdopted = false
-  // systemd has not read all that is on the disk: also when it could not be asked to, or the daemon did not come to it.
+  // Set while a reload of systemd is pending, because it failed or the agent has not got to it yet.
   #stale: Stale | undefined
   #isReloadTold = false
   #isWarned = false
@@ -87,28 +88,28 @@ export class Agent {
     })
   }
 
-  /** What it has loaded and launched. */
+  /** The units that the agent has loaded or launched. */
   get held(): ReadonlyMap<string, Held> {
     return this.#held
   }
 
-  /** Whether it knows what an earlier daemon has left here: before that, `held` says nothing. */
+  /** Whether the agent has adopted the units of an earlier daemon. Until then, `held` is meaningless. */
   get isReady(): boolean {
     return this.#isAdopted
   }
 
-  /** Units that could not be loaded or started, with what was said. */
+  /** Units that could not be loaded or started, with their error messages. */
   get troubles(): Troubles {
     return this.#troubles
   }
 
-  /** Has it look again: this machine's metadata have changed. */
+  /** Requests a new round, as when this machine's metadata have changed. */
   wake(): void {
     this.#changedUnits.add(undefined)
     this.#wakeup.request()
   }
 
-  /** Runs until the signal ends it; units go on. */
+  /** Runs until the signal aborts. Units keep running afterwards. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#options
     while (!signal.aborted) {
@@ -142,7 +143,7 @@ export class Agent {
     return held.filter(({ isGlobal }) => !isGlobal).map(({ name }) => name)
   }
 
-  /** Has systemd read what it has not read yet: the last thing that is to be done after `unloadAll`. */
+  /** Runs a pending reload of systemd. Call it last, after `unloadAll`. */
   async finish(): Promise<void> {
     if (this.#stale !== undefined) await this.#reload()
   }
@@ -170,12 +171,12 @@ export class Agent {
     this.#changedUnits.clear()
     const desired = desiredUnits({ jobs: jobs.all.values(), broken: jobs.broken.values(), machine })
     const steps = stepsTo(desired, this.#held, machineId)
-    // Where nothing is to be done any more, what once failed is of no interest.
+    // Earlier failures no longer matter for units that have no steps left.
     this.#troubles.keepOnly(new Set(steps.map(step => (step.type === 'reload' ? '' : step.name))))
     if (this.#stale?.isUrgent && !steps.some(({ type }) => type === 'reload'))
       steps.unshift({ type: 'reload' })
     await this.#carryOut(steps, {
-      // What takes long is broken off when this machine may have lost its units, and passes over what changed meanwhile.
+      // A long round stops when this machine may have lost its units, and skips units that changed meanwhile.
       mayGoOn: () => isMember() && jobs.isFresh && !this.#changedUnits.hasAll,
       isNew: name => this.#changedUnits.has(name),
       hashOf: name => desired.units.get(name)?.job.hash ?? '',
@@ -187,11 +188,11 @@ export class Agent {
   }
 
   /**
-   * A unit that systemd has not in its memory is read when it is first asked for: to start it, nothing has to be read
-   * anew. Until that is done systemd warns of changed files, so it is done in the end, but not while units are waiting
-   * for it: on a machine with hundreds of units it takes seconds.
+   * Reloads systemd once a reload is due. A new unit starts without one, because systemd reads a unit that is not in
+   * its memory on first use. But systemd warns of changed files until it reloads, so the agent reloads later, when no
+   * units are waiting: on a machine with hundreds of units a reload takes seconds.
    *
-   * @returns milliseconds until it may be time
+   * @returns milliseconds until a reload may be due
    */
   async #settle(): Promise<number> {
     if (this.#stale === undefined) return ROUND_MS
@@ -201,7 +202,7 @@ export class Agent {
     return (await this.#reload()) ? ROUND_MS : RETRY_MS
   }
 
-  /** Takes the failures of units away that ended after they were unloaded. */
+  /** Resets the failed state of units that stopped after they were unloaded. */
   async #sweep(): Promise<void> {
     const { systemd } = this.#options
     if (this.#ending.size === 0) return
@@ -221,7 +222,7 @@ export class Agent {
     return isWiped
   }
 
-  /** Does the steps; what fails is kept back for a while, and holds up nothing but its own unit. */
+  /** Runs the steps. A failed step is retried after a delay, and blocks only its own unit. */
   async #carryOut(steps: readonly Step[], { mayGoOn, isNew, hashOf, demandOf }: Rules): Promise<void> {
     const failed = new Set<string>()
     const tried = new Set<string>()
@@ -245,7 +246,7 @@ export class Agent {
         this.#leaveUndone([step])
         continue
       }
-      // The time for it may come during the round: its later steps are not done without the first ones.
+      // A unit's retry may fall due during the round. Its later steps must not run without the earlier ones.
       if (!tried.has(name) && !this.#troubles.mayTry(name, hashOf(name), demandOf(name))) keptBack.add(name)
       if (failed.has(name) || keptBack.has(name)) continue
       tried.add(name)
@@ -262,13 +263,13 @@ export class Agent {
       }
     }
     for (const name of tried) if (!failed.has(name)) this.#troubles.clear(name)
-    // What systemd has not read is not to be taken for what it has, by the next daemon neither.
+    // A text that systemd has not read must not count as loaded, for this daemon or the next.
     if (this.#stale?.isUrgent) for (const name of loaded) this.#unread(name)
     if (steps.length > 0) await this.#options.files.remember(encodeMemory(this.#held))
     if (isChanged || failed.size > 0) this.#options.onHeld()
   }
 
-  /** Units whose new text was given to systemd and does not run: it is given, and they are restarted, once more. */
+  /** Marks units whose restart did not happen, so that their new text is loaded and restarted again. */
   #leaveUndone(steps: readonly Step[]): void {
     for (const step of steps) if (step.type === 'restart') this.#unread(step.name)
   }
@@ -278,7 +279,7 @@ export class Agent {
     if (held !== undefined) this.#held.set(name, { ...held, hash: '' })
   }
 
-  /** Whether systemd would go on with what it has read before: the text of this unit, or what others were told of it. */
+  /** Whether systemd would keep using outdated data: this unit's text, or the dependencies of other units on it. */
   async #isReadBefore(step: Extract<Step, { type: 'load' | 'unload' }>): Promise<boolean> {
     const { name } = step
     if (step.type === 'unload') return this.#held.get(name)?.hasInstall === true
@@ -333,14 +334,14 @@ export class Agent {
     try {
       await systemd.link(files.path(name), held.hasInstall)
     } catch (error) {
-      // One that runs keeps its place: the new text comes with the next attempt.
+      // A unit that is already held keeps its file. The next attempt loads the new text.
       if (!this.#held.has(name)) await files.remove(name)
       throw error
     }
     this.#held.set(name, held)
   }
 
-  /** The file goes last: as long as it is there, another agent would find the unit and go on with it. */
+  /** Removes the file last: as long as it exists, a restarted agent finds the unit and adopts it. */
   async #unload(name: string): Promise<void> {
     const { files, systemd } = this.#options
     const held = this.#held.get(name)
@@ -350,7 +351,7 @@ export class Agent {
       await systemd.resetFailed(name)
       await files.remove(name)
     } catch (error) {
-      // It does not run any more, and its link may be gone: one that is wanted again is loaded and started anew.
+      // The unit is stopped and its link may be gone. If it is wanted again, it must be loaded and started again.
       if (held !== undefined) this.#held.set(name, { ...held, state: 'loaded', hash: '' })
       throw error
     }

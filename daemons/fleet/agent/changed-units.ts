@@ -1,15 +1,15 @@
-/** `ChangedUnits` is what was heard of since a round has looked: its steps for these units may not hold any more. */
+/** `ChangedUnits` collects the units that changed since a round was planned. Their steps may be outdated. */
 export class ChangedUnits {
-  /** Undefined stands for all. */
+  /** Undefined means all units. */
   #names: Set<string> | undefined = new Set()
 
-  /** @param names undefined for news after which everything may be different */
+  /** @param names undefined if any unit may have changed */
   add(names: Iterable<string> | undefined): void {
     if (names === undefined) this.#names = undefined
     else if (this.#names !== undefined) for (const name of names) this.#names.add(name)
   }
 
-  /** Whether everything may be different. */
+  /** Whether any unit may have changed. */
   get hasAll(): boolean {
     return this.#names === undefined
   }
@@ -18,7 +18,7 @@ export class ChangedUnits {
     return this.#names === undefined || this.#names.has(name)
   }
 
-  /** A round looks. */
+  /** Empties the set. The agent calls it when it plans a round. */
   clear(): void {
     this.#names = new Set()
   }

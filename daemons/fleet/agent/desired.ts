@@ -3,13 +3,13 @@ import { globalsOf } from '#lib/fleet/placing/able.ts'
 import { Station } from '#lib/fleet/placing/station.ts'
 import type { Job } from '#lib/fleet/registry/job.ts'
 
-/** `Desired` is what a machine has to do with a unit. */
+/** `Desired` holds the state that a unit should have on a machine. */
 export interface Desired {
   job: Job
   state: 'loaded' | 'launched'
 }
 
-/** `DesiredUnits` is what a machine should run, and what it shall leave as it is because nobody can tell. */
+/** `DesiredUnits` lists the units that a machine should run, and those it must leave alone. */
 export interface DesiredUnits {
   units: ReadonlyMap<string, Desired>
   /** Units that cannot be read: neither started nor stopped. */
@@ -24,7 +24,8 @@ export interface AgentView {
 }
 
 /**
- * `desiredUnits` gives what a machine should run: units placed on it, and global ones by the rule that the engine uses as well.
+ * `desiredUnits` returns the units that a machine should run: those placed on it, and the global ones, chosen by the
+ * same rule as in the engine.
  */
 export function desiredUnits({ jobs, broken, machine }: AgentView): DesiredUnits {
   const wanted = [...jobs].filter(({ desired }) => desired !== 'inactive')

@@ -1,13 +1,13 @@
-/** The directory in which systemd finds the units, and what the agent remembers beside it. */
+/** `UnitFiles` manages the directory in which systemd finds the units, and the agent's saved state beside it. */
 export interface UnitFiles {
   /** Texts of the units in the directory, by name. */
   list(): Promise<Map<string, string>>
   write(name: string, text: string): Promise<void>
-  /** A file that is not there is done. */
+  /** Succeeds if the file does not exist. */
   remove(name: string): Promise<void>
-  /** Where systemd is told that it is. */
+  /** Returns the path of a unit's file, as passed to systemd. */
   path(name: string): string
-  /** What `remember` was given last; undefined after a boot. */
+  /** Returns the text last passed to `remember`, or undefined after a boot. */
   recall(): Promise<string | undefined>
   remember(text: string): Promise<void>
 }

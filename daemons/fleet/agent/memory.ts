@@ -6,14 +6,14 @@ import type { Held, Step } from './steps.ts'
 /** States of systemd in which a unit has been started and nobody has stopped it. */
 const RUNNING = new Set(['active', 'activating', 'reloading'])
 
-/** `Remembered` is what was remembered of a unit. */
+/** `Remembered` holds the saved state of a unit. */
 export interface Remembered extends Held {
-  /** It was about to be started, stopped or unloaded: nobody knows whether that was done. */
+  /** Whether the agent was about to start, stop or unload the unit, so that the outcome is unknown. */
   isUnsure: boolean
 }
 
 /**
- * `encodeMemory` gives what the agent holds, as text for the file that outlives it.
+ * `encodeMemory` serializes the agent's units for the state file, which survives a restart of the daemon.
  *
  * @param steps that are about to be done
  */
@@ -22,13 +22,13 @@ export function encodeMemory(held: ReadonlyMap<string, Held>, steps: readonly St
   const unloads = new Set(steps.map(step => (step.type === 'unload' ? step.name : '')))
   const remembered = [...held.values()].map((entry): Remembered => {
     const { name } = entry
-    // Of a unit that is let go of, be it only to be loaded anew, the link may be gone.
+    // An unload may have removed the unit's link, even if the unit was to be loaded again.
     return { ...entry, hash: unloads.has(name) ? '' : entry.hash, isUnsure: begun.has(name) }
   })
   return `${JSON.stringify(remembered)}\n`
 }
 
-/** Reads that text; what is not readable is as forgotten. */
+/** `decodeMemory` parses the state file and drops unreadable entries. */
 export function decodeMemory(text: string | undefined): Map<string, Remembered> {
   const held = new Map<string, Remembered>()
   let entries: unknown
@@ -43,8 +43,8 @@ export function decodeMemory(text: string | undefined): Map<string, Remembered> 
 }
 
 /**
- * `adopt` gives what an agent holds that begins on a machine where another one has ended: the files in the directory, with what
- * was remembered of them. Of those nobody remembers for sure, systemd tells whether they run.
+ * `adopt` returns the units that an agent takes over from an earlier one: the files in the directory, with their saved
+ * state. Where that state is missing or unsure, systemd's status decides whether the unit runs.
  */
 export function adopt(
   files: ReadonlyMap<string, string>,
@@ -56,8 +56,8 @@ export function adopt(
     const known = remembered.get(name)
     const status = statuses.get(name)
     const found = heldFromText(name, text, status)
-    // A file that systemd was not told of is to be loaded. Another text than was remembered, too: nobody knows whether
-    // systemd has read it, and runs it.
+    // A file that systemd does not know must be loaded. So must a text that differs from the saved hash, because
+    // systemd may not have read or started it.
     const isLoaded = status?.load !== 'not-found' && (known === undefined || known.hash === found.hash)
     const state = known === undefined || known.isUnsure ? found.state : known.state
     held.set(name, { ...found, state, restart: known?.restart ?? '', hash: isLoaded ? found.hash : '' })
@@ -73,7 +73,7 @@ function heldFromText(name: string, text: string, status: UnitStatus | undefined
     return { name, hash: hashText(text), state, hasInstall: hasInstall(options), isGlobal, restart: '' }
   } catch (error) {
     if (!(error instanceof UnitSyntaxError)) throw error
-    // Half written by nobody of ours: it is to be replaced or taken away.
+    // Another program left this file half written. The agent will replace or remove it.
     return { name, hash: '', state, hasInstall: false, isGlobal: false, restart: '' }
   }
 }

@@ -10,7 +10,7 @@ import { Wakeup } from '../wakeup.ts'
 import type { Held } from './steps.ts'
 import type { Troubles } from './troubles.ts'
 
-/** `ReporterOptions` is what a reporter needs. */
+/** `ReporterOptions` holds the dependencies of a reporter. */
 export interface ReporterOptions {
   registry: Registry
   systemd: UnitManager
@@ -19,26 +19,26 @@ export interface ReporterOptions {
   machineId: string
   ttlMs: number
   held: () => ReadonlyMap<string, Held>
-  /** Whether a unit is placed here: of one that is not, others may say by now that they have launched it. */
+  /** Whether a unit is placed here. If not, another machine may have written its heartbeat by now. */
   isPlaced: (name: string) => boolean
-  /** Units of which the registry says that this machine has launched them. */
+  /** Returns the units whose heartbeat in the registry names this machine. */
   heartbeats: () => string[]
   troubles: () => Troubles
-  /** Whether the store answers, and all that is asked for here is known; while that is not so, nothing is tried. */
+  /** Whether the store answers and the other callbacks have current data. Until then the reporter waits. */
   isOnline: () => boolean
   /**
-   * By what the leader keeps alive what this machine says; undefined while the machine has to do it. When it is another
-   * one, what was said before is lost (see #lib/fleet/registry/keeping.ts).
+   * Returns the ID under which the leader keeps this machine's states alive, or undefined while the machine must renew
+   * them itself. A new ID means that the earlier states are lost (see #lib/fleet/registry/keeping.ts).
    */
   keeping: () => string | undefined
 }
 
-/** systemd tells when something changed; it is asked as well, in case it did not. */
+/** The interval for polling systemd, in case it did not signal a change. */
 const ASK_MS = 5_000
-/** Changes that come together are told together. */
+/** Changes that come together are published together. */
 const GATHER_MS = 100
 const RETRY_MS = 1_000
-/** Of a reason that is told with a state. */
+/** The maximum length of the reason published with a state. */
 const REASON_CHARS_MAX = 400
 /** Writes that are under way at once. */
 const WRITES_MAX = 32
@@ -47,59 +47,59 @@ const WRITES_MAX = 32
  * life").
  */
 const LONG_TTL_MS = 10_000
-/** What is kept is not renewed, and so not seen to be gone when somebody has deleted it: it is looked for so often. */
+/** The interval for checking that kept states still exist. They are not renewed, so a deletion goes unnoticed. */
 const LOOK_MS = 60 * 60_000
 
-/** `renewalMs` says how long after a write the key is given new time: 0.8 of its life, or half of a short one. */
+/** `renewalMs` returns the time from a write to its renewal: 0.8 of the TTL, or half of a short one. */
 export function renewalMs(ttlMs: number): number {
   return ttlMs > LONG_TTL_MS ? ttlMs * 0.8 : ttlMs / 2
 }
 
 /**
- * `Published` is what was published of a unit, or may have been: it is noted before it is written, as a write whose answer is
- * lost may have been done all the same.
+ * `Published` records the state of a unit that was, or may have been, published. The reporter records it before the
+ * write, because a write may succeed even though its response is lost.
  */
 interface Published {
   readonly name: string
   readonly value: string
   /** Whether all of it was written. */
   isWhole: boolean
-  /** Whether the place of old may have it, too. */
+  /** Whether the legacy key may hold the state too. */
   hasLegacy: boolean
   hasHeartbeat: boolean
   renewAt: number
-  /** By what it was kept when it was written. */
+  /** The result of `ReporterOptions.keeping` at the time of the write. */
   keeping: string | undefined
 }
 
-/** `Life` says how long something that is written now lives. */
+/** `Life` holds the TTL and the renewal time for a write. */
 interface Life {
   seconds: number
   renewAt: number
   keeping: string | undefined
 }
 
-/** Publishes what systemd has of the units that the agent holds: each change at once, and else only new life. */
+/** `Reporter` publishes systemd's states of the agent's units. It writes changes at once, and else renews TTLs. */
 export class Reporter {
   readonly #options: ReporterOptions
   readonly #wakeup = new Wakeup()
   readonly #published = new Map<string, Published>()
-  /** When the registry was last asked what it has of this machine. */
+  /** When the reporter last read this machine's states from the registry. */
   #askedAt = Number.NEGATIVE_INFINITY
 
   constructor(options: ReporterOptions) {
     this.#options = options
   }
 
-  /** Units have changed, or the store has lost what was published. */
+  /** Requests a report, because units have changed or the store has lost the published states. */
   wake(): void {
     this.#wakeup.request()
   }
 
   /**
-   * Takes what was published for unsure.
+   * Marks the published states as uncertain.
    *
-   * @param isLost whether the sign of life of this machine had ended, and others may have taken away what it has said
+   * @param isLost whether this machine's sign of life had expired, so that others may have deleted its states
    */
   forget(isLost: boolean): void {
     this.#askedAt = Number.NEGATIVE_INFINITY
@@ -130,13 +130,14 @@ export class Reporter {
   /** Publishes what is new and renews what is due. Rejects when a write failed; the others are done. */
   async report(): Promise<void> {
     const { clock } = this.#options
-    // The agent goes on while systemd is asked. What it did since then is not in the answer: it is told the next time.
+    // The agent keeps working during the call to systemd. The next report covers those later changes.
     const held = new Map(this.#options.held())
     const states = await this.#states(held)
     const now = clock.now()
     if (now - this.#askedAt >= LOOK_MS && this.#options.isOnline()) await this.#recall(now)
     const keeping = this.#options.keeping()
-    // What is kept is not renewed: a machine that did not know yet that it lost the unit may have written over it.
+    // Kept heartbeats are not renewed, so check them: a machine that did not know yet that it had lost the unit may
+    // have overwritten one.
     const said = keeping === undefined ? undefined : new Set(this.#options.heartbeats())
     const work: (() => Promise<void>)[] = []
     for (const published of this.#published.values()) {
@@ -157,8 +158,8 @@ export class Reporter {
   }
 
   /**
-   * Reads what the registry has of this machine. What is kept does not end with the daemon that said it: the next one
-   * takes back what is not so any more, and says again what is missing.
+   * Reads this machine's states from the registry. Kept states outlive the daemon that wrote them, so the next daemon
+   * deletes the outdated ones and rewrites the missing ones.
    */
   async #recall(now: number): Promise<void> {
     const { registry, machineId } = this.#options
@@ -195,7 +196,7 @@ export class Reporter {
         states.set(name, { name, machineId, hash, load, active, sub, restart, agentState, reason })
       }
     }
-    // What could not be loaded or started has failed, though systemd does not know it: it is not to be waited for.
+    // A unit that could not be loaded or started counts as failed, unknown to systemd, so that clients stop waiting.
     for (const { name, hash, message } of this.#options.troubles().entries()) {
       const reason = message.slice(0, REASON_CHARS_MAX)
       const failure = { active: 'failed', sub: 'failed', agentState: '', reason } as const
@@ -203,15 +204,15 @@ export class Reporter {
       if (state === undefined)
         states.set(name, { name, machineId, hash, load: 'error', restart: '', ...failure })
       else if (state.active === 'inactive') states.set(name, { ...state, ...failure })
-      // What runs goes on, and has not done what was asked of it.
+      // A running unit keeps its state. The reason shows that the requested step failed.
       else states.set(name, { ...state, reason })
     }
     return states
   }
 
   /**
-   * Whether the agent says of a unit that it has launched it, and the state to go with that is from after it. Global units
-   * have no one machine to say so.
+   * Whether a unit needs a heartbeat: the agent has launched it, and its state dates from after the launch. Global
+   * units have none, because they have no single machine.
    */
   #beats({ name, agentState }: UnitState): boolean {
     const held = this.#options.held().get(name)
@@ -242,12 +243,12 @@ export class Reporter {
     const { registry, machineId } = this.#options
     const { name, value, keeping } = published
     const life = this.#life()
-    // Before it is written: it may be told meanwhile that the store has lost it.
+    // Set before the write, because `forget` may report meanwhile that the store has lost the state.
     published.renewAt = life.renewAt
     published.keeping = life.keeping
     try {
       const isAlone = life.keeping !== undefined
-      // What was kept has no second place that could be renewed.
+      // A kept state has no legacy key to renew.
       const isThere =
         (isAlone || keeping === undefined) &&
         (await registry.prolong(registry.keys.state(name, machineId), value, life.seconds))
@@ -267,7 +268,7 @@ export class Reporter {
     else await registry.setKeptState(state)
   }
 
-  /** The agent may let go of the unit meanwhile: what counts is what was written. */
+  /** Updates a unit's heartbeat. `hasHeartbeat` tracks the writes, since the agent may drop the unit meanwhile. */
   async #heartbeat(published: Published, state: UnitState, life: Life): Promise<void> {
     const { registry, machineId } = this.#options
     const { name } = published
@@ -282,7 +283,7 @@ export class Reporter {
     await registry.setHeartbeat(name, machineId, life.seconds)
   }
 
-  /** Of what is written now. */
+  /** Returns the TTL and the renewal time for a write made now. */
   #life(): Life {
     const { clock, ttlMs } = this.#options
     const keeping = this.#options.keeping()
@@ -298,7 +299,7 @@ export class Reporter {
   }
 }
 
-/** `foundOf` gives what an earlier daemon has left: it is written anew as a whole, or taken back. */
+/** `foundOf` returns the record for a state left by an earlier daemon. That state is rewritten or deleted. */
 function foundOf(name: string, value: string | undefined): Published {
   const rest = { isWhole: false, hasHeartbeat: false, renewAt: 0, keeping: undefined }
   return { name, value: value ?? '', hasLegacy: value !== undefined, ...rest }
@@ -308,7 +309,7 @@ function seconds(ms: number): number {
   return Math.max(1, Math.round(ms / 1000))
 }
 
-/** Does all of it, a few at a time; rejects at the end with the first failure. */
+/** `allOf` runs all tasks, a few at a time, and then rejects with the first failure, if any. */
 async function allOf(work: readonly (() => Promise<void>)[]): Promise<void> {
   let next = 0
   const failures: unknown[] = []

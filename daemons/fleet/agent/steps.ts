@@ -2,10 +2,10 @@ import type { Job } from '#lib/fleet/registry/job.ts'
 import { hasInstall } from '#lib/fleet/unit/file.ts'
 import type { Desired, DesiredUnits } from './desired.ts'
 
-/** `Held` is what the agent has done with a unit. */
+/** `Held` records a unit that the agent has loaded or launched. */
 export interface Held {
   name: string
-  /** Of the text that systemd was given. */
+  /** The hash of the text that systemd was given. */
   hash: string
   state: 'loaded' | 'launched'
   hasInstall: boolean
@@ -26,8 +26,8 @@ export type Step =
   | { type: 'restart'; name: string; restart: string }
 
 /**
- * `stepsTo` gives what leads from what a machine holds to what it should: a pure function. Nothing is in the result for units
- * that are as they should be, so that a unit which systemd sees fail is not touched.
+ * `stepsTo` is a pure function that returns the steps from the held units to the desired ones. A unit that is already
+ * held as desired gets no step, so the agent leaves it alone when it fails in systemd.
  */
 export function stepsTo(desired: DesiredUnits, held: ReadonlyMap<string, Held>, machineId: string): Step[] {
   const unloads: Step[] = []
@@ -41,7 +41,7 @@ export function stepsTo(desired: DesiredUnits, held: ReadonlyMap<string, Held>, 
     const present = held.get(name)
     if (present === undefined) loads.push(loadStep(wanted.job, 'loaded', ''))
     else if (present.hash !== wanted.job.hash) {
-      // An [Install] section has made links elsewhere, which go only by the name they were made for.
+      // An [Install] section has created links elsewhere, which can only be removed by the unit's name.
       if (present.hasInstall) unloads.push({ type: 'unload', name })
       const state = present.hasInstall ? 'loaded' : present.state
       loads.push(loadStep(wanted.job, state, present.restart))
@@ -70,7 +70,7 @@ function runSteps({ job, state }: Desired, present: Held | undefined, machineId:
   return demand === handled ? [] : [{ type: 'restart', name, restart: demand }]
 }
 
-/** The demand that stands for this machine, or the one that it has fulfilled. */
+/** `demandOf` returns the restart demand that applies to this machine, or else the one it has fulfilled. */
 function demandOf({ restart }: Job, machineId: string, handled: string): string {
   if (restart === undefined) return handled
   return restart.machines === undefined || restart.machines.includes(machineId) ? restart.id : handled

@@ -6,15 +6,15 @@ const PAUSE_MS_MAX = 60_000
 
 interface Trouble {
   message: string
-  /** Of the text with which it failed. */
+  /** The hash of the text that failed. */
   hash: string
-  /** To restart, that stood then; `''` for none. */
+  /** The restart demand at the time of the failure; `''` for none. */
   demand: string
   attempts: number
   retryAt: number
 }
 
-/** Units with which something failed, and when it may be tried again. */
+/** `Troubles` tracks the units for which a step failed, and when each may be retried. */
 export class Troubles {
   readonly #clock: Clock
   readonly #byName = new Map<string, Trouble>()
@@ -23,17 +23,17 @@ export class Troubles {
     this.#clock = clock
   }
 
-  /** What was said last of a unit. */
+  /** Returns the last error message of a unit. */
   message(name: string): string | undefined {
     return this.#byName.get(name)?.message
   }
 
-  /** Each unit with the hash of the text that failed, and what was said. */
+  /** Returns each unit with the hash of the text that failed, and the error message. */
   entries(): { name: string; hash: string; message: string }[] {
     return [...this.#byName].map(([name, { hash, message }]) => ({ name, hash, message }))
   }
 
-  /** Another text, or another demand to restart, begins anew: it has not failed yet. */
+  /** Records a failure. A new text or a new restart demand resets the backoff. */
   add(name: string, message: string, hash: string, demand = ''): void {
     const known = this.#byName.get(name)
     const attempts = (known?.hash === hash && known.demand === demand ? known.attempts : 0) + 1

@@ -5,14 +5,14 @@ import { headerBlock } from '#lib/http/header.ts'
 /** A whole answer. */
 export interface Answer {
   status: number
-  /** Of Content-Type; undefined for none. */
+  /** The Content-Type; undefined for none. */
   type: string | undefined
   body: string
-  /** After how many seconds the same question may get another answer; undefined when nobody knows. */
+  /** Seconds after which a retry may succeed; undefined if unknown. */
   retrySeconds?: number | undefined
 }
 
-/** A refusal that the client is told of, with its HTTP status. */
+/** `ApiRefusal` is an error that is sent to the client, with its HTTP status. */
 export class ApiRefusal extends Error {
   readonly status: number
   readonly retrySeconds: number | undefined
@@ -25,7 +25,7 @@ export class ApiRefusal extends Error {
   }
 }
 
-/** Of a refusal that will pass by itself: the store answers, but is late. */
+/** The Retry-After of a temporary refusal, when the store is reachable but slow. */
 export const SOON_SECONDS = 1
 
 const JSON_TYPE = 'application/json'
@@ -45,7 +45,7 @@ export function json(status: number, value: unknown): Answer {
 
 /** `{"error":{"code":404,"message":"…"}}` */
 export function refusal(status: number, message = '', retrySeconds?: number): Answer {
-  // Unlike other fields, the message is there even when it says nothing.
+  // Unlike other fields, the message is included even when it is empty.
   return {
     status,
     type: JSON_TYPE,

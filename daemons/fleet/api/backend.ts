@@ -2,31 +2,31 @@ import type { TargetState, UnitOption } from '#lib/fleet/model.ts'
 import type { NewUnit } from '#lib/fleet/registry/registry.ts'
 import type { EventBody, MachineBody, UnitBody, UnitStateBody, WhyBody } from '#lib/fleet/shapes.ts'
 
-/** So many entries of a listing, from one on. */
+/** `Part` selects a range of entries in a listing. */
 export interface Part {
   from: number
   count: number
 }
 
-/** `Trouble` is what is in the way of an answer. */
+/** `Trouble` says why the API cannot answer. */
 export interface Trouble {
-  /** In a sentence without an end; `''` when nobody knows. */
+  /** A sentence without a full stop; `''` if the cause is unknown. */
   why: string
-  /** It may pass by itself: what is waited for is late. */
+  /** Whether the store is only slow, so that the trouble may pass. */
   isLate: boolean
 }
 
-/** `Backend` is what the HTTP API needs of the daemon behind it. Any failure of the store rejects, and becomes a 500. */
+/** `Backend` connects the HTTP API to the daemon. Any failure of the store rejects, and becomes a 500. */
 export interface Backend {
   /** ID of the machine it runs on. */
   readonly machineId: string
   /** Why nothing can be answered now, such as no cluster store; undefined when all is well. */
   unavailable(): Trouble | undefined
-  /** Part of all units by name. Of a global one the current state is inactive. */
+  /** Returns a range of the units, sorted by name. The current state of a global unit is inactive. */
   listUnits(part: Part): Promise<UnitBody[]>
-  /** One unit; of a global one without a current state. */
+  /** Returns one unit. A global unit has no current state. */
   getUnit(name: string): Promise<UnitBody | undefined>
-  /** Creates a unit or replaces its text, and sets what it is wanted to be. The input has been validated. */
+  /** Creates a unit or replaces its text, and sets its desired state. The input has been validated. */
   putUnit(name: string, options: readonly UnitOption[], desired: TargetState): Promise<void>
   /** As `putUnit`, for several that do not need one another. */
   putUnits(units: readonly NewUnit[]): Promise<void>
@@ -34,35 +34,35 @@ export interface Backend {
   setDesired(name: string, desired: TargetState): Promise<boolean>
   /** False when there was none. */
   destroyUnit(name: string): Promise<boolean>
-  /** By name, then machine. */
+  /** Returns all states, sorted by unit name and then by machine. */
   listStates(): Promise<readonly UnitStateBody[]>
-  /** Those of one unit, by machine. */
+  /** Returns the states of one unit, sorted by machine. */
   statesOf(name: string): Promise<UnitStateBody[]>
-  /** By ID. */
+  /** Returns the machines, sorted by ID. */
   listMachines(): Promise<MachineBody[]>
-  /** Sets or, with undefined, takes away an entry of a machine's metadata. */
+  /** Sets an entry of a machine's metadata; undefined removes it. */
   setMetadata(machineId: string, key: string, value: string | undefined): Promise<void>
   /**
-   * Has a launched unit restarted where it runs.
+   * Requests a restart of a launched unit where it runs.
    *
-   * @param machines only there; all when undefined
-   * @returns the ID by which unit states tell that it has been done; undefined when a machine of it cannot
+   * @param machines the machines to restart it on; all when undefined
+   * @returns the ID that unit states carry after the restart; undefined if one of its machines cannot restart units
    */
   restart(name: string, machines: readonly string[] | undefined): Promise<string | undefined>
   /** Undefined when there is no such unit. */
   why(name: string): Promise<WhyBody | undefined>
-  /** Tells of changes from now on until the returned function is called. */
+  /** Calls the listener for each change until the returned function is called. */
   onEvent(listener: (event: EventBody) => void): () => void
   /**
-   * Where the API of a machine answers other machines; `''` when it listens on no TCP port or is one of the original, which
-   * does not tell; undefined for an unknown machine.
+   * Returns the URL at which other machines reach a machine's API, or undefined for an unknown machine. Returns `''` if
+   * the machine listens on no TCP port, or runs the original daemon, which publishes no URL.
    */
   apiOf(machineId: string): Promise<string | undefined>
-  /** The text of Prometheus. */
+  /** Returns the metrics in the Prometheus text format. */
   metrics(): string
 }
 
-/** `LocalUnits` is what the API tells of units on its own machine, by systemd's own words. */
+/** `LocalUnits` provides systemd's own output about the units on this machine. */
 export interface LocalUnits {
   /** As `systemctl status -l NAME`. */
   status(name: string, signal: AbortSignal): Promise<{ output: string; status: number }>

@@ -17,13 +17,13 @@ export interface MetadataChange {
 }
 
 const OPTIONS_MAX = 4096
-/** Units of one request that are read or written together. */
+/** The maximum number of units in one bulk request. */
 const BULK_MAX = 1024
 const CHANGES_MAX = 1024
 const METADATA_PATH = /^\/([^/]+)\/metadata\/([A-Za-z0-9_.-]+)$/
 
 /**
- * One Content-Type, and that of JSON.
+ * `checkContentType` requires exactly one Content-Type, which must be JSON.
  *
  * @throws ApiRefusal
  */

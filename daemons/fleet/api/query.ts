@@ -23,7 +23,7 @@ export class Query {
     return this.all(key)[0] ?? ''
   }
 
-  /** A whole number within bounds, or what stands for none. */
+  /** Returns a whole number from 0 to `max`, or `otherwise` if the parameter is missing or empty. */
   number(key: string, otherwise: number, max: number): number {
     const text = this.first(key)
     if (text === '') return otherwise

@@ -1,6 +1,6 @@
 import { ApiRefusal } from './answer.ts'
 
-/** `Route` is what a request is about. */
+/** `Route` identifies the operation that a request asks for. */
 export type Route =
   | { kind: 'discovery' | 'units' | 'states' | 'machines' | 'patch' | 'events' | 'metrics' }
   | { kind: 'getBulk' | 'putBulk' }

@@ -31,9 +31,9 @@ export interface ApiRequest {
 const NO_UNIT = 'unit does not exist'
 
 /**
- * Answers what is answered at once; what goes on (events, journals) is the server's.
+ * `answer` handles the requests that have a single response. The server handles streams (events, journals).
  *
- * @throws ApiRefusal what the client is told; anything else is a failure of the store
+ * @throws ApiRefusal for the client; any other error is a failure of the store
  */
 export async function answer(
   route: Route,
@@ -77,7 +77,7 @@ export async function answer(
   }
 }
 
-/** A bad token is told before anything is read. */
+/** `page` rejects a bad token before it reads anything. */
 async function page(
   key: string,
   query: Query,
@@ -107,7 +107,7 @@ async function states(query: Query, backend: Backend): Promise<readonly UnitStat
   return machineId === '' ? all : all.filter(item => item.machineID === machineId)
 }
 
-/** Clients of the original fall over a 404 here, so that what nobody runs has a state without contents. */
+/** `state` returns an empty state for a unit that runs nowhere, because the original's clients fail on a 404. */
 async function state(name: string, backend: Backend): Promise<UnitStateBody> {
   const [first] = await backend.statesOf(name)
   return first ?? { name }
@@ -127,7 +127,7 @@ async function put(urlName: string, request: ApiRequest, backend: Backend): Prom
   return bare(isNew ? 201 : 204)
 }
 
-/** All are checked before the first is written. */
+/** `putBulk` checks all units before it writes the first. */
 async function putBulk(request: ApiRequest, backend: Backend): Promise<Answer> {
   checkContentType(request.contentTypes)
   const created: NewUnit[] = []

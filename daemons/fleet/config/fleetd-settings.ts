@@ -3,7 +3,7 @@ import { parseSeconds, parseSpan } from '#lib/fleet/span.ts'
 import { integerOfWord, truthOfWord } from '#lib/text/scalar.ts'
 import { readLines } from './lines.ts'
 
-/** `Settings` is how fleetd is run (docs/fleet.md, "Settings"). */
+/** `Settings` holds fleetd's configuration (docs/fleet.md, "Settings"). */
 export interface Settings {
   /** Above 0, more is logged. */
   verbosity: number
@@ -16,7 +16,7 @@ export interface Settings {
   etcdKeyPrefix: string
   etcdRequestTimeoutMs: number
   engineIntervalMs: number
-  /** `''`: found out. */
+  /** `''` means that the address is detected. */
   publicIp: string
   metadata: Readonly<Record<string, string>>
   agentTtlMs: number
@@ -24,11 +24,11 @@ export interface Settings {
   systemdUser: boolean
   tokenLimit: number
   disableEngine: boolean
-  /** Ours: units moved at a time only to even out the load; 0 for never. */
+  /** Our addition: the most units to move at a time only to even out the load; 0 for never. */
   rebalanceMax: number
 }
 
-/** Settings with what was wrong or is not read any more. */
+/** `ReadSettings` holds the settings, and warnings about wrong or obsolete ones. */
 export interface ReadSettings {
   settings: Settings
   warnings: string[]
@@ -54,7 +54,7 @@ const DEFAULTS: Readonly<Record<string, string>> = {
   disable_engine: 'false',
   rebalance: '0',
 }
-/** Keys of the original that change nothing here, each with what to know. */
+/** The original's keys that have no effect here, each with the reason. */
 const IGNORED: Readonly<Record<string, string>> = {
   enable_grpc: 'machines of the fleet speak only through etcd',
   disable_watches: 'changes are always followed by an indexed watch',
@@ -173,7 +173,7 @@ class Reader {
     return ms
   }
 
-  /** systemd is told where it is. */
+  /** Requires an absolute path, because the path is passed to systemd. */
   #directory(key: string): string {
     const path = this.#values[key]!.replace(/\/+$/, '')
     if (!path.startsWith('/'))
@@ -195,12 +195,12 @@ class Reader {
   }
 }
 
-/** `k=v,k=v`; what is no pair is dropped, and the last of a key counts, as in the original. */
+/** `readMetadata` parses `k=v,k=v`. As in the original, it drops malformed pairs, and a key's last value wins. */
 function readMetadata(text: string): Record<string, string> {
   return Object.fromEntries(pairsOf(text).filter(pair => pair !== undefined))
 }
 
-/** `metadataWarnings` gives what of the metadata nobody will find on the machine. */
+/** `metadataWarnings` returns a warning for each entry that `readMetadata` drops. */
 function metadataWarnings(text: string): string[] {
   const pairs = pairsOf(text)
   return text.split(',').flatMap((word, at) => {

@@ -1,6 +1,6 @@
 import { UserError } from '#lib/errors.ts'
 
-/** One setting as it stands in the file. */
+/** One setting as written in the file. */
 export interface Line {
   /** From 1. */
   number: number
@@ -10,7 +10,7 @@ export interface Line {
   section: string
 }
 
-/** Quotes round a value, those that text programs put in their place among them, and a comment after them. */
+/** Matches a value in straight or typographic quotes, and a comment after it. */
 const QUOTED = /^(?:"([^"]*)"|'([^']*)'|[“„]([^”“]*)[”“]|[‘‚]([^’‘]*)[’‘])\s*(?:[#;].*)?$/
 const COMMENT = /\s[#;].*$/
 

@@ -26,41 +26,40 @@ export interface EngineOptions {
   machineId: string
   /** Whether this machine is a member of the cluster now; of two with one ID, one is. */
   isMember: () => boolean
-  /** Life of a sign of life. */
+  /** The TTL of a sign of life. */
   agentTtlMs: number
   /** The lease lives five times as long. */
   intervalMs: number
-  /** How long machines that live need to say so, should the store have been away until now. */
+  /** The time that live machines need to report after an outage of the store. */
   patienceMs: () => number
   /** Units moved at a time only to even out the load; 0 for never. */
   rebalanceMax: number
 }
 
-/** Reasons written in one round; the others follow in the next. */
+/** The most problems written in one round; the rest follow in the next. */
 const PROBLEM_WRITES_MAX = 256
-/** Wait for the own writes to come back by the watch. */
+/** The longest wait for the engine's writes to reach the mirror. */
 const ECHO_MS = 2_000
-/** A round without an event, in case a change of time itself decides something. */
+/** The interval between rounds without events, in case time alone changes a decision. */
 const ROUND_MS = 30_000
-/** A follower asks for the lease so often, should the watch of it have missed its end. */
+/** A follower polls the lease at this interval, in case the watch missed its expiry. */
 const FOLLOW_MS = 60_000
 const RETRY_MS = 1_000
 /** Changes that come together are decided together. */
 const GATHER_MS = 50
-/** Units that are placed between two looks at whether this engine still leads. */
+/** The most units placed between two checks that this engine still leads. */
 const TOGETHER_MAX = 200
-/** What is kept outlives its keeper by so many lives of the lease, so that the next leader has time to go on with it. */
+/** Kept states outlive their keeper by this many lease TTLs, so that the next leader can take over. */
 const KEPT_LEASES = 3
-/** Lives of a sign of life in which no daemon was seen that does not understand that states are kept. */
+/** The leader keeps states once all daemons have supported that for this many agent TTLs. */
 const CALM_LIVES = 2
 
 /**
- * Places units while this machine holds the lease. Only the leader looks at all machines; the others watch the one key
- * of the lease and sleep.
+ * `Engine` places units while this machine holds the lease. Only the leader watches all machines; the others watch the
+ * lease key and sleep.
  *
- * A machine is taken for lost when its key goes while the leader looks on. Only in the beginning of a leadership, as after
- * an outage of the store, which lets all keys end, machines are given time to come back: until then nothing is taken from
- * them.
+ * A machine counts as lost when the leader sees its key disappear. Only a new leader gives missing machines time to
+ * return, and leaves their units in place until then, because an outage of the store lets all keys expire.
  */
 export class Engine {
   readonly #options: EngineOptions
@@ -83,12 +82,12 @@ export class Engine {
     return this.#lease.isHeld
   }
 
-  /** Has it look again: this machine has become a member. */
+  /** Wakes the engine when this machine has become a member. */
   wake(): void {
     this.#wakeup.request()
   }
 
-  /** Takes what is known of the lease for old. */
+  /** Reloads the mirror of the lease. */
   reread(): void {
     this.#leaseMirror.reread()
   }
@@ -114,7 +113,7 @@ export class Engine {
     await this.#lease.release().catch((error: unknown) => log.warn(`the lease stays: ${reason(error)}`))
   }
 
-  /** A cluster whose engines are of a newer version is theirs. */
+  /** Returns false if engines of a newer version own the cluster. */
   async #mayRun(): Promise<boolean> {
     const { store, keys } = this.#options.registry
     const answer = await ignore(ErrorCode.keyNotFound, store.get(keys.engineVersion))
@@ -147,7 +146,7 @@ export class Engine {
   }
 }
 
-/** One time of leadership, from the lease's coming to its going. */
+/** `LeaderSession` runs from acquiring the lease to losing it. */
 class LeaderSession {
   readonly #options: EngineOptions
   readonly #lease: LeaderLease
@@ -157,7 +156,7 @@ class LeaderSession {
   readonly #keeper: Keeper
   readonly #leftovers: Leftovers
   readonly #wakeup = new Wakeup()
-  /** Until then, machines that are not there are waited for. */
+  /** The leader waits for missing machines until this time. */
   readonly #patientUntil: number
   #isOver = false
 
@@ -206,14 +205,14 @@ class LeaderSession {
     this.#wakeup.request()
   }
 
-  /** Keeps the lease, apart from the rounds, which may take long. */
+  /** Renews the lease in its own loop, since rounds may take long. */
   async #renew(signal: AbortSignal): Promise<void> {
     const { clock, log, intervalMs } = this.#options
     while (!signal.aborted && !this.#isOver) {
       await clock.sleep((5 * intervalMs) / 3, signal)
       if (signal.aborted) return
       try {
-        // One that was gone and could be had again begins another leadership: much may have happened in between.
+        // A lost lease ends the session even if it is free again: much may have happened in between.
         if (!(await this.#lease.confirm())) this.#isOver = true
       } catch (error) {
         log.debug(`the lease was not renewed: ${reason(error)}`)
@@ -223,7 +222,7 @@ class LeaderSession {
     this.#wakeup.request()
   }
 
-  /** One look at the cluster, and what follows from it. Gives the time until the next one. */
+  /** Makes one plan and carries it out. Returns the time until the next round. */
   async #round(): Promise<number> {
     const { jobs, log, metrics } = this.#options
     if (!this.#machines.isFresh || !jobs.isFresh) return RETRY_MS
@@ -245,9 +244,8 @@ class LeaderSession {
   }
 
   /**
-   * The machines to plan with. In the beginning of a session, those that units are placed on and that are not there are
-   * waited for until they had the time to say that they live, also when they were seen before: after an outage of the
-   * store, the first thing that it does is to let the old signs end.
+   * Returns the machines to plan with. Early in a session, missing machines that have units get time to report, even if
+   * they were seen before: after an outage, the store first expires the old signs of life.
    */
   #present(): { machines: Machine[]; awaited: Set<string>; waitMs: number } {
     const { clock, jobs } = this.#options
@@ -268,8 +266,8 @@ class LeaderSession {
   }
 
   /**
-   * A machine that was suspended as a whole goes on as the leader it was, and sees that all others went away: so before
-   * anything is taken from a lost machine, the store is asked who leads.
+   * Asks the store whether this machine still leads, before units are taken from a lost machine. A leader that was
+   * suspended resumes as if it still led, and sees all other machines as gone.
    */
   async #confirm(): Promise<boolean> {
     const isLeader = await this.#lease.confirm()
@@ -282,7 +280,7 @@ class LeaderSession {
       const failure = failureOf(decision, board)
       if (failure !== undefined) this.#options.metrics.failed(failure)
     }
-    // What goes away goes first, so that a unit is never placed twice.
+    // Unschedule first, so that a unit is never placed twice.
     const away = decisions.filter(decision => decision.type === 'unschedule')
     let index = 0
     await inParallel(away, async ({ unit, machine, reason }) => {
@@ -312,7 +310,7 @@ class LeaderSession {
     if (index > 0) await this.#options.jobs.mirror.reached(index, ECHO_MS)
   }
 
-  /** Writes what is decided for so many units, as long as this engine leads. */
+  /** Writes the decisions for `units` units, if this engine still leads. */
   async #write(
     units: number,
     task: 'attemptscheduleunit' | 'unscheduleunit',
@@ -329,7 +327,7 @@ class LeaderSession {
     }
   }
 
-  /** Takes away what was written of units that were destroyed in that moment: they may come again. */
+  /** Deletes keys written for a unit just as it was destroyed, since it may be created again. */
   async #clear(): Promise<void> {
     const { jobs, registry } = this.#options
     const { tree } = jobs.mirror
@@ -343,7 +341,7 @@ class LeaderSession {
     })
   }
 
-  /** Writes reasons that changed, so that every daemon can tell them. */
+  /** Writes the problems that changed, so that every daemon can report them. */
   async #tellProblems({ problems }: Plan): Promise<void> {
     const { jobs, registry } = this.#options
     const changed: [unit: ScheduleUnit, problem: string][] = []
@@ -370,7 +368,7 @@ function directoryOf(key: string): string {
   return key.slice(0, key.lastIndexOf('/'))
 }
 
-/** `failureOf` gives what of a decision counts as a failure: a machine that has gone, or that cannot have its unit any more. */
+/** `failureOf` returns the failure behind a decision: the machine is gone, or can no longer run the unit. */
 function failureOf(decision: Decision, board: Board): 'machine_away' | 'run' | undefined {
   if (decision.type === 'schedule') return undefined
   if (board.station(decision.machine) === undefined) return 'machine_away'

@@ -8,41 +8,41 @@ import type { Log } from '../log.ts'
 import { type Mirror, reason } from '../registry/mirror.ts'
 import { Wakeup } from '../wakeup.ts'
 
-/** `KeeperOptions` is what keeps states. */
+/** `KeeperOptions` holds the dependencies and timings of a keeper. */
 export interface KeeperOptions {
   registry: Registry
   clock: Clock
   log: Log
-  /** Of `machines/`. */
+  /** The mirror of `machines/`. */
   machines: Mirror
-  /** Of `lease/`. */
+  /** The mirror of `lease/`. */
   leases: Mirror
   /** Asks the store whether this machine leads. */
   confirm: () => Promise<boolean>
-  /** What is kept ends so long after nobody keeps it any more. */
+  /** Kept states expire this long after the last renewal. */
   lifeMs: number
-  /** All daemons must have understood it for so long: one of the original that is restarted comes back. */
+  /** How long all daemons must have supported kept states. A missing original daemon may only be restarting. */
   calmMs: number
 }
 
-/** Part of its life after which the directory of the states is given a new one. */
+/** The fraction of its TTL after which the states directory is renewed. */
 const KEEP_PART = 1 / 3
-/** The key ends after the directory, so that who says its states anew finds no old directory that is about to end. */
+/** The key expires after the directory, so that no machine rewrites its states into an expiring directory. */
 const KEY_SECONDS_MORE = 2
 const RETRY_MS = 1_000
 
 /**
- * Keeps alive what machines say of their units, as long as this machine leads and every daemon understands it; see
- * #lib/fleet/registry/keeping.ts.
+ * `Keeper` keeps the unit states of all machines alive, as long as this machine leads and every daemon supports that.
+ * See #lib/fleet/registry/keeping.ts.
  */
 export class Keeper {
   readonly #options: KeeperOptions
   readonly #wakeup = new Wakeup()
-  /** Since when every daemon understands it; undefined while one does not. */
+  /** The time since which every daemon supports kept states; undefined while one does not. */
   #calmSince: number | undefined
   #isKeeping = false
   #dueAt = Number.NEGATIVE_INFINITY
-  /** Whether the directory may end by itself. */
+  /** Whether the directory may have a TTL. */
   #isMortal = true
 
   constructor(options: KeeperOptions) {
@@ -50,7 +50,7 @@ export class Keeper {
     options.machines.onChange(() => this.#wakeup.request())
   }
 
-  /** Keeps states until the signal ends it. What is kept then goes on for a while: the next leader goes on with it. */
+  /** Keeps states until the signal aborts. They live on for a while, so that the next leader can take over. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#options
     while (!signal.aborted) {
@@ -68,7 +68,7 @@ export class Keeper {
   async #turn(): Promise<number> {
     const { clock, machines, leases, lifeMs, calmMs } = this.#options
     const now = clock.now()
-    // What is not known to have changed is as it was.
+    // While the mirrors are stale, the keeper assumes that nothing has changed.
     if (machines.isFresh && leases.isFresh) this.#trackCalm(now)
     else if (!this.#isKeeping) return RETRY_MS
     const calmAt = this.#calmSince === undefined ? Number.POSITIVE_INFINITY : this.#calmSince + calmMs
@@ -82,7 +82,7 @@ export class Keeper {
     return Math.min(calmAt - clock.now(), this.#isMortal ? keepMs : lifeMs)
   }
 
-  /** Who leads after another one that kept states goes on with it at once. */
+  /** Updates `#calmSince`. If the previous leader kept states, the new one continues at once. */
   #trackCalm(now: number): void {
     const { machines, leases, calmMs } = this.#options
     const objects = [...machines.tree.groups()].map(id => machines.tree.group(id).get('object'))
@@ -106,12 +106,12 @@ export class Keeper {
     this.#dueAt = dueAt
   }
 
-  /** Gives the directory of the states a new life; the index of its creation tells it from one before it. */
+  /** Renews the states directory. Returns its creation index, which distinguishes it from an earlier one. */
   async #prolongDirectory(seconds: number): Promise<number> {
     const { store, keys } = this.#options.registry
     const prolonged = await ignore(ErrorCode.keyNotFound, store.refresh(keys.states, seconds))
     if (prolonged !== undefined) return prolonged.node.createdIndex
-    // Without an end at first: there are stores that can give a directory no other one than it was made with.
+    // Create it without a TTL: some stores cannot change the TTL that a directory was created with.
     await ignore(ErrorCode.alreadyExists, store.set(keys.states, '', { dir: true, prevExist: false }))
     return (await store.refresh(keys.states, seconds)).node.createdIndex
   }
@@ -126,7 +126,7 @@ export class Keeper {
     this.#dueAt = Number.NEGATIVE_INFINITY
   }
 
-  /** Lets the directory be without an end again, as soon as everything in it has one. */
+  /** Removes the directory's TTL as soon as every state in it expires by itself. */
   async #release(dueAt: number): Promise<void> {
     const { registry, lifeMs } = this.#options
     const { store, keys } = registry

@@ -3,10 +3,10 @@ import { decodeLease, encodeLease, type Lease } from '#lib/fleet/registry/codec.
 import { ignore, type Registry } from '#lib/fleet/registry/registry.ts'
 import type { Clock } from '../clock.ts'
 
-/** The version that engines agree on; a cluster that says more is left to newer engines. */
+/** The version that engines agree on; a cluster with a higher version is left to newer engines. */
 export const ENGINE_VERSION = 1
 
-/** `LeaseStep` is what to do about the lease as it stands. */
+/** `LeaseStep` names the next action on the lease. */
 export type LeaseStep = 'acquire' | 'renew' | 'steal' | 'follow'
 
 /** Decides by who holds the lease: a pure function. An engine of a lower version is not waited for. */
@@ -52,8 +52,8 @@ export class LeaderLease {
   }
 
   /**
-   * Asks the store whether the lease was this machine's all the time; a clock that stood still with the machine cannot
-   * tell.
+   * Asks the store whether this machine has held the lease without a gap. The local clock cannot show that, because it
+   * stops while the machine is suspended.
    *
    * @throws what the store throws
    */
@@ -86,13 +86,13 @@ export class LeaderLease {
     if (step === 'follow') return false
     if (step === 'renew' && node?.node.value === this.#value) return await this.#renew()
     if (step === 'acquire') return await won(store.create(keys.lease, this.#value, { ttlSeconds }))
-    // Of an older engine, or left by one of this machine.
+    // The lease belongs to an older engine, or an earlier engine on this machine left it.
     const prevIndex = node?.node.modifiedIndex ?? 0
     return await won(store.set(keys.lease, this.#value, { ttlSeconds, prevIndex }))
   }
 }
 
-/** False when another was faster. */
+/** `won` returns false if another engine wrote first. */
 async function won(done: Promise<unknown>): Promise<boolean> {
   try {
     await done

@@ -9,38 +9,38 @@ import type { Jobs } from '../registry/jobs.ts'
 import { type Mirror, reason } from '../registry/mirror.ts'
 import { Wakeup } from '../wakeup.ts'
 
-/** `LeftoverOptions` is what takes leftovers away. */
+/** `LeftoverOptions` holds the dependencies of `Leftovers`. */
 export interface LeftoverOptions {
   registry: Registry
   jobs: Jobs
   clock: Clock
   log: Log
-  /** Of `machines/`. */
+  /** The mirror of `machines/`. */
   machines: Mirror
   /** Until then, machines that are not there may come back. */
   patientUntil: number
 }
 
-/** Something that a machine has said, as it was when it was read. */
+/** `Leftover` identifies a key that a machine wrote, with its index at the time of reading. */
 interface Leftover {
   key: string
   machineId: string
   index: number
 }
 
-/** Units of a lost machine are placed anew first. */
+/** The delay before a lost machine's states are deleted, so that its units are placed again first. */
 const STATES_MS = 2_000
-/** That a lost machine has launched a unit is soon written over by the next one; what is left then is left. */
+/** The delay before a lost machine's heartbeats are deleted. The units' next machines soon overwrite them. */
 const HEARTBEATS_MS = 60_000
-/** A write that was under way for long may come after all. */
+/** The cleanup repeats at this interval, because a delayed write may still arrive. */
 const AGAIN_MS = 10 * 60_000
 const RETRY_MS = 5_000
 
 /**
- * Takes away what machines have said that are gone, where it does not end by itself.
+ * `Leftovers` deletes the states and heartbeats of lost machines where they do not expire by themselves.
  *
- * One that comes back in this moment loses nothing: it is first looked what was said, then who is there, and only what
- * is as it was is deleted. Who has come back since then has said everything anew, or will.
+ * A machine that returns during the cleanup loses nothing. The cleanup reads the keys first and the present machines
+ * second, and deletes only unchanged keys. A machine that returned after that has rewritten all its keys, or will.
  */
 export class Leftovers {
   readonly #options: LeftoverOptions
@@ -137,8 +137,8 @@ export class Leftovers {
 }
 
 /**
- * `mayHaveKept` tells whether a machine may have said what is kept, by its entry: another daemon may be in the place of one
- * that did.
+ * `mayHaveKept` checks by a machine's entry whether its daemon may have written kept states. A different daemon may
+ * have replaced the one that wrote them.
  */
 function mayHaveKept(object: string | undefined): boolean {
   return object !== undefined && letsKeepStates(object)

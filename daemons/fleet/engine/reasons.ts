@@ -3,7 +3,7 @@ import type { Board } from '#lib/fleet/placing/board.ts'
 import type { Candidate } from '#lib/fleet/placing/crowd.ts'
 import { sentenceOf } from '#lib/fleet/placing/sentence.ts'
 
-/** Machines looked at for a sentence; in a large cluster the others are alike. */
+/** The most machines examined for an explanation. In a large cluster the others are alike. */
 const MACHINES_EXPLAINED_MAX = 200
 
 /** `explain` says why no machine can run a unit, in one sentence for people. */
@@ -19,7 +19,7 @@ export function explain(
   return sentenceOf(stations.map(station => placingProblem(unit, station) ?? groupProblem(unit, group)))
 }
 
-/** A unit that is asked for and will never be anywhere. */
+/** `missingPeer` describes a unit that `MachineOf` names and that will never be placed. */
 function missingPeer(unit: ScheduleUnit, units: ReadonlyMap<string, ScheduleUnit>): string | undefined {
   for (const name of unit.requirements.peers) {
     const peer = units.get(name)

@@ -6,8 +6,8 @@ import type { Plan } from './schedule.ts'
 const DIFFERENCE_MIN = 2
 
 /**
- * Moves units from the machines with the most to those with the fewest, at most so many: after a machine came back.
- * Units that are tied to others, or say that they stay, are left.
+ * `rebalance` moves at most `movesMax` units from the fullest machines to the emptiest, as after a machine has
+ * returned. It skips units that are tied to others or marked to stay.
  */
 export function rebalance(plan: Plan, units: ReadonlyMap<string, ScheduleUnit>, movesMax: number): void {
   const { board, decisions } = plan

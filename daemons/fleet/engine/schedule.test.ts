@@ -85,7 +85,7 @@ t.test('global units give way to those that are placed', t => {
   const small = machine('a', {}, 1024 ** 3)
   t.same(moves([unit('db', 'MemoryReservation=1G'), heavy], [small]), ['+db a'], 'its memory is free then')
   t.same(moves([unit('u', 'MemoryReservation=1G'), heavy], [small]), [], 'and else is not')
-  // One that asks for a global unit is not placed where that would have to end for it.
+  // A unit that requires a global unit is not placed where it would displace that unit.
   t.same(moves([unit('u', 'MachineOf=g\nConflicts=g'), unit('g', 'Global=true')], [A]), [])
   t.same(
     moves(

@@ -29,7 +29,7 @@ export type Decision =
   | { type: 'unschedule'; unit: string; machine: string; reason: string }
   | { type: 'schedule'; unit: string; machine: string }
 
-/** `Plan` is what to do, in this order, and why units that should run have no machine. */
+/** `Plan` lists the decisions in order, and the reasons why units that should run have no machine. */
 export interface Plan {
   decisions: Decision[]
   /** Unit → one sentence. */
@@ -87,7 +87,7 @@ function reasonToGo(unit: ScheduleUnit, station: Station | undefined): string | 
     : `target Machine(${unit.target}) unable to run unit: it ${problem}`
 }
 
-/** Units whose peers are elsewhere go; those that asked for them follow, hence until nothing changes. */
+/** `dropLonely` unschedules units whose peers are elsewhere. It repeats, since others may depend on those units. */
 function dropLonely({ decisions, board }: Plan, units: Units, names: readonly string[]): void {
   const asking = names.filter(name => units.get(name)!.requirements.peers.length > 0)
   for (let changed = true; changed; ) {
@@ -105,7 +105,7 @@ function dropLonely({ decisions, board }: Plan, units: Units, names: readonly st
   }
 }
 
-/** A unit that is driven away goes where none drives it away again, or stays. */
+/** `replace` moves a replaced unit to a machine where no unit replaces it. Without such a machine it stays. */
 function replace(plan: Plan, units: Units, names: readonly string[]): void {
   for (const name of names) {
     const unit = units.get(name)!
@@ -154,7 +154,7 @@ function placeAll(plan: Plan, units: Units, names: readonly string[]): void {
   }
 }
 
-/** A unit with the units it asks for, and those they ask for, that have no machine yet. Asked ones first. */
+/** `groupOf` returns a unit and its direct and indirect peers that have no machine yet, peers first. */
 function groupOf(unit: ScheduleUnit, units: Units, board: Board): ScheduleUnit[] {
   if (unit.requirements.peers.length === 0) return [unit]
   const group = new Map<string, ScheduleUnit>([[unit.name, unit]])
@@ -169,7 +169,7 @@ function groupOf(unit: ScheduleUnit, units: Units, board: Board): ScheduleUnit[]
   return [...group.values()].reverse()
 }
 
-/** Places all of a group on one machine, or none of it. One on which nobody has to make room for it is preferred. */
+/** `placeGroup` places a whole group on one machine, or none of it. It prefers machines where no unit must yield. */
 function placeGroup(plan: Plan, group: readonly ScheduleUnit[], units: Units): boolean {
   const { board, decisions } = plan
   const candidates = candidatesFor(group, board)
@@ -198,7 +198,7 @@ function candidatesFor(group: readonly ScheduleUnit[], board: Board): readonly S
   return board.order
 }
 
-/** `fits` tells whether a machine can run all of them: each is put there for the look at the next, and taken away again. */
+/** `fits` checks whether a machine can run the whole group. It adds the units one by one, then removes them. */
 function fits(group: readonly ScheduleUnit[], station: Station): boolean {
   if (group.length === 1) return placingProblem(group[0]!, station) === undefined
   const added: ScheduleUnit[] = []

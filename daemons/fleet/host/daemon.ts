@@ -15,11 +15,11 @@ import { FleetNode } from '../node.ts'
 import { DbusManager } from '../systemd/host/manager.ts'
 import { systemClock } from './clock.ts'
 
-/** A listing of a large registry takes its time; less than this would be an outage without one. */
+/** A large registry takes time to list. A shorter timeout would report false outages. */
 const HEADER_TIMEOUT_MS_MIN = 5_000
 const CLOSE_GRACE_MS = 1_000
 
-/** `Running` is what runs by one configuration. */
+/** `Running` holds the parts built from one configuration. */
 interface Running {
   node: FleetNode
   backend: NodeBackend
@@ -40,7 +40,7 @@ export class FleetDaemon {
   }
 
   /**
-   * Begins. The sockets are served at once, with 503 until the store answers.
+   * Starts the daemon. The sockets are served at once, with 503 until the store answers.
    *
    * @param addresses of the API; none leaves the daemon without one
    */
@@ -56,7 +56,7 @@ export class FleetDaemon {
     this.#begin(running)
   }
 
-  /** Goes on with another configuration, on the same sockets. Units are not touched. */
+  /** Switches to another configuration, on the same sockets. Units are not touched. */
   async reconfigure(settings: Settings, log: Log): Promise<void> {
     const running = await this.#build(settings, log)
     await this.#end(node => node.kill())
@@ -64,13 +64,13 @@ export class FleetDaemon {
     this.#begin(running)
   }
 
-  /** Leaves the cluster in order. */
+  /** Leaves the cluster gracefully. */
   async stop(): Promise<void> {
     await this.#end(node => node.stop())
     await this.#api?.close(CLOSE_GRACE_MS)
   }
 
-  /** What it does now, for people who look for a fault (SIGUSR1). */
+  /** Returns the daemon's current state, for debugging (SIGUSR1). */
   dump(): string {
     const held = [...(this.#running?.node.agent.held.values() ?? [])]
     const states = Object.fromEntries(held.map(({ name, state }) => [name, state]))
@@ -133,7 +133,7 @@ function apiOptions({ backend }: Running, settings: Settings, log: Log): ApiOpti
   }
 }
 
-/** Tells of damaged journals. Those of others, which a user may not read, are no news. */
+/** `tell` logs damaged journals. It skips unreadable ones, since a user may not read the journals of others. */
 function tell(log: Log): OnProblem {
   return ({ path, error }) => {
     if (error.code !== 'unreadable') log.warn(`${path}: ${error.message}`)

@@ -1,6 +1,6 @@
 import type { Log } from '../log.ts'
 
-/** Writes lines to stderr; with verbosity also those for finding faults. */
+/** `stderrLog` writes lines to stderr, including debug lines if `verbosity` is above 0. */
 export function stderrLog(verbosity: number): Log {
   const write = (level: string, line: string): void => void process.stderr.write(`${level} fleetd: ${line}\n`)
   return {

@@ -38,7 +38,7 @@ t.test('whose an entry is', t => {
 })
 
 t.test('an entry that goes while it is looked at is not taken from who comes first', async t => {
-  // The entry is there when it is to be made, gone when it is looked at, and another machine's when it is written.
+  // The entry exists at the create, is gone at the read, and belongs to another machine at the next write.
   const asked: string[] = []
   const refuse = (code: number) => async (): Promise<never> => {
     throw new EtcdError(code, 'refused', 'a', 1)

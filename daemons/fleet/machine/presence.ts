@@ -12,17 +12,17 @@ export interface PresenceOptions {
   registry: Registry
   clock: Clock
   log: Log
-  /** Life of the sign of life; it is renewed at half of it. */
+  /** The TTL of the sign of life, which is renewed after half of it. */
   ttlMs: number
   disableEngine: boolean
   /** The machine as it is now; its metadata are those of the configuration. */
   describe: () => Promise<Machine>
-  /** Told when this machine has become a member of the cluster, for the first time or again. */
+  /** Called when this machine has become a member of the cluster, for the first time or again. */
   onMember: () => void
   /**
-   * Told when what is known of the store may be old: it answers again after it did not, or has lost this machine.
+   * Called when copies of the store may be stale: the store is back after an outage, or has lost this machine.
    *
-   * @param isLost whether the sign of life had ended, so that the others had this machine for dead
+   * @param isLost whether the sign of life had expired, so that the others considered this machine dead
    */
   onReturn: (isLost: boolean) => void
 }
@@ -32,41 +32,42 @@ const RETRY_MS_MIN = 500
 const RETRY_MS_MAX = 5_000
 const NO_OVERLAY: ReadonlyMap<string, string> = new Map()
 
-/** Trouble of a store that was asked, and has neither answered nor failed. */
+/** The trouble reported while a request to the store is still pending. */
 const NO_ANSWER = 'it has not answered yet'
 
-/** Part of the life of a sign of life after which it is renewed, and the longest pause before it is tried again. */
+/** The renewal interval and the longest retry delay of a sign of life, as fractions of its TTL. */
 const BEAT_PART = 1 / 2
 const RETRY_PART = 1 / 6
 
 /**
- * `patienceMs` says how long machines that live need to say so when another engine begins to lead, which may be because the
- * store was away. One that missed its beat tries again soon, and one that did not beats in time: so a beat and a pause are
- * enough where this machine itself has seen the store answer for the life of a sign of life. Where it has not, as when all
- * machines are switched on, the others get that whole life.
+ * `patienceMs` returns how long a new leader waits for live machines to report, since an outage of the store may have
+ * caused the change of leader. A machine that missed its beat retries soon, and the others beat on time. So one beat
+ * and one retry delay are enough if this machine has seen the store answer for a whole TTL. If it has not, as when all
+ * machines are switched on, the others get that whole TTL.
  *
- * @param ttlMs life of a sign of life
- * @param steadyMs since when every beat of this machine was taken
+ * @param ttlMs the TTL of a sign of life
+ * @param steadyMs how long every beat of this machine has succeeded
  */
 export function patienceMs(ttlMs: number, steadyMs: number): number {
   return Math.max(ttlMs * (BEAT_PART + RETRY_PART), ttlMs - steadyMs)
 }
 
-/** `Claim` is what to do when another machine's entry stands under this ID. */
+/** `Claim` names the action to take when an entry already exists under this machine's ID. */
 export type Claim = 'take' | 'wait'
 
 /**
- * `claim` tells whether an entry under this machine's ID is its own: of the same boot, as after a crash of the daemon, or of
- * the same address, as after a restart of the machine. Any other one is a second machine with the same ID, and must end first.
+ * `claim` decides whether an entry under this machine's ID is its own. It is if it has the same boot, as after a crash
+ * of the daemon, or the same address, as after a reboot. Any other entry belongs to a second machine with the same ID,
+ * and must expire first.
  *
- * Containers on one host have its boot, and may have its address: there the container decides. One that was started anew
- * is another one, and waits until the entry has ended.
+ * Containers share their host's boot and may share its address, so there the container decides. A restarted container
+ * counts as a different one, and waits until the entry has expired.
  */
 export function claim(found: Machine | undefined, own: Machine): Claim {
   if (found === undefined) return 'take'
   const [boot, container] = found.boot.split('/')
   const [ownBoot, ownContainer] = own.boot.split('/')
-  // An entry without a container is one of a daemon that did not tell it yet.
+  // An entry without a container comes from an older daemon, which did not publish it.
   if (boot !== '' && boot === ownBoot)
     return container === undefined || container === ownContainer ? 'take' : 'wait'
   return found.ip !== '' && found.ip === own.ip ? 'take' : 'wait'
@@ -95,12 +96,12 @@ export class Presence {
     return isPresent && this.#value !== undefined ? undefined : this.#trouble
   }
 
-  /** Whether that may pass by itself: somebody hears what is asked of the store, and has not answered. */
+  /** Whether the trouble may pass by itself: the store is reachable, but has not answered. */
   get isLate(): boolean {
     return this.trouble !== undefined && this.#isLate
   }
 
-  /** How long machines that live, as this one does, need to say so now. */
+  /** How long a leader that starts now should wait for live machines to report. */
   get patienceMs(): number {
     const { clock, ttlMs } = this.#options
     return patienceMs(ttlMs, this.#steadySince === undefined ? 0 : clock.now() - this.#steadySince)
@@ -120,12 +121,12 @@ export class Presence {
     }
   }
 
-  /** The entry was seen to be gone, as after a time in which this machine stood still: it comes back at once. */
+  /** Restores the entry at once when it was found missing, as after this machine was suspended. */
   wake(): void {
     this.#wakeup.request()
   }
 
-  /** Takes the entry away, for a machine that leaves in order. */
+  /** Deletes the entry when the machine leaves gracefully. */
   async leave(): Promise<void> {
     if (this.#value === undefined) return
     const { store, keys } = this.#options.registry
@@ -179,12 +180,12 @@ export class Presence {
     const ttlSeconds = Math.max(1, Math.round(ttlMs / 1000))
     if (value === this.#value) {
       if (await registry.prolong(key, value, ttlSeconds)) return true
-      // The store was wiped, or this machine stood still. A watch may wait for an index that is far away now.
+      // The store was wiped, or this machine was suspended. A watch may wait for an index that is far away now.
       this.#isLost = true
     }
     try {
       await registry.store.create(key, value, { ttlSeconds })
-      // It was there once, and had ended.
+      // If an earlier beat succeeded, the entry had expired.
       this.#isLost ||= Number.isFinite(this.#lastBeatAt)
     } catch (error) {
       if (!hasCode(error, ErrorCode.alreadyExists)) throw error
@@ -206,7 +207,7 @@ export class Presence {
       this.#isLate = false
       return false
     }
-    // Who comes in between, be it only in the moment after the entry was gone, was first.
+    // Both writes are conditional: a machine that writes in between wins, even just after the entry expired.
     if (answer === undefined) {
       await store.create(key, value, { ttlSeconds })
       this.#isLost ||= Number.isFinite(this.#lastBeatAt)

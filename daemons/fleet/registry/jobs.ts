@@ -11,7 +11,7 @@ import type { Keys } from '#lib/fleet/registry/keys.ts'
 import { Texts } from '#lib/fleet/registry/texts.ts'
 import { Mirror, type MirrorOptions, type OnChange } from './mirror.ts'
 
-/** Keys of a job that tell what was done, or was not. */
+/** The keys of a job that only report results. */
 const REPORTS: ReadonlySet<string> = new Set(['job-state', 'problem'])
 
 /**
@@ -28,7 +28,7 @@ export class Jobs {
   #names: readonly string[] | undefined
   readonly #listeners = new Set<OnChange>()
   readonly #deciders = new Set<OnChange>()
-  // Groups that changed since the last refresh; undefined stands for all.
+  // Groups that changed since the last refresh; undefined means all.
   #dirty: Set<string> | undefined = undefined
   #turn: Promise<unknown> = Promise.resolve()
   #isWiped = false
@@ -46,27 +46,27 @@ export class Jobs {
     })
   }
 
-  /** Tells that `refresh` would find something new. */
+  /** Calls the listener when `refresh` would find something new. */
   onChange(listener: OnChange): () => void {
     this.#listeners.add(listener)
     return () => void this.#listeners.delete(listener)
   }
 
-  /** As `onChange`, of changes only after which something else may have to be done. */
+  /** Like `onChange`, but only for changes that may require action. */
   onDecision(listener: OnChange): () => void {
     this.#deciders.add(listener)
     return () => void this.#deciders.delete(listener)
   }
 
-  /** Whether the copy is of now and every text in it was found. */
+  /** Whether the copy is current and every text in it was found. */
   get isFresh(): boolean {
     return this.mirror.isFresh
   }
 
   /**
-   * Whether the registry looks as if its store was wiped: it was listed without its directory of units, or with nothing
-   * in it but what daemons said of units that are not there, or the directories of that, and no unit has come since.
-   * One whose last unit was destroyed keeps the empty directory.
+   * Whether the store seems to have been wiped. That is so if a listing found no directory of units, or found in it
+   * only the daemons' reports on missing units or their directories, and no unit was created since. A registry whose
+   * last unit was destroyed keeps the empty directory.
    */
   get isWiped(): boolean {
     return this.#isWiped
@@ -82,7 +82,7 @@ export class Jobs {
     return this.has(name) && this.mirror.tree.group(name).get('target') === machineId
   }
 
-  /** Units of which the registry says now that this machine has launched them. */
+  /** Returns the units whose heartbeat currently names this machine. */
   heartbeatsOf(machineId: string): string[] {
     const { tree } = this.mirror
     return [...tree.groups()].filter(name => tree.group(name).get('job-state') === machineId)
@@ -93,13 +93,13 @@ export class Jobs {
     return this.#jobs
   }
 
-  /** Names of both, in the order of the alphabet. */
+  /** The sorted names of all units, readable or broken. */
   get names(): readonly string[] {
     this.#names ??= [...this.#jobs.keys(), ...this.#broken.keys()].sort()
     return this.#names
   }
 
-  /** Units that cannot. */
+  /** Units that cannot be read. */
   get broken(): ReadonlyMap<string, BrokenJob> {
     return this.#broken
   }
@@ -110,7 +110,7 @@ export class Jobs {
    * @throws what the store throws; nothing is lost then
    */
   refresh(signal?: AbortSignal): Promise<void> {
-    // Engine, agent and API ask for it as they like: one after the other, so that none misses what another took.
+    // Engine, agent and API call this at any time. Calls run in turn, so that none misses changes that another took.
     const turn = this.#turn.then(() => this.#refresh(signal))
     this.#turn = turn.catch(() => undefined)
     return turn

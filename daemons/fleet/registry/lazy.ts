@@ -1,12 +1,12 @@
 import type { Clock } from '../clock.ts'
 import { Mirror, type MirrorOptions, type OnChange } from './mirror.ts'
 
-/** Without a reader for so long, it is followed no more. */
+/** The mirror stops after this long without a reader. */
 const IDLE_MS = 60_000
 
 /**
- * A mirror that is kept only while somebody reads it. States of units change all the time; a machine that nobody asks
- * about them need not hear of it.
+ * `LazyMirror` runs a mirror only while it has readers. Unit states change all the time, and a machine that gets no
+ * requests for them need not watch them.
  */
 export class LazyMirror {
   readonly #options: MirrorOptions
@@ -21,19 +21,19 @@ export class LazyMirror {
     this.#clock = options.clock
   }
 
-  /** What it is a copy of. */
+  /** The mirrored directory. */
   get directory(): string {
     return this.#options.directory
   }
 
-  /** The mirror, at least as new as a change of the store; undefined when the store does not answer in time. */
+  /** Returns the mirror once it has reached `index`, or undefined if the store does not answer in time. */
   async at(index: number, waitMs: number): Promise<Mirror | undefined> {
     this.#usedAt = this.#clock.now()
     const mirror = this.#mirror ?? this.#begin()
     return (await mirror.reached(index, waitMs)) ? mirror : undefined
   }
 
-  /** Follows it until the returned function is called. */
+  /** Calls the listener on changes, and keeps the mirror running, until the returned function is called. */
   onChange(listener: OnChange): () => void {
     const mirror = this.#mirror ?? this.#begin()
     const forget = mirror.onChange(listener)
@@ -45,7 +45,7 @@ export class LazyMirror {
     }
   }
 
-  /** Takes what is known for old. */
+  /** Marks the copy as stale and reloads it. */
   reread(): void {
     this.#mirror?.reread()
   }

@@ -9,18 +9,18 @@ const RETRY_MS_MIN = 250
 const RETRY_MS_MAX = 5_000
 /** A listing that takes longer is tried anew. */
 const READ_TIMEOUT_MS = 30_000
-/** A watch may hang at a member that has lost the others, and then is silent for ever: the listing is read again. */
+/** The mirror lists again at this interval, because a watch on a partitioned member may stay silent for ever. */
 const REREAD_MS = 10 * 60_000
 
 /**
  * Called after a change.
  *
- * @param groups it was in; undefined when it may be all
+ * @param groups the groups that changed; undefined when it may be all
  * @param file name of the one file that changed, where it was one
  */
 export type OnChange = (groups: ReadonlySet<string> | undefined, file?: string) => void
 
-/** `MirrorOptions` is what a mirror needs. */
+/** `MirrorOptions` holds the directory to mirror and the mirror's dependencies. */
 export interface MirrorOptions {
   store: KeyStore
   directory: string
@@ -32,8 +32,8 @@ export interface MirrorOptions {
  * Keeps a copy of a directory by one listing and an indexed watch, so that nothing is missed and nothing is asked for
  * that did not change.
  *
- * `isFresh` is true from a listing until the store fails to answer. While it is not, the copy is what was true once:
- * fit to be shown, and no reason to stop anything.
+ * `isFresh` is true from a listing until the store fails to answer. While it is false, the copy may be stale: it can be
+ * displayed, but is no reason to stop anything.
  */
 export class Mirror {
   readonly tree: Subtree
@@ -64,13 +64,13 @@ export class Mirror {
     return this.#index
   }
 
-  /** Tells of changes until the returned function is called. */
+  /** Calls the listener on changes until the returned function is called. */
   onChange(listener: OnChange): () => void {
     this.#listeners.add(listener)
     return () => void this.#listeners.delete(listener)
   }
 
-  /** Takes the copy for old, and reads it anew: the connection to the store was lost for a while. */
+  /** Marks the copy as stale and reloads it, after the connection to the store was lost for a while. */
   reread(): void {
     this.#isFresh = false
     this.#watching.abort()

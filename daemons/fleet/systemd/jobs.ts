@@ -1,17 +1,17 @@
-/** Results of a start after which systemd has the unit as inactive as one that nobody wants. */
+/** Results of a start job that leave the unit inactive in systemd, just like a unit that was never started. */
 const PROBLEMS: ReadonlyMap<string, string> = new Map([
   ['dependency', 'a unit that it requires did not start'],
   ['assert', 'what its Assert options ask for is not so on this machine'],
   ['unsupported', 'systemd on this machine does not know units of its type'],
 ])
-/** Of other programs' units, too. */
+/** The most units to track, including those of other programs. */
 const UNITS_MAX = 1_000
 
-/** `JobResults` is what became of jobs of systemd, as far as the states of units do not tell it. */
+/** `JobResults` records the failures of systemd jobs that unit states do not show. */
 export class JobResults {
   readonly #problems = new Map<string, string>()
 
-  /** A job of a unit has ended. */
+  /** Records the result of a unit's job. */
   note(unit: string, result: string): void {
     this.#problems.delete(unit)
     const problem = PROBLEMS.get(result)
@@ -20,7 +20,7 @@ export class JobResults {
     if (this.#problems.size > UNITS_MAX) this.#problems.delete(this.#problems.keys().next().value!)
   }
 
-  /** Why the last job of a unit came to nothing; undefined when it did not. */
+  /** Returns why the last job of a unit failed, or undefined if it did not. */
   problemOf(unit: string): string | undefined {
     return this.#problems.get(unit)
   }

@@ -18,7 +18,7 @@ export const WAITING: readonly FlagSpec[] = [
   },
 ]
 
-/** Says that a command which needs units was given none. */
+/** `noUnits` prints a message and returns true if the command was given no units. */
 export function noUnits({ words, io }: Context): boolean {
   if (words.length === 0) io.err('No units given\n')
   return words.length === 0
@@ -33,7 +33,7 @@ export async function findUnits({ words, io }: Context, client: Client): Promise
   return found
 }
 
-/** Units made of a template that the cluster has, by name. */
+/** `instancesOf` returns the cluster's instances of a template, sorted by name. */
 export async function instancesOf(client: Client, template: string): Promise<UnitBody[]> {
   const instances = (await client.units()).filter(({ name }) => {
     const parts = splitName(name)
@@ -42,23 +42,23 @@ export async function instancesOf(client: Client, template: string): Promise<Uni
   return instances.sort((a, b) => (a.name < b.name ? -1 : 1))
 }
 
-/** Undefined for no waiting at all. */
+/** `patienceOf` returns how long to wait, or undefined for not at all. */
 export function patienceOf({ flags, io }: Context, client: Client): Patience | undefined {
   const attempts = flags.number('block-attempts')
   return flags.on('no-block') || attempts < 0 ? undefined : { io, client, attempts }
 }
 
-/** Tells of each unit that was waited for in vain; gives the sentence of the first, undefined when there is none. */
+/** `tellLate` prints an error for each late unit. It returns the first message, or undefined if there is none. */
 export function tellLate({ io }: Context, late: readonly Late[], what: string): string | undefined {
   const sentences = late.map(({ name, why }) => why || `timed out waiting for unit ${name} to ${what}`)
   for (const sentence of sentences) io.err(`Error waiting for units: ${sentence}\n`)
   return sentences[0]
 }
 
-/** So many requests are under way at once: a store writes many together as fast as one. */
+/** The number of concurrent requests. A store commits many writes together as fast as one. */
 const AT_ONCE_MAX = 16
 
-/** Does something for each, several at a time, begun in order. The first failure lets no more begin. */
+/** `atOnce` starts `work` for each item in order, several at a time. After a failure it starts no more. */
 export async function atOnce<T>(items: Iterable<T>, work: (item: T) => Promise<void>): Promise<void> {
   const left = [...items].reverse()
   const failures: unknown[] = []
@@ -70,7 +70,7 @@ export async function atOnce<T>(items: Iterable<T>, work: (item: T) => Promise<v
   if (failures.length > 0) throw failures[0]
 }
 
-/** The same for works that have something to say: it is told in the order of the items, whoever is done first. */
+/** `inOrder` works like `atOnce`, and prints the tasks' output in the order of the items. */
 export async function inOrder<T>(
   voice: Voice,
   items: readonly T[],
@@ -90,7 +90,7 @@ export async function inOrder<T>(
   }
 }
 
-/** Says of units what they are wanted to be: all at once, where the cluster takes it so. */
+/** `putAll` sets the desired states of units, in bulk if the cluster supports that. */
 export async function putAll(client: Client, units: readonly UnitBody[]): Promise<void> {
   if (units.length > 1 && (await client.putBulk?.(units)) === true) return
   await atOnce(units, unit => client.put(unit))

@@ -8,21 +8,21 @@ import { Lines } from '../lines.ts'
 import { atOnce, messageOf } from './common.ts'
 import { isGlobal } from './listing.ts'
 
-/** A unit that the command has looked at. */
+/** `Brought` records the result of `createAll` for one unit. */
 export interface Brought {
   /** It was created or replaced. */
   isWritten: boolean
   /**
-   * Where it was created as what it is wanted to be: the unit, what it was to be before, and what machines had said of one
-   * of its name.
+   * Set if the unit was created directly in the desired state. Holds the unit, its previous desired state, and the
+   * states that machines had reported under its name.
    */
   raised?: { unit: UnitBody; before: TargetState; states: readonly UnitStateBody[] }
 }
 
 /**
- * Creates what does not exist; the first failure ends it, and what was created before stays, and is not started.
+ * `createAll` creates the missing units. It stops at the first failure; units created until then stay, unstarted.
  *
- * @param wanted what new units become at once where nothing can go wrong with another one any more
+ * @param wanted the state that new units get at once, if no later unit can still fail
  */
 export async function createAll(
   words: readonly string[],
@@ -42,8 +42,8 @@ export async function createAll(
 }
 
 /**
- * Creates units that do not need one another: first all are looked at, then those before the first with which something
- * is wrong are written. What is said of them comes in their order.
+ * `createPart` creates independent units. It checks all of them, then writes those before the first faulty one.
+ * Messages appear in the order of the units.
  */
 async function createPart(
   words: readonly string[],
@@ -103,7 +103,7 @@ async function createPart(
   if (failure !== undefined) throw failure.error
 }
 
-/** A unit that is to be written, as what it is wanted to be; one that is replaced stays what it is. */
+/** `aimAt` gives a new unit the wanted state. A replaced unit keeps its desired state. */
 function aimAt(unit: UnitBody, wanted: TargetState): UnitBody {
   return unit.desiredState === 'inactive' && !isTemplate(unit.name) ? { ...unit, desiredState: wanted } : unit
 }

@@ -12,7 +12,7 @@ const NO_LEGEND: FlagSpec = { names: ['no-legend'], type: 'bool', usage: 'no hea
 const JSON_FLAG: FlagSpec = { names: ['json'], type: 'bool', usage: 'as JSON' }
 const SHORT_HASH_CHARS = 7
 
-/** A column: the cell of an item. */
+/** `Column` returns an item's cell in one column. */
 type Column<T> = (item: T, shown: Shown) => string
 
 /** `Shown` says how machines and hashes are shown. */

@@ -9,14 +9,14 @@ import { isGlobal } from './listing.ts'
 import { runThere } from './there.ts'
 
 /*
- * Restarts where a machine's daemon is one of the original, which knows no demand to restart.
+ * Restarts units on machines that run the original daemon, which does not support restart demands.
  */
 
 /**
- * Stops units wherever they are, and starts them again. It waits until they have stopped, also where nobody waits for the
- * rest: a daemon that did not look in between would see no difference.
+ * `stopAndStart` stops units everywhere and starts them again. It waits for the stop even if the caller waits for
+ * nothing else, because a daemon that did not poll in between would see no change.
  *
- * @returns those that were not stopped; they are to run all the same
+ * @returns the units that did not stop; they are set to run all the same
  */
 export async function stopAndStart(patience: Patience, units: readonly UnitBody[]): Promise<Late[]> {
   const { client } = patience
@@ -37,7 +37,7 @@ export async function stopAndStart(patience: Patience, units: readonly UnitBody[
   }
 }
 
-/** Restarts a global unit on one machine only: what the registry says of it is for all of them, so systemd there is asked. */
+/** `restartThere` restarts a global unit on one machine by SSH, since the registry applies to all machines. */
 export async function restartThere(
   context: Context,
   client: Client,

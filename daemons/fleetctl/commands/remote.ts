@@ -10,7 +10,7 @@ import { runThere, SSH_PORT } from './there.ts'
 const BY_SSH: FlagSpec = { names: ['ssh'], type: 'bool', usage: 'by SSH, not by the API' }
 const MACHINE: FlagSpec = { names: ['machine'], type: 'string', usage: 'ID of the machine, or its beginning' }
 
-/** Commands that reach for another machine. */
+/** Commands that contact another machine. */
 export const REMOTE_COMMANDS: readonly Command[] = [
   {
     name: 'status',
@@ -202,7 +202,7 @@ async function findMachine(client: Client, prefix: string): Promise<MachineBody>
   )
 }
 
-/** Machines that tell of a unit: one, or of a global unit all that have it. */
+/** `machinesOf` returns a unit's machine, or for a global unit all machines that report it. */
 async function machinesOf(client: Client, unit: UnitBody): Promise<string[]> {
   if (!isGlobal(unit))
     return unit.currentState === 'inactive' || unit.machineID === undefined ? [] : [unit.machineID]

@@ -17,7 +17,7 @@ import { SSH_PORT } from './there.ts'
 
 const ROLLING: FlagSpec = { names: ['rolling'], type: 'bool', usage: 'one after the other' }
 
-/** Commands that have units begin anew where they are. */
+/** Commands that restart units in place. */
 export const RESTART_COMMANDS: readonly Command[] = [
   {
     name: 'restart',
@@ -46,10 +46,10 @@ fleetctl update --rolling web@.service   one after the other; the first that fai
   },
 ]
 
-/** `Target` is what is to be restarted. */
+/** `Target` names a unit to restart. */
 interface Target {
   unit: UnitBody
-  /** Only there; wherever it is when undefined. */
+  /** The machines to restart it on; undefined for all that run it. */
   machines: readonly string[] | undefined
 }
 
@@ -75,7 +75,7 @@ async function restart(context: Context): Promise<number> {
   return 0
 }
 
-/** Units that are named, each once. A template is no unit that runs: all that were made of it are meant, also without it. */
+/** `findMeant` returns the named units, each once. A template means all its instances, even if it is gone itself. */
 async function findMeant({ words, io }: Context, client: Client): Promise<UnitBody[]> {
   const all = new Map<string, UnitBody>()
   let isFound = false
@@ -188,7 +188,7 @@ async function updateAll(
     const isHeld = (await client.states(name)).length > 0
     await client.put({ name, options, ...(isTemplate(name) ? {} : { desiredState }) })
     context.io.out(`Unit ${name} updated\n`)
-    // What no machine has, none will tell of.
+    // A unit that no machine holds will never report a state.
     if (isHeld && desiredState !== 'inactive') hashes.set(name, hashUnit(options))
   }
   if (patience === undefined) return 0

@@ -18,11 +18,11 @@ const REPLACE: FlagSpec = {
   usage: 'take the local text where the registry has another',
 }
 const SIGN: FlagSpec = { names: ['sign'], type: 'bool', usage: 'deprecated', hidden: true }
-/** A machine that does not answer tells of its units until its time to live is over. */
+/** Limits the wait after `destroy`. The states of an unresponsive machine stay until their TTL expires. */
 const DESTROY_ATTEMPTS = 20
 const USAGE_STATUS = 2
 
-/** Commands that change what units are wanted to be. */
+/** Commands that change the desired state of units. */
 export const STATE_COMMANDS: readonly Command[] = [
   {
     name: 'submit',
@@ -115,18 +115,18 @@ async function bring(
   return patience === undefined ? 0 : await waitRaised(context, patience, raised, wanted)
 }
 
-/** A unit of which something is wanted. */
+/** `Raised` describes a unit that the command loads or starts. */
 interface Raised {
   isGlobal: boolean
   /** It ran, or was to run, before. */
   wasLaunched: boolean
-  /** It was not wanted so before, or had another text. */
+  /** Whether its desired state or its text has changed. */
   isChanged: boolean
-  /** Its machine told of a failure before. */
+  /** Whether its machine had reported a failure before. */
   hadFailed: boolean
 }
 
-/** Says what units are wanted to be. */
+/** `raise` sets the desired state of units. */
 async function raise(
   context: Context,
   client: Client,
@@ -168,7 +168,7 @@ async function waitRaised(
   const names = [...raised.keys()]
   const again = names.filter(name => raised.get(name)!.isChanged && raised.get(name)!.hadFailed)
   const forgiving = new Forgiving(io, again)
-  // Of a unit that was not touched, and of one that was never started, nothing is from before.
+  // An unchanged unit, or one that was never started, has no outdated state.
   const sinceThen = (name: string, waitedMs: number): Expected => {
     const { isChanged, hadFailed, wasLaunched } = raised.get(name)!
     const isUnsure = isChanged && (wanted === 'launched' || wasLaunched)
@@ -179,7 +179,7 @@ async function waitRaised(
       ? await lookAtGlobal(view, name, wanted, sinceThen(name, waitedMs))
       : await lookAtState(view, name, wanted)
     const look = forgiving.judge(view, name, found)
-    // What was so before is no news, but it may be that it does not run.
+    // An unchanged unit prints no line, but is still checked because it may not be running.
     return look.kind === 'done' && !raised.get(name)!.isChanged ? { kind: 'done', line: '' } : look
   })
   if (tellLate(context, late, `report state ${wanted}`) !== undefined) {
@@ -204,7 +204,7 @@ async function lower(context: Context, wanted: TargetState, word: 'stop' | 'unlo
   const client = await context.connect()
   const units = await findUnits(context, client)
   const patience = patienceOf(context, client)
-  // Of a global unit nobody has one current state; to stop one that is not loaded would load it.
+  // A global unit has no single current state. Stopping a unit that is not loaded would load it.
   const stateOf = (unit: UnitBody): TargetState | undefined =>
     isGlobal(unit) ? (unit.desiredState ?? 'inactive') : unit.currentState
   const refused = units.findIndex(unit => word === 'stop' && stateOf(unit) === 'inactive')
@@ -256,7 +256,7 @@ async function destroy(context: Context): Promise<number> {
   const status = refused.size === 0 ? 0 : 1
   if (patience === undefined) return status
   const destroyed = units.map(({ name }) => name).filter(name => !refused.has(name))
-  // Until no machine tells of it any more: a new unit of that name would meet the old one.
+  // Wait until no machine reports the unit, or a new unit of that name would collide with the old one.
   const attempts = patience.attempts === 0 ? DESTROY_ATTEMPTS : patience.attempts
   const late = await waitAll({ ...patience, attempts }, destroyed, (view, name) =>
     view.unit(name) === undefined && view.states(name).length === 0

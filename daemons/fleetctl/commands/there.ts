@@ -15,7 +15,7 @@ export const SSH_PORT: FlagSpec = {
 /**
  * Runs a command on a machine by SSH.
  *
- * @param isAsTyped its words are for the shell there; else they are kept from it
+ * @param isAsTyped whether the remote shell interprets the arguments; otherwise they are quoted
  * @returns its status
  */
 export async function runThere(

@@ -7,7 +7,7 @@ const OPTIONS = [{ section: 'Service', name: 'ExecStart', value: '/bin/true' }]
 const unitsOf = (count: number): UnitBody[] =>
   Array.from({ length: count }, (_, n) => ({ name: `u@${n}.service`, options: OPTIONS }))
 
-/** A client whose server answers so, and what that was asked. */
+/** Returns a client whose server replies with `answer`, and the requests that the server receives. */
 function open(answer: (path: string) => ApiReply): {
   client: ApiClient
   asked: [path: string, body: string][]

@@ -15,7 +15,7 @@ import {
 import { type Client, type JournalOptions, RequestError } from '../client.ts'
 import type { ApiReply, ApiTransport } from '../io.ts'
 
-/** `ApiFailure` is what the API answered in place of what was asked for, in the words of the original's client. */
+/** `ApiFailure` is an error response of the API, worded as in the original's client. */
 export class ApiFailure extends RequestError {
   readonly status: number
 
@@ -26,19 +26,19 @@ export class ApiFailure extends RequestError {
 }
 
 const PREFIX = '/fleet/v1'
-/** A server that gives page after page without end is none. */
+/** Guards against a server that sends pages without end. */
 const PAGES_MAX = 100_000
-/** Units that are looked at by one request. A server takes more. */
+/** The most units read in one request. The server accepts more. */
 const LOOK_UNITS_MAX = 500
-/** And that are written by one: a cluster under emulation has to answer before its client loses patience. */
+/** The limits of one bulk write. A cluster under emulation must answer before the client times out. */
 const PUT_UNITS_MAX = 25
 const PUT_CHARS_MAX = 200_000
 
-/** A server without a way, or with machines that cannot go it. */
+/** These statuses mean that the server, or one of its machines, does not support the operation. */
 const UNKNOWN_WAY: readonly number[] = [404, 405, 501]
 const EVENT_PREFIX = 'data: '
 
-/** Through the HTTP API of a fleetd, ours or the original. */
+/** `ApiClient` uses the HTTP API of a fleetd, ours or the original. */
 export class ApiClient implements Client {
   readonly #transport: ApiTransport
   #hasBulk = true
@@ -85,7 +85,7 @@ export class ApiClient implements Client {
   async putBulk(units: readonly UnitBody[]): Promise<boolean> {
     const [first = [], ...more] = inParts(units)
     if (first.length === 0 || (await this.#sendBulk('put', { units: first })) === undefined) return false
-    // One after the other: each has as many writes under way as a slow store can take.
+    // Send the batches in turn: each already causes as many concurrent writes as a slow store can take.
     for (const part of more) await this.#sendBulk('put', { units: part })
     return true
   }
@@ -106,7 +106,7 @@ export class ApiClient implements Client {
   async why(name: string): Promise<WhyBody | undefined> {
     const why = await this.#find<WhyBody>(`units/${encodeURIComponent(name)}/why`)
     if (why !== undefined || (await this.unit(name)) === undefined) return why
-    // A daemon of the original does not tell: what it lists is enough to judge by.
+    // The original daemon has no such endpoint, but its listings are enough to compute the answer.
     const [units, machines] = [await this.units(), await this.machines()]
     const jobs = units.map(jobOfBody)
     const job = jobs.find(one => one.name === name)
@@ -153,7 +153,7 @@ export class ApiClient implements Client {
     throw new RequestError(`the listing of ${resource} does not end`)
   }
 
-  /** Undefined where the server has no such way: it is not asked again. */
+  /** Returns undefined if the server has no bulk endpoints, and then does not try them again. */
   async #sendBulk(way: 'get' | 'put', body: unknown): Promise<ApiReply | undefined> {
     if (!this.#hasBulk) return undefined
     const reply = await this.#send('POST', `bulk/${way}`, body)
@@ -169,7 +169,7 @@ export class ApiClient implements Client {
   async #stream(resource: string): Promise<AsyncIterable<string> | undefined> {
     const { status, lines } = await this.#transport.stream(`${PREFIX}/${resource}`)
     if (status === 200) return lines
-    // One that is not read to its end keeps its connection.
+    // Drain the response, or it keeps its connection open.
     let body = ''
     for await (const line of lines) body += line
     if (UNKNOWN_WAY.includes(status)) return undefined
@@ -183,7 +183,7 @@ export class ApiClient implements Client {
   }
 }
 
-/** Of server-sent events, those of the cluster. */
+/** `eventsOf` extracts the cluster's events from a stream of server-sent events. */
 async function* eventsOf(lines: AsyncIterable<string>): AsyncGenerator<EventBody> {
   for await (const line of lines) {
     if (line === 'event: lost')
@@ -192,7 +192,7 @@ async function* eventsOf(lines: AsyncIterable<string>): AsyncGenerator<EventBody
   }
 }
 
-/** Parts of a list that a server takes as one body each. */
+/** `inParts` splits units into batches that each fit one request. */
 function inParts(units: readonly UnitBody[]): UnitBody[][] {
   const parts: UnitBody[][] = []
   let chars = Number.POSITIVE_INFINITY

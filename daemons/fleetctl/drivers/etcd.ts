@@ -20,8 +20,8 @@ import { type Client, RequestError } from '../client.ts'
 import type { StoreConnection } from '../io.ts'
 
 /**
- * By the registry itself, in any etcd: no fleetd has to be reached. What only a machine can tell, its own systemd and
- * journal, is left to SSH.
+ * `RegistryClient` accesses the registry directly, in any etcd, so it needs no fleetd. It leaves a machine's systemd
+ * status and journal to SSH.
  */
 export class RegistryClient implements Client {
   readonly #store: StoreConnection
@@ -75,12 +75,12 @@ export class RegistryClient implements Client {
     )
   }
 
-  /** What the daemons of the cluster call themselves. */
+  /** Returns the versions that the cluster's daemons report. */
   async versions(): Promise<string[]> {
     return await tell(async () => (await this.#reader.machines()).map(({ version }) => version))
   }
 
-  /** As the API does; the text was checked before. */
+  /** Writes a unit as the API does. The caller has validated the text. */
   async put({ name, options = [], desiredState }: UnitBody): Promise<void> {
     await tell(async () => {
       if (isTemplate(name) && desiredState !== undefined && desiredState !== 'inactive')
@@ -147,7 +147,7 @@ export class RegistryClient implements Client {
     this.#store.close()
   }
 
-  /** Where the store stands now. */
+  /** Returns the store's current index. */
   async #index(): Promise<number> {
     try {
       return indexOf(await this.#store.keys.get(this.#keys.prefix || '/', { quorum: true }))
@@ -163,7 +163,7 @@ export class RegistryClient implements Client {
     for (;;) {
       const { node } = await tell(() => watcher.next())
       for (const event of await this.#eventsOf(node.key)) {
-        // Signs of life are written again and again, by daemons that cannot renew them silently.
+        // Skip duplicates: daemons that cannot renew their signs of life silently keep rewriting them.
         const [key, text] = [`${event.type} ${event.name} ${event.state?.machineID}`, JSON.stringify(event)]
         if (told.get(key) === text) continue
         told.set(key, text)
@@ -172,7 +172,7 @@ export class RegistryClient implements Client {
     }
   }
 
-  /** What is now behind a key that has changed. */
+  /** Returns events with the current data behind a changed key. */
   async #eventsOf(key: string): Promise<EventBody[]> {
     const [directory, name] = key.slice(this.#keys.prefix.length + 1).split('/')
     if (name === undefined || name === '') return []
@@ -195,7 +195,7 @@ export class RegistryClient implements Client {
   }
 }
 
-/** Puts what the store gives for an answer into one line. */
+/** `tell` turns an error of the store into a one-line `RequestError`. */
 async function tell<T>(ask: () => Promise<T>): Promise<T> {
   try {
     return await ask()

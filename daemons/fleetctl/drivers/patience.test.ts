@@ -6,7 +6,7 @@ const REFUSED: ApiReply = { status: 503, body: 'late' }
 const LATE: ApiReply = { ...REFUSED, retryAfter: '1' }
 const DONE: ApiReply = { status: 200, body: 'done' }
 
-/** Asks an API that gives one answer after the other, and the last one for ever; each takes so long. */
+/** Calls an API that gives the replies in turn and repeats the last. Each reply takes `replyMs`. */
 async function play(
   replies: readonly ApiReply[],
   { timeoutMs = 30_000, replyMs = 0 } = {},

@@ -1,22 +1,22 @@
 import type { ApiReply, ApiStream, ApiTransport, Io } from '../io.ts'
 
-/** `Patience` says how long it is gone on. */
+/** `Patience` says how long to keep retrying. */
 export interface Patience {
   io: Pick<Io, 'now' | 'sleep'>
-  /** What the user gives one request; 0 is no limit. */
+  /** The user's timeout for one request; 0 is no limit. */
   timeoutMs: number
 }
 
-/** Service Unavailable: for a while, says the answer, where it has a Retry-After. */
+/** Service Unavailable. With a Retry-After header, the refusal is temporary. */
 const UNAVAILABLE = 503
-/** Also where the user sets no limit. */
+/** The limit on retrying, even if the user sets no timeout. */
 const TRYING_MS_MAX = 60_000
-/** Of one pause. A server that asks for a longer one is not waited for. */
+/** The longest pause before a retry. If the server asks for more, the client gives up. */
 const PAUSE_MS_MAX = 10_000
 
 /**
- * Asks again what the API refuses for the moment, as while its store is late, until the time of one request is over. The
- * API refuses so before it has done anything, and does a thing once that is asked for twice: PUT and DELETE as well as GET.
+ * `patientApi` retries requests that the API refuses temporarily, as when its store is slow, until the request timeout
+ * is over. That is safe: the API refuses before it has done anything, and PUT, DELETE and GET are all idempotent.
  */
 export function patientApi(transport: ApiTransport, { io, timeoutMs }: Patience): ApiTransport {
   const tryingMs = timeoutMs === 0 ? TRYING_MS_MAX : Math.min(timeoutMs, TRYING_MS_MAX)
@@ -26,7 +26,7 @@ export function patientApi(transport: ApiTransport, { io, timeoutMs }: Patience)
       const reply = await ask()
       const pauseMs = reply.status === UNAVAILABLE ? pauseOf(reply.retryAfter) : undefined
       if (pauseMs === undefined || io.now() + pauseMs >= endMs) return reply
-      // An answer that nobody reads to its end keeps its connection.
+      // Drain the response, or it keeps its connection open.
       if ('lines' in reply) for await (const _ of reply.lines);
       await io.sleep(pauseMs)
     }
@@ -38,7 +38,10 @@ export function patientApi(transport: ApiTransport, { io, timeoutMs }: Patience)
   }
 }
 
-/** Of the header's seconds (RFC 9110 10.2.3); undefined for none, and for a date, which no fleetd sends. */
+/**
+ * `pauseOf` converts the seconds of Retry-After (RFC 9110 10.2.3) to milliseconds. It returns undefined for a missing
+ * header, too long a pause, or a date, which no fleetd sends.
+ */
 function pauseOf(retryAfter: string | undefined): number | undefined {
   if (retryAfter === undefined || !/^\d{1,5}$/.test(retryAfter)) return undefined
   const pauseMs = Number(retryAfter) * 1000

@@ -1,7 +1,7 @@
 import type { KeyStore } from '#lib/fleet/registry/store.ts'
 import type { ApiTransport, Io, StoreConnection } from '../io.ts'
 
-/** Says what is asked of the API and what it answers, for `--debug`. */
+/** `tracedApi` prints the API's requests and responses, for `--debug`. */
 export function tracedApi(transport: ApiTransport, io: Io): ApiTransport {
   return {
     request: async (method, path, body) => {
@@ -18,7 +18,7 @@ export function tracedApi(transport: ApiTransport, io: Io): ApiTransport {
   }
 }
 
-/** Says what is asked of etcd, for `--debug`. */
+/** `tracedStore` prints the requests to etcd, for `--debug`. */
 export function tracedStore({ keys, close }: StoreConnection, io: Io): StoreConnection {
   const traced: KeyStore = {
     get: (key, ...rest) => {

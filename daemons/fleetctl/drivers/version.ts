@@ -3,12 +3,12 @@ import { FLEET_VERSION } from '#lib/fleet/version.ts'
 const RULE = '#'.repeat(68)
 const SEMVER = /^(\d+)\.(\d+)\.(\d+)(-[0-9A-Za-z.-]+)?(\+[0-9A-Za-z.-]+)?$/
 
-/** `OWN` is what the original's client would compare itself by: ours without the mark of its builder. */
+/** `OWN` is our version as the original's client would compare it, without the `-orlop` suffix. */
 const OWN = FLEET_VERSION.replace(/^v/, '').replace(/-orlop$/, '')
 
 /**
- * `versionBanner` warns of a daemon that is newer than this program; `''` when none is. It passes over versions that
- * begin with `v`, as those of released daemons do.
+ * `versionBanner` warns of a daemon that is newer than this program; `''` when none is. It skips versions that begin
+ * with `v`, as those of released daemons do.
  */
 export function versionBanner(versions: readonly string[]): string {
   const known = versions.filter(version => SEMVER.test(version)).sort(compareVersions)
@@ -22,7 +22,7 @@ ${RULE}
 `
 }
 
-/** By the rules of semantic versions: a pre-release is older than its release, build words do not count. */
+/** `compareVersions` follows semantic versioning: a pre-release precedes its release; build metadata is ignored. */
 function compareVersions(a: string, b: string): number {
   const [left, right] = [partsOf(a), partsOf(b)]
   for (const [at, number] of left.numbers.entries()) {

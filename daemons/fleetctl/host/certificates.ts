@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises'
 import { describeFailure } from '#lib/errors.ts'
 import { type ConnectOptions, Failure } from '../io.ts'
 
-/** `readCertificates` gives what the files of the flags hold; undefined where none is named. */
+/** `readCertificates` reads the files that the TLS flags name. A flag that is not set gives undefined. */
 export async function readCertificates({
   caFile,
   certFile,

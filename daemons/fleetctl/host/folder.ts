@@ -3,9 +3,9 @@ import { dirname } from 'node:path'
 
 const OWNER_ONLY = 0o700
 
-/** Makes the folder of a file, for its owner only: the OpenSSH client makes the file of known hosts, and not that. */
+/** `makeFolderOf` creates a file's folder, for its owner only. OpenSSH creates known_hosts, but not its folder. */
 export async function makeFolderOf(path: string): Promise<void> {
-  // A home that is not known is left to that client, which knows it by the user's number.
+  // Leave an unexpanded `~` to the OpenSSH client, which finds the home directory by user ID.
   if (path.startsWith('~')) return
   await mkdir(dirname(path), { recursive: true, mode: OWNER_ONLY })
 }

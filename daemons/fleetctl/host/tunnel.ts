@@ -9,17 +9,17 @@ import { bastionArguments } from '../ssh.ts'
 import { makeFolderOf } from './folder.ts'
 
 const POLL_MS = 50
-/** Signals that end the program, with its status: the client is not to outlive it. */
+/** Signals that end the program, each with its exit status. The SSH client must not outlive the program. */
 const ENDINGS: Partial<Record<NodeJS.Signals, number>> = { SIGINT: 130, SIGTERM: 143, SIGHUP: 129 }
 
-/** Sockets of ours that lead behind a bastion. */
+/** `Tunnel` holds local sockets that are forwarded through a bastion. */
 export interface Tunnel {
   sockets: readonly string[]
   close: () => void
 }
 
 /**
- * Has the OpenSSH client forward sockets of ours through the bastion.
+ * `openTunnel` makes the OpenSSH client forward local sockets through the bastion.
  *
  * @param targets each the path of a socket there, or `host:port` as seen from there
  * @throws Failure when the client ends before they are open
@@ -34,7 +34,7 @@ export async function openTunnel(options: SshOptions, targets: readonly string[]
   const child = spawn('ssh', args, { stdio: ['inherit', 'ignore', 'inherit'] })
   const close = (): void => {
     child.kill()
-    // At once: the process ends as soon as its command is done.
+    // Remove it synchronously, because the process exits as soon as its command is done.
     rmSync(folder, { recursive: true, force: true })
     for (const signal of Object.keys(ENDINGS)) process.removeListener(signal, onEnding)
   }
@@ -49,7 +49,7 @@ export async function openTunnel(options: SshOptions, targets: readonly string[]
       reject(new Failure('Failed building SSH client: the tunnel could not be opened')),
     )
   })
-  ended.catch(() => {}) // After the tunnel is open, requests tell of its end.
+  ended.catch(() => {}) // After the tunnel is open, failing requests show that it has closed.
   try {
     for (const socket of sockets) await Promise.race([ended, untilOpen(socket)])
   } catch (error) {
@@ -65,7 +65,7 @@ export function hostAndPort(url: string): string {
   return `${hostname}:${port || (protocol === 'https:' ? '443' : '80')}`
 }
 
-/** The socket appears when SSH has let us in; how long that takes is for people, who may have to type. */
+/** `untilOpen` waits for the socket, which appears after login. It has no timeout: the user may have to type. */
 async function untilOpen(path: string): Promise<void> {
   for (;;) {
     const isOpen = await new Promise<boolean>(resolve => {

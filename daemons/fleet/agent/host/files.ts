@@ -4,7 +4,7 @@ import { errorCode } from '#lib/errors.ts'
 import { hasUnitSuffix } from '#lib/fleet/unit/name.ts'
 import type { UnitFiles } from '../files.ts'
 
-/** Beside the directory of the units, which holds nothing else. */
+/** The agent's state file. It lies beside the unit directory, which holds only units. */
 const MEMORY = 'agent.json'
 const FILE_BYTES_MAX = 1024 * 1024
 

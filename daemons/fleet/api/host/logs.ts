@@ -11,7 +11,7 @@ import {
 import { ApiRefusal } from '../answer.ts'
 import type { LocalUnits } from '../backend.ts'
 
-/** `SystemdUnitsOptions` says how to look at this machine's units. */
+/** `SystemdUnitsOptions` selects the service manager and the journal to read. */
 export interface SystemdUnitsOptions {
   /** Units of the user's own service manager. */
   isUser: boolean
@@ -19,9 +19,9 @@ export interface SystemdUnitsOptions {
   journal?: JournalOptions | undefined
 }
 
-/** Of what `systemctl status` prints. */
+/** The limit on the output of `systemctl status`. */
 const STATUS_BYTES_MAX = 1024 * 1024
-/** `COREDUMP_UIDS` is who is believed when a crash is reported: systemd-coredump runs as root when it reports one. */
+/** `COREDUMP_UIDS` lists the users whose crash reports are trusted. systemd-coredump reports as root. */
 const COREDUMP_UIDS = [0]
 
 /** Units of this machine: their state by systemctl, their journal from its files. */
@@ -69,7 +69,7 @@ export class SystemdUnits implements LocalUnits {
     for await (const entry of this.#journal.entries({ matches, from: { last: lines }, follow, signal })) {
       isEmpty = false
       const text = formatter.format(entry).toString('utf8')
-      // An entry without a message is nothing where only messages are shown.
+      // An entry without a message prints nothing in formats that show only messages.
       if (text !== '') yield* text.slice(0, -1).split('\n')
     }
     if (isEmpty && formatter.isForPeople && !signal.aborted) yield '-- No entries --'

@@ -18,20 +18,20 @@ export interface ApiOptions {
   backend: Backend
   local: LocalUnits
   log: Log
-  /** Of a page. */
+  /** The number of entries in a page. */
   tokenLimit: number
 }
 
-/** Of a request: a unit file of ours has at most some kilobytes. */
+/** The limit on a request body. Our unit files have a few kilobytes at most. */
 const BODY_BYTES_MAX = 1024 * 1024
 const CONNECTIONS_MAX = 1024
-/** Clients that follow events, and journals that are read, at once. */
+/** The limits on concurrent event streams and journal streams. */
 const FOLLOWERS_MAX = 256
 const JOURNALS_MAX = 64
-/** `UNREAD_BYTES_MAX` bounds what a slow follower may leave unread before it is let go. */
+/** `UNREAD_BYTES_MAX` limits the unsent events of a slow client. Beyond it, the server ends the stream. */
 const UNREAD_BYTES_MAX = 1024 * 1024
 const HEARTBEAT_MS = 15_000
-/** Of the other machine, which may have much to do. A client that loses patience before takes its request along. */
+/** The timeout for the other machine, which may be busy. A client that gives up earlier cancels the request. */
 const FORWARD_TIMEOUT_MS = 30_000
 const LINES_MAX = 10_000
 const LINES = 10
@@ -60,14 +60,14 @@ export class ApiServer {
     return await this.#server.listen(address)
   }
 
-  /** Answers from now on by another configuration; streams that have begun end. */
+  /** Switches to a new configuration and ends the open streams. */
   configure(options: ApiOptions): void {
     this.#options = options
     this.#ending.abort()
     this.#ending = new AbortController()
   }
 
-  /** Ends streams, and gives answers that are under way so much time. */
+  /** Ends streams, and gives pending responses `graceMs` to finish. */
   async close(graceMs: number): Promise<void> {
     this.#ending.abort()
     await this.#server.close(graceMs)
@@ -132,7 +132,7 @@ export class ApiServer {
     response.write(': hello\n\n')
   }
 
-  /** What a unit's own machine has to tell; other machines are asked over their API. */
+  /** Serves a unit's status or journal. A request about another machine is forwarded to that machine's API. */
   async #local(
     route: Route & { kind: 'status' | 'journal'; name: string },
     query: Query,
@@ -179,7 +179,7 @@ export class ApiServer {
     if (api === undefined) throw new ApiRefusal(404, `machine ${machineId} is not in the cluster`)
     if (request.header(FORWARDED) !== undefined)
       throw new ApiRefusal(502, `machine ${machineId} is not this one`)
-    // 501: there is no such way, and fleetctl goes by SSH.
+    // Status 501 makes fleetctl fall back to SSH.
     if (api === '')
       throw new ApiRefusal(501, `machine ${machineId} has no API that other machines can ask: use SSH`)
     const query = new URLSearchParams(request.query)

@@ -11,7 +11,7 @@ const BOOT_ID = '/proc/sys/kernel/random/boot_id'
 const CONTAINER = '/proc/self/ns/pid'
 const ROUTES = '/proc/net/route'
 
-/** `LocalMachine` is what this machine says of itself. */
+/** `LocalMachine` provides the description that this machine publishes. */
 export class LocalMachine {
   readonly id: string
   readonly #boot: string
@@ -40,7 +40,7 @@ export class LocalMachine {
     this.#apiPort = port
   }
 
-  /** As it is now: its address may have changed. */
+  /** Returns the current description, since the address may have changed. */
   async describe(): Promise<Machine> {
     const ip = this.#publicIp === '' ? await findAddress() : this.#publicIp
     return {
@@ -55,7 +55,7 @@ export class LocalMachine {
   }
 }
 
-/** `LocalMachineOptions` is what is configured of a machine. */
+/** `LocalMachineOptions` holds the configured properties of a machine. */
 export interface LocalMachineOptions {
   publicIp: string
   metadata: Readonly<Record<string, string>>

@@ -15,11 +15,11 @@ const RULES = [
   `type='signal',sender='${SERVICE}',interface='${MANAGER}'`,
   `type='signal',sender='${SERVICE}',interface='${PROPERTIES}',path_namespace='${UNIT_FOLDER}'`,
 ]
-/** While it reads all units anew systemd answers nobody, which may take as long as `systemctl daemon-reload` waits. */
+/** The timeout of a call. systemd answers nothing during a reload, so this matches `systemctl daemon-reload`. */
 const ANSWER_MS = 180_000
-/** After a connection broke, for those who listen. */
+/** The delay before reconnecting, if there are listeners. */
 const RECONNECT_MS = 1_000
-/** Changes that come within it are told as one. */
+/** Changes within this time are reported as one. */
 const COALESCE_MS = 50
 const RUNTIME = true
 const FORCE = true
@@ -163,7 +163,7 @@ export class DbusManager implements UnitManager {
     if (typeof unit === 'string' && typeof result === 'string') this.#results.note(unit, result)
   }
 
-  /** Those who listen for changes need a connection even while nobody calls. */
+  /** Schedules a reconnect, because listeners need a connection even while no calls are made. */
   #reconnectSoon(): void {
     if (this.#isClosed || this.#listeners.size === 0) return
     clearTimeout(this.#reconnecting)
@@ -192,7 +192,7 @@ function isAboutUnits({ path, interface: name, member }: Message): boolean {
   return name === PROPERTIES && path?.startsWith(`${UNIT_FOLDER}/`) === true
 }
 
-/** What is to be undone for a unit that is not there is done. */
+/** `unlessAbsent` treats a missing unit as success, since there is nothing to undo. */
 async function unlessAbsent(done: Promise<unknown>): Promise<void> {
   try {
     await done
