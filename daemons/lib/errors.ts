@@ -3,7 +3,7 @@
  * line without a stack. Anything else that is thrown is a bug and is shown with its stack.
  */
 export class UserError extends Error {
-  /** What to do about it, shown after the message when present. */
+  /** Advice for the user, shown after the message when present. */
   readonly hint: string | undefined
 
   constructor(message: string, hint?: string, options?: ErrorOptions) {

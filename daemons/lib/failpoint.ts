@@ -6,18 +6,18 @@ import { UserError } from './errors.ts'
  *
  *   wal.beforeSync=kill                 ends the process as SIGKILL does
  *   wal.beforeSync=exit(3)              ends it with that status
- *   wal.beforeSync=sleep(250)           stands still for so many milliseconds
+ *   wal.beforeSync=sleep(250)           pauses for that many milliseconds
  *   wal.beforeSync=throw                throws
  *   wal.beforeSync=100*kill             only the hundredth time
  *   wal.beforeSync=2*sleep(10);snap.afterRename=kill
  */
 
-/** `FailpointAction` is what happens at a failpoint. */
+/** `FailpointAction` describes the effect of an armed failpoint. */
 export interface FailpointAction {
   type: 'kill' | 'exit' | 'sleep' | 'throw'
   /** Status of `exit`, milliseconds of `sleep`. */
   value: number
-  /** Only the time of this number, from 1; 0: every time. */
+  /** The hit on which to act, counted from 1; 0 for every hit. */
   time: number
 }
 
@@ -30,7 +30,7 @@ export function failpoint(name: string): void {
   if (reached !== undefined) reached(name)
 }
 
-/** Has `action` called at every failpoint; undefined disarms them. */
+/** `setFailpoints` makes every failpoint call `action`; undefined disarms them. */
 export function setFailpoints(action: ((name: string) => void) | undefined): void {
   reached = action
 }

@@ -1,7 +1,7 @@
-/** So many are under way at once where nobody says otherwise: a store writes many together as fast as one. */
+/** The default concurrency. A store commits many writes together as fast as one. */
 const WRITES_MAX = 32
 
-/** Does something for each, some at a time; the first failure rejects, and lets those go on that have begun. */
+/** `inParallel` runs `work` for each item, several at a time. The first failure rejects; other workers continue. */
 export async function inParallel<T>(
   items: readonly T[],
   work: (item: T) => Promise<void>,

@@ -1,6 +1,6 @@
 /**
- * `Progress` says where long work tells how far it is. The core of a program only calls these; the command line decides whether
- * they become a bar on a terminal, lines in a log, JSON, or nothing.
+ * `Progress` receives the progress reports of long work. The core of a program only calls these; the command line
+ * decides whether they become a bar on a terminal, lines in a log, JSON, or nothing.
  */
 export interface Progress {
   /** Starts a named piece of work, such as `Downloading packages`. */
@@ -17,7 +17,7 @@ export interface Task {
   end(summary?: string): void
 }
 
-/** Tells nobody; for tests and for callers that do not care. */
+/** `silent` discards all reports; for tests and for callers that do not care. */
 export const silent: Progress = {
   begin: () => ({ advance: () => undefined, end: () => undefined }),
   note: () => undefined,

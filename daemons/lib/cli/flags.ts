@@ -1,9 +1,9 @@
 import { parseDuration } from './duration.ts'
 
 /**
- * Command line flags in the syntax of Go's flag package, which the programs of this world share: `-name x`,
- * `--name x`, `-name=x` and `--name=x` mean the same; a boolean takes a value only after `=`; `--` ends the flags,
- * and so does the first word that is none.
+ * Command line flags in the syntax of Go's flag package, which the programs of this world share: `-name x`, `--name x`,
+ * `-name=x` and `--name=x` mean the same; a boolean takes a value only after `=`; `--` ends the flags, and so does the
+ * first word that is not a flag.
  *
  * The texts of errors are the ones that package gives, because people search for them.
  */
@@ -11,20 +11,20 @@ export type FlagType = 'bool' | 'string' | 'int' | 'uint' | 'duration'
 
 /** One flag: what it is called and what it takes. */
 export interface FlagSpec {
-  /** Its names, the one by which its value is read first: `['output', 'o']`. */
+  /** The flag's names, starting with the one by which its value is read: `['output', 'o']`. */
   names: readonly [string, ...string[]]
   type: FlagType
   /** One line for the help. */
   usage: string
-  /** What stands for the value in the help; default `value`. */
+  /** The value's placeholder in the help; default `value`. */
   placeholder?: string
   /** In the syntax of the flag; default is '', 0 or false. */
   default?: string
-  /** Accepted, not shown. */
+  /** Whether the flag is accepted but left out of the help. */
   hidden?: boolean
 }
 
-/** A command line against the syntax; `message` is one line without a stop. */
+/** `FlagError` reports a syntax error in a command line. `message` is one line without a full stop. */
 export class FlagError extends Error {
   constructor(message: string) {
     super(message)
@@ -44,7 +44,7 @@ export class Flags {
     this.#specs = new Map(specs.flatMap(spec => spec.names.map(name => [name, spec] as const)))
   }
 
-  /** Whether the flag stood on the command line, by whichever of its names. */
+  /** Whether the flag was given, under any of its names. */
   given(name: string): boolean {
     return this.#spec(name).names.some(alias => this.#given.has(alias))
   }
@@ -76,7 +76,7 @@ export class Flags {
     return this.#specs.get(name)
   }
 
-  /** The two names of one flag that both stood on the command line, or undefined. */
+  /** Returns two names of one flag that were both given, or undefined. */
   twice(): [string, string] | undefined {
     for (const spec of this.#specs.values()) {
       const given = spec.names.filter(name => this.#given.has(name))
@@ -104,7 +104,7 @@ const FALSE = new Set(['0', 'f', 'F', 'FALSE', 'false', 'False'])
 const INTEGER = /^[+-]?(0[xX][0-9a-fA-F]+|0[oO]?[0-7]+|0[bB][01]+|[1-9][0-9]*|0)$/
 
 /**
- * Reads flags up to the first word that is none.
+ * Reads flags up to the first word that is not a flag.
  *
  * @returns the values and the words that are left
  * @throws FlagError at the first word that breaks the syntax
@@ -137,7 +137,7 @@ export function parseFlags(
 }
 
 /**
- * Moves declared flags before the other words, so that they may stand after them too. A word like `-5` that is no
+ * Moves declared flags before the other words, so that they may come after them too. A word like `-5` that is no
  * declared flag stays among the others, and so does everything after the first `--`.
  *
  * @param separator what becomes of that `--`: with `first` it is moved before the words, where it ends the flags and

@@ -26,7 +26,7 @@ export function quote(text: string): string {
   return `${out}"`
 }
 
-/** JSON as Go writes it: what could end a script element in HTML is escaped too. */
+/** `goJson` writes JSON as Go does: it also escapes the characters that could end a script element in HTML. */
 export function goJson(value: unknown): string {
   return JSON.stringify(value).replaceAll(
     /[<>&\u2028\u2029]/g,

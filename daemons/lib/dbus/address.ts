@@ -9,7 +9,7 @@ export interface BusPlace {
 const SYSTEM_BUS = ['/run/dbus/system_bus_socket', '/var/run/dbus/system_bus_socket']
 const SYSTEMD_PRIVATE = '/run/systemd/private'
 
-/** Unix sockets of an address such as `unix:path=/run/bus,guid=…;unix:abstract=x`; other transports are passed over. */
+/** Unix sockets of an address such as `unix:path=/run/bus,guid=…;unix:abstract=x`; other transports are skipped. */
 export function parseAddress(address: string): string[] {
   const paths: string[] = []
   for (const part of address.split(';')) {
@@ -27,7 +27,7 @@ export function parseAddress(address: string): string[] {
 /**
  * `busPlaces` says where to look for systemd, best first.
  *
- * @param isUser of the user's session instead of the system
+ * @param isUser whether to use the user's session instead of the system
  */
 export function busPlaces(
   env: Readonly<Record<string, string | undefined>>,

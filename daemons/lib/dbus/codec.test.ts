@@ -6,7 +6,7 @@ import { parseSignature } from './signature.ts'
 import { DBusFormatError, type DBusValue, type Message, MessageType } from './types.ts'
 import { Writer } from './writer.ts'
 
-/** A generator of its own, so that a failure comes back. */
+/** A seeded generator, so that failures are reproducible. */
 function randomOf(seed: number): (max: number) => number {
   let state = seed
   return max => {
@@ -71,7 +71,7 @@ t.test('what is written is read', t => {
     }
     const bytes = encodeMessage(message)
     t.same(decodeMessage(bytes), message, signature)
-    // Whatever is cut or changed is refused, or means something else; it never hangs, and fails in no other way.
+    // A truncated or changed message is rejected or decodes differently. It never hangs or fails in another way.
     const broken = Buffer.from(bytes)
     const at = 16 + random(bytes.length - 16)
     broken[at] = random(256)

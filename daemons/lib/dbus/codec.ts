@@ -30,7 +30,7 @@ const FIELDS = [
   [8, 'signature', 'g'],
 ] as const
 
-/** Header fields that a message of a kind cannot be without. */
+/** The header fields that each kind of message requires. */
 const REQUIRED = new Map<number, readonly (keyof Message)[]>([
   [MessageType.call, ['path', 'member']],
   [MessageType.reply, ['replySerial']],
@@ -63,9 +63,9 @@ export function encodeMessage(message: Message): Buffer {
 }
 
 /**
- * `messageLength` says how long the message is that begins with these bytes; undefined as long as they do not say.
+ * `messageLength` returns the length of the message that starts in `bytes`, or undefined until enough have arrived.
  *
- * @throws DBusFormatError for what is no message, or one that is too long
+ * @throws DBusFormatError if the message is invalid or too long
  */
 export function messageLength(bytes: Buffer): number | undefined {
   if (bytes.length < FIXED_BYTES) return undefined
@@ -78,7 +78,7 @@ export function messageLength(bytes: Buffer): number | undefined {
 }
 
 /**
- * The bytes of one message, no more and no less, to the message.
+ * `decodeMessage` decodes the bytes of exactly one message.
  *
  * @throws DBusFormatError
  */
@@ -103,7 +103,7 @@ export function decodeMessage(bytes: Buffer): Message {
   return message
 }
 
-/** Fields that are not known are passed over, as the specification wants. */
+/** `readField` ignores unknown fields, as the specification requires. */
 function readField(message: Message, [code, { signature, value }]: [number, Variant]): void {
   const field = FIELDS.find(([number]) => number === code)
   if (field === undefined) return
@@ -111,7 +111,7 @@ function readField(message: Message, [code, { signature, value }]: [number, Vari
   Object.assign(message, { [field[1]]: value })
 }
 
-/** Kinds that are not known are let through: the specification wants them passed over. */
+/** `checkFields` accepts unknown kinds of message, because the specification requires them to be ignored. */
 function checkFields(message: Message): void {
   if (message.type < MessageType.call) throw new DBusFormatError(`a message of type ${message.type}`)
   if (message.serial === 0) throw new DBusFormatError('a message with serial 0')

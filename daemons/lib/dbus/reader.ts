@@ -1,7 +1,7 @@
 import { alignmentOf, parseSignature, type Type } from './signature.ts'
 import { ARRAY_BYTES_MAX, DBusFormatError, type DBusValue, isObjectPath, VALUE_DEPTH_MAX } from './types.ts'
 
-// A mark of byte order at the beginning belongs to the text.
+// A leading byte order mark is part of the text.
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
 /** Unmarshals values of either byte order. Every read is checked against the end of the bytes. */

@@ -11,7 +11,7 @@ const SIGNATURE_CHARS_MAX = 255
 const DEPTH_MAX = 32
 const BASIC = 'ybnqiuxtdsogh'
 const known = new Map<string, readonly Type[]>()
-/** Signatures that are kept; programs use a few dozen. */
+/** The size of the signature cache. Programs use a few dozen signatures. */
 const KNOWN_MAX = 512
 
 /**

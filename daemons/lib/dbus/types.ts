@@ -17,7 +17,7 @@ export const MessageType = { call: 1, reply: 2, error: 3, signal: 4 } as const
 /** One of the numbers of `MessageType`. */
 export type MessageKind = (typeof MessageType)[keyof typeof MessageType]
 
-/** A message; what it does not have is undefined. */
+/** A D-Bus message. Absent header fields are undefined. */
 export interface Message {
   type: MessageKind
   /** 1: no reply is expected; 2: do not start the destination. */
@@ -30,16 +30,16 @@ export interface Message {
   replySerial?: number | undefined
   destination?: string | undefined
   sender?: string | undefined
-  /** Of the body; `''` for none. */
+  /** The signature of the body; `''` for none. */
   signature: string
   body: readonly DBusValue[]
 }
 
-/** Of a message, by the specification. */
+/** The specification's size limit for a message. */
 export const MESSAGE_BYTES_MAX = 128 * 1024 * 1024
-/** Of an array, by the specification. */
+/** The specification's size limit for an array. */
 export const ARRAY_BYTES_MAX = 64 * 1024 * 1024
-/** Values within values: 32 arrays and 32 structures by the specification, variants counted among them. */
+/** The nesting limit: 32 arrays and 32 structures by the specification, variants counted among them. */
 export const VALUE_DEPTH_MAX = 64
 
 /** `isObjectPath` tells whether a text is an object path such as `/org/freedesktop/DBus`, or `/`. */
@@ -48,7 +48,7 @@ export function isObjectPath(text: string): boolean {
   return text.startsWith('/') && !text.endsWith('/') && !text.includes('//') && !/[^A-Za-z0-9_/]/.test(text)
 }
 
-/** `DBusError` is what a called method answered with in place of a result. */
+/** `DBusError` is the error reply to a method call. */
 export class DBusError extends Error {
   /** Such as `org.freedesktop.systemd1.NoSuchUnit`. */
   readonly errorName: string
@@ -60,7 +60,7 @@ export class DBusError extends Error {
   }
 }
 
-/** Bytes that are no D-Bus. */
+/** `DBusFormatError` reports data that break the D-Bus wire format. */
 export class DBusFormatError extends Error {
   constructor(message: string) {
     super(message)

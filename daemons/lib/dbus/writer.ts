@@ -25,7 +25,7 @@ export class Writer {
   #bytes = Buffer.alloc(INITIAL_BYTES)
   #at = 0
 
-  /** What was written. */
+  /** The bytes written so far. */
   get bytes(): Buffer {
     return this.#bytes.subarray(0, this.#at)
   }
@@ -129,7 +129,7 @@ export class Writer {
 
   #room(count: number): void {
     if (this.#at + count <= this.#bytes.length) return
-    // Room for one more number than a message may have bytes: how long it is at last is for `encodeMessage` to say.
+    // Allow one number beyond the size limit. `encodeMessage` checks the final length.
     if (this.#at + count > MESSAGE_BYTES_MAX + 8) throw new DBusFormatError('a message that is too long')
     const bytes = Buffer.alloc(Math.max(this.#bytes.length * 2, this.#at + count))
     this.#bytes.copy(bytes)
@@ -137,7 +137,7 @@ export class Writer {
   }
 }
 
-/** The number of a value that is one; booleans are 0 and 1. */
+/** `numberOf` checks a numeric value against its type. Booleans become 0 and 1. */
 function numberOf(code: string, value: DBusValue): number {
   if (code === 'b') {
     if (typeof value !== 'boolean') throw new DBusFormatError('a value of type b is true or false')

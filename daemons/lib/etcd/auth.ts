@@ -18,12 +18,12 @@ export class AuthClient {
     this.#perform = perform
   }
 
-  /** From now on the cluster asks who somebody is. */
+  /** Turns authentication on. */
   async enable(signal?: AbortSignal): Promise<void> {
     await this.#send(jsonRequest('PUT', `${AUTH}/enable`), signal)
   }
 
-  /** From now on everybody may do everything. */
+  /** Turns authentication off, so that everybody may do everything. */
   async disable(signal?: AbortSignal): Promise<void> {
     await this.#send(jsonRequest('DELETE', `${AUTH}/enable`), signal)
   }
@@ -47,8 +47,8 @@ export class AuthClient {
   }
 
   /**
-   * Gives a user a new password. A user that does not exist is made by the server; that is told as an error, since
-   * nobody meant it (the original fails with an empty message).
+   * Gives a user a new password. If the user does not exist, the server creates it. That is unintended, so this method
+   * reports an error (the original fails with an empty message).
    */
   async changePassword(name: string, password: string, signal?: AbortSignal): Promise<void> {
     const user = { user: name, password: password || undefined, roles: null }
@@ -56,12 +56,12 @@ export class AuthClient {
     if (status === 201) throw new ApiError(status, `auth: User ${name} did not exist and was created.`)
   }
 
-  /** Forgets a user. */
+  /** Deletes a user. */
   async removeUser(name: string, signal?: AbortSignal): Promise<void> {
     await this.#send(jsonRequest('DELETE', userPath(name)), signal)
   }
 
-  /** Gives a user roles, or takes them. */
+  /** Grants or revokes a user's roles. */
   async changeRoles(
     change: 'grant' | 'revoke',
     name: string,
@@ -87,12 +87,12 @@ export class AuthClient {
     await this.#send(jsonRequest('PUT', rolePath(name), { role: name, permissions: NONE }), signal)
   }
 
-  /** Forgets a role. */
+  /** Deletes a role. */
   async removeRole(name: string, signal?: AbortSignal): Promise<void> {
     await this.#send(jsonRequest('DELETE', rolePath(name)), signal)
   }
 
-  /** Lets a role reach keys that match a pattern, or no more. */
+  /** Grants or revokes a role's access to the keys that match a pattern. */
   async changeAccess(
     change: 'grant' | 'revoke',
     name: string,

@@ -6,7 +6,7 @@ import { EtcdClient } from './host/client.ts'
 
 type Answer = (request: IncomingMessage, response: ServerResponse, body: string) => void
 
-/** A server of one test; `seen` is what it was asked. */
+/** Starts a server for one test. `seen` collects its requests. */
 async function serve(t: Test, answer: Answer) {
   const seen: string[] = []
   const sockets = new Set<Socket>()

@@ -18,7 +18,7 @@ export class EtcdError extends Error {
   readonly code: number
   /** The sentence that belongs to the code. */
   readonly summary: string
-  /** What it is about: a key, a comparison, or `''`. */
+  /** The subject of the error: a key, a comparison, or `''`. */
   readonly about: string
   /** The index of the store when it was refused; 0 when the store was not reached. */
   readonly index: number
@@ -38,7 +38,7 @@ export function hasCode(error: unknown, code: number): error is EtcdError {
   return error instanceof EtcdError && error.code === code
 }
 
-/** An error that the members or auth API answered in words. */
+/** `ApiError` holds an error message from the members or auth API. */
 export class ApiError extends Error {
   /** HTTP status. */
   readonly status: number
@@ -50,7 +50,7 @@ export class ApiError extends Error {
   }
 }
 
-/** An answer that no etcd gives. */
+/** `ProtocolError` reports a response that cannot come from etcd. */
 export class ProtocolError extends Error {
   constructor(
     message = 'client: response is invalid json. The endpoint is probably not valid etcd cluster endpoint',
@@ -62,7 +62,7 @@ export class ProtocolError extends Error {
 
 /** One endpoint did not serve a request. */
 export class EndpointError extends Error {
-  /** No connection came about, so that the request was certainly not executed. */
+  /** Whether connecting failed, so that the request was certainly not executed. */
   readonly unreachable: boolean
 
   constructor(message: string, unreachable: boolean, options?: ErrorOptions) {
@@ -90,7 +90,7 @@ export class ClusterError extends Error {
   }
 }
 
-/** There is nobody to ask: no endpoint was given, or no member publishes one. */
+/** `NoEndpointsError` means that no endpoint was given, or no member publishes one. */
 export class NoEndpointsError extends Error {
   constructor() {
     super('client: no endpoints available')
@@ -114,16 +114,13 @@ export class CancelledError extends Error {
   }
 }
 
-/** `isUnreachable` tells whether nobody could be reached, as opposed to somebody who answered badly. */
+/** `isUnreachable` distinguishes an unreachable cluster from one that answered with an error. */
 export function isUnreachable(error: unknown): boolean {
   if (error instanceof ClusterError) return error.errors.every(isUnreachable)
   return error instanceof DeadlineError || (error instanceof EndpointError && error.unreachable)
 }
 
-/**
- * `storeSentence` gives what a client of the store gave in place of an answer, in one line; undefined for an error of another
- * kind.
- */
+/** `storeSentence` describes an error of the etcd client in one line. It returns undefined for other errors. */
 export function storeSentence(error: unknown): string | undefined {
   if (error instanceof ClusterError)
     return `etcd does not answer: ${error.errors.map(({ message }) => message).join('; ')}`

@@ -1,7 +1,7 @@
 import { alertWords, refusalWords } from '../tls/words.ts'
 import { EndpointError } from './errors.ts'
 
-/** `CONNECT` is what the network gave, in the words that operators know from programs in Go. */
+/** `CONNECT` maps network error codes to the messages that operators know from Go programs. */
 const CONNECT: ReadonlyMap<string, string> = new Map([
   ['ECONNREFUSED', 'connect: connection refused'],
   ['EHOSTUNREACH', 'connect: no route to host'],

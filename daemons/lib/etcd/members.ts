@@ -35,11 +35,11 @@ export class MembersClient {
   /** Removes a member for ever. */
   async remove(id: string, signal?: AbortSignal): Promise<void> {
     const reply = await this.#perform(jsonRequest('DELETE', `${MEMBERS}/${id}`), signal)
-    // Gone: an earlier attempt of this call did it.
+    // 410 Gone means that an earlier attempt of this call removed the member.
     if (reply.status !== 204 && reply.status !== 410) throw decodeApiError(reply)
   }
 
-  /** Says that a member listens for its peers elsewhere. */
+  /** Changes the peer URLs of a member. */
   async update(id: string, peerURLs: readonly string[], signal?: AbortSignal): Promise<void> {
     const reply = await this.#perform(jsonRequest('PUT', `${MEMBERS}/${id}`, { peerURLs }), signal)
     if (reply.status !== 204) throw decodeApiError(reply)

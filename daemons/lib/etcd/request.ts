@@ -11,11 +11,11 @@ export interface EtcdRequest {
   /** Waits for an event: no limit on the time until an answer. */
   wait: boolean
   /**
-   * To be sent to one member only: a second execution would be told that the first one's work is there already
-   * (delete, create), or do it twice (in-order create).
+   * Whether to send the request to one member only. A second execution would fail because of the first (delete,
+   * create), or repeat its effect (in-order create).
    */
   oneShot: boolean
-  /** Writes in it, where it has many: a member takes longer to do them. */
+  /** The number of writes in a bulk request, for which a member needs more time. */
   writes?: number
 }
 
@@ -48,20 +48,20 @@ export function writeRequest(key: string, value: string, options: WriteOptions):
   return formRequest('PUT', keyPath(key, query), encodeForm(form), options.prevExist === false)
 }
 
-/** Many writes at once, which our members take. */
+/** `writesRequest` builds a bulk write, which our members support. */
 export function writesRequest(writes: readonly KeyWrite[]): EtcdRequest {
   const list = writes.map(({ key, value, options = {} }) => {
     const { query, form } = parametersOf(value, options)
     return { key: canonicalPath(key), ...query, ...form }
   })
-  // What one of them creates must not be created twice.
+  // A request that contains a create must not run twice.
   const oneShot = writes.some(({ options }) => options?.prevExist === false)
   return { ...jsonRequest('POST', '/v2/writes', list), oneShot, writes: writes.length }
 }
 
 type Parameters = Record<string, string | number | boolean | undefined>
 
-/** `parametersOf` gives what of a write stands in the query, and what in the body. */
+/** `parametersOf` splits the parameters of a write between the query and the body. */
 function parametersOf(value: string, options: WriteOptions): { query: Parameters; form: Parameters } {
   const { dir = false, prevValue, prevIndex, prevExist, ttlSeconds = 0, refresh = false } = options
   const query = {

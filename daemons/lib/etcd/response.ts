@@ -1,7 +1,7 @@
 import { ApiError, EtcdError, ProtocolError } from './errors.ts'
 import type { EtcdNode, KeysResponse, Member, Role, User } from './types.ts'
 
-/** An answer as it came. */
+/** A raw HTTP response. */
 export interface Reply {
   status: number
   /** Header by its lower-case name, or undefined. */
@@ -22,7 +22,7 @@ export function isEmptyAnswer(reply: Reply): boolean {
  * Reads the answer to an operation on keys.
  *
  * @throws EtcdError what the member answered
- * @throws ProtocolError for what is no answer of etcd
+ * @throws ProtocolError if the response is not etcd's
  */
 export function decodeKeys(reply: Reply): KeysResponse {
   if (isSuccess(reply.status) && reply.body.length === 0)
@@ -56,7 +56,7 @@ export function decodeEvents(reply: Reply): KeysResponse[] {
 /**
  * Reads the answer to many writes: a line each. Undefined from a member that does not take them together.
  *
- * @throws ProtocolError for what is no answer of etcd
+ * @throws ProtocolError if the response is not etcd's
  */
 export function decodeWrites(reply: Reply, count: number): (KeysResponse | EtcdError)[] | undefined {
   if (reply.status !== 200) return undefined
@@ -76,7 +76,7 @@ export function decodeWrites(reply: Reply, count: number): (KeysResponse | EtcdE
 /**
  * Reads a member or a list of them.
  *
- * @throws ProtocolError for what is none
+ * @throws ProtocolError if the response is invalid
  */
 export function decodeMembers(reply: Reply): Member[] {
   expectStatus(reply, 200)
@@ -105,15 +105,15 @@ export function expectStatus(reply: Reply, ...statuses: number[]): void {
 }
 
 /**
- * The error that the members or auth API put into words.
+ * `decodeApiError` reads an error response of the members or auth API.
  *
- * @throws ProtocolError when there are none
+ * @throws ProtocolError if the response is invalid
  */
 export function decodeApiError(reply: Reply): ApiError {
   return new ApiError(reply.status, textOf(objectOf(parse(reply.body)).message))
 }
 
-/** Reads any JSON body. @throws ProtocolError when it is none */
+/** Reads any JSON body. @throws ProtocolError if it is not JSON */
 export function parse(body: string): unknown {
   try {
     return JSON.parse(body)

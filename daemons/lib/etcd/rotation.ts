@@ -33,7 +33,7 @@ export class Rotation {
   /** `endpoint` served, so it is asked first from now on. */
   served(endpoint: string): void {
     const index = this.#endpoints.indexOf(endpoint)
-    // Gone when a sync came between.
+    // A sync may have removed the endpoint meanwhile.
     if (index >= 0) this.#pinned = index
   }
 
@@ -73,8 +73,8 @@ export class Rotation {
 }
 
 /**
- * The error that a status stands for, so that the next endpoint is to be asked; undefined for a real answer. In the
- * original's words, but for a disk that is full, which the original does not outlive: that is told.
+ * `memberFailure` returns an error for a status that calls for the next endpoint, or undefined for a real answer. It
+ * uses the original's wording, and adds a message for a full disk, which the original does not survive.
  */
 export function memberFailure(
   endpoint: string,
@@ -90,5 +90,5 @@ export function memberFailure(
   return new EndpointError(`client: etcd member ${endpoint} returns server error [${reason}]`, false)
 }
 
-/** `NO_SPACE` is what a member of ours says whose disk is full. */
+/** `NO_SPACE` is the error message of our members when their disk is full. */
 const NO_SPACE = 'etcdserver: no space'

@@ -3,7 +3,7 @@ import type { Reply } from './response.ts'
 
 /** `SendOptions` says how one request is sent to one endpoint. */
 export interface SendOptions {
-  /** Ends the request; its reason is what the promise rejects with. */
+  /** Aborts the request. The promise rejects with the signal's reason. */
   signal: AbortSignal
   /** Time until the status line has come; 0 is no limit. */
   headerTimeoutMs: number

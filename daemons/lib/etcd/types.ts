@@ -9,19 +9,19 @@ export interface EtcdNode {
   nodes: EtcdNode[] | null
   createdIndex: number
   modifiedIndex: number
-  /** RFC 3339 time when the node dies, or undefined for ever. */
+  /** The RFC 3339 time at which the node expires, or undefined for never. */
   expiration: string | undefined
-  /** Seconds left, 0 when the node does not die or is due. */
+  /** Seconds left, 0 when the node does not expire or is due. */
   ttl: number
 }
 
-/** `KeysResponse` is what a member answers to an operation on keys, and what a watch delivers. */
+/** `KeysResponse` holds the result of an operation on keys, or one event of a watch. */
 export interface KeysResponse {
   /** `get`, `set`, `create`, `update`, `delete`, `compareAndSwap`, `compareAndDelete` or `expire`. */
   action: string
   node: EtcdNode
   prevNode: EtcdNode | null
-  /** X-Etcd-Index: where the store stood; 0 when the member did not say. A watch goes on from one more. */
+  /** The store's index from X-Etcd-Index; 0 if the header is missing. A watch continues at the next index. */
   index: number
 }
 
@@ -59,7 +59,7 @@ export interface WriteOptions {
   prevIndex?: number
   prevExist?: boolean
   dir?: boolean
-  /** Keep the value and tell no watcher; needs a life time. */
+  /** Keeps the value and notifies no watcher. Requires a TTL. */
   refresh?: boolean
 }
 
@@ -74,7 +74,7 @@ export interface KeyWrite {
 export interface ReadOptions {
   recursive?: boolean
   sorted?: boolean
-  /** Through the leader's log: never stale, and slower. */
+  /** Reads through the leader's log: never stale, but slower. */
   quorum?: boolean
 }
 
@@ -82,8 +82,8 @@ export interface ReadOptions {
 export interface RemoveOptions {
   prevValue?: string
   prevIndex?: number
-  /** An empty directory too. */
+  /** Also deletes an empty directory. */
   dir?: boolean
-  /** A directory with all below it. */
+  /** Deletes a directory with all its contents. */
   recursive?: boolean
 }

@@ -1,7 +1,7 @@
-/** `TargetState` is what a unit is wanted to be, and what it is now, in the words of the registry. */
+/** `TargetState` names a unit's desired or current state, as the registry spells it. */
 export type TargetState = 'inactive' | 'loaded' | 'launched'
 
-/** All of them, from least to most. */
+/** All states, from least to most active. */
 export const TARGET_STATES: readonly TargetState[] = ['inactive', 'loaded', 'launched']
 
 /** `isTargetState` tells whether a text names a state. */
@@ -16,7 +16,7 @@ export interface UnitOption {
   value: string
 }
 
-/** `Capacity` is what a machine can give to units; 0 where it does not say. */
+/** `Capacity` holds the resources that a machine offers to units; 0 where it reports none. */
 export interface Capacity {
   memoryBytes: number
   /** Thousandths of a core. */
@@ -25,17 +25,17 @@ export interface Capacity {
 
 /** A machine of the cluster. */
 export interface Machine {
-  /** Of /etc/machine-id. */
+  /** The ID in /etc/machine-id. */
   id: string
   /** `''` when unknown. */
   ip: string
   metadata: Readonly<Record<string, string>>
-  /** Of its fleetd. */
+  /** The version of its fleetd. */
   version: string
   capacity: Capacity
   /**
-   * Identifies the boot, and the container in which the machine is where it is one: `BOOT` or `BOOT/CONTAINER`. By it a
-   * daemon that comes back knows its own key; `''` for daemons that do not tell, as those of the original.
+   * Identifies the boot, and the container if the machine is one: `BOOT` or `BOOT/CONTAINER`. A restarted daemon
+   * recognizes its own key by it. It is `''` for daemons that do not publish it, such as the original.
    */
   boot: string
   /** Address under which its API answers to other machines, such as `http://10.0.0.1:49153`; `''` for none. */
@@ -43,8 +43,8 @@ export interface Machine {
 }
 
 /**
- * `isOurs` tells whether a machine's daemon is one of ours, which tells of its boot. The original's heeds no demand to restart,
- * does not answer for other machines, and ranks global units otherwise.
+ * `isOurs` recognizes our daemon by its published boot ID. The original daemon ignores restart demands, does not answer
+ * for other machines, and ranks global units differently.
  */
 export function isOurs({ boot }: Machine): boolean {
   return boot !== ''
@@ -53,7 +53,7 @@ export function isOurs({ boot }: Machine): boolean {
 /** A unit on a machine, as systemd there has it. */
 export interface UnitState {
   name: string
-  /** Of the unit's text, 40 hex digits. */
+  /** The hash of the unit's text, 40 hex digits. */
   hash: string
   machineId: string
   load: string
@@ -62,8 +62,8 @@ export interface UnitState {
   /** The restart demand that was fulfilled last; `''` for none. */
   restart: string
   /**
-   * What the agent had done with it before systemd was asked: an inactive unit that is launched has ended, and one that is
-   * loaded has yet to be started. `''` from an agent that does not say.
+   * The agent's state of the unit just before it queried systemd. An inactive unit has ended if it is launched, and has
+   * yet to start if it is loaded. `''` from an agent that does not report it.
    */
   agentState: '' | 'loaded' | 'launched'
   /** Why it could not be loaded or started, in systemd's words; `''` when it could, and from an agent that does not say. */

@@ -1,8 +1,8 @@
 import type { TargetState, UnitOption } from './model.ts'
 
 /*
- * Bodies of the HTTP API v1 (docs/protocols/fleet.md, "HTTP API"). They leave out what is empty. Fields that the
- * original does not have are marked; its clients pass over them.
+ * Bodies of the HTTP API v1 (docs/protocols/fleet.md, "HTTP API"). They leave out empty fields. Fields that the
+ * original does not have are marked; its clients ignore them.
  */
 
 /** A unit. */
@@ -26,7 +26,7 @@ export interface UnitStateBody {
   systemdSubState?: string
   /** Ours: the restart demand that it has fulfilled last. */
   restart?: string
-  /** Ours: what its agent had done with it before systemd was asked for these states. */
+  /** Ours: the agent's state of the unit just before it queried systemd. */
   agentState?: 'loaded' | 'launched'
   /** Ours: why it could not be loaded or started there. */
   reason?: string
@@ -60,7 +60,10 @@ export interface ErrorBody {
   error: { code: number; message: string }
 }
 
-/** Ours: body of `PUT /fleet/v1/units/N/restart`; no machines is all that run it. The answer is the same with the ID. */
+/**
+ * Ours: body of `PUT /fleet/v1/units/N/restart`; without `machines` it means all that run the unit. The answer is the
+ * same with the ID.
+ */
 export interface RestartBody {
   machines?: string[]
   id?: string
@@ -70,7 +73,7 @@ export interface RestartBody {
 export interface EventBody {
   type: 'unit' | 'state' | 'machine'
   name: string
-  /** Of a unit or a machine: gone. */
+  /** Whether the unit or machine is gone. */
   removed?: boolean
   unit?: UnitBody
   state?: UnitStateBody
@@ -89,13 +92,13 @@ export interface WhyBody {
 
 /** Ours: answer of `GET /fleet/v1/units/N/status?machineID=`. */
 export interface StatusBody {
-  /** What `systemctl status` printed. */
+  /** The output of `systemctl status`. */
   output: string
   /** Its exit status. */
   status: number
 }
 
-/** A body without what is empty, the keys of each object in the order of the alphabet, as the original's come out. */
+/** `compactBody` drops empty fields and sorts the keys of each object, to match the original's output. */
 export function compactBody<T>(value: T): T {
   if (Array.isArray(value)) return value.map(compactBody) as T
   if (typeof value !== 'object' || value === null) return value
@@ -105,7 +108,7 @@ export function compactBody<T>(value: T): T {
   ) as T
 }
 
-/** A unit as it was before what is empty was left out: an option without a value says something to systemd. */
+/** `wholeUnit` restores the empty fields of a unit's options, because an empty value has a meaning to systemd. */
 export function wholeUnit(unit: UnitBody): UnitBody {
   if (unit.options === undefined) return unit
   const options = unit.options.map(({ section = '', name = '', value = '' }: Partial<UnitOption>) => ({

@@ -4,8 +4,8 @@ import { decodeText, textOf } from '../text/decode.ts'
 const COMMENTS = /^[ \t]*[#;].*$/gm
 
 /**
- * Text of a unit or a configuration, however it was saved. Comments may be in any old code page: nobody reads them, and the
- * original passed over them.
+ * Text of a unit or a configuration, however it was saved. Comments may be in any old code page: nobody reads them, and
+ * the original ignored them.
  *
  * @param place name of the file, for the message
  * @throws UserError that names the file and the line

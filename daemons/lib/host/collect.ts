@@ -3,10 +3,7 @@ import { runInNewContext } from 'node:vm'
 
 let collect: (() => void) | undefined
 
-/**
- * Frees what is not used any more. V8 does so by itself, but it looks at its own heap: of the buffers that come from the
- * network it lets tens of MiB pile up first.
- */
+/** `collectGarbage` forces a collection. V8 goes by its own heap, and lets tens of MiB of network buffers pile up. */
 export function collectGarbage(): void {
   if (collect === undefined) {
     setFlagsFromString('--expose-gc')

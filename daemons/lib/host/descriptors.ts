@@ -1,11 +1,11 @@
 import { readFileSync } from 'node:fs'
 
 /**
- * `RESERVED` is what a process needs for itself, whoever connects: its files, its own connections, children that it starts. As
- * much as the original keeps.
+ * `RESERVED` counts the descriptors that a process keeps for its own files, connections and children, however many
+ * clients connect. The original reserves as many.
  */
 const RESERVED = 150
-/** Let in however low the limit is. */
+/** This many clients are accepted however low the limit is. */
 const CLIENTS_MIN = 16
 
 /**

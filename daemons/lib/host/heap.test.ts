@@ -9,7 +9,7 @@ const KEPT_OBJECTS_MAX = 400_000
 /** Halves of 4 MiB, and once more what they may grow by within a turn; without the bound it is 64 MiB. */
 const SPACE_BYTES_MAX = 16 * 1024 * 1024
 
-/** Makes what lives on, with turns between, as requests do. */
+/** Allocates long-lived objects over many turns of the event loop, as requests do. */
 async function work(): Promise<number> {
   let kept: object[] = []
   for (let round = 0; round < ROUNDS; round++) {

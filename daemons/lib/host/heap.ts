@@ -1,27 +1,27 @@
 import { PerformanceObserver } from 'node:perf_hooks'
 import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8'
 
-/** Of the space where objects begin; V8 has two halves of it and may use one at a time. */
+/** The size of one semi-space. V8's new space has two, and uses one at a time. */
 const HALF_BYTES = 4 * 1024 * 1024
 const SPACE = 'new_space'
 
 /**
- * Keeps the space for new objects small for as long as the process lives. By itself V8 lets its halves grow to 32 MiB
- * each. What a write to etcd leaves behind lives on (node, event, entry), so all of it is copied when a half is full: with a
- * large one clients wait 10 ms and more now and then, with a small one 1 to 2 ms more often, for the same work in all;
- * and memory is less by 90 MiB. The size itself can be set on the command line only, by how much it grows at any time.
+ * `keepHeapSmall` keeps V8's new space small for the life of the process. By default each semi-space grows to 32 MiB.
+ * The objects of an etcd write (node, event, entry) survive, so all of them are copied when a semi-space is full. A
+ * large one stalls clients for 10 ms and more now and then; a small one for 1 to 2 ms more often, with the same total
+ * work and 90 MiB less memory. The size can be set only on the command line, but the growth factor at any time.
  *
- * It changes in collections only, so a look after each is enough, and is not late however busy the processor: what one
- * turn of the event loop makes is all that it can grow by meanwhile.
+ * The size changes only during collections, so a check after each is enough, however busy the processor is: meanwhile
+ * the space can grow only by the allocations of one turn of the event loop.
  *
- * Nor are helper threads asked for so little to copy: they would have to be woken, and waited for where processors are
+ * Helper threads are turned off for so little copying. They would have to be woken, and waited for where processors are
  * few.
  */
 export function keepHeapSmall(): void {
   setFlagsFromString('--no-parallel-scavenge')
   let mayGrow = true
   const look = (): void => {
-    // When nothing is to be done V8 gives the space back, after which it must grow again.
+    // V8 shrinks the space when the process is idle, so it must be allowed to grow again.
     const isSmall = sizeOfSpace() < 2 * HALF_BYTES
     if (isSmall === mayGrow) return
     mayGrow = isSmall

@@ -10,11 +10,11 @@ export const COLON = 0x3a
 export const SEMICOLON = 0x3b
 export const QUESTION = 0x3f
 
-/** By byte: its lower-case form when it may stand in a token (a method, the name of a header), else 0. */
+/** By byte: its lower-case form when it may appear in a token (a method, the name of a header), else 0. */
 export const TOKEN = new Uint8Array(256)
-/** By byte: 1 when it may stand in the value of a header. Bytes above ASCII are opaque, not refused. */
+/** By byte: 1 when it may appear in the value of a header. Bytes above ASCII are opaque, not refused. */
 export const VALUE = new Uint8Array(256)
-/** By byte: 1 when it may stand in a request target. Bytes above ASCII are let through as the original does. */
+/** By byte: 1 when it may appear in a request target. Bytes above ASCII are let through as the original does. */
 export const TARGET = new Uint8Array(256)
 /** By byte: the value of a hexadecimal digit, else -1. */
 export const HEX = new Int8Array(256).fill(-1)

@@ -4,10 +4,7 @@ import { malformed, Refusal } from './refusal.ts'
 
 /** Hexadecimal digits of a chunk's size: below 2^48. */
 const SIZE_DIGITS_MAX = 12
-/**
- * `OVERHEAD_PER_BYTE_MAX` bounds what sizes, extensions and line ends may take beside the body itself, for each of its bytes
- * and from the start.
- */
+/** `OVERHEAD_PER_BYTE_MAX` limits the framing (sizes, extensions, line ends) per byte of body, on top of a base. */
 const OVERHEAD_PER_BYTE_MAX = 16
 const OVERHEAD_BASE_BYTES_MAX = 16 * 1024
 const TRAILER_BYTES_MAX = 16 * 1024
@@ -21,9 +18,9 @@ type State = 'size' | 'extension' | 'sizeLf' | 'data' | 'dataCr' | 'dataLf' | 't
  * blanks around sizes are refused: where readers differ in these, requests are smuggled.
  */
 export class ChunkedBody {
-  /** Reached its end. */
+  /** Whether the body is complete. */
   done = false
-  /** Longer than it may be. */
+  /** Whether the body exceeds its limit. */
   tooLarge = false
   #state: State = 'size'
   #left = 0
@@ -37,12 +34,12 @@ export class ChunkedBody {
     this.#bytesMax = bytesMax
   }
 
-  /** What has come of the body; all of it when done. */
+  /** The body received so far; all of it when done. */
   get bytes(): Buffer {
     return this.#body.bytes
   }
 
-  /** Takes bytes from `at` on; gives the place up to which it did, or why it cannot go on. */
+  /** Consumes bytes from `at` on. Returns the offset reached, or a refusal. */
   feed(bytes: Buffer, at: number, end: number): number | Refusal {
     while (at < end && !this.done && !this.tooLarge) {
       if (this.#state === 'data') at = this.#takeData(bytes, at, end)
@@ -111,7 +108,7 @@ export class ChunkedBody {
     const before = this.#trailers.length
     this.#trailers.add(bytes, at, Math.min(end, at + TRAILER_BYTES_MAX + 1 - before))
     const all = this.#trailers.bytes
-    // Without trailers there is the empty line only, which no line stands before.
+    // Without trailers, the empty line comes at once, with no line before it.
     if (all.length >= CRLF_BYTES && all[0] === CR && all[1] === LF)
       return this.#finish(at + CRLF_BYTES - before)
     const stop = findHeadEnd(all, 0, before, all.length)
@@ -129,8 +126,8 @@ export class ChunkedBody {
 }
 
 /**
- * Bytes gathered from pieces, copied: pieces may be tiny, and each would hold on to all that was read with it. Grows
- * with what has come, never with what was announced.
+ * `ByteSink` copies pieces into one buffer, because a tiny piece would keep its whole read buffer alive. It grows with
+ * the bytes received, never with the announced length.
  */
 export class ByteSink {
   length = 0

@@ -1,7 +1,7 @@
 const PERCENT = 0x25
 const PLUS = 0x2b
 const REPLACEMENT = '\ufffd'
-/** Up to here a loop is faster than three searches. */
+/** Up to this length a loop is faster than three searches. */
 const SHORT_CHARS = 40
 
 /** Up to three characters that should be an escape. */
@@ -17,7 +17,7 @@ export class BadEscape {
  * The path of a request target as it is meant: percent-decoded, UTF-8.
  *
  * @param raw one character for each byte
- * @returns undefined for an escape that is none
+ * @returns undefined for an invalid escape
  */
 export function decodePath(raw: string): string | undefined {
   const path = decodeEscapes(raw, false)
@@ -25,8 +25,8 @@ export function decodePath(raw: string): string | undefined {
 }
 
 /**
- * `decodeEscapes` gives what a part of a URL or of a form means: escapes and bytes together make UTF-8. Text without escapes
- * and of ASCII only is given as it is; nearly all of it is.
+ * `decodeEscapes` decodes part of a URL or form, reading escapes and raw bytes together as UTF-8. It returns ASCII text
+ * without escapes unchanged, which is nearly all text.
  *
  * @param text one character for each byte
  * @param plusIsBlank as in forms and queries
@@ -63,7 +63,7 @@ function decodeFrom(text: string, plusIsBlank: boolean): string | BadEscape {
   return decodeUtf8(bytes.subarray(0, length))
 }
 
-/** -1 for what is none; also for NaN, which is what stands after the end. */
+/** `hexDigit` returns -1 for a non-digit, including the NaN that is read past the end of a string. */
 function hexDigit(code: number): number {
   if (code >= 0x30 && code <= 0x39) return code - 0x30
   if (code >= 0x41 && code <= 0x46) return code - 0x41 + 10

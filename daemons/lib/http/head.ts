@@ -23,7 +23,7 @@ const VERSION_BYTES = 8
 /** 2^53 has 16 digits. */
 const LENGTH_DIGITS_MAX = 15
 
-// What the headers say about framing and connection, as bits of one number.
+// Bit flags for the headers that affect framing and the connection.
 const HAS_HOST = 1
 const HAS_LENGTH = 2
 const IS_CHUNKED = 4
@@ -125,7 +125,7 @@ function parseHeaders(
     if (colon < 0) return malformed('invalid header name')
     const lineEnd = endOfValue(bytes, colon + 1)
     if (lineEnd < 0) return malformed('invalid header value')
-    // Of all names only a few lengths matter here.
+    // Only names of these lengths can be headers that matter here.
     const length = colon - at
     if (length === 4 || length === 6 || length === 10 || length === 14 || length === 17) {
       const said = applyHeader(request, seen, bytes, at, colon, lineEnd)
@@ -137,7 +137,7 @@ function parseHeaders(
   return conclude(request, seen)
 }
 
-/** Place of the colon; -1 when the name is empty or has what names have not, such as a blank before the colon. */
+/** `endOfName` returns the colon's offset, or -1 if the name is empty or invalid, as with a blank before the colon. */
 function endOfName(bytes: Buffer, start: number): number {
   let at = start
   while (TOKEN[bytes[at]!] !== 0) at++
@@ -151,7 +151,7 @@ function endOfValue(bytes: Buffer, start: number): number {
   return bytes[at] === CR && bytes[at + 1] === LF ? at : -1
 }
 
-/** The bits of what was seen, with those of one header more. */
+/** `applyHeader` adds the flags of one header to `seen`. */
 function applyHeader(
   request: Request,
   seen: number,
@@ -171,7 +171,8 @@ function applyHeader(
   if (equalsFolded(bytes, nameStart, colon, 'content-length')) {
     const length = readLength(bytes, start, end)
     if (length < 0) return malformed('invalid Content-Length')
-    // The same length twice does no harm (RFC 9112 §6.3); two lengths are two opinions of where the next begins.
+    // The same length twice does no harm (RFC 9112 §6.3); different lengths make the start of the next request
+    // ambiguous.
     if (seen & HAS_LENGTH && length !== request.bodyLength) return malformed('two values of Content-Length')
     request.bodyLength = length
     return seen | HAS_LENGTH

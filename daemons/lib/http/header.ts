@@ -1,12 +1,12 @@
 import assert from 'node:assert'
 
 const NAME = /^[!#$%&'*+\-.^_`|~0-9A-Za-z]+$/
-// ASCII only, so that an answer of ASCII can be written as it stands.
+// ASCII only, so that an answer of ASCII can be written without conversion.
 const VALUE = /^[\t\x20-\x7e]*$/
 
 /**
- * One header as it goes over the wire, with its line end. A block of headers is such lines one after the other; what
- * never changes is made once. Throws on what would break out of its line: that is a bug of the caller.
+ * One header as it goes over the wire, with its line end. A block of headers is such lines one after the other;
+ * constant blocks are built once. Throws if the name or value would break out of its line: that is a bug of the caller.
  */
 export function headerLine(name: string, value: string): string {
   assert(NAME.test(name), `${JSON.stringify(name)} is no name of a header`)

@@ -1,37 +1,34 @@
-/** `Limits` is what one connection may ask of the server. Each bound is a promise to the memory of the machine. */
+/** `Limits` bounds the resources that connections may use, to protect the machine's memory. */
 export interface Limits {
-  /** Of a request line; more is answered by 414. */
+  /** The size of a request line; more is answered by 414. */
   requestLineBytesMax: number
-  /** Of request line and headers together; more is answered by 431. Also of the trailers of a body. */
+  /** The size of request line and headers together; more is answered by 431. It also limits the trailers of a body. */
   headBytesMax: number
   /** Header lines of one request; more is answered by 431. */
   headerCountMax: number
-  /** Of a body when the server was given no rule of its own. */
+  /** The size of a body, if the server has no rule of its own. */
   bodyBytesMax: number
-  /** Of all bodies that are on their way at once; a further one is answered by 503. Small ones do not count. */
+  /** The total size of the bodies being received; a further one is answered by 503. Small ones do not count. */
   arrivingBytesMax: number
-  /** Requests of one connection that wait for their answers; then it is not read any further. */
+  /** The pending requests of one connection. At the limit, the server stops reading it. */
   pipelineMax: number
-  /** Answers not taken yet by the client, in bytes; then its further requests are not read. */
+  /** The response bytes that a client has not read. At the limit, the server stops reading its requests. */
   unsentBytesMax: number
-  /**
-   * Connections at once, fewer where the process may not open so many files; beyond, who asks nothing goes for who
-   * comes.
-   */
+  /** The number of connections, lowered to fit the open-file limit. Beyond it, new clients displace idle ones. */
   connectionsMax: number
-  /** Files that a connection keeps open: more than its own where each request is passed on by a connection. */
+  /** The file descriptors that one connection uses: more than one if each request is forwarded. */
   descriptorsEach: number
-  /** From the first byte of a request to the end of its headers. */
+  /** The time from the first byte of a request to the end of its headers. */
   headTimeoutMs: number
-  /** Between two bytes of a body. */
+  /** The time between two bytes of a body. */
   bodyTimeoutMs: number
-  /** How long a connection may stand without a request; 0 is for ever, as the original has it. */
+  /** How long a connection may stay idle; 0 is for ever, as the original has it. */
   idleTimeoutMs: number
   /** How long bytes are thrown away after a refusal, so that the client reads why (RFC 9112 §9.6). */
   lingerMs: number
 }
 
-/** Generous to clients of a store, and finite. Keys stand in the request line, hence its size. */
+/** The defaults are generous to a store's clients, but finite. The request line is long because it holds keys. */
 export const DEFAULT_LIMITS: Readonly<Limits> = {
   requestLineBytesMax: 256 * 1024,
   headBytesMax: 1024 * 1024,

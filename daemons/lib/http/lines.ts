@@ -25,7 +25,7 @@ export class LineSplitter {
     return lines
   }
 
-  /** What came after the last line end; undefined when nothing did. */
+  /** Returns the text after the last line end, or undefined if there is none. */
   end(): string | undefined {
     return this.#restBytes === 0 ? undefined : this.#join(Buffer.alloc(0))
   }

@@ -1,8 +1,8 @@
 import { TOKEN } from './chars.ts'
 
-/** Longer ones are of no protocol that speaks to us. */
+/** No protocol that we serve has longer methods. */
 const METHOD_BYTES_MAX = 32
-/** Those of RFC 9110 §9.3 and PATCH, by length and then by first letter, which tells them apart. */
+/** The methods of RFC 9110 §9.3 and PATCH, by length and then by first letter, which tells them apart. */
 const KNOWN: Map<number, string>[] = []
 for (const method of ['GET', 'PUT', 'POST', 'HEAD', 'PATCH', 'TRACE', 'DELETE', 'OPTIONS', 'CONNECT']) {
   const alike = KNOWN[method.length] ?? new Map<number, string>()

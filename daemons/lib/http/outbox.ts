@@ -1,4 +1,4 @@
-/** `Sink` says where bytes go in the end: a socket of Node, or an array in a test. */
+/** `Sink` receives the output: a socket of Node, or an array in a test. */
 export interface Sink {
   cork(): void
   uncork(): void
@@ -6,14 +6,14 @@ export interface Sink {
 }
 
 /**
- * `Outbox` is what is to be written, gathered so that many small answers become one write. Text stays text for as long as it
- * can: Node writes a string of ASCII without making a buffer of it.
+ * `Outbox` buffers output, so that many small answers become one write. Text stays text for as long as it can: Node
+ * writes a string of ASCII without making a buffer of it.
  */
 export class Outbox {
   #text = ''
   // Whether `#text` may be written one byte for each character.
   #isAscii = true
-  // What goes before `#text`.
+  // The output that precedes `#text`.
   #pieces: Uint8Array[] | undefined = undefined
   #pieceBytes = 0
 
@@ -21,12 +21,12 @@ export class Outbox {
     return this.#text === '' && this.#pieces === undefined
   }
 
-  /** At least so many bytes wait; text beyond ASCII counts by its characters. */
+  /** A lower bound on the buffered bytes, since non-ASCII text is counted in characters. */
   get bytes(): number {
     return this.#text.length + this.#pieceBytes
   }
 
-  /** Appends text; `isAscii` is a promise of the caller's. */
+  /** Appends text. The caller guarantees `isAscii`. */
   text(text: string, isAscii: boolean): void {
     this.#text += text
     if (!isAscii) this.#isAscii = false
@@ -49,7 +49,7 @@ export class Outbox {
     other.#reset()
   }
 
-  /** Writes all. False when the sink would rather have no more for now. */
+  /** Writes everything. Returns false if the sink signals backpressure. */
   flush(sink: Sink): boolean {
     if (this.#pieces === undefined) {
       const text = this.#text

@@ -1,4 +1,4 @@
-// What the parser makes of bytes: the same from any cut, and nothing of what could be read in two ways.
+// The parser gives the same result however the input is split, and rejects ambiguous input.
 
 import t from 'tap'
 import { seeded } from '#lib/seeded.ts'

@@ -10,7 +10,7 @@ const EMPTY_LINES_MAX = 8
 const HELD_BYTES_MIN = 1024
 const EMPTY = Buffer.alloc(0)
 
-/** `Step` is what `next` has come to. */
+/** `Step` lists the results of `next`. */
 export const Step = {
   /** All bytes are used up; more must come. */
   MORE: 0,
@@ -25,11 +25,12 @@ export const Step = {
 export type Step = (typeof Step)[keyof typeof Step]
 
 /**
- * Requests out of the bytes of a connection, one after the other, however the network has cut them.
+ * `RequestParser` reads requests from the bytes of a connection, however the network has split them.
  *
  *     push(bytes)  ─►  next() ─► HEAD ─► bodyBytesMax = … ─► next() ─► REQUEST ─► next() ─► … ─► MORE  ─►  push(bytes)
  *
- * 1. `push` may be called only when `next` has last answered MORE, or at first. Who stops calling `next` stops reading.
+ * 1. `push` may be called only when `next` has last answered MORE, or at first. A caller that stops calling `next` must
+ *    stop reading.
  * 2. The parser keeps what it was given until it is used up, and requests keep what they are made of: the bytes may not
  *    be changed afterwards.
  * 3. After REFUSED, and after a request whose body was too large, nothing more can be read.
@@ -41,15 +42,15 @@ export class RequestParser {
   /** The request of the last HEAD or REQUEST. */
   request: Request | undefined = undefined
   refusal: Refusal | undefined = undefined
-  /** Of the body that follows; set it after HEAD. */
+  /** The size limit of the body that follows; set it after HEAD. */
   bodyBytesMax: number
   readonly #limits: Limits
   #bytes: Buffer = EMPTY
   #at = 0
   #end = 0
-  // What `#bytes` is when it is our own and may be appended to, else empty.
+  // Equals `#bytes` if the parser owns that buffer and may append to it; otherwise empty.
   #held: Buffer = EMPTY
-  // Up to where the end of the head has been looked for.
+  // The offset up to which the parser has searched for the end of the head.
   #scanned = 0
   #emptyLines = 0
   #step: 'head' | 'body' | 'length' | 'chunks' | 'over' = 'head'
@@ -84,7 +85,7 @@ export class RequestParser {
     this.#end = bytes.length
   }
 
-  /** Goes on to the next thing worth telling. */
+  /** Parses up to the next step that the caller must handle. */
   next(): Step {
     switch (this.#step) {
       case 'head':
@@ -209,7 +210,7 @@ export class RequestParser {
     return Step.REQUEST
   }
 
-  /** The request is handed over as it is: who answers it knows how its clients want to be told. */
+  /** Hands the request over without its body, since the handler knows which error its clients expect. */
   #tooLarge(): Step {
     const request = this.request!
     request.bodyTooLarge = true
@@ -226,7 +227,7 @@ export class RequestParser {
     return Step.REFUSED
   }
 
-  /** Lets go of bytes that are used up. */
+  /** Releases the consumed bytes. */
   #drop(): void {
     this.#bytes = EMPTY
     this.#held = EMPTY

@@ -3,7 +3,7 @@ import { HEX } from './chars.ts'
 const DOT = 0x2e
 const SLASH = 0x2f
 const PERCENT = 0x25
-/** `PLAIN` is what Go leaves unescaped in a path. */
+/** `PLAIN` matches the characters that Go leaves unescaped in a path. */
 const PLAIN = /[A-Za-z0-9\-_.~$&+,/:;=@]/
 
 /**
@@ -50,7 +50,7 @@ export function cleanPath(path: string): string {
   return path.endsWith('/') && clean !== '/' ? `${clean}/` : clean
 }
 
-/** Each `%XX` as the byte it means, one character for each byte; undefined for an escape that is none. */
+/** Each `%XX` as the byte it means, one character for each byte; undefined for an invalid escape. */
 export function percentDecode(text: string): string | undefined {
   if (!text.includes('%')) return text
   let out = ''
@@ -69,14 +69,14 @@ export function percentDecode(text: string): string | undefined {
   return out
 }
 
-/** Bytes of a path, one character each, as they stand in a URL. */
+/** `escapePath` percent-encodes a path that has one character for each byte. */
 function escapePath(path: string): string {
   let out = ''
   for (const char of path) out += PLAIN.test(char) ? char : escapeByte(char)
   return out
 }
 
-/** A query goes back as it came, but for what a header cannot hold. */
+/** `escapeOpaque` leaves a query unchanged, except for the characters that a header cannot hold. */
 function escapeOpaque(text: string): string {
   return text.replaceAll(/[^\x21-\x7e]/g, escapeByte)
 }

@@ -1,10 +1,10 @@
 /**
- * Header of an answer that is one to the connection, not to the request: the certificate of the client is not taken, for
- * the reason that is the value. Nothing was done.
+ * `CERTIFICATE_HEADER` marks a response that rejects the client's certificate, and holds the reason. The request was
+ * not executed.
  */
 export const CERTIFICATE_HEADER = 'X-Certificate-Refused'
 
-/** That a client's certificate is not taken, as clients in Go tell it, and the server's reason. */
+/** `certificateRefused` words a rejected client certificate as Go clients do, and adds the server's reason. */
 export function certificateRefused(why: string): string {
   return `remote error: tls: bad certificate (${why})`
 }

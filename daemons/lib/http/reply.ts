@@ -20,7 +20,7 @@ export function textError(status: number, message: string): Reply {
   return { status, headers: TEXT, body: `${message}\n` }
 }
 
-/** The answer to a path that means nothing. */
+/** The answer to an unknown path. */
 export function notFound(): Reply {
   return textError(404, '404 page not found')
 }
@@ -47,7 +47,7 @@ export function movedPermanently(method: string, location: string): Reply {
   return { status: 301, headers: type + headerLine('Location', location), body }
 }
 
-/** A string as Go's encoder writes it: also what HTML and JavaScript could stumble over is escaped. */
+/** `quote` encodes a string as Go does, which also escapes the characters that are unsafe in HTML and JavaScript. */
 function quote(text: string): string {
   return JSON.stringify(text.toWellFormed()).replaceAll(
     /[<>&\u2028\u2029]/g,

@@ -9,7 +9,7 @@ export interface ClientCertificate {
   alternativeNames: string
 }
 
-/** `Peer` is what a request knows of the connection it came by. */
+/** `Peer` describes the connection on which a request arrived. */
 export interface Peer {
   /** Address of the client; empty for a unix socket. */
   readonly address: string
@@ -20,8 +20,8 @@ export interface Peer {
 const EMPTY = Buffer.alloc(0)
 
 /**
- * A request, complete with its body. Of the bytes that came, only method, path and query are made strings at once;
- * headers are looked for in the bytes when asked for, which most requests never are.
+ * A request, complete with its body. Only method, path and query become strings at once. Headers are looked up in the
+ * raw bytes on demand, since most requests need none.
  */
 export class Request {
   /** As sent: `GET`, `PUT`, … case counts. */
@@ -69,15 +69,12 @@ export class Request {
     this.#bodyEnd = 0
   }
 
-  /** Who the client has proved to be; undefined without TLS or without a certificate. */
+  /** The client's verified certificate; undefined without TLS or without a certificate. */
   get clientCertificate(): ClientCertificate | undefined {
     return this.peer?.clientCertificate
   }
 
-  /**
-   * The path as it is meant, without escapes: routes are told by it, and names are taken out of it. One with a bad escape
-   * is given as it came.
-   */
+  /** The decoded path, used for routing and for extracting names. A path with a bad escape is returned unchanged. */
   get decodedPath(): string {
     return decodePath(this.path) ?? this.path
   }
@@ -133,7 +130,7 @@ export class Request {
     return this.#body.toString('latin1', this.#bodyStart, this.#bodyEnd)
   }
 
-  /** For the parser. */
+  /** Sets the body. Only the parser calls it. */
   setBody(bytes: Buffer, start: number, end: number): void {
     this.#body = bytes
     this.#bodyStart = start
@@ -141,9 +138,7 @@ export class Request {
   }
 }
 
-/**
- * `endOfLine` says where the line that `at` is in ends. The parser has seen to it that it does, by CR LF and by nothing else.
- */
+/** `endOfLine` finds the end of the line at `at`. The parser has checked that every line ends in CR LF. */
 function endOfLine(bytes: Buffer, at: number): number {
   while (bytes[at] !== CR) at++
   return at

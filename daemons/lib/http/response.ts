@@ -9,7 +9,7 @@ export interface Upgraded {
   rest: Buffer
 }
 
-/** `ResponseOwner` is what a response needs of the connection it goes back by. */
+/** `ResponseOwner` is the connection's interface to a response. */
 export interface ResponseOwner {
   /** The line `Date: …`. */
   dateLine(): string
@@ -20,7 +20,7 @@ export interface ResponseOwner {
   /** Bytes that the client has not taken yet. */
   unsentBytes(): number
   destroy(): void
-  /** Lets go of the connection after what `response` has written; undefined when others wait or it is gone. */
+  /** Releases the connection after the output of `response`. Returns undefined if others wait or it is closed. */
   detach(response: Response): Upgraded | undefined
 }
 
@@ -32,18 +32,18 @@ type State = 'open' | 'streaming' | 'ended'
  * the client is gone.
  */
 export class Response {
-  /** Called when `write` has said no and there is room again. */
+  /** Called when there is room again after `write` returned false. */
   onDrain: (() => void) | undefined = undefined
   /**
    * Called once when the client goes away before the answer has ended; nobody needs to end it then. A client that only
    * ends its side counts as gone for responses with this callback, as in Go; the others are still sent to it.
    */
   onClose: (() => void) | undefined = undefined
-  /** For the connection. */
+  /** The buffer for this response's output. The connection manages it. */
   outbox: Outbox
-  /** For the connection: the response to the next request. */
+  /** The response to the next request. The connection manages it. */
   next: Response | undefined = undefined
-  /** For the connection: some `write` was told no. */
+  /** Whether a `write` returned false. The connection manages it. */
   needsDrain = false
 
   readonly #owner: ResponseOwner
@@ -64,22 +64,22 @@ export class Response {
     this.#keepAlive = keepAlive
   }
 
-  /** Nothing more will come. */
+  /** Whether the response is complete. */
   get isEnded(): boolean {
     return this.#state === 'ended'
   }
 
-  /** The client will not read it. */
+  /** Whether the client has gone away. */
   get isGone(): boolean {
     return this.#isGone
   }
 
-  /** The connection has to be closed after it: its client was told so, or it ends with the connection. */
+  /** Whether the connection must close after this response, as announced in a header or to end the body. */
   get closes(): boolean {
     return this.#closes
   }
 
-  /** Bytes on this connection that the client has not taken yet; what tells a slow reader from a fast one. */
+  /** The bytes on this connection that the client has not read yet. A high count shows a slow reader. */
   get unsentBytes(): number {
     return this.#owner.unsentBytes()
   }
@@ -109,7 +109,7 @@ export class Response {
   /**
    * Sends status and headers at once; the body follows in pieces of unknown number.
    *
-   * @param bodyBytes length of the body where it is known: whoever writes sees to it that it holds, or aborts
+   * @param bodyBytes length of the body where it is known: the caller must write exactly that much, or abort
    */
   start(status: number, headers: string, bodyBytes?: number): void {
     if (this.#isGone) return
@@ -164,7 +164,7 @@ export class Response {
     if (!this.#isGone) this.#owner.destroy()
   }
 
-  /** For the connection: the client is gone. */
+  /** The connection calls this when the client is gone. */
   leave(): void {
     if (this.#isGone || this.#state === 'ended') return
     this.#isGone = true

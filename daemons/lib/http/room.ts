@@ -1,20 +1,20 @@
-/** Somebody who is connected. */
+/** `Guest` is a connected client. */
 export interface Guest {
-  /** Nothing is under way: it may ask again, or never. */
+  /** Whether no request is in progress. */
   readonly isIdle: boolean
-  /** It has asked since somebody last looked. */
+  /** Whether the client has sent a request since the room last checked. */
   wasUsed: boolean
   /** Ends the connection, now. */
   dismiss(): void
 }
 
-/** Guests that are looked at to let one more in. */
+/** The most guests examined to make room for one more. */
 const LOOKS_MAX = 256
 
 /**
- * `Room` is who may be connected at once to the servers that share it. When it is full, one who asks nothing has to go for one
- * who comes: clients that keep connections without using them would shut out all others. Who has asked since the last one came
- * stays for now.
+ * `Room` limits the connections of the servers that share it. When it is full, a new client displaces an idle one, or
+ * unused connections would shut everybody else out. A client that has sent a request since the last check is spared for
+ * now.
  */
 export class Room {
   readonly guestsMax: number
@@ -29,14 +29,14 @@ export class Room {
     return this.#guests.size
   }
 
-  /** Whether it has become full and nobody was told; not again before half of it is free. */
+  /** Returns whether to report that the room is full: once, and not again until half of it has been free. */
   takeNews(): boolean {
     if (this.#isTold) return false
     this.#isTold = true
     return true
   }
 
-  /** Lets somebody in; false when all others use their connections. */
+  /** Admits a guest. Returns false if all others are using their connections. */
   enter(guest: Guest): boolean {
     if (this.#guests.size >= this.guestsMax && !this.#makeRoom()) return false
     this.#guests.add(guest)
@@ -58,7 +58,7 @@ export class Room {
         return true
       }
       guest.wasUsed = false
-      // Behind all others: next time they are looked at first.
+      // Move the guest to the back, so that the others are examined first next time.
       this.#guests.add(guest)
     }
     return false

@@ -16,7 +16,7 @@ export class Wheel<T> {
     return this.#slotOf.size
   }
 
-  /** Calls `item` due when `ticks` whole ticks have gone by, at least; an earlier deadline of it is forgotten. */
+  /** Makes `item` due after at least `ticks` whole ticks, replacing its earlier deadline. */
   set(item: T, ticks: number): void {
     this.clear(item)
     // The tick we are in has begun already, so it does not count.
@@ -33,7 +33,7 @@ export class Wheel<T> {
     this.#slotOf.delete(item)
   }
 
-  /** A tick has gone by: what is due now, with its deadline cleared. */
+  /** Advances one tick. Returns the items that are due, and clears their deadlines. */
   advance(): T[] {
     this.#now = (this.#now + 1) % this.#slots.length
     const slot = this.#slots[this.#now]!

@@ -1,6 +1,6 @@
 /**
- * Numbers that a program keeps of itself, and their text for Prometheus (exposition format 0.0.4). Counting costs an
- * addition; the text is made when somebody asks.
+ * A program's metrics, and their text for Prometheus (exposition format 0.0.4). Counting costs an addition; the text is
+ * made when somebody asks.
  */
 
 /** Type of the text, for `Content-Type`. */
@@ -11,7 +11,7 @@ export type Labels = Readonly<Record<string, string>>
 
 const NAME = /^[a-zA-Z_:][a-zA-Z0-9_:]*$/
 
-/** Anything that has a text. */
+/** `Metric` renders itself as lines of the exposition format. */
 interface Metric {
   readonly name: string
   readonly help: string
@@ -28,7 +28,7 @@ export class Metrics {
     return this.#add(new Counter(name, help))
   }
 
-  /** A number that is asked for when the text is made; what gives undefined is left out. */
+  /** Adds a gauge that is read on each scrape. It is left out while `read` returns undefined. */
   gauge(name: string, help: string, read: () => number | undefined, labels: Labels = {}): void {
     this.#add(new Gauge(name, help, 'gauge', () => one(read(), labels)))
   }
@@ -53,7 +53,7 @@ export class Metrics {
     return this.#add(new HistogramFamily(name, help, bounds))
   }
 
-  /** The text, by the names of the metrics. */
+  /** Returns the exposition text, sorted by metric name. */
   text(): string {
     const names = [...this.#metrics.keys()].toSorted()
     return names.map(name => describe(this.#metrics.get(name)!)).join('')
@@ -85,7 +85,7 @@ export class Counter implements Metric {
     this.help = help
   }
 
-  /** @param labels as `labelText` writes them: made once where it is counted often */
+  /** @param labels the result of `labelText`; compute it once on hot paths */
   add(count = 1, labels = ''): void {
     this.#values.set(labels, (this.#values.get(labels) ?? 0) + count)
   }
@@ -119,7 +119,7 @@ export class Histogram implements Metric {
   readonly help: string
   readonly type = 'histogram'
   readonly #bounds: readonly number[]
-  /** By the first bound that is not below; the last for what is above all. */
+  /** The count for each bucket. A value goes to the first bound not below it, or else to an extra last bucket. */
   readonly #counts: number[]
   readonly #labels: Labels
   #sum = 0
@@ -175,7 +175,7 @@ export class HistogramFamily implements Metric {
     this.#bounds = bounds
   }
 
-  /** The one with these labels; made once where it is counted often. */
+  /** Returns the histogram with these labels. On hot paths, call it once and keep the result. */
   of(labels: Labels): Histogram {
     const text = labelText(labels)
     const known = this.#members.get(text)
@@ -185,13 +185,13 @@ export class HistogramFamily implements Metric {
     return made
   }
 
-  /** Of those that have seen something. */
+  /** Returns the lines of the histograms that are not empty. */
   lines(): string[] {
     return [...this.#members.values()].filter(({ isEmpty }) => !isEmpty).flatMap(member => member.lines())
   }
 }
 
-/** Labels as they stand behind a name; '' for none. */
+/** `labelText` formats labels as they follow a metric's name; '' for none. */
 export function labelText(labels: Labels): string {
   const pairs = Object.entries(labels).map(([name, value]) => `${name}="${escaped(value)}"`)
   return pairs.length === 0 ? '' : `{${pairs.join(',')}}`

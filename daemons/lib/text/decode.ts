@@ -5,10 +5,10 @@ export interface Text {
   text: string
 }
 
-/** `NoText` says why bytes are no text: one line, with what to do. */
+/** `NoText` says in one line why bytes are not text, and how to fix that. */
 export interface NoText {
   problem: string
-  /** Line of the first byte that is none, from 1 on. */
+  /** The line of the first invalid byte, counted from 1. */
   line: number
   /** From 1 on. */
   column: number
@@ -24,13 +24,13 @@ const BYTE_ORDER_MARKS: readonly { bytes: readonly number[]; encoding: string }[
 const NEWLINE = 10
 const NUL = 'is no text: it has a NUL character'
 const REPLACEMENT = '\ufffd'
-/** `REPLACEMENT_BYTES` is what TextDecoder puts in the place of bytes that are no UTF-8, where it stands in the text itself. */
+/** `REPLACEMENT_BYTES` encodes U+FFFD, TextDecoder's substitute for invalid bytes, which a text may also contain. */
 const REPLACEMENT_BYTES = Buffer.from(REPLACEMENT)
 
 /**
  * Reads what a person has written, whichever editor or system saved it: UTF-8 and UTF-16, with a byte-order mark or
- * without; lines ended as on Linux, Windows or old Macs. What is in an older code page is refused by its line: several
- * pages fit the same bytes, and a wrong guess would go unseen.
+ * without; lines ended as on Linux, Windows or old Macs. Text in an older code page is rejected with its line number:
+ * several pages fit the same bytes, and a wrong guess would go unseen.
  */
 export function decodeText(bytes: Uint8Array): Text | NoText {
   const encoding = encodingOf(bytes)
@@ -50,7 +50,7 @@ export function decodeText(bytes: Uint8Array): Text | NoText {
 }
 
 /**
- * The same for a file that has to be text.
+ * `textOf` works like `decodeText`, for a file that must be text.
  *
  * @param place name of the file, for the message
  * @throws UserError that names the file and the line
@@ -61,7 +61,7 @@ export function textOf(bytes: Uint8Array, place: string): string {
   throw new UserError(`${place}: line ${decoded.line}: ${decoded.problem}`)
 }
 
-/** Without a mark, the first character tells: what people configure begins with a letter or sign of ASCII. */
+/** `encodingOf` goes by the first character if there is no byte-order mark, since configurations begin with ASCII. */
 function encodingOf(bytes: Uint8Array): string {
   const marked = BYTE_ORDER_MARKS.find(mark => mark.bytes.every((byte, index) => bytes[index] === byte))
   if (marked !== undefined) return marked.encoding
@@ -75,13 +75,13 @@ function isAscii(byte: number): boolean {
   return byte > 0 && byte < 0x80
 }
 
-/** A file that was put together of others may have a byte-order mark within, at the begin of a line. */
+/** `withNewlines` normalizes line ends, and drops the byte-order marks that concatenation leaves at line starts. */
 function withNewlines(text: string): string {
   const lines = text.includes('\n') ? text.replaceAll(/\r+(\n|$)/g, '\n') : text.replaceAll('\r', '\n')
   return lines.replaceAll(/^\ufeff+/gm, '')
 }
 
-/** The first byte that is no UTF-8. A line is looked at alone: no character reaches over its end. */
+/** `describeForeign` locates the first byte that is not UTF-8. It goes by line, since no character spans two. */
 function describeForeign(bytes: Uint8Array): NoText {
   const nul = bytes.indexOf(0)
   if (nul !== -1) return { problem: NUL, ...placeOf(Buffer.from(bytes).toString('latin1'), nul) }

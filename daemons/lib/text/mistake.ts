@@ -1,7 +1,7 @@
 import type { YAMLError } from 'yaml'
 import { oddityOf } from './oddity.ts'
 
-/** `CLEARER` is what the parser says to a programmer, and what it means for whoever wrote the file. */
+/** `CLEARER` replaces the parser's technical messages with ones for the author of the file. */
 const CLEARER: Readonly<Partial<Record<YAMLError['code'], string>>> = {
   TAB_AS_INDENT: 'a tab can not indent: use spaces',
   RESOURCE_EXHAUSTION: 'the document is nested too deep',
@@ -12,14 +12,14 @@ const CLEARER: Readonly<Partial<Record<YAMLError['code'], string>>> = {
   BAD_SCALAR_START: 'a value that begins with this character needs quotes',
 }
 
-/** Mistakes that the look of a line explains better than the parser does. */
+/** Errors for which the text of the line gives a better explanation than the parser. */
 const BY_LOOK: ReadonlySet<YAMLError['code']> = new Set([
   'BLOCK_AS_IMPLICIT_KEY',
   'MISSING_CHAR',
   'MULTILINE_IMPLICIT_KEY',
 ])
 
-/** As many lines as a mistake is looked for in. */
+/** The most lines searched for a mistake. */
 const LINES_MAX = 10
 
 /** A mistake in YAML as one clear line, at the offset of `text` that shows it best. */

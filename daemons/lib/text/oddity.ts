@@ -9,7 +9,7 @@ const TAB_INDENT = /^ *\t\s*\S/
 const TIGHT_DASH = /^\s*-[A-Za-z"']/
 const TYPOGRAPHIC = /^([\u2018\u201a\u201b].*[\u2018\u2019]|[\u201c\u201e\u201f].*[\u201c\u201d])$/s
 
-/** `oddityOf` gives what is odd in a line, or in a key, that was to be a part of a map; undefined when it looks right. */
+/** `oddityOf` describes a typing mistake in a line or key of a map; undefined if it finds none. */
 export function oddityOf(line: string): string | undefined {
   if (TAB_INDENT.test(line)) return 'a tab can not indent: use spaces'
   if (NO_BREAK_INDENT.test(line)) return 'this line is indented with a no-break space: put plain ones'
@@ -19,10 +19,7 @@ export function oddityOf(line: string): string | undefined {
   return TIGHT_DASH.test(line) ? 'a space is missing after the dash' : undefined
 }
 
-/**
- * `hasTypographicQuotes` tells whether a text without quotes stands in those of a word processor, which YAML takes for a part
- * of it.
- */
+/** `hasTypographicQuotes` checks whether a plain scalar is in typographic quotes, which YAML reads as content. */
 export function hasTypographicQuotes(text: string): boolean {
   return TYPOGRAPHIC.test(text)
 }

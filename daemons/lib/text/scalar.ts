@@ -6,18 +6,18 @@ const OTHER_BASE = /^([-+]?)0(x[0-9a-f_]+|b[01_]+|o?[0-7_]+)$/i
 /** Without a zero before other digits: that is an octal number, or a mistake in one. */
 const FLOAT = /^[-+]?((?!0\d+$)\d[\d_]*\.?\d*|\.\d+)(e[-+]?\d+)?$/i
 
-/** `isNullWord` tells whether a plain scalar of YAML stands for nothing. */
+/** `isNullWord` tells whether a plain scalar of YAML means null. */
 export function isNullWord(text: string): boolean {
   return NULL.test(text)
 }
 
-/** The truth that a word of YAML stands for; undefined when it is none. */
+/** `truthOfWord` parses a YAML boolean; undefined for any other word. */
 export function truthOfWord(text: string): boolean | undefined {
   if (TRUE.test(text)) return true
   return FALSE.test(text) ? false : undefined
 }
 
-/** The number that a word of YAML stands for, in any base: `0100` and `0o100` are 64; undefined when it is none. */
+/** `numberOfWord` parses a YAML number in any base (`0100` and `0o100` are 64); undefined for any other word. */
 export function numberOfWord(text: string): number | undefined {
   const [, sign, digits] = OTHER_BASE.exec(text) ?? []
   if (digits === undefined && !FLOAT.test(text)) return undefined
@@ -26,7 +26,7 @@ export function numberOfWord(text: string): number | undefined {
   return (sign === '-' ? -number : number) + 0
 }
 
-/** The integer that a word of YAML stands for, also one that a program wrote as `1e4` or `4.0`; undefined when it is none. */
+/** `integerOfWord` parses a YAML integer, including `1e4` or `4.0` as programs write it; otherwise undefined. */
 export function integerOfWord(text: string): number | undefined {
   const number = numberOfWord(text)
   return Number.isSafeInteger(number) ? number : undefined

@@ -2,7 +2,7 @@ import { createPublicKey, type KeyObject, sign } from 'node:crypto'
 import { bitString, element, identifier, integer, octetString, sequence, time, yes } from './der.ts'
 import { AUTHORITY_KEY_ID, authorityKey, ECDSA_WITH_SHA256, extension, keyId, nameOf, pem } from './parts.ts'
 
-/** `CertificateRequest` is what a certificate is to say. */
+/** `CertificateRequest` holds the contents of a new certificate. */
 export interface CertificateRequest {
   /** Common name of its owner. */
   commonName: string
@@ -10,7 +10,7 @@ export interface CertificateRequest {
   organisation?: string
   /** Addresses and DNS names that it is good for. */
   hosts: readonly string[]
-  /** Of the owner: on the curve P-256. */
+  /** The owner's public key, on the curve P-256. */
   publicKey: KeyObject
   /** Up to 20 bytes that no other certificate of the issuer has. */
   serial: Uint8Array
@@ -21,7 +21,7 @@ export interface CertificateRequest {
   isAuthority?: boolean
 }
 
-/** `Issuer` is who signs. */
+/** `Issuer` identifies the signer and holds its key. */
 export interface Issuer {
   commonName: string
   organisation?: string
@@ -36,7 +36,7 @@ const BASIC_CONSTRAINTS = '2.5.29.19'
 const EXTENDED_KEY_USAGE = '2.5.29.37'
 const SERVER_AUTHENTICATION = '1.3.6.1.5.5.7.3.1'
 const CLIENT_AUTHENTICATION = '1.3.6.1.5.5.7.3.2'
-/** Tags of the context. */
+/** Context-specific tags. */
 const VERSION = 0xa0
 const EXTENSIONS = 0xa3
 const DNS_NAME = 0x82
@@ -49,8 +49,8 @@ const IPV4 = /^\d+\.\d+\.\d+\.\d+$/
 const IPV6_GROUPS = 8
 
 /**
- * Makes a certificate for TLS servers and clients, in PEM (RFC 5280), signed by ECDSA with SHA-256. Members that are
- * told to make their own (`--auto-tls`), and tests, need no openssl for it.
+ * Makes a certificate for TLS servers and clients, in PEM (RFC 5280), signed by ECDSA with SHA-256. Members that
+ * generate their own (`--auto-tls`), and tests, need no openssl for it.
  */
 export function makeCertificate(request: CertificateRequest, issuer: Issuer): string {
   const algorithm = sequence(identifier(ECDSA_WITH_SHA256))

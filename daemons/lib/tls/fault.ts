@@ -1,7 +1,7 @@
 import { errorCode } from '../errors.ts'
 
 /**
- * Codes of OpenSSL and Node for a certificate that is not taken. One that is not valid yet is not among them: the clock
+ * Codes of OpenSSL and Node for a certificate that is rejected. One that is not valid yet is not among them: the clock
  * of a machine may be set a moment after its start.
  */
 const REFUSALS = new Set([
@@ -23,15 +23,15 @@ const REFUSALS = new Set([
 ])
 
 /**
- * `certificateFault` says why the certificate of a server is not taken; undefined when that is not what `error` is about.
- * Asking again does not help: whoever gets a text here says it and gives up.
+ * `certificateFault` says why a server's certificate was rejected, or returns undefined for any other error. A retry
+ * does not help, so callers report the text and give up.
  */
 export function certificateFault(error: unknown): string | undefined {
   if (!(error instanceof Error) || !REFUSALS.has(errorCode(error) ?? '')) return undefined
-  // Behind a semicolon Node tells which option of its command line might help.
+  // After the semicolon, Node suggests one of its own command line options.
   return `its certificate is not taken: ${error.message.split(';', 1)[0]}`
 }
 
-/** `CERTIFICATE_HINT` is what to do about it. */
+/** `CERTIFICATE_HINT` advises the user after a rejected certificate. */
 export const CERTIFICATE_HINT =
   'is the address right, and is its authority in /etc/ssl/certs of this machine?'

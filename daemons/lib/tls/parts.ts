@@ -21,7 +21,7 @@ function attribute(kind: string, value: string): Buffer {
   return setOf(sequence(identifier(kind), text(value)))
 }
 
-/** An extension. Who does not know a critical one must refuse the whole. */
+/** `extension` encodes an extension. A reader that does not know a critical one must reject the whole document. */
 export function extension(kind: string, isCritical: boolean, value: Uint8Array): Buffer {
   return sequence(identifier(kind), ...(isCritical ? [yes()] : []), octetString(value))
 }
@@ -31,7 +31,7 @@ export function authorityKey(publicKey: KeyObject): Buffer {
   return sequence(element(KEY_ID, keyId(publicKey)))
 }
 
-/** Any function of the key will do that no two keys share. */
+/** `keyId` hashes the key. Any function would do that gives different keys different IDs. */
 export function keyId(publicKey: KeyObject): Buffer {
   return createHash('sha1')
     .update(publicKey.export({ type: 'spki', format: 'der' }))

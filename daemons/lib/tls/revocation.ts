@@ -3,13 +3,13 @@ import type { Issuer } from './certificate.ts'
 import { bitString, element, identifier, integer, sequence, time } from './der.ts'
 import { AUTHORITY_KEY_ID, authorityKey, ECDSA_WITH_SHA256, extension, nameOf, pem } from './parts.ts'
 
-/** `RevocationRequest` is what a list of revoked certificates is to say. */
+/** `RevocationRequest` holds the contents of a certificate revocation list. */
 export interface RevocationRequest {
-  /** Serial numbers of certificates of the issuer that are good no more. */
+  /** The serial numbers of the issuer's revoked certificates. */
   serials: readonly Uint8Array[]
   /** Greater than that of each list before; up to 20 bytes. */
   number: Uint8Array
-  /** Milliseconds since 1970: from when on it holds, and when the next list is there at the latest. */
+  /** When the list takes effect, and when the next is due at the latest, in milliseconds since 1970. */
   thisUpdateMs: number
   nextUpdateMs: number
 }

@@ -2,18 +2,18 @@ import { X509Certificate } from 'node:crypto'
 
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[\s\S]*?-----END CERTIFICATE-----/g
 const DAY_MS = 86_400_000
-/** Before its end, a certificate is spoken of so many days long. */
+/** Warnings start this many days before a certificate expires. */
 const WARNING_DAYS = 30
 
 /**
- * `validityProblem` tells whether the certificates of a PEM text can be shown now and for some time to come.
+ * `validityProblem` tells whether the certificates of a PEM text are valid now and for some time to come.
  *
- * @returns what is wrong, to stand behind the name of the file; undefined when nothing is
+ * @returns the problem, worded to follow the file's name; undefined if there is none
  */
 export function validityProblem(pem: string, nowMs: number): string | undefined {
   let fromMs = Number.NEGATIVE_INFINITY
   let untilMs = Number.POSITIVE_INFINITY
-  // Behind the first one stand those between it and the authority: all are shown.
+  // Intermediate certificates follow the first one. All are presented, so all must be valid.
   for (const [text] of pem.matchAll(CERTIFICATE)) {
     const { validFrom, validTo } = new X509Certificate(text)
     fromMs = Math.max(fromMs, Date.parse(validFrom))

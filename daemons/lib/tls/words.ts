@@ -1,13 +1,10 @@
-/**
- * What TLS refuses, in the words of Go's library: operators know them from other programs of this world, and tools look
- * for them in logs.
- */
+/** TLS errors in the wording of Go's library. Operators know it from related programs, and tools search logs for it. */
 
 const UNKNOWN_AUTHORITY = 'x509: certificate signed by unknown authority'
 const OUT_OF_DATE = 'x509: certificate has expired or is not yet valid'
 const NOT_TLS = 'tls: first record does not look like a TLS handshake'
 
-/** By the codes of Node, which for certificates are those of OpenSSL. */
+/** Messages by Node's error code, which for certificates is OpenSSL's. */
 const REFUSALS: ReadonlyMap<string, string> = new Map([
   ['UNABLE_TO_VERIFY_LEAF_SIGNATURE', UNKNOWN_AUTHORITY],
   ['UNABLE_TO_GET_ISSUER_CERT', UNKNOWN_AUTHORITY],
@@ -24,7 +21,7 @@ const REFUSALS: ReadonlyMap<string, string> = new Map([
   ['ERR_SSL_HTTP_REQUEST', NOT_TLS],
 ])
 
-/** By the numbers of RFC 8446, 6. */
+/** Alert names by their numbers in RFC 8446, 6. */
 const ALERTS: ReadonlyMap<number, string> = new Map([
   [40, 'handshake failure'],
   [42, 'bad certificate'],
@@ -41,7 +38,7 @@ const ALERTS: ReadonlyMap<number, string> = new Map([
   [116, 'certificate required'],
   [120, 'no application protocol'],
 ])
-/** `ALERT` is how OpenSSL ends its message about an alert of the other side. */
+/** `ALERT` matches the end of OpenSSL's message about an alert from the peer. */
 const ALERT = /SSL alert number (\d+)/
 
 /** `refusalWords` says why a certificate or a handshake was refused here; undefined for a code that says nothing of TLS. */
@@ -49,7 +46,7 @@ export function refusalWords(code: string): string | undefined {
   return REFUSALS.get(code)
 }
 
-/** `alertWords` gives what the other side refused, by the message of Node's error; undefined when it has sent no alert. */
+/** `alertWords` names the peer's alert, from the message of Node's error; undefined if the peer sent none. */
 export function alertWords(message: string): string | undefined {
   const found = ALERT.exec(message)
   if (found === null) return undefined

@@ -9,18 +9,18 @@ export interface Call {
   path: string
   interface: string
   member: string
-  /** Of the arguments; `''` for none. */
+  /** The signature of the arguments; `''` for none. */
   signature?: string
   body?: readonly DBusValue[]
 }
 
-/** Calls that wait for their answers at once: a bus cuts off whoever has more than 128 of them. */
+/** The limit on pending calls. A bus disconnects a client that has more than 128. */
 const IN_FLIGHT_MAX = 64
 /** Calls that wait to be sent; more are refused. */
 const QUEUED_MAX = 4096
 const CALL_TIMEOUT_MS = 25_000
 const CONNECT_TIMEOUT_MS = 5_000
-/** Of the lines by which a connection begins. */
+/** The size limit of the authentication lines that open a connection. */
 const GREETING_BYTES_MAX = 16 * 1024
 const NO_REPLY = 1
 
@@ -49,7 +49,7 @@ export async function connectBus(places: readonly BusPlace[]): Promise<BusConnec
   throw new Error(`no D-Bus answers (${failures.join('; ')})`)
 }
 
-/** A connection to a bus, or to a service itself. It does not come back by itself once it is closed. */
+/** A connection to a bus, or to a service itself. It does not reconnect once it is closed. */
 export class BusConnection {
   readonly #socket: Socket
   readonly #pending = new Map<number, Pending>()
@@ -59,7 +59,7 @@ export class BusConnection {
   readonly #onClose = new Set<() => void>()
   readonly isPeer: boolean
   #serial = 0
-  /** What came and is no whole message yet; it is put together when there are `#neededBytes`. */
+  /** The received bytes of an incomplete message. They are joined once `#neededBytes` have arrived. */
   #chunks: Buffer[] = []
   #chunkBytes = 0
   #neededBytes = 0
@@ -76,7 +76,7 @@ export class BusConnection {
     if (rest.length > 0) this.#receive(rest)
   }
 
-  /** Connects, proves who this is by the credentials of the socket, and says hello to a bus. */
+  /** Connects, authenticates with the credentials of the socket, and says hello to a bus. */
   static async open({ path, isPeer }: BusPlace): Promise<BusConnection> {
     const socket = connect(path)
     const timer = setTimeout(() => socket.destroy(new Error('no greeting in time')), CONNECT_TIMEOUT_MS)
@@ -131,7 +131,7 @@ export class BusConnection {
       this.#socket.write(encodeMessage(this.#message(type, { flags: NO_REPLY, ...fields })))
   }
 
-  /** Has the bus send signals that match a rule. Without a bus all of them come anyway. */
+  /** Asks the bus for signals that match a rule. Without a bus all of them come anyway. */
   async addMatch(rule: string): Promise<void> {
     if (!this.isPeer) await this.call({ ...busCall('AddMatch'), signature: 's', body: [rule] })
   }
@@ -140,7 +140,7 @@ export class BusConnection {
     this.#onSignal.add(listener)
   }
 
-  /** Calls of others to this connection; whoever listens answers by `send`. */
+  /** Registers a listener for incoming method calls. The listener answers with `send`. */
   onCall(listener: (message: Message) => void): void {
     this.#onCall.add(listener)
   }
@@ -202,7 +202,7 @@ export class BusConnection {
     if (message.type === MessageType.call) for (const listener of this.#onCall) listener(message)
     if (message.type !== MessageType.reply && message.type !== MessageType.error) return
     const pending = this.#pending.get(message.replySerial ?? 0)
-    if (pending === undefined) return // It came after its time.
+    if (pending === undefined) return // The call has already timed out.
     this.#pending.delete(message.replySerial!)
     clearTimeout(pending.timer)
     this.#sendQueued()
@@ -228,7 +228,7 @@ function busCall(member: string): Call {
   return { destination: name, path: '/org/freedesktop/DBus', interface: name, member }
 }
 
-/** SASL EXTERNAL (D-Bus specification, "Authentication Protocol"). Gives bytes that came behind it. */
+/** SASL EXTERNAL (D-Bus specification, "Authentication Protocol"). Returns the bytes that followed it. */
 function greet(socket: Socket): Promise<Buffer> {
   return new Promise((resolve, reject) => {
     let text = Buffer.alloc(0)

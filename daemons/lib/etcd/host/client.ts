@@ -13,19 +13,19 @@ import { HttpTransport, type TlsFiles } from './transport.ts'
 export interface ClientOptions {
   /** Base URLs, such as `http://127.0.0.1:2379`; at least one. */
   endpoints: readonly string[]
-  /** For https endpoints. */
+  /** The certificates for https endpoints. */
   tls?: TlsFiles | undefined
   /** User and password when the cluster demands them. */
   credentials?: { username: string; password: string } | undefined
   /** Time for a member to begin its answer, except to a watch; default 2,000. */
   headerTimeoutMs?: number
-  /** Time for a connection to come about; default 30,000. */
+  /** The timeout for connecting; default 30,000. */
   dialTimeoutMs?: number
   /** Gives [0, 1): spreads clients over the members; without it the first endpoint is asked first. */
   random?: () => number
-  /** Is told of each request before it is sent. */
+  /** Called for each request before it is sent. */
   trace?: (endpoint: string, request: EtcdRequest) => void
-  /** In place of HTTP by Node. */
+  /** Replaces the default transport, which uses Node's HTTP client. */
   transport?: Transport
 }
 
@@ -33,16 +33,16 @@ export interface ClientOptions {
 export type Perform = (request: EtcdRequest, signal?: AbortSignal) => Promise<Reply>
 
 const HEADER_TIMEOUT_MS = 2_000
-/** A member is given the time of one request for so many writes in it. */
+/** A bulk request gets one header timeout for each this many writes. */
 const WRITES_IN_TIME = 16
 
 /**
- * A client of the v2 API of any etcd, ours or the original: the one door through which programs of ours reach the
- * cluster store.
+ * A client of the v2 API of any etcd, ours or the original. All our programs reach the cluster store through it.
  *
  * Fail-over: a request goes to the pinned endpoint; when that gives no answer, or 5xx, to the next, each once. A
- * request that may not be executed twice (delete, create, in-order create) goes to one only, and the next one is
- * pinned when it failed. Watches that wait go along. So a write that failed may have been executed unless `isUnreachable` says otherwise.
+ * request that may not be executed twice (delete, create, in-order create) goes to one only, and the next one is pinned
+ * when it failed. Pending watches move to the newly pinned endpoint. So a write that failed may have been executed
+ * unless `isUnreachable` says otherwise.
  */
 export class EtcdClient {
   readonly keys: KeysClient
@@ -52,7 +52,7 @@ export class EtcdClient {
   readonly #transport: Transport
   readonly #options: ClientOptions
   readonly #authorization: string | undefined
-  /** Ends when another endpoint is pinned. */
+  /** Aborts when another endpoint is pinned. */
   #moved = new AbortController()
 
   /** @throws NoEndpointsError for an empty list */
@@ -123,7 +123,7 @@ export class EtcdClient {
     if (!wait && endpoint !== before) this.#move()
   }
 
-  /** Watches go along to the endpoint that is pinned now: one that has lost the other members would be silent for ever. */
+  /** Moves watches to the newly pinned endpoint, because a partitioned member would stay silent for ever. */
   #move(): void {
     if (this.endpoints.length < 2) return
     this.#moved.abort()

@@ -12,7 +12,7 @@ import { decodeEvents, decodeKeys, decodeWrites, isEmptyAnswer } from '../respon
 import type { KeysResponse, KeyWrite, ReadOptions, RemoveOptions, WriteOptions } from '../types.ts'
 import type { Perform } from './client.ts'
 
-/** A member that ends watches without events is not asked again at once. */
+/** The pause before watching again, after a member ended a watch without events. */
 const EMPTY_ANSWER_PAUSE_MS = 50
 
 /** Operations on keys. Each may throw EtcdError, ProtocolError and what `EtcdClient.perform` throws. */
@@ -39,9 +39,9 @@ export class KeysClient {
   }
 
   /**
-   * Does many writes by one request, each for itself: one that is refused leaves the others alone.
+   * Sends many independent writes in one request. A refused write does not affect the others.
    *
-   * @returns what became of each; undefined when the member does not take them together, as the original does not
+   * @returns the result of each write; undefined if the member has no bulk writes, like the original
    */
   async setAll(
     writes: readonly KeyWrite[],
@@ -50,7 +50,7 @@ export class KeysClient {
     return decodeWrites(await this.#perform(writesRequest(writes), signal), writes.length)
   }
 
-  /** Writes what must not exist; code 105 when it does. */
+  /** Creates a key. Fails with code 105 if it exists. */
   create(
     key: string,
     value: string,
@@ -60,7 +60,7 @@ export class KeysClient {
     return this.set(key, value, { ...options, prevExist: false }, signal)
   }
 
-  /** Writes what must exist; code 100 when it does not. */
+  /** Updates a key. Fails with code 100 if it does not exist. */
   update(
     key: string,
     value: string,
@@ -70,7 +70,7 @@ export class KeysClient {
     return this.set(key, value, { ...options, prevExist: true }, signal)
   }
 
-  /** Gives a key a new life time; watchers are not told. */
+  /** Gives a key a new TTL without notifying watchers. */
   refresh(
     key: string,
     ttlSeconds: number,
@@ -85,7 +85,7 @@ export class KeysClient {
     return this.set(key, '', { dir: true, prevExist: false, ttlSeconds }, signal)
   }
 
-  /** Creates a file under a name that grows with each. */
+  /** Creates a file in a directory, under an automatically increasing name. */
   async createInOrder(
     directory: string,
     value: string,
@@ -104,7 +104,7 @@ export class KeysClient {
    * Follows a key, or with `recursive` what is below it too.
    *
    * @param options.afterIndex the last index already known; 0 is now. To miss nothing: `get`, then its `index`.
-   * @param options.several asks for more than one event at a time, which our members give: for who follows much
+   * @param options.several asks for more than one event at a time, which our members support; useful for busy watches
    */
   watch(key: string, options: { afterIndex?: number; recursive?: boolean; several?: boolean } = {}): Watcher {
     const { afterIndex = 0, recursive = false, several = false } = options
@@ -112,13 +112,13 @@ export class KeysClient {
   }
 }
 
-/** A place in the history of a key. */
+/** `Watcher` returns the events of a key in order, and tracks its position in the history. */
 export class Watcher {
   readonly #perform: Perform
   readonly #key: string
   readonly #recursive: boolean
   readonly #several: boolean
-  /** Events that came with the one before them. */
+  /** Events that were received but not yet returned. */
   readonly #told: KeysResponse[] = []
   #waitIndex: number
 
@@ -140,7 +140,7 @@ export class Watcher {
   async next(signal?: AbortSignal): Promise<KeysResponse> {
     for (;;) {
       for (let event = this.#told.shift(); event !== undefined; event = this.#told.shift()) {
-        // Of what is removed a member may tell twice.
+        // A member may report a removal twice.
         if (event.node.modifiedIndex < this.#waitIndex) continue
         this.#waitIndex = event.node.modifiedIndex + 1
         return event

@@ -15,14 +15,14 @@ export interface TlsFiles {
   key?: string | undefined
   /** Name that the certificate must have, when it is not the host of the URL. */
   serverName?: string | undefined
-  /** Do not check who answers. */
+  /** Skips verification of the server's certificate. */
   skipVerify?: boolean | undefined
 }
 
 /** Limits of the connections of a client. */
 export interface TransportOptions {
   tls?: TlsFiles | undefined
-  /** Time for a connection to come about; 0 is no limit. */
+  /** The timeout for connecting; 0 is no limit. */
   dialTimeoutMs?: number
   /** A unix socket that leads to the server of a URL, such as the end of a tunnel; undefined for none. */
   socketOf?: (url: URL) => string | undefined
@@ -31,7 +31,7 @@ export interface TransportOptions {
 const DIAL_TIMEOUT_MS = 30_000
 const KEEP_ALIVE_MS = 30_000
 const IDLE_SOCKETS_MAX = 8
-/** More than any listing that is of use; a body beyond it is an error and not memory. */
+/** The limit on a response body, to protect memory. It exceeds any useful listing. */
 const BODY_BYTES_MAX = 256 * 1024 * 1024
 const REDIRECTS_MAX = 10
 
@@ -71,8 +71,7 @@ export class HttpTransport implements Transport {
     try {
       return await this.#exchange(url, endpoint, request, options)
     } catch (error) {
-      // The server may have closed a kept connection in the moment in which it was taken. Only what changes
-      // nothing is sent once more.
+      // The server may have closed a keep-alive connection just as it was reused. Only reads are sent again.
       if (!(error instanceof StaleConnectionError) || request.method !== 'GET') throw error
       return await this.#exchange(url, endpoint, request, options)
     }
@@ -145,7 +144,7 @@ export class HttpTransport implements Transport {
 
 const AGENT = { keepAlive: true, keepAliveMsecs: KEEP_ALIVE_MS, maxFreeSockets: IDLE_SOCKETS_MAX }
 
-/** A kept connection was gone before an answer began. */
+/** `StaleConnectionError` means that a reused connection closed before the response began. */
 class StaleConnectionError extends EndpointError {}
 
 function failureOf(error: unknown, outgoing: http.ClientRequest): EndpointError {

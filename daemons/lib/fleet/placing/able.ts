@@ -31,7 +31,7 @@ export function placingProblem(unit: Candidate, station: Station): string | unde
   return stationProblem(unit, station) ?? station.shortageFor(unit)
 }
 
-/** With what a unit that is placed on a machine would conflict. */
+/** `conflictProblem` describes the conflict that placing a unit on a machine would cause, if any. */
 export function conflictProblem(unit: Candidate, station: Station): string | undefined {
   return describeConflict(station.conflictWith(unit))
 }

@@ -4,14 +4,14 @@ import { Station } from './station.ts'
 
 /**
  * The machines in the order in which units are given to them: fewest units first, then by ID. The order is kept as
- * units come and go, so that 10,000 units on 1,000 machines are no 10,000 sorts.
+ * units come and go, so that 10,000 units on 1,000 machines do not take 10,000 sorts.
  */
 export class Board {
   readonly #stations = new Map<string, Station>()
   readonly #places = new Map<string, string>()
   readonly #order: Station[]
 
-  /** @param globals that are to run, by name */
+  /** @param globals the global units that should run, sorted by name */
   constructor(machines: readonly Machine[], globals: readonly Candidate[]) {
     for (const machine of machines) this.#stations.set(machine.id, new Station(machine, globals))
     this.#order = [...this.#stations.values()].sort(compare)
@@ -21,7 +21,7 @@ export class Board {
     return this.#stations.get(machineId)
   }
 
-  /** Least loaded first. Not to be kept over a change. */
+  /** The stations, least loaded first. The list is valid only until the next change. */
   get order(): readonly Station[] {
     return this.#order
   }
@@ -50,7 +50,7 @@ export class Board {
     this.#order.splice(this.#find(station), 0, station)
   }
 
-  /** Where a station is, or belongs. */
+  /** Returns the index at which a station is, or belongs. */
   #find(station: Station): number {
     let low = 0
     let high = this.#order.length

@@ -1,7 +1,7 @@
 import type { Glob } from '../unit/glob.ts'
 import type { Requirements } from '../unit/requirements.ts'
 
-/** `Candidate` is what a rule looks at of a unit. */
+/** `Candidate` holds the fields of a unit that placement rules use. */
 export interface Candidate {
   name: string
   requirements: Requirements
@@ -12,10 +12,10 @@ type PatternsOf = (requirements: Requirements) => readonly Glob[]
 const CONFLICTS: PatternsOf = ({ conflicts }) => conflicts
 const REPLACES: PatternsOf = ({ replaces }) => replaces
 
-/** Units on one machine. What one unit has to do with the others costs no more than the unit itself. */
+/** `Crowd` holds the units on one machine. Checking one unit against the others costs no more than the unit itself. */
 export class Crowd {
   readonly #units = new Map<string, Candidate>()
-  // Units whose own patterns may speak against others; most machines have none.
+  // Units with `Conflicts` or `Replaces` patterns. Most machines have none.
   readonly #picky = new Map<string, Candidate>()
   #memoryBytes = 0
   #cpuMillis = 0
@@ -24,12 +24,12 @@ export class Crowd {
     return this.#units.size
   }
 
-  /** What they reserve together. */
+  /** The total memory that the units reserve. */
   get memoryBytes(): number {
     return this.#memoryBytes
   }
 
-  /** What they reserve together. */
+  /** The total CPU that the units reserve. */
   get cpuMillis(): number {
     return this.#cpuMillis
   }
@@ -87,7 +87,7 @@ export class Crowd {
     )
   }
 
-  /** Units that may have something to do with this one: only those with patterns, where it has none itself. */
+  /** Returns the units to compare with this one. If it has no patterns itself, only those with patterns matter. */
   #concerned(unit: Candidate, patternsOf: PatternsOf): IterableIterator<Candidate> {
     return (patternsOf(unit.requirements).length > 0 ? this.#units : this.#picky).values()
   }

@@ -1,10 +1,10 @@
-/** Different problems named in one sentence; more are counted. */
+/** The most distinct problems that a sentence names. Further ones are only counted. */
 const PROBLEMS_NAMED_MAX = 4
 
 /**
  * `sentenceOf` says why no machine can run a unit, in one sentence for people.
  *
- * @param problems one for each machine, which each says as `runs a.service, with which it conflicts`
+ * @param problems one for each machine, worded like `runs a.service, with which it conflicts`
  */
 export function sentenceOf(problems: readonly string[]): string {
   if (problems.length === 0) return 'no machine is in the cluster'

@@ -4,11 +4,11 @@ import { matchesMetadata, type Requirements } from '../unit/requirements.ts'
 import { type Candidate, Crowd, conflict } from './crowd.ts'
 
 /**
- * A machine with the units placed on it, and the global ones that it runs beside them. Engine, agent and whoever explains
- * them ask it, so that all go by one rule:
+ * `Station` holds a machine, the units placed on it, and the global units that run beside them. The engine, the agent
+ * and the code that explains placements all use it, so that they follow one rule:
  *
- * Units that are placed come first. Global ones join them by name, each that finds what it asks for and conflicts with
- * nothing taken before: they run on other machines as well, and a placed unit may have no other one.
+ * Placed units come first, because they may have no other machine, while global units run elsewhere as well. Global
+ * units then join in name order, each if the machine meets its requirements and no earlier unit conflicts with it.
  */
 export class Station {
   readonly machine: Machine
@@ -17,7 +17,7 @@ export class Station {
   readonly #eligible: readonly Candidate[]
   #joined: Crowd
 
-  /** @param globals those that are to run, by name */
+  /** @param globals the global units that should run, sorted by name */
   constructor(machine: Machine, globals: readonly Candidate[]) {
     this.machine = machine
     this.#eligible = globals.filter(unit => machineProblem(unit, machine) === undefined)
@@ -49,7 +49,7 @@ export class Station {
     if (this.#joined.size < this.#eligible.length) this.#joined = this.#join()
   }
 
-  /** What keeps a unit from being placed here because they conflict, either way. */
+  /** Returns a unit whose conflict with this one, in either direction, prevents placing it here. */
   conflictWith(unit: Candidate): string | undefined {
     for (const name of this.#placed.conflictsWith(unit)) return name
     if (isOurs(this.machine)) return undefined
@@ -58,7 +58,7 @@ export class Station {
     return undefined
   }
 
-  /** What keeps a global unit from running here because they conflict. */
+  /** Returns a unit whose conflict with this global unit keeps it from running here. */
   obstacleTo(unit: Candidate): string | undefined {
     for (const crowd of [this.#placed, this.#joined])
       for (const name of crowd.conflictsWith(unit)) return name
@@ -93,7 +93,7 @@ export class Station {
     return this.#placed.replacedBy(unit)
   }
 
-  /** What of its reservation the machine cannot give; a machine that does not say what it has gives anything. */
+  /** Describes the part of a unit's reservation that the machine lacks. An unreported capacity is unlimited. */
   shortageFor(unit: Candidate): string | undefined {
     const { reserves } = unit.requirements
     if (reserves.memoryBytes === 0 && reserves.cpuMillis === 0) return undefined
@@ -113,7 +113,7 @@ export class Station {
     return this.givesWay(unit) ? this.#join(unit) : this.#joined
   }
 
-  /** @param guest placed here as well */
+  /** @param guest a unit to treat as placed here as well */
   #join(guest?: Candidate): Crowd {
     const joined = new Crowd()
     for (const unit of this.#eligible) {
@@ -125,10 +125,7 @@ export class Station {
   }
 }
 
-/**
- * `machineProblem` says why a machine can never run a unit as things are with the machine itself; undefined when nothing is in
- * the way.
- */
+/** `machineProblem` says why a machine's ID or metadata rule out a unit; undefined if they do not. */
 export function machineProblem({ requirements }: Candidate, machine: Machine): string | undefined {
   const { machineId, metadata } = requirements
   if (machineId !== undefined && machineId !== machine.id && machineId !== machine.id.slice(0, 8))

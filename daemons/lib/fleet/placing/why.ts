@@ -8,7 +8,7 @@ export interface MachineProblem {
   problem: string
 }
 
-/** Looks at each machine for one unit, by the rules of the engine, as units are placed now. */
+/** `problemsByMachine` checks one unit against each machine, by the engine's rules and the current placement. */
 export function problemsByMachine(
   unit: ScheduleUnit,
   units: readonly ScheduleUnit[],
@@ -16,7 +16,7 @@ export function problemsByMachine(
 ): MachineProblem[] {
   const others = units.filter(({ name }) => name !== unit.name)
   const { isGlobal } = unit.requirements
-  // A global one has its place among the others: those that come after it give way to it.
+  // A global unit is ranked among the other global units, so that later ones yield to it.
   const board = new Board(
     machines,
     globalsOf(isGlobal ? [...others, { ...unit, desired: 'launched' }] : others),

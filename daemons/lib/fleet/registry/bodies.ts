@@ -7,8 +7,8 @@ import { readRequirements } from '../unit/requirements.ts'
 import { type BrokenJob, isBroken, type Job } from './job.ts'
 
 /*
- * What is in the registry, in the shapes in which clients are told of it: by the API, and by fleetctl where it reads the
- * registry itself.
+ * Converts the registry's contents to the bodies that clients get. The API uses it, and so does fleetctl when it reads
+ * the registry directly.
  */
 
 /**
@@ -20,7 +20,7 @@ export function currentState(job: Job, hasState: (machineId: string) => boolean)
 }
 
 /**
- * A unit.
+ * `unitBody` converts a unit to its API form.
  *
  * @param hasState whether a machine has published a state of it
  * @param isListed in a listing, a global unit has the current state inactive, and alone it has none
@@ -46,7 +46,7 @@ export function unitBody(
   }
 }
 
-/** A unit on a machine. */
+/** `stateBody` converts a unit's state on a machine to its API form. */
 export function stateBody(state: UnitState): UnitStateBody {
   return {
     name: state.name,
@@ -61,7 +61,7 @@ export function stateBody(state: UnitState): UnitStateBody {
   }
 }
 
-/** A machine. */
+/** `machineBody` converts a machine to its API form. */
 export function machineBody({ id, ip, metadata, capacity }: Machine): MachineBody {
   const { cpuMillis, memoryBytes } = capacity
   return {
@@ -73,10 +73,10 @@ export function machineBody({ id, ip, metadata, capacity }: Machine): MachineBod
 }
 
 /**
- * `heedRestart` tells whether all machines that are to restart a unit heed a demand to: those that have it, or of them the
- * named ones.
+ * `heedRestart` checks that all machines that are to restart a unit support restart demands. Those are the machines
+ * that have the unit, limited to `named` if given.
  *
- * @param reporting machines that tell of the unit
+ * @param reporting the machines that report a state of the unit
  */
 export function heedRestart(
   { target, requirements }: Pick<Job, 'target' | 'requirements'>,
@@ -89,16 +89,16 @@ export function heedRestart(
   return concerned.every(isOurs)
 }
 
-/** `Placed` is what of a unit decides where it runs, and why it does not. */
+/** `Placed` holds the fields that decide where a unit runs, or explain why it does not. */
 type Placed = ScheduleUnit & Pick<Job, 'problem'>
 
-/** A unit as a client was told of it. */
+/** `jobOfBody` converts a unit back from its API form. */
 export function jobOfBody({ name, options = [], desiredState, machineID, reason }: UnitBody): Placed {
   const requirements = readRequirements(name, options)
   return { name, requirements, desired: desiredState ?? 'inactive', target: machineID, problem: reason ?? '' }
 }
 
-/** A machine as a client was told of it. Only ours say what they offer. */
+/** `machineOfBody` converts a machine back from its API form. Only our daemons report a capacity. */
 export function machineOfBody({ id, primaryIP = '', metadata = {}, capacity }: MachineBody): Machine {
   const own = { ip: primaryIP, metadata, version: '', api: '' }
   return capacity === undefined

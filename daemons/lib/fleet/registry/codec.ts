@@ -5,7 +5,7 @@ import { serializeUnit } from '../unit/file.ts'
 /** A demand to restart a unit that is launched. */
 export interface RestartDemand {
   id: string
-  /** Only there; every machine that runs it when absent. */
+  /** The machines to restart it on. If absent, every machine that runs it. */
   machines?: readonly string[]
 }
 
@@ -16,7 +16,7 @@ export function encodeUnit(options: readonly UnitOption[]): string {
   return goJson({ Raw: serializeUnit(options) })
 }
 
-/** The text of a unit, or undefined for what is none. */
+/** The text of a unit, or undefined for an invalid value. */
 export function decodeUnit(value: string): string | undefined {
   const raw = objectOf(value)?.Raw
   return typeof raw === 'string' ? raw : undefined
@@ -36,7 +36,7 @@ export function decodeJob(value: string): string | undefined {
   return HASH.test(hash) ? hash : undefined
 }
 
-/** `states/<name>/<machine>`; the fields that are ours stand last, and only when they say something. */
+/** `states/<name>/<machine>`; our additional fields come last, and are omitted when empty. */
 export function encodeState(state: UnitState): string {
   return goJson({
     loadState: state.load,
@@ -50,7 +50,7 @@ export function encodeState(state: UnitState): string {
   })
 }
 
-/** The state of a unit on a machine, or undefined for what is none. */
+/** The state of a unit on a machine, or undefined for an invalid value. */
 export function decodeState(name: string, machineId: string, value: string): UnitState | undefined {
   const fields = objectOf(value)
   if (fields === undefined) return undefined
@@ -92,9 +92,9 @@ export function letsKeepStates(value: string): boolean {
 }
 
 /**
- * A machine, or undefined for what is none, so that one bad value does not hide the others.
+ * A machine, or undefined for an invalid value, so that one bad value does not hide the others.
  *
- * @param overlay what stands below `metadata/`: `''` takes an entry away
+ * @param overlay the entries below `metadata/`, where `''` removes an entry
  */
 export function decodeMachine(
   id: string,
@@ -127,7 +127,7 @@ export function encodeRestart(demand: RestartDemand): string {
   return goJson(demand)
 }
 
-/** A restart demand, or undefined for what is none. */
+/** A restart demand, or undefined for an invalid value. */
 export function decodeRestart(value: string): RestartDemand | undefined {
   const fields = objectOf(value)
   const id = text(fields?.id)
@@ -137,10 +137,10 @@ export function decodeRestart(value: string): RestartDemand | undefined {
   return { id, machines: machines.filter(machine => typeof machine === 'string') }
 }
 
-/** `Lease` is who leads the engines. */
+/** `Lease` identifies the leading engine. */
 export interface Lease {
   machineId: string
-  /** Of the engine; one that is lower is not waited for. */
+  /** The engine's version. A newer engine takes the lease without waiting. */
   version: number
 }
 

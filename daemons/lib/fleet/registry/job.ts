@@ -6,9 +6,9 @@ import { decodeJob, decodeRestart, type RestartDemand } from './codec.ts'
 /** A unit in the registry. */
 export interface Job {
   name: string
-  /** Of its text. */
+  /** The hash of the unit's text. */
   hash: string
-  /** As the registry has it; old daemons kept comments and spacing. */
+  /** The text as stored in the registry; old daemons kept comments and spacing. */
   text: string
   options: readonly UnitOption[]
   requirements: Requirements
@@ -22,7 +22,7 @@ export interface Job {
   problem: string
 }
 
-/** A unit that cannot be read: nobody starts it, and nobody stops it for that. */
+/** `BrokenJob` is a unit that cannot be read. It is neither started nor stopped for that reason. */
 export interface BrokenJob {
   name: string
   /** One sentence. */
@@ -30,7 +30,7 @@ export interface BrokenJob {
   target: string | undefined
 }
 
-/** The text of a unit, read. */
+/** The parsed text of a unit. */
 export interface ParsedText {
   hash: string
   text: string
@@ -50,7 +50,7 @@ export function hashOfJob(files: ReadonlyMap<string, string>): string | undefine
 }
 
 /**
- * A unit by the files below `job/NAME`; undefined when it is none.
+ * `readJob` builds a unit from the files below `job/NAME`, or returns undefined if they hold no unit.
  *
  * @param read gives the text of a hash, or why there is none in one sentence
  */
@@ -79,7 +79,7 @@ export function readJob(
   }
 }
 
-/** Reads a text that the registry has under a hash; a sentence when it has none, or no unit. */
+/** `parseText` parses the text stored under a hash. It returns an error message if the text is missing or invalid. */
 export function parseText(name: string, hash: string, text: string | undefined): ParsedText | string {
   if (text === undefined) return `the text ${hash} is not in the registry`
   try {

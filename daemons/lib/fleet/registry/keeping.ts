@@ -3,24 +3,24 @@ import type { EtcdNode } from '../../etcd/types.ts'
 import type { Subtree } from './subtree.ts'
 
 /*
- * Who keeps alive what machines say of their units: their states, and the word that they have launched them.
+ * Kept states: the leader keeps the unit states and heartbeats of all machines alive.
  *
- * The original has each machine renew it key by key, so that it ends with the machine; that is three requests for each
- * unit, again and again, while nothing happens. Where all daemons understand it, the engine that leads does it for all:
+ * In the original each machine renews them key by key, so that they expire with the machine. That costs three requests
+ * for each unit, again and again, while nothing happens. If all daemons support it, the leader renews them for all:
  *
- * 1. It gives the directory of the states a life, which it renews, and says so in `lease/states`.
- * 2. As long as that is there, machines write what they say with a life so long that they need not renew it.
- * 3. The sign of life of a machine stands for all that it says: when it has ended, the leader takes the rest away, and
- *    readers pass over it until then.
- * 4. When nobody leads, or somebody who does not know of this, directory and key end by themselves, and with them
- *    whatever dead machines have left. Those that live say it anew, and renew it themselves.
+ * 1. The leader gives the states directory a TTL, renews it, and announces that in `lease/states`.
+ * 2. While that key exists, machines write their keys with a TTL so long that they need not renew them.
+ * 3. A machine's sign of life covers all its keys. When it expires, the leader deletes them, and readers ignore them
+ *    until then.
+ * 4. Without a leader that keeps states, the directory and the key expire, along with the leftovers of dead machines.
+ *    Live machines write their keys again and renew them themselves.
  *
- * A daemon that does not understand it has an entry that does not say so. While there is one, 1 and 2 do not hold.
+ * A daemon declares its support in its machine's entry. While any entry lacks that, rules 1 and 2 do not apply.
  */
 
-/** The life of what is kept. It is renewed all the same, so that nothing stays for ever. */
+/** The TTL of kept keys. They are still renewed, and have a TTL so that nothing stays for ever. */
 export const KEPT_SECONDS = 30 * 86_400
-/** What has longer to live is kept: no machine renews anything so seldom. */
+/** A key with a longer TTL counts as kept, since no machine renews its own keys that rarely. */
 const KEPT_SECONDS_MIN = 86_400
 
 /** `isKept` tells whether a key lives as long as its machine, and not by itself. */
@@ -28,12 +28,14 @@ export function isKept({ ttl }: Pick<EtcdNode, 'ttl'>): boolean {
   return ttl > KEPT_SECONDS_MIN
 }
 
-/** `lease/states`: it is another one when the directory is, and what was in it is lost. */
+/**
+ * `encodeKeeping` returns the value of `lease/states`. It changes when the directory is replaced and its states lost.
+ */
 export function encodeKeeping(directoryIndex: number): string {
   return goJson({ Directory: directoryIndex })
 }
 
-/** `keepingOf` gives what a mirror of `lease/` has of that; undefined while machines renew what they say. */
+/** `keepingOf` reads that value from a mirror of `lease/`. It is undefined while machines renew their own states. */
 export function keepingOf(leases: Pick<Subtree, 'group'>): string | undefined {
   return leases.group('states').get('')
 }
@@ -45,7 +47,7 @@ export interface ListedState {
   node: EtcdNode
 }
 
-/** All states in a listing of `states/`, or of what is there of one unit. */
+/** `listedStates` returns all states in a listing of `states/`, or of one unit's directory in it. */
 export function listedStates(node: EtcdNode): ListedState[] {
   if (node.dir) return (node.nodes ?? []).flatMap(listedStates)
   const [name = '', machineId = ''] = node.key.split('/').slice(-2)

@@ -7,7 +7,7 @@ export class Keys {
 
   /** @param prefix such as `/_coreos.com/fleet/` */
   constructor(prefix: string) {
-    // `/` alone is nothing before the first slash of a key.
+    // The prefix `/` becomes empty, since each key adds its own slash.
     this.prefix = prefix
       .split('/')
       .filter(part => part !== '')
@@ -31,7 +31,7 @@ export class Keys {
     return `${this.prefix}/machines`
   }
 
-  /** Who leads, and whether the leader keeps states. */
+  /** The directory that records the leader, and whether it keeps states. */
   get leases(): string {
     return `${this.prefix}/lease`
   }
@@ -40,7 +40,7 @@ export class Keys {
     return `${this.leases}/engine-leader`
   }
 
-  /** Ours: as long as it is there, the leader keeps alive what machines say of their units. */
+  /** Our addition: while this key exists, the leader keeps the machines' unit states alive. */
   get keeping(): string {
     return `${this.leases}/states`
   }
@@ -71,7 +71,7 @@ export class Keys {
     return `${this.states}/${name}/${machineId}`
   }
 
-  /** The state as daemons before 0.9 read it: one for each unit, whoever wrote last. */
+  /** The state key that daemons before 0.9 read. There is one for each unit, and the last writer wins. */
   legacyState(name: string): string {
     return `${this.prefix}/state/${name}`
   }
@@ -89,7 +89,7 @@ export class Keys {
   }
 }
 
-/** Keys below a job. The original passes over those it does not know. */
+/** Keys below a job. The original ignores those it does not know. */
 export type JobKey =
   | 'object'
   | 'target-state'

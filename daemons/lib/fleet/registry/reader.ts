@@ -11,8 +11,8 @@ import { Subtree } from './subtree.ts'
 import { Texts } from './texts.ts'
 
 /**
- * Reads of the registry, each of how it is in that moment. For who asks now and then; who has to know all the time keeps
- * a copy. Each rejects as the store does.
+ * `RegistryReader` reads the registry afresh on each call. It suits occasional queries; a caller that needs the data
+ * all the time keeps a mirror. Each method rejects with the store's errors.
  */
 export class RegistryReader {
   readonly #store: KeyStore
@@ -67,7 +67,7 @@ export class RegistryReader {
     return readJob(name, files, hash => parseText(name, hash, this.#texts.get(hash)))
   }
 
-  /** By unit and machine. Those that were kept for a machine that is gone have gone with it. */
+  /** Returns states sorted by unit and machine, without the kept states of machines that are gone. */
   async #states(directory: string): Promise<UnitState[]> {
     const node = await this.#list(directory)
     if (node === undefined) return []
@@ -81,7 +81,7 @@ export class RegistryReader {
       .filter(state => state !== undefined)
   }
 
-  /** Machines, of these, that are not present. */
+  /** Returns those of `ids` whose machines are not present. */
   async #goneOf(ids: ReadonlySet<string>): Promise<Set<string>> {
     const [first] = ids
     if (first === undefined) return new Set()
@@ -95,7 +95,7 @@ export class RegistryReader {
     return tree
   }
 
-  /** Undefined for one that is not there. */
+  /** Lists a directory. Returns undefined if it does not exist. */
   async #list(directory: string): Promise<EtcdNode | undefined> {
     try {
       return (await this.#store.get(directory, { recursive: true, quorum: true })).node
@@ -106,7 +106,7 @@ export class RegistryReader {
   }
 }
 
-/** Files of a directory in which groups are no more than the first part of a path. */
+/** `filesOf` flattens a subtree's groups into one map from path to value. */
 export function filesOf(tree: Subtree): Map<string, string> {
   const files = new Map<string, string>()
   for (const name of tree.groups()) {

@@ -14,7 +14,7 @@ const units = Array.from(
   }),
 )
 
-/** A store whose writes fail as `fail` says, told how often that key was written before. */
+/** Opens a store whose writes fail as `fail` decides, given the number of earlier writes to that key. */
 function open(fail: (tries: number) => Error | undefined): {
   registry: Registry
   tries: Map<string, number>
@@ -51,7 +51,7 @@ t.test(
     let index = 0
     const set = async (): Promise<KeysResponse> => {
       const own = ++index
-      // Of writes that are under way together, the last one is answered first.
+      // Concurrent writes are answered in reverse order.
       for (let turns = 20 - (own % 20); turns > 0; turns--)
         await new Promise(resolve => setImmediate(resolve))
       return { index: own, node: { modifiedIndex: own } } as KeysResponse

@@ -15,11 +15,11 @@ import { KEPT_SECONDS, listedStates } from './keeping.ts'
 import type { Keys } from './keys.ts'
 import type { KeyStore } from './store.ts'
 
-/** Writes of a bulk that are under way at once: of more, a store under emulation answers the last one too late. */
+/** The limit on concurrent writes of a bulk. With more, a store under emulation answers the last one too late. */
 const BULK_WRITES_MAX = 16
-/** Writes that one request has, where the store takes several. */
+/** The most writes in one request, if the store supports bulk writes. */
 const TOGETHER_MAX = 200
-/** `TRIES_MAX` bounds how often a write is asked for whose answer is late. */
+/** `TRIES_MAX` limits the attempts at a write that times out. */
 const TRIES_MAX = 3
 
 /** A unit that is to be created, or to have another text. */
@@ -30,8 +30,8 @@ export interface NewUnit {
 }
 
 /**
- * Writes to the registry. Each gives the index of the store after it, by which a mirror tells that it has seen it;
- * each rejects as the store does.
+ * `Registry` writes to the registry. Writes return the store's index, so that callers can wait for a mirror to reach
+ * it. Each method rejects with the store's errors.
  */
 export class Registry {
   readonly keys: Keys
@@ -42,7 +42,7 @@ export class Registry {
     this.keys = keys
   }
 
-  /** Creates a unit or gives it another text. What it is wanted to be is written first only when it is to rest. */
+  /** Creates a unit or replaces its text. The desired state is written last. */
   async putUnit(name: string, options: readonly UnitOption[], desired: TargetState): Promise<number> {
     const hash = hashUnit(options)
     await ignore(ErrorCode.alreadyExists, this.store.create(this.keys.unit(hash), encodeUnit(options)))
@@ -50,10 +50,7 @@ export class Registry {
     return indexOf(await this.store.set(this.keys.jobKey(name, 'target-state'), desired))
   }
 
-  /**
-   * As `putUnit`, for units that do not need one another: a text that several have is written once, and what they are
-   * wanted to be when all are there.
-   */
+  /** Like `putUnit`, for independent units. It writes a shared text once, and the desired states after all units. */
   async putUnits(units: readonly NewUnit[]): Promise<number> {
     const texts = new Map(units.map(({ options }) => [hashUnit(options), options]))
     const isNew = { prevExist: false }
@@ -88,19 +85,19 @@ export class Registry {
       const some = writes.slice(from, from + TOGETHER_MAX)
       const answers = some.length === 1 ? undefined : await patiently(async () => this.store.setAll?.(some))
       for (const answer of answers ?? []) if (!(answer instanceof EtcdError)) heed(answer)
-      // What did not come about is asked for alone, which says why.
+      // Repeat each failed write on its own, so that it throws its own error.
       const left = some.filter((_, at) => isLeft(answers?.[at]))
       await inParallel(left, setOne, BULK_WRITES_MAX)
     }
     return index
   }
 
-  /** What a unit is wanted to be. Undefined when there is no such unit: one that was destroyed leaves nothing behind. */
+  /** Sets a unit's desired state. Returns undefined for a missing unit, so that no key is left of a destroyed one. */
   async setDesired(name: string, desired: TargetState): Promise<number | undefined> {
     const key = this.keys.jobKey(name, 'target-state')
     const known = await ignore(ErrorCode.keyNotFound, this.store.set(key, desired, { prevExist: true }))
     if (known !== undefined) return indexOf(known)
-    // Every daemon writes it with the unit; where somebody has not, it is written now.
+    // Every daemon writes this key with the unit. If another writer has not, create it now.
     const object = this.store.get(this.keys.jobKey(name, 'object'), { quorum: true })
     if ((await ignore(ErrorCode.keyNotFound, object)) === undefined) return undefined
     return indexOf(await this.store.set(key, desired))
@@ -143,37 +140,37 @@ export class Registry {
     return answer === undefined ? undefined : indexOf(answer)
   }
 
-  /** Says why a unit could not be placed; `''` takes it back. */
+  /** Records why a unit could not be placed; `''` deletes the record. */
   async setProblem(name: string, problem: string): Promise<void> {
     const key = this.keys.jobKey(name, 'problem')
     if (problem === '') await gone(this.store.delete(key))
     else await this.store.set(key, problem)
   }
 
-  /** The agent's word that it has launched a unit, good for so many seconds. */
+  /** Writes the heartbeat by which an agent reports that it has launched a unit. */
   async setHeartbeat(name: string, machineId: string, ttlSeconds: number): Promise<void> {
     await this.store.set(this.keys.jobKey(name, 'job-state'), machineId, { ttlSeconds })
   }
 
-  /** Takes that word back, if it is this machine's. */
+  /** Deletes the heartbeat, if it is this machine's. */
   async clearHeartbeat(name: string, machineId: string): Promise<void> {
     await gone(this.store.delete(this.keys.jobKey(name, 'job-state'), { prevValue: machineId }))
   }
 
-  /** Publishes what systemd has of a unit here, for so many seconds. */
+  /** Publishes a unit's systemd state on this machine, with a TTL. */
   async setState(state: UnitState, ttlSeconds: number): Promise<void> {
     const value = encodeState(state)
     await this.store.set(this.keys.state(state.name, state.machineId), value, { ttlSeconds })
     await this.store.set(this.keys.legacyState(state.name), value, { ttlSeconds })
   }
 
-  /** Publishes what systemd has of a unit here where the leader keeps it: nobody who reads the old place is there. */
+  /** Publishes a state that the leader keeps alive. It skips the legacy key, which no daemon present reads. */
   async setKeptState(state: UnitState): Promise<void> {
     const key = this.keys.state(state.name, state.machineId)
     await this.store.set(key, encodeState(state), { ttlSeconds: KEPT_SECONDS })
   }
 
-  /** What the registry has of a machine's states, by unit, as it was written. */
+  /** Returns the raw values of a machine's states, by unit. */
   async statesSaidBy(machineId: string): Promise<Map<string, string>> {
     const listing = this.store.get(this.keys.states, { recursive: true, quorum: true })
     const answer = await ignore(ErrorCode.keyNotFound, listing)
@@ -184,7 +181,7 @@ export class Registry {
     return said
   }
 
-  /** Takes back what this machine has published of a unit, and nothing of other machines. */
+  /** Deletes this machine's state of a unit, and leaves those of other machines. */
   async clearState(name: string, machineId: string, legacyValue: string): Promise<void> {
     await gone(this.store.delete(this.keys.state(name, machineId)))
     if (legacyValue !== '')
@@ -192,9 +189,9 @@ export class Registry {
   }
 
   /**
-   * Gives a key more time without telling any watcher.
+   * Renews a key's TTL without notifying watchers.
    *
-   * @returns false when it is gone, or is not what it was
+   * @returns false if the key is gone or its value has changed
    */
   async prolong(key: string, value: string, ttlSeconds: number): Promise<boolean> {
     const done = this.store.refresh(key, ttlSeconds, { prevValue: value })
@@ -202,7 +199,7 @@ export class Registry {
   }
 }
 
-/** The index at which an answer stands. */
+/** `indexOf` returns the store's index at the time of a response. */
 export function indexOf(answer: { index: number; node: { modifiedIndex: number } }): number {
   return Math.max(answer.index, answer.node.modifiedIndex)
 }
@@ -211,7 +208,7 @@ function isLeft(answer: KeysResponse | EtcdError | undefined): boolean {
   return answer === undefined || (answer instanceof EtcdError && !hasCode(answer, ErrorCode.alreadyExists))
 }
 
-/** Asks again where a store is there and late, for what may be done twice: many writes wait for each of them. */
+/** `patiently` retries an idempotent write while the store is reachable but slow, since many writes wait for it. */
 async function patiently<T>(write: () => Promise<T>): Promise<T> {
   for (let tries = 1; ; tries++) {
     try {
@@ -224,7 +221,7 @@ async function patiently<T>(write: () => Promise<T>): Promise<T> {
   }
 }
 
-/** Undefined in place of one error. */
+/** `ignore` turns the etcd error with this code into undefined. */
 export async function ignore<T>(code: number, done: Promise<T>): Promise<T | undefined> {
   try {
     return await done

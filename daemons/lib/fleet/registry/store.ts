@@ -1,11 +1,11 @@
 import type { EtcdError } from '../../etcd/errors.ts'
 import type { KeysResponse, KeyWrite, ReadOptions, RemoveOptions, WriteOptions } from '../../etcd/types.ts'
 
-/** The part of an etcd's v2 API that the registry stands on. `EtcdClient.keys` is one. */
+/** `KeyStore` is the part of etcd's v2 API that the registry uses. `EtcdClient.keys` implements it. */
 export interface KeyStore {
   get(key: string, options?: ReadOptions, signal?: AbortSignal): Promise<KeysResponse>
   set(key: string, value: string, options?: WriteOptions, signal?: AbortSignal): Promise<KeysResponse>
-  /** Undefined where the store takes one write at a time, and so does a store without it. */
+  /** Writes in bulk. If the method is absent or returns undefined, the store takes one write at a time. */
   setAll?(
     writes: readonly KeyWrite[],
     signal?: AbortSignal,
@@ -21,7 +21,7 @@ export interface KeyStore {
   watch(key: string, options?: { afterIndex?: number; recursive?: boolean; several?: boolean }): KeyWatcher
 }
 
-/** A place in the history of a key. */
+/** `KeyWatcher` returns the events of a key in order. */
 export interface KeyWatcher {
   next(signal?: AbortSignal): Promise<KeysResponse>
 }

@@ -3,8 +3,8 @@ import type { EtcdNode, KeysResponse } from '../../etcd/types.ts'
 const EMPTY: ReadonlyMap<string, string> = new Map()
 
 /**
- * A copy of a directory of the store and all files below it. Files are kept in groups: by the first part of their
- * path within the directory, such as the name of a unit, so that who looks at one unit does not pass all others.
+ * A copy of a directory of the store and all files below it. Files are kept in groups: by the first part of their path
+ * within the directory, such as the name of a unit, so that a lookup of one unit need not scan all others.
  */
 export class Subtree {
   readonly #root: string
@@ -25,7 +25,7 @@ export class Subtree {
     return this.#groups.size
   }
 
-  /** Is another one after each change. */
+  /** A counter that grows with each change. */
   get version(): number {
     return this.#version
   }
@@ -35,7 +35,7 @@ export class Subtree {
     return this.#groups.get(name) ?? EMPTY
   }
 
-  /** Takes a listing in place of everything; undefined is a directory that does not exist. */
+  /** Replaces the contents with a listing. Undefined means that the directory does not exist. */
   load(directory: EtcdNode | undefined): void {
     this.#version++
     this.#groups.clear()
@@ -43,7 +43,7 @@ export class Subtree {
   }
 
   /**
-   * Follows one change.
+   * Applies one change.
    *
    * @returns the group it was in, `undefined` when all may have changed
    */
@@ -76,7 +76,7 @@ export class Subtree {
     else files.set(rest, value)
   }
 
-  /** A file, or a directory with all in it. */
+  /** Removes a file, or a directory with its contents. */
   #remove(group: string, rest: string): void {
     const files = this.#groups.get(group)
     if (files === undefined) return

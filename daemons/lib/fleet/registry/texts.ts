@@ -6,7 +6,7 @@ import type { KeyStore } from './store.ts'
 
 /** More texts than this are read as one listing. */
 const SINGLE_READS_MAX = 32
-/** Texts are never deleted from the registry; of those nobody needs, at most so many are kept here. */
+/** The size above which the cache is emptied, since texts are never deleted from the registry. */
 const TEXTS_MAX = 20_000
 
 /** Texts of units as the registry has them. They are addressed by their content, so each is read once. */
@@ -20,13 +20,13 @@ export class Texts {
     this.#store = store
   }
 
-  /** Undefined for one that was not learnt, or is not in the registry. */
+  /** Returns undefined if `learn` has not fetched the text, or the registry does not have it. */
   get(hash: string): string | undefined {
     return this.#texts.get(hash)
   }
 
   /**
-   * Reads those that are not known yet.
+   * Fetches the texts that are not known yet.
    *
    * @throws what the store throws
    */
@@ -57,7 +57,7 @@ export class Texts {
     }
   }
 
-  /** What is not the text of its hash is not believed. */
+  /** Caches a text only if it matches its hash. */
   #keep(hash: string, value: string): void {
     const text = decodeUnit(value)
     if (text !== undefined && hashText(text) === hash) this.#texts.set(hash, text)

@@ -4,11 +4,11 @@ import type { UnitOption } from '../model.ts'
 /** The original takes no longer line, and a cluster may hold daemons of it (docs/protocols/fleet.md, "Unit files"). */
 export const LINE_BYTES_MAX = 2048
 
-/** A unit file against the syntax. */
+/** `UnitSyntaxError` reports a syntax error in a unit file. */
 export class UnitSyntaxError extends Error {
   /** From 1. */
   readonly line: number
-  /** What is wrong, without the line. */
+  /** The error message without the line number. */
   readonly reason: string
 
   constructor(line: number, reason: string) {
@@ -90,7 +90,7 @@ class Lexer {
     return this.#options
   }
 
-  /** What stands before the first section is not looked at. */
+  /** Skips the text before the first section. */
   #skipToSection(): void {
     while (this.#at < this.#text.length && this.#text[this.#at] !== '[') {
       const char = this.#text[this.#at]!
@@ -132,7 +132,7 @@ class Lexer {
     this.#options.push({ section, name, value: this.#value() })
   }
 
-  /** Lines that end in a backslash go on; the backslash and the line end stay in the value. */
+  /** Lines that end in a backslash continue; the backslash and the line end stay in the value. */
   #value(): string {
     let value = ''
     for (;;) {

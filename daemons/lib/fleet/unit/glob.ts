@@ -74,7 +74,7 @@ function escaped(char: string): string {
   return /[\\^$.*+?()[\]{}|/]/.test(char) ? `\\${char}` : char
 }
 
-/** There a hyphen has a meaning; elsewhere an escaped one is an error. */
+/** `escapedInSet` also escapes a hyphen, which is special in a set. Elsewhere an escaped hyphen is an error. */
 function escapedInSet(char: string): string {
   return char === '-' ? '\\-' : escaped(char)
 }

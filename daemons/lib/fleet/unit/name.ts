@@ -61,7 +61,7 @@ export function isTemplate(name: string): boolean {
   return splitName(name).isTemplate
 }
 
-/** The name of a unit for what somebody typed: the last part of a path, a service unless it says otherwise. */
+/** `nameFromArgument` derives a unit name from an argument: the last part of the path, by default a service. */
 export function nameFromArgument(argument: string): string {
   const name = argument.replace(/\/+$/, '').split('/').at(-1) ?? ''
   return KNOWN_SUFFIX.test(name) ? name : `${name}.service`

@@ -2,7 +2,7 @@ const MEMORY = /^(\d{1,15}(?:\.\d{1,6})?)\s*([KMGT]?)(i?B?)$/i
 const CPU = /^(\d{1,9}(?:\.\d{1,6})?)(m|%)?$/
 const POWER: Readonly<Record<string, number>> = { '': 0, K: 1, M: 2, G: 3, T: 4 }
 
-/** Bytes of `512M`, `1.5G`, `1048576`: units of 1024, as systemd reads them; undefined for what is no amount. */
+/** Bytes of `512M`, `1.5G`, `1048576`: units of 1024, as systemd reads them; undefined for invalid text. */
 export function parseMemory(text: string): number | undefined {
   const match = MEMORY.exec(text.trim())
   if (match === null) return undefined
@@ -10,7 +10,7 @@ export function parseMemory(text: string): number | undefined {
   return Number.isSafeInteger(bytes) ? bytes : undefined
 }
 
-/** Thousandths of a core of `2`, `0.5`, `500m` or `50%`; undefined for what is no amount. */
+/** Thousandths of a core of `2`, `0.5`, `500m` or `50%`; undefined for invalid text. */
 export function parseCpu(text: string): number | undefined {
   const match = CPU.exec(text.trim())
   if (match === null) return undefined

@@ -3,7 +3,7 @@ import { compileGlob, type Glob } from './glob.ts'
 import { splitName } from './name.ts'
 import { parseCpu, parseMemory } from './quantity.ts'
 
-/** `Requirements` is what a unit asks of the machine that is to run it: its section [X-Fleet], specifiers replaced. */
+/** `Requirements` holds a unit's demands on its machine: the [X-Fleet] section, with specifiers replaced. */
 export interface Requirements {
   /** Full ID or the short one; undefined for any. */
   machineId: string | undefined
@@ -74,8 +74,8 @@ export function knownOptions(): readonly string[] {
 }
 
 /**
- * Reads [X-Fleet] of a unit. What is wrong in it is not seen here, as in the original: `validateUnit` tells it before
- * a unit comes into the registry.
+ * `readRequirements` reads a unit's [X-Fleet] section. Like the original it ignores mistakes; `optionsProblem` reports
+ * them before a unit enters the registry.
  */
 export function readRequirements(name: string, options: readonly UnitOption[]): Requirements {
   const fleet = new FleetOptions(options, name)
@@ -98,7 +98,7 @@ export function readRequirements(name: string, options: readonly UnitOption[]): 
   }
 }
 
-/** `matchesMetadata` tells whether machine metadata are what a unit asks for. */
+/** `matchesMetadata` tells whether machine metadata meet a unit's requirements. */
 export function matchesMetadata(
   wanted: Requirements['metadata'],
   has: Readonly<Record<string, string>>,
@@ -151,7 +151,7 @@ function splitValues(value: string): string[] {
       current = ''
     } else current += char
   }
-  // Where the line goes on, its backslash and end are left.
+  // Drop the backslash and newline that a continued line leaves behind.
   return [...values, current].filter(text => !/^\\?\s*$/.test(text))
 }
 

@@ -7,9 +7,9 @@ const GOES_ON = /\\\s*$/
 /**
  * Reads a unit file as a person has saved it.
  *
- * What the original takes is read as it reads it, so that both find the same hash. Where it gives up, two forms are put
- * right that mean what they seem to: blanks after the backslash of a line that goes on, and comments between such lines,
- * which systemd passes over.
+ * A file that the original accepts is parsed the same way, so that both compute the same hash. Where the original
+ * fails, two unambiguous forms are repaired: blanks after a continuation backslash, and comments between continued
+ * lines, which systemd ignores.
  *
  * @throws UnitSyntaxError that names the line with which something is wrong
  */
@@ -29,7 +29,7 @@ export function readUnit(text: string): UnitOption[] {
   }
 }
 
-/** A section whose bracket is not closed has taken lines after it for its name. */
+/** `checkSections` detects an unclosed bracket, which makes a section's name swallow the following lines. */
 function checkSections(options: UnitOption[], text: string): UnitOption[] {
   const open = options.find(({ section }) => section.includes('\n'))
   if (open === undefined) return options
@@ -38,7 +38,7 @@ function checkSections(options: UnitOption[], text: string): UnitOption[] {
   throw new UnitSyntaxError(line, 'unable to find end of section')
 }
 
-/** Lines with their numbers, those that go on without what would end them. */
+/** `joinLines` numbers the lines, and removes the blanks and comments that would break a continuation. */
 function joinLines(lines: readonly string[]): { line: string; number: number }[] {
   const joined: { line: string; number: number }[] = []
   let goesOn = false
@@ -51,7 +51,7 @@ function joinLines(lines: readonly string[]): { line: string; number: number }[]
   return joined
 }
 
-/** A line that reads like the rest of a value is right itself: the empty one before it has ended the value. */
+/** `blame` finds the line at fault. If an empty line has cut a continued value short, it reports the empty line. */
 function blame(lines: readonly string[], number: number, reason: string): UnitSyntaxError {
   let empty = 0
   let before = number - 1

@@ -59,7 +59,7 @@ t.test('a value that goes on in the next line, as people and their editors write
     t.equal(serializeUnit(options), joined, what)
     t.equal(optionsProblem(options), undefined, what)
   }
-  // The original takes these, and makes the same of them: what looks like another option goes on, too.
+  // The original parses these the same way: a line that looks like another option continues the value too.
   const docker = '[Service]\nExecStart=docker run \\ \n  -e A=b \\ \n  -e C=d\n'
   const options = readUnit(docker)
   t.equal(options.length, 3)

@@ -5,7 +5,7 @@ import { FLEET_SECTION, FleetOptions, isTruthy, knownOptions } from './requireme
 import { patternWarnings, valuesProblem } from './values.ts'
 
 const NO_BREAK_SPACE = '\u00a0'
-/** Pairs of options that say different things, in the order in which the original looks for them. */
+/** Pairs of contradictory options, in the order in which the original checks them. */
 const FORBIDDEN: readonly (readonly [string, string])[] = [
   ['MachineID', 'Peers'],
   ['MachineID', 'Conflicts'],
@@ -28,10 +28,7 @@ export function optionsProblem(options: readonly UnitOption[]): string | undefin
   return peerProblem(fleet) ?? pairProblem(fleet) ?? valuesProblem(settled)
 }
 
-/**
- * `optionsWarnings` gives what a unit says that nobody will read: sections, names and patterns that mean nothing, each with
- * what may be meant.
- */
+/** `optionsWarnings` lists the sections, names and patterns that have no effect, each with a suggestion. */
 export function optionsWarnings(options: readonly UnitOption[]): string[] {
   const sections = [...new Set(options.map(({ section }) => section))]
     .filter(name => name !== FLEET_SECTION && name.toLowerCase() === FLEET_SECTION.toLowerCase())
@@ -52,11 +49,11 @@ function blankWarnings(options: readonly UnitOption[]): string[] {
 }
 
 /**
- * The options that everybody reads from the text which these make, or what is wrong with that text.
+ * `settle` serializes the options and parses them back, as every reader will. It returns the result, or an error.
  *
- * None may be among them that nobody has looked at: a value with a line end in it would be another option on the machine
- * that runs the unit. A value that ends in a backslash goes on with the option after it, as in the original: people have
- * blanks after it, and mean just that.
+ * The result must contain no unchecked option: a newline in a value would create another option on the machine that
+ * runs the unit. A value that ends in a backslash continues with the next option, as in the original, because people
+ * leave blanks after the backslash and do mean a continuation.
  */
 function settle(options: readonly UnitOption[]): UnitOption[] | string {
   try {

@@ -4,11 +4,11 @@ import { parseCpu, parseMemory } from './quantity.ts'
 import { FleetOptions, isFalsy, isTruthy, splitPair } from './requirements.ts'
 
 /*
- * Values of [X-Fleet] that can never match anything. The original takes them in silence: then the unit runs nowhere, or
- * beside what it was to be kept from.
+ * Finds [X-Fleet] values that can never match anything. The original accepts them silently, and the unit then runs
+ * nowhere, or beside a unit that it was meant to avoid.
  */
 
-/** Names of which each specifier stands for something. */
+/** A unit name for which no specifier expands to nothing. */
 const SAMPLE = 'x@x.service'
 const SPECIFIER = /%[a-zA-Z]/
 const QUOTE = /["']/
@@ -20,7 +20,7 @@ interface Value {
   sample: string
 }
 
-/** `Check` is what is wrong with a value; undefined for a good one. */
+/** `Check` returns the problem with a value, or undefined for a good one. */
 type Check = (value: Value) => string | undefined
 
 const CHECKS: Readonly<Record<string, Check>> = {
@@ -54,11 +54,11 @@ export function valuesProblem(options: readonly UnitOption[]): string | undefine
 
 function generalProblem(key: string, { sample }: Value): string | undefined {
   if (SPECIFIER.test(sample)) return 'only %n, %N, %p and %i are replaced in it'
-  // Among conflicts, its words are names that nobody has: that is warned of.
+  // In `Conflicts`, the words of a comment become names that match no unit, which only causes a warning.
   return key !== 'Conflicts' && COMMENT.test(sample) ? 'a comment needs a line of its own' : undefined
 }
 
-/** Patterns that are plain names, and not of units: the unit runs as if they were not there. */
+/** `patternWarnings` reports plain patterns that are not valid unit names, and so have no effect. */
 export function patternWarnings(options: readonly UnitOption[]): string[] {
   return ['Conflicts', 'Replaces'].flatMap(key =>
     valuesOf(options, key)

@@ -12,9 +12,9 @@ import { Agent as HttpsAgent, request as requestEncrypted } from '../../tls/host
 import { LineSplitter } from '../lines.ts'
 import { CERTIFICATE_HEADER, certificateRefused } from '../refusal.ts'
 
-/** Of an answer that is read as a whole, when the caller has not said. */
+/** The default size limit of a response that is read whole. */
 const BODY_BYTES_MAX = 64 * 1024 * 1024
-/** Of one line of a stream: an event of a value of the largest size the server takes, escaped. */
+/** The size limit of one line of a stream. It fits an event with the server's largest value, escaped. */
 const LINE_BYTES_MAX = 64 * 1024 * 1024
 const SOCKETS_MAX = 256
 const FREE_SOCKETS_MAX = 16
@@ -36,7 +36,7 @@ export class ClientAgent {
     this.encrypted = new HttpsAgent({ ...pool, ...options.tls })
   }
 
-  /** Shown and trusted on connections from now on; those that are kept are used no more. */
+  /** Sets the certificates to present and trust on new connections. Pooled connections are no longer used. */
   setTls(tls: ClientTls): void {
     Object.assign(this.encrypted.options, tls)
   }
@@ -54,16 +54,16 @@ export interface ClientOptions {
   method?: string
   headers?: Record<string, string>
   body?: string | Uint8Array
-  /** Until the answer is there; for `openLines`, until its headers are. None when not given. */
+  /** The timeout for the whole response, or for its headers with `openLines`. By default there is none. */
   timeoutMs?: number
-  /** How long nothing at all may come. None when not given. */
+  /** The longest time without any data. By default there is no limit. */
   silenceMs?: number
   signal?: AbortSignal
   /** Without one, the connection ends with the answer. */
   agent?: ClientAgent
   /** Speak over this unix socket instead of the host of the URL. */
   socketPath?: string
-  /** Of the answer. */
+  /** The size limit of the response body. */
   bodyBytesMax?: number
 }
 
@@ -75,7 +75,7 @@ export interface ClientResponse {
   body: Buffer
 }
 
-/** An answer that goes on. */
+/** A streamed response. */
 export interface LineResponse {
   status: number
   /** Names in lower case. */
@@ -88,11 +88,11 @@ export interface LineResponse {
 /** `ClientError` says why there is no answer. */
 export class ClientError extends Error {
   /**
-   * `connect`: nobody was reached, so nothing was done. `untrusted`: nor was it, since the certificate of who answered is
-   * not taken; asking again does not help. The others: it may or may not have been done.
+   * `connect`: the server was not reached, so nothing was done. `untrusted`: nothing was done either, because the
+   * server's certificate was rejected; a retry does not help. With the other kinds, the request may have been executed.
    */
   readonly kind: 'connect' | 'untrusted' | 'timeout' | 'aborted' | 'broken' | 'too large'
-  /** Of the system: `ECONNREFUSED`, … */
+  /** The system's error code: `ECONNREFUSED`, … */
   readonly code: string | undefined
 
   constructor(kind: ClientError['kind'], message: string, code?: string) {
@@ -103,7 +103,7 @@ export class ClientError extends Error {
   }
 }
 
-/** Asks, and reads the whole answer. Rejects with ClientError. Redirects are not followed. */
+/** Sends a request and reads the whole answer. Rejects with ClientError. Redirects are not followed. */
 export async function request(options: ClientOptions): Promise<ClientResponse> {
   const call = new Call(options)
   try {
@@ -117,7 +117,7 @@ export async function request(options: ClientOptions): Promise<ClientResponse> {
   }
 }
 
-/** Asks, and gives the answer when its headers are there; its lines come as they are sent. Rejects with ClientError. */
+/** Sends a request and resolves when the headers arrive; the lines come as they are sent. Rejects with ClientError. */
 export async function openLines(options: ClientOptions): Promise<LineResponse> {
   const call = new Call(options)
   try {
@@ -136,7 +136,7 @@ export async function openLines(options: ClientOptions): Promise<LineResponse> {
   }
 }
 
-/** One request on its way, with what may cut it short. */
+/** `Call` tracks one pending request, with its timeouts and its abort signal. */
 class Call {
   readonly #options: ClientOptions
   readonly #request: ClientRequest
@@ -162,7 +162,7 @@ class Call {
       if (!socket.connecting) this.#isConnected = true
       else socket.once('connect', () => (this.#isConnected = true))
     })
-    this.#request.on('error', () => {}) // Told by `headers`, or by the answer that breaks.
+    this.#request.on('error', () => {}) // `headers` or the broken response reports it.
     if (timeoutMs !== undefined)
       this.#timer = setTimeout(() => this.#cut(new ClientError('timeout', this.#late())), timeoutMs)
     if (silenceMs !== undefined)
@@ -190,7 +190,7 @@ class Call {
     })
   }
 
-  /** What an error means to the caller. */
+  /** Converts any error to a `ClientError`. */
   explain(error: unknown): ClientError {
     if (this.#cause !== undefined) return this.#cause
     if (error instanceof ClientError) return error
@@ -209,7 +209,7 @@ class Call {
     this.#cut(new ClientError('aborted', 'closed'))
   }
 
-  /** Lets go of everything but a connection that can be used again. */
+  /** Releases everything but a connection that can be used again. */
   dispose(): void {
     this.stopTimer()
     this.#options.signal?.removeEventListener('abort', this.#onAbort)

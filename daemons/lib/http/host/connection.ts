@@ -10,22 +10,22 @@ import { Response, type ResponseOwner, type Upgraded } from '../response.ts'
 import { reasonOf } from '../status.ts'
 
 const TEXT = headerLine('Content-Type', 'text/plain; charset=utf-8')
-/** A body up to so long comes with the request, or nearly. */
+/** A body up to this size arrives with its head, or nearly so. */
 const SMALL_BODY_BYTES = 64 * 1024
 const CONTINUE = 'HTTP/1.1 100 Continue\r\n\r\n'
 
-/** `ConnectionOwner` is what a connection needs of its server. */
+/** `ConnectionOwner` is the server's interface to a connection. */
 export interface ConnectionOwner {
   readonly limits: Limits
   readonly isClosing: boolean
   onRequest(request: Request, response: Response): void
   bodyBytesMax(request: Request): number
   dateLine(): string
-  /** Takes memory for a body that is to come; false when too many others come. Negative bytes give it back. */
+  /** Reserves memory for an incoming body, or returns false if too much is reserved. A negative count releases it. */
   takeBodyBytes(bytes: number): boolean
   /** Asks for `flush` before anything else happens. */
   flushSoon(connection: Connection): void
-  /** Asks for `expire` after so long, or calls that off with 0. */
+  /** Schedules `expire` after `delayMs`; 0 cancels it. */
   setDeadline(connection: Connection, delayMs: number): void
   closed(connection: Connection): void
 }
@@ -55,7 +55,7 @@ export class Connection implements ResponseOwner, Peer {
   #isOver = false
   #isScheduled = false
   #waiting: Waiting = 'nothing'
-  /** Taken for the body that comes. */
+  /** The memory reserved for the incoming body. */
   #bodyBytes = 0
   /** A request has come since somebody set this to false. */
   wasUsed = false
@@ -96,7 +96,7 @@ export class Connection implements ResponseOwner, Peer {
     return this.#certificate
   }
 
-  /** Nothing is asked or answered. */
+  /** Whether no request or response is in progress. */
   get isIdle(): boolean {
     return this.#count === 0 && !this.#isOver && !this.#parser.isWithin
   }
@@ -108,7 +108,7 @@ export class Connection implements ResponseOwner, Peer {
     this.#run()
   }
 
-  /** Lets it end by itself: at once when it is idle, else after the answers that are due. */
+  /** Closes the connection gracefully: at once if it is idle, else after the pending responses. */
   endSoon(): void {
     if (this.#count === 0) this.#endOutput()
   }
@@ -117,7 +117,7 @@ export class Connection implements ResponseOwner, Peer {
     this.#socket.destroy()
   }
 
-  /** Within `#run` only: what it has not parsed is still there. */
+  /** Hands the socket over. Works only within `#run`, while the parser still has the unparsed bytes. */
   detach(response: Response): Upgraded | undefined {
     const socket = this.#socket
     if (!this.#isRunning || this.#first !== response || this.#newest !== response || socket.destroyed) {
@@ -132,12 +132,12 @@ export class Connection implements ResponseOwner, Peer {
     return { socket, rest }
   }
 
-  /** Writes what has gathered. */
+  /** Writes the buffered output. */
   flush(): void {
     this.#isScheduled = false
     if (this.#socket.destroyed || this.#outbox.isEmpty) return
     if (!this.#outbox.flush(this.#socket)) this.#isFull = true
-    // All went out at once, so Node will not tell of a drain. In a turn of its own: others want to be served, too.
+    // All was written at once, so Node emits no drain. Use a new turn, so that other clients are served too.
     else if (this.#first?.needsDrain) setImmediate(() => this.#drained())
   }
 
@@ -145,7 +145,7 @@ export class Connection implements ResponseOwner, Peer {
   expire(): void {
     const waited = this.#waiting
     this.#waiting = 'nothing'
-    // Who sends too slowly and has other answers to come may still read those, but no further request is taken.
+    // A client that sends too slowly may still read its pending responses, but no further request is read.
     if ((waited === 'head' || waited === 'body') && this.#count > 0) {
       this.#isLast = true
       return
@@ -182,7 +182,7 @@ export class Connection implements ResponseOwner, Peer {
     this.#server.flushSoon(this)
   }
 
-  /** Lets go of the first response and of those behind it that have ended already. */
+  /** Removes the ended responses from the front of the queue. */
   #advance(): void {
     let response = this.#first
     while (response?.isEnded) {
@@ -202,7 +202,7 @@ export class Connection implements ResponseOwner, Peer {
     else if (this.#server.limits.idleTimeoutMs > 0) this.#watchInput()
   }
 
-  /** With this answer the connection ends, though more was asked for: a body for HTTP/1.0 of unknown length. */
+  /** Drops the requests behind a response that closes the connection: an HTTP/1.0 body of unknown length. */
   #dropAfter(response: Response): void {
     this.#isLast = true
     let dropped = response.next
@@ -213,7 +213,7 @@ export class Connection implements ResponseOwner, Peer {
     }
   }
 
-  /** It is its turn now. Whether it waits for room, the next `flush` finds out. */
+  /** Lets a response write to the connection. The next `flush` checks whether it waits for a drain. */
   #promote(response: Response): void {
     this.#outbox.take(response.outbox)
     response.outbox = this.#outbox
@@ -287,7 +287,7 @@ export class Connection implements ResponseOwner, Peer {
       }
       this.#bodyBytes = bytes
     }
-    // Behind an answer that is still due it cannot be said; the client then sends the body after a while by itself.
+    // 100 Continue cannot be sent while a response is pending. The client then sends the body after a while anyway.
     if (request.expectsContinue && request.bodyLength <= bytesMax && this.#first === undefined)
       this.#outbox.text(CONTINUE, true)
   }
@@ -299,7 +299,7 @@ export class Connection implements ResponseOwner, Peer {
 
   #refuse(refusal: Refusal): void {
     this.#isLast = true
-    // As the original's HTTP server says these two.
+    // The responses 417 and 501 match those of the original's HTTP server.
     const body =
       refusal.status === 501
         ? 'Unsupported transfer encoding'
@@ -325,7 +325,7 @@ export class Connection implements ResponseOwner, Peer {
     const { isWithin, isWithinBody } = this.#parser
     if (this.#isStalled || this.#isOver || this.#isLast) this.#await('nothing', 0)
     else if (isWithinBody) this.#await('body', bodyTimeoutMs)
-    // The time for a head is not lengthened by its bytes: one byte now and then must not hold a connection.
+    // New bytes do not extend the deadline of a head, so that a trickle cannot hold a connection open.
     else if (isWithin && this.#waiting !== 'head') this.#await('head', headTimeoutMs)
     else if (!isWithin && this.#count === 0 && idleTimeoutMs > 0) this.#await('request', idleTimeoutMs)
     else if (!isWithin) this.#await('nothing', 0)

@@ -1,4 +1,4 @@
-// What clients can use up is bounded, and who asks nothing makes room for who comes.
+// The resources that clients can use are bounded, and idle clients make room for new ones.
 
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'

@@ -14,30 +14,33 @@ import { type Reply, textError } from '../reply.ts'
 import { statusLine } from '../status.ts'
 
 const HANDSHAKE_TIMEOUT_MS = 10_000
-/** For a stranger to ask, and to read why it is turned away. */
+/** The time that a rejected client gets to send its request and read the reason. */
 const STRANGER_MS_MAX = 3_000
 
-/** `SecureEvents` is what becomes of those who connect. */
+/** `SecureEvents` holds the callbacks for the outcome of a handshake. */
 export interface SecureEvents {
-  /** It may be spoken with. `raw` is what `accept` was given; undefined for a unix socket, which has no address. */
+  /**
+   * Called for an accepted client. `raw` is the socket passed to `accept`; undefined for a unix socket, which has no
+   * address.
+   */
   onSecure(socket: TLSSocket, raw: Socket | undefined): void
-  /** Somebody was turned away; who, and why, in the original's words. */
+  /** Called for a rejected client. The error names it and the reason, in the original's words. */
   onRejected(error: Error): void
-  /** The answer to whoever has not shown the certificate that is demanded. */
+  /** Builds the response to a client without the required certificate. */
   stranger?: ((why: string) => Reply) | undefined
 }
 
 /**
- * The encrypted side of a server: handshakes, and who is let in.
+ * `SecureDoor` runs a server's TLS handshakes and decides which clients to accept.
  *
- * Node can demand certificates itself, and then hangs up on whoever has none that is good: neither side learns why. So
- * the handshake is let through, and a stranger's request, whatever it is, is answered by the reason and by nothing else:
- * not a byte of it is read as a request.
+ * Node can require certificates itself, but then hangs up on a client without a valid one, and neither side learns why.
+ * So `SecureDoor` completes the handshake, and answers whatever such a client sends with the reason alone. None of the
+ * client's bytes are parsed as a request.
  */
 export class SecureDoor {
   readonly #server: TlsServer
   readonly #events: SecureEvents
-  /** Those who are within their handshake, by address: Node does not tell whose encrypted socket it has made. */
+  /** Sockets in their handshake, by address, because Node does not link a TLS socket to its raw socket. */
   readonly #within = new Map<string, Socket>()
 
   constructor(options: TlsOptions, events: SecureEvents) {
@@ -65,7 +68,7 @@ export class SecureDoor {
       events.onSecure(socket, raw)
     })
     server.on('tlsClientError', (error, socket) => {
-      // Of one that has hung up Node knows no address any more: its socket tells, in `accept`.
+      // Node has no address for a client that has hung up. The close listener in `accept` reports that case.
       const from = addressOf(socket)
       if (this.#within.delete(from)) this.#reject(from, describe(error), socket.servername)
       socket.destroy()
@@ -76,16 +79,16 @@ export class SecureDoor {
   accept(socket: Socket): void {
     const from = addressOf(socket)
     this.#within.set(from, socket)
-    // Who ends its side within a handshake wants nothing more.
+    // A client that half-closes during the handshake is done.
     socket.allowHalfOpen = false
     socket.once('close', () => {
-      // Who never sent a byte has only looked whether the port is open.
+      // A client that sent nothing only checked whether the port is open.
       if (this.#within.delete(from) && socket.bytesRead > 0) this.#reject(from, 'EOF')
     })
     this.#server.emit('connection', socket)
   }
 
-  /** For handshakes from now on. */
+  /** Sets the certificates for future handshakes. */
   setCertificates(options: SecureContextOptions): void {
     this.#server.setSecureContext(options)
   }
@@ -98,7 +101,7 @@ export class SecureDoor {
     const timer = setTimeout(() => socket.destroy(), STRANGER_MS_MAX)
     socket.on('error', () => {}) // 'close' follows.
     socket.on('close', () => clearTimeout(timer))
-    // What follows the first bytes is thrown away: closing at once would make the client lose the answer.
+    // Further input is discarded: closing at once would make the client lose the answer.
     socket.once('data', () => socket.end(answer))
   }
 
@@ -110,7 +113,7 @@ export class SecureDoor {
 
 /** `refusalOf` says why a client has not proved who it is; undefined when it has. */
 function refusalOf(socket: TLSSocket): string | undefined {
-  // Looked for also where the session counts as good: what is resumed may have begun without a certificate.
+  // Check even an authorized session: a resumed one may have begun without a certificate.
   if (socket.getPeerCertificate().raw === undefined) return "tls: client didn't provide a certificate"
   if (socket.authorized) return undefined
   const code = String(socket.authorizationError)

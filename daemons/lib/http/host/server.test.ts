@@ -41,7 +41,7 @@ async function readToEnd(socket: Socket): Promise<string> {
   return text
 }
 
-/** Reads until `end` stands at the end of what came. */
+/** Reads until the received text ends with `end`. */
 function readUntil(socket: Socket, end: string): Promise<string> {
   return new Promise((resolve, reject) => {
     let text = ''

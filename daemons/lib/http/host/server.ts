@@ -17,7 +17,7 @@ import { Visit } from './visit.ts'
 /** First byte of a TLS handshake; no method begins with it. */
 const TLS_HANDSHAKE = 0x16
 const TICK_MS = 250
-/** As the original: a client whose machine has vanished is found out. */
+/** TCP keep-alive detects clients whose machine has vanished, as in the original. */
 const KEEP_ALIVE_MS = 30_000
 
 /** `ServerOptions` says how a server is made. */
@@ -25,7 +25,7 @@ export interface ServerOptions {
   /** Called for each complete request; what it throws is a bug and is not caught. */
   onRequest(request: Request, response: Response): void
   limits?: Partial<Limits>
-  /** Where connections are counted, for servers that have their limit together; by default each has its own. */
+  /** Counts the connections of servers that share a limit. By default each server has its own. */
   room?: Room
   /** How long the body of this request may be, in bytes; asked before it is read. */
   bodyBytesMax?: (request: Request) => number
@@ -33,9 +33,9 @@ export interface ServerOptions {
   tls?: TlsOptions
   /** With `tls`: answer plain HTTP on the same port as well. */
   plainToo?: boolean
-  /** The answer to whoever has not shown the certificate that `tls` demands; by default 403 and why. */
+  /** Builds the response to a client without the certificate that `tls` requires; by default 403 with the reason. */
   stranger?: (why: string) => Reply
-  /** Told of connections that could not be accepted (`EMFILE`, a handshake that failed); serving goes on. */
+  /** Called for connections that could not be accepted (`EMFILE`, a handshake that failed); serving goes on. */
   onError?: (error: Error) => void
   /** Milliseconds since 1970, for the Date header. */
   now?: () => number
@@ -51,7 +51,7 @@ export class HttpServer implements ConnectionOwner {
   readonly #tls: SecureDoor | undefined
   readonly #room: Room
   readonly #visits = new Map<Socket, Visit>()
-  /** Those that speak HTTP. */
+  /** The connections that have begun to speak HTTP. */
   readonly #connections = new Set<Connection>()
   readonly #deadlines: Wheel<Connection>
   #ticker: NodeJS.Timeout | undefined = undefined
@@ -104,9 +104,8 @@ export class HttpServer implements ConnectionOwner {
   }
 
   /**
-   * Takes no more connections and ends those that wait for nothing. Answers that are due may still be given; what is
-   * left after `graceMs` is cut off. Long watches are ended by their owner, best before. May be called again, to cut
-   * off sooner.
+   * Takes no more connections and closes the idle ones. Answers that are due may still be given; what is left after
+   * `graceMs` is cut off. Long watches are ended by their owner, best before. May be called again, to cut off sooner.
    */
   async close(graceMs: number): Promise<void> {
     this.#isClosing = true
@@ -122,7 +121,7 @@ export class HttpServer implements ConnectionOwner {
     await Promise.all(closed)
   }
 
-  /** Certificates for connections from now on; nothing to a server that is plain. */
+  /** Sets the certificates for new connections. Does nothing on a server without TLS. */
   setCertificates(options: SecureContextOptions): void {
     this.#tls?.setCertificates(options)
   }
@@ -238,7 +237,7 @@ export class HttpServer implements ConnectionOwner {
   }
 }
 
-/** A room for the clients of one server, or of several that give it on. */
+/** `makeRoom` creates the connection limit for one server, or for several that share it. */
 export function makeRoom({ connectionsMax, descriptorsEach }: Partial<Limits> = {}): Room {
   const most = connectionsMax ?? DEFAULT_LIMITS.connectionsMax
   return new Room(Math.min(most, clientsMax(descriptorsEach ?? DEFAULT_LIMITS.descriptorsEach)))

@@ -2,12 +2,12 @@ import type { Socket } from 'node:net'
 import type { Guest } from '../room.ts'
 import type { Connection } from './connection.ts'
 
-/** An accepted socket, from its first moment on: what a room knows of its guest. */
+/** `Visit` represents an accepted socket in a `Room`, from the moment it is accepted. */
 export class Visit implements Guest {
   readonly socket: Socket
-  /** As soon as it speaks HTTP. */
+  /** Set as soon as the client speaks HTTP. */
   connection: Connection | undefined
-  /** It may speak encrypted or plain and has not sent a byte. */
+  /** Whether the client may use TLS or plain HTTP, and has not sent a byte yet. */
   isSilent = false
 
   constructor(socket: Socket) {

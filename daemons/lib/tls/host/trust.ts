@@ -3,20 +3,20 @@ import { type Dirent, readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { getCACertificates, setDefaultCACertificates } from 'node:tls'
 
-/** `FILE` is where OpenSSL looks when nobody says otherwise. */
+/** `FILE` and `FOLDERS` are OpenSSL's default locations. */
 const FILE = '/etc/ssl/cert.pem'
 const FOLDERS = '/etc/ssl/certs'
-/** A folder of certificates holds each a few times; what is beyond this is no such folder. */
+/** The most files read from a folder. A real certificate folder has fewer, even with several names for each. */
 const FILES_MAX = 10_000
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[\s\S]+?-----END CERTIFICATE-----/g
 
 let isDone = false
 
 /**
- * Has the encrypted connections of this process trust the authorities of this machine beside those that Node brings:
- * a company has its own. They are in /etc/ssl/certs, or where `SSL_CERT_FILE` and `SSL_CERT_DIR` say, as for OpenSSL.
+ * `trustMachine` makes this process trust the machine's certificate authorities as well as Node's, since a company has
+ * its own. They are in /etc/ssl/certs, or where `SSL_CERT_FILE` and `SSL_CERT_DIR` say, as for OpenSSL.
  *
- * To be called before a connection is made, and not sooner: it takes a tenth of what a program needs to start.
+ * Call it just before connecting, not sooner: it costs a tenth of a program's start-up time.
  */
 export function trustMachine(): void {
   if (isDone) return
@@ -28,7 +28,7 @@ export function trustMachine(): void {
   try {
     setDefaultCACertificates([...known])
   } catch {
-    // One that is damaged must not cost the others.
+    // A damaged certificate must not disable the others.
     setDefaultCACertificates([...known].filter(isCertificate))
   }
 }
@@ -40,7 +40,7 @@ export function certificatesOf(env: Readonly<Record<string, string | undefined>>
   return files.flatMap(file => read(file).match(CERTIFICATE) ?? [])
 }
 
-/** Links within the folder are other names (hashes) of what is there anyway. */
+/** `filesIn` skips links within the folder, which are only hash names for its other files. */
 function filesIn(folder: string): string[] {
   let entries: Dirent[]
   try {
@@ -62,7 +62,7 @@ function leadsOut(link: string): boolean {
   }
 }
 
-/** What is absent or not ours to read says nothing. */
+/** `read` treats a missing or unreadable file as empty. */
 function read(file: string): string {
   try {
     return readFileSync(file, 'latin1')
