@@ -3,23 +3,23 @@ import { describeFlags } from '#lib/cli/help.ts'
 import { readSourceFlags, SOURCE_FLAGS } from './source/flags.ts'
 import type { Explicit } from './source/source.ts'
 
-/** `Mode` is what is done with a configuration. */
+/** `Mode` selects the action to take on a configuration. */
 export type Mode = 'apply' | 'validate' | 'dry-run' | 'convert'
 
-/** `Settings` is what the program was called for. */
+/** `Settings` holds the parsed command line. */
 export interface Settings {
   mode: Mode
-  /** Where the configuration is; empty: the machine is looked at. */
+  /** The places that flags name. If empty, the program searches the machine's sources. */
   explicit: Explicit[]
   /** Whether it is read from the standard input. */
   input: boolean
-  /** At which point of a boot it runs: before there is a network, or when there is; undefined: by somebody's hand. */
+  /** The boot stage: before the network is up, or after. Undefined when run by hand. */
   boot: 'local' | 'network' | undefined
   /** The language that it is converted to. */
   convert: 'ignition' | 'butane' | undefined
-  /** Whose files a Butane configuration may name. */
+  /** The folder whose files a Butane configuration may name. */
   filesFolder: string | undefined
-  /** Where it keeps what it has to remember. */
+  /** The folder for the program's state. */
   workspace: string
   /** The name of the set of keys of user data. */
   sshKeyName: string
@@ -28,7 +28,7 @@ export interface Settings {
   json: boolean
 }
 
-/** `Call` is what to do instead of running. */
+/** `Call` says whether to run, or to print the help or the version. */
 export type Call = { kind: 'run'; settings: Settings } | { kind: 'help' } | { kind: 'version' }
 
 const FLAGS: readonly FlagSpec[] = [

@@ -19,7 +19,7 @@ export interface Compiled {
   references: Reference[]
 }
 
-/** `Beside` is what a configuration consists of beside its own text. */
+/** `Beside` holds the parts of a configuration that lie outside its own text. */
 export interface Beside {
   /** Further configurations, by their URL. */
   fetched?: ReadonlyMap<string, Uint8Array>
@@ -33,7 +33,7 @@ export function compileConfig(bytes: Uint8Array, options: CloudConfigOptions, be
   return { ...compiled, findings: [...compiled.findings, ...placesOf(compiled.plan)] }
 }
 
-/** `placesOf` gives what would fail when it is written, in whichever language it is said. */
+/** `placesOf` warns of paths that cannot be written, for every language. */
 function placesOf({ steps }: Plan): Finding[] {
   return steps.flatMap((step): Finding[] => {
     const isNode = step.kind === 'file' || step.kind === 'directory' || step.kind === 'link'

@@ -1,6 +1,6 @@
 import type { Content, Plan, Remote, Step } from './plan/plan.ts'
 
-/** `remotesOf` gives what a plan points to, each once. */
+/** `remotesOf` returns the remote contents of a plan, each once. */
 export function remotesOf(plan: Plan): Remote[] {
   const found = new Map<string, Remote>()
   for (const content of plan.steps.flatMap(contentsOf))
@@ -8,7 +8,7 @@ export function remotesOf(plan: Plan): Remote[] {
   return [...found.values()]
 }
 
-/** The plan with what was fetched in the place of what it points to. */
+/** `fillRemotes` replaces a plan's remote contents with the fetched bytes. */
 export function fillRemotes(plan: Plan, fetched: ReadonlyMap<Remote, Uint8Array>): Plan {
   const byKey = new Map([...fetched].map(([remote, bytes]) => [keyOf(remote), bytes]))
   const fill = (content: Content): Content => {

@@ -1,4 +1,4 @@
-// Configurations as people have them, byte by byte, each with its plan and all that is told of it.
+// Configurations as people have them, byte by byte, each with its plan and its findings.
 
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'

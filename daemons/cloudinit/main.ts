@@ -7,7 +7,7 @@ import { runProgram } from './host/program.ts'
 const EXIT_USAGE = 2
 
 /**
- * The program `coreos-cloudinit`: configures a machine by what it is told from wherever it is told.
+ * The program `coreos-cloudinit`: configures a machine from whichever source provides a configuration.
  *
  * @param args without the name of the program
  * @returns the status of the process: 0 when all of it was done, 1 when something was wrong, 2 for a wrong command line
@@ -27,7 +27,7 @@ export async function main(args: string[]): Promise<number> {
   if (call.kind === 'version') out('coreos-cloudinit orlop')
   if (call.kind !== 'run') return 0
   const { settings } = call
-  // At a boot its lines stand on the console among others.
+  // During a boot the lines share the console with those of other programs.
   const prefix = settings.boot === undefined ? '' : 'coreos-cloudinit: '
   return await runProgram(settings, { out: line => out(prefix + line), err: line => err(prefix + line) })
 }

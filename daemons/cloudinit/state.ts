@@ -1,4 +1,4 @@
-/** `AppliedState` is what is remembered of configurations that were applied, in `applied.json` of the workspace. */
+/** `AppliedState` records the configurations that were applied, in `applied.json` of the workspace. */
 export interface AppliedState {
   version: 1
   /** SHA-256 of configurations that apply once only (Ignition, and `once: true`), in hexadecimal. */
@@ -11,7 +11,7 @@ const ONCE_MAX = 100
 /** Nothing was applied yet. */
 export const NO_STATE: AppliedState = { version: 1, once: [] }
 
-/** Reads the state; what is damaged counts as none, for the worst that follows is that something is applied again. */
+/** `parseState` treats a damaged state as empty. At worst, a configuration is then applied again. */
 export function parseState(text: string | undefined): AppliedState {
   if (text === undefined) return NO_STATE
   try {

@@ -9,7 +9,7 @@ export interface AccountTexts {
   gshadow: string
 }
 
-/** A directory that a new account begins with. */
+/** The home directory to create for a new account. */
 export interface Home {
   path: string
   uid: number
@@ -21,20 +21,19 @@ const PEOPLE_MIN = 1000
 const PEOPLE_MAX = 60_000
 const SYSTEM_MIN = 101
 const SYSTEM_MAX = 999
-/** `NAME` is what may stand in a name (useradd(8)); it is a part of paths as well. */
+/** `NAME` matches a valid account name (useradd(8)). Names also become part of paths. */
 const NAME = /^[a-z_][a-z0-9_-]{0,30}\$?$/i
 const COLON_OR_LINE = /[:\n\r\0]/
 const PASSWD_FIELDS = 7
 const SHADOW_FIELDS = 9
 const GROUP_FIELDS = 4
 const GSHADOW_FIELDS = 4
-/** The group of those who have none of their own (adduser's and Ignition's `users`). */
+/** The primary group of users without a group of their own (adduser's and Ignition's `users`). */
 const COMMON_GROUP = 'users'
 
 /**
- * The accounts of a machine, as a function of texts: given the files and what is to be so, it gives the files after
- * that, which are the same when it was so already. `useradd` can not say what it would do, and needs a lock, a shell
- * and a tenth of a second each time.
+ * `Accounts` edits a machine's account files as text, without I/O. The text is unchanged if it already matches a step.
+ * It replaces `useradd`, which has no dry run, and needs a lock, a shell and a tenth of a second per call.
  */
 export class Accounts {
   readonly #passwd: Table
@@ -52,7 +51,7 @@ export class Accounts {
     this.#today = today
   }
 
-  /** The files as they are to be. */
+  /** Returns the edited files. */
   texts(): AccountTexts {
     return {
       passwd: this.#passwd.text(),
@@ -75,9 +74,9 @@ export class Accounts {
   }
 
   /**
-   * Makes a group be, or not be, what the step says.
+   * Creates, changes or removes a group.
    *
-   * @throws UserError when its name or number can not be had
+   * @throws UserError if its name or number is invalid or taken
    */
   applyGroup(step: GroupStep): void {
     checkName('group', step.name)
@@ -97,9 +96,9 @@ export class Accounts {
   }
 
   /**
-   * Makes an account be, or not be, what the step says, and tells of a home to be made.
+   * Creates, changes or removes an account. Returns the home directory to create, if any.
    *
-   * @throws UserError when its name, number or a group of it can not be had
+   * @throws UserError if its name, its number or one of its groups is not available
    */
   applyUser(step: UserStep): Home | undefined {
     checkName('user', step.name)
@@ -242,7 +241,7 @@ function checkField(what: string, value: string): void {
     throw new UserError(`${what}: '${value}' has a colon or the end of a line in it`)
 }
 
-/** Lines of fields with colons between; lines that are none are kept where they are. */
+/** `Table` holds lines of colon-separated fields. It keeps other lines in place. */
 class Table {
   readonly #lines: string[]
   readonly #fields: number
@@ -254,7 +253,7 @@ class Table {
     this.#fields = fields
     for (const [index, line] of this.#lines.entries()) {
       const row = this.#row(line)
-      // The first one counts, as it does for those who look names up.
+      // The first line with a name wins, as it does in name lookups.
       if (row !== undefined && !this.#places.has(row[0]!)) this.#places.set(row[0]!, index)
     }
   }

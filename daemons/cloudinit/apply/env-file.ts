@@ -5,8 +5,8 @@ export interface Setting {
 }
 
 /**
- * A file of `NAME=value` lines after some were set: lines of these names are replaced where they stand, a second line
- * of the same name goes, others are kept as they are, and new names follow at the end in the order given.
+ * `editSettings` sets values in a file of `NAME=value` lines. It replaces the first line of each name in place, drops
+ * its duplicates, keeps other lines, and appends new names in the order given.
  */
 export function editSettings(text: string, settings: readonly Setting[]): string {
   const values = new Map(settings.map(({ name, value }) => [name, value]))

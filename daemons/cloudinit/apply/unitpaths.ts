@@ -8,7 +8,7 @@ export function isNetworkUnit(name: string): boolean {
   return NETWORK_SUFFIX.test(name)
 }
 
-/** The folder of a unit's file: of this start (`/run`) or for good (`/etc`). */
+/** `unitFolder` returns the folder of a unit's file: below `/run` for this boot only, else below `/etc`. */
 export function unitFolder({ name, runtime }: Pick<UnitStep, 'name' | 'runtime'>): string {
   return `${runtime ? '/run' : '/etc'}/systemd/${isNetworkUnit(name) ? 'network' : 'system'}`
 }
@@ -19,7 +19,7 @@ export interface UnitLink {
   target: string
 }
 
-/** `Install` is what enabling a unit asks for, by its [Install] section (systemd.unit(5)). */
+/** `Install` lists the effects of enabling a unit, by its [Install] section (systemd.unit(5)). */
 export interface Install {
   /** Links to be made; empty without [Install]. */
   links: UnitLink[]
@@ -54,7 +54,7 @@ export function readInstall(unit: string, text: string, file: string, folder: st
   return { links, also: words('Also').filter(other => other !== unit) }
 }
 
-/** Words of each key of the section; an empty value takes back what stood before. */
+/** `installValues` returns the words of each key in [Install]. An empty value resets the key. */
 function installValues(text: string): Map<string, string[]> {
   const values = new Map<string, string[]>()
   let inside = false

@@ -5,27 +5,27 @@ import { mapAt, Part, resourceAt, textAt, withKeys, withoutKeys } from '../ignit
 import type { Origin } from '../plan/plan.ts'
 import { type Finding, findingOf } from '../plan/report.ts'
 
-/** `Local` is what is at a path beside a configuration. */
+/** `Local` describes a file, directory or link beside a configuration. */
 export type Local =
   | { kind: 'file'; bytes: Uint8Array; isExecutable: boolean }
-  /** Names of what is in it. */
+  /** A directory lists the names of its entries. */
   | { kind: 'directory'; names: readonly string[] }
   | { kind: 'link'; target: string }
 
-/** Looks at a path that is below the folder of files, and written without `..`; undefined: nothing is there. */
+/** `Locals` reads a path without `..` below the files folder. It returns undefined if the path does not exist. */
 export type Locals = (path: string) => Local | undefined
 
-/** Of all trees of a configuration together. */
+/** The limit on the entries of all trees in a configuration. */
 export const TREE_ENTRIES_MAX = 10_000
-/** Of all files that are put into a configuration. */
+/** The limit on the total size of the embedded files. */
 export const LOCAL_BYTES_MAX = 64 * 1024 * 1024
 const DEPTH_MAX = 64
 const EXECUTABLE = '0755'
 const PLAIN = '0644'
 
 /**
- * Puts what stands in files beside a Butane configuration into it: `local`, `contents_local`,
- * `ssh_authorized_keys_local` and `trees`. What comes back needs no files any more.
+ * `embedLocals` embeds the local files that a Butane configuration names by `local`, `contents_local`,
+ * `ssh_authorized_keys_local` and `trees`. The result needs no files.
  */
 export function embedLocals(value: Value, locals: Locals): { value: Value; findings: Finding[] } {
   const embedder = new Embedder(locals)
@@ -175,7 +175,7 @@ class Embedder {
     return undefined
   }
 
-  /** A resource of the bytes of a file, or of none when there are too many. */
+  /** Returns a resource with a file's bytes, or an empty one once the size limit is exceeded. */
   #embedded(bytes: Uint8Array, path: string, origin: Origin): Value {
     const before = this.#bytes
     this.#bytes += bytes.length
@@ -203,7 +203,9 @@ class Embedder {
   }
 }
 
-/** Files and links of a configuration, those of trees among them. What is said of one of a tree counts. */
+/**
+ * `Nodes` collects a configuration's files and links, including those of trees. Explicit settings override a tree's.
+ */
 class Nodes {
   readonly findings: Finding[] = []
   readonly #files: Map<string, Value>
@@ -251,7 +253,7 @@ class Nodes {
   }
 }
 
-/** An entry of a tree with what the configuration says of its path. */
+/** `overlaid` applies the configuration's settings for a path to the entry from a tree. */
 function overlaid(fresh: Value, said: Extract<Value, { kind: 'map' }>): Value {
   return {
     ...withKeys(fresh, Object.fromEntries(said.entries.map(one => [one.key, one.value]))),

@@ -8,7 +8,7 @@ import { floatOf, integerOf, isNothing, truthOf } from './scalar.ts'
 import { CLOUD_CONFIG, type Fields, type Schema, type TextSchema } from './schema.ts'
 import { insteadOf } from './strangers.ts'
 
-/** `CONTROL` is what moves cursors, ends lines, or ends strings; a tab is fine. */
+/** `CONTROL` matches characters that move the cursor or end a line or string. A tab is allowed. */
 const CONTROL = /[\0-\x08\x0a-\x1f\x7f]/
 
 /**
@@ -25,7 +25,7 @@ class Checker {
   readonly findings: Finding[] = []
 
   check(name: string, value: Value, schema: Schema): void {
-    // A key without a value says nothing.
+    // A key without a value counts as not set.
     if (isNothing(value)) return
     switch (schema.kind) {
       case 'map':
@@ -88,7 +88,7 @@ class Checker {
   }
 }
 
-/** `hint` gives what was probably meant by a key that there is not. */
+/** `hint` suggests the probable meaning of an unknown key. */
 function hint(key: string, name: string, fields: Fields, path: string): string {
   const instead = insteadOf(path)
   if (instead !== undefined) return `: it is no key of this cloud-config; ${instead}`
@@ -110,7 +110,7 @@ function choice(word: string, words: readonly string[]): string {
   return words.length === 1 ? `: only ${words[0]} is known` : ''
 }
 
-/** As in Go, whose types the original tells. */
+/** `typeName` returns the name of the Go type, as the original reports it. */
 function typeName(schema: Schema): string {
   switch (schema.kind) {
     case 'map':

@@ -13,20 +13,20 @@ import { substitute } from './substitute.ts'
 import { compileUnits } from './units.ts'
 import { View } from './view.ts'
 
-/** `CloudConfigOptions` is what a cloud-config is read with, beside its text. */
+/** `CloudConfigOptions` holds the inputs for compiling a cloud-config, other than its text. */
 export interface CloudConfigOptions {
   substitutes: Substitutes
-  /** Whether it is told what is not known of this machine: an address, or its name. */
+  /** Whether to warn when an address or the name of this machine is unknown. */
   tellMissing?: boolean
   /** Name of the set of keys. */
   sshKeyName?: string
-  /** Of the platform; that of the cloud-config counts before it. */
+  /** The hostname from the platform. The cloud-config's overrides it. */
   hostname?: string
-  /** Of the platform, beside those of the cloud-config. */
+  /** SSH keys from the platform, added to those of the cloud-config. */
   keys?: readonly string[]
 }
 
-/** `CompiledCloudConfig` is what a cloud-config asks for. */
+/** `CompiledCloudConfig` holds the plan and the findings of a cloud-config. */
 export interface CompiledCloudConfig {
   /** Not to be applied when there is an error among the findings. */
   plan: Plan
@@ -41,7 +41,7 @@ const HOSTS = '/etc/hosts'
 /** hostname(7): letters, digits, hyphens, dots; and underscores, as people have them. */
 const HOSTNAME = /^[A-Za-z0-9]([A-Za-z0-9_.-]{0,62}[A-Za-z0-9])?$/
 const ADDRESSES = ['public_ipv4', 'private_ipv4', 'public_ipv6', 'private_ipv6'] as const
-/** As many as somebody reads. */
+/** The limit on findings, since nobody reads more. */
 const FINDINGS_MAX = 100
 const SEVERITIES = ['error', 'warning'] as const
 const METADATA = { path: 'metadata', line: 0, column: 0 }
@@ -68,7 +68,7 @@ export function compileCloudConfig(text: string, options: CloudConfigOptions): C
   return { plan: { steps }, findings: bounded(findings), once: config.flag('once') === true }
 }
 
-/** The first ones; the last line says how bad the rest is, so that an error among them stops the plan too. */
+/** `bounded` keeps the first findings. A last one has the worst severity of the rest, so an error still counts. */
 function bounded(findings: readonly Finding[]): Finding[] {
   const sorted = sortFindings(findings)
   const rest = sorted.slice(FINDINGS_MAX)
@@ -137,7 +137,7 @@ function compileHosts(
   return []
 }
 
-/** The addresses that are known, for programs. */
+/** `environment` writes the known addresses to /etc/environment, for other programs. */
 function environment(substitutes: Substitutes): SettingsStep[] {
   const values = ADDRESSES.flatMap(name => {
     const value = substitutes[name]

@@ -10,7 +10,7 @@ export function decodeContent(content: string, encoding: string, bytesMax: numbe
   const parts = encoding.split('+')
   const isBase64 = parts.some(part => part === 'b64' || part === 'base64')
   const isGzip = parts.some(part => part === 'gz' || part === 'gzip')
-  // Without base64, bytes above 127 stand as characters in the text.
+  // Without base64, bytes above 127 appear as characters in the text.
   const bytes = isBase64 ? fromBase64(content) : Buffer.from(content, isGzip ? 'latin1' : 'utf8')
   if (bytes === undefined || !isGzip) return bytes
   try {

@@ -16,13 +16,13 @@ import { hasTypographicQuotes } from '#lib/text/oddity.ts'
 import type { Origin } from '../plan/plan.ts'
 import { type Finding, findingOf, type Severity } from '../plan/report.ts'
 
-/** A scalar: the text that stands in the source, so that `0644` and `off` stay so. */
+/** `Text` holds a scalar as written in the source, so that `0644` and `off` are not converted. */
 export interface Text {
   kind: 'text'
   text: string
-  /** In quotes or a block: it is a text, whatever it looks like. */
+  /** Whether the scalar is quoted or a block, and so is text whatever it looks like. */
   quoted: boolean
-  /** Of a literal block (`|`): the place of its first line, so that lines within it can be told. */
+  /** The position of the first line of a literal block (`|`), so that findings can point into the block. */
   block?: { line: number; column: number }
   origin: Origin
 }
@@ -36,18 +36,18 @@ export type Value =
 /** A key, with `-` as `_`, and its value. */
 export interface Entry {
   key: string
-  /** As it is written. */
+  /** The key as written. */
   name: string
   origin: Origin
   value: Value
 }
 
-/** Of a document in characters; a value may be long, so it is mostly the number of nodes that costs. */
+/** The size limit of a document, in characters. Values may be long; the cost lies mostly in the number of nodes. */
 const LENGTH_MAX = 8 * 1024 * 1024
-/** Nodes that aliases may unfold to: a few lines could stand for more than there is memory. */
+/** The limit on nodes after aliases are expanded, since a few lines could otherwise exhaust memory. */
 const NODES_MAX = 100_000
 const DEPTH_MAX = 64
-/** Of mistakes in YAML: further ones mostly follow from the first. */
+/** The most YAML errors reported. Further ones mostly follow from the first. */
 const MISTAKES_MAX = 3
 const STANDARD_TAG = /^tag:yaml\.org,2002:(str|int|float|bool|null|map|seq|timestamp|merge)$/
 const BINARY_TAG = 'tag:yaml.org,2002:binary'
@@ -55,7 +55,7 @@ const BINARY_TAG = 'tag:yaml.org,2002:binary'
 /**
  * Reads YAML without giving types to anything. Errors name the line and column that YAML says.
  *
- * @param sourceColumn the column that a place of the text is told as, when the text was made from another
+ * @param sourceColumn maps a position to the column to report, if the text was derived from another
  */
 export function readDocument(
   text: string,
@@ -82,7 +82,7 @@ export function readDocument(
       const { line, col } = lines.linePos(offset)
       return { severity: 'error', message, path: '', line, column: sourceColumn(line, col) }
     })
-  // The parser says of one line what it says of it twice.
+  // The parser may report the same error twice for one line.
   const findings = mistakes.filter(
     ({ line, message }, index) =>
       index === mistakes.findIndex(other => other.line === line && other.message === message),
@@ -103,10 +103,10 @@ interface Source {
 class Reader {
   readonly #source: Source
   readonly #anchors = new Map<string, Node>()
-  /** What each alias stands for: decided when it is first met, whatever its anchor becomes later. */
+  /** The target of each alias. It is fixed on first use, even if the anchor is redefined later. */
   readonly #targets = new Map<Node, Node>()
   #nodes = 0
-  /** Within what an alias stands for: anchors there were seen before, and others may have their names by now. */
+  /** The depth of alias expansion. Anchors met there were seen before, and may have been redefined since. */
   #unfolding = 0
   #full = false
 
@@ -203,7 +203,7 @@ class Reader {
     return [...entries.values()]
   }
 
-  /** `<<: *a` and `<<: [*a, *b]`: what is there already stays. */
+  /** Handles `<<: *a` and `<<: [*a, *b]`. Existing keys win. */
   #merge(value: Value, entries: Map<string, Entry>): void {
     for (const map of value.kind === 'list' ? value.items : [value]) {
       if (map.kind !== 'map') this.#add('error', map.origin, '<< takes an alias of a map, or a list of them')

@@ -3,9 +3,9 @@ import { type Setting, settingsOf } from './section-variables.ts'
 import { ETCD } from './sections.ts'
 import type { View } from './view.ts'
 
-/** A token behind a service, as etcd asks for it. */
+/** Matches a discovery URL as etcd requires it: a service followed by a token. */
 const DISCOVERY = /^https?:\/\/[^\s/<>$]+\/[^\s<>$]+$/
-/** Keys of etcd 0.4 by what they are called since 2.0. */
+/** Maps the keys of etcd 0.4 to their names since 2.0. */
 const RENAMED: Readonly<Record<string, string>> = {
   ca_file: 'trusted_ca_file',
   cert_file: 'cert_file',
@@ -31,14 +31,14 @@ const ADDRESSES: Readonly<Record<string, string>> = {
   peer_addr: 'initial_advertise_peer_urls',
   peer_bind_addr: 'listen_peer_urls',
 }
-/** What these did comes by itself, or is done in another way. */
+/** Keys whose function is now automatic or configured differently. */
 const ENDED: Readonly<Record<string, string>> = {
   cluster_active_size: 'the size is a property of the discovery token',
   peers: 'name them in initial-cluster of etcd2',
   peers_file: 'name them in initial-cluster of etcd2',
 }
 
-/** `translateEtcd` gives what `coreos.etcd`, of etcd 0.4, sets for an etcd of today, in the order of the section. */
+/** `translateEtcd` converts `coreos.etcd`, written for etcd 0.4, to current settings in the section's order. */
 export function translateEtcd(section: View, findings: Findings): Setting[] {
   const settings = new Map<string, string>()
   for (const { key, value } of settingsOf(section, ETCD)) {
@@ -55,7 +55,7 @@ export function translateEtcd(section: View, findings: Findings): Setting[] {
   return [...settings].map(([key, value]) => ({ key, value }))
 }
 
-/** Looks at what etcd would only say when it starts. */
+/** `checkEtcd` finds mistakes that etcd would otherwise report only when it starts. */
 export function checkEtcd(coreos: View, findings: Findings): void {
   for (const name of ['etcd', 'etcd2']) {
     const section = coreos.map(name)
@@ -75,7 +75,7 @@ export function checkEtcd(coreos: View, findings: Findings): void {
     findings.warning(coreos.at('etcd'), 'etcd and etcd2 set up the same service: keep etcd2')
 }
 
-/** With a certificate it speaks TLS. */
+/** `urlOf` turns an address into a URL, with https if a certificate is configured. */
 function urlOf(address: string, section: View, key: string): string {
   if (/^https?:/.test(address)) return address
   const certificate = key.startsWith('peer') ? 'peer_cert_file' : 'cert_file'

@@ -7,7 +7,7 @@ import { decodeContent } from './decode.ts'
 import type { Findings } from './findings.ts'
 import type { View } from './view.ts'
 
-/** Of all files together, unpacked: gzip could stand for more than there is memory. */
+/** The limit on the unpacked size of all files, since gzip data could otherwise exhaust memory. */
 const FILES_BYTES_MAX = 128 * 1024 * 1024
 const FILE_MODE = 0o644
 
@@ -48,7 +48,7 @@ function compileFile(file: View, bytesMax: number, findings: Findings): FileStep
   }
 }
 
-/** Its path without detours; undefined when it has none. */
+/** `pathOf` returns a file's normalized path, or undefined if it has no valid one. */
 function pathOf(file: View, findings: Findings): string | undefined {
   const path = file.line('path')
   const at = file.at('path')
@@ -66,7 +66,7 @@ function pathOf(file: View, findings: Findings): string | undefined {
   return clean
 }
 
-/** One that is none was told, and the plan is not applied. */
+/** `modeOf` returns a file's mode. An invalid one was already reported, which stops the plan. */
 function modeOf(file: View, findings: Findings): number {
   const permissions = file.line('permissions')
   if (permissions === undefined) return FILE_MODE

@@ -1,7 +1,7 @@
 import type { Origin } from '../plan/plan.ts'
 import { type Finding, findingOf, type Severity } from '../plan/report.ts'
 
-/** `Findings` is what was found so far, and by whom it is added to. */
+/** `Findings` collects the findings of a configuration. */
 export class Findings {
   readonly list: Finding[]
 
@@ -9,17 +9,17 @@ export class Findings {
     this.list = list
   }
 
-  /** Nothing of the configuration is applied. */
+  /** Adds an error, which keeps the whole configuration from being applied. */
   error(origin: Origin, message: string): void {
     this.#add('error', origin, message)
   }
 
-  /** Something is not what was probably meant. */
+  /** Adds a warning about something that is probably unintended. */
   warning(origin: Origin, message: string): void {
     this.#add('warning', origin, message)
   }
 
-  /** Good to know. */
+  /** Adds a purely informative finding. */
   info(origin: Origin, message: string): void {
     this.#add('info', origin, message)
   }

@@ -3,33 +3,33 @@ import { decodeText } from '#lib/text/decode.ts'
 import type { Finding, Format } from '../plan/report.ts'
 import { type Cause, FENCE, whyUnknown } from './unknown.ts'
 
-/** Of user data, packed and unpacked; platforms give far less. */
+/** The size limit of user data, packed or unpacked. Platforms allow far less. */
 const USER_DATA_BYTES_MAX = 16 * 1024 * 1024
 const GZIP = [0x1f, 0x8b]
-/** `ABOVE` is what may stand before the first line that counts: nothing, or what tools for YAML put on top. */
+/** `ABOVE` matches the text allowed before the header: white space, and the `---` that YAML tools add. */
 const ABOVE = /^\s*(---[ \t]*\n\s*)?/
 const SCRIPT = /^\s*#!/
-/** Other systems want exactly `#cloud-config`, at the very begin. */
+/** Other systems want exactly `#cloud-config`, at the very start. */
 const HEADER = /^#[ \t]*cloud-config[ \t]*$/i
 /** Keys at the left margin, in quotes or not; within a block of text every line is indented. */
 const VARIANT_KEY = /^(['"]?)variant\1[ \t]*:/m
-/** A Container Linux Config has none. */
+/** A Container Linux Config has no `version` key. */
 const VERSION_KEY = /^(['"]?)version\1[ \t]*:/m
 const CONTAINER_LINUX_KEY =
   /^(['"]?)(passwd|storage|systemd|networkd|ignition|etcd|flannel|docker|update|locksmith)\1[ \t]*:/m
 const CLOUD_CONFIG_KEY =
   /^(['"]?)(hostname|ssh[-_]authorized[-_]keys|users|write[-_]files|manage[-_]etc[-_]hosts|coreos)\1[ \t]*:/m
 
-/** User data, and what it is. */
+/** `Sniffed` holds user data and its detected format. */
 export interface Sniffed {
   format: Format
   /** Unpacked; empty when it is no text. */
   text: string
-  /** Bytes that stand in `text` as a character each: only of a script that is no UTF-8. */
+  /** Set if `text` has one character for each byte, which happens only for a script that is not UTF-8. */
   isLatin1?: true
-  /** Why it is nothing that is known. Only with the format `unknown`. */
+  /** Why the format was not recognized. Set only with the format `unknown`. */
   problem?: Cause
-  /** What its first lines say wrongly, though it is clear what is meant. */
+  /** Mistakes in the first lines that still leave the format clear. */
   findings: Finding[]
 }
 
@@ -44,7 +44,7 @@ export function sniff(bytes: Uint8Array): Sniffed {
   const decoded = decodeText(plain)
   if ('text' in decoded) return sniffText(decoded.text)
   const latin1 = Buffer.from(plain).toString('latin1')
-  // Bash takes a script whatever its comments are written in, and programs that are packed behind it.
+  // Bash runs a script with comments in any encoding, or with binary data appended.
   if (latin1.startsWith('#!')) {
     const text = latin1.includes('\0') ? latin1 : latin1.replaceAll('\r\n', '\n')
     return { format: 'script', text, isLatin1: true, findings: [] }
@@ -69,7 +69,7 @@ function sniffText(text: string): Sniffed {
     problem: whyUnknown(text, hasCloudConfigKeys),
     findings: [],
   })
-  // Whatever stands between marks of Markdown.
+  // Text in a Markdown fence is rejected, whatever it contains.
   if (FENCE.test(first)) return unknown()
   if (HEADER.test(first)) {
     const line = above.split('\n').length
@@ -94,7 +94,7 @@ function sniffText(text: string): Sniffed {
   return unknown()
 }
 
-/** Damaged JSON that speaks of Ignition is Ignition with a mistake in it, and is told so by its line. */
+/** `isIgnition` also accepts broken JSON that mentions Ignition, so that its error is reported with a line. */
 function isIgnition(text: string): boolean {
   let value: unknown
   try {
@@ -102,12 +102,12 @@ function isIgnition(text: string): boolean {
   } catch {
     return /"ignition(Version)?"\s*:/.test(text)
   }
-  // One that lacks its version is told so there, rather than that it is nothing.
+  // A missing version still counts as Ignition, which gives a better error than an unknown format.
   const { ignitionVersion, ignition } = value as { ignitionVersion?: unknown; ignition?: unknown }
   return Number.isInteger(ignitionVersion) || (typeof ignition === 'object' && ignition !== null)
 }
 
-/** The bytes themselves, or what is packed in them; a text says why that can not be told. */
+/** `unpack` returns the bytes, gunzipped if necessary, or an error message. */
 function unpack(bytes: Uint8Array): Uint8Array | string {
   const tooMuch = `more than ${USER_DATA_BYTES_MAX / 1024 / 1024} MiB`
   if (bytes.length > USER_DATA_BYTES_MAX) return tooMuch

@@ -4,20 +4,20 @@ import type { Findings } from './findings.ts'
 import { keyLine, keyProblem } from './sshkey.ts'
 import type { View } from './view.ts'
 
-/** `CORE` says whose the keys at the top level are. */
+/** `CORE` names the user who gets the top-level SSH keys. */
 const CORE = 'core'
-/** `NAME` is what may stand in a name (useradd(8)); it is a part of paths as well. */
+/** `NAME` matches a valid account name (useradd(8)). Names also become part of paths. */
 const NAME = /^[A-Za-z_][A-Za-z0-9_-]{0,30}\$?$/
-/** Hashes of crypt(5), or none that anything equals. A colon would end the field of shadow(5). */
+/** Matches a crypt(5) hash or a locked password. A colon would end the field of shadow(5). */
 const HASH = /^([!*][^:]*|\$[A-Za-z0-9]+\$[^:\s]+|_[./A-Za-z0-9]{19}|[./A-Za-z0-9]{13})$/
-/** Of a key, in a message. */
+/** The most characters of a key that a message shows. */
 const SHOWN_CHARACTERS_MAX = 40
 
 /** Keys beside those of the document. */
 export interface KeyOptions {
   /** Name of the set. */
   set: string
-  /** Of the platform, for `core`. */
+  /** The platform's keys, for `core`. */
   keys: readonly string[]
 }
 
@@ -105,7 +105,7 @@ function optional<Key extends string>(key: Key, text: string | undefined): Parti
   return (text === undefined ? {} : { [key]: text }) as Partial<Record<Key, string>>
 }
 
-/** Keys that sshd would pass over are told and left out: one that is damaged must not keep the others out. */
+/** `keysOf` warns of and drops the keys that sshd would ignore, so that a damaged key does not block the others. */
 function keysOf(holder: View, findings: Findings): string[] {
   return holder.texts('ssh_authorized_keys').flatMap(({ text, origin }) => {
     const line = keyLine(text)

@@ -10,7 +10,7 @@ export function renderFindings(findings: readonly Finding[]): string[] {
 
 /** Findings as the lines that the original's `-validate` printed: `line 3: warning: …`. */
 export function renderOriginal(findings: readonly Finding[]): string[] {
-  // What is about the whole was about its first line.
+  // The original reported findings about the whole document at line 1.
   return sortFindings(findings).map(finding => `line ${Math.max(1, finding.line)}: ${sentence(finding)}`)
 }
 

@@ -1,6 +1,6 @@
 /**
- * Units that CoreOS had and this system has not, with what to say of each. What is told to them is passed over, unless
- * the configuration brings a unit of that name along.
+ * Units that CoreOS had and this system lacks, each with an explanation. Commands for them are skipped, unless the
+ * configuration supplies a unit of that name.
  */
 const GONE: Readonly<Record<string, string>> = {
   'flanneld.service': 'flannel is not in the image: containers of one machine share a bridge',

@@ -1,22 +1,22 @@
 import { integerOfWord, isNullWord, numberOfWord, truthOfWord } from '#lib/text/scalar.ts'
 import type { Value } from './document.ts'
 
-/** `isNothing` tells whether a value says nothing: an empty one, or a null that is not in quotes. */
+/** `isNothing` tells whether a value is unset: empty, or an unquoted null. */
 export function isNothing(value: Value): boolean {
   return value.kind === 'text' && (value.quoted ? value.text === '' : isNullWord(value.text))
 }
 
-/** The truth of a scalar, in quotes too: where a truth is wanted `"true"` can mean nothing else. Undefined when it is none. */
+/** `truthOf` parses a boolean, or returns undefined. Quotes are allowed, since `"true"` is unambiguous here. */
 export function truthOf(value: Value): boolean | undefined {
   return value.kind === 'text' ? truthOfWord(value.text.trim()) : undefined
 }
 
-/** The integer of a scalar, in quotes too; undefined when it is none. */
+/** `integerOf` parses an integer, quoted or not, or returns undefined. */
 export function integerOf(value: Value): number | undefined {
   return value.kind === 'text' ? integerOfWord(value.text.trim()) : undefined
 }
 
-/** The number of a scalar, in quotes too; undefined when it is none. */
+/** `floatOf` parses a number, quoted or not, or returns undefined. */
 export function floatOf(value: Value): number | undefined {
   return value.kind === 'text' ? numberOfWord(value.text.trim()) : undefined
 }

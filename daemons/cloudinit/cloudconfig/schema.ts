@@ -1,20 +1,20 @@
 import { permissionBits } from '../plan/mode.ts'
 import { ETCD, ETCD2, FLANNEL, FLEET, LOCKSMITH } from './sections.ts'
 
-/** `Schema` is what a key takes. */
+/** `Schema` describes the values that a key accepts. */
 export type Schema = (TextSchema | BoolSchema | NumberSchema | ListSchema | MapSchema) & {
   /** Why it should not be used any more. */
   deprecated?: string
-  /** Why it is not carried out: it is an error to have it. */
+  /** Why the key is not supported. Using it is an error. */
   refused?: string
 }
 
-/** A text as it stands in the source. */
+/** A text as written in the source. */
 export interface TextSchema {
   kind: 'text'
-  /** What it must look like. */
+  /** A pattern that the text must match. */
   pattern?: Pick<RegExp, 'test'>
-  /** What it must be one of. */
+  /** The allowed values. */
   words?: readonly string[]
   /** Whether it may have more than one line. */
   lines?: true
@@ -23,7 +23,7 @@ export interface TextSchema {
 /** Yes or no. */
 export interface BoolSchema {
   kind: 'bool'
-  /** Whether `false` says something: it is not what the program takes by itself. */
+  /** Whether `false` is passed on, because it differs from the program's default. */
   keepFalse?: true
 }
 
@@ -114,11 +114,11 @@ const UNIT: Fields = {
 }
 
 const UPDATE: Fields = {
-  // A YAML that a program has written has `false` where somebody wrote `off`.
   mirror: text,
   download_rate: text,
   download_max: text,
   target: text,
+  // A program that rewrites YAML turns `off` into `false`.
   reboot_strategy: { kind: 'text', words: ['etcd-lock', 'reboot', 'off', 'best-effort', 'false'] },
   group: text,
   server: text,

@@ -5,7 +5,7 @@ import { substitute } from './substitute.ts'
 /**
  * The step of user data that is a script.
  *
- * @param encoding `latin1` when each byte stands in the text as a character
+ * @param encoding `latin1` if the text has one character for each byte
  */
 export function compileScript(
   text: string,

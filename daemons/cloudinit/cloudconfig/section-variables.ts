@@ -9,8 +9,8 @@ export interface Setting {
 }
 
 /**
- * `settingsOf` gives what is set in a section, in the order of its schema. Texts are what stands in the source, truths and
- * numbers what they mean: programs in Go take `true` and not `yes`. Nothing, zero and false count as not set, as in the
+ * `settingsOf` returns the settings of a section, in schema order. It keeps texts as written and normalizes booleans
+ * and numbers, because Go programs take `true` and not `yes`. Empty, zero and false count as not set, as in the
  * original.
  */
 export function settingsOf(section: View, fields: Fields): Setting[] {

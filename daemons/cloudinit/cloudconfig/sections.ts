@@ -40,7 +40,7 @@ export const ETCD2: Fields = {
   ...fields(int, 'proxy_dial_timeout proxy_failure_wait proxy_read_timeout proxy_refresh_interval'),
   proxy_write_timeout: int,
   snapshot_count: int,
-  // It was off when the original passed over `false`; today it is on by itself.
+  // The original could drop `false` because the default was off. Today the default is on.
   strict_reconfig_check: { kind: 'bool', keepFalse: true },
   trusted_ca_file: text,
   wal_dir: text,

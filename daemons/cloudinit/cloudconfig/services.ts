@@ -21,7 +21,7 @@ export interface ServiceSteps {
 
 const DROP_IN = '20-cloudinit.conf'
 const UPDATE_CONF = '/etc/coreos/update.conf'
-/** `UPDATE_KEYS` is what update_engine reads there; the last four are ours. */
+/** `UPDATE_KEYS` lists the settings that update_engine reads from update.conf. The last four are ours. */
 const UPDATE_KEYS = ['group', 'server', 'mirror', 'download_rate', 'download_max', 'target'] as const
 const UPDATE_TEMPLATE = '/usr/share/coreos/update.conf'
 const FLANNEL_ENVIRONMENT = '/run/flannel/options.env'
@@ -31,8 +31,8 @@ const LOCKSMITHD = 'locksmithd.service'
 const UPDATE_ENGINE = 'update-engine.service'
 
 /**
- * `compileServices` gives what the sections etcd, etcd2, fleet, flannel, locksmith, update, oem and extensions become
- * (docs/protocols/provisioning.md, "Keys").
+ * `compileServices` returns the steps for the sections etcd, etcd2, fleet, flannel, locksmith, update, oem and
+ * extensions (docs/protocols/provisioning.md, "Keys").
  */
 export function compileServices(coreos: View, findings: Findings): ServiceSteps {
   checkEtcd(coreos, findings)
@@ -82,7 +82,7 @@ function flannel(section: View): FileStep[] {
   return lines.length === 0 ? [] : [plainFile(FLANNEL_ENVIRONMENT, lines.join('\n'), section.origin)]
 }
 
-/** A value of an EnvironmentFile= (systemd.exec(5)), in quotes only where it would become another. */
+/** A value of an EnvironmentFile= (systemd.exec(5)), quoted only where necessary. */
 function word(value: string): string {
   return /^[^\s"'\\]*$/.test(value) ? value : `"${value.replaceAll(/["\\`$]/g, '\\$&')}"`
 }
@@ -122,7 +122,7 @@ function update(section: View, steps: ServiceSteps, findings: Findings): void {
   if (agent.length > 0) command(steps, UPDATE_ENGINE, 'restart', origin)
 }
 
-/** Nothing is told to what is not in the image. */
+/** `command` adds a command step, unless the image lacks the unit. */
 function command(steps: ServiceSteps, unit: string, verb: Verb, origin: Origin): void {
   if (whyGone(unit) === undefined) steps.commands.push({ kind: 'command', unit, verb, origin })
 }

@@ -1,4 +1,4 @@
-/** `LINE` is what a line of authorized_keys(5) is: options, type, the key in base64, a comment. */
+/** `LINE` matches a line of authorized_keys(5): options, type, the key in base64, a comment. */
 const LINE =
   /^(?:[^"\s]+(?:"[^"]*"[^"\s]*)*[ \t]+)?((?:ssh|ecdsa|sk)-[a-z0-9@.-]+)[ \t]+([A-Za-z0-9+/]+={0,2})(?:[ \t].*)?$/
 const LENGTH_BYTES = 4
@@ -22,7 +22,7 @@ export function keyProblem(line: string): string | undefined {
   return type === 'ssh-dss' ? 'is of a type that sshd does not take any more' : undefined
 }
 
-/** Strings, each behind its length; undefined when they do not end where the bytes do. */
+/** `fieldsOf` reads length-prefixed strings. It returns undefined if they do not fill the bytes exactly. */
 function fieldsOf(bytes: Buffer): string[] | undefined {
   const fields: string[] = []
   let at = 0

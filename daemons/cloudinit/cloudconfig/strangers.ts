@@ -58,7 +58,7 @@ const FILE: Readonly<Record<string, string>> = {
 }
 
 /**
- * `insteadOf` gives what to do instead of a key that is none here, but that somebody may expect who knows another system.
+ * `insteadOf` suggests an alternative to a key that other systems have and this one lacks.
  *
  * @param path of the key in the document, with `_`
  */

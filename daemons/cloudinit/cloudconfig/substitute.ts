@@ -4,7 +4,7 @@ const VARIABLE =
   /(?<!\\)\$(public_ipv4|private_ipv4|public_ipv6|private_ipv6)|\\(?=\$(?:public|private)_ipv[46])/g
 const NEWLINE = 10
 
-/** A variable that stands for nothing that is known. */
+/** `Missing` locates a variable whose value is unknown. */
 export interface Missing {
   name: string
   /** From 1 on. */
@@ -18,7 +18,7 @@ export interface Substituted {
   text: string
   /** Names of the variables in it, each once, in the order in which they come first. */
   used: string[]
-  /** Variables that became nothing, but for those in comments. */
+  /** Variables that were replaced by an empty string, except those in comments. */
   missing: Missing[]
   /** The column of the source that a column of `text` comes from. Both are from 1 on; lines stay what they are. */
   sourceColumn: (line: number, column: number) => number
@@ -34,8 +34,8 @@ interface Edit {
 
 /**
  * `substitute` replaces `$private_ipv4` and its like in a whole text, before it is parsed
- * (docs/protocols/provisioning.md, "Substitution"). What is not known becomes nothing; `\$private_ipv4` is the name
- * itself. Two that stand side by side are both replaced, which the original did not do.
+ * (docs/protocols/provisioning.md, "Substitution"). An unknown value becomes empty; `\$private_ipv4` is the name
+ * itself. Two adjacent variables are both replaced, which the original did not do.
  */
 export function substitute(text: string, values: Substitutes): Substituted {
   const edits = new Map<number, Edit[]>()
@@ -51,7 +51,7 @@ export function substitute(text: string, values: Substitutes): Substituted {
     const value = name === undefined ? '' : (values[name] ?? '')
     if (name !== undefined) {
       used.add(name)
-      // In a comment it is nothing that anybody misses.
+      // An unknown value in a comment needs no warning.
       if (values[name] === undefined && !/^[ \t]*#/.test(text.slice(start, match.index)))
         missing.push({ name, line, column: match.index - start + 1 })
     }
@@ -69,7 +69,7 @@ export function substitute(text: string, values: Substitutes): Substituted {
   return { text: pieces.join(''), used: [...used], missing, sourceColumn }
 }
 
-/** Whatever stands within a value comes from the beginning of its variable. */
+/** `columnBefore` maps a column back to the source. A column inside a value maps to the start of its variable. */
 function columnBefore(edits: readonly Edit[], column: number): number {
   const edit = edits.findLast(({ result }) => result <= column)
   if (edit === undefined) return column
@@ -78,7 +78,7 @@ function columnBefore(edits: readonly Edit[], column: number): number {
   return behind < 0 ? source : source + sourceLength + behind
 }
 
-/** Lines of offsets that only grow, in one walk through a text. */
+/** `LineWalk` finds the lines of increasing offsets in one pass over a text. */
 class LineWalk {
   readonly #text: string
   #line = 1

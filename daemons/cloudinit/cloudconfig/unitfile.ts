@@ -1,7 +1,7 @@
 import { shown } from '../source/shown.ts'
 import { nearest } from './nearest.ts'
 
-/** `UnitProblem` is what is wrong in a unit file, by its line and column from 1 on. */
+/** `UnitProblem` describes a mistake in a unit file. Line and column count from 1. */
 export interface UnitProblem {
   line: number
   column: number
@@ -11,7 +11,7 @@ export interface UnitProblem {
 }
 
 const COMMON = ['Unit', 'Install']
-/** Types of units that are nothing without a section of their own. */
+/** Unit types that require a section of their own. */
 const OWN_SECTION: Readonly<Record<string, string>> = {
   automount: 'Automount',
   mount: 'Mount',
@@ -21,18 +21,18 @@ const OWN_SECTION: Readonly<Record<string, string>> = {
   swap: 'Swap',
   timer: 'Timer',
 }
-/** Types of units that can do with the common ones. */
+/** Unit types for which the common sections are enough. */
 const OTHER_SECTION: Readonly<Record<string, string>> = { scope: 'Scope', slice: 'Slice', target: 'Target' }
 
 const NO_BREAK = 'a no-break space stands here, which is none to systemd: put a plain one'
 const INCLUDE = /^\.include[ \t]+(?:\S*\/)?(\S+)$/
-/** The line by which a unit took all of the one that it stood in front of. */
+/** Matches the `.include` line by which a unit included the one that it overrode. */
 const INCLUDE_LINE = /^[ \t]*\.include[ \t]+(?:\S*\/)?(\S+)[ \t]*\n?/m
 
 /**
- * Looks through a unit file (systemd.syntax(7)): sections, assignments, comments, continued lines.
+ * Checks a unit file (systemd.syntax(7)): sections, assignments, comments, continued lines.
  *
- * @param unit its name, when its sections are to be looked at too
+ * @param unit its name, when its sections are to be checked too
  * @param whole false for a drop-in, which needs no section of its own
  */
 export function checkUnitFile(text: string, unit?: string, whole = true): UnitProblem[] {
@@ -71,8 +71,8 @@ export function hasInstall(text: string): boolean {
 }
 
 /**
- * The text without its `.include` of the unit of the same name, which makes a drop-in of it; undefined when it has none.
- * systemd had this before there were drop-ins, and passes over it today: the unit would lack all that it included.
+ * The text without its `.include` of the unit of the same name, which makes a drop-in of it; undefined when it has
+ * none. systemd had this before there were drop-ins, and ignores it today: the unit would lack all that it included.
  */
 export function withoutInclude(text: string, unit: string): string | undefined {
   const [line, name] = INCLUDE_LINE.exec(text) ?? []
@@ -98,7 +98,7 @@ function problemOf(line: string, sections: Set<string>, type: string): string | 
   return sections.size === 0 ? `'${shown(line)}' stands before any section` : undefined
 }
 
-/** Sections that systemd would pass over. Those of systemd-networkd are many, and grow. */
+/** `unknownSection` reports a section that systemd would ignore. It skips networkd's, which are many and growing. */
 function unknownSection(section: string, type: string): string | undefined {
   const own = { ...OWN_SECTION, ...OTHER_SECTION }
   if (!Object.hasOwn(own, type) || section.startsWith('X-')) return undefined
@@ -108,7 +108,7 @@ function unknownSection(section: string, type: string): string | undefined {
   return `[${shown(section)}] is no section of a ${type}${found === undefined ? '' : `: did you mean [${found}]?`}`
 }
 
-/** Two backslashes are one that is meant. */
+/** `endsContinued` checks for a final backslash. A doubled one is a literal backslash. */
 function endsContinued(line: string): boolean {
   return /\\*$/.exec(line)![0].length % 2 === 1
 }

@@ -5,7 +5,7 @@ import { whyGone } from './retired-units.ts'
 import { checkUnitFile, hasInstall, withoutInclude } from './unitfile.ts'
 import type { View } from './view.ts'
 
-/** Units, and what is told to them after all of them were written. */
+/** `UnitSteps` holds units, and the commands to run after all of them are written. */
 export interface UnitSteps {
   units: UnitStep[]
   commands: CommandStep[]
@@ -15,11 +15,11 @@ const SUFFIX =
   /\.(service|socket|device|mount|automount|swap|target|path|timer|slice|scope|network|netdev|link)$/
 const NETWORK_SUFFIX = /\.(network|netdev|link)$/
 const NAME = /^[A-Za-z0-9:_.\\-]+(@[A-Za-z0-9:_.\\-]*)?$/
-/** Of the names of systemd (UNIT_NAME_MAX). */
+/** systemd's limit on unit names (UNIT_NAME_MAX). */
 const NAME_LENGTH_MAX = 255
 const TEMPLATE = /@\.[a-z]+$/
 const DROP_IN = /^[^/]+\.conf$/
-/** Of what stood behind an `.include`; others count before it. */
+/** The drop-in for the text that followed an `.include`. Other drop-ins override it. */
 const INCLUDE_DROP_IN = '00-include.conf'
 
 /** The steps of `coreos.units`, in its order. */
@@ -34,7 +34,7 @@ export function compileUnits(units: readonly View[], findings: Findings): UnitSt
       findings.warning(unit.at('name'), `unit ${name} is there already in line ${before.line}`)
     names.set(name, before ?? unit.at('name'))
     checkContent(unit, name, findings)
-    // A unit that is not there, and is not brought along, can not be told anything.
+    // A unit that neither the image nor the configuration supplies cannot take commands.
     const gone = unit.has('content') ? undefined : whyGone(name)
     if (gone !== undefined) findings.warning(unit.at('name'), `${name}: ${gone}`)
     steps.units.push(compileUnit(unit, name, gone === undefined))
@@ -66,7 +66,7 @@ function compileUnit(unit: View, name: string, isThere: boolean): UnitStep {
   const included = text === undefined ? undefined : withoutInclude(text, name)
   const content = included === undefined ? text : undefined
   const runtime = unit.flag('runtime') === true
-  // What masks in /run is taken away when it is not asked for any more, as in the original.
+  // A mask in /run is removed when it is no longer requested, as in the original.
   const mask = unit.flag('mask') === true ? true : runtime && text === undefined ? false : undefined
   return {
     kind: 'unit',

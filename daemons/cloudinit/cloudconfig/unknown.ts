@@ -1,6 +1,6 @@
 import { shown } from '../source/shown.ts'
 
-/** `Cause` says why user data is nothing that is known, and where that shows. */
+/** `Cause` says why the format of user data is unknown, and at which position. */
 export interface Cause {
   message: string
   /** From 1 on. */
@@ -9,10 +9,10 @@ export interface Cause {
   column: number
 }
 
-/** Marks of Markdown around a text that was copied. */
+/** Matches a Markdown fence around copied text. */
 export const FENCE = /^\s*(```|~~~)/
 
-/** `CAUSES` is what begins or contains it, and what to do then; the first that fits is told. */
+/** `CAUSES` pairs patterns in user data with advice. The first match is reported. */
 const CAUSES: readonly [pattern: RegExp, message: string][] = [
   [/^\s*#[ \t]*cloud-config\\n/i, 'its line ends are written as \\n: put real ones in their place'],
   [
@@ -49,7 +49,7 @@ export function whyUnknown(text: string, hasKeys: boolean): Cause {
   return { message: DEFAULT, ...at }
 }
 
-/** The first line of what is in base64, if that is a text of ours. */
+/** `unwrapped` decodes base64, and returns the first line if it looks like a configuration. */
 function unwrapped(text: string): string | undefined {
   const digits = text.replaceAll(/\s/g, '')
   if (!BASE64.test(digits)) return undefined

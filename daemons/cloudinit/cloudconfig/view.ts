@@ -2,7 +2,7 @@ import type { Origin } from '../plan/plan.ts'
 import type { Text, Value } from './document.ts'
 import { integerOf, isNothing, truthOf } from './scalar.ts'
 
-/** A map of the document, read by names. What is missing, empty, null or of another kind counts as not there. */
+/** `View` reads a map of the document by key. A value that is empty, null or of the wrong kind counts as missing. */
 export class View {
   readonly #value: Value | undefined
 
@@ -10,12 +10,12 @@ export class View {
     this.#value = value
   }
 
-  /** Where it stands. */
+  /** The position of the map. */
   get origin(): Origin {
     return this.#value?.origin ?? { path: '', line: 0, column: 0 }
   }
 
-  /** Where a key stands, else where the map does. */
+  /** Returns the position of a key, or else that of the map. */
   at(key: string): Origin {
     return this.#entry(key)?.origin ?? this.origin
   }
@@ -25,7 +25,7 @@ export class View {
     return this.value(key) !== undefined
   }
 
-  /** The value of a key; undefined when it says nothing. */
+  /** The value of a key; undefined when it is unset. */
   value(key: string): Value | undefined {
     const value = this.#entry(key)?.value
     return value === undefined || isNothing(value) ? undefined : value
@@ -53,13 +53,13 @@ export class View {
     return this.line(key)?.toLowerCase()
   }
 
-  /** A truth; undefined when it is not said. */
+  /** A boolean; undefined when it is unset. */
   flag(key: string): boolean | undefined {
     const value = this.value(key)
     return value === undefined ? undefined : truthOf(value)
   }
 
-  /** An integer; undefined when it is not said. */
+  /** An integer; undefined when it is unset. */
   integer(key: string): number | undefined {
     const value = this.value(key)
     return value === undefined ? undefined : integerOf(value)
@@ -79,7 +79,7 @@ export class View {
     return value.items.filter(item => item.kind === 'map').map(item => new View(item))
   }
 
-  /** A map within. */
+  /** A nested map. */
   map(key: string): View {
     return new View(this.value(key))
   }

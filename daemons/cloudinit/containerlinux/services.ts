@@ -5,8 +5,8 @@ import type { Step } from '../plan/plan.ts'
 import type { Finding } from '../plan/report.ts'
 
 /**
- * The steps of programs that a Container Linux Config sets up, by the sections of a cloud-config that say the same. They
- * are for good: Ignition is applied once, where a cloud-config comes again at each start.
+ * The steps of programs that a Container Linux Config sets up, by the sections of a cloud-config that say the same.
+ * They are persistent: Ignition is applied once, while a cloud-config is applied again at each start.
  */
 export function serviceSteps(coreos: View, findings: Finding[]): Step[] {
   const { oem, flannel, update, units, commands } = compileServices(coreos, new Findings(findings))

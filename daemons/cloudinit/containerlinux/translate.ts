@@ -8,7 +8,7 @@ import type { Finding, Substitutes } from '../plan/report.ts'
 const ETCD = 'etcd2.service'
 const DOCKER = 'docker.service'
 const DOCKER_DROP_IN = '20-clct-docker.conf'
-/** `DYNAMIC` is what `ct` had a unit ask a metadata service for. */
+/** `DYNAMIC` matches the placeholders that `ct` filled by having a unit query a metadata service. */
 const DYNAMIC = /\{(PUBLIC|PRIVATE)_IPV([46])\}/g
 
 /**
@@ -35,7 +35,7 @@ export function translateContainerLinux(
     config.origin,
   )
   const storage = config.map('storage')
-  // Where nothing else is mounted, a path can be nowhere else.
+  // The file system defaults to root, since nothing else is mounted.
   const root = (node: Part) => ({ filesystem: node.find('filesystem') ?? textAt('root', node.origin) })
   const lists = {
     files: storage.each('files', file => withKeys(file.whole, { ...root(file), contents: contentsOf(file) })),
@@ -55,7 +55,7 @@ export function translateContainerLinux(
   }
 }
 
-/** A hash is one text in Ignition. */
+/** `verified` joins a hash's function and sum into the single string that Ignition uses. */
 function verified(holder: Part): Value {
   const hash = holder.map('verification').map('hash')
   const rest = withoutKeys(holder.whole, ['verification'])
@@ -71,7 +71,7 @@ function contentsOf(file: Part): Value | undefined {
     return withKeys(withoutKeys(verified(remote), ['url']), { source: remote.find('url') })
   const inline = contents.text('inline')
   if (inline !== undefined) return resourceAt(Buffer.from(inline, 'utf8'), contents.at('inline'))
-  // What stood in a file beside it is there already.
+  // The contents of a local file have already been embedded.
   return contents.has('source') ? mapAt(contents.pick(['source']), contents.origin) : undefined
 }
 
@@ -120,7 +120,7 @@ function ifAny(section: Value): Value | undefined {
   return section.kind === 'map' && section.entries.length === 0 ? undefined : section
 }
 
-/** Addresses where `{PRIVATE_IPV4}` and its like stand, and systemd's word for the name of the machine. */
+/** `filled` replaces `{PRIVATE_IPV4}` and its like with addresses, and `{HOSTNAME}` with systemd's `%H`. */
 function filled(section: Value, substitutes: Substitutes): Value {
   if (section.kind !== 'map') return section
   const entries = section.entries.map(entry => {

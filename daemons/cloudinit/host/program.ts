@@ -22,7 +22,7 @@ import { formatState, parseState, withApplied } from '../state.ts'
 import { type Part, Reader } from './reader.ts'
 import { settleDisks, thisMachine } from './target.ts'
 
-/** `Output` says where the program speaks to. */
+/** `Output` receives the program's lines. */
 export interface Output {
   out(line: string): void
   err(line: string): void
@@ -30,7 +30,7 @@ export interface Output {
 
 const NETWORK_UNIT = 'coreos-cloudinit-network.service'
 const STATE_FILE = 'applied.json'
-/** Languages whose enabled units were there when the machine started. */
+/** Languages that expect enabled units to start in the same boot, as if they had been enabled before it. */
 const STARTED: ReadonlySet<Format> = new Set(['ignition', 'butane', 'container-linux'])
 const ENVIRONMENT_FILE = '/etc/environment'
 /** `CREDENTIALS` is where systemd looks for credentials of units, until the next start. */
@@ -87,7 +87,7 @@ class Program {
       else for (const step of plan.steps) this.#output.out(describeStep(step))
       return 0
     }
-    // Addresses are written there by each machine itself.
+    // Leave out /etc/environment, where each machine writes its own addresses.
     const steps = plan.steps.filter(step => step.kind !== 'settings' || step.path !== ENVIRONMENT_FILE)
     const { text, lost, mistakes } = emitPlan({ steps }, this.#settings.convert ?? 'ignition')
     for (const line of mistakes) this.#output.err(`error: ${line}`)
@@ -136,7 +136,7 @@ class Program {
     return this.#failed ? 1 : 0
   }
 
-  /** What follows from what the platform and the kernel's command line say, beside any user data. */
+  /** Returns the steps that come from the platform and the kernel command line, apart from user data. */
   #machineSteps(search: Search, metadata: Metadata, main: Found | undefined): Step[] {
     const { commandLine } = search.facts
     const { sshKeys } = commandLine
@@ -161,7 +161,7 @@ class Program {
     return [...metadataSteps(metadata), ...keys, ...credentials, ...files]
   }
 
-  /** The plans with everything in them that they point to. */
+  /** Returns the plans with their remote contents fetched. */
   async #fetched(parts: readonly Part[]): Promise<Plan[]> {
     const plans: Plan[] = []
     for (const { plan, found } of [...parts]) {
@@ -172,7 +172,7 @@ class Program {
       } catch (error) {
         const reason = describeFailure(error)
         if (reason === undefined) throw error
-        // Nothing of it is applied: half a configuration is another one.
+        // Skip the whole configuration, because half of it would be a different one.
         this.#say([`${nameOf(found)}: ${reason}`])
       }
     }
@@ -215,7 +215,7 @@ class Program {
   }
 }
 
-/** `nameOf` gives what a source is called: one that a flag names by what it names. */
+/** `nameOf` returns the name of a source, or the place itself if a flag named it. */
 function nameOf({ source, place }: Found): string {
   return source === 'flag' ? place : source
 }
@@ -225,7 +225,7 @@ function nothingAt(place: string): Found {
   return { source: 'flag', place, userData: undefined, metadata: NO_METADATA, networkFiles: [] }
 }
 
-/** `readInput` gives what comes by the standard input. */
+/** `readInput` reads user data from standard input. */
 async function readInput(): Promise<Found> {
   const pieces: Buffer[] = []
   let bytes = 0

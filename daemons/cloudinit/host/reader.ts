@@ -15,17 +15,17 @@ import type { Found } from '../source/source.ts'
 /** One configuration, read. */
 export interface Part extends Compiled {
   found: Found
-  /** Of its bytes. */
+  /** The SHA-256 of the configuration's bytes. */
   digest: string
 }
 
-/** For one address, when nothing is applied. */
+/** The fetch timing for one URL when nothing is applied. */
 const LOOK_TIMING: Partial<FetchTiming> = { silenceMs: 3000, triesMax: 2, backoffMs: 200, deadlineMs: 4000 }
-/** For all of them together. */
+/** The time limit for all URLs together when nothing is applied. */
 const LOOK_MS_MAX = 8000
-/** Configurations that consist of others, which consist of others. */
+/** The nesting limit for configurations that reference others. */
 const REFERENCE_DEPTH_MAX = 10
-/** In another language too each machine puts its own in. */
+/** A conversion keeps the variables, so that each machine still fills in its own addresses. */
 const AS_THEY_STAND: Substitutes = {
   public_ipv4: '$public_ipv4',
   private_ipv4: '$private_ipv4',
@@ -36,7 +36,7 @@ const ENVIRONMENT_FILE = '/etc/environment'
 
 /** Reads configurations, with all that they consist of. */
 export class Reader {
-  /** How long others are waited for: a machine needs its configuration, somebody who only looks at one does not. */
+  /** The fetch timeouts. A machine must wait for its configuration; a user who only inspects one need not. */
   readonly patience: Pick<FetchOptions, 'timing' | 'signal' | 'lookup'>
   readonly #settings: Settings
   readonly #log: (line: string) => void
@@ -57,7 +57,7 @@ export class Reader {
     const bytes = found.userData ?? new Uint8Array()
     const options = {
       substitutes: mode === 'convert' ? AS_THEY_STAND : await substitutesOf(metadata),
-      // Of what is looked at elsewhere nobody knows the addresses.
+      // A configuration that is only inspected may be for another machine, whose addresses are unknown.
       tellMissing: mode === 'apply',
       sshKeyName: this.#settings.sshKeyName,
       keys: metadata.keys,
@@ -85,7 +85,7 @@ export class Reader {
     return await fetchUrl(remote.url, { ...remote, ...this.patience, log: this.#log })
   }
 
-  /** Where nothing is applied, what is out of reach is told beside what the configuration itself says. */
+  /** Fetches a referenced configuration. When nothing is applied, a failure only adds a finding. */
   async #fetchReference(
     reference: Reference,
     fetched: Map<string, Uint8Array>,
@@ -107,10 +107,7 @@ export class Reader {
   }
 }
 
-/**
- * `substitutesOf` gives what is known of the machine's addresses: from the platform, else from what was found out at an earlier
- * time.
- */
+/** `substitutesOf` returns the machine's addresses from the platform, or else those saved earlier. */
 async function substitutesOf({ substitutes }: Metadata): Promise<Substitutes> {
   const text = (await readText(ENVIRONMENT_FILE)) ?? ''
   const known: Substitutes = {}

@@ -4,7 +4,7 @@ import { runProgram, type Target } from '../apply/host/machine.ts'
 
 const DAY_MS = 86_400_000
 
-/** This machine, as what plans are applied to. */
+/** `thisMachine` returns the running system as the target of plans. */
 export function thisMachine(log: (line: string) => void): Target {
   return {
     root: '/',
@@ -19,7 +19,7 @@ const SCSI = '/sys/bus/scsi/devices'
 /** Block devices that the kernel makes by itself. */
 const NO_DISK = /^(loop|ram|zram|dm-|md|nbd)/
 const SETTLE_SECONDS = 10
-/** Of SCSI, which is how the kernel sees every drive for discs. */
+/** The SCSI type of an optical drive. The kernel presents every such drive as SCSI. */
 const DISC_DRIVE = '5'
 
 /**
@@ -31,8 +31,8 @@ export async function settleDisks(): Promise<void> {
 }
 
 /**
- * `mayHoldDrive` tells whether there is another disk than the one of the system, or a drive for discs. The latter is no disk
- * yet when this is asked early: udev is still to load its driver.
+ * `mayHoldDrive` tells whether there is another disk than the one of the system, or an optical drive. Early in the boot
+ * the latter is not a block device yet, because udev has still to load its driver.
  */
 export async function mayHoldDrive(root: string): Promise<boolean> {
   const list = (path: string) => readdir(join(root, path)).catch((): string[] => [])

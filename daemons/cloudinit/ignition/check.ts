@@ -19,7 +19,7 @@ const KINDS = {
   map: 'an object',
 }
 
-/** Compares a document with the schema: types are errors, unknown keys warnings, and what is not carried out is refused. */
+/** Compares a document with the schema: types are errors, unknown keys warnings, and unsupported keys are refused. */
 export function checkConfig(value: Value, schema: Schema, language: Language): Finding[] {
   const checker = new Checker(language)
   checker.check(value, schema)
@@ -47,7 +47,7 @@ class Checker {
         this.#add('error', `not supported: ${value.origin.path}; ${schema.instead}`, value)
       return
     }
-    // null says nothing, as in Ignition.
+    // null counts as not set, as in Ignition.
     if (value.kind === 'text' && !value.quoted && /^(null|~|)$/.test(value.text)) return
     if (schema.kind === 'map' && value.kind === 'map') {
       for (const entry of value.entries) this.#entry(entry, schema.fields)
@@ -95,7 +95,7 @@ class Checker {
     )
   }
 
-  /** What is wrong with a value of another type, where that can be seen. */
+  /** Returns a hint for a value of the wrong type, if the cause is evident. */
   #why(value: Value, { kind }: Schema): string {
     if (value.kind !== 'text') return ''
     const odd = kind === 'map' && !value.quoted ? oddityOf(value.text) : undefined

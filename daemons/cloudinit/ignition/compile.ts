@@ -30,7 +30,7 @@ export interface Reference extends Remote {
   origin: Origin
 }
 
-/** `CompiledIgnition` is what became of a configuration. */
+/** `CompiledIgnition` holds the result of compiling a configuration. */
 export interface CompiledIgnition {
   plan: Plan
   findings: Finding[]
@@ -63,14 +63,14 @@ export function compileIgnition(
   const last = checkRules(config, language)
   const steps = compileSteps(config, language, last)
   if (config.has('coreos')) steps.push(...serviceSteps(config.map('coreos'), last))
-  // What is wrong with a document alone was told of it already.
+  // Problems of a single document have already been reported.
   findings.push(...last.filter(({ message }) => !known.has(message)))
   return { plan: { steps: hasErrors(findings) ? [] : steps }, findings, references }
 }
 
 class Resolver {
   readonly findings: Finding[] = []
-  /** What has to be fetched first. */
+  /** The configurations that must be fetched first. */
   readonly references: Reference[] = []
   readonly #fetched: ReadonlyMap<string, Uint8Array>
   readonly #locals: Locals | undefined
@@ -108,7 +108,7 @@ class Resolver {
       const child = isNamed(reference) ? this.#other(reference, depth) : undefined
       if (child !== undefined) whole = whole === undefined ? child : mergeValues(whole, child)
     }
-    // The children are merged into the one that names them: what they say counts.
+    // The children are merged into their parent and override it.
     return whole === undefined ? value : mergeValues(value, whole)
   }
 
@@ -118,7 +118,7 @@ class Resolver {
     const schema = language === 'butane' ? BUTANE : isOld ? IGNITION_2 : IGNITION
     const noVersion = whyNoVersion(new View(raw), language)
     if (noVersion !== undefined) this.#add('error', noVersion.message, noVersion.origin)
-    // Its keys are others.
+    // Version 1 has different keys, so the schema does not apply.
     if (isVersion1(new View(raw))) return undefined
     const wrong = checkConfig(raw, schema, language)
     this.findings.push(...wrong)
@@ -173,7 +173,7 @@ class Resolver {
     return undefined
   }
 
-  /** Another configuration. It is told with its own lines, at the place that names it. */
+  /** Reads a referenced configuration. Its findings quote its own lines, and are reported at the reference. */
   #child(bytes: Uint8Array, content: Content, reference: View, depth: number): Value | undefined {
     const name = content.kind === 'remote' ? shownUrl(content.url) : 'the configuration in it'
     const told = this.findings.length
@@ -198,7 +198,7 @@ function languageOf(dialect: Dialect): Language {
   return dialect === 'container-linux' ? 'butane' : dialect
 }
 
-/** `isNamed` tells whether a reference names anything: programs write those that nobody has set. */
+/** `isNamed` tells whether a reference names anything: programs write out unset ones. */
 function isNamed(reference: View): boolean {
   const source = reference.text('source')
   return reference.has('inline') || (source !== undefined && source !== 'data:,')
@@ -215,7 +215,7 @@ function shownUrl(url: string): string {
   return text.length > URL_SHOWN_MAX ? `${text.slice(0, URL_SHOWN_MAX)}…` : text
 }
 
-/** The same, its places told as those of another document. */
+/** `relocate` marks all origins in a value as belonging to the named document. */
 function relocate(value: Value, name: string): Value {
   const origin = { ...value.origin, path: `${value.origin.path} of ${name}` }
   if (value.kind === 'text') return { ...value, origin }

@@ -9,25 +9,25 @@ export interface Emitted {
   text: string
   /** One line each. */
   lost: string[]
-  /** Why nobody would accept the text, one line each: what one language passes over another refuses. */
+  /** Errors in the converted text, one line each. One language may reject input that another ignores. */
   mistakes: string[]
 }
 
 type Json = Record<string, unknown>
 type StepOf<K extends Step['kind']> = Extract<Step, { kind: K }>
 
-/** As old as what is said allows, for as many readers as there are. */
+/** The oldest version that can express the content, so that the most readers accept it. */
 const VERSION = '3.3.0'
-/** Butane's language of the same content. */
+/** The Butane variant that corresponds to `VERSION`. */
 const VARIANT = { variant: 'flatcar', version: '1.0.0' }
 const STARTING: ReadonlySet<Verb> = new Set(['start', 'restart', 'reload-or-restart'])
 const PERMISSIONS = 0o777
 const NETWORK = /\.(network|netdev|link)$/
 const SCRIPT = '/opt/bin/user-data'
-/** Of a file that is ours to write. */
+/** The attributes of files that the conversion generates. */
 const OURS = { mode: 0o644, overwrite: true }
 
-/** A plan as Ignition, or as Butane. What that language can not say is told, never left out in silence. */
+/** `emitPlan` writes a plan as Ignition or Butane. It reports everything that the language cannot express. */
 export function emitPlan(plan: Plan, language: 'ignition' | 'butane'): Emitted {
   const emitter = new Emitter(language)
   for (const step of plan.steps) emitter.add(step)
@@ -42,7 +42,7 @@ class Emitter {
   readonly #users = new Map<string, Json>()
   readonly #groups: Json[] = []
   readonly #files = new Map<string, Json>()
-  /** Of files that keep their others. */
+  /** The lines to append to files that keep their other lines, by path. */
   readonly #lines = new Map<string, string[]>()
   readonly #directories: Json[] = []
   readonly #links: Json[] = []
@@ -151,7 +151,7 @@ class Emitter {
 
   #keys({ user: name, keys }: StepOf<'keys'>): void {
     const user = this.#users.get(name) ?? { name }
-    // One who stands in two sets is one.
+    // A key that is in two sets appears once.
     const all = new Set([...((user.sshAuthorizedKeys ?? []) as string[]), ...keys])
     this.#users.set(name, { ...user, sshAuthorizedKeys: [...all] })
   }
@@ -207,7 +207,7 @@ class Emitter {
     this.#lines.set(normalize(path), [...lines, ...values.map(({ name, value }) => `${name}=${value}\n`)])
   }
 
-  /** Lines come behind those that there are: who reads such a file takes the last of a name. */
+  /** Returns all files. Settings are appended, because readers of such files take the last value of a name. */
   #allFiles(): Json[] {
     const files = new Map(this.#files)
     for (const [path, lines] of this.#lines) {
@@ -232,7 +232,7 @@ class Emitter {
     this.#units.set('user-data.service', { name: 'user-data.service', enabled: true, contents })
   }
 
-  /** What a cloud-config keeps until the next start it writes again at that; here it is written once, to stay. */
+  /** Adds a unit. A cloud-config rewrites runtime units at each boot; here they are written once, persistently. */
   #unit({ name, content, dropIns, mask, enable }: StepOf<'unit'>): void {
     if (NETWORK.test(name)) {
       const path = `/etc/systemd/network/${name}`
@@ -257,7 +257,7 @@ class Emitter {
     this.#units.set(name, merged)
   }
 
-  /** To start a unit at every boot is to have it enabled: that is all there is. */
+  /** Converts a start command to enabling the unit, the only way to start it at every boot. */
   #command(name: string, verb: Verb): void {
     const unit = this.#units.get(name) ?? { name }
     const contents = unit.contents

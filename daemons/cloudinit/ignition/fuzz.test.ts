@@ -1,4 +1,4 @@
-// Configurations with damage in them: they are read, or told to be wrong, and nothing else happens.
+// Damaged configurations are either read or reported as wrong, and nothing else happens.
 
 import t from 'tap'
 import { seededBelow } from '#lib/seeded.ts'
@@ -51,7 +51,7 @@ passwd:
   users:
     - {name: core, ssh_authorized_keys: [ssh-rsa AAAA]}
 `
-/** What is put in by chance: what means something in one of the notations. */
+/** The pieces inserted at random. Each has a meaning in one of the notations. */
 const PIECES = [
   '{',
   '}',
@@ -134,7 +134,7 @@ t.test('JSON is what JSON.parse says it is', t => {
   for (let round = 0; round < ROUNDS; round++) {
     const input = damaged(V3, below)
     const { value, findings } = readJson(input)
-    // A key that stands twice is our own error.
+    // Only our parser rejects duplicate keys.
     const ours = value !== undefined || findings.every(({ message }) => / is there already/.test(message))
     if (ours !== accepts(input)) t.fail(`round ${round}: ${JSON.stringify(input)}`)
   }

@@ -5,9 +5,9 @@ import type { Finding } from '../plan/report.ts'
 /** Far more than any schema has. */
 const DEPTH_MAX = 64
 const VALUES_MAX = 500_000
-/** Of the text; bounded before by whoever fetched it, and here for who calls us otherwise. */
+/** The size limit of the text. Fetched text is already bounded; this covers other callers. */
 const LENGTH_MAX = 64 * 1024 * 1024
-/** `SHOWN_MAX` bounds how much of what is wrong is shown. */
+/** `SHOWN_MAX` limits how much of the offending text a message shows. */
 const SHOWN_MAX = 20
 
 const NUMBER = /-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y
@@ -24,8 +24,8 @@ const ESCAPES: Readonly<Record<string, string>> = {
 }
 
 /**
- * Reads JSON (RFC 8259) as the same values that YAML is read as, and keeps the line and column of every key and value. A key that stands twice is an error; so
- * is the first thing that is no JSON, and there it ends.
+ * Reads JSON (RFC 8259) as the same values that YAML is read as, and keeps the line and column of every key and value.
+ * A duplicate key is an error. Parsing stops at the first syntax error.
  */
 export function readJson(text: string): { value: Value | undefined; findings: Finding[] } {
   const reader = new Reader(text)
@@ -56,7 +56,7 @@ class Reader {
   readonly #text: string
   #at = 0
   #line = 1
-  /** Of the first character of the line. */
+  /** The offset of the current line's first character. */
   #lineStart = 0
   #values = 0
 
@@ -170,7 +170,7 @@ class Reader {
     let from = ++this.#at
     for (;;) {
       const code = this.#text.charCodeAt(this.#at)
-      // Behind the end it is NaN, which is not below anything.
+      // Past the end the code is NaN, which fails every comparison.
       if (Number.isNaN(code) || code < 0x20) {
         if (!Number.isNaN(code) && code !== 0x0a && code !== 0x0d)
           this.#fail(`a control character stands in a string: write \\u${hex(code)}`)

@@ -4,12 +4,12 @@ import { camelName, type Schema } from './schema.ts'
 /** `Language` says how a document is written: names and numbers differ. */
 export type Language = 'ignition' | 'butane'
 
-/** Zeros of the types of programs. */
+/** Matches the zero values that programs write for unset fields. */
 const ZERO = /^(null|~|false|0|)$/i
 
 /**
- * `asksNothing` tells whether a value asks for nothing: it is empty, or has such in it only. Programs write members that nobody
- * has set, as `"timeouts": {}` or `"proxy": {"httpProxy": ""}`.
+ * `asksNothing` tells whether a value asks for nothing: it is empty, or contains only empty values. Programs write
+ * members that nobody has set, as `"timeouts": {}` or `"proxy": {"httpProxy": ""}`.
  */
 export function asksNothing(value: Value): boolean {
   if (value.kind === 'list') return value.items.every(asksNothing)
@@ -17,7 +17,7 @@ export function asksNothing(value: Value): boolean {
   return value.quoted ? value.text === '' : ZERO.test(value.text)
 }
 
-/** The field of a schema that a key stands for; undefined when it is none. */
+/** `fieldOf` returns the schema field for a key, or undefined for an unknown key. */
 export function fieldOf(
   { key, name }: Entry,
   fields: Readonly<Record<string, Schema>>,
@@ -33,8 +33,8 @@ export function namesOf(fields: Readonly<Record<string, Schema>>, language: Lang
 }
 
 /**
- * `knownPart` gives what of a document the schema knows, its keys as Butane has them, whichever language it was. A key that is
- * told to be unused is not used.
+ * `knownPart` returns the part of a document that the schema knows, with Butane's key names for either language. So a
+ * key that was reported as unused really has no effect.
  */
 export function knownPart(value: Value, schema: Schema, language: Language): Value {
   if (value.kind === 'list' && schema.kind === 'list')
@@ -55,7 +55,7 @@ export function knownPart(value: Value, schema: Schema, language: Language): Val
 
 function knownEntry(entry: Entry, key: string, schema: Schema, language: Language): Entry {
   const { value } = entry
-  // An empty source is one of no bytes; no source at all is another thing.
+  // An empty source means zero bytes, which differs from a missing source.
   if ((key === 'source' || key === 'inline') && value.kind === 'text' && value.quoted && value.text === '')
     return { ...entry, key: 'source', value: { ...value, text: 'data:,' } }
   return { ...entry, key, value: knownPart(value, schema, language) }

@@ -1,15 +1,15 @@
 import type { Entry, Value } from '../cloudconfig/document.ts'
 
-/** By what items of lists are the same. */
+/** The keys that identify the items of lists. */
 const KEYS = ['path', 'name', 'device'] as const
-/** Lists whose items are all different: those of the child come behind those of its parent. */
+/** Lists whose items are never merged: the child's are appended to the parent's. */
 const APPENDED = new Set(['append', 'options', 'mount_options'])
 /** Lists of one tree of paths: a file may take the place of a directory or a link. */
 const PATH_LISTS = ['files', 'directories', 'links']
 
 /**
- * Puts a child into its parent (Ignition, "config merging"): objects key by key, lists by what their items are called, and
- * for anything else what the child says counts. A header that the child gives no value is taken away.
+ * Puts a child into its parent (Ignition, "config merging"): objects key by key, lists by the names of their items. For
+ * anything else the child wins. A header without a value in the child is removed.
  */
 export function mergeValues(parent: Value, child: Value): Value {
   return merge(parent, child, '')
@@ -27,7 +27,7 @@ function merge(parent: Value, child: Value, key: string): Value {
   return saysNothing(child) ? parent : child
 }
 
-/** A key without a value, as `null`, leaves what the parent says. */
+/** `saysNothing` detects a key without a value, such as `null`, which keeps the parent's value. */
 function saysNothing(value: Value): boolean {
   return value.kind === 'text' && !value.quoted && value.text === ''
 }

@@ -3,13 +3,13 @@ import { gunzipSync } from 'node:zlib'
 import type { View } from '../cloudconfig/view.ts'
 import type { Content, Origin, Remote } from '../plan/plan.ts'
 
-/** Of what stands in a configuration, unpacked. */
+/** The limit on the unpacked size of inline content. */
 const BYTES_MAX = 64 * 1024 * 1024
 const HASH = /^(sha256|sha512)-([0-9a-f]+)$/i
 const DIGITS = { sha256: 64, sha512: 128 } as const
 const DATA = /^data:([^,;]*)((?:;[^,;]*)*),(.*)$/s
 
-/** A resource that is none: what is wrong, and where. */
+/** `ResourceError` reports an invalid resource and its position. */
 export class ResourceError extends Error {
   readonly origin: Origin
 
@@ -20,8 +20,8 @@ export class ResourceError extends Error {
 }
 
 /**
- * The content that a resource stands for; undefined when it names none. What stands in the configuration itself is
- * unpacked and compared with its hash at once.
+ * `readResource` returns the content of a resource, or undefined if it names none. Inline content is unpacked and
+ * compared with its hash at once.
  *
  * @throws ResourceError
  */

@@ -1,4 +1,4 @@
-// Ignition that is JSON of the right types and still wrong, each with all that is told of it.
+// Ignition that is JSON of the right types and still wrong, each with its findings.
 
 import t from 'tap'
 import { renderFindings } from '../cloudconfig/render.ts'

@@ -14,13 +14,13 @@ const NETWORK_UNIT = /\.(network|netdev|link)$/
 const DROP_IN = /^[^/]+\.conf$/
 const KEY =
   /^(?:[^"\s]*(?:"[^"]*"[^"\s]*)*\s+)?((ssh|ecdsa|sk)-[\w@.-]+)\s+[A-Za-z0-9+/]+={0,2}([ \t][^\0-\x08\x0a-\x1f\x7f]*)?$/
-/** Of crypt(5), or none that anything equals. */
+/** Matches a crypt(5) hash or a locked password. */
 const PASSWORD = /^([!*].*|\$[A-Za-z0-9]+\$.+|_[./A-Za-z0-9]{19}|[./A-Za-z0-9]{13})$/
 /** Characters of a label (mkfs.ext4, mkfs.vfat, mkswap). */
 const LABEL_MAX: Readonly<Record<string, number>> = { ext4: 16, vfat: 11, swap: 15 }
 const SHOWN_MAX = 40
 
-/** `checkRules` gives what the schema can not say of a configuration: paths, names, and what does not go together. */
+/** `checkRules` checks the rules that the schema cannot express: paths, names and conflicting settings. */
 export function checkRules(config: View, language: Language): Finding[] {
   const rules = new Rules(language)
   rules.storage(config.map('storage'))
@@ -93,7 +93,7 @@ class Rules {
           this.#add('warning', `'${shorten(text)}' is no public key of SSH`, origin)
   }
 
-  /** Remembers what nothing can be below of. */
+  /** Records a path that cannot have children. */
   #leaf(leaves: Map<string, string>, node: View, what: string): void {
     const path = node.text('path')
     if (path !== undefined) leaves.set(path, what)
@@ -141,7 +141,7 @@ class Rules {
       this.#error(`a label of ${format} has at most ${max} characters`, filesystem.at('label'))
   }
 
-  /** Each thing of a list is there once; paths of files are looked at where they become steps. */
+  /** Reports duplicates in a list. File paths are checked later, when they become steps. */
   #unique(list: readonly View[], key: string): void {
     const before = new Map<string, Origin>()
     for (const one of list) {
@@ -163,7 +163,7 @@ class Rules {
   }
 }
 
-/** A text of strangers, for one line of a message. */
+/** `shorten` makes untrusted text fit into one line of a message. */
 function shorten(text: string): string {
   const line = text.replaceAll(/[^\x20-\x7e\u00a0-\uffff]/g, '?')
   return line.length > SHOWN_MAX ? `${line.slice(0, SHOWN_MAX)}…` : line

@@ -1,12 +1,12 @@
-/** `Schema` is what a key of Ignition takes. Names are those of Butane; `camelName` gives those of Ignition. */
+/** `Schema` describes the values of a key. Names are those of Butane; `camelName` gives those of Ignition. */
 export type Schema =
   | { kind: 'string' | 'bool' | 'int' | 'mode' }
   | { kind: 'list'; of: Schema }
   | { kind: 'map'; fields: Readonly<Record<string, Schema>> }
-  /** It exists, and is not carried out here: with what to do instead. */
+  /** A valid key that is not supported here, with an alternative. */
   | { kind: 'refused'; instead: string }
 
-/** Values without parts. */
+/** Scalar types. */
 export const string: Schema = { kind: 'string' }
 export const bool: Schema = { kind: 'bool' }
 export const int: Schema = { kind: 'int' }
@@ -22,7 +22,7 @@ export function map(fields: Record<string, Schema>): Schema {
   return { kind: 'map', fields }
 }
 
-/** `refused` gives what exists in the language, and is an error to ask for here. */
+/** `refused` returns the schema of a key that the language has, but whose use is an error here. */
 export function refused(instead: string): Schema {
   return { kind: 'refused', instead }
 }
@@ -33,7 +33,7 @@ const RESOURCE: Record<string, Schema> = {
   http_headers: list(map({ name: string, value: string })),
   verification: map({ hash: string }),
 }
-/** `BUTANE_RESOURCE` is where a Butane file may say what it contains in its own words. */
+/** `BUTANE_RESOURCE` adds Butane's own ways to give the contents of a resource. */
 const BUTANE_RESOURCE: Record<string, Schema> = {
   ...RESOURCE,
   inline: string,

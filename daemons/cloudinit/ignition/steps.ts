@@ -10,7 +10,7 @@ import { ResourceError, readResource } from './resource.ts'
 const FORMATS = ['ext4', 'vfat', 'swap'] as const
 const KEY_SET = 'ignition'
 
-/** The steps of a configuration that is whole and of the right types. What can not be is told, and left out. */
+/** `compileSteps` compiles a merged, type-checked configuration. It reports and skips impossible entries. */
 export function compileSteps(config: View, language: Language, findings: Finding[]): Step[] {
   return new Compiler(language, findings).compile(config)
 }
@@ -232,7 +232,7 @@ class Compiler {
     return mode === undefined ? {} : { mode }
   }
 
-  /** A path is that of one thing only. */
+  /** Reads and checks a path, which only one entry may use. */
   #path(holder: View): string | undefined {
     const path = this.#need(holder, 'path')
     if (path === undefined) return undefined

@@ -1,4 +1,4 @@
-// Ignition 2, each with the plan of the Ignition 3 that it is translated to, and all that is told.
+// Ignition 2, each with the plan of the Ignition 3 that it is translated to, and its findings.
 
 import t from 'tap'
 import { describeStep } from '../plan/describe.ts'

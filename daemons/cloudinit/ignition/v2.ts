@@ -11,8 +11,8 @@ const NETWORK_FOLDER = '/etc/systemd/network'
 const NETWORK_FILE = /^[^/]+\.(network|netdev|link)$/
 
 /**
- * Ignition 2 as Ignition 3, with what changes in its meaning told. Keys are those of Butane, as everywhere behind the
- * check of the schema; places stay those of the document.
+ * `translateVersion2` converts Ignition 2 to Ignition 3, and reports changes of meaning. Keys have Butane's names, as
+ * everywhere after the schema check. Origins still point into the document.
  */
 export function translateVersion2(value: Value): { value: Value; findings: Finding[] } {
   const translation = new Translation()
@@ -21,7 +21,7 @@ export function translateVersion2(value: Value): { value: Value; findings: Findi
 
 class Translation {
   readonly findings: Finding[] = []
-  /** What is before the paths of a file system, by its name; undefined where nothing can be written. */
+  /** The path prefix of each file system, by name; undefined where nothing can be written. */
   readonly #prefixes = new Map<string, string | undefined>([['root', '']])
 
   config(value: Value): Value {
@@ -32,7 +32,7 @@ class Translation {
       storage: this.#storage(config),
       systemd: this.#systemd(config.map('systemd')),
       passwd: this.#passwd(config.map('passwd')),
-      // What a Container Linux Config says beside it.
+      // The additional sections of a Container Linux Config.
       coreos: config.find('coreos'),
     }
     return mapAt(sections, origin)
@@ -77,7 +77,7 @@ class Translation {
     return mapAt(lists, storage.origin)
   }
 
-  /** Version 3 writes paths of one tree; version 2 said for each of which file system. */
+  /** Records a file system's prefix. Version 2 named a file system for each path; version 3 has one tree. */
   #prefix(filesystem: Part): void {
     const name = filesystem.text('name')
     if (name === undefined) return
@@ -100,7 +100,7 @@ class Translation {
     return mapAt(values, filesystem.origin)
   }
 
-  /** Several files of one path were allowed: what is appended belongs to the one before it. */
+  /** Version 2 allowed several entries for one path. An appending entry is merged into the one before it. */
   #files(files: readonly Part[]): Value[] {
     const byPath = new Map<string, { value: Value; appended: Value[] }>()
     for (const file of files) {
@@ -132,7 +132,7 @@ class Translation {
     const node = this.#node(file)
     if (node === undefined) return undefined
     if (file.flag('append') === true) return withoutKeys(node, ['append', 'overwrite', 'contents'])
-    // A file was written over what was there unless told otherwise, and one without contents was an empty one.
+    // In version 2, files overwrote by default, and a file without contents was empty.
     const isKept = file.flag('overwrite') === false
     const contents = file.map('contents').has('source')
       ? file.find('contents')
@@ -189,7 +189,7 @@ class Translation {
     return mapAt({ units: this.#joined(units, 'name') }, systemd.origin)
   }
 
-  /** Entries of the same thing were carried out one after the other: what the later one says counts. */
+  /** Merges entries of the same name. Version 2 applied them in order, so the later one wins. */
   #joined(list: Value | undefined, key: 'name' | 'path'): Value | undefined {
     if (list?.kind !== 'list') return list
     const items: Value[] = []
@@ -213,7 +213,7 @@ class Translation {
       const value = withoutKeys(user.whole, ['create'])
       const create = user.map('create').whole
       if (value.kind !== 'map' || create.kind !== 'map') return value
-      // What stands beside `create` counts before what is in it.
+      // Keys beside `create` override those inside it.
       const own = Object.fromEntries(value.entries.map(entry => [entry.key, entry.value]))
       return withKeys({ ...create, origin: value.origin }, own)
     })

@@ -2,7 +2,7 @@ import type { Entry, Value } from '../cloudconfig/document.ts'
 import { View } from '../cloudconfig/view.ts'
 import type { Origin } from '../plan/plan.ts'
 
-/** A view that can give back the values it looks at, to build other documents of them. */
+/** `Part` is a view that also exposes its raw values, for building other documents. */
 export class Part extends View {
   readonly #value: Value | undefined
 
@@ -33,7 +33,7 @@ export class Part extends View {
       : []
   }
 
-  /** A list with each map in it changed, and what is none kept; what is changed to nothing is left out. */
+  /** Applies `change` to each map in a list and keeps other items. A map changed to undefined is dropped. */
   each(key: string, change: (one: Part) => Value | undefined): Value | undefined {
     const list = this.find(key)
     if (list?.kind !== 'list') return undefined
@@ -41,18 +41,18 @@ export class Part extends View {
     return { ...list, items }
   }
 
-  /** What is there of some keys. */
+  /** Returns the values of the given keys. */
   pick(keys: readonly string[]): Record<string, Value | undefined> {
     return Object.fromEntries(keys.map(key => [key, this.find(key)]))
   }
 }
 
-/** A text that stands for what is at a place. */
+/** `textAt` builds a text value with the given origin. */
 export function textAt(text: string, origin: Origin): Value {
   return { kind: 'text', text, quoted: true, origin }
 }
 
-/** A truth that stands for what is at a place. */
+/** `flagAt` builds a boolean value with the given origin. */
 export function flagAt(flag: boolean, origin: Origin): Value {
   return { kind: 'text', text: String(flag), quoted: false, origin }
 }
@@ -63,7 +63,7 @@ export function resourceAt(bytes: Uint8Array, origin: Origin): Value {
   return mapAt({ source: textAt(source, origin) }, origin)
 }
 
-/** A map of those of `values` that are there. */
+/** `mapAt` builds a map from the defined entries of `values`. */
 export function mapAt(values: Readonly<Record<string, Value | undefined>>, origin: Origin): Value {
   return withKeys({ kind: 'map', entries: [], origin }, values)
 }

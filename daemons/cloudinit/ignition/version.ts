@@ -25,9 +25,7 @@ export function isVersion1(config: View): boolean {
   return config.has(VERSION_1) && !config.map('ignition').has('version')
 }
 
-/**
- * `whyNoVersion` says why the version of a document is none that is understood, with one that would do; undefined when it is.
- */
+/** `whyNoVersion` says why a document's version is unsupported and suggests one; undefined if it is supported. */
 export function whyNoVersion(
   config: View,
   language: Language,

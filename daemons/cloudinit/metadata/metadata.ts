@@ -3,7 +3,7 @@ import type { Origin, Step } from '../plan/plan.ts'
 import type { Substitutes } from '../plan/report.ts'
 import { addressFamily } from '../source/address.ts'
 
-/** `Metadata` is what a machine is told about itself by whoever runs it, beside any user data. */
+/** `Metadata` holds the platform's information about a machine, apart from user data. */
 export interface Metadata {
   hostname?: string
   /** Lines of authorized_keys for `core`. */
@@ -21,7 +21,7 @@ export interface Metadata {
 
 /** A network card with addresses of its own. */
 export interface NetworkCard {
-  /** By which it is known, such as `02:00:00:00:00:01`. */
+  /** The MAC address that identifies the card, such as `02:00:00:00:00:01`. */
   mac: string
   /** With the bits of the netmask, such as `172.17.8.101/24`. */
   address: string
@@ -29,14 +29,14 @@ export interface NetworkCard {
   dns: string[]
   /** Domains that short names are looked up in. */
   domains: string[]
-  /** Servers of the time. */
+  /** NTP servers. */
   ntp: string[]
 }
 
 const ORIGIN: Origin = { path: 'metadata', line: 0, column: 0 }
-/** The name of the set of keys that the original took for what the platform gives. */
+/** The original's name for the set of keys that the platform provides. */
 const KEY_SET = 'coreos-cloudinit'
-/** Before the file of the image that asks for an address by DHCP. */
+/** Sorts before the image's file that enables DHCP. */
 const UNIT_NUMBER = '10'
 const HOSTNAME = /^[A-Za-z0-9]([A-Za-z0-9.-]{0,62}[A-Za-z0-9])?$/
 const DOMAIN = /^~?[A-Za-z0-9]([A-Za-z0-9.-]{0,252})$/
@@ -56,7 +56,7 @@ const KNOWN = new Set([
   'update_group',
 ])
 
-/** Nothing is known. */
+/** Empty metadata. */
 export const NO_METADATA: Metadata = { keys: [], substitutes: {}, network: [] }
 
 /**
@@ -98,8 +98,8 @@ export function parseMetadata(text: string): Metadata {
 }
 
 /**
- * `joinMetadata` gives what a machine is told from two sides: who runs it (`machine`) says who it is, and what the place of its
- * user data says counts beside that.
+ * `joinMetadata` merges the platform's metadata (`machine`) with those from the source of the user data (`place`). The
+ * platform decides the machine's identity, and the source adds to it.
  */
 export function joinMetadata(machine: Metadata, place: Metadata): Metadata {
   return {
@@ -111,10 +111,7 @@ export function joinMetadata(machine: Metadata, place: Metadata): Metadata {
   }
 }
 
-/**
- * `metadataSteps` gives what follows for the machine from its metadata alone. The user data comes after it, and may say
- * otherwise.
- */
+/** `metadataSteps` returns the steps that follow from metadata alone. User data comes later and may override them. */
 export function metadataSteps(metadata: Metadata): Step[] {
   const steps: Step[] = []
   const { hostname, keys, substitutes, network, etcdRejoin, updateGroup } = metadata
@@ -147,7 +144,7 @@ export function metadataSteps(metadata: Metadata): Step[] {
       kind: 'unit',
       name: 'etcd.service',
       runtime: true,
-      // Last, so that it counts before what the user data says of a founding that is over.
+      // This drop-in sorts last, so that it overrides the outdated bootstrap settings in the user data.
       dropIns: [{ name: '90-rejoin.conf', content: rejoinUnit(etcdRejoin, hostname) }],
       origin: ORIGIN,
     })

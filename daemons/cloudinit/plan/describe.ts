@@ -1,6 +1,6 @@
 import type { Content, Step } from './plan.ts'
 
-/** One line on what a step makes so, for dry runs and logs. */
+/** `describeStep` describes a step in one line, for dry runs and logs. */
 export function describeStep(step: Step): string {
   switch (step.kind) {
     case 'hostname':
@@ -32,7 +32,7 @@ export function describeStep(step: Step): string {
   }
 }
 
-/** A step as a value for JSON: bytes become text, or base64 where they are none. */
+/** A step as a value for JSON: bytes become text, or base64 where they are not UTF-8. */
 export function stepJson(step: Step): Record<string, unknown> {
   return plain(step) as Record<string, unknown>
 }

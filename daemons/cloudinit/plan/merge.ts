@@ -1,8 +1,8 @@
 import type { Plan, Step } from './plan.ts'
 
 /**
- * Several plans as one, in their order. What a later one says of the same thing counts: a machine has one name, and a
- * unit that is written twice would be changed twice at every boot.
+ * `mergePlans` joins plans in order. A later step replaces an earlier one for the same thing: a machine has one name,
+ * and a unit that is written twice would be changed twice at every boot.
  */
 export function mergePlans(plans: readonly Plan[]): Plan {
   const last = new Map<string, Step>()
@@ -19,7 +19,7 @@ export function mergePlans(plans: readonly Plan[]): Plan {
   }
 }
 
-/** `keyOf` gives what a step is the only one of; undefined for those that add to each other. */
+/** `keyOf` returns the key by which steps replace each other, or undefined for steps that accumulate. */
 function keyOf(step: Step): string | undefined {
   switch (step.kind) {
     case 'hostname':

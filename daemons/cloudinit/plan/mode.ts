@@ -13,8 +13,9 @@ export function looksOctal(digits: string): boolean {
 }
 
 /**
- * The usual mode, with its zero, whose decimal number digits are; undefined when they are none. A program that reads
- * YAML and writes it again makes 420 of 0644. No such number is a usual mode when it is taken for octal.
+ * `modeOfDecimal` converts the decimal value of a usual mode to octal with a leading zero, or returns undefined. A
+ * program that reads YAML and writes it again makes 420 of 0644. No such number is a usual mode when it is taken for
+ * octal.
  */
 export function modeOfDecimal(digits: string): string | undefined {
   const mode = DECIMAL.get(digits)

@@ -1,12 +1,12 @@
 import { shown } from '../source/shown.ts'
 
-/** The image, and links into it. What a platform's image says is a link out of it. */
+/** Matches the read-only image and links into it. /usr/share/oem is exempt, because it links out of the image. */
 const IMAGE = /^\/(usr(?!\/share\/oem\/.)|bin|sbin|lib|lib64)(\/|$)/
-/** `WRITABLE` is what can be written (docs/image.md), and what the kernel shows as files. */
+/** `WRITABLE` lists the top-level directories that can be written (docs/image.md). */
 const WRITABLE = ['etc', 'var', 'home', 'root', 'opt', 'srv', 'mnt', 'media', 'oem', 'tmp', 'run']
-/** Not for everybody, or told by `whyImage`. */
+/** Directories that are not for general use, such as the kernel's, or that `whyImage` reports. */
 const OTHERS = ['usr', 'bin', 'sbin', 'lib', 'lib64', 'dev', 'proc', 'sys', 'state']
-/** `INSTEAD` is where the same is looked for, and can be written. */
+/** `INSTEAD` maps read-only paths to writable ones that serve the same purpose. */
 const INSTEAD: readonly [path: RegExp, place: string][] = [
   [/^\/(usr\/(local\/)?)?s?bin\//, '/opt/bin'],
   [/^\/(usr\/)?lib\/systemd\/(system|network)\//, '/etc/systemd/$2'],
@@ -14,7 +14,7 @@ const INSTEAD: readonly [path: RegExp, place: string][] = [
   [/^\/usr\/local\//, '/opt'],
 ]
 
-/** `whyImage` says why nothing can be put at a path, with the place for it: a part of the image. Undefined for all others. */
+/** `whyImage` rejects a path in the read-only image and suggests another. It returns undefined for other paths. */
 export function whyImage(path: string): string | undefined {
   if (!IMAGE.test(path)) return undefined
   const [pattern, place] = INSTEAD.find(([pattern]) => pattern.test(path)) ?? []

@@ -1,7 +1,7 @@
 /**
- * `Plan` is what is to become of a machine, whatever language it was written in: cloud-config, Ignition and Butane are compiled
- * into this, and only this is applied. A plan is data: it can be printed, compared, and applied twice, which changes nothing
- * the second time.
+ * `Plan` describes the desired state of a machine, whatever language it was written in: cloud-config, Ignition and
+ * Butane are compiled into this, and only this is applied. A plan is data: it can be printed, compared, and applied
+ * twice, which changes nothing the second time.
  *
  * Steps are applied in the order of `PHASES`, and within a phase in the order of the plan. All of a plan is checked,
  * and all that it points to is fetched, before anything of it is applied.
@@ -23,7 +23,7 @@ export interface Origin {
 /** Bytes that are at hand, or that are to be fetched. */
 export type Content = Inline | Remote
 
-/** Bytes that stood in the configuration, decoded. */
+/** Decoded bytes from the configuration itself. */
 export interface Inline {
   kind: 'inline'
   bytes: Uint8Array
@@ -36,11 +36,11 @@ export interface Remote {
   url: string
   headers: { name: string; value: string }[]
   compression: 'none' | 'gzip'
-  /** Of the bytes after they are unpacked; lower-case hexadecimal. */
+  /** The hash of the unpacked bytes, in lower-case hexadecimal. */
   hash?: { algorithm: 'sha256' | 'sha512'; digest: string }
 }
 
-/** `Ownership` is who owns a path: a name or a number as text; absent: root. */
+/** `Ownership` gives the owner of a path by name, or by number as text. The default is root. */
 export interface Ownership {
   user?: string
   group?: string
@@ -50,13 +50,13 @@ interface Common {
   origin: Origin
 }
 
-/** The name of the machine, static and now. */
+/** `HostnameStep` sets the static and the current hostname. */
 export interface HostnameStep extends Common {
   kind: 'hostname'
   name: string
 }
 
-/** A group that exists, or does not. An existing one is left as it is but for what is named here. */
+/** `GroupStep` creates or removes a group. In an existing group it changes only the fields given here. */
 export interface GroupStep extends Common {
   kind: 'group'
   name: string
@@ -68,7 +68,7 @@ export interface GroupStep extends Common {
   present: boolean
 }
 
-/** An account that exists, or does not. */
+/** `UserStep` creates, changes or removes an account. */
 export interface UserStep extends Common {
   kind: 'user'
   name: string
@@ -87,8 +87,8 @@ export interface UserStep extends Common {
   /** False: it is removed. */
   present: boolean
   /**
-   * What becomes of an account that is there already. `credentials`: its password only, as the original of cloud-config
-   * did. `all`: everything that is named here (Ignition).
+   * The fields to update in an existing account. `credentials`: its password only, as the original of cloud-config did.
+   * `all`: everything that is named here (Ignition).
    */
   existing: 'credentials' | 'all'
 }
@@ -107,7 +107,7 @@ export interface KeysStep extends Common {
 export interface DirectoryStep extends Common, Ownership {
   kind: 'directory'
   path: string
-  /** Of permissions, 0 to 0o7777; absent: 0755 for a new one, an existing one keeps its own. */
+  /** Permission bits, 0 to 0o7777; absent: 0755 for a new one, an existing one keeps its own. */
   mode?: number
   /** Whether something else at this path is replaced, a directory with all that is in it. */
   overwrite: boolean
@@ -121,9 +121,9 @@ export interface FileStep extends Common, Ownership {
   content?: Content
   /** Added behind the content, in this order (Ignition). */
   append: Content[]
-  /** Of permissions, 0 to 0o7777; absent: 0644 for a new one, an existing one keeps its own. */
+  /** Permission bits, 0 to 0o7777; absent: 0644 for a new one, an existing one keeps its own. */
   mode?: number
-  /** Whether what is at this path is replaced; if not and its content is another, that is an error. */
+  /** Whether to replace an existing entry at this path. If not, different content is an error. */
   overwrite: boolean
 }
 
@@ -165,7 +165,7 @@ export interface UnitStep extends Common {
   origin: Origin
 }
 
-/** `Verb` is what a unit is told when all units are written. */
+/** `Verb` names the command that a unit gets after all units are written. */
 export type Verb =
   | 'start'
   | 'stop'
@@ -197,7 +197,7 @@ export interface ScriptStep extends Common {
   content: Uint8Array
 }
 
-/** One thing that is to be so. */
+/** `Step` describes one part of the desired state. */
 export type Step =
   | HostnameStep
   | GroupStep

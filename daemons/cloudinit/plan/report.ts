@@ -16,7 +16,7 @@ export interface Finding {
   column: number
 }
 
-/** `findingOf` makes a finding of a message in which names and values of strangers may stand. */
+/** `findingOf` builds a finding from a message that may contain untrusted names and values. */
 export function findingOf(
   severity: Severity,
   message: string,
@@ -30,7 +30,7 @@ export function hasErrors(findings: readonly Finding[]): boolean {
   return findings.some(({ severity }) => severity === 'error')
 }
 
-/** `Format` is what the text of a configuration is, by its first line or its content. */
+/** `Format` names the language of a configuration, detected by its first line or its content. */
 export type Format =
   | 'empty'
   | 'script'

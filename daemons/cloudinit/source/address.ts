@@ -1,13 +1,12 @@
 /**
- * Addresses as configurations write them. `node:net` knows these as well, but is no part of Node that only computes,
- * and this must be usable by pure files.
+ * Parsers for addresses in configurations. `node:net` has some too, but it does I/O, so pure files cannot import it.
  */
 const OCTET = '(?:25[0-5]|2[0-4]\\d|1\\d\\d|[1-9]?\\d)'
 const IPV4 = new RegExp(`^${OCTET}(?:\\.${OCTET}){3}$`)
 const MAC = /^[0-9a-f]{2}([:-][0-9a-f]{2}){5}$/i
 const IPV6_GROUPS = 8
 
-/** 4 or 6, or 0 for what is no address. IPv6 may end in an IPv4 address, and has no zone. */
+/** 4 or 6, or 0 for an invalid address. IPv6 may end in an IPv4 address, and has no zone. */
 export function addressFamily(text: string): 0 | 4 | 6 {
   if (IPV4.test(text)) return 4
   return isIpv6(text) ? 6 : 0
@@ -46,7 +45,7 @@ export function netmaskBits(text: string, family: 4 | 6): number | undefined {
   return /^1*0*$/.test(bits) ? bits.indexOf('0') + (bits.includes('0') ? 0 : 33) : undefined
 }
 
-/** A hardware address in lower case with colons, or undefined when it is none. */
+/** A hardware address in lower case with colons, or undefined when it is invalid. */
 export function hardwareAddress(text: string): string | undefined {
   return MAC.test(text) ? text.toLowerCase().replaceAll('-', ':') : undefined
 }

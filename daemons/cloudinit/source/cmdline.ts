@@ -1,6 +1,6 @@
-/** `CommandLine` is what the kernel's command line says about the configuration of a machine. */
+/** `CommandLine` holds the kernel arguments that concern a machine's configuration. */
 export interface CommandLine {
-  /** From where the configuration is fetched; of several the last. */
+  /** The URL of the configuration. If several are given, the last one wins. */
   configUrl?: string
   /** `coreos.configdrive=`: whether one is looked for; absent: only in a virtual machine. */
   configDrive?: boolean
@@ -8,7 +8,7 @@ export interface CommandLine {
   oemId?: string
   /** Each `sshkey="…"`, lines of authorized_keys for `core` (key set `proc-cmdline`). */
   sshKeys: string[]
-  /** Each `coreos.autologin[=TTY]`; the empty name stands for all consoles. */
+  /** Each `coreos.autologin[=TTY]`; the empty name means all consoles. */
   autologin: string[]
   /** `coreos.first_boot=1`: the boot loader takes this for the first start. */
   firstBoot: boolean
@@ -17,18 +17,15 @@ export interface CommandLine {
 /** The name of the set of keys of `core` that the command line gives. */
 export const COMMAND_LINE_KEYS = 'proc-cmdline'
 
-/** Logged in where the command line says so. */
+/** The user for `coreos.autologin`. */
 const CONSOLE_USER = 'core'
-/** The kernel's own is 2 to 4 KiB (COMMAND_LINE_SIZE). */
+/** The kernel's own limit is 2 to 4 KiB (COMMAND_LINE_SIZE). */
 const LINE_CHARACTERS_MAX = 64 * 1024
-/** `PREFIX` is what the same argument is called by CoreOS, Ignition, Flatcar and here. */
+/** `PREFIX` matches the prefixes under which CoreOS, Ignition, Flatcar and this system know the same argument. */
 const PREFIX = /^(coreos|ignition|flatcar|orlop)\./
 const OFF = new Set(['0', 'no', 'off', 'false', 'n'])
 
-/**
- * Reads /proc/cmdline. Arguments that are for others are passed over, and so is a value that is none of those an
- * argument takes.
- */
+/** `parseCommandLine` reads /proc/cmdline. It ignores the arguments of other programs, and invalid values. */
 export function parseCommandLine(text: string): CommandLine {
   const line: CommandLine = { sshKeys: [], autologin: [], firstBoot: false }
   for (const word of splitWords(text.slice(0, LINE_CHARACTERS_MAX))) {
@@ -73,8 +70,8 @@ export interface Credential {
 }
 
 /**
- * `autologinCredentials` gives what has the consoles of `coreos.autologin` log in without a password. Names that are none of a
- * console are passed over.
+ * `autologinCredentials` returns the credentials that make the consoles of `coreos.autologin` log in without a
+ * password. It ignores names that are not consoles.
  */
 export function autologinCredentials({ autologin }: CommandLine): Credential[] {
   return autologin.flatMap(tty => {
@@ -100,9 +97,9 @@ function isOn(value: string | undefined): boolean {
 }
 
 /**
- * Words between white space. Double quotes keep white space in a word, wherever in it they stand, and are gone
- * themselves (systemd reads the line like this; the kernel wants them at the begin of a value). One that is never
- * closed reaches to the end.
+ * Words between white space. Double quotes keep white space in a word, may appear anywhere in it, and are removed
+ * (systemd reads the line like this; the kernel wants them at the start of a value). One that is never closed reaches
+ * to the end.
  */
 export function splitWords(text: string): string[] {
   const words: string[] = []

@@ -1,7 +1,7 @@
 import { UserError } from '#lib/errors.ts'
 import { shown } from './shown.ts'
 
-/** `DriveMetadata` is what `meta_data.json` of a config drive says (OpenStack). */
+/** `DriveMetadata` holds the contents of a config drive's `meta_data.json` (OpenStack). */
 export interface DriveMetadata {
   hostname?: string
   /** Lines of authorized_keys, in the order of their names. */
@@ -45,7 +45,7 @@ export function parseDriveMetadata(text: string): DriveMetadata {
   }
 }
 
-/** Without a slash at its begin, and with nothing that leads out of the drive. */
+/** `checkPath` strips leading slashes, and rejects a path that could lead out of the drive. */
 function checkPath(path: string): string {
   const parts = path.split('/').filter(part => part !== '')
   if (parts.length === 0 || parts.some(part => part === '.' || part === '..') || /[\0\r\n]/.test(path))

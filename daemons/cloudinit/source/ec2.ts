@@ -13,8 +13,8 @@ export const EC2_TOKEN_LIFE = { name: 'X-aws-ec2-metadata-token-ttl-seconds', va
 export const EC2_TOKEN_HEADER = 'X-aws-ec2-metadata-token'
 
 /**
- * Asks a metadata service in the manner of EC2 (2009-04-04) for all but the user data: gives paths,
- * and is told each answer, or undefined when there is none.
+ * `askEc2` queries an EC2-style metadata service (2009-04-04) for everything but the user data. It yields paths and
+ * receives each answer, or undefined if there is none.
  */
 export function* askEc2(): Generator<string, { metadata: Metadata; problems: string[] }, string | undefined> {
   const problems: string[] = []

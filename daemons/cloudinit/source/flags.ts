@@ -1,9 +1,9 @@
 import { FlagError, type FlagSpec, type Flags } from '#lib/cli/flags.ts'
 import { EC2_BASE, type Explicit } from './source.ts'
 
-/** `SourceFlags` is what the flags say about where the configuration comes from. */
+/** `SourceFlags` holds the flags that select the source of the configuration. */
 export interface SourceFlags {
-  /** Empty: the machine is looked at. */
+  /** If empty, the program searches the machine's sources. */
   explicit: Explicit[]
 }
 
@@ -29,7 +29,7 @@ export const SOURCE_FLAGS: readonly FlagSpec[] = [
   ),
 ]
 
-/** Flags that take what they are given as it is. */
+/** Flags whose argument is used unchanged. */
 const KINDS: readonly [flag: string, kind: Explicit['kind']][] = [
   ['from-file', 'file'],
   ['from-url', 'url'],

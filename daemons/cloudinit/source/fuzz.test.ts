@@ -1,4 +1,4 @@
-// Parsers of what strangers write: whatever they are given, they end, and fail in one way only.
+// Parsers of untrusted input must terminate on any input, and fail in one way only.
 
 import t, { type Test } from 'tap'
 import { UserError } from '#lib/errors.ts'

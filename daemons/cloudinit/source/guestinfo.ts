@@ -5,7 +5,7 @@ import { addressFamily, hardwareAddress, prefixBits } from './address.ts'
 import { type Interface, makeInterface } from './networkd.ts'
 import { shown } from './shown.ts'
 
-/** `Guestinfo` is what VMware's guestinfo says. */
+/** `Guestinfo` holds the values read from VMware's guestinfo. */
 export interface Guestinfo {
   data?: Uint8Array
   /** Where the user data is fetched, when there is no data. */
@@ -13,11 +13,11 @@ export interface Guestinfo {
   hostname?: string
   substitutes: Substitutes
   interfaces: Interface[]
-  /** What is wrong in it, one line each; the rest counts. */
+  /** One line for each invalid value. The other values still apply. */
   problems: string[]
 }
 
-/** Before every key, here and in an OVF environment. */
+/** The prefix of every key, here and in an OVF environment. */
 export const GUESTINFO_PREFIX = 'guestinfo.'
 
 const INTERFACES_MAX = 64
@@ -36,11 +36,11 @@ const DHCP = new Map([
   ['', false],
 ])
 
-/** Asks for values by key (without `guestinfo.`), one after the other, and is told each, or undefined. */
+/** `Asking` yields keys (without `guestinfo.`) one by one, and receives each value or undefined. */
 export type Asking<Result> = Generator<string, Result, string | undefined>
 
 /**
- * Reads guestinfo: which keys there are is only known by asking, and who answers differs.
+ * `readGuestinfo` is a generator, because keys can only be found by querying them, and the backend varies.
  *
  * @throws UserError when the user data can not be decoded
  */

@@ -20,13 +20,13 @@ export interface Option {
 
 const LINES_MAX = 100_000
 const STANZAS_MAX = 1000
-/** Words that begin something which has no meaning for systemd-networkd: it brings up what has a file. */
+/** Keywords that systemd-networkd does not need, because it brings up every interface that has a file. */
 const PASSED_OVER = /^(auto|allow-.*|no-auto-down|no-scripts)$/
 /** Words that begin something else than an interface. */
 const UNSUPPORTED = new Set(['mapping', 'source', 'source-directory', 'rename', 'template'])
 const INTERFACE = /^[A-Za-z0-9_.-]{1,15}$/
 
-/** Splits a file into its blocks; `problems` are lines that say what of it is passed over. */
+/** `parseInterfaces` splits a file into its blocks. `problems` describes the parts that it skips. */
 export function parseInterfaces(text: string): { stanzas: Stanza[]; problems: string[] } {
   const stanzas: Stanza[] = []
   const problems: string[] = []
@@ -51,7 +51,7 @@ export function parseInterfaces(text: string): { stanzas: Stanza[]; problems: st
       const option = keyword.toLowerCase().replaceAll('_', '-')
       current.options.push({ name: option, value: rest.join(' '), line })
     } else if (!problems.some(problem => problem.endsWith(OUTSIDE))) {
-      // Whatever follows a block that was refused would be told line by line.
+      // Report this only once, or every line after a refused block would be reported.
       problems.push(`line ${line}: '${shown(keyword)}' ${OUTSIDE}`)
     }
   }
@@ -60,7 +60,7 @@ export function parseInterfaces(text: string): { stanzas: Stanza[]; problems: st
 
 const OUTSIDE = 'is in no block that is understood'
 
-/** Lines without comments and blank ones; one that ends in a backslash goes on in the next. */
+/** Lines without comments and blank ones; one that ends in a backslash continues in the next. */
 function* logicalLines(text: string, problems: string[]): Generator<{ words: string[]; line: number }> {
   const lines = text.split('\n')
   if (lines.length > LINES_MAX) problems.push(`line ${LINES_MAX}: the rest is too long, and not read`)

@@ -3,7 +3,7 @@ import { type Option, parseInterfaces, type Stanza } from './interfaces.ts'
 import { type Interface, makeInterface, type NetworkFile, networkFiles, tellCards } from './networkd.ts'
 import { shown } from './shown.ts'
 
-/** A network configuration for systemd-networkd, and what of the original could not be told in it. */
+/** `Converted` holds files for systemd-networkd, and the parts of the input that they cannot express. */
 export interface Converted {
   files: NetworkFile[]
   /** `line N: …`, one line each. */
@@ -31,14 +31,14 @@ const BOND_MODES = [
 ]
 const LACP_RATES = ['slow', 'fast']
 const HASH_POLICIES = ['layer2', 'layer2+3', 'layer3+4', 'encap2+3', 'encap3+4']
-/** `NEEDLESS` is what says nothing that systemd-networkd does not find out by itself. */
+/** `NEEDLESS` lists the options that systemd-networkd works out by itself. */
 const NEEDLESS = new Set(['broadcast', 'network', 'scope', 'auto'])
 const VLAN_MAX = 4094
 const WORD = /^[A-Za-z0-9+._-]{1,64}$/
 
 /**
- * Turns a file /etc/network/interfaces, as OpenStack writes it for config drives, into files for systemd-networkd.
- * What is wrong or has no counterpart is told, and the rest counts: a machine with some of its addresses can be reached.
+ * Turns a file /etc/network/interfaces, as OpenStack writes it for config drives, into files for systemd-networkd. It
+ * reports invalid or unsupported lines and applies the rest: a machine with some of its addresses can be reached.
  */
 export function convertInterfaces(text: string): Converted {
   const { stanzas, problems } = parseInterfaces(text)
@@ -55,7 +55,7 @@ export function convertInterfaces(text: string): Converted {
   return { files: [...interfaces.values()].flatMap(networkFiles), problems }
 }
 
-/** A card with a known address is looked for by that alone: what it is called differs from kernel to kernel. */
+/** `matchCards` matches a card by its MAC address alone if that is known, since names differ between kernels. */
 function matchCards(found: Interface): void {
   const { mac } = found.match
   if (mac === undefined) return
@@ -148,7 +148,7 @@ class Reading {
     }
   }
 
-  /** Takes a line of the block, or tells what is wrong with it. */
+  /** Applies one line of the block, or returns an error message. */
   #option({ name, value }: Option): string | undefined {
     const made = this.#made
     switch (name) {
@@ -187,7 +187,7 @@ class Reading {
       case 'down':
       case 'pre-down':
       case 'post-down':
-        // A route that is taken away when the interface goes, goes with it.
+        // Deleting a route needs no command, because routes disappear with their interface.
         return /\broute\b.*\bdel\b/.test(value) ? undefined : `'${name} ${value}' is not supported`
       default:
         return NEEDLESS.has(name) || BOND_OPTIONS.has(name) ? undefined : `'${name}' is not supported`
@@ -212,7 +212,7 @@ class Reading {
   }
 }
 
-/** Takes addresses between blanks, or tells the first that is none. */
+/** `takeAddresses` adds blank-separated addresses to `into`, and reports the first invalid one. */
 function takeAddresses(value: string, into: string[]): string | undefined {
   const addresses = value.split(' ')
   for (const address of addresses)

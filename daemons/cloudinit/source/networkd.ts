@@ -7,9 +7,9 @@ export interface NetworkFile {
   content: string
 }
 
-/** A network interface as `.network` and `.netdev` files tell it. */
+/** A network interface as `.network` and `.netdev` files describe it. */
 export interface Interface {
-  /** Of the files, without number and suffix. */
+  /** The name of the files, without number and suffix. */
   label: string
   /** A card is known by its name or its hardware address, whichever is given; at least one is. */
   match: { name?: string; mac?: string; isCard?: boolean }
@@ -27,7 +27,7 @@ export interface Interface {
   bond?: string
   /** Whether it takes its addresses from routers (IPv6); absent: as systemd decides. */
   acceptRouters?: boolean
-  /** When it is one that has to be made. */
+  /** Set for a virtual device that must be created. */
   device?: Device
 }
 
@@ -40,10 +40,10 @@ export interface Device {
   lines: string[]
 }
 
-/** Before whatever the image and the user have for the same card. */
+/** Sorts before the image's and the user's files for the same card. */
 const NUMBER = '00'
 
-/** An interface of which nothing is known but how it is found. */
+/** `makeInterface` returns an interface that has only its match. */
 export function makeInterface(label: string, match: Interface['match']): Interface {
   return {
     label,
@@ -79,7 +79,7 @@ export function networkFiles(found: Interface): NetworkFile[] {
   return files
 }
 
-/** `networkSteps` gives what has to become of a machine so that it has these files, until its next start. */
+/** `networkSteps` returns the steps that install these files until the next boot. */
 export function networkSteps(files: readonly NetworkFile[], origin: Origin): UnitStep[] {
   return files.map(({ name, content }) => ({
     kind: 'unit',

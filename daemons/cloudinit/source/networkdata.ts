@@ -3,7 +3,7 @@ import type { Converted } from './netconf.ts'
 import { type Interface, makeInterface, networkFiles, tellCards } from './networkd.ts'
 import { shown } from './shown.ts'
 
-/** Of links, networks, routes and services each. */
+/** The limit on each list: links, networks, routes and services. */
 const ITEMS_MAX = 256
 const VLAN_MAX = 4094
 const WORD = /^[a-z0-9+.]{1,20}$/i
@@ -11,8 +11,8 @@ const WORD = /^[a-z0-9+.]{1,20}$/i
 type Fields = Record<string, unknown>
 
 /**
- * Turns OpenStack's `network_data.json` into files for systemd-networkd. Cards that take all from the network have none:
- * the image asks for addresses on every card. What is wrong is told, and the rest counts.
+ * Turns OpenStack's `network_data.json` into files for systemd-networkd. Cards that take all from the network have
+ * none: the image asks for addresses on every card. Invalid entries are reported, and the rest is applied.
  */
 export function convertNetworkData(text: string): Converted {
   try {

@@ -15,7 +15,7 @@ const OE = 'http://schemas.dmtf.org/ovf/environment/1'
  * The properties of an OVF environment (DSP0243 §9.4, `ovf-env.xml`): elements `Property` in the section
  * `PropertySection`, with the attributes `oe:key` and `oe:value`, whatever the prefix is bound to their namespace.
  *
- * Of XML, this takes elements, attributes, comments, CDATA, the declaration and the five entities. A document type
+ * The XML reader supports elements, attributes, comments, CDATA, the declaration and the five entities. A document type
  * is refused, so that nothing in it can grow or name files.
  *
  * @throws UserError with the line of what is not well-formed
@@ -53,7 +53,7 @@ function ownAttribute(attributes: ReadonlyMap<string, string>, name: string): st
   return undefined
 }
 
-/** Goes through a document once, from its begin to its end. */
+/** `Reader` parses a document in one pass. */
 class Reader {
   readonly #text: string
   #at = 0

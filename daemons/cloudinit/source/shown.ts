@@ -6,9 +6,7 @@ export function inOneLine(text: string): string {
   return text.replace(/[\0-\x1f\x7f-\x9f\u2028\u2029]+/g, ' ')
 }
 
-/**
- * A text of a stranger as a part of a message: one line, without what moves the cursor of a console, and not too long.
- */
+/** `shown` prepares untrusted text for a message: one line of limited length, without control characters. */
 export function shown(text: string): string {
   const line = inOneLine(text)
   return line.length > CHARACTERS_MAX ? `${line.slice(0, CHARACTERS_MAX)}${MARK}` : line

@@ -2,7 +2,7 @@ import type { Metadata } from '../metadata/metadata.ts'
 import type { CommandLine } from './cmdline.ts'
 import type { NetworkFile } from './networkd.ts'
 
-/** `Found` is what a source was found to say. */
+/** `Found` holds the configuration that a source provided. */
 export interface Found {
   source: SourceName
   /** Where it was, for messages, such as a path or a URL. */
@@ -26,12 +26,12 @@ export type SourceName =
   | 'metadata service'
   | 'OEM'
 
-/** `Facts` is what is known of a machine before any configuration is looked for. */
+/** `Facts` describes a machine before the search for its configuration. */
 export interface Facts {
   commandLine: CommandLine
   /** Those of `FACT_PATHS` that exist. */
   paths: ReadonlySet<string>
-  /** Of the firmware (DMI), trimmed; empty when unknown. */
+  /** The firmware's (DMI) strings, trimmed; empty when unknown. */
   vendor: string
   product: string
   productVersion: string
@@ -55,7 +55,7 @@ export type Kind =
   | 'ec2'
   | 'waagent'
 
-/** A place that is to be looked at. */
+/** A place to search. */
 export interface Candidate {
   source: SourceName
   kind: Kind
@@ -117,13 +117,13 @@ export const FACT_PATHS: readonly string[] = [
 ]
 
 /**
- * All sources, the first before the others: the configuration of a machine is the user data of the first one that has
- * any. `OEM` is not among them; it comes first and in addition.
+ * `SOURCES` lists all sources by precedence: a machine's configuration is the user data of the first one that has any.
+ * `OEM` is not among them; it is applied first and in addition.
  *
- * 1. What stands on the kernel's command line was said for this very start.
- * 2. What the hypervisor hands over was said for this machine: fw_cfg, guestinfo, a config drive.
- * 3. What lies on its disk was said when it was installed.
- * 4. What the network of a cloud says comes last, for anybody in that network could say it.
+ * 1. The kernel's command line applies to this very boot.
+ * 2. The hypervisor's data apply to this machine: fw_cfg, guestinfo, a config drive.
+ * 3. The files on its disk date from the installation.
+ * 4. A cloud's metadata service comes last, because anybody in that network could impersonate it.
  */
 export const SOURCES: readonly Source[] = [
   { name: 'kernel command line', places: commandLinePlaces },
@@ -135,10 +135,10 @@ export const SOURCES: readonly Source[] = [
   { name: 'metadata service', places: metadataPlaces },
 ]
 
-/** `OEM` is what the image of a platform says; it is applied first, whatever else there is. */
+/** `OEM` provides the configuration of a platform's image. It is applied first, whatever else there is. */
 export const OEM: Source = { name: 'OEM', places: facts => filePlaces(facts, 'OEM', OEM_FILES) }
 
-/** `needsNetwork` tells whether a place can be looked at only when there is a network. */
+/** `needsNetwork` tells whether a place can be read only when there is a network. */
 export function needsNetwork({ kind }: Candidate): boolean {
   return kind === 'url' || kind === 'ec2'
 }

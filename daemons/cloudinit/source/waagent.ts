@@ -1,7 +1,7 @@
 const BASE64 = /^[A-Za-z0-9+/\s]+={0,2}\s*$/
 
 /**
- * The user data in the file `CustomData` of Azure's agent. That leaves it in base64 unless it is told otherwise
+ * The user data in the file `CustomData` of Azure's agent. The agent leaves it in base64 by default
  * (Provisioning.DecodeCustomData). No configuration consists of such characters alone: each language needs a colon, a
  * brace or a `#`.
  */

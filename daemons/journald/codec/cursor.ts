@@ -18,10 +18,10 @@ export function formatCursor(at: Required<{ [K in keyof Location]: NonNullable<L
 }
 
 /**
- * Reads a cursor. Parts may miss or stand in another order, and letters that are not known are skipped, as long as
- * the rest tells a place.
+ * Reads a cursor. Parts may be missing or in another order, and letters that are not known are skipped, as long as the
+ * rest identifies a position.
  *
- * @returns undefined when it is none
+ * @returns undefined for an invalid cursor
  */
 export function parseCursor(text: string): Location | undefined {
   const at: Location = {}

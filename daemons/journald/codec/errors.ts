@@ -1,5 +1,5 @@
 /**
- * `JournalErrorCode` is what is wrong with a file.
+ * `JournalErrorCode` classifies the problem with a file.
  * - `not-journal`: it is something else
  * - `unsupported`: it uses a feature that is not known here
  * - `corrupt`: an offset, a size or a type cannot be right
@@ -18,7 +18,7 @@ export type JournalErrorCode =
 /** A failure that the contents of a journal cause; one line that says what and where. */
 export class JournalError extends Error {
   readonly code: JournalErrorCode
-  /** Where in the file, when it is one place. */
+  /** The position in the file, if the error has one. */
   readonly offset: number | undefined
 
   constructor(code: JournalErrorCode, message: string, offset?: number, options?: ErrorOptions) {

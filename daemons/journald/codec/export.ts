@@ -6,7 +6,7 @@ export interface PlainField {
   readonly value: string | Uint8Array
 }
 
-/** Bytes of one entry that is read. */
+/** The size limit of one parsed entry. */
 const ENTRY_BYTES_MAX = 128 * 1024 * 1024
 const NEWLINE = 0x0a
 const EQUALS = 0x3d
@@ -18,7 +18,7 @@ const SIZE_BYTES = 8
  *
  * In the export format an empty line ends the entry; the native protocol has none, its datagram ends it.
  *
- * @param isPlain whether a value can stand on a line; without it whatever has no line end
+ * @param isPlain whether a value can be written on one line; by default, any value without a line end
  */
 export function serializeFields(
   fields: Iterable<PlainField>,
@@ -75,7 +75,7 @@ export class ExportParser {
     return this.#rest.length === 0 && this.#fields.length === 0
   }
 
-  /** Takes a field, or the empty line behind an entry; gives the bytes of it. */
+  /** Consumes a field, or the empty line after an entry, and returns its length in bytes. */
   #field(buffer: Buffer): number | undefined {
     const lineEnd = buffer.indexOf(NEWLINE)
     if (lineEnd < 0) return undefined

@@ -7,7 +7,7 @@ export interface TableSpan {
   size: number
 }
 
-/** The header of a journal file. What an old version does not have is undefined. */
+/** The header of a journal file. Fields that an old version lacks are undefined. */
 export interface JournalHeader {
   compatibleFlags: number
   incompatibleFlags: number
@@ -59,7 +59,7 @@ const HEADER_BYTES_MAX = 65536
 const SIGNATURE = Buffer.from('LPKSHHRH', 'latin1')
 const STATES = ['offline', 'online', 'archived'] as const
 
-/** Bits of `incompatibleFlags`: who does not know one of them must not read the file. */
+/** Bits of `incompatibleFlags`. A reader must reject a file that has an unknown one. */
 export const INCOMPATIBLE = { xz: 1, lz4: 2, keyed: 4, zstd: 8, compact: 16 } as const
 const INCOMPATIBLE_KNOWN = 31
 /** Bits of `compatibleFlags`. */
@@ -70,7 +70,7 @@ const BUCKET_BYTES = 16
  * Reads the header of a journal file.
  *
  * @param bytes the beginning of the file, up to HEADER_BYTES of it
- * @throws JournalError when it is none, or one that is not known here
+ * @throws JournalError if the header is invalid or unsupported
  */
 export function parseHeader(bytes: Buffer): JournalHeader {
   if (bytes.length < 8 || !bytes.subarray(0, 8).equals(SIGNATURE))

@@ -40,7 +40,7 @@ export function decodeLz4(block: Uint8Array, size: number): Buffer {
     const distance = byte() | (byte() << 8)
     const match = length(token & 15) + MATCH_MIN
     if (distance === 0 || distance > to || to + match > size) throw broken()
-    // A match may reach into what it writes, which repeats it.
+    // A match may overlap its own output, which repeats it.
     if (distance >= match) result.copyWithin(to, to - distance, to - distance + match)
     else for (let n = 0; n < match; n++) result[to + n] = result[to + n - distance]!
     to += match

@@ -16,11 +16,11 @@ export const ObjectType = {
 export const CompressionFlag = { xz: 1, lz4: 2, zstd: 4 } as const
 const COMPRESSION_MASK = 7
 
-/** `ObjectHead` is what every object begins with. */
+/** `ObjectHead` holds the fields at the start of every object. */
 export interface ObjectHead {
   type: number
   flags: number
-  /** With the head. */
+  /** The object's size, including the head. */
   size: number
 }
 

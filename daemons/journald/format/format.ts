@@ -15,7 +15,7 @@ const SHORT_STYLES: readonly ShortStyle[] = [
   'with-unit',
 ]
 
-/** Ways of writing entries, by their names at journalctl. */
+/** The output formats, by their names in journalctl. */
 export const OUTPUTS = [
   ...SHORT_STYLES,
   'cat',
@@ -27,7 +27,7 @@ export const OUTPUTS = [
   'verbose',
 ] as const
 
-/** Name of a way of writing entries. */
+/** The name of an output format. */
 export type Output = (typeof OUTPUTS)[number]
 
 /** `isOutput` tells whether a word is one of OUTPUTS. */
@@ -35,9 +35,7 @@ export function isOutput(word: string): word is Output {
   return (OUTPUTS as readonly string[]).includes(word)
 }
 
-/**
- * Writes entries as journalctl prints them. In the ways that are for people, a line tells where another boot begins.
- */
+/** Writes entries as journalctl prints them. Human-readable formats mark each new boot with a line. */
 export class Formatter {
   readonly #output: Output
   readonly #options: ShowOptions
@@ -48,12 +46,12 @@ export class Formatter {
     this.#options = { utc: options.utc ?? false, all: options.all ?? false }
   }
 
-  /** Whether lines are for people. */
+  /** Whether the format is human-readable. */
   get isForPeople(): boolean {
     return this.#output === 'verbose' || isShort(this.#output)
   }
 
-  /** The bytes for an entry, with their line end; none for an entry without a message in ways that show only that. */
+  /** Formats an entry with its line end. Formats that show only messages return nothing for an entry without one. */
   format(entry: JournalEntry): Buffer {
     const body = this.#body(entry)
     const isNewBoot = this.#bootId !== undefined && this.#bootId !== entry.bootId

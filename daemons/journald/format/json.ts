@@ -1,17 +1,17 @@
 import type { JournalEntry } from '../read/entry.ts'
 import { printable } from './text.ts'
 
-/** A field's value in JSON: text, bytes that are no text, or null for what is too long. */
+/** A field's value in JSON: text, bytes that are no text, or null for a value that is too long. */
 export type JsonField = string | number[] | null
 
 /** Bytes of a field with its name, from which journalctl shows null unless all is asked for. */
 const FIELD_BYTES_MAX = 4096
 
 /**
- * An entry as an object, the way journalctl gives it: fields that are repeated are arrays, what is no printable text
- * is an array of bytes.
+ * An entry as an object, the way journalctl gives it: fields that are repeated are arrays, an unprintable value is an
+ * array of bytes.
  *
- * @param all also of fields that are large, which else are null
+ * @param all whether to include large fields, which are otherwise null
  */
 export function toJson(entry: JournalEntry, all = false): Record<string, JsonField | JsonField[]> {
   const object: Record<string, JsonField | JsonField[]> = {

@@ -21,7 +21,7 @@ export interface ShowOptions {
   all: boolean
 }
 
-/** Times from there on are none. */
+/** Timestamps from this value on are invalid. */
 const TIME_MAX = 2n ** 55n
 
 /**
@@ -42,7 +42,7 @@ export function formatShort(
   return Buffer.concat([Buffer.from(text), indent(message, columns), Buffer.from('\n')])
 }
 
-/** `headOf` gives what stands before the message, and how far its further lines are moved in. */
+/** `headOf` returns the prefix of a message, and the indentation of its further lines. */
 function headOf(
   entry: JournalEntry,
   style: ShortStyle,
@@ -60,7 +60,7 @@ function headOf(
   const unit = style === 'with-unit' ? unitOf(shown) : undefined
   const name = unit?.text ?? shown('SYSLOG_IDENTIFIER') ?? shown('_COMM')
   if (name !== undefined) add(` ${name}`)
-  // The original moves lines in as if this word and the second unit were not there.
+  // The original indents lines as if this word and the second unit were not there.
   else text += ' unknown'
   if (unit !== undefined) columns += unit.columns - Buffer.byteLength(unit.text) - 1
   const pid = shown('_PID') ?? shown('SYSLOG_PID')
@@ -71,7 +71,7 @@ function headOf(
 function timeOf(entry: JournalEntry, style: ShortStyle, utc: boolean): string {
   const realtime = sourceTime(entry, '_SOURCE_REALTIME_TIMESTAMP', entry.realtime, 1n)
   if (style === 'short-monotonic') {
-    // Who tells only the time of day when he sent it, sent it as long before it was received.
+    // If the sender gave only wall-clock time, apply the same delay to the monotonic time of receipt.
     const sent = entry.monotonic + realtime - entry.realtime
     return bootTime(sourceTime(entry, '_SOURCE_MONOTONIC_TIMESTAMP', sent > 0n ? sent : 0n, 0n))
   }

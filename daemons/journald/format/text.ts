@@ -3,7 +3,7 @@ export const SHOWN_BYTES_MAX = 300
 
 const CONTROL = /[\u0000-\u0008\u000b-\u001f\u007f-\u009f]/
 const NEWLINE = /\n/
-/** Code points that stand for no character, which the original does not print. */
+/** Unicode noncharacters, which the original does not print. */
 const NO_CHARACTER =
   /[\ufdd0-\ufdef\ufffe\uffff]|[\ud83f\ud87f\ud8bf\ud8ff\ud93f\ud97f\ud9bf\ud9ff\uda3f\uda7f\udabf\udaff\udb3f\udb7f\udbbf\udbff][\udffe\udfff]/
 const STRICT = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
@@ -37,14 +37,14 @@ export function formatBytes(count: number): string {
   return `${count}B`
 }
 
-/** `blob` gives what is said instead of bytes that cannot be shown. */
+/** `blob` returns the placeholder for bytes that cannot be shown. */
 export function blob(bytes: Buffer): string {
   return `[${formatBytes(bytes.length)} blob data]`
 }
 
 /**
- * `TERMINAL` is what the original changes in messages: colours, links and titles go, and the return before a line end; tabs
- * become spaces. Another character behind an escape stays as it is, whatever it is.
+ * `TERMINAL` matches the sequences that the original changes in messages. It removes colours, links, titles and a CR
+ * before a line end, and turns tabs into spaces. Any other character after an escape stays.
  */
 const TERMINAL = /\u001b\[[0-9;\u0000]*m|\u001b\][ -~]*(?:\u0007|\u001b\\)|\u001b[^[\]]|\r+(?=\n|$)|\t/g
 const TAB = ' '.repeat(8)
@@ -60,8 +60,8 @@ export function stripTerminal(bytes: Buffer): Buffer {
 }
 
 /**
- * The lines of a text, each but the first moved in as far. As at journalctl a line is shown up to a zero byte, and a
- * line end at the end begins no line.
+ * `indent` indents every line but the first. As in journalctl, a line is cut at a zero byte, and a final line end
+ * starts no new line.
  */
 export function indent(bytes: Buffer, columns: number): Buffer {
   const lines = bytes.toString('latin1').split('\n')

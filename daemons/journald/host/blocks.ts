@@ -2,23 +2,23 @@ import type { FileHandle } from 'node:fs/promises'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { ByteSource } from '../read/source.ts'
 
-/** `BLOCK_BYTES` is what is read at once. */
+/** `BLOCK_BYTES` is the size of one read. */
 const BLOCK_BYTES = 64 * 1024
-/** Blocks of all files of a reading that are kept: 16 MiB. */
+/** The number of cached blocks for all files of one reading: 16 MiB. */
 const BLOCKS_MAX = 256
-/** A file has fewer blocks: it would be of 4 TiB. */
+/** No file has this many blocks, which would make 4 TiB. */
 const BLOCKS_PER_FILE_MAX = 2 ** 26
-/** Reads answered from memory, after which others of this process get a turn. */
+/** After this many cached reads, the reader yields to the event loop. */
 const READS_PER_TURN = 2048
 
-/** The blocks of some files that were used last. */
+/** `BlockCache` keeps the most recently used blocks of several files. */
 export class BlockCache {
   readonly #blocks = new Map<number, Buffer>()
   #files = 0
   /** The block that was used last. */
   #newest = -1
 
-  /** A number for the blocks of one more file. */
+  /** Registers a file, and returns the number under which its blocks are cached. */
   add(): number {
     return this.#files++
   }
@@ -49,7 +49,7 @@ export class BlockCache {
   }
 }
 
-/** `BlockSourceOptions` is what a file is read with. */
+/** `BlockSourceOptions` holds the cache and the abort signal for reading a file. */
 export interface BlockSourceOptions {
   cache: BlockCache
   /** Ends a search that takes long: reading rejects with its reason. */
@@ -96,7 +96,7 @@ export class BlockSource implements ByteSource {
       const block = await this.#block(first)
       return block.subarray(offset - first * BLOCK_BYTES, end - first * BLOCK_BYTES)
     }
-    // What is larger than some blocks is read past them: it would only push others out.
+    // A read of many blocks bypasses the cache, where it would only evict others.
     if (last - first >= 4) return await this.#readAt(offset, end - offset)
     const pieces: Buffer[] = []
     for (let index = first; index <= last; index++) {

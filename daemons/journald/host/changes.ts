@@ -1,17 +1,17 @@
 import { type FSWatcher, watch } from 'node:fs'
 
-/** However little the system tells of changes, they are looked for so often. */
+/** The polling interval, for changes that the system does not report. */
 const POLL_MS = 1000
 /** Writers touch a file several times for one entry. */
 const SETTLE_MS = 20
-/** Folders that are watched. */
+/** The most folders that are watched. */
 const WATCHES_MAX = 256
 
-/** Tells when files in some folders may have changed: what the system says, and a poll for what it does not. */
+/** `Changes` signals that files in some folders may have changed, by system notifications and by polling. */
 export class Changes {
   readonly #watchers = new Map<string, FSWatcher>()
   #hasChanged = false
-  /** When files were last looked for, or a moment long ago when some have come or gone. */
+  /** The time of the last scan for files. It is set far back when files appear or disappear. */
   #scanned = performance.now()
   #wake: (() => void) | undefined
 
@@ -60,7 +60,7 @@ export class Changes {
     }
   }
 
-  /** Whether files may have come or gone, which is taken to be looked at. */
+  /** Returns whether a scan for new or removed files is due, and assumes that the caller then runs it. */
   takeMoves(): boolean {
     const now = performance.now()
     if (now - this.#scanned < POLL_MS) return false

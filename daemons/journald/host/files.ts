@@ -4,20 +4,20 @@ import { JournalFile } from '../read/file.ts'
 import { BlockCache, BlockSource } from './blocks.ts'
 import { identityOf, journalsOf, type Places } from './places.ts'
 
-/** `OnProblem` is what could not be read, and where. Reading goes on with the rest. */
+/** `OnProblem` receives each read error with its path. Reading continues with the rest. */
 export type OnProblem = (problem: { path: string; error: JournalError }) => void
 
-/** `PROBLEMS_MAX` bounds how often one file is told of. */
+/** `PROBLEMS_MAX` limits the problems reported for one file. */
 const PROBLEMS_MAX = 32
 
-/** The journals that are open, kept up with what the folders hold. */
+/** `OpenFiles` keeps the open journal files in step with the contents of the folders. */
 export class OpenFiles {
   readonly #places: Places
   readonly #onProblem: OnProblem
   readonly #signal: AbortSignal | undefined
   readonly #open = new Map<string, JournalFile>()
   readonly #cache = new BlockCache()
-  /** Files that cannot be opened, with what was said of them. */
+  /** Files that could not be opened and have been reported. */
   readonly #refused = new Set<string>()
   readonly #told = new Map<string, number>()
 
@@ -28,7 +28,7 @@ export class OpenFiles {
     this.#onProblem = onProblem
   }
 
-  /** Those that are open. */
+  /** The open files. */
   get files(): JournalFile[] {
     return [...this.#open.values()]
   }
@@ -54,7 +54,7 @@ export class OpenFiles {
     return { added, gone }
   }
 
-  /** Looks at every file again, and gives those that have grown. */
+  /** Refreshes every file, and returns those that have grown. */
   async refresh(): Promise<JournalFile[]> {
     const grown: JournalFile[] = []
     for (const file of this.#open.values()) {
@@ -79,7 +79,7 @@ export class OpenFiles {
     for (const file of files) await file.close()
   }
 
-  /** Tells of a problem, but of one file not without end. */
+  /** Reports a problem, up to `PROBLEMS_MAX` times for each file. */
   report(file: { path: string }, error: JournalError): void {
     const count = this.#told.get(file.path) ?? 0
     if (count >= PROBLEMS_MAX) return
@@ -104,7 +104,7 @@ export class OpenFiles {
     }
   }
 
-  /** Each file is told of once, not at every scan. */
+  /** Reports a file that cannot be opened once, not at every scan. */
   #refuse(identity: string, path: string, error: unknown): void {
     if (this.#refused.has(identity)) return
     this.#refused.add(identity)

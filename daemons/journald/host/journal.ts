@@ -22,7 +22,7 @@ export type From =
   /** The entry of a cursor, or the one after it. It need not be of these journals, nor still be there. */
   | { cursor: string; after?: boolean }
 
-/** `ReadOptions` is what to read. */
+/** `ReadOptions` selects the entries to read. */
 export interface ReadOptions {
   /** Terms as journalctl takes them (`_PID=1`, `+`), or a query put together by `term`, `and` and `or`. */
   matches?: readonly string[] | Match | undefined
@@ -37,13 +37,16 @@ export interface ReadOptions {
 
 /** Settings of a journal. */
 export interface JournalOptions extends Places {
-  /** Told of files, entries and fields that cannot be read. They are passed over. */
+  /** Called for files, entries and fields that cannot be read. They are skipped. */
   onProblem?: OnProblem | undefined
 }
 
 /** The most entries that `{ last }` goes back. */
 const LAST_MAX = 1_000_000
-/** At the first time it may have been copied since; at the second the copies are found; at the third they were read. */
+/**
+ * A removed file stays open for three scans. It may have been copied just after the first; the second finds the copies;
+ * by the third they have been read.
+ */
 const GONE_TIMES = 3
 
 /**
@@ -64,7 +67,7 @@ export class Journal {
   /**
    * Reads entries in order.
    *
-   * @throws RangeError for a query, cursor or option that is none; never for what is in the files
+   * @throws RangeError for an invalid query, cursor or option; never for the contents of the files
    */
   async *entries(options: ReadOptions = {}): AsyncGenerator<JournalEntry, void, undefined> {
     const plan = planOf(options)
@@ -72,7 +75,7 @@ export class Journal {
     const files = new OpenFiles(this.#places, this.#onProblem, signal)
     const changes = plan.follow ? new Changes() : undefined
     try {
-      // Watched before the first look, so that nothing falls between.
+      // Start watching before the first scan, so that no change is missed.
       changes?.watch(await this.#watched())
       await files.scan()
       const { merge, first } = await begin(files, plan, signal)
@@ -90,7 +93,7 @@ export class Journal {
         if (changes === undefined) return
         merge.beginFollowing()
         await changes.wait(signal)
-        // Before new files are looked for: of one that is gone by then, what was written last is read nevertheless.
+        // Refresh before scanning, so that the last entries of a file that was just removed are still read.
         await merge.grown(await files.refresh())
         if (!changes.takeMoves()) continue
         changes.watch(await this.#watched())
@@ -115,7 +118,7 @@ interface Plan {
   direction: Direction
   start: Start
   last: number | undefined
-  /** The entry here is passed over. */
+  /** The entry at this location is skipped. */
   after: Location | undefined
   follow: boolean
 }
@@ -167,8 +170,8 @@ async function addAll(merge: Merge, files: OpenFiles): Promise<void> {
 }
 
 /**
- * Takes up which files have come or gone. journald copies a file before it removes it: so one that is gone stays open
- * until the copies have been read, which then are known for what they are.
+ * `lookAround` handles added and removed files. journald copies a file before it removes it, so a removed file stays
+ * open until the copies have been read and recognized as duplicates.
  *
  * @param gone how often each file was found to be gone
  */

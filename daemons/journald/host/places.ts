@@ -1,12 +1,12 @@
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 
-/** `ROOTS` is where journald keeps journals: what lasts, and what is gone with the boot. */
+/** `ROOTS` lists journald's directories for persistent and for volatile journals. */
 const ROOTS = ['/var/log/journal', '/run/log/journal']
 /** A folder of a machine, perhaps of a namespace of its own. */
 const MACHINE_FOLDER = /^[0-9a-f]{32}(\.[\w.-]+)?$/
 const JOURNAL = /\.journal~?$/
-/** Journals of one reader. journald keeps 100 of a machine. */
+/** The most files that one reader opens. journald keeps 100 for a machine. */
 const FILES_MAX = 4096
 
 /** `Places` says which journals are read. */
@@ -43,7 +43,7 @@ export async function journalsOf(places: Places): Promise<string[]> {
   return found
 }
 
-/** `identityOf` gives what a file is, however it is named; undefined when it is gone or no file. */
+/** `identityOf` returns a file's device and inode, which survive a rename; undefined if it is gone or not a file. */
 export async function identityOf(path: string): Promise<string | undefined> {
   try {
     const { dev, ino, isFile } = await stat(path).then(found => ({ ...found, isFile: found.isFile() }))
@@ -59,7 +59,7 @@ async function machineId(): Promise<string | undefined> {
   return /^[0-9a-f]{32}$/.test(id) ? id : undefined
 }
 
-/** A folder that is not there, or not for us, is an empty one. */
+/** `namesOf` treats a missing or unreadable folder as empty. */
 async function namesOf(folder: string): Promise<string[]> {
   return await readdir(folder).catch(() => [])
 }

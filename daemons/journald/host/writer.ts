@@ -18,8 +18,8 @@ const CLOSE_MS = 2_000
 
 /**
  * Writes messages to journald over its stream protocol. It never throws and never blocks: while journald is away or
- * slow, messages wait in a bounded queue, and those for which there is no room are counted, which the journal is told
- * of later. It does not keep the process alive.
+ * slow, messages wait in a bounded queue, and those for which there is no room are counted and reported to the journal
+ * later. It does not keep the process alive.
  */
 export class JournalWriter {
   readonly #path: string
@@ -35,7 +35,7 @@ export class JournalWriter {
   #isClosed = false
   #onIdle: (() => void) | undefined
 
-  /** @throws RangeError for an identifier or unit that is no line */
+  /** @throws RangeError for an identifier or unit that is too long or not a single line */
   constructor({ path, ...header }: WriterOptions) {
     this.#path = path ?? SOCKET
     this.#header = encodeStreamHeader(header)
@@ -61,7 +61,7 @@ export class JournalWriter {
     else this.#connect()
   }
 
-  /** Ends it, when what waits has been written or journald has been given up. */
+  /** Closes the writer once the queue is written, or the wait for journald has timed out. */
   async close(): Promise<void> {
     if (this.#isClosed) return
     this.#isClosed = true
@@ -90,7 +90,7 @@ export class JournalWriter {
     const socket = connect(this.#path)
     this.#socket = socket
     socket.unref()
-    socket.on('error', () => {}) // Its end is told next.
+    socket.on('error', () => {}) // 'close' follows.
     socket.on('connect', () => {
       this.#isConnected = true
       this.#retryMs = RETRY_MS_MIN
@@ -99,7 +99,7 @@ export class JournalWriter {
     })
     socket.on('drain', () => this.#flush())
     socket.on('close', () => this.#lost(socket))
-    // journald says nothing; reading is how its end is noticed.
+    // journald sends nothing, but reading is needed to notice that it has closed the socket.
     socket.resume()
   }
 
@@ -119,7 +119,7 @@ export class JournalWriter {
     this.#retryMs = Math.min(this.#retryMs * 2, RETRY_MS_MAX)
   }
 
-  /** Hands on what waits, as long as the socket takes it. */
+  /** Writes queued messages for as long as the socket accepts them. */
   #flush(): void {
     const socket = this.#socket
     if (socket === undefined || !this.#isConnected) return

@@ -1,9 +1,9 @@
-/** `Match` is what entries are asked for: terms, of which all or one must hold. */
+/** `Match` is a query for entries: a term, or a group of which all or one must hold. */
 export type Match = { kind: 'term'; data: Buffer } | { kind: 'and' | 'or'; of: readonly Match[] }
 
 /** Letters that a field's name may have. */
 const FIELD_NAME = /^[A-Z0-9_]{1,64}$/
-/** Terms of one query. */
+/** The most terms in one query. */
 const TERMS_MAX = 1024
 
 /** `isFieldName` tells whether a name can be that of a field: capital letters, digits and underscores, no digit first. */
@@ -23,19 +23,19 @@ export function term(name: string, value: string | Uint8Array): Match {
   return { kind: 'term', data: Buffer.concat([Buffer.from(`${name}=`, 'latin1'), bytes]) }
 }
 
-/** All of them. */
+/** `and` matches if all parts do. */
 export function and(...of: Match[]): Match {
   return { kind: 'and', of }
 }
 
-/** One of them at least. */
+/** `or` matches if at least one part does. */
 export function or(...of: Match[]): Match {
   return { kind: 'or', of }
 }
 
 /**
  * Reads words the way journalctl does: `FIELD=value` of the same field are alternatives, of different fields all must
- * hold, and `+` stands between alternatives of the whole.
+ * hold, and `+` separates alternatives of the whole.
  *
  * @returns undefined for no words: everything
  * @throws RangeError for a word that is neither
@@ -64,7 +64,7 @@ export function parseMatches(words: readonly string[]): Match | undefined {
   return all.length === 0 ? undefined : or(...all)
 }
 
-/** `isMatch` tells whether an entry with these `NAME=value` is asked for. */
+/** `isMatch` tells whether an entry with these `NAME=value` matches the query. */
 export function isMatch(match: Match, data: readonly Buffer[]): boolean {
   switch (match.kind) {
     case 'term':

@@ -4,11 +4,11 @@ import { and, type Match, or, term } from './match.ts'
 const COREDUMP = 'fc2e22bc6ee647b6b90729ab34a250b1'
 
 /**
- * `matchUnit` gives what `journalctl --unit NAME` shows: what the unit's processes say, and what the service manager and other
- * daemons of root say of it.
+ * `matchUnit` builds the query of `journalctl --unit NAME`: the messages of the unit's processes, and those about it
+ * from the service manager and other root daemons.
  *
- * @param coredumpUids users who are believed when they report a crash; everybody without it, which is for journals
- *   of other machines, where users have other numbers
+ * @param coredumpUids the users whose crash reports are trusted. By default all are, which suits the journals of other
+ *   machines, where user IDs differ
  */
 export function matchUnit(name: string, coredumpUids?: readonly number[]): Match {
   const crash = [term('MESSAGE_ID', COREDUMP), term('COREDUMP_UNIT', name)]
@@ -24,7 +24,7 @@ export function matchUnit(name: string, coredumpUids?: readonly number[]): Match
   return or(...parts)
 }
 
-/** `matchUserUnit` gives what `journalctl --user-unit NAME` shows: the same for a unit of a user's own service manager. */
+/** `matchUserUnit` builds the query of `journalctl --user-unit NAME`, for a unit of a user's service manager. */
 export function matchUserUnit(name: string, uid: number): Match {
   const user = term('_UID', String(uid))
   const either = or(user, term('_UID', '0'))

@@ -1,13 +1,13 @@
 /** Bytes of fields that are kept for one file. */
 const BYTES_MAX = 512 * 1024
-/** What is larger hardly comes twice. */
+/** Larger fields rarely repeat, so they are not cached. */
 const ITEM_BYTES_MAX = 16 * 1024
-/** For the entry itself, about. */
+/** The approximate size of a cache entry itself. */
 const ITEM_OVERHEAD_BYTES = 200
 
 /**
- * Fields by their offset, those that were used last. A field never changes once it is written, so it is kept when the
- * file grows.
+ * `DataCache` keeps the most recently used fields by offset. A field never changes once it is written, so it is kept
+ * when the file grows.
  */
 export class DataCache<T> {
   readonly #items = new Map<number, { item: T; bytes: number }>()

@@ -28,7 +28,7 @@ export class EntryChain {
 
   private constructor(file: JournalFile, length: number, inline: number, next: number) {
     this.#file = file
-    // A count that cannot be right would have searches begin far out.
+    // Cap the count, since a corrupt one would start searches far beyond the file.
     this.#length = Math.min(length, Math.ceil(file.size / ENTRY_HEAD_BYTES))
     this.#inline = inline
     this.#next = next

@@ -5,9 +5,9 @@ import { JournalError } from '../codec/errors.ts'
 import { decodeLz4 } from '../codec/lz4.ts'
 import { CompressionFlag } from '../codec/object.ts'
 
-/** A field that is larger is not given: no writer makes one, and memory is bounded. */
+/** Larger fields are refused to bound memory. No writer makes one. */
 export const PAYLOAD_BYTES_MAX = 64 * 1024 * 1024
-/** Up to there, waiting for another thread takes longer than the work. */
+/** Up to this size, waiting for another thread takes longer than the work. */
 const SYNC_BYTES_MAX = 16 * 1024
 
 /**
@@ -54,7 +54,7 @@ function unlz4(payload: Buffer): Buffer {
   return decodeLz4(payload.subarray(8), size)
 }
 
-/** Old journals only: so the decoder is loaded when one is met. */
+/** `unxz` loads its decoder on first use, since only old journals use xz. */
 async function unxz(payload: Buffer): Promise<Buffer> {
   const { default: xz } = await import('xz-decompress')
   const source = new ReadableStream<Uint8Array>({

@@ -4,7 +4,7 @@ import type { Place } from './order.ts'
 
 /** An entry of the journal. */
 export class JournalEntry {
-  /** Number that its writer gave it, and the ID of the writer's numbers. */
+  /** The entry's sequence number, and the ID of its writer's sequence. */
   readonly seqnum: bigint
   readonly seqnumId: string
   /** Time of day when it was received, in microseconds since 1970. */
@@ -28,7 +28,7 @@ export class JournalEntry {
     this.items = items
   }
 
-  /** By this text the entry is found again. */
+  /** The text by which the entry can be found again. */
   get cursor(): string {
     return formatCursor(this)
   }

@@ -22,7 +22,7 @@ import { DataCache } from './cache.ts'
 import { decompress, PAYLOAD_BYTES_MAX } from './decompress.ts'
 import type { ByteSource } from './source.ts'
 
-/** An entry is larger only when it is none: that is some 16 thousand fields. */
+/** The size limit of an entry, about 16,000 fields. A larger object is not a real entry. */
 const ENTRY_BYTES_MAX = 256 * 1024
 /** Objects in one bucket of a hash table. Journals are rotated when it gets to 100. */
 const CHAIN_MAX = 4096
@@ -46,15 +46,15 @@ export interface Field {
 
 /**
  * A journal file, object by object. It shows the file as it was at the last refresh: what a writer has added since is
- * not seen. Every offset is checked before it is followed; what is wrong is a JournalError.
+ * not seen. Every offset is checked before it is followed; a bad one throws a JournalError.
  */
 export class JournalFile {
-  /** For messages. */
+  /** The file's path, for messages. */
   readonly path: string
   readonly #source: ByteSource
   readonly #cache = new DataCache<Field>()
   #header: JournalHeader
-  /** How often it has changed: what was found before holds no more. */
+  /** Counts the file's changes, each of which invalidates earlier search results. */
   #generation = 0
 
   private constructor(path: string, source: ByteSource, header: JournalHeader) {
@@ -64,13 +64,13 @@ export class JournalFile {
   }
 
   /**
-   * Opens a file, whose source is then its own.
+   * Opens a file, and takes ownership of its source.
    *
    * @throws JournalError when it is no journal that is known here
    */
   static async open(path: string, source: ByteSource): Promise<JournalFile> {
     const file = new JournalFile(path, source, parseHeader(await source.readFresh(0, HEADER_BYTES)))
-    // A file grows before its header says so: one that seems too short may have grown since it was looked at.
+    // A file grows before its header says so: one that seems too short may have grown since its size was read.
     if (file.isTruncated) await source.refresh()
     return file
   }
@@ -94,7 +94,7 @@ export class JournalFile {
   }
 
   /**
-   * Looks whether the file has changed.
+   * Checks whether the file has changed.
    *
    * @returns true when it has more entries than before
    */
@@ -105,7 +105,7 @@ export class JournalFile {
     if (header.fileId !== before.fileId || header.entries < before.entries)
       throw new JournalError('corrupt', 'has become another file')
     if (header.entries === before.entries) {
-      // Nothing to see: so what is at hand stays. A file that is archived now was so at its last entry.
+      // There are no new entries, so the cached data stay valid. Only the state may have changed, as to archived.
       this.#header = { ...before, state: header.state }
       return false
     }
@@ -172,7 +172,7 @@ export class JournalFile {
     for (let visited = 0; offset !== 0; visited++) {
       if (visited >= CHAIN_MAX)
         throw new JournalError('corrupt', 'a bucket of the hash table without end', bucket)
-      // A writer has been here since the file was looked at.
+      // This object was added after the last refresh.
       if (offset > tailObjectOffset) return undefined
       const head = await this.dataHead(offset)
       if (head.hash === hash && (head.flags !== 0 || head.payloadBytes === data.length)) {
@@ -218,7 +218,7 @@ export class JournalFile {
     return this.#checkHead(await this.#bytes(offset, OBJECT_HEAD_BYTES), offset, type)
   }
 
-  /** Without a turn of the event loop, when the bytes are at hand. */
+  /** Reads an object's head synchronously if its bytes are cached. */
   #headNow(offset: number, type: number): ObjectHead | undefined {
     this.#checkOffset(offset)
     const bytes = this.#source.peek(offset, OBJECT_HEAD_BYTES)

@@ -9,7 +9,7 @@ import { Finder } from './finder.ts'
 import { Boots, compareEntries, compareWithLocation, type Place, type Tail } from './order.ts'
 import { lastOffset, offsetOf } from './seek.ts'
 
-/** Told of what cannot be read; the rest is. */
+/** `Report` receives each read error. Reading continues with the rest. */
 export type Report = (file: JournalFile, error: JournalError) => void
 
 /** `Start` says where reading begins. */
@@ -37,18 +37,18 @@ export interface MergeOptions {
 const DAMAGED_MAX = 1000
 /** Bytes of all fields of an entry; what does not fit is left out. */
 const FIELDS_BYTES_MAX = 256 * 1024 * 1024
-/** Entries of one boot in one microsecond. */
+/** The most entries of one boot and one microsecond that are searched for a duplicate. */
 const SAME_TIME_MAX = 64
 
 /** A file that is read, and the entry that would be the next one of it. */
 interface Reader {
   file: JournalFile
   finder: Finder
-  /** Of the entry that was looked at last; undefined before the first. */
+  /** The offset of the last entry examined; undefined before the first. */
   offset: number | undefined
   candidate: { place: Place; items: number[] } | undefined
   isAtEnd: boolean
-  /** It was read to its end before: what comes now was written since. */
+  /** Whether the file was read to its end before, so that further entries are newly written. */
   isLive: boolean
   tail: Tail | undefined
 }
@@ -76,7 +76,7 @@ export class Merge {
     this.#last = options.last
   }
 
-  /** Reads a file too, from where reading is now. */
+  /** Adds a file, starting at the current position. */
   async add(file: JournalFile): Promise<void> {
     const reader: Reader = {
       file,
@@ -90,7 +90,7 @@ export class Merge {
     try {
       reader.tail = await tailOf(file)
       if (this.#start === 'tail' && this.#direction === 'forward' && this.#last === undefined) {
-        // Only what comes from now on.
+        // Read only the entries written from now on.
         reader.offset = await lastOffset(file)
         reader.isLive = true
       }
@@ -106,12 +106,12 @@ export class Merge {
     this.#learnBoots()
   }
 
-  /** All that is there has been read or passed over: files that come later are read from their beginning. */
+  /** Marks the existing entries as read or skipped, so that files added later are read from their beginning. */
   passTail(): void {
     if (this.#start === 'tail' && this.#direction === 'forward') this.#start = 'head'
   }
 
-  /** All that there was has been read: what comes now is new, and files that come may hold copies of what was. */
+  /** Starts following after all existing entries were read. Files added later may hold copies of old entries. */
   beginFollowing(): void {
     if (this.#newest !== undefined) return
     this.#newest = this.#last?.place.realtime ?? 0n
@@ -124,7 +124,7 @@ export class Merge {
     return this.#readers.get(file)?.isAtEnd ?? true
   }
 
-  /** Files have grown. */
+  /** Resumes reading the files that have grown. */
   async grown(files: Iterable<JournalFile>): Promise<void> {
     for (const file of files) {
       const reader = this.#readers.get(file)
@@ -151,7 +151,7 @@ export class Merge {
     return new JournalEntry(place, await this.#fields(file, items))
   }
 
-  /** Goes on by one entry without reading what is in it. */
+  /** Advances by one entry without reading its fields. */
   async skip(): Promise<Step | undefined> {
     let best: Reader | undefined
     for (const reader of this.#readers.values()) {
@@ -181,7 +181,7 @@ export class Merge {
       reader.candidate = undefined
       if (offset === 0) {
         reader.isAtEnd = true
-        // What is there was passed over; what comes later has not been.
+        // Skip the existing entries, but not those written later.
         if (this.#direction === 'forward') reader.offset = await lastOffset(reader.file)
         return
       }
@@ -210,12 +210,12 @@ export class Merge {
         : direction === 'forward'
           ? 0
           : Number.POSITIVE_INFINITY
-    // Whoever goes back from the head, or on from the tail, finds nothing.
+    // There is nothing before the head or after the tail.
     if (at === (direction === 'forward' ? 'tail' : 'head')) return 0
     return await reader.finder.next(from, direction)
   }
 
-  /** Whether the candidate of a file comes behind what was given, and is not the same in another file. */
+  /** Whether a file's candidate comes after the last entry returned, and is not a duplicate from another file. */
   async #isNew(reader: Reader): Promise<boolean> {
     const { place } = reader.candidate!
     const order =
@@ -223,12 +223,12 @@ export class Merge {
     if (order === 0) return false
     if (this.#direction === 'backward') return order === undefined || order < 0
     if (this.#newest === undefined) return order === undefined || order > 0
-    // While following, what was written just now is the newest of all, and new.
+    // While following, an entry that is later than all others must be new.
     if (place.realtime > this.#newest) return true
-    // A file that has come: what was there before is a copy, or of no interest.
+    // In a newly added file, older entries are copies or of no interest.
     if (!reader.isLive && (order === undefined || order < 0)) return false
-    // What is written late, by another writer's clock, is not lost; but journald copies entries from one file to
-    // another, under new numbers.
+    // Keep an entry that is late by another writer's clock, unless it is a duplicate: journald copies entries from one
+    // file to another under new sequence numbers.
     return !(await this.#isElsewhere(reader, place))
   }
 

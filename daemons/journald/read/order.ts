@@ -1,9 +1,9 @@
 import type { Location } from '../codec/cursor.ts'
 
-/** An entry, for its place among those of other files. */
+/** `Place` holds the fields that order an entry among those of other files. */
 export type Place = Required<{ [K in keyof Location]: NonNullable<Location[K]> }>
 
-/** The last entry of a file, which tells of its boot. */
+/** `Tail` holds the last entry of a file, which dates its boot. */
 export interface Tail {
   bootId: string
   machineId: string
@@ -11,7 +11,7 @@ export interface Tail {
   realtime: bigint
 }
 
-/** `Boots` is what is known of boots: their last entries, from the ends of the files. */
+/** `Boots` orders boots by their last entries, taken from the ends of the files. */
 export class Boots {
   readonly #newest = new Map<string, Tail>()
 
@@ -26,7 +26,7 @@ export class Boots {
   compare(a: string, b: string): number {
     const x = this.#newest.get(a)
     const y = this.#newest.get(b)
-    // The clocks of two machines tell nothing of one another.
+    // The clocks of two machines cannot be compared.
     if (x === undefined || y === undefined || x.machineId !== y.machineId) return 0
     return compare(x.realtime, y.realtime)
   }

@@ -18,7 +18,7 @@ export async function offsetOf(file: JournalFile, at: Location, direction: Direc
       const chain = EntryChain.ofData(file, boot)
       const offset = await bisect(file, chain, direction, entry => entry.monotonic, monotonic)
       if (Number.isFinite(offset) && offset > 0) return offset
-      // Beyond all of that boot: the time of day tells more, and without it the boots that follow come.
+      // The position lies beyond that boot's entries. Use wall-clock time if known, else continue with the next boots.
       if (realtime === undefined) return await edgeOf(chain, direction)
     }
   }
@@ -31,7 +31,7 @@ export async function lastOffset(file: JournalFile): Promise<number> {
   const all = EntryChain.ofFile(file)
   const last = await all.at(all.length - 1)
   if (last !== 0) return last
-  // The header promises more than there is: what there is ends somewhere before.
+  // The header counts more entries than exist, so search for the real end.
   return await all.at((await all.bisect(async () => false)) - 1)
 }
 

@@ -1,6 +1,6 @@
 /** `ByteSource` says where the bytes of a file come from. */
 export interface ByteSource {
-  /** Bytes that the file had when it was last looked at. */
+  /** The file's size at the last refresh. */
   readonly size: number
   /**
    * Bytes from an offset; they must not be changed or kept.
@@ -8,9 +8,9 @@ export interface ByteSource {
    * @returns fewer when the file ends before
    */
   read(offset: number, length: number): Promise<Buffer>
-  /** As `read`, when all of the bytes are at hand; else undefined. */
+  /** As `read`, when all of the bytes are cached; else undefined. */
   peek(offset: number, length: number): Buffer | undefined
-  /** As `read`, but as the bytes are now, whatever was read before. */
+  /** As `read`, but bypasses the cache. */
   readFresh(offset: number, length: number): Promise<Buffer>
   /** Forgets what was read, and finds the size that the file has now. */
   refresh(): Promise<void>

@@ -4,13 +4,13 @@ export const PRIORITIES = ['emerg', 'alert', 'crit', 'err', 'warning', 'notice',
 /** `Priority` says how urgent a message is. */
 export type Priority = (typeof PRIORITIES)[number]
 
-/** `StreamHeader` is who speaks on a stream to journald, and where else it goes. */
+/** `StreamHeader` identifies the sender of a stream to journald, and says where to forward its messages. */
 export interface StreamHeader {
   /** SYSLOG_IDENTIFIER of the entries. */
   identifier: string
   /** Unit of the entries; journald believes only root, and sets the unit of others itself. */
   unit?: string | undefined
-  /** Of lines that do not say it themselves. */
+  /** The priority of lines without a prefix. */
   priority?: Priority | undefined
   forwardToSyslog?: boolean | undefined
   forwardToKmsg?: boolean | undefined
@@ -27,9 +27,9 @@ export const MESSAGE_BYTES_MAX = 256 * 1024
 const IDENTIFIER_BYTES_MAX = 255
 
 /**
- * `encodeStreamHeader` gives what a stream to journald begins with: seven lines.
+ * `encodeStreamHeader` returns the seven lines that open a stream to journald.
  *
- * @throws RangeError for an identifier or unit that is no line
+ * @throws RangeError for an identifier or unit that is too long or not a single line
  */
 export function encodeStreamHeader(header: StreamHeader): string {
   for (const [name, value] of [

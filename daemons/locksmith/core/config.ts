@@ -3,7 +3,7 @@ import type { Strategy } from './decide.ts'
 import type { Environment } from './locksmith-flags.ts'
 import { parseWindow, type RebootWindow } from './window.ts'
 
-/** `Config` is what the environment tells the daemon, beside how the lock is reached. */
+/** `Config` holds the daemon's settings from the environment, except for how to reach the lock. */
 export interface Config {
   /** `best-effort` is `etcd-lock` where there is an etcd, else `reboot`. */
   strategy: Strategy | 'best-effort'

@@ -17,7 +17,7 @@ import { isHolder, LockError } from './semaphore.ts'
 import { lookAtWindow, type RebootWindow } from './window.ts'
 import type { CoordinatorState, World } from './world.ts'
 
-/** `DaemonSettings` is what the daemon was told. */
+/** `DaemonSettings` holds the daemon's configuration. */
 export interface DaemonSettings {
   strategy: Strategy
   store: StoreSettings
@@ -25,28 +25,28 @@ export interface DaemonSettings {
   window: RebootWindow | undefined
 }
 
-/** For systemd to stop everything; a machine that is still there then has not restarted. */
+/** The time that systemd gets to stop everything. If the machine still runs then, the restart has failed. */
 const REBOOT_MS_MAX = 10 * 60_000
 
-/** Does what `decide` says, step after step. */
+/** `Daemon` carries out the steps that `decide` returns, one at a time. */
 export class Daemon {
   readonly #world: World
   readonly #settings: DaemonSettings
   readonly #decide: typeof decide
   #lock: LockLook | undefined
-  /** The note as it was looked at last. */
+  /** The `Holding` record as last read. */
   #seen: Holding | undefined
   #warnedAtMs: number | undefined
   #refusedUntilMs: number | undefined
   #refusals = 0
   #isNoted = false
-  /** What it said last, and what it waited for last, how often. */
+  /** The last line logged, the subject of the last wait, and how often that wait was repeated. */
   #said = ''
   #subject = ''
   #tries = 0
-  /** What coordinator.conf says. */
+  /** The state written to coordinator.conf. */
   #state: CoordinatorState = 'starting'
-  /** It has asked for a restart. */
+  /** Whether the daemon has requested a restart. */
   #isRestarting = false
   readonly #stopping = new AbortController()
 
@@ -69,19 +69,19 @@ export class Daemon {
       } catch (error) {
         const line = storeSentence(error) ?? describeFailure(error)
         if (line === undefined) throw error
-        // What follows the colon may be another member each time; the trouble is the same.
+        // Compare only the text before the colon: the rest may name a different member for the same problem.
         await this.#wait({ do: 'wait', ms: RETRY_MS_MAX, isTrying: true, why: line }, line.split(':')[0])
       }
     }
     await this.#letGo()
   }
 
-  /** Has `run` end soon. */
+  /** Makes `run` return soon. */
   stop(): void {
     this.#stopping.abort()
   }
 
-  /** Who is stopped waits no more, and so holds nothing: unless the whole machine goes down. */
+  /** Releases the lock when the daemon is stopped and so no longer waits, unless the whole machine is going down. */
   async #letGo(): Promise<void> {
     const { machine } = this.#world
     const holding = await machine.holding()
@@ -161,7 +161,7 @@ export class Daemon {
     }
   }
 
-  /** Says why once, however often it waits for the same thing. */
+  /** Waits, and logs the reason only once for repeated waits on the same subject. */
   async #wait({ ms, isTrying, why }: Wait, subject = why): Promise<void> {
     this.#tries = this.#subject === subject ? this.#tries + 1 : 0
     if (this.#subject !== subject) this.#say(why)
@@ -185,7 +185,7 @@ export class Daemon {
     }
   }
 
-  /** Does it, unless `locksmithctl` has changed the note since it was looked at: then that is looked at first. */
+  /** Runs `work`, unless `locksmithctl` has changed the `Holding` record. Then the daemon must decide again. */
   async #alone(work: () => Promise<void>): Promise<void> {
     const { machine } = this.#world
     await machine.alone(async () => {
@@ -206,7 +206,7 @@ export class Daemon {
       await lock.lock(id, at)
     } catch (error) {
       if (!(error instanceof LockError)) throw error
-      // Somebody else was faster; or it is ours from before, which is said first only when places are left.
+      // Another machine was faster, or we already hold the lock. The error says that only if places are left.
       if (!isHolder(await lock.read(), id)) await machine.setHolding(undefined)
     }
   }
@@ -237,7 +237,7 @@ export class Daemon {
     } catch (error) {
       const line = describeFailure(error)
       if (line === undefined) throw error
-      // Refused may also be what is under way already, since somebody else or an earlier life of the daemon asked.
+      // logind may also refuse because a restart is under way, requested by someone else or an earlier daemon.
       if (!(await this.#world.isGoingDown())) return this.#refused(line)
     }
     this.#isRestarting = true
@@ -249,7 +249,7 @@ export class Daemon {
     this.#refused('the machine was to restart and has not')
   }
 
-  /** The machine stays for now: others go first. */
+  /** Backs off after a refused restart, so that other machines go first. */
   #refused(why: string): void {
     this.#say(why)
     this.#isRestarting = false

@@ -28,7 +28,7 @@ const MINE = { available: 0, isHolder: true, failure: undefined }
 const OPEN = { leftMs: HOUR, opensInMs: 23 * HOUR, lengthMs: HOUR }
 const CLOSED = { leftMs: undefined, opensInMs: HOUR, lengthMs: HOUR }
 
-/** The step of a machine with an update and the strategy etcd-lock, but for what is given. */
+/** Returns the next step. By default the machine has an update and the strategy etcd-lock. */
 function next(facts) {
   return decide({
     nowMs: 1_000_000,

@@ -4,48 +4,48 @@ import { isSameStore, type StoreSettings } from './locksmith-flags.ts'
 import type { WindowLook } from './window.ts'
 
 /*
- * What locksmithd does next, from what it knows. The rules:
+ * `decide` chooses locksmithd's next step from the known facts. The rules:
  *
- * 1. What is held from before a restart is given back when the machine is good again, and not before; if it fell back,
- *    the version is noted first. Neither window nor updates have a say in that.
- * 2. Who must wait, for his window or for anything else, holds nothing.
- * 3. A look at the lock is good for one decision. After the lock was got all is looked at again: the window may have
- *    closed meanwhile, and whoever had the lock before may have noted that the version is bad.
+ * 1. A lock held from before a restart is released when the machine is healthy again, and not before. If the machine
+ *    fell back, the version is recorded first. Neither the window nor pending updates affect this.
+ * 2. A machine that must wait, for its window or for anything else, holds no lock.
+ * 3. A snapshot of the lock is valid for one decision. After taking the lock, the daemon reads everything again: the
+ *    window may have closed, and the previous holder may have recorded that the version is bad.
  *
- * What the host owes: it does one step, forgets the look at the lock if that step took time or changed it, and asks again.
+ * The caller must run one step, discard the snapshot if that step took time or changed the lock, and call again.
  */
 
 /** When machines restart. */
 export type Strategy = 'reboot' | 'etcd-lock' | 'off'
 
-/** `LockLook` is what a look at the reboot lock gave. */
+/** `LockLook` is a snapshot of the reboot lock. */
 export interface LockLook {
   /** Places that are left. */
   available: number
   isHolder: boolean
-  /** What is noted of the version that waits. */
+  /** The recorded failure of the pending version, if any. */
   failure: Failure | undefined
 }
 
-/** `Health` says how the machine is after a restart. */
+/** `Health` describes the machine's condition after a restart. */
 export interface Health {
   /** Why it is not good yet; undefined when it is. */
   trouble: string | undefined
   /** System slot that runs: `a` or `b`. */
   slot: string
-  /** Since the machine started. */
+  /** The time since boot. */
   uptimeMs: number
   outcome: Outcome | undefined
 }
 
-/** Everything that counts. */
+/** `Facts` holds all inputs of `decide`. */
 export interface Facts {
-  /** Goes on evenly. */
+  /** Monotonic time. */
   nowMs: number
-  /** On the wall. */
+  /** Wall-clock time. */
   wallMs: number
   strategy: Strategy
-  /** Where the lock is that is to be taken. */
+  /** The location of the lock to take. */
   store: StoreSettings
   /** ID of this boot. */
   boot: string
@@ -53,30 +53,30 @@ export interface Facts {
   holding: Holding | undefined
   /** Undefined when the machine may restart at any time. */
   window: WindowLook | undefined
-  /** Terminals of people. */
+  /** The number of terminals with a logged-in user. */
   logins: number
-  /** When they were told; undefined when they were not. */
+  /** When the users were warned; undefined if they were not. */
   warnedAtMs: number | undefined
-  /** A restart was refused, and is not asked for before. */
+  /** After a refused restart, the earliest time for the next request. */
   refusedUntilMs: number | undefined
-  /** Undefined when it is to be looked at. */
+  /** Undefined if the lock has yet to be read. */
   lock: LockLook | undefined
-  /** Known when something is held from before a restart. */
+  /** Set if `holding` dates from an earlier boot. */
   health: Health | undefined
-  /** That the version fell back has been noted. */
+  /** Whether the version's fallback has been recorded. */
   isNoted: boolean
 }
 
-/** Time has to pass, or what waits for a restart to change. */
+/** `Wait` pauses until the time has passed or the pending update changes. */
 export interface Wait {
   do: 'wait'
   ms: number
-  /** It is looked often at first, and then ever less: `ms` is the longest time in between. */
+  /** Whether to retry with backoff. `ms` is then the longest pause. */
   isTrying: boolean
   why: string
 }
 
-/** `Step` is what is done next. */
+/** `Step` names the daemon's next action. */
 export type Step =
   | { do: 'end'; why: string }
   | Wait
@@ -87,16 +87,16 @@ export type Step =
   | { do: 'warn' }
   | { do: 'reboot'; need: Need }
 
-/** Between being told and the restart. */
+/** The time between the warning to users and the restart. */
 export const GRACE_MS = 5 * 60_000
 const RETRY_MS = 5_000
-/** Between two looks at the same thing. */
+/** The longest pause between two checks of the same thing. */
 export const RETRY_MS_MAX = 5 * 60_000
-/** Others wait for a machine that is on its way up. */
+/** The longest pause between health checks. It is short, because other machines wait for this one. */
 const HEALTH_MS_MAX = 30_000
-/** The update agent may take so long to say that a version fell back; when it says nothing, none did. */
+/** The time that the update agent gets to report a fallback. No report by then means that there was none. */
 const OUTCOME_MS_MAX = 10 * 60_000
-/** `locksmithctl reboot` is through by then, or was killed. */
+/** After this time, `locksmithctl reboot` has finished or was killed. */
 const BY_HAND_MS_MAX = 10 * 60_000
 
 /** The time before another try: 5 s, doubled each time. */
@@ -138,7 +138,7 @@ export function decide(facts: Facts): Step {
 }
 
 function wait(ms: number, why: string): Wait {
-  // The clock on the wall may be set meanwhile.
+  // Cap the pause, because the wall clock may be set meanwhile.
   return { do: 'wait', ms: Math.min(ms, RETRY_MS_MAX), isTrying: false, why }
 }
 
@@ -146,7 +146,7 @@ function tryAgain(why: string, ms = RETRY_MS_MAX): Wait {
   return { do: 'wait', ms, isTrying: true, why }
 }
 
-/** Something is held from before a restart. */
+/** `afterRestart` decides the next step when `holding` dates from an earlier boot. */
 function afterRestart({ health, isNoted }: Facts, holding: Holding): Step {
   if (health === undefined) throw new Error('how the machine is has to be known')
   const keep = (why: string): Step => tryAgain(`the reboot lock is kept: ${why}`, HEALTH_MS_MAX)
@@ -158,8 +158,9 @@ function afterRestart({ health, isNoted }: Facts, holding: Holding): Step {
 }
 
 /**
- * `judge` says how the restart went, as the update agent says. A machine that runs what it was to run needs no word of it. One
- * that does not may have fallen back; or somebody chose the other slot, or the update was taken back when the power went.
+ * `judge` returns how the restart went, by the update agent's report. A machine that runs the intended slot needs no
+ * report. On another slot it may have fallen back, or somebody chose that slot, or the update was being withdrawn when
+ * the power failed.
  */
 function judge(
   { outcome, slot, uptimeMs }: Health,
@@ -174,8 +175,9 @@ function judge(
 }
 
 /**
- * `restOfWindow` says how long the machine has to wait for its window; undefined when it may restart. People who are logged in
- * need their time within the window, or all of it when the window is shorter than that; who was told is not told twice.
+ * `restOfWindow` returns how long the machine must wait for its window, or undefined if it may restart. The grace
+ * period of logged-in users must fit into the rest of the window; if the whole window is too short, they get the full
+ * period anyway. Users are not warned twice.
  */
 function restOfWindow({ window, logins, warnedAtMs }: Facts): number | undefined {
   if (window === undefined || warnedAtMs !== undefined) return undefined

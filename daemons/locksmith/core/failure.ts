@@ -8,7 +8,7 @@ export interface Failure {
   reason: string
 }
 
-/** Reads the note of a version. What somebody else wrote there counts all the same: its text is the reason. */
+/** `parseFailure` reads a version's failure record. A value in another format counts too: its text is the reason. */
 export function parseFailure(version: string, text: string): Failure {
   const { machine, at, reason } = fieldsOf(text)
   return { version, machine: textOf(machine), at: textOf(at), reason: textOf(reason) || text }

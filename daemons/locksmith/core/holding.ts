@@ -1,14 +1,17 @@
 import { fieldsOf, textOf } from './failure.ts'
 import type { StoreSettings } from './locksmith-flags.ts'
 
-/** An installed update that waits for the restart: what the update agent says in /run/update_engine/need-reboot. */
+/** `Need` describes an update that waits for a restart. The update agent writes /run/update_engine/need-reboot. */
 export interface Need {
   version: string
   /** System slot that it was put into: `a` or `b`; `''` when that is not said. */
   slot: string
 }
 
-/** `Outcome` says how a restart into a new version went: what the update agent says in /var/lib/update_engine/outcome.json. */
+/**
+ * `Outcome` says how a restart into a new version went. The update agent writes it to
+ * /var/lib/update_engine/outcome.json.
+ */
 export interface Outcome {
   isGood: boolean
   /** The version that was installed. */
@@ -19,8 +22,8 @@ export interface Outcome {
 }
 
 /**
- * That this machine may hold the reboot lock. It is on the disk before the lock is taken and until it was given back, so
- * that nothing that can happen in between, a power cut among it, leaves a lock that nobody frees.
+ * `Holding` records that this machine may hold the reboot lock. It is on disk from before the lock is taken until after
+ * the release, so that no failure in between, not even a power cut, leaves a lock that nobody frees.
  */
 export interface Holding {
   /** ID of the boot in which it was written. */
@@ -29,33 +32,33 @@ export interface Holding {
   at: string
   /** Somebody called `locksmithctl reboot`, and that program restarts the machine. */
   isByHand: boolean
-  /** What the machine restarts into; undefined when no update waited. */
+  /** The update that the machine restarts into; undefined if none was pending. */
   need: Need | undefined
-  /** `at` of the outcome that was there before, to know the one of this restart by; `''` for none. */
+  /** The `at` of the previous outcome, to recognize the outcome of this restart; `''` for none. */
   outcomeBefore: string
-  /** Where the lock is; undefined when that cannot be read, and is as the settings say. */
+  /** The location of the lock. Undefined if unreadable; the current settings then apply. */
   store: StoreSettings | undefined
 }
 
-/** Reads what waits for a restart. What is there without saying what it is waits all the same. */
+/** `parseNeed` reads the pending update. A file without valid contents still requests a restart. */
 export function parseNeed(text: string): Need {
   const { version, slot } = fieldsOf(text)
   return { version: textOf(version), slot: textOf(slot) }
 }
 
-/** Reads an outcome; undefined for what is none. */
+/** `parseOutcome` returns undefined if the text is not a valid outcome. */
 export function parseOutcome(text: string): Outcome | undefined {
   const { outcome, version, reason, at } = fieldsOf(text)
   if (outcome !== 'good' && outcome !== 'fell-back') return undefined
   return { isGood: outcome === 'good', version: textOf(version), reason: textOf(reason), at: textOf(at) }
 }
 
-/** The note as it is written. */
+/** `encodeHolding` serializes the record for its file. */
 export function encodeHolding(holding: Holding): string {
   return `${JSON.stringify(holding)}\n`
 }
 
-/** Reads the note. One that is damaged still says that there may be a lock to give back. */
+/** `parseHolding` reads the record. A damaged one still means that there may be a lock to release. */
 export function parseHolding(text: string): Holding {
   const { boot, at, isByHand, need, outcomeBefore, store } = fieldsOf(text)
   return {

@@ -12,7 +12,7 @@ import {
   unlock,
 } from './semaphore.ts'
 
-/** The part of etcd's v2 API that the lock stands on. `EtcdClient.keys` is one. */
+/** `LockStore` is the part of etcd's v2 API that the lock uses. `EtcdClient.keys` implements it. */
 export interface LockStore {
   get(key: string, options?: ReadOptions, signal?: AbortSignal): Promise<KeysResponse>
   set(key: string, value: string, options?: WriteOptions, signal?: AbortSignal): Promise<KeysResponse>
@@ -20,7 +20,7 @@ export interface LockStore {
   delete(key: string, options?: RemoveOptions, signal?: AbortSignal): Promise<KeysResponse>
 }
 
-/** `Since` is what is noted of a holder. */
+/** `Since` records when a holder took the lock. */
 export interface Since {
   machine: string
   /** ISO time. */
@@ -28,11 +28,11 @@ export interface Since {
 }
 
 /**
- * The reboot lock in etcd. Each call may throw what a client of etcd throws; a change that another machine came before is
- * code 101, and is the caller's to try again, as with the original.
+ * `RebootLock` manages the reboot lock in etcd. Each call may throw the etcd client's errors. A change that loses a
+ * race with another machine fails with code 101, and the caller retries it, as with the original.
  *
- * All is read through the log of the cluster: a member that is behind would show a lock that was given away, or not show
- * the note of a version that has just failed.
+ * All reads are quorum reads: a lagging member would show a lock as free after it was taken, or miss the record of a
+ * version that has just failed.
  */
 export class RebootLock {
   readonly #store: LockStore
@@ -59,18 +59,18 @@ export class RebootLock {
 
   /** Gives the lock of a machine back. @throws LockError when it does not have it */
   async unlock(machine: string): Promise<void> {
-    // First the time: one that was left over would be taken for that of the next lock.
+    // Remove the timestamp first: a leftover one would be mistaken for that of the next lock.
     await allowed(this.#remove(this.#places.since(machine)))
     await this.#change(state => unlock(state, machine))
   }
 
-  /** Sets how many may have it, and gives how many could before. */
+  /** Sets the maximum number of holders, and returns the previous maximum. */
   async setMax(max: number): Promise<number> {
     const before = await this.#change(state => setMax(state, max))
     return before.max
   }
 
-  /** Since when machines have it, as far as that was noted. */
+  /** Returns when each holder took the lock, where that was recorded. */
   async since(): Promise<Since[]> {
     const nodes = await this.#list(this.#places.holders)
     return nodes.map(({ key, value }) => ({ machine: nameOf(key), at: value }))
@@ -86,7 +86,7 @@ export class RebootLock {
     }
   }
 
-  /** What is noted of a version; undefined when it fell back nowhere. */
+  /** Returns the failure record of a version, or undefined if it fell back nowhere. */
   async failure(version: string): Promise<Failure | undefined> {
     if (version === '') return undefined
     const node = await this.#find(this.#places.failure(version))
@@ -104,14 +104,14 @@ export class RebootLock {
     return await this.#remove(this.#places.failure(version))
   }
 
-  /** Changes the lock, and gives what it was. */
+  /** Changes the lock, and returns its previous value. */
   async #change(change: (state: Semaphore) => Semaphore): Promise<Semaphore> {
     const { state, index } = await this.#read()
     const wanted = encodeSemaphore(change(state))
     try {
       await this.#store.set(this.#places.semaphore, wanted, { prevIndex: index }, this.#deadline())
     } catch (error) {
-      // A member that did not answer may have done it; the next one is then told that somebody else was first.
+      // A member that did not answer may have applied the write. The retry on the next member then sees a conflict.
       if (!hasCode(error, ErrorCode.compareFailed)) throw error
       if (encodeSemaphore(await this.read()) !== wanted) throw error
     }
@@ -156,7 +156,7 @@ export class RebootLock {
   }
 }
 
-/** Users of etcd who may touch the original's key only have the lock all the same, and nobody sees since when. */
+/** `allowed` ignores a denied request: an etcd user limited to the original's key can lock, without a timestamp. */
 async function allowed(work: Promise<unknown>): Promise<void> {
   try {
     await work

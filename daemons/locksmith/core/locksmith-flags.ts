@@ -27,7 +27,7 @@ const text = (name: string, usage: string, more: Partial<FlagSpec> = {}): FlagSp
   ...more,
 })
 
-/** Flags that stand before the command. Each can be set by a variable, -etcd-cafile by LOCKSMITHCTL_ETCD_CAFILE. */
+/** Flags that come before the command. Each can be set by a variable, -etcd-cafile by LOCKSMITHCTL_ETCD_CAFILE. */
 export const FLAGS: readonly FlagSpec[] = [
   { names: ['debug'], type: 'bool', usage: 'show each request to etcd' },
   text('endpoint', 'client URL of a member of etcd; may be given several times', {
@@ -44,9 +44,9 @@ export const FLAGS: readonly FlagSpec[] = [
 ]
 
 /**
- * Reads how the lock is reached; a flag goes before its variable.
+ * Reads how the lock is reached; a flag overrides its variable.
  *
- * @param words the flags as they stood on the command line
+ * @param words the flags as they appeared on the command line
  * @param prefix of the variables: `LOCKSMITHCTL` or `LOCKSMITHD`
  * @throws UserError for an endpoint that is no URL, or a certificate without its key
  */
@@ -76,7 +76,7 @@ export function readStore(
   }
 }
 
-/** `isSameStore` tells whether two ways lead to the same lock. */
+/** `isSameStore` tells whether two settings lead to the same lock. */
 export function isSameStore(a: StoreSettings, b: StoreSettings): boolean {
   return a.group === b.group && a.endpoints.toSorted().join() === b.endpoints.toSorted().join()
 }

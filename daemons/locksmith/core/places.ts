@@ -16,7 +16,7 @@ export class Places {
     return `${this.#folder}/semaphore`
   }
 
-  /** Ours: since when each holder has had the lock. */
+  /** Our addition: the time at which each holder took the lock. */
   get holders(): string {
     return `${this.#folder}/since`
   }
@@ -25,7 +25,7 @@ export class Places {
     return `${this.holders}/${queryEscape(machine)}`
   }
 
-  /** Ours: versions that fell back somewhere. One list for all groups: a bad version is bad for them all. */
+  /** Our addition: versions that fell back somewhere. All groups share the list, since a bad version is bad for all. */
   get failures(): string {
     return `${FOLDER}/failed`
   }
@@ -35,7 +35,7 @@ export class Places {
   }
 }
 
-/** A word as the original writes it into the name of a key: a space is `+`. */
+/** `queryEscape` escapes part of a key as the original does: a space becomes `+`. */
 export function queryEscape(text: string): string {
   return encodeURIComponent(text.toWellFormed())
     .replaceAll('%20', '+')

@@ -2,8 +2,8 @@ import { goJson } from '#lib/cli/quote.ts'
 import { UserError } from '#lib/errors.ts'
 
 /**
- * The reboot lock of a cluster as it stands in etcd: so many machines may be away at once. Every locksmith that there is
- * reads and writes this value, so it is kept byte for byte.
+ * `Semaphore` is the value of the reboot lock in etcd. It limits how many machines may be down at once. Every locksmith
+ * implementation reads and writes it, so its format is kept byte for byte.
  */
 export interface Semaphore {
   /** Places that are left: `max` less the holders; below 0 after `max` was lowered under them. */
@@ -24,7 +24,7 @@ export class LockError extends UserError {
   }
 }
 
-/** The lock of a cluster that has had none. */
+/** The initial value of the lock. */
 export const NEW_SEMAPHORE: Semaphore = { semaphore: 1, max: 1, holders: null }
 
 /** The value as it is written. */
@@ -33,10 +33,10 @@ export function encodeSemaphore({ semaphore, max, holders }: Semaphore): string 
 }
 
 /**
- * Reads the value; what is absent counts as 0 and nobody.
+ * `decodeSemaphore` parses the value. Missing fields count as 0 and no holders.
  *
- * @param key where it stands, for the message
- * @throws UserError when it is none
+ * @param key the value's key, for the error message
+ * @throws UserError if the value is not a semaphore
  */
 export function decodeSemaphore(text: string, key: string): Semaphore {
   const wrong = (): UserError =>
@@ -62,7 +62,7 @@ export function isHolder({ holders }: Semaphore, id: string): boolean {
   return holders?.includes(id) ?? false
 }
 
-/** Gives a machine the lock. @throws LockError when no place is left, which is looked at first, or it has it already */
+/** Gives a machine the lock. @throws LockError if no place is left (checked first), or it already holds the lock */
 export function lock(state: Semaphore, id: string): Semaphore {
   const { semaphore, max, holders } = state
   if (semaphore <= 0) throw new LockError('none left', `semaphore is at ${semaphore}`)
@@ -86,7 +86,7 @@ function isTexts(value: unknown): value is string[] {
   return Array.isArray(value) && value.every(item => typeof item === 'string')
 }
 
-/** The original looks for holders by halves, in the order of bytes. */
+/** `byBytes` sorts in byte order, because the original finds holders by binary search in that order. */
 function byBytes(a: string, b: string): number {
   return Buffer.compare(Buffer.from(a), Buffer.from(b))
 }

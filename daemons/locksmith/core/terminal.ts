@@ -1,9 +1,9 @@
-/** Of character devices (Documentation/admin-guide/devices.txt of Linux). */
+/** Numbers of character devices (Documentation/admin-guide/devices.txt of Linux). */
 const CONSOLES = 4
 const SERIAL_FIRST = 64
 const PTY_FIRST = 136
 const PTY_LAST = 143
-/** Of the fields after the name of the process, which may hold anything. */
+/** The index of the terminal among the fields after the process name, which may contain any character. */
 const TTY_FIELD = 4
 
 /**

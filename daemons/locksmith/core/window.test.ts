@@ -5,7 +5,7 @@ const SECOND = 1000
 const MINUTE = 60 * SECOND
 const HOUR = 60 * MINUTE
 
-/** Until the machine may restart: 0 within the window. */
+/** Returns the time until the machine may restart: 0 within the window. */
 function waitOf(start, length, now) {
   const { leftMs, opensInMs } = lookAtWindow(parseWindow(start, length), new Date(now))
   return leftMs === undefined ? opensInMs : 0

@@ -1,7 +1,7 @@
 import { parseDuration } from '#lib/cli/duration.ts'
 import { UserError } from '#lib/errors.ts'
 
-/** When machines may restart: each day, or each week, from a time of day on, by the clock on the wall. */
+/** `RebootWindow` says when machines may restart: daily or weekly, starting at a wall-clock time. */
 export interface RebootWindow {
   /** From 0, Sunday; undefined for each day. */
   day: number | undefined
@@ -10,11 +10,11 @@ export interface RebootWindow {
   lengthMs: number
 }
 
-/** `WindowLook` says how a window is at a moment. */
+/** `WindowLook` holds the state of a window at one moment. */
 export interface WindowLook {
-  /** What is left of it, the last moment included; undefined when it is closed. */
+  /** The time left in the window, whose end is inclusive; undefined while it is closed. */
   leftMs: number | undefined
-  /** Until it opens next. */
+  /** The time until the window next opens. */
   opensInMs: number
   lengthMs: number
 }
@@ -48,8 +48,8 @@ export function parseWindow(start: string, length: string): RebootWindow {
 }
 
 /**
- * `lookAtWindow` says how a window is at a moment, in the time zone of this process. Days are those of the calendar, whatever
- * hours they have.
+ * `lookAtWindow` returns the state of a window at one moment, in this process's time zone. It counts calendar days,
+ * however many hours they have.
  */
 export function lookAtWindow(window: RebootWindow, now: Date): WindowLook {
   const { day, lengthMs } = window

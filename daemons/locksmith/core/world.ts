@@ -2,19 +2,19 @@ import type { Holding, Need, Outcome } from './holding.ts'
 import type { RebootLock } from './lock.ts'
 import type { StoreSettings } from './locksmith-flags.ts'
 
-/** `World` is what the daemon touches of the world: a machine, or a simulated one. */
+/** `World` provides the daemon's access to a real or simulated machine. */
 export interface World {
   machine: RestartingMachine
-  /** Milliseconds that go on evenly. */
+  /** Milliseconds of a monotonic clock. */
   now(): number
-  /** The clock on the wall. */
+  /** The wall-clock time. */
   date(): Date
-  /** Resolves after the time, when the signal is aborted, or as soon as it changes what waits for a restart. */
+  /** Resolves after the time, when the signal is aborted, or as soon as the pending update changes. */
   pause(ms: number, signal: AbortSignal): Promise<void>
   /** Whether the machine is being restarted or switched off. */
   isGoingDown(): Promise<boolean>
   /**
-   * Whether what belongs to this machine is back after a restart.
+   * Checks whether this machine's services are back after a restart.
    *
    * @param store of the cluster that the machine is a part of
    */
@@ -23,17 +23,17 @@ export interface World {
   logins(): Promise<number>
   /** Writes a line to their terminals. */
   warn(line: string): Promise<void>
-  /** The way to a lock, kept for the next time. */
+  /** Returns a client for the lock, cached for later calls. */
   lock(settings: StoreSettings): Promise<RebootLock>
-  /** Says in /run/update-engine/coordinator.conf what the daemon is about. */
+  /** Writes the daemon's state to /run/update-engine/coordinator.conf. */
   tell(state: CoordinatorState): Promise<void>
   log(line: string): void
 }
 
-/** Words of coordinator.conf, which other programs read. */
+/** The states in coordinator.conf, which other programs read. */
 export type CoordinatorState = 'starting' | 'running' | 'disabled' | 'reboot-planned' | 'rebooting'
 
-/** `RestartingMachine` is what is to be known and done of a machine that restarts. */
+/** `RestartingMachine` provides the state and the actions needed to restart a machine. */
 export interface RestartingMachine {
   /** ID of the machine. @throws UserError without one */
   id(): Promise<string>
@@ -42,12 +42,12 @@ export interface RestartingMachine {
   need(): Promise<Need | undefined>
   outcome(): Promise<Outcome | undefined>
   holding(): Promise<Holding | undefined>
-  /** Writes the note durably; undefined takes it away. */
+  /** Writes the record durably; undefined deletes it. */
   setHolding(holding: Holding | undefined): Promise<void>
   /**
-   * Does what changes the lock of this machine together with the note, while no other program does so.
+   * Runs `work`, which changes this machine's lock and its `Holding` record, while no other program does so.
    *
-   * @throws UserError when another one is at it for too long
+   * @throws UserError if another program blocks it for too long
    */
   alone<T>(work: () => Promise<T>): Promise<T>
   /** Asks logind for a restart. @throws Error when it refuses */

@@ -20,7 +20,7 @@ export interface Command {
   name: string
   /** One line for the help. */
   summary: string
-  /** What stands after its name. */
+  /** The operands that follow the command's name. */
   operands: string
   description: readonly string[]
   /** @returns the status of the program @throws UserError */
@@ -83,7 +83,7 @@ export const COMMANDS: readonly Command[] = [
   },
 ]
 
-/** Does something with the lock; what goes wrong is told after the words for what was being done. */
+/** `using` runs `work` on the lock, and prefixes any error message with the action named in `doing`. */
 async function using(
   { connect }: Pick<Call, 'connect'>,
   doing: string,
@@ -102,7 +102,7 @@ async function using(
   }
 }
 
-/** `explain` gives what went wrong in one line; undefined for a bug. */
+/** `explain` describes an error in one line. It returns undefined for a bug. */
 function explain(error: unknown): string | undefined {
   return storeSentence(error) ?? describeFailure(error)
 }
@@ -166,7 +166,7 @@ async function lockAndReboot(
   const [before, boot, at] = [await machine.holding(), await machine.boot(), io.now()]
   if (before?.store !== undefined && !isSameStore(before.store, settings))
     throw new UserError('this machine still has another reboot lock', 'locksmithd is about to free it')
-  // A restart of which it is not known yet how it went has to be judged after this one.
+  // An earlier restart whose outcome is still unknown must be judged after this one.
   const isOpen = before !== undefined && before.boot !== boot && need === undefined
   const judged = isOpen ? before : { need, outcomeBefore: (await machine.outcome())?.at ?? '' }
   const { outcomeBefore } = judged
@@ -174,7 +174,7 @@ async function lockAndReboot(
   try {
     if (!isHolder(await lock.read(), id)) await lock.lock(id, at)
   } catch (error) {
-    // Any other failure may have been a success of which nobody heard: then the note has to stay.
+    // After any other error the write may have succeeded unconfirmed, so the record must stay.
     if (error instanceof LockError) await machine.setHolding(before)
     throw error
   }

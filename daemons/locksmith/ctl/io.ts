@@ -2,13 +2,13 @@ import type { RebootLock } from '../core/lock.ts'
 import type { StoreSettings } from '../core/locksmith-flags.ts'
 import type { RestartingMachine } from '../core/world.ts'
 
-/** A way to the reboot lock. */
+/** A connection to the reboot lock. */
 export interface Connection {
   lock: RebootLock
   close(): void
 }
 
-/** `Io` is what `locksmithctl` touches of the world, so that it runs in a process of its own or in a test alike. */
+/** `Io` provides `locksmithctl`'s access to the outside, so that it runs the same as a process and in a test. */
 export interface Io {
   env: Readonly<Record<string, string | undefined>>
   /** Writes to standard output. */
@@ -18,9 +18,9 @@ export interface Io {
   /** ISO time. */
   now(): string
   isRoot(): boolean
-  /** @param trace is told of each request */
+  /** @param trace called for each request */
   connect(settings: StoreSettings, trace?: (line: string) => void): Promise<Connection>
   machine: RestartingMachine
-  /** Tells all who listen to the update agent that an update waits for a restart. */
+  /** Signals to the update agent's listeners that an update waits for a restart. */
   sendNeedReboot(): Promise<void>
 }

@@ -9,7 +9,7 @@ import type { Io } from './io.ts'
 export const VERSION = '0.6.2'
 
 const NAME = 'locksmithctl'
-/** Wrong usage. */
+/** The exit status for wrong usage. */
 const USAGE_STATUS = 2
 
 /**
@@ -27,7 +27,7 @@ export async function runProgram(words: readonly string[], io: Io): Promise<numb
   if (name === 'help') return help(operands[0], io)
   const command = COMMANDS.find(candidate => candidate.name === name)
   if (command === undefined) {
-    // On standard output, where the original says it.
+    // The original prints this on standard output too.
     io.out(`${NAME}: unknown subcommand: ${JSON.stringify(name)}\nRun '${NAME} help' for usage.\n`)
     return USAGE_STATUS
   }

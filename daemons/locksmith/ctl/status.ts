@@ -1,6 +1,6 @@
 import type { RebootLock } from '../core/lock.ts'
 
-/** `describeStatus` gives what `locksmithctl status` prints: first what the original does, to the byte, then what is ours. */
+/** `describeStatus` returns the output of `locksmithctl status`: the original's, byte for byte, then our additions. */
 export async function describeStatus(lock: RebootLock): Promise<string> {
   const { semaphore, max, holders } = await lock.read()
   const lines = [`Available: ${semaphore}`, `Max: ${max}`]
@@ -18,7 +18,7 @@ export async function describeStatus(lock: RebootLock): Promise<string> {
   return `${lines.join('\n')}\n`
 }
 
-/** Rows with their columns below one another. */
+/** `table` aligns the columns of the rows. */
 function table(rows: readonly (readonly string[])[]): string[] {
   const widths = rows[0]!.map((_, at) => Math.max(...rows.map(row => row[at]!.length)))
   return rows.map(row =>

@@ -44,14 +44,14 @@ async function onBus<T>(env: Environment, what: string, use: (bus: BusConnection
   }
 }
 
-/** Asks logind for a restart, without asking anybody. */
+/** `reboot` asks logind for a restart, without interactive authorization. */
 export async function reboot(env: Environment): Promise<void> {
   await onBus(env, 'logind does not restart the machine', async bus => {
     await bus.call({ ...LOGIND, member: 'Reboot', signature: 'b', body: [NO_QUESTIONS] })
   })
 }
 
-/** `Session` says where the processes of somebody are who is logged in. */
+/** `Session` locates the processes of a logged-in user. */
 export interface Session {
   uid: number
   /** Unit of systemd, such as `session-3.scope`. */
@@ -60,7 +60,7 @@ export interface Session {
   sinceMs: number
 }
 
-/** `findSessions` says who is logged in. Sessions of which only programs are left that go on in the background do not count. */
+/** `findSessions` returns the login sessions. It skips those in which only background programs are left. */
 export async function findSessions(env: Environment): Promise<Session[]> {
   return await onBus(env, 'logind does not answer', async bus => {
     const [listed] = await bus.call({ ...LOGIND, member: 'ListSessions' })
@@ -81,27 +81,27 @@ export async function findSessions(env: Environment): Promise<Session[]> {
   })
 }
 
-/** Says in the name of the update agent that an update waits for a restart. */
+/** `sendNeedReboot` sends the update agent's signal that an update waits for a restart. */
 export async function sendNeedReboot(env: Environment): Promise<void> {
   await onBus(env, 'the signal was not sent', async bus => {
     const body: DBusValue[] = [0n, 0, 'UPDATE_STATUS_UPDATED_NEED_REBOOT', '', 0n]
     const target = { path: UPDATE_PATH, interface: UPDATE_MANAGER, member: 'StatusUpdate' }
     bus.send(MessageType.signal, { ...target, signature: 'xdssx', body })
-    // Answered after the signal was taken, so that closing loses nothing.
+    // The bus answers this call after it has taken the signal, so closing then loses nothing.
     const daemon = 'org.freedesktop.DBus'
     await bus.call({ destination: daemon, path: '/org/freedesktop/DBus', interface: daemon, member: 'GetId' })
   })
 }
 
-/** `UnitLook` says how a unit is, as systemd says. */
+/** `UnitLook` holds a unit's state in systemd. */
 export interface UnitLook {
   /** `active`, `inactive`, `activating`, … */
   state: string
-  /** systemd has been told to start or stop it. */
+  /** Whether systemd has a job to start or stop the unit. */
   hasJob: boolean
 }
 
-/** Looks at units, and at whether the system is still starting. */
+/** `lookAtUnits` returns the states of units, and whether the system is still starting. */
 export async function lookAtUnits(
   env: Environment,
   names: readonly string[],
@@ -123,7 +123,7 @@ export async function lookAtUnits(
 export async function isGoingDown(env: Environment): Promise<boolean> {
   return await onBus(env, 'systemd does not answer', async bus => {
     if ((await systemState(bus)) === 'stopping') return true
-    // Programs that have asked for it are given a moment before.
+    // logind delays the shutdown briefly for programs that have asked for that.
     return (await readProperty(bus, LOGIND, 'PreparingForShutdown')) === true
   })
 }

@@ -8,8 +8,8 @@ import { lockFile } from './flock.ts'
 const FILE = '/run/update-engine/coordinator.conf'
 
 /**
- * The file by which programs that restart machines for updates know of one another. Whoever does so keeps it locked, and
- * the lock ends with the process.
+ * `Coordinator` manages the file through which programs that restart the machine for updates detect each other. Such a
+ * program keeps the file locked until its process ends.
  */
 export class Coordinator {
   readonly #file: FileHandle
@@ -38,7 +38,7 @@ export class Coordinator {
 
   async tell(state: CoordinatorState): Promise<void> {
     const text = `NAME=locksmithd\nSTRATEGY=${this.#strategy}\nSTATE=${state}\n`
-    // Another file in its place would be without the lock. Shells that read it meanwhile see whole lines.
+    // Write in place, since a new file would not be locked. Shells that read it meanwhile see whole lines.
     await this.#file.write(text, 0)
     await this.#file.truncate(Buffer.byteLength(text))
   }

@@ -1,15 +1,15 @@
 import { spawn } from 'node:child_process'
 import type { FileHandle } from 'node:fs/promises'
 
-/** Status of flock(1) when somebody else has the lock for all of the time. */
+/** The exit status of flock(1) when it times out. */
 const IS_TAKEN = 1
 
 /**
- * Locks an open file until it is closed, or the process ends. Node cannot do it; but the lock belongs to what is open, which
- * flock(1) shares with us and leaves behind. Where there is no such program nothing is locked.
+ * `lockFile` locks an open file until it is closed or the process ends. Node cannot lock files, but the lock belongs to
+ * the open file, which flock(1) shares with us, so it outlasts flock(1). Without that program nothing is locked.
  *
- * @param seconds how long to wait for who has it
- * @returns false when somebody else has it
+ * @param seconds how long to wait for the current holder
+ * @returns false if another process holds the lock
  */
 export function lockFile(file: FileHandle, seconds: number): Promise<boolean> {
   return new Promise(resolve => {

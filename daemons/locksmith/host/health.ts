@@ -6,12 +6,12 @@ import { request } from '#lib/http/host/client.ts'
 import { fieldsOf } from '../core/failure.ts'
 import { lookAtUnits, type UnitLook } from './bus.ts'
 
-/** `HealthPlaces` says where a machine says how it is. Tests have their own. */
+/** `HealthPlaces` lists the paths and URLs that the health check reads. Tests have their own. */
 export interface HealthPlaces {
   bootComplete: string
   commandLine: string
   fleetSocket: string
-  /** Where a member listens that nobody told to listen elsewhere. */
+  /** The default client URLs of an etcd member. */
   etcd: readonly string[]
 }
 
@@ -24,12 +24,12 @@ const PLACES: HealthPlaces = {
 const ETCD = 'etcd.service'
 const FLEET = 'fleet.service'
 const ASK_TIMEOUT_MS = 5_000
-/** Services that are not there count as unwanted by then, though others are still being started. */
+/** After this uptime, an inactive service counts as unwanted, even if others are still starting. */
 const START_MS_MAX = 10 * 60_000
-/** Of the list of machines; a hundred are on each. */
+/** The most pages read from the list of machines. Each holds a hundred. */
 const PAGES_MAX = 1_000
 
-/** `MachineHealth` says how this machine is after a restart: whether all that others count on is back. */
+/** `MachineHealth` checks after a restart whether all services that other machines rely on are back. */
 export class MachineHealth {
   readonly #env: NodeJS.ProcessEnv
   readonly #places: HealthPlaces
@@ -42,7 +42,7 @@ export class MachineHealth {
     this.#look = look
   }
 
-  /** System slot that runs; `''` when the kernel was not told. */
+  /** Returns the running system slot, or `''` if the kernel command line names none. */
   async slot(): Promise<string> {
     const line = await readFile(this.#places.commandLine, 'utf8')
     return /(?:^|\s)orlop\.slot=(\S+)/.exec(line)?.[1] ?? ''
@@ -66,7 +66,7 @@ export class MachineHealth {
     return undefined
   }
 
-  /** Asked over fleet's own socket: so it is known too that its daemon here answers. */
+  /** Asks over fleet's local socket, which also shows that the local daemon answers. */
   async #isInFleet(machine: string): Promise<boolean> {
     let token = ''
     for (let page = 0; page < PAGES_MAX; page++) {
@@ -85,7 +85,7 @@ export class MachineHealth {
   }
 }
 
-/** `isEtcdWell` tells whether the member on this machine says so itself, wherever it listens. */
+/** `isEtcdWell` checks whether the member on this machine reports itself healthy, wherever it listens. */
 async function isEtcdWell(client: EtcdClient, standard: readonly string[]): Promise<boolean> {
   const members = await client.members.list(AbortSignal.timeout(ASK_TIMEOUT_MS)).catch(() => [])
   const known = [...client.endpoints, ...members.flatMap(({ clientURLs }) => clientURLs)].filter(isLocal)
@@ -94,7 +94,7 @@ async function isEtcdWell(client: EtcdClient, standard: readonly string[]): Prom
       const signal = AbortSignal.timeout(ASK_TIMEOUT_MS)
       const { body } = await client.performAt(endpoint, jsonRequest('GET', '/health'), signal)
       const { health } = fieldsOf(body)
-      // Text since etcd 2.1, a truth before.
+      // The field is a string since etcd 2.1, and was a boolean before.
       if (health === 'true' || health === true) return true
     } catch {
       // Nobody listens there.

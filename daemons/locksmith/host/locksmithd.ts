@@ -27,7 +27,7 @@ flags:
  * back afterwards. It ends when there is nothing to wait for.
  *
  * @param args without the name of the program
- * @returns the status of the process: 1 for what is wrong with the settings, 2 for the command line
+ * @returns the status of the process: 1 for invalid settings, 2 for an invalid command line
  */
 export async function main(args: string[]): Promise<number> {
   try {
@@ -60,7 +60,7 @@ export async function main(args: string[]): Promise<number> {
   }
 }
 
-/** With settings that are wrong nothing is restarted; but what is held from before is still given back. */
+/** `read` turns restarts off if the settings are invalid, so that a lock from before is still released. */
 function read(): { config: Config; problem?: unknown } {
   try {
     return { config: readConfig(process.env) }

@@ -15,10 +15,10 @@ import type { RestartingMachine } from '../core/world.ts'
 import { reboot } from './bus.ts'
 import { lockFile } from './flock.ts'
 
-/** More than etcd takes to answer, or to be given up. */
+/** The longest wait for the file lock. It exceeds the time in which a request to etcd completes or times out. */
 const ALONE_SECONDS_MAX = 60
 
-/** `MachineFiles` says where the files are by which programs tell one another of restarts. Tests have their own. */
+/** `MachineFiles` lists the files through which programs coordinate restarts. Tests have their own. */
 export interface MachineFiles {
   need: string
   outcome: string
@@ -35,7 +35,7 @@ const FILES: MachineFiles = {
   machineId: '/etc/machine-id',
 }
 
-/** This machine, by its files and logind. */
+/** `LocalMachine` implements `RestartingMachine` with files and logind. */
 export class LocalMachine implements RestartingMachine {
   readonly files: MachineFiles
   readonly #env: NodeJS.ProcessEnv
@@ -75,7 +75,7 @@ export class LocalMachine implements RestartingMachine {
     const folder = dirname(this.files.holding)
     if (holding !== undefined) {
       await mkdir(folder, { recursive: true, mode: 0o700 })
-      // It may have a password of etcd.
+      // The record may contain an etcd password.
       await replaceFile(this.files.holding, encodeHolding(holding), { mode: 0o600 })
       return
     }

@@ -4,7 +4,7 @@ import { sendNeedReboot } from './bus.ts'
 import { LocalMachine } from './machine.ts'
 import { connectLock } from './store.ts'
 
-/** The world of `locksmithctl` as a process of its own. */
+/** `processIo` returns the `Io` of a real `locksmithctl` process. */
 export function processIo(): Io {
   // `locksmithctl status | head -1` closes the pipe: nobody is left to write for.
   process.stdout.on('error', error => process.exit(errorCode(error) === 'EPIPE' ? 0 : 1))

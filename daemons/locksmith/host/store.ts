@@ -6,9 +6,9 @@ import type { StoreSettings } from '../core/locksmith-flags.ts'
 import { Places } from '../core/places.ts'
 import type { Connection } from '../ctl/io.ts'
 
-/** For a request to all endpoints in turn. */
+/** The timeout of one request across all endpoints. */
 const REQUEST_TIMEOUT_MS = 15_000
-/** An endpoint that swallows what is sent to it must leave time for the next one. */
+/** An endpoint that drops packets must leave time for the next one. */
 const DIAL_TIMEOUT_MS = 3_000
 
 /** A client of an etcd. @throws Error for a certificate that cannot be read */
@@ -35,7 +35,7 @@ export function lockOf(client: EtcdClient, { group }: StoreSettings): RebootLock
   return new RebootLock(client.keys, new Places(group), () => AbortSignal.timeout(REQUEST_TIMEOUT_MS))
 }
 
-/** A way to the reboot lock, for one command. */
+/** `connectLock` opens a connection to the reboot lock for one command. */
 export async function connectLock(
   settings: StoreSettings,
   trace?: (line: string) => void,

@@ -5,17 +5,17 @@ import { findSessions } from './bus.ts'
 
 const DEVICES = '/dev'
 const SESSIONS = '/sys/fs/cgroup/user.slice'
-/** A console that logs somebody in by itself reads no keys after that. */
+/** An automatic console login reads no input after this time. */
 const LOGIN_MS_MAX = 60_000
 const WIDTH = 79
-/** One whose reader has stopped would hold us up. */
+/** Terminals are opened non-blocking, because one with stopped output would block the daemon. */
 const OPEN_FLAGS = constants.O_WRONLY | constants.O_NOCTTY | constants.O_NONBLOCK
 
 /**
  * Devices of the terminals on which people are logged in. There is no utmp in this system, and logind does not know the
- * terminal of who comes by SSH; so the processes of each session are asked.
+ * terminal of an SSH login, so `findTerminals` inspects the processes of each session.
  *
- * @param find gives the sessions; of logind, but in tests
+ * @param find returns the sessions; from logind, except in tests
  */
 export async function findTerminals(
   env: NodeJS.ProcessEnv,
@@ -33,7 +33,7 @@ export async function findTerminals(
   return [...found]
 }
 
-/** Consoles may log in without anybody there, at each start; who comes by SSH is somebody. */
+/** `isUsed` checks that a person is there. A console may log in automatically at boot; an SSH login always counts. */
 async function isUsed(name: string, sinceMs: number): Promise<boolean> {
   if (name.startsWith('pts/')) return true
   const typed = await stat(`${DEVICES}/${name}`).then(
@@ -43,7 +43,7 @@ async function isUsed(name: string, sinceMs: number): Promise<boolean> {
   return typed > sinceMs + LOGIN_MS_MAX
 }
 
-/** Writes a line to terminals, with a bell, as wall(1) does. Who cannot be told is passed over. */
+/** Writes a line to terminals, with a bell, as wall(1) does. Skips terminals that it cannot write to. */
 export async function writeToTerminals(paths: readonly string[], line: string, now: string): Promise<void> {
   const blank = `\r${' '.repeat(WIDTH)}\r\n`
   const title = `Broadcast message from locksmithd at ${now}:`
@@ -58,7 +58,7 @@ export async function writeToTerminals(paths: readonly string[], line: string, n
   }
 }
 
-/** Sessions and processes end while they are looked at. */
+/** `readOrNothing` ignores errors, because sessions and processes may end while they are read. */
 async function readOrNothing(path: string): Promise<string> {
   return await readFile(path, 'utf8').catch(() => '')
 }

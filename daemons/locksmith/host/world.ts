@@ -11,7 +11,7 @@ import { LocalMachine } from './machine.ts'
 import { connectStore, lockOf } from './store.ts'
 import { findTerminals, writeToTerminals } from './terminals.ts'
 
-/** `LocalWorldOptions` is what a world is made of. */
+/** `LocalWorldOptions` holds the dependencies of `LocalWorld`. */
 export interface LocalWorldOptions {
   env: NodeJS.ProcessEnv
   coordinator: Coordinator
@@ -107,7 +107,7 @@ export function pauseBeside(path: string, ms: number, signal: AbortSignal): Prom
       watcher = watch(dirname(path), (_, name) => {
         if (name === null || name === basename(path)) end()
       })
-      watcher.on('error', () => undefined) // The folder has gone; the time is enough.
+      watcher.on('error', () => undefined) // The folder has gone; the timer still ends the pause.
     } catch {
       // There is no such folder before the first update.
     }

@@ -18,11 +18,11 @@ import { locate, readText, type Target } from './machine.ts'
 import { People } from './people.ts'
 import { Units } from './units.ts'
 
-/** `Outcome` is what became of a plan. */
+/** `Outcome` holds the result of applying a plan. */
 export interface Outcome {
   changed: number
   unchanged: number
-  /** What could not be made so, one line each. */
+  /** One line for each step that failed. */
   failures: string[]
 }
 
@@ -37,8 +37,8 @@ export interface ApplyOptions {
 const SCRIPT_MODE = 0o744
 
 /**
- * Applies a plan, phase by phase. A step that fails is told, and the others go on: a machine that has its keys and no
- * file of somebody is better than one that has neither.
+ * `applyPlan` applies a plan, phase by phase. It reports a failed step and continues, because a machine that has its
+ * keys but lacks a file is better than one that has neither.
  */
 export async function applyPlan(plan: Plan, options: ApplyOptions, target: Target): Promise<Outcome> {
   return await new Application(options, target, await People.open(target)).run(plan)
@@ -124,7 +124,7 @@ class Application {
   }
 }
 
-/** The name for good and now: by the kernel itself, as hostnamed may not run yet. */
+/** `setHostname` sets the static and the current hostname. It writes to the kernel, as hostnamed may not run yet. */
 async function setHostname(name: string, target: Target): Promise<boolean> {
   const path = locate(target, '/etc/hostname')
   const current = locate(target, '/proc/sys/kernel/hostname')
@@ -148,7 +148,7 @@ async function applySettings(step: SettingsStep, target: Target): Promise<boolea
   return true
 }
 
-/** Has systemd run a script beside us, at every boot, as the original did. */
+/** `runScript` makes systemd run the script in the background, at every boot, as the original did. */
 async function runScript(step: ScriptStep, workspace: string, target: Target): Promise<boolean> {
   const folder = posix.join(workspace, 'scripts')
   await mkdir(locate(target, folder), { recursive: true })

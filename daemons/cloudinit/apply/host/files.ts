@@ -29,10 +29,10 @@ export interface Owner {
 const FILE_MODE = 0o644
 const DIRECTORY_MODE = 0o755
 const MODE_BITS = 0o7777
-/** Suffix of a link until it has its name. */
+/** The suffix of a new link until it is renamed into place. */
 const NEW = '.orlop-new'
 
-/** `lstatIfThere` gives what is at a path itself, not behind a link; undefined when there is nothing. */
+/** `lstatIfThere` returns the status of a path without following a link, or undefined if it does not exist. */
 export async function lstatIfThere(path: string): Promise<Stats | undefined> {
   try {
     return await lstat(path)
@@ -43,8 +43,8 @@ export async function lstatIfThere(path: string): Promise<Stats | undefined> {
 }
 
 /**
- * Makes a file be what the step says, and tells whether it had to be changed. Who reads it meanwhile sees the old or
- * the new one.
+ * `applyFile` makes a file match its step, and returns whether it changed. A concurrent reader sees the old or the new
+ * file.
  *
  * @param owner of the file; undefined: root for a new one, as it is for an existing one
  */
@@ -63,7 +63,7 @@ export async function applyFile(step: FileStep, owner: Owner | undefined, target
   await makeParents(step.path, target)
   const mode = step.mode ?? (old === undefined ? FILE_MODE : there!.mode & MODE_BITS)
   const keeper = owner ?? (old === undefined ? undefined : { uid: there!.uid, gid: there!.gid })
-  // Nobody but us reads it before it has its owner.
+  // The file stays private until it has its owner.
   await replaceFile(
     path,
     async file => {
@@ -76,7 +76,7 @@ export async function applyFile(step: FileStep, owner: Owner | undefined, target
   return true
 }
 
-/** Makes a directory be. */
+/** `applyDirectory` makes a directory match its step. */
 export async function applyDirectory(
   step: DirectoryStep,
   owner: Owner | undefined,
@@ -84,7 +84,7 @@ export async function applyDirectory(
 ): Promise<boolean> {
   const path = locate(target, step.path)
   let there = await lstatIfThere(path)
-  // A link to a directory is one, as for mkdir -p.
+  // A link to a directory counts as a directory, as for mkdir -p.
   if (there?.isSymbolicLink() && !step.overwrite) {
     await needDirectory(path, step.path)
     return false
@@ -103,7 +103,7 @@ export async function applyDirectory(
   return true
 }
 
-/** Makes a link be. Hard links are to paths of the plan, symbolic ones to whatever they say. */
+/** `applyLink` makes a link match its step. A hard link's target is a path of the plan; a symlink's is literal. */
 export async function applyLink(step: LinkStep, owner: Owner | undefined, target: Target): Promise<boolean> {
   const path = locate(target, step.path)
   const there = await lstatIfThere(path)
@@ -146,7 +146,7 @@ export function bytesOf(content: Content): Uint8Array {
   throw new Error(`${content.url} was not fetched before it was to be written`)
 }
 
-/** Gives what exists its mode and owner. */
+/** `restore` sets the mode and owner of an existing path. */
 async function restore(
   path: string,
   there: Stats,
@@ -159,7 +159,7 @@ async function restore(
     await chown(path, owner.uid, owner.gid)
     changed = true
   }
-  // After the owner: giving a file away takes its set-user bit.
+  // Set the mode after the owner, because chown clears the setuid bit.
   if (mode !== undefined && ((there.mode & MODE_BITS) !== mode || changed)) {
     await chmod(path, mode)
     changed = true

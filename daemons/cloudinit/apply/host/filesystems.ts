@@ -2,7 +2,7 @@ import { UserError } from '#lib/errors.ts'
 import type { FilesystemStep } from '../../plan/plan.ts'
 import { complaint, type Target } from './machine.ts'
 
-/** `NOTHING_FOUND` is what blkid(8) says when there is nothing it knows on a device. */
+/** `NOTHING_FOUND` is the exit status of blkid(8) when it recognizes nothing on a device. */
 const NOTHING_FOUND = 2
 
 /** Makes a file system on a device that has none, or that may be wiped. */
@@ -31,7 +31,7 @@ async function probe(device: string, target: Target): Promise<Found> {
   if (ran.status !== 0) throw new UserError(`${device}: ${complaint(ran)}`)
   const values = new Map(ran.stdout.split('\n').map(line => line.split(/=(.*)/s, 2) as [string, string]))
   const [type, label, uuid] = ['TYPE', 'LABEL', 'UUID'].map(name => values.get(name))
-  // A table of partitions is something to lose as well.
+  // A partition table also counts as data that would be lost.
   const held = type ?? (values.has('PTTYPE') ? 'partitions' : undefined)
   return {
     ...(held === undefined ? {} : { type: held }),

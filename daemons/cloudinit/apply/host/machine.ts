@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises'
 import { posix } from 'node:path'
 import { errorCode, UserError } from '#lib/errors.ts'
 
-/** `Ran` is what a program printed, and how it ended: its exit status, or 128 and more when it was ended. */
+/** `Ran` holds a program's output and exit status. The status is 128 or more if it was killed. */
 export interface Ran {
   status: number
   stdout: string
@@ -32,14 +32,14 @@ export const runProgram: Runner = (program, args) =>
 
 /** The machine that a plan is applied to. */
 export interface Target {
-  /** `/`, or a folder that stands for it in tests and images: paths of plans are below it, and links as well. */
+  /** `/`, or a folder that replaces it in tests and images. Paths and links of plans lie below it. */
   root: string
   run: Runner
   /** Whether files can be given to others (only root can). */
   chown: boolean
   /** Days since 1970. */
   today: number
-  /** One line for the journal. */
+  /** Writes one line to the journal. */
   log: (line: string) => void
 }
 
@@ -58,7 +58,7 @@ export async function readText(path: string): Promise<string | undefined> {
   }
 }
 
-/** The last line that a program complained with, for a message. */
+/** `complaint` returns the last line of a program's stderr, or else its status, for a message. */
 export function complaint({ status, stderr }: Ran): string {
   return stderr.trim().split('\n').at(-1) || `status ${status}`
 }

@@ -7,7 +7,7 @@ import { Accounts, type AccountTexts, type Home } from '../accounts.ts'
 import { lstatIfThere, makeParents, type Owner } from './files.ts'
 import { locate, readText, type Target } from './machine.ts'
 
-/** The files, those first that others point to: who is cut off between two leaves nothing that names nobody. */
+/** The account files in write order. Referenced files come first, so an interruption leaves no dangling name. */
 const FILES = [
   ['group', 0o644],
   ['gshadow', 0o640],
@@ -39,7 +39,7 @@ export class People {
     return new People(target, { passwd, shadow, group, gshadow })
   }
 
-  /** Numbers of who owns a path; undefined when the plan leaves that open. */
+  /** Returns the uid and gid for a path, or undefined if the plan names no owner. */
   owner({ user, group }: Ownership): Owner | undefined {
     if (user === undefined && group === undefined) return undefined
     const uid = user === undefined ? 0 : this.#userNumber(user)
@@ -47,12 +47,12 @@ export class People {
     return { uid, gid }
   }
 
-  /** Makes a group be, or not be. */
+  /** Creates, changes or removes a group. */
   async applyGroup(step: GroupStep): Promise<boolean> {
     return await this.#change(accounts => accounts.applyGroup(step))
   }
 
-  /** Makes an account be, or not be, and its home when it is a new one. */
+  /** Creates, changes or removes an account, and creates the home of a new one. */
   async applyUser(step: UserStep): Promise<boolean> {
     let home: Home | undefined
     const changed = await this.#change(accounts => {
@@ -86,7 +86,7 @@ export class People {
   }
 
   async #change(apply: (accounts: Accounts) => void): Promise<boolean> {
-    // On a copy: what fails half-way leaves nothing behind.
+    // Work on a copy, so that a failure half-way leaves nothing behind.
     const accounts = new Accounts(this.#texts, this.#target.today)
     apply(accounts)
     const texts = accounts.texts()
@@ -131,7 +131,7 @@ export class People {
   async #ownFolder(path: string, { uid, gid }: Owner): Promise<void> {
     const place = locate(this.#target, path)
     const there = await lstatIfThere(place)
-    // A link of the user's own making would lead us, who may write anywhere, to another place.
+    // A link made by the user could redirect this privileged write to any other place.
     if (there?.isSymbolicLink()) throw new UserError(`${path} is a link; keys are put in no other folder`)
     if (there !== undefined) return
     await mkdir(place, { mode: HOME_MODE })

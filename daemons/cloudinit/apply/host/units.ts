@@ -7,19 +7,19 @@ import { isNetworkUnit, readInstall, type UnitLink, unitFolder } from '../unitpa
 import { applyFile, lstatIfThere, makeParents } from './files.ts'
 import { complaint, locate, readText, type Target } from './machine.ts'
 
-/** `UNIT_FOLDERS` is where unit files are, those that count first (systemd.unit(5), UNIT FILE LOAD PATH). */
+/** `UNIT_FOLDERS` lists the unit directories by precedence (systemd.unit(5), UNIT FILE LOAD PATH). */
 const UNIT_FOLDERS = ['/etc/systemd/system', '/run/systemd/system', '/usr/lib/systemd/system']
-/** Units that name one another by Also=. */
+/** The depth limit for following Also=. */
 const ALSO_DEPTH_MAX = 16
 const NOWHERE = '/dev/null'
 const NEW = '.orlop-new'
-/** `UNIT_NAME` is what systemd calls a unit. */
+/** `UNIT_NAME` matches the unit names that systemd accepts. */
 const UNIT_NAME = /^[A-Za-z0-9:_.\\-]+(@[A-Za-z0-9:_.\\-]*)?\.[a-z]+$/
 
-/** The units of a plan on a machine: their files, then what they are told. */
+/** `Units` writes the unit files of a plan, and then runs the units' commands. */
 export class Units {
   readonly #target: Target
-  /** What was written that systemd has read before. */
+  /** Whether files of systemd or of systemd-networkd have changed, so that they must be read again. */
   #systemChanged = false
   #networkChanged = false
   readonly #enabled: string[] = []
@@ -33,7 +33,7 @@ export class Units {
     return this.#enabled
   }
 
-  /** Writes what is said of a unit, and tells whether it was so already. */
+  /** Applies a unit step, and returns whether anything changed. */
   async apply(step: UnitStep): Promise<boolean> {
     const { name, content, dropIns, origin } = step
     if (!UNIT_NAME.test(name)) throw new UserError(`'${name}' is no name of a unit`)
@@ -62,15 +62,15 @@ export class Units {
   }
 
   /**
-   * Has systemd read what was written, if anything was.
+   * Makes systemd read its files again, if any have changed.
    *
-   * @returns what went wrong, by line
+   * @returns one line for each problem
    */
   async reload(): Promise<string[]> {
     const problems: string[] = []
     if (this.#systemChanged) problems.push(...(await this.#systemctl(['daemon-reload'])))
     if (this.#networkChanged) {
-      // Before it runs there is nothing to be told; it reads its files when it starts.
+      // If systemd-networkd does not run yet, it needs no restart: it reads its files when it starts.
       const state = await this.#target.run('systemctl', ['is-active', '--quiet', 'systemd-networkd.service'])
       if (state.status === 0)
         problems.push(...(await this.#systemctl(['--no-block', 'restart', 'systemd-networkd.service'])))
@@ -79,9 +79,9 @@ export class Units {
   }
 
   /**
-   * Tells units what to do, in order, and does not wait for them: one that is ordered behind us would wait for us.
+   * Runs the units' commands in order, without waiting: a unit ordered after this service would deadlock.
    *
-   * @returns what went wrong, by line
+   * @returns one line for each problem
    */
   async command(steps: readonly CommandStep[]): Promise<string[]> {
     const problems: string[] = []
@@ -91,7 +91,7 @@ export class Units {
       while (steps[to]?.verb === verb) to++
       const units = steps.slice(from, to).map(({ unit }) => unit)
       const together = await this.#systemctl(['--no-block', verb, ...units])
-      // One that is not there keeps all others from it; alone each fails for itself.
+      // One missing unit fails the whole call, so retry the units one by one.
       if (together.length > 0 && units.length > 1)
         for (const unit of units) problems.push(...(await this.#systemctl(['--no-block', verb, unit])))
       else problems.push(...together)

@@ -8,8 +8,8 @@ const ANY_EXECUTE = 0o111
 /**
  * The files of a folder, for a Butane configuration that names them (`--files-dir`).
  *
- * Links are told as links; a path that leads through one out of the folder is refused, so that a configuration from
- * elsewhere takes nothing along that it was not given.
+ * Links are reported as links; a path that leads through one out of the folder is refused, so that a configuration from
+ * elsewhere cannot embed files that it was not given.
  *
  * @throws UserError when there is no such folder, and later for what can not be read
  */

@@ -6,6 +6,6 @@ export interface Case {
   plan?: string[]
   /** Findings, as `renderFindings` says them; absent: none. */
   findings?: string[]
-  /** What is in files, drop-ins (`UNIT/DROP-IN`) and units, by path or name. */
+  /** The expected contents of files, drop-ins (`UNIT/DROP-IN`) and units, by path or name. */
   contents?: Record<string, string>
 }

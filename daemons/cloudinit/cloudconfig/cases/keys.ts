@@ -2,7 +2,7 @@ import type { Case } from './case.ts'
 
 const KEY = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGG5VSpRJdSYPaTvaDeLdEEkwz7LhSHo8mSAlAOJ4xOa'
 
-/** Keys that are none, of this or another system; keys of SSH; users. */
+/** Cases for unknown keys, including those of other systems, for SSH keys, and for users. */
 export const KEYS: Case[] = [
   {
     name: 'a key that is none',

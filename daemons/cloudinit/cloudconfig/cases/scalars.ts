@@ -1,6 +1,6 @@
 import type { Case } from './case.ts'
 
-/** Text stays as it stands in the source, whatever YAML would make of it. */
+/** Text stays as written in the source, whatever YAML would make of it. */
 export const SCALARS: Case[] = [
   { name: 'nothing', config: '' },
   { name: 'a comment', config: '# hello\n' },

@@ -10,7 +10,7 @@ import { METADATA_BYTES_MAX, readInside, USER_DATA_BYTES_MAX } from './files.ts'
 import { newReading, type Reading, readPart, readUserData, takeMetadata } from './reading.ts'
 
 const MOUNT_POINT = '/run/orlop/configdrive'
-/** Nothing on it is a program or a device of ours. */
+/** Programs and device files on the drive are not trusted. */
 const MOUNT_OPTIONS = 'ro,nosuid,nodev,noexec'
 const DISK_TYPES = 'iso9660,udf,vfat'
 const SHARE_OPTIONS = 'trans=virtio,version=9p2000.L'
@@ -47,12 +47,12 @@ async function readNetwork(
   })
 }
 
-/** `Drive` is what is mounted for the time it is read. */
+/** `Drive` describes a device or share that is mounted while it is read. */
 export interface Drive {
   /** Device, or tag of a 9p share. */
   source: string
   isShare: boolean
-  /** For messages. */
+  /** The drive's name in messages. */
   what: string
 }
 
@@ -79,7 +79,7 @@ export async function readMounted<Result>(
     return await read(folder)
   } finally {
     const unmounted = await run('umount', [folder])
-    // Somebody looks into it: it goes when nobody does any more.
+    // If the mount is busy, a lazy unmount removes it once it is no longer in use.
     if (unmounted.status !== 0) await run('umount', ['--lazy', folder])
   }
 }

@@ -9,7 +9,7 @@ const VIRTIO = '/sys/bus/virtio/devices'
 /** Hypervisors that the firmware names. */
 const VIRTUAL = /qemu|kvm|bochs|vmware|virtualbox|innotek|\bxen\b|openstack|amazon ec2|virtual machine/i
 
-/** Looks at a machine; what can not be read counts as not there. */
+/** `gatherFacts` inspects the machine. An unreadable file counts as missing. */
 export async function gatherFacts(root = '/'): Promise<Facts> {
   const read = async (path: string) => ((await readHint(join(root, path))) ?? '').trim()
   const [commandLine, processor, vendor, product, productVersion] = await Promise.all([

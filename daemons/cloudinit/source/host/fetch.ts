@@ -12,32 +12,32 @@ import { shown } from '../shown.ts'
 
 /** `FetchTiming` says how long things may take; tests have less patience. */
 export interface FetchTiming {
-  /** Of silence: to the connection, to the answer, and between its parts. */
+  /** The longest silence while connecting, waiting for the response, or reading it. */
   silenceMs: number
-  /** After the first failure; doubled with each. */
+  /** The pause after the first failure. It doubles with each further one. */
   backoffMs: number
   backoffMaxMs: number
   triesMax: number
-  /** For all tries together. */
+  /** The time limit for all tries together. */
   deadlineMs: number
 }
 
 /** `FetchOptions` says how something is fetched. */
 export interface FetchOptions extends Partial<Pick<Remote, 'headers' | 'compression' | 'hash'>> {
   method?: 'GET' | 'PUT'
-  /** Of the answer, and again of what is in it when it is packed. */
+  /** The size limit of the response, and also of its unpacked content. */
   bytesMax?: number
   signal?: AbortSignal
   timing?: Partial<FetchTiming>
   /** Authorities for https in place of those of this machine, as PEM. */
   ca?: string
-  /** How names become addresses; absent: as the system does it. */
+  /** The name resolver; by default the system's. */
   lookup?: LookupFunction
   /** One line for each try that failed. */
   log?: (line: string) => void
 }
 
-/** That something could not be fetched; `status` when a server has answered. */
+/** `FetchError` reports a failed fetch. `status` is set if a server answered. */
 export class FetchError extends UserError {
   readonly status: number | undefined
 
@@ -47,7 +47,7 @@ export class FetchError extends UserError {
   }
 }
 
-/** As the original did it, with an end for all of it. */
+/** The original's timing, plus an overall deadline. */
 export const FETCH_TIMING: FetchTiming = {
   silenceMs: 10_000,
   backoffMs: 50,
@@ -69,9 +69,9 @@ const REASONS = new Map([
 ])
 
 /**
- * Fetches what is behind a URL of http or https. A server that fails (5xx) or can not be reached is tried again; any
- * other answer but 2xx is final, and so are a certificate that is not taken and a wrong hash. Redirects are followed, but never from https to http, and
- * headers are not shown to another server. A proxy is not used.
+ * Fetches an http or https URL. A server that fails (5xx) or can not be reached is tried again; any other answer but
+ * 2xx is final, and so are a rejected certificate and a wrong hash. Redirects are followed, but never from https to
+ * http, and headers are not shown to another server. A proxy is not used.
  *
  * @throws FetchError in one line with the URL (without its password)
  */
@@ -152,7 +152,7 @@ function exchange(
 ): Promise<Answer> {
   const { method = 'GET', bytesMax = BYTES_MAX, ca, lookup } = options
   const own = isSameServer ? (options.headers ?? []) : []
-  // What is fetched is taken as it is: servers say of files *.gz that they are packed in transit.
+  // The body is never decoded, because servers wrongly declare *.gz files as compressed in transit.
   const headers = Object.fromEntries([
     ['User-Agent', 'orlop-cloudinit'],
     ['Accept-Encoding', 'identity'],
@@ -208,7 +208,7 @@ function exchange(
   })
 }
 
-/** A header that can not be sent will not be sendable the next time. */
+/** `openRequest` makes an invalid header a final error, since a retry cannot fix it. */
 function openRequest(url: URL, options: RequestOptions): ClientRequest {
   try {
     return url.protocol === 'https:' ? requestHttps(url, options) : requestHttp(url, options)

@@ -5,7 +5,7 @@ import { errorCode, UserError } from '#lib/errors.ts'
 
 /** User data is written by people. */
 export const USER_DATA_BYTES_MAX = 16 * 1024 * 1024
-/** Of metadata, and of files of the kernel. */
+/** The size limit of metadata and of the kernel's files. */
 export const METADATA_BYTES_MAX = 1024 * 1024
 
 const PART_BYTES = 64 * 1024
@@ -20,7 +20,7 @@ const NOT_THERE = new Set(['ENOENT', 'ENOTDIR'])
 export async function readBounded(path: string, bytesMax: number, shown = path): Promise<Buffer | undefined> {
   let file: Awaited<ReturnType<typeof open>>
   try {
-    // Opening a pipe would wait for who writes to it.
+    // A blocking open of a pipe would wait for a writer.
     file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK)
   } catch (error) {
     if (NOT_THERE.has(errorCode(error) ?? '')) return undefined

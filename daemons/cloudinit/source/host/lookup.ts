@@ -8,7 +8,7 @@ import { errorCode } from '#lib/errors.ts'
 export interface LookupOptions {
   /** Servers for names, each `ADDRESS:PORT`; absent: those of the system. */
   servers?: readonly string[]
-  /** For their first answer. */
+  /** The timeout for the servers' first answer. */
   answerMs?: number
 }
 
@@ -17,8 +17,8 @@ const HOSTS_FILE = '/etc/hosts'
 const SILENCE = new Set(['ETIMEOUT', 'ECANCELLED'])
 
 /**
- * Looks names up as the system does, after it has seen that the servers for names answer at all. The system's own
- * function can not be given up, and no process ends before it does: with silent servers that takes 15 seconds.
+ * `quickLookup` checks that the DNS servers answer at all, and then uses the system's resolver. That resolver cannot be
+ * cancelled and keeps the process alive, for 15 seconds if the servers are silent.
  */
 export function quickLookup({ servers, answerMs = ANSWER_MS }: LookupOptions = {}): LookupFunction {
   return (name, options, callback) => {
@@ -39,7 +39,7 @@ export function quickLookup({ servers, answerMs = ANSWER_MS }: LookupOptions = {
   }
 }
 
-/** What is there needs no server. */
+/** `isInHosts` checks /etc/hosts, whose names need no DNS server. */
 async function isInHosts(name: string): Promise<boolean> {
   const text = await readFile(HOSTS_FILE, 'utf8').catch(() => '')
   return text.split('\n').some(line => line.replace(/#.*/, '').split(/\s+/).slice(1).includes(name))

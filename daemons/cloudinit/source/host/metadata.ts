@@ -42,7 +42,7 @@ class Service {
     this.#options = options
   }
 
-  /** What is at a path, or undefined when the service has nothing there (4xx). */
+  /** Fetches a path. Returns undefined when the service has nothing there (4xx). */
   async get(path: string, bytesMax: number): Promise<Uint8Array | undefined> {
     try {
       return await this.#get(path, bytesMax)

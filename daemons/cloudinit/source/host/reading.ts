@@ -3,7 +3,7 @@ import { type Metadata, NO_METADATA } from '../../metadata/metadata.ts'
 import type { NetworkFile } from '../networkd.ts'
 import { shown } from '../shown.ts'
 
-/** `Reading` is what was read at a place. */
+/** `Reading` holds the data read from one place. */
 export interface Reading {
   /** Where it was, for messages. */
   place: string
@@ -12,7 +12,7 @@ export interface Reading {
   userDataUrl?: string
   metadata: Metadata
   networkFiles: NetworkFile[]
-  /** What of it can not be used, one line each. */
+  /** One line for each part that cannot be used. */
   problems: string[]
   /** Whether there is user data, and it can not be read. */
   isBroken: boolean
@@ -21,12 +21,12 @@ export interface Reading {
 /** A hostname of Linux (HOST_NAME_MAX). */
 const HOSTNAME = /^[A-Za-z0-9]([A-Za-z0-9.-]{0,62}[A-Za-z0-9])?$/
 
-/** Nothing was read yet. */
+/** `newReading` returns an empty reading. */
 export function newReading(place: string): Reading {
   return { place, metadata: NO_METADATA, networkFiles: [], problems: [], isBroken: false }
 }
 
-/** Reads one part; when that fails, it is told, and the other parts count. */
+/** `readPart` reads one part. It records a failure as a problem, so that the other parts still apply. */
 export async function readPart<Part>(
   reading: Reading,
   read: () => Promise<Part | undefined>,
@@ -41,7 +41,7 @@ export async function readPart<Part>(
   }
 }
 
-/** Reads the user data; what is there and can not be read is not the same as none. */
+/** `readUserData` reads the user data, and distinguishes unreadable data from none. */
 export async function readUserData(
   reading: Reading,
   read: () => Promise<Uint8Array | undefined>,

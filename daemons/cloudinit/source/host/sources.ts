@@ -27,35 +27,35 @@ import { OVF_FILE, readGuestinfoByProgram, readOvfFile } from './vmware.ts'
 
 /** `SearchOptions` says how a configuration is looked for. */
 export interface SearchOptions {
-  /** `/`, or a folder that stands for it in tests. Paths that a flag names are not below it. */
+  /** `/`, or a folder that replaces it in tests. Paths that a flag names are not below it. */
   root?: string
-  /** Whether there is one; without it, the search ends at the first place that needs it. */
+  /** Whether the network is up; without it, the search ends at the first place that needs it. */
   network: boolean
   /** Only these places, if any are named; and no OEM. */
   explicit?: readonly Explicit[]
-  /** A line for everything that was looked at. */
+  /** Receives a line for each place examined. */
   log: (line: string) => void
   run?: Runner
-  /** Known already. */
+  /** The facts, if they were already gathered. */
   facts?: Facts
   timing?: Partial<FetchTiming>
-  /** How names become addresses; absent: as the system does it. */
+  /** The name resolver; by default the system's. */
   lookup?: LookupFunction
-  /** For a place that is not fetched; a drive that does not answer holds up nobody longer. */
+  /** The timeout for a local place, so that an unresponsive drive cannot block the search. */
   localMs?: number
   signal?: AbortSignal
 }
 
-/** `Search` is what was found. */
+/** `Search` holds the result of `findConfig`. */
 export interface Search {
   facts: Facts
-  /** To be applied first, in addition. */
+  /** The OEM configuration, which is applied first and in addition. */
   oem?: Found
   /** The configuration of the machine: of the first source that has user data, or else metadata. */
   main?: Found
-  /** What QEMU's firmware says of the machine, when `main` is of another source or there is none. */
+  /** The metadata from QEMU's firmware, when `main` is of another source or there is none. */
   machine?: Metadata
-  /** The place that is to be asked when there is a network; what comes after it has no say before. */
+  /** The place to query once the network is up. Later sources are ignored until then. */
   waitsFor?: string
   /** Sources that are there and can not be read as they are, one line each. */
   failures: string[]
@@ -64,9 +64,9 @@ export interface Search {
 const LOCAL_MS = 30_000
 
 /**
- * Looks for the configuration of a machine, in the order of `SOURCES`. The first source with user data is it, and
- * nothing of another is mixed in. A source whose user data is there and can not be read ends the search: what comes
- * after it was meant to be overruled.
+ * Looks for the configuration of a machine, in the order of `SOURCES`. The first source with user data wins, and
+ * nothing of another is mixed in. A source whose user data is there and can not be read ends the search: it was meant
+ * to override the later sources.
  */
 export async function findConfig(options: SearchOptions): Promise<Search> {
   const { root = '/', explicit = [], log } = options
@@ -88,7 +88,7 @@ async function findMachine(search: Search, options: SearchOptions): Promise<void
   const reading = newReading('fw_cfg')
   await readFirmwareMetadata(reading, options.root)
   search.machine = reading.metadata
-  // The search may have come by here, or have ended before.
+  // The search may already have reported these problems, unless it ended earlier.
   for (const line of reading.problems.map(problem => `fw_cfg: ${problem}`)) {
     if (search.failures.includes(line)) continue
     search.failures.push(line)
@@ -129,7 +129,7 @@ async function findMain(
   return metadataOnly
 }
 
-/** Reads a place, and what it points to. What is wrong is told; undefined when it could not be read at all. */
+/** `readPlace` reads a place and any URL it names, and reports problems. It returns undefined if all reading failed. */
 async function readPlace(
   candidate: Candidate,
   search: Search,
@@ -137,9 +137,9 @@ async function readPlace(
 ): Promise<Reading | undefined> {
   const { source } = candidate
   const tell = (problem: string) => {
-    // Some of it is what programs and servers have said.
+    // The text may quote programs and servers, so remove control characters.
     const text = problem.replace(/[\0-\x1f\x7f]+/g, ' ')
-    // What a flag names is named in the problem.
+    // A problem with a flag's place already names that place.
     const line = source === 'flag' ? text : `${source}: ${text}`
     search.failures.push(line)
     options.log(line)
