@@ -143,10 +143,9 @@ export async function prepareSystem(
     root: composed.tree,
     modules: parts.modules.initrd,
     init: inputs.init,
-    mtime: lock.date,
   }
   const vmlinuz = signedKernel(parts.kernel.vmlinuz.content, options.owner)
-  const system = { inputs, composed, initrd, vmlinuz }
+  const system = { inputs, composed, initrd, vmlinuz, time: lock.date }
   return { system, binary: parts.binary, context }
 }
 
@@ -185,6 +184,8 @@ export interface System {
   composed: Root
   initrd: InitrdParts
   vmlinuz: Content
+  /** The files of root and disk get this time, in seconds since the epoch. */
+  time: number
 }
 
 async function writeSystem(
@@ -193,9 +194,8 @@ async function writeSystem(
   options: BuildOptions,
   context: BuildContext,
 ): Promise<BuildResult> {
-  const { inputs, composed, vmlinuz } = system
+  const { inputs, composed, vmlinuz, time } = system
   const { recipe, words, grubConfig } = inputs
-  const time = system.initrd.mtime
   const { isQuick, root, initrd } = await compress(system, options, context)
   const slot = { version: recipe.version, root, vmlinuz, initrd }
   const slots = options.bothSlots ? { a: slot, b: slot } : { a: slot }
@@ -257,7 +257,7 @@ async function compress(
 function chooseCompression(system: System, options: Pick<BuildOptions, 'quick'>, context: BuildContext) {
   const { initrd, inputs, composed } = system
   const { erofs, quick } = inputs.recipe
-  const root = { tree: composed.tree, settings: erofs, late: LATE_FILES, time: initrd.mtime }
+  const root = { tree: composed.tree, settings: erofs, late: LATE_FILES, time: system.time }
   if (!options.quick || quick === undefined || (hasRootImage(root, context) && hasInitrd(initrd, context)))
     return { isQuick: false, root, initrd }
   return { isQuick: true, root: { ...root, settings: quick }, initrd: { ...initrd, isQuick: true } }

@@ -58,21 +58,25 @@ t.test('the same parts give the same archive, with init and the console in it', 
   const folder = await mkdtemp(join(tmpdir(), 'orlop-test-'))
   t.teardown(() => rm(folder, { recursive: true }))
   const content = (text: string) => ({ kind: 'bytes' as const, bytes: Buffer.from(text) })
-  const make = async (name: string) => {
+  const make = async (name: string, dep = 'dep', mtime = 1234) => {
     const cache = await Cache.open(join(folder, name))
-    const modules = [file('usr/lib/modules/6/modules.dep', 'dep', { mtime: 1234 })]
+    const modules = [file('usr/lib/modules/6/modules.dep', dep, { mtime })]
     const parts = {
       busybox: content('busybox'),
       root: root(),
       modules,
       init: content('#!/bin/busybox sh\n'),
-      mtime: 7,
     }
     return await makeInitrd(parts, { cache, progress: silent })
   }
-  const [first, second] = [await make('one'), await make('two')]
+  const [first, second] = [await make('one'), await make('two', 'dep', 5678)]
   t.equal(first.sha256, second.sha256)
   const archive = zstdDecompressSync(await readFile(first.path)).toString('latin1')
+  const other = zstdDecompressSync(await readFile((await make('three', 'other modules')).path)).toString(
+    'latin1',
+  )
+  const [programs] = archive.split('TRAILER!!!')
+  t.ok(programs.includes('usr/sbin/e2fsck\0') && other.startsWith(programs), 'other modules move no program')
   for (const name of [
     'init',
     'dev/console',

@@ -21,8 +21,6 @@ export interface InitrdParts {
   modules: TreeEntry[]
   /** `image/initrd/init`. */
   init: Content
-  /** Time of all files, seconds since the epoch. */
-  mtime: number
   /** Packed in a second rather than twelve, and a third larger. */
   isQuick?: boolean
 }
@@ -62,7 +60,7 @@ const ZSTD_WINDOW_LOG = 24
 /** A smaller one would gain nothing while somebody waits for the machine. */
 const ZSTD_LEVEL_QUICK = 3
 /** Raise it when the same parts give other bytes. */
-const RECIPE_VERSION = 1
+const RECIPE_VERSION = 2
 
 /** Makes the initrd: a zstd-compressed cpio archive. Same parts, same bytes; cached. */
 export async function makeInitrd(
@@ -72,17 +70,26 @@ export async function makeInitrd(
   const { items, key, level } = planInitrd(parts)
   const path = await context.cache.entry('initrd', key, async partial => {
     const task = context.progress.begin('Packing the initrd')
-    const archive = encodeCpio(
-      items.map(
-        ({ entry }): CpioItem =>
-          entry.type === 'file' ? { entry, data: readContent(entry.content) } : { entry },
-      ),
-    )
+    const archive = encodeArchives(items)
     const packed = await compress(archive, level)
     await writeFile(partial, packed)
     task.end(`${(packed.length / 1e6).toFixed(1)} MB of ${(archive.length / 1e6).toFixed(1)} MB`)
   })
   return await fileBlob(path)
+}
+
+/**
+ * The modules get a second archive, which the kernel unpacks over the first. A new kernel thus leaves the compressed
+ * programs as they were, and machines do not fetch them again.
+ */
+function encodeArchives(items: readonly { entry: TreeEntry }[]): Buffer {
+  const programs: CpioItem[] = []
+  const modules: CpioItem[] = []
+  for (const { entry } of items) {
+    const archive = entry.path.startsWith('usr/lib/modules/') ? modules : programs
+    archive.push(entry.type === 'file' ? { entry, data: readContent(entry.content) } : { entry })
+  }
+  return Buffer.concat([encodeCpio(programs), encodeCpio(modules)])
 }
 
 /** `hasInitrd` tells whether `makeInitrd` has nothing to do for these parts. */
@@ -97,7 +104,6 @@ function planInitrd(parts: InitrdParts) {
     entry.path,
     entry.type,
     entry.mode,
-    entry.mtime,
     entry.type === 'file' ? hashOf(entry.content) : '',
   ])
   const settings = [RECIPE_VERSION, level, ZSTD_WINDOW_LOG, process.versions.zstd, LINKS]
@@ -118,9 +124,12 @@ function compress(bytes: Buffer, level: number): Promise<Buffer> {
   })
 }
 
-/** All entries; owners are root and times equal, so that nothing of the host or of the order of work shows. */
+/**
+ * All entries belong to root and have no time, so that nothing of the host or of the order of work shows. With the date of
+ * the lock, each refresh of it would have machines fetch a new initrd.
+ */
 function initrdItems(parts: InitrdParts): { entry: TreeEntry }[] {
-  const common = { uid: 0, gid: 0, mtime: parts.mtime, origin: 'orlop' }
+  const common = { uid: 0, gid: 0, mtime: 0, origin: 'orlop' }
   const entries = new Map<string, TreeEntry>()
   const put = (entry: TreeEntry) => entries.set(entry.path, entry)
   const putFile = (path: string, mode: number, content: Content) =>

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { blocksOf, TestMachine } from '../../test/lib/update/machine.ts'
 import { Mirror, makeKey } from '../../test/lib/update/mirror.ts'
+import { describeBootFile, PIECE_BYTES } from '../release/sums.ts'
 
 const range = (from, to) => Array.from({ length: to - from }, (_, index) => from + index)
 const OLD = range(0, 600)
@@ -95,14 +96,74 @@ t.test('a version that is not healthy goes away by itself, and is remembered', a
   t.equal(await machine.boot(), '1.2.0')
 })
 
+t.test('an initrd that has changed in part', async t => {
+  const old = blocksOf(range(0, 80))
+  const initrd = Buffer.concat([
+    old.subarray(0, 6 * PIECE_BYTES),
+    blocksOf(range(900, 910)),
+    Buffer.from('end'),
+  ])
+  const vmlinuz = Buffer.from('kernel')
+  const REMOTE = 'release/amd64/1.1.0/initrd'
+  const prepare = async (t, change = {}) => {
+    const { mirror, machine, update } = await setUp(t)
+    await machine.write('esp/a/vmlinuz', vmlinuz)
+    await machine.write('esp/a/initrd', old)
+    await mirror.channel([
+      await mirror.release({ version: '1.1.0', root: blocksOf(OLD), vmlinuz, initrd }, change),
+    ])
+    const installs = async toFetch => {
+      const status = await update()
+      t.match(status, { operation: 'UPDATED_NEED_REBOOT', toFetch }, status.reason)
+      t.ok(initrd.equals(await readFile(join(machine.folder, 'esp/b/initrd'))))
+    }
+    const refuses = async reason => {
+      t.match(await update(), { hasFailed: true, reason })
+      t.match(await machine.slots(), { b: { tries: 0 } })
+    }
+    return { mirror, machine, installs, refuses }
+  }
+  await t.test('costs that part, whatever another release has left behind', async t => {
+    const { machine, installs } = await prepare(t)
+    await machine.write('var/lib/update_engine/boot/initrd', blocksOf(range(200, 400)))
+    await installs(initrd.length - 6 * PIECE_BYTES)
+  })
+  await t.test('comes whole from a release without a list of pieces', async t => {
+    const unlisted = (name, bytes) => ({ ...describeBootFile(name, bytes).file, sums: undefined })
+    const boot = { vmlinuz: unlisted('vmlinuz', vmlinuz), initrd: unlisted('initrd', initrd) }
+    await (await prepare(t, { boot })).installs(initrd.length)
+  })
+  await t.test('comes whole from a mirror that has not copied the list', async t => {
+    const { mirror, installs } = await prepare(t)
+    await rm(join(mirror.folder, `${REMOTE}.sums`))
+    await installs(initrd.length)
+  })
+  await t.test('is refused with the list of another file', async t => {
+    const { mirror, refuses } = await prepare(t)
+    await mirror.write(`${REMOTE}.sums`, describeBootFile('initrd', old.subarray(0, initrd.length)).sums)
+    await refuses(/initrd\.sums is damaged/)
+  })
+  await t.test('is refused with a wrong byte, and only that piece is fetched again', async t => {
+    const { mirror, installs, refuses } = await prepare(t)
+    await mirror.write(REMOTE, initrd.with(6 * PIECE_BYTES, initrd[6 * PIECE_BYTES] ^ 1))
+    await refuses(/initrd is not the file of the release/)
+    await mirror.write(REMOTE, initrd)
+    await installs(PIECE_BYTES)
+  })
+})
+
 t.test('a kernel that was fetched before a cut is not fetched again', async t => {
   const { mirror, machine, update } = await setUp(t)
   const [vmlinuz, initrd] = [1, 2].map(fill => Buffer.alloc(3_000_000, fill))
   await mirror.channel([await mirror.release({ version: '1.1.0', root: blocksOf(OLD), vmlinuz, initrd })])
   await machine.write('var/lib/update_engine/boot/vmlinuz', vmlinuz)
-  await machine.write('var/lib/update_engine/boot/initrd', initrd.subarray(1))
+  await machine.write('var/lib/update_engine/boot/initrd', initrd.subarray(0, 10 * PIECE_BYTES + 5))
   const status = await update()
-  t.match(status, { operation: 'UPDATED_NEED_REBOOT', toFetch: initrd.length }, status.reason)
+  t.match(
+    status,
+    { operation: 'UPDATED_NEED_REBOOT', toFetch: initrd.length - 10 * PIECE_BYTES },
+    status.reason,
+  )
   t.same(await readFile(join(machine.folder, 'esp/b/initrd')), initrd)
   await t.rejects(readFile(join(machine.folder, 'var/lib/update_engine/boot/vmlinuz')), { code: 'ENOENT' })
   t.equal(await machine.boot(), '1.1.0')

@@ -25,11 +25,13 @@ const BOOT_FILE_BYTES_MAX = 1024 ** 3
 const INDEX_BYTES_MAX = 8 * 1024 * 1024
 const EXTENSIONS_MAX = 256
 
-/** A file of a release that is fetched whole. */
+/** `ReleaseFile` describes the kernel or the initrd. */
 export interface ReleaseFile {
   name: string
   size: number
   sha256: string
+  /** This file lists the hashes of its pieces. Older releases have none. */
+  sums?: { name: string; sha256: string }
 }
 
 /** A file system: its bytes, their hash tree, which the machine computes, and the index of its chunks. */
@@ -147,9 +149,13 @@ function readRoot(fields: Fields, what: string): ReleaseRoot {
 }
 
 function readFile(fields: Fields): ReleaseFile {
+  const named = (file: Fields) => ({
+    name: file.text('name', FILE_NAME, 'the name of a file'),
+    sha256: file.text('sha256', SHA256, 'a hash, 64 hex digits'),
+  })
   return {
-    name: fields.text('name', FILE_NAME, 'the name of a file'),
+    ...named(fields),
     size: fields.integer('size', 1, BOOT_FILE_BYTES_MAX),
-    sha256: fields.text('sha256', SHA256, 'a hash, 64 hex digits'),
+    ...(fields.has('sums') ? { sums: named(fields.object('sums')) } : {}),
   }
 }

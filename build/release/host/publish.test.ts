@@ -33,10 +33,12 @@ t.test('a release as static files', async t => {
   const made = await release({ version: '1.0.0', notes: 'the first one' })
   t.same((await readdir(join(out, 'release/amd64/1.0.0'))).sort(), [
     'initrd',
+    'initrd.sums',
     'release.json',
     'root.idx',
     'root.img',
     'vmlinuz',
+    'vmlinuz.sums',
   ])
   t.same(await readdir(join(out, 'release/amd64')), ['1.0.0'], 'nothing half-made is left')
   const image = await readFile(join(out, 'release/amd64/1.0.0/root.img'))

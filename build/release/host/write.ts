@@ -20,8 +20,9 @@ import {
   type ReleaseExtension,
   type ReleaseRoot,
 } from '../../../update-engine/release/release.ts'
+import { describeBootFile } from '../../../update-engine/release/sums.ts'
 import { VERITY_BLOCK, type VerityParameters } from '../../../update-engine/slots/verity.ts'
-import { hashOf, readContent, sizeOf } from '../../rootfs/content.ts'
+import { hashOf, readContent } from '../../rootfs/content.ts'
 import type { Content } from '../../rootfs/entry.ts'
 import type { BootSignatures } from '../../secure-boot/slot.ts'
 import { documentBytes, type Signer, signEnvelope } from '../signing.ts'
@@ -113,9 +114,11 @@ async function writeParts(
     })
   }
   const boot = async (name: 'vmlinuz' | 'initrd') => {
-    const content = parts[name]
-    await writeFile(join(folder, name), readContent(content))
-    return { name, size: sizeOf(content), sha256: hashOf(content) }
+    const bytes = readContent(parts[name])
+    const { file, sums } = describeBootFile(name, bytes)
+    await writeFile(join(folder, file.name), bytes)
+    await writeFile(join(folder, file.sums.name), sums)
+    return file
   }
   const document = {
     type: 'release',

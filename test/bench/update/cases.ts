@@ -96,5 +96,7 @@ async function takeOldPackages(folder: string, names: RegExp): Promise<void> {
     const index = members.findIndex(name => replaced.includes(name))
     if (index >= 0) members.splice(index, 1, old[0]!.name)
   }
+  // A refreshed lock has another date too, which is that of the files in the image.
+  lock.date += 86_400
   await writeFile(path, JSON.stringify(lock))
 }

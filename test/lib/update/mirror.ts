@@ -14,6 +14,7 @@ import {
   type ReleaseRoot,
 } from '../../../update-engine/release/release.ts'
 import { ROLE_NAMES, ROOT_TYPE } from '../../../update-engine/release/root.ts'
+import { describeBootFile } from '../../../update-engine/release/sums.ts'
 import { VerityHasher } from '../../../update-engine/slots/verity.ts'
 
 /** A pair of keys, with the id of its public half. */
@@ -94,7 +95,12 @@ export class Mirror {
         extension: { type: 'extension', name, version, verity: image.verity, ...rest },
       })
     }
-    const whole = (name: string, bytes: Buffer) => ({ name, size: bytes.length, sha256: sha256(bytes) })
+    const bootFile = async (name: string, bytes: Buffer) => {
+      const { file, sums } = describeBootFile(name, bytes)
+      await this.write(`${folder}/${name}`, bytes)
+      await this.write(`${folder}/${file.sums.name}`, sums)
+      return file
+    }
     const release: Release = {
       type: 'release',
       product: PRODUCT,
@@ -105,14 +111,12 @@ export class Mirror {
       bootInterface: 1,
       words: ['console=ttyS0'],
       root: await this.#image(folder, 'root', root),
-      boot: { vmlinuz: whole('vmlinuz', vmlinuz), initrd: whole('initrd', initrd) },
+      boot: { vmlinuz: await bootFile('vmlinuz', vmlinuz), initrd: await bootFile('initrd', initrd) },
       signatures: undefined,
       extensions,
       notes: '',
       ...change,
     }
-    for (const [name, bytes] of Object.entries({ vmlinuz, initrd }))
-      await this.write(`${folder}/${name}`, bytes)
     await this.write(`${folder}/${RELEASE_FILE}`, seal(RELEASE_TYPE, release, [this.key]))
     return {
       version,

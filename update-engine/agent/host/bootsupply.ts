@@ -1,97 +1,126 @@
-import { createHash } from 'node:crypto'
-import { mkdir, open, rm } from 'node:fs/promises'
+import { hash } from 'node:crypto'
+import { constants, type FileHandle, mkdir, open, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { UpdateError } from '../../release/failure.ts'
 import { releaseFolder } from '../../release/places.ts'
 import type { Release } from '../../release/release.ts'
+import { decodeSums, type Piece, sumsBytesOf } from '../../release/sums.ts'
 import type { Esp } from '../../slots/host/esp.ts'
 import type { SlotName } from '../../slots/state.ts'
-import { cutRange, type Source } from '../source.ts'
+import { type ByteRange, cutRange, joinRanges, type Source } from '../source.ts'
 import { ReadAhead } from './ahead.ts'
-import { holdsFile } from './pieces.ts'
+import { writeFully } from './device.ts'
+import type { Machine } from './machine.ts'
+import { findPieces, holdsFile } from './pieces.ts'
 
-/** Files of a release that the boot loader starts, under these names on the ESP too. */
+/** The boot loader starts these files of a release. They have the same names on the ESP. */
 export const BOOT_NAMES = ['vmlinuz', 'initrd'] as const
 
-/** One of them. */
+/** `BootName` names one of them. */
 export type BootName = (typeof BOOT_NAMES)[number]
 
+const REFILL = 'the mirror has to be filled anew'
+
 /**
- * Kernel and initrd of a release. What has to be fetched lies in a folder of its own until it is whole: the ESP is mounted
- * for as short as can be, and the next attempt finds here what this one has.
+ * `BootSupply` gets the kernel and initrd of a release. It puts them together in a folder of its own: the ESP is never
+ * mounted while the network is waited for, and the next attempt finds there what this one has fetched.
  */
 export class BootSupply {
   readonly #release: Release
+  readonly #source: Source
   readonly #folder: string
-  readonly #paths = new Map<BootName, string>()
+  /** The running slot has these files unchanged. */
+  readonly #unchanged = new Map<BootName, string>()
+  readonly #missing = new Map<BootName, ByteRange[]>()
 
-  constructor(release: Release, folder: string) {
+  constructor(release: Release, source: Source, folder: string) {
     this.#release = release
+    this.#source = source
     this.#folder = folder
   }
 
-  /** Looks for the files in the running slot, and where an attempt before has left them. */
-  async findLocal(esp: Esp, running: SlotName): Promise<void> {
-    for (const name of BOOT_NAMES)
-      for (const path of [join(esp.folder, running, name), this.#placeOf(name)])
-        if (!this.#paths.has(name) && (await holdsFile(path, this.#release.boot[name])))
-          this.#paths.set(name, path)
-  }
-
-  /** Bytes that `fetch` will ask for. */
-  get bytesAhead(): number {
-    return this.#missing().reduce((sum, name) => sum + this.#release.boot[name].size, 0)
-  }
-
-  /** Gets what was not found. @throws UpdateError */
-  async fetch(source: Source, rangeBytesMax: number): Promise<void> {
-    for (const name of this.#missing()) {
-      await mkdir(this.#folder, { recursive: true, mode: 0o700 })
-      await this.#fetchOne(name, source, rangeBytesMax)
-      this.#paths.set(name, this.#placeOf(name))
+  /** `plan` finds the ranges that neither the running slot nor an earlier attempt has. @throws UpdateError */
+  async plan(machine: Pick<Machine, 'withEsp'>, running: SlotName, rangeBytesMax: number): Promise<void> {
+    const { boot } = this.#release
+    const old = (esp: Esp, name: BootName): string => join(esp.folder, running, name)
+    await machine.withEsp('ro', async esp => {
+      for (const name of BOOT_NAMES)
+        if (await holdsFile(old(esp, name), boot[name])) this.#unchanged.set(name, old(esp, name))
+    })
+    for (const name of BOOT_NAMES) {
+      if (this.#unchanged.has(name) || (await holdsFile(this.pathOf(name), boot[name]))) continue
+      const pieces = await this.#listPieces(name)
+      const rest = pieces && (await machine.withEsp('ro', esp => this.#reuse(name, pieces, old(esp, name))))
+      this.#missing.set(
+        name,
+        rest ? joinRanges(rest, rangeBytesMax) : cutRange(boot[name].size, rangeBytesMax),
+      )
     }
   }
 
-  /** Where a file lies, after `fetch`. */
-  pathOf(name: BootName): string {
-    return this.#paths.get(name)!
+  /** `fetch` will ask for this many bytes. */
+  get bytesAhead(): number {
+    return [...this.#missing.values()].flat().reduce((sum, { length }) => sum + length, 0)
   }
 
-  /** Takes away what was fetched. */
+  /** `fetch` completes the files, and checks each as a whole. @throws UpdateError */
+  async fetch(): Promise<void> {
+    for (const [name, ranges] of this.#missing) {
+      const wanted = this.#release.boot[name]
+      const path = this.#remotePath(wanted.name)
+      const parts = new ReadAhead(this.#source, path, ranges)
+      await using file = await this.#open(name)
+      for (let part = parts.first; part !== undefined; part = parts.first) {
+        await writeFully(file, await part.bytes, part.offset)
+        parts.drop()
+      }
+      // An attempt at another release may have left a longer file.
+      await file.truncate(wanted.size)
+      if (!(await holdsFile(this.pathOf(name), wanted)))
+        throw new UpdateError('chunk', `${this.#source.name}/${path} is not the file of the release`, REFILL)
+    }
+  }
+
+  /** `pathOf` gives the place of a file, which is whole after `fetch`. */
+  pathOf(name: BootName): string {
+    return this.#unchanged.get(name) ?? join(this.#folder, name)
+  }
+
+  /** `clear` removes what was fetched. */
   async clear(): Promise<void> {
     await rm(this.#folder, { recursive: true, force: true })
   }
 
-  #missing(): BootName[] {
-    return BOOT_NAMES.filter(name => !this.#paths.has(name))
+  /** Older releases have no list, and neither has a mirror that copies only the names it knows: the file comes whole. */
+  async #listPieces(name: BootName): Promise<Piece[] | undefined> {
+    const { sums, size } = this.#release.boot[name]
+    if (sums === undefined) return undefined
+    const path = this.#remotePath(sums.name)
+    const bytes = await this.#source.read(path, sumsBytesOf(size))
+    if (bytes === undefined) return undefined
+    if (bytes.length !== sumsBytesOf(size) || hash('sha256', bytes) !== sums.sha256)
+      throw new UpdateError('index', `${this.#source.name}/${path} is damaged`, REFILL)
+    return decodeSums(bytes, size)
   }
 
-  #placeOf(name: BootName): string {
-    return join(this.#folder, name)
-  }
-
-  async #fetchOne(name: BootName, source: Source, rangeBytesMax: number): Promise<void> {
-    const { version, arch, boot } = this.#release
-    const { name: fileName, size, sha256 } = boot[name]
-    const path = `${releaseFolder(version, arch)}/${fileName}`
-    const parts = new ReadAhead(source, path, cutRange(size, rangeBytesMax))
-    const hash = createHash('sha256')
-    const file = await open(this.#placeOf(name), 'w', 0o600)
-    try {
-      for (let part = parts.first; part !== undefined; part = parts.first) {
-        const bytes = await part.bytes
-        hash.update(bytes)
-        await file.writeFile(bytes)
-        parts.drop()
-      }
-    } finally {
-      await file.close()
+  /** `#reuse` copies the pieces that the old file has, and gives those that are still missing. */
+  async #reuse(name: BootName, pieces: readonly Piece[], old: string): Promise<Piece[]> {
+    const missing = new Set(pieces)
+    await using file = await this.#open(name)
+    for await (const { piece } of findPieces(this.pathOf(name), pieces)) missing.delete(piece)
+    for await (const { piece, bytes } of findPieces(old, [...missing])) {
+      await writeFully(file, bytes, piece.offset)
+      missing.delete(piece)
     }
-    if (hash.digest('hex') !== sha256)
-      throw new UpdateError(
-        'chunk',
-        `${source.name}/${path} is not the file of the release`,
-        'the mirror has to be filled anew',
-      )
+    return [...missing]
+  }
+
+  async #open(name: BootName): Promise<FileHandle> {
+    await mkdir(this.#folder, { recursive: true, mode: 0o700 })
+    return await open(join(this.#folder, name), constants.O_WRONLY | constants.O_CREAT, 0o600)
+  }
+
+  #remotePath(name: string): string {
+    return `${releaseFolder(this.#release.version, this.#release.arch)}/${name}`
   }
 }

@@ -49,7 +49,7 @@ export async function install(installation: Installation): Promise<void> {
   const own = await open(machine.slotDevice(running.slot), 'r')
   try {
     await checkRoom(target, slot, release)
-    const supply = new BootSupply(release, join(machine.stateFolder, 'boot'))
+    const supply = new BootSupply(release, installation.source, join(machine.stateFolder, 'boot'))
     const plan = await planDownload(installation, own, target, supply)
     await changeState(machine, running.slot, state => beginInstall(state, slot))
     failpoint('update.begun')
@@ -60,7 +60,7 @@ export async function install(installation: Installation): Promise<void> {
       verity: release.root.verity,
       progress: part => installation.progress('downloading', part),
     })
-    await supply.fetch(installation.source, rangeBytesOf(installation.rate))
+    await supply.fetch()
     await machine.repairEsp()
     const files = await machine.withEsp('rw', esp => writeBootFiles(esp, slot, { release, supply }))
     await supply.clear()
@@ -108,7 +108,7 @@ async function planDownload(
   await findWritten(target, wanted)
   const missing = missingOf(wanted)
   const stream = new ChunkStream(source, `${image.folder}/${image.root.name}`, missing, rangeBytesOf(rate))
-  await machine.withEsp('ro', esp => supply.findLocal(esp, running.slot))
+  await supply.plan(machine, running.slot, rangeBytesOf(rate))
   const bytes = stream.bytesAhead + supply.bytesAhead
   if (downloadMax > 0 && bytes > downloadMax)
     throw new UpdateError(

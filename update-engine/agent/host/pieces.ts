@@ -1,17 +1,18 @@
-import { createHash } from 'node:crypto'
+import { createHash, hash } from 'node:crypto'
 import { open, stat } from 'node:fs/promises'
 import type { ReleaseFile } from '../../release/release.ts'
+import { PIECE_BYTES, type Piece } from '../../release/sums.ts'
 
 /** Read at once: files are larger than what the agent may hold. */
-const PIECE_BYTES = 256 * 1024
+const READ_BYTES = 256 * 1024
 
 /** The content of a file. A piece is good until the next one is asked for. */
 export async function* readPieces(path: string): AsyncGenerator<Buffer> {
-  const buffer = Buffer.alloc(PIECE_BYTES)
+  const buffer = Buffer.alloc(READ_BYTES)
   const file = await open(path)
   try {
     for (;;) {
-      const { bytesRead } = await file.read(buffer, 0, PIECE_BYTES)
+      const { bytesRead } = await file.read(buffer, 0, READ_BYTES)
       if (bytesRead === 0) return
       yield buffer.subarray(0, bytesRead)
     }
@@ -22,9 +23,9 @@ export async function* readPieces(path: string): AsyncGenerator<Buffer> {
 
 /** The SHA-256 of a file, in hex digits. */
 export async function hashFile(path: string): Promise<string> {
-  const hash = createHash('sha256')
-  for await (const piece of readPieces(path)) hash.update(piece)
-  return hash.digest('hex')
+  const sum = createHash('sha256')
+  for await (const piece of readPieces(path)) sum.update(piece)
+  return sum.digest('hex')
 }
 
 /**
@@ -39,5 +40,23 @@ export async function holdsFile(
     return (await stat(path)).size === size && (await hashFile(path)) === sha256
   } catch {
     return false
+  }
+}
+
+/**
+ * `findPieces` gives the pieces that a file has at their offsets; the bytes are good until the next one is asked for. A
+ * piece that cannot be read counts as missing, since the mirror has it too.
+ */
+export async function* findPieces(
+  path: string,
+  pieces: readonly Piece[],
+): AsyncGenerator<{ piece: Piece; bytes: Buffer }> {
+  await using file = await open(path).catch(() => undefined)
+  if (file === undefined) return
+  const buffer = Buffer.alloc(PIECE_BYTES)
+  for (const piece of pieces) {
+    const read = await file.read(buffer, 0, piece.length, piece.offset).catch(() => undefined)
+    const bytes = buffer.subarray(0, read?.bytesRead ?? 0)
+    if (hash('sha256', bytes, 'buffer').equals(piece.sha256)) yield { piece, bytes }
   }
 }
