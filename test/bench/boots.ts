@@ -22,12 +22,11 @@ const SETTLED_SAMPLES = 6
 /** For the guest to have taken its samples. */
 const SAMPLING_TIMEOUT_MS = (SAMPLE_SECONDS * SAMPLES + 60) * 1000
 
-/** Boots a fresh disk and says when it got how far; `use` works on the machine that is up. */
+/** Boots a fresh disk and says when it got how far. */
 export async function measureBoot(
   image: string,
   host: MachineHost,
   options: { memoryMiB?: number },
-  use: (machine: Machine) => Promise<void> = async () => undefined,
 ): Promise<BootTimes> {
   const folder = await mkdtemp(join(tmpdir(), 'orlop-bench-'))
   try {
@@ -41,9 +40,7 @@ export async function measureBoot(
       .waitBoot(1, boot => boot.login === true, { timeoutMs: BOOT_TIMEOUT_MS, what: 'a login prompt' })
       .then(since)
     const complete = machine.waitBoot({ timeoutMs: BOOT_TIMEOUT_MS, ssh: false }).then(since)
-    const times = { login: await login, complete: await complete }
-    await use(machine)
-    return times
+    return { login: await login, complete: await complete }
   } finally {
     await rm(folder, { recursive: true, force: true })
   }

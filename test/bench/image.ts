@@ -15,7 +15,7 @@ import { Tools } from '../../build/tools/tools.ts'
 import { chooseAccelerator } from '../../build/vm/machine/accelerator.ts'
 import type { MachineHost } from '../../build/vm/machine/machine.ts'
 import { choosePrograms } from '../../build/vm/machine/programs.ts'
-import { measureBoot, measureIdleMemory } from './boots.ts'
+import { measureBoot } from './boots.ts'
 import { describeHost } from './host.ts'
 import { formatResults, type ImageResults, mergeResults, replaceTable } from './report.ts'
 import { median, type Phase, timedProgress } from './timing.ts'
@@ -57,15 +57,17 @@ async function main(): Promise<void> {
   const work = await mkdtemp(join(tmpdir(), 'orlop-bench-'))
   try {
     const { result, ...times } = await measureBuilds(work, cache, values['no-cold'] !== true)
+    const variants = await measureVariants({
+      ...{ root, work, cache, host, progress, boots: values['no-boot'] !== true },
+      ...(values['no-zstd'] ? {} : { sizeOf: raw => compressedSize(raw, work, tools) }),
+    })
+    const { name: _name, sshSeconds: _sshSeconds, ...ofDefault } = variants[0]!
     const results: ImageResults = {
       ...(await measureSizes(result)),
       ...times,
-      ...(values['no-zstd'] ? {} : { imageBytesZstd: await compressedSize(result.images.raw, work, tools) }),
+      ...ofDefault,
       ...(values['no-boot'] ? {} : await measureBoots(result.images.raw, host)),
-      variants: await measureVariants({
-        ...{ root, work, cache, host, progress, boots: values['no-boot'] !== true },
-        ...(values['no-zstd'] ? {} : { sizeOf: raw => compressedSize(raw, work, tools) }),
-      }),
+      variants,
       machine,
     }
     await report(mergeResults(await readResults(), results))
@@ -119,12 +121,8 @@ async function compressedSize(raw: string, work: string, tools: Tools): Promise<
 async function measureBoots(image: string, host: MachineHost) {
   const task = progress.begin('Booting', { total: BOOTS + 1, unit: 'items' })
   const boots: { login: number; complete: number }[] = []
-  let idleMemoryMiB = 0
   for (let boot = 1; boot <= BOOTS; boot++) {
-    const last = boot === BOOTS
-    const times = await measureBoot(image, host, {}, async machine => {
-      if (last) idleMemoryMiB = await measureIdleMemory(machine)
-    })
+    const times = await measureBoot(image, host, {})
     progress.note(`boot ${boot}: login ${times.login.toFixed(1)} s, complete ${times.complete.toFixed(1)} s`)
     boots.push(times)
     task.advance(1)
@@ -137,7 +135,6 @@ async function measureBoots(image: string, host: MachineHost) {
     bootToLoginSeconds: median(boots.map(({ login }) => login)),
     bootCompleteSeconds: median(boots.map(({ complete }) => complete)),
     bootComplete512MiBSeconds: small.complete,
-    idleMemoryMiB,
   }
 }
 

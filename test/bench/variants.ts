@@ -1,20 +1,22 @@
 import { mkdtemp, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Progress } from '#lib/progress.ts'
 import type { Cache } from '../../build/cache/cache.ts'
 import { buildImage } from '../../build/image.ts'
 import { readVariants } from '../../build/variants/host/read.ts'
 import { Machine, type MachineHost } from '../../build/vm/machine/machine.ts'
+import { buildReleased, releasedIsMissing } from '../lib/released.ts'
 import { BOOT_TIMEOUT_MS, measureIdleMemory } from './boots.ts'
 import type { VariantResults } from './report.ts'
 import { median } from './timing.ts'
 
 const BOOTS = 3
-/** The image without a variant. */
+/** The image without a variant has this name. */
 const DEFAULT = 'default'
+/** The first release is the yardstick for time and memory, which depend on the host and on the day's packages. */
+const RELEASED = 'first release'
 
-/** What measuring the variants needs. */
+/** `VariantsContext` holds what the measurement needs. */
 export interface VariantsContext {
   root: string
   work: string
@@ -27,41 +29,63 @@ export interface VariantsContext {
   boots: boolean
 }
 
-/** The same figures for the default image and each variant of it. */
-export async function measureVariants(context: VariantsContext): Promise<VariantResults[]> {
-  const { root, work, cache, progress } = context
-  const results: VariantResults[] = []
-  for (const name of [DEFAULT, ...(await readVariants(root)).map(({ id }) => id)]) {
-    const variant = name === DEFAULT ? undefined : name
-    const { images } = await buildImage({ root, cache, out: join(work, 'variants'), progress, variant })
-    results.push({
-      name,
-      ...(context.sizeOf ? { imageBytesZstd: await context.sizeOf(images.raw) } : {}),
-      ...(context.boots ? await measureMachines(images.raw, context) : {}),
-    })
-  }
-  return results
+interface Subject {
+  raw: string
+  results: VariantResults
 }
 
-async function measureMachines(image: string, { host }: VariantsContext) {
-  const seconds: number[] = []
-  let idleMemoryMiB = 0
-  for (let boot = 1; boot <= BOOTS; boot++) {
-    const folder = await mkdtemp(join(tmpdir(), 'orlop-bench-'))
-    try {
-      const started = performance.now()
-      await using machine = await Machine.start(
-        { name: 'bench', folder, disk: { base: image, format: 'raw' } },
-        host,
-      )
-      await machine.ssh.waitReady(BOOT_TIMEOUT_MS)
-      seconds.push((performance.now() - started) / 1000)
-      if (boot < BOOTS) continue
-      await machine.waitBoot({ timeoutMs: BOOT_TIMEOUT_MS })
-      idleMemoryMiB = await measureIdleMemory(machine)
-    } finally {
-      await rm(folder, { recursive: true, force: true })
-    }
+/** `measureVariants` gives the same figures for the default image, which comes first, and for each variant of it. */
+export async function measureVariants(context: VariantsContext): Promise<VariantResults[]> {
+  const { root, work, cache, progress, sizeOf, boots } = context
+  const subjects: Subject[] = []
+  for (const name of [DEFAULT, ...(await readVariants(root)).map(({ id }) => id)]) {
+    const variant = name === DEFAULT ? undefined : name
+    const { raw } = (await buildImage({ root, cache, out: join(work, 'variants'), progress, variant })).images
+    subjects.push({ raw, results: { name, ...(sizeOf ? { imageBytesZstd: await sizeOf(raw) } : {}) } })
   }
-  return { idleMemoryMiB, sshSeconds: median(seconds) }
+  if (boots && !releasedIsMissing) {
+    const task = progress.begin('Building the first release')
+    subjects.push({ raw: await buildReleased(join(work, 'released')), results: { name: RELEASED } })
+    task.end()
+  }
+  if (boots) await measureMachines(subjects, context)
+  return subjects.map(({ results }) => results)
+}
+
+/** The images boot in turns, so that a slow minute of the host does not count against one of them. */
+async function measureMachines(
+  subjects: readonly Subject[],
+  { host, work, progress }: VariantsContext,
+): Promise<void> {
+  await using idle = new AsyncDisposableStack()
+  const seconds = subjects.map((): number[] => [])
+  const machines: Machine[] = []
+  for (let boot = 1; boot <= BOOTS; boot++)
+    for (const [index, { raw, results }] of subjects.entries()) {
+      await using turn = new AsyncDisposableStack()
+      const folder = turn.adopt(await mkdtemp(join(work, 'machine-')), path => rm(path, { recursive: true }))
+      const started = performance.now()
+      const machine = turn.use(
+        await Machine.start({ name: 'bench', folder, disk: { base: raw, format: 'raw' } }, host),
+      )
+      // A connection that is opened before the guest has a network waits for seconds until QEMU tries it again.
+      await machine.console.waitBoot(1, ({ login }) => login === true, {
+        timeoutMs: BOOT_TIMEOUT_MS,
+        what: 'a login prompt',
+      })
+      await machine.ssh.waitReady(BOOT_TIMEOUT_MS)
+      const taken = (performance.now() - started) / 1000
+      seconds[index]!.push(taken)
+      progress.note(`${results.name}, boot ${boot}: SSH answers after ${taken.toFixed(1)} s`)
+      if (boot < BOOTS) continue
+      // The last machine of each image stays, idle, so that all take their samples of memory at once.
+      await machine.waitBoot({ timeoutMs: BOOT_TIMEOUT_MS })
+      idle.use(turn.move())
+      machines.push(machine)
+    }
+  const memory = await Promise.all(machines.map(measureIdleMemory))
+  for (const [index, { results }] of subjects.entries()) {
+    results.idleMemoryMiB = memory[index]!
+    results.sshSeconds = median(seconds[index]!)
+  }
 }

@@ -32,3 +32,12 @@ export async function layReleased(folder: string, commit: string = COMMIT): Prom
   await symlink(join(ROOT, 'node_modules'), join(folder, 'node_modules'))
   return folder
 }
+
+/** `buildReleased` has the first release build its image below a new folder, and gives the path of the raw disk. */
+export async function buildReleased(folder: string): Promise<string> {
+  const out = join(await layReleased(folder), 'out')
+  await run(process.execPath, [join(folder, 'build/cli/main.ts'), 'build'], {
+    env: { ...process.env, ORLOP_OUT: out },
+  })
+  return join(out, 'orlop-0.1.0.raw')
+}

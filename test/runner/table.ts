@@ -83,6 +83,13 @@ export const LISTED: readonly Listed[] = [
     seconds: 400,
     of: ['build/secure-boot', 'build/bootloader'],
   },
+  {
+    path: 'test/vm/secure-boot.test.ts',
+    needs: 'machine',
+    tier: 'long',
+    seconds: 250,
+    of: [...IMAGE, 'build/bootloader'],
+  },
   { path: 'test/vm/pxe.test.ts', needs: 'machine', tier: 'long', seconds: 400, of: [...KITS, 'build/pxe'] },
   { path: 'test/vm/foreign-dhcp.test.ts', needs: 'machine', tier: 'long', seconds: 200, of: ['build/pxe'] },
   {

@@ -1,9 +1,11 @@
 // The image on a machine that starts only what Microsoft's keys vouch for, as computers are delivered.
 
+import { join } from 'node:path'
 import t from 'tap'
 import { patience } from '../lib/pace.ts'
+import { buildReleased, releasedIsMissing } from '../lib/released.ts'
 import { checkHealthy } from './lib/checks.ts'
-import { FILE_TIMEOUT_MS, said, startMachine } from './lib/guest.ts'
+import { FILE_TIMEOUT_MS, machineFolder, said, startMachine } from './lib/guest.ts'
 import { openLaboratory, testImage } from './lib/image.ts'
 import { damageKernel, SECURE_MACHINE, withSecureBoot } from './lib/secure.ts'
 
@@ -36,3 +38,17 @@ t.test('a machine with Secure Boot', async t => {
     await machine.console.waitFor('ORLOP: grub can not load slot=a', { timeoutMs: GRUB_MS })
   })
 })
+
+t.test(
+  'the firmware refuses the first release, whose GRUB nobody signed',
+  { skip: releasedIsMissing },
+  async t => {
+    const base = await buildReleased(join(await machineFolder(t), 'released'))
+    const machine = await startMachine(t, withSecureBoot(await openLaboratory()), {
+      disk: { base, format: 'raw' },
+      ...SECURE_MACHINE,
+    })
+    await machine.console.waitFor('Access Denied', { timeoutMs: GRUB_MS })
+    t.same(machine.boots, [])
+  },
+)
