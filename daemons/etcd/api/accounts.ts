@@ -14,6 +14,7 @@ import {
   rolesOf,
   type User,
 } from '../auth/rules.ts'
+import { isRoleRequest, isUserRequest } from '../auth/shapes.ts'
 import { StoreError } from '../store/errors.ts'
 import { quote } from '../store/quote.ts'
 import { type ApiContext, clusterHeader, jsonReply, send } from './context.ts'
@@ -124,7 +125,7 @@ export class AccountsPart {
     }
     if (request.method === 'DELETE') return replyOf(await this.#accounts.removeUser(name))
     if (request.method !== 'PUT') return methodNotAllowed(['GET', 'PUT', 'DELETE'])
-    const wanted = readJson<UserRequest>(request)
+    const wanted = readJson<UserRequest>(request, isUserRequest)
     if (wanted === undefined) return jsonMessage(400, 'Invalid JSON in request body.')
     if (wanted.user !== name) return jsonMessage(400, 'User JSON name does not match the name in the URL')
     const isChange = (wanted.grant ?? wanted.revoke ?? undefined) !== undefined
@@ -166,7 +167,7 @@ export class AccountsPart {
     }
     if (request.method === 'DELETE') return replyOf(await this.#accounts.removeRole(name))
     if (request.method !== 'PUT') return methodNotAllowed(['GET', 'PUT', 'DELETE'])
-    const wanted = readJson<RoleRequest>(request)
+    const wanted = readJson<RoleRequest>(request, isRoleRequest)
     if (wanted === undefined) return jsonMessage(400, 'Invalid JSON in request body.')
     if (wanted.role !== name) return jsonMessage(400, 'Role JSON name does not match the name in the URL')
     const permissions = complete(wanted.permissions)
@@ -213,10 +214,10 @@ function replyOf(outcome: Outcome): Reply {
   return jsonMessage(500, outcome.text)
 }
 
-function readJson<T>(request: Request): T | undefined {
+function readJson<T>(request: Request, fits: (value: unknown) => boolean): T | undefined {
   try {
     const value: unknown = JSON.parse(request.body.toString('utf8'))
-    return typeof value === 'object' && value !== null ? (value as T) : undefined
+    return fits(value) ? (value as T) : undefined
   } catch {
     return undefined
   }

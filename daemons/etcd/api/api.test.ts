@@ -105,6 +105,36 @@ t.test('every route reads what stands in a URL in the same way', async t => {
   t.same(service.changes, [['remove', '8e9e05c52164694d']])
 })
 
+t.test('users and roles with members of the wrong type are refused, and nothing is stored', async t => {
+  const { ask } = await serve(t, { bcryptCost: 4 })
+  const wrong = [5, 'text', true, {}, [5], [null], [['a']]]
+  const users = ['roles', 'grant', 'revoke'].flatMap(key =>
+    wrong.map(value => ({ password: 'p', [key]: value })),
+  )
+  const rights = [
+    5,
+    [],
+    { kv: 'all' },
+    ...wrong.flatMap(value => [{ kv: { read: value } }, { kv: { write: value } }]),
+  ]
+  const roles = ['permissions', 'grant', 'revoke'].flatMap(key => rights.map(value => ({ [key]: value })))
+  for (const [kind, contents] of Object.entries({ user: [...users, { password: 1234 }], role: roles })) {
+    for (const content of contents) {
+      const json = JSON.stringify({ [kind]: 'x', ...content })
+      t.match(await ask('PUT', `/v2/auth/${kind}s/x`, { json }), { status: 400, body: /Invalid JSON/ }, json)
+    }
+    t.equal((await ask('GET', `/v2/auth/${kind}s/x`)).status, 404)
+  }
+})
+
+t.test('such a role, stored by the first release, permits nothing and can be listed', async t => {
+  const { ask, service } = await serve(t)
+  const value = '{"role":"x","permissions":{"kv":{"read":"/*","write":["/a"]}}}'
+  const operation = { type: 'create', path: '/2/roles/x', dir: false, value, expiresAtMs: 0, unique: false }
+  await new Promise(done => service.write(operation, done))
+  t.match((await ask('GET', '/v2/auth/roles')).body, '{"read":null,"write":["/a"]}')
+})
+
 t.test('keys: what is refused', async t => {
   const { ask, service } = await serve(t)
   const missing = await ask('GET', '/v2/keys/a/b')

@@ -4,6 +4,7 @@ import type { Event } from '../store/event.ts'
 import type { Operation } from '../store/operation.ts'
 import { AUTH_PREFIX } from '../store/path.ts'
 import { AuthError, GUEST, GUEST_ROLE, ROOT, ROOT_ROLE, type Role, rolesOf, type User } from './rules.ts'
+import { isTexts } from './shapes.ts'
 
 /** `Outcome` is the error of a change, or undefined on success. */
 export type Outcome = AuthError | Failure | StoreError | undefined
@@ -18,7 +19,6 @@ const ENABLED = `${AUTH_PREFIX}/enabled`
  */
 export class Accounts {
   readonly #service: MemberService
-  #isPrepared = false
 
   constructor(service: MemberService) {
     this.#service = service
@@ -33,14 +33,20 @@ export class Accounts {
   user(name: string): User | undefined {
     const text = this.#find(`${USERS}/${name}`)?.value
     if (text === undefined) return undefined
-    const user = JSON.parse(text) as User
+    const stored = JSON.parse(text) as User
+    const user = { ...stored, roles: storedList(stored.roles) }
     return { ...user, roles: user.user === ROOT ? rolesOf(user) : user.roles }
   }
 
   role(name: string): Role | undefined {
     if (name === ROOT) return ROOT_ROLE
     const text = this.#find(`${ROLES}/${name}`)?.value
-    return text === undefined ? undefined : (JSON.parse(text) as Role)
+    if (text === undefined) return undefined
+    const {
+      role,
+      permissions: { kv },
+    } = JSON.parse(text) as Role
+    return { role, permissions: { kv: { read: storedList(kv.read), write: storedList(kv.write) } } }
   }
 
   /** Names of the users, sorted. */
@@ -101,12 +107,10 @@ export class Accounts {
     return await this.#update(ENABLED, 'false')
   }
 
-  /** Makes the folders, the first time that something is kept in them. */
+  /** `#prepare` makes the folders that are missing. The store is asked each time, since an earlier write may have failed. */
   async #prepare(): Promise<void> {
-    if (this.#isPrepared) return
     for (const path of [AUTH_PREFIX, USERS, ROLES]) await this.#make(path, true, '')
     await this.#make(ENABLED, false, 'false')
-    this.#isPrepared = true
   }
 
   async #create(path: string, content: object): Promise<Outcome> {
@@ -150,4 +154,9 @@ function isRootRole(): AuthError {
 
 function isCode(outcome: Outcome, code: number): boolean {
   return outcome instanceof StoreError && outcome.code === code
+}
+
+/** The first release stored lists without checking them. A malformed one permits nothing. */
+function storedList(value: unknown): string[] | null {
+  return isTexts(value) ? value : null
 }
