@@ -21,6 +21,8 @@ t.test('a token for two, a third that becomes a proxy, and who comes too late', 
   const made = await request({ url: `${url}/new?size=2`, method: 'PUT' })
   const token = made.body.toString()
   t.match(token, /^http:\/\/[\d.]+:8087\/[0-9a-f]{32}$/)
+  const long = await request({ url: `${token}/abc?value=${'x'.repeat(5000)}`, method: 'PUT' })
+  t.equal(long.status, 413, 'a value in the query has the same limit as one in the body')
 
   const [n1, n2, n3, n4] = ['n1', 'n2', 'n3', 'n4'].map(name => new Place(name, folder)) as Place[]
   const flags = ['--discovery', token]

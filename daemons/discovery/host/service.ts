@@ -192,8 +192,10 @@ export class DiscoveryService {
 
   async #refusalOf(key: string, request: Request): Promise<Reply | undefined> {
     const token = key.slice(0, key.indexOf('/', 1))
-    const value = new URLSearchParams(request.body.toString('utf8')).get('value') ?? ''
-    if (Buffer.byteLength(value) > VALUE_BYTES_MAX) return refuse(413, 'the value is too long')
+    // etcd takes the value from the query as well as from the body.
+    const values = new URLSearchParams(`${request.body.toString('utf8')}&${request.query}`).getAll('value')
+    if (values.some(value => Buffer.byteLength(value) > VALUE_BYTES_MAX))
+      return refuse(413, 'the value is too long')
     const path = `/v2/keys${this.#settings.prefix}${token}/_config/size`
     const look: EtcdRequest = {
       method: 'GET',
