@@ -2,7 +2,7 @@ import { runProgram } from './ctl/program.ts'
 import { processIo } from './host/process.ts'
 
 /**
- * The command line `locksmithctl`; the daemon is in `locksmithd.ts`.
+ * The command line `locksmithctl`; the daemon is in `host/locksmithd.ts`.
  *
  * @param args without the name of the program
  * @returns the status of the process

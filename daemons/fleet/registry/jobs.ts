@@ -58,7 +58,7 @@ export class Jobs {
     return () => void this.#deciders.delete(listener)
   }
 
-  /** Whether the copy is current and every text in it was found. */
+  /** Whether the copy is current. */
   get isFresh(): boolean {
     return this.mirror.isFresh
   }

@@ -6,7 +6,7 @@ import type { KeyStore } from './store.ts'
 
 /** More texts than this are read as one listing. */
 const SINGLE_READS_MAX = 32
-/** The size above which the cache is emptied, since texts are never deleted from the registry. */
+/** Above this size the cache drops what is not asked for, since texts are never deleted from the registry. */
 const TEXTS_MAX = 20_000
 
 /** Texts of units as the registry has them. They are addressed by their content, so each is read once. */
@@ -31,10 +31,11 @@ export class Texts {
    * @throws what the store throws
    */
   async learn(hashes: Iterable<string>, signal?: AbortSignal): Promise<void> {
-    const missing = new Set<string>()
-    for (const hash of hashes) if (!this.#texts.has(hash)) missing.add(hash)
+    const wanted = new Set(hashes)
+    const missing = wanted.difference(this.#texts)
     if (missing.size === 0) return
-    if (this.#texts.size > TEXTS_MAX) this.#texts.clear()
+    if (this.#texts.size > TEXTS_MAX)
+      for (const hash of this.#texts.keys()) if (!wanted.has(hash)) this.#texts.delete(hash)
     if (missing.size > SINGLE_READS_MAX) await this.#readAll(signal)
     else for (const hash of missing) await this.#read(hash, signal)
   }
