@@ -12,7 +12,7 @@ import { type Job, runJobs } from './runner/schedule.ts'
 
 const TIDY_TIMEOUT_MS = patience(60_000)
 const SOURCE_TIMEOUT_MS = patience(180_000)
-// This program only borrows tap's reader: it is no test itself, and tap must not end it as one that takes too long.
+// This program only uses tap's parser and is not a test, so tap must not time it out.
 t.setTimeout(0)
 
 for (const signal of ['SIGINT', 'SIGTERM'] as const)

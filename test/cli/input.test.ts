@@ -1,4 +1,4 @@
-// Repositories with something wrong in them: one line that names the file and what to do, and no image.
+// A build from a faulty repository makes no image, and prints one line that names the file and what to do.
 
 import { existsSync } from 'node:fs'
 import { readdir, readFile, rm, writeFile } from 'node:fs/promises'
@@ -13,7 +13,7 @@ import { temporaryFolder } from './lib/folder.ts'
 
 t.setTimeout(FILE_TIMEOUT_MS)
 
-// Everything that is right comes from the cache of this user, so that what is wrong is met within seconds.
+// The valid inputs come from this user's cache, so that a build reaches the faulty one within seconds.
 await testImage()
 const checkout = await temporaryFolder(t, tmpdir(), 'orlop-input-')
 await copyCheckout(ROOT, checkout)

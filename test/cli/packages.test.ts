@@ -1,4 +1,4 @@
-// Packages that are not what the lock says: nothing of them is used, and one line says which and what to do.
+// The build uses no package that differs from the lock. It prints one line that names the package and what to do.
 
 import { existsSync } from 'node:fs'
 import { readdir, readFile, rm, writeFile } from 'node:fs/promises'

@@ -1,4 +1,4 @@
-// The command line itself: help, and what it says to words it does not know.
+// These tests cover the command line itself: help, and the messages for unknown arguments.
 
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'

@@ -14,7 +14,7 @@ const WRITES = 6_500
 const SNAPSHOT_COUNT = 500
 const WRITERS = 48
 const PADDING = 'x'.repeat(2_000)
-/** So much of the snapshot has arrived when something happens. */
+/** The test injects a fault after this many bytes of the snapshot have arrived. */
 const ARRIVED_BYTES = 3_000_000
 const ARRIVED_TIMEOUT_MS = 30_000
 
@@ -61,7 +61,7 @@ t.test('a member that was away for long', async t => {
   await away.ready()
   await caughtUp(away, cluster.members)
   t.same(await readBack(away, writers, false), [], 'it has everything that was acknowledged')
-  // The cut may have come when all of it had arrived, and only the answer was lost: who sent it does not know then.
+  // The cut may have lost only the answer to a complete snapshot. The sender then does not know that it arrived.
   if (program.isOurs)
     t.ok(
       present.some(({ log }) => /handed a snapshot of|could not hand a snapshot to/.test(log)),

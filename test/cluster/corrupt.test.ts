@@ -1,5 +1,5 @@
-// What stands in the log of a stopped member is changed. What was acknowledged and is damaged keeps it from starting,
-// with the file and the place; what was never finished is cut off. Of our log; the original's is another.
+// These tests damage the log of a stopped member. With damage in acknowledged data, the member refuses to start and
+// names file and position. It truncates an unfinished write. The original's log has another format and is not tested.
 
 import { basename } from 'node:path'
 import t, { type Test } from 'tap'
@@ -74,7 +74,7 @@ t.test('a tail that was torn', { skip }, async t => {
 
   await member.start()
   await member.ready()
-  // The last one may have been in what is torn.
+  // The last key may have been in the torn frame.
   for (let key = 0; key < KEYS - 1; key++)
     if ((await readValue(member, key)) !== `value ${key}`) t.fail(`key ${key} is lost`)
   await put(member, KEYS)

@@ -12,10 +12,10 @@ import { limitFiles } from './lib/room.ts'
 import { until } from './lib/until.ts'
 import type { Promised } from './lib/writers.ts'
 
-/** More than the first segment of the log has, less than the second. */
+/** `FILE_BYTES_MAX` is larger than the log's first segment and smaller than its second. */
 const FILE_BYTES_MAX = 6 * 1024 * 1024
 const VALUE = 'x'.repeat(64 * 1024)
-/** As many as fill all the log that such files can hold, several times. */
+/** `WRITES_MAX` is enough to fill a log of such files several times. */
 const WRITES_MAX = 400
 const TIMEOUT_MS = 10_000
 const FOLDER = '/full'
@@ -43,12 +43,12 @@ class Filler {
     })
     const { node, cause } = JSON.parse(told.text) as JsonAnswer
     if (isAcknowledged(told)) this.promised.set(key, { value, index: node?.modifiedIndex ?? 0 })
-    // One that is refused for want of room has not happened; any other may have.
+    // A write that is refused for lack of space has not happened. Any other failed write may have.
     else if (cause !== 'etcdserver: no space') this.unknown.add(key)
     return told
   }
 
-  /** Until one is refused. */
+  /** `fill` writes until a write is refused. */
   async fill(member: Member): Promise<Told> {
     for (let count = 0; count < WRITES_MAX; count++) {
       const told = await this.write(member)
@@ -91,7 +91,7 @@ t.test('no member has room', { skip }, async t => {
       const { status } = await ask(member.clientUrl, { path, timeoutMs: TIMEOUT_MS })
       t.equal(status, 200, `${member.name} answers reads, quorum ${quorum}`)
     }
-  // Somebody else may lead now and have a little room left.
+  // Another member may lead now and have a little space left.
   for (const follower of followers) {
     const { status, text } = await filler.fill(follower)
     t.match(
@@ -129,7 +129,7 @@ t.test('one follower has no room', { skip }, async t => {
   const { leader, followers } = await cluster.roles()
   const follower = followers[0]!
   await limitFiles(follower, FILE_BYTES_MAX)
-  // More than it has room for.
+  // Write more than the follower has space for.
   while (!follower.log.includes('no space left')) {
     const told = await filler.write(leader)
     if (!isAcknowledged(told)) t.fail(`the others have room: ${told.status} ${told.text}`)

@@ -15,12 +15,12 @@ import { Writers } from './lib/writers.ts'
 const KILLS = numberOf(process.env, 'ORLOP_LEADER_KILLS', 14)
 const SEED = numberOf(process.env, 'ORLOP_CLUSTER_SEED', Math.floor(Date.now() / 1000))
 const WRITERS = 16
-/** Acknowledged before the next kill. */
+/** `WRITES_BETWEEN` is the number of writes that are acknowledged before the next kill. */
 const WRITES_BETWEEN = { low: 50, high: 400 } as const
-/** Each with its election and the restart; and for reading everything back. */
+/** `KILL_MS_MAX` covers one kill with its election and restart. `REST_MS_MAX` covers reading everything back. */
 const KILL_MS_MAX = 15_000
 const REST_MS_MAX = 120_000
-/** Middle of all failovers with default timings: an election begins 1 to 2 s after the last heartbeat. */
+/** `FAILOVER_MS_MAX` limits the median failover. By default an election begins 1 to 2 s after the last heartbeat. */
 const FAILOVER_MS_MAX = patience(2_000)
 
 t.setTimeout(patience(KILLS * KILL_MS_MAX + REST_MS_MAX))
@@ -37,7 +37,7 @@ t.test(`the leader is killed ${KILLS} times, seed ${SEED}`, async t => {
   const leaders = new Set<string>()
   for (let kill = 0; kill < KILLS; kill++) {
     const leader = await cluster.leader()
-    // Always another moment, at which some writes are under way.
+    // Each kill comes at a different moment, with some writes in flight.
     await writers.acknowledged(random.between(WRITES_BETWEEN.low, WRITES_BETWEEN.high))
     const exit = await leader.kill()
     if (exit.signal !== 'SIGKILL') t.fail(`${leader.name} had ended before: ${JSON.stringify(exit)}`)

@@ -1,5 +1,5 @@
-// What a follower is asked at the moment at which the leader dies. The original lets it time out after 7 s; ours asks
-// again when there is a leader, and it counts once.
+// A follower gets a request just as the leader dies. The original lets it time out after 7 s. Ours retries when there
+// is a new leader, and applies it once.
 
 import t, { type Test } from 'tap'
 import { patience } from '../lib/pace.ts'
@@ -37,7 +37,7 @@ async function loseLeader(t: Test, cluster: Cluster, queue: string): Promise<voi
       timeoutMs: PATIENCE_MS,
     })
   const early = numbers.slice(0, POSTS / 2).map(post)
-  // Then the others of them are on their way to the leader, or back.
+  // After the first answer, the other requests are in flight to or from the leader.
   await Promise.race(early)
   await leader.kill()
   const killed = performance.now()

@@ -133,7 +133,7 @@ t.test('systemd over a bus of dbus-daemon', async t => {
   })
   await until(() => changes === before + 1)
 
-  // Of a unit that was not started because of another, only the end of its job tells.
+  // When a unit is not started because of another one, only the end of its job reports that.
   const ended = async (result: string): Promise<unknown> => {
     const body = [1, '/org/freedesktop/systemd1/job/1', 'sidekick.service', result]
     const signal = {

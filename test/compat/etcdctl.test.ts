@@ -1,6 +1,6 @@
-// The same commands by the original's etcdctl and by ours, each against a fresh server of the original: the same
-// output, errors and status; then by the original's etcdctl against our server. What the original answers stands in script/*.txt; ORLOP_RECORD=1 writes it anew.
-// Another server named by ORLOP_ETCD_SERVER is proved to be like the original by the same run.
+// The original's etcdctl and ours run the same commands, each against a fresh original server, and must give the same
+// output, errors and status. Then the original's etcdctl runs against our server. script/*.txt holds the original's
+// answers; ORLOP_RECORD=1 records them again. The same run compares a server in ORLOP_ETCD_SERVER with the original.
 
 import { join } from 'node:path'
 import t from 'tap'

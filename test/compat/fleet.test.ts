@@ -1,4 +1,4 @@
-// Daemons of the fleet over Debian's etcd: what they ask of a store is the original's v2 API, and no more.
+// The fleet daemons run on Debian's etcd here, to show that they need no more than the original's v2 API.
 
 import t from 'tap'
 import { ErrorCode, hasCode } from '#lib/etcd/errors.ts'
@@ -11,7 +11,7 @@ import { patience } from '../lib/pace.ts'
 import { findOriginals } from './lib/programs.ts'
 
 const UNIT = '[Service]\nExecStart=/bin/sleep 1000\n'
-/** Tests wait for its end, and a machine that is late by half of it is lost: no shorter than that. */
+/** Tests wait for `TTL_MS` to pass. It cannot be shorter, since a machine that is late by half of it is lost. */
 const TTL_MS = patience(5_000)
 const { server } = await findOriginals(process.env)
 
@@ -29,7 +29,7 @@ t.test('units over the etcd of Debian', async t => {
   await f.fleetctl(['start', 'g.service'], { files })
   await until(() => f.machines.every(({ systemd }) => systemd.running.length === 3))
   t.match(await f.fleetctl(['restart', 'u@1']), { status: 0 })
-  // Longer than the life of every key: all of them are renewed, and no watcher hears of it.
+  // Wait longer than any key's TTL: all keys are renewed, and no watcher gets an event.
   await new Promise(resolve => setTimeout(resolve, TTL_MS + 1_000))
   t.same(
     f.machines.map(({ systemd }) => systemd.running.length),
@@ -37,7 +37,7 @@ t.test('units over the etcd of Debian', async t => {
   )
   t.equal((await f.fleetctl(['list-machines', '--no-legend'])).out.split('\n').length, 4)
   t.equal((await f.fleetctl(['list-units', '--no-legend'])).out.match(/active\trunning/g)?.length, 9)
-  // One goes without a word: its units run elsewhere when its keys have ended.
+  // One machine dies without notice. Its units run elsewhere when its keys have expired.
   const lost = f.machines.find(({ node }) => node.engine?.isLeader === false)!
   await lost.node.kill()
   const rest = f.machines.filter(machine => machine !== lost)
@@ -58,7 +58,7 @@ t.test('states that the leader keeps in the etcd of Debian', async t => {
     listedStates((await client.keys.get(keys.states, { recursive: true })).node)
   await until(async () => (await states()).every(({ node }) => isKept(node)), 60_000)
   t.equal((await states()).length, 2)
-  // One is lost: the leader takes away what it has said, and nobody tells of it before that.
+  // One machine is lost. The leader removes its states, and listings omit them even before that.
   const lost = f.machines.find(({ node }) => node.engine?.isLeader === false)!
   await lost.node.kill()
   for (const driver of ['API', 'etcd'] as const) {

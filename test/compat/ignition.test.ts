@@ -1,6 +1,6 @@
-// What is right and what is wrong in Ignition, by the original's validator and by ours. The validator of Debian knows
-// versions up to 3.3.0; what it knows nothing of (keys of SSH, hashes of passwords, paths in /usr) is in no case here.
-// Another validator is named by ORLOP_IGNITION_VALIDATE.
+// The original's validator and ours must agree on which Ignition configs are valid. Debian's validator knows versions
+// up to 3.3.0. The cases leave out what it does not check: SSH keys, password hashes, paths in /usr.
+// ORLOP_IGNITION_VALIDATE names another validator.
 
 import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'

@@ -89,7 +89,7 @@ t.test('a file that grows, one that is rotated, and one that is new', async t =>
   t.same(everything.got, numbered(7, 15))
   t.same(fresh.got, numbered(10, 12))
 
-  // A second writer, whose clock is behind: what comes late is not lost.
+  // A second writer's clock is behind. Its late entries must not be lost.
   const [late] = lines(1, 1)
   await other.write(lines(5, 2))
   await other.write([[...late!.filter(({ name }) => name !== 'MESSAGE'), { name: 'MESSAGE', value: 'late' }]])

@@ -47,7 +47,7 @@ interface Where {
   directory?: string
 }
 
-/** What ours prints. */
+/** `ours` returns the output of our reader. */
 async function ours(where: Where, output: Output, options: ReadOptions = {}, all = false): Promise<Buffer> {
   const problems: string[] = []
   const journal = new Journal({
@@ -61,7 +61,7 @@ async function ours(where: Where, output: Output, options: ReadOptions = {}, all
   return Buffer.concat(pieces)
 }
 
-/** What journalctl prints. */
+/** `theirs` returns the output of journalctl. */
 async function theirs(where: Where, output: Output, args: string[] = []): Promise<Buffer> {
   const places = where.files?.map(file => `--file=${file}`) ?? [`--directory=${where.directory}`]
   return await programs.journalctl([...places, '-o', output, ...args])
@@ -74,7 +74,7 @@ const entriesOf = (json: Buffer): unknown[] =>
     .filter(line => line !== '')
     .map(line => JSON.parse(line) as unknown)
 
-/** Both print the same: JSON as values, because the order of keys is by chance at journalctl; all else byte by byte. */
+/** `same` compares both outputs byte by byte. It compares JSON by value, since journalctl's key order is random. */
 async function same(
   t: Asserts,
   where: Where,
@@ -163,7 +163,7 @@ async function makeFolder(name: string): Promise<string> {
   for (const path of [main, other]) await mkdir(path, { recursive: true })
   const entries = someEntries(random, first!, 900)
   const system = join(main, 'system.journal')
-  // Two writers share the boot: its entries are in turns in one and in the other.
+  // Two writers share the boot, so its entries alternate between two files.
   await programs.make(
     system,
     FORMS[0]!,

@@ -47,7 +47,7 @@ t.test(
       JSON.stringify(programs),
     ]
     const child = spawn('unshare', words, { stdio: ['ignore', 'pipe', 'inherit'], detached: true })
-    // Whatever it has started ends with it.
+    // The teardown also ends every process that the child has started.
     t.teardown(() => {
       try {
         process.kill(-child.pid!, 'SIGKILL')

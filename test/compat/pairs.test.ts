@@ -1,5 +1,5 @@
-// Requests as bytes and the answers of the original's server, byte for byte but for what no two runs share: the recorded
-// ones against the original, so that the record is true, and against ours. ORLOP_RECORD=1 writes the record anew.
+// These tests send raw requests and compare the answers with recorded ones, byte for byte except for values that vary
+// between runs. They run against the original, to verify the recording, and against ours. ORLOP_RECORD=1 records again.
 
 import { readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'

@@ -61,7 +61,7 @@ t.test('leaders of the store fall, and no unit is touched', async t => {
   }
   t.equal(terms.size, FALLS, 'each time another term')
   t.same(calls(), before, 'nothing was stopped or started')
-  // And while the leader is down, what is wanted still happens.
+  // Requests still take effect while the leader is down.
   members.stop(members.leader()!, 'machine')
   await f.clock.advance(3_000)
   await f.put('late.service', UNIT, 'launched')

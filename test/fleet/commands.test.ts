@@ -1,4 +1,4 @@
-// Rules of single commands that the demonstration does not come by.
+// These tests cover rules of single commands that the demonstration does not reach.
 
 import { spawn } from 'node:child_process'
 import { createServer } from 'node:net'

@@ -15,8 +15,8 @@ const FLEETD = join(import.meta.dirname, '../../daemons/fleet/main.ts')
 const ETCD = join(import.meta.dirname, '../../daemons/etcd/main.ts')
 const NODE = [process.execPath, '--disable-warning=ExperimentalWarning']
 /**
- * In place of systemd: listens on what it is told, passes that to the daemon as descriptors from 3 on, and then does
- * nothing, so that it takes no connection itself.
+ * `PASS_SOCKETS` stands in for systemd. It listens on the given addresses and passes the sockets to the daemon as
+ * descriptors from 3 on. Then it does nothing, so that it accepts no connection itself.
  */
 const PASS_SOCKETS = `
 const { createServer } = require('node:net')

@@ -1,4 +1,4 @@
-// What only `--driver=etcd` has: what both have is in fleetctl.test.ts.
+// These tests cover behaviour specific to `--driver=etcd`. fleetctl.test.ts covers what both drivers share.
 
 import { spawn } from 'node:child_process'
 import { readFileSync } from 'node:fs'
@@ -292,7 +292,7 @@ t.test('events', async t => {
     },
   })
   following.catch(() => undefined)
-  // It follows from some moment on: a unit that comes again and again is seen.
+  // The command starts following at an unknown moment, so the unit is recreated until it is seen.
   await until(async () => {
     await fleet.fleetctl(['start', 'e.service'], { files: { 'e.service': UNIT } })
     await fleet.fleetctl(['destroy', 'e.service'])

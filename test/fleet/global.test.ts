@@ -1,4 +1,4 @@
-// Units that run on every machine that can: commands wait for all of them, and tell of each that fails.
+// Global units run on every eligible machine. Commands wait for all machines, and report each one that fails.
 
 import t from 'tap'
 import { LiveFleet, type Result, until } from './lib/live.ts'

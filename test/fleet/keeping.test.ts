@@ -1,5 +1,5 @@
-// What machines say of their units, and who keeps it alive: the leader where every daemon understands it, and else each
-// machine for itself, as daemons of the original do.
+// These tests check who keeps unit states alive. The leader does if every daemon supports that. Otherwise each machine
+// renews its own, as daemons of the original do.
 
 import t from 'tap'
 import { FleetNode } from '../../daemons/fleet/node.ts'
@@ -9,7 +9,7 @@ import { isKeptWord, wordsOf } from './lib/words.ts'
 const UNIT = '[Service]\nExecStart=/bin/sleep 1\n'
 const GLOBAL = `${UNIT}\n[X-Fleet]\nGlobal=true\n`
 const TTL_MS = 30_000
-/** Until all daemons have been seen to understand it for long enough, and every machine has heard of it. */
+/** After `CALM_MS`, all daemons have supported kept states for long enough, and every machine knows it. */
 const CALM_MS = 80_000
 /** The leader, what it keeps, and the machines have gone their ways. */
 const GONE_MS = 35_000
@@ -29,7 +29,7 @@ async function fleetOf(ids: readonly string[], options: FleetOptions = {}): Prom
 const words = (f: TestFleet): Set<string> => new Set(wordsOf(f).map(({ text }) => text))
 const areKept = (f: TestFleet): boolean => wordsOf(f).every(isKeptWord)
 const areRenewed = (f: TestFleet): boolean => wordsOf(f).every(({ lifeMs }) => lifeMs > 0 && lifeMs <= TTL_MS)
-/** One word for each unit and machine, and one that it was launched, but for the global one. */
+/** `all` counts one state for each unit and machine, and one launch marker for each unit but the global one. */
 const all = (machines: number): number => 2 * UNITS + machines
 const leaderOf = (f: TestFleet): TestMachine =>
   [...f.machines.values()].find(({ node }) => node?.engine?.isLeader)!
@@ -114,7 +114,7 @@ t.test('what all have said goes when nobody is left', async t => {
   await f.clock.advance(GONE_MS)
   t.same(f.etcd.names(f.keys.states), [])
   t.equal(f.etcd.peek(f.keys.keeping), undefined)
-  // One that does not understand it finds nothing that is not so.
+  // A daemon that does not support kept states finds no stale ones.
   f.add('old', { isOlder: true })
   await f.clock.advance(60_000)
   t.same(
@@ -139,7 +139,7 @@ t.test('an engine leads that does not understand it', async t => {
   await f.clock.advance(GONE_MS + 5_000)
   t.ok(areRenewed(f))
   t.same(wordsOfOthers(), before, 'nothing is missing')
-  // The older one says its own anew when it is time to.
+  // The older daemon publishes its states again at its next renewal.
   await f.clock.advance(TTL_MS)
   t.equal(words(f).size, all(3))
   t.same(

@@ -16,7 +16,7 @@ const MACHINE = 'f'.repeat(32)
 const RATIO_MAX = 40
 /** The fastest of them counts. */
 const ROUNDS = 4
-/** What is so short is noise. */
+/** Times below `NOISE_MS` are noise. */
 const NOISE_MS = 10
 
 /** A cluster with so many units, each with a state, and the API of a machine in it. */
@@ -52,7 +52,7 @@ function nameOf(n: number): string {
   return `u@${String(n).padStart(5, '0')}.service`
 }
 
-/** Names in a whole listing, and the time of the processor that all its pages took: other work counts for nothing. */
+/** `list` returns the names in a whole listing and the CPU time of all its pages, which other load does not affect. */
 async function list(
   fleet: TestFleet,
   backend: NodeBackend,

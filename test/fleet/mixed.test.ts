@@ -1,5 +1,5 @@
-// One cluster with daemons of the original: what they do not know is done another way, and never said to be done when it
-// is not.
+// These tests share a cluster with daemons of the original. Features that those lack have a fallback, and a command
+// never reports success for work that was not done.
 
 import t from 'tap'
 import { LiveFleet, type Result, until } from './lib/live.ts'
@@ -30,7 +30,7 @@ for (const driver of ['API', 'etcd', 'original'] as const) {
     t.match(await run('restart g.service'), { status: 0, out: 'Unit g.service launched\n', err: '' })
     t.same(starts('g.service'), next(), 'it was restarted on both')
 
-    // Nobody waits for it to run again; that it stops has to be waited for, or nobody would restart it.
+    // The command does not wait for the unit to run again. It must wait for the stop, or no restart would happen.
     for (const [at, count] of starts('g.service').entries()) before[at] = count
     t.match(await run('restart --no-block g.service'), {
       status: 0,
@@ -38,7 +38,7 @@ for (const driver of ['API', 'etcd', 'original'] as const) {
     })
     await until(() => String(starts('g.service')) === String(next()))
 
-    // What cannot be stopped was not restarted.
+    // A unit that cannot be stopped does not count as restarted.
     original.systemd.failing.add('stop g.service')
     const stuck = await run('restart --block-attempts=1 g.service')
     t.match(stuck, { status: 1, err: /timed out waiting for unit g\.service to stop\n$/ })
@@ -56,7 +56,7 @@ for (const driver of ['API', 'etcd', 'original'] as const) {
     t.match(await run('start g.service'), { status: 0 })
     const rolled = await run('restart --rolling g.service')
     t.match(rolled, { status: 0, out: /launched on aaaaaaaa.*\n.*launched on bbbbbbbb/ })
-    // Through an API of the original, nobody knows who heeds a demand.
+    // The original's API does not show which daemons support restart requests.
     t.equal(rolled.ran.length, driver === 'original' ? 2 : 1, 'systemd of the original is asked by SSH')
     t.match(rolled.ran.at(-1), / core@10\.0\.0\.2 -- sudo systemctl restart g\.service$/)
     t.match(await run('restart --rolling g.service', { programStatus: 255 }), {

@@ -3,7 +3,7 @@ import { patienceMs } from '../../daemons/fleet/machine/presence.ts'
 import { TestFleet } from './lib/fleet.ts'
 
 const UNIT = '[Service]\nExecStart=/bin/sleep 1\n'
-/** Life of a sign of life. */
+/** `TTL_MS` is the time to live of a machine's heartbeat. */
 const TTL_MS = 30_000
 const SOON_MS = 2_000
 const fleet = (lines: string): string => `${UNIT}\n[X-Fleet]\n${lines}\n`

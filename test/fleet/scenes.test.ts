@@ -1,4 +1,4 @@
-// What simulated fleets have found once, each as the smallest scene that shows it.
+// Each test is the smallest scenario for a bug that the fleet simulation once found.
 
 import t from 'tap'
 import { TestFleet, type TestMachine } from './lib/fleet.ts'
@@ -37,7 +37,7 @@ t.test(
     f.etcd.isDown = true
     leader.clock.stop(false)
     await f.clock.advance(60_000)
-    // All that is due ends at once; the leader is the first one who is back.
+    // All due keys expire at once, and the leader reconnects first.
     const others = [...f.machines.values()].filter(machine => machine !== leader)
     for (const { link } of others) link!.isCut = true
     f.etcd.isDown = false
@@ -151,7 +151,7 @@ t.test(
         await f.setDesired('a.service', meanwhile)
         await f.clock.advance(afterMs)
         await f.kill(a)
-        // What was asked for before it died is done.
+        // Calls that the daemon made before it died complete.
         await f.clock.advance(1_000)
         a.systemd.callMs = 0
         await f.setDesired('a.service', after)
@@ -211,7 +211,7 @@ t.test(
       for (const id of ['a', 'b']) {
         const name = `u${n}${id}.service`
         const text = `${UNIT}\n[X-Fleet]\nMachineID=${id}\n`
-        // What may not be done twice is asked of one member only; the next one is asked the next time.
+        // The client sends a non-idempotent request to one member only. The second attempt goes to the next member.
         await f.put(name, text, 'launched').catch(() => f.put(name, text, 'launched'))
         t.ok(await f.untilRuns({ [name]: 1 }, 60_000), `${name} with ${replica.name} alone`)
       }
@@ -225,13 +225,13 @@ t.test(
 t.test('a machine that comes back does not say that it has launched what others have by now', async t => {
   const f = await fleetOf(['a', 'b', 'c'])
   t.teardown(() => f.close())
-  // Until the leader keeps alive what machines say.
+  // Wait until the leader keeps the machines' states alive.
   await f.clock.advance(120_000)
   t.not(await f.read(f.keys.keeping), undefined)
   const a = f.machines.get('a')!
   a.link!.isCut = true
   t.ok(await f.clock.until(() => f.whereRuns('a.service').length === 2, 60_000), 'it runs elsewhere as well')
-  // Letting go of it takes the machine longer than saying what it has.
+  // The machine takes longer to unload the unit than to publish its states.
   a.systemd.callMs = 3_000
   a.link!.isCut = false
   await f.clock.advance(30_000)
@@ -260,7 +260,7 @@ t.test('a unit whose time comes in the middle of a round is not restarted withou
 
 t.test('a word that is renewed while the agent lets go of the unit is taken back all the same', async t => {
   const left: number[] = []
-  // The renewal is a few writes long; a unit that is let go of in each of their moments.
+  // A renewal takes several writes. The test unloads a unit at each point among them.
   for (let afterMs = 0; afterMs < RENEWAL_MS; afterMs += RENEWAL_STEP_MS) {
     const f = await fleetOf(['a'])
     f.etcd.slowMs = SLOW_MS

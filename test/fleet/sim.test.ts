@@ -1,4 +1,5 @@
-// Fleets on seeds, and planted bugs, so that we know the net holds. At length in test/sim/campaign-fleet.test.ts.
+// These tests run fleets on seeds, and plant bugs to show that the checks find them. The long version is
+// test/sim/campaign-fleet.test.ts.
 
 import t from 'tap'
 import { patience } from '../lib/pace.ts'
@@ -68,7 +69,7 @@ t.test('what the command line prints', async t => {
   )
   t.match(lines.join('\n'), /VIOLATION of calm load: .*says that it has launched it/)
   lines.length = 0
-  // By a clock on which each look takes a minute, however fast the machine is.
+  // This clock advances a minute at each reading, however fast the machine is.
   let seconds = 0
   const minutely = { ...outside, clock: () => (seconds += 60) }
   t.ok(await simulateFleets({ ...wishes, seed: 1, minutes: 0.5, json: true }, minutely))

@@ -43,7 +43,7 @@ for (const driver of ['API', 'etcd'] as const) {
       before.map(count => count + 2),
     )
 
-    // The first that does not come up again ends it, and the others go on with what they have.
+    // The command stops at the first unit that does not come up again. The others keep their text.
     for (const { systemd } of [a, b]) systemd.failing.add('restart t@2.service')
     const stuck = await run('update --rolling t@.service', templates, { driver })
     t.match(stuck, {

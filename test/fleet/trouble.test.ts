@@ -1,4 +1,4 @@
-// What may go wrong around a fleet that runs: a store without room, a clock that is set, files that are none.
+// These tests cover trouble around a running fleet: a full store, a clock that is set, and invalid files.
 
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
@@ -9,15 +9,15 @@ import { patience } from '../lib/pace.ts'
 import { LiveFleet, type Result, until } from './lib/live.ts'
 
 const UNIT = '[Service]\nExecStart=/bin/sleep 1000\n'
-/** More than the first segment of the log has, less than the second. */
+/** `FILE_BYTES_MAX` is larger than the log's first segment and smaller than its second. */
 const FILE_BYTES_MAX = String(6 * 1024 * 1024)
-/** As many as fill all the log that such files can hold, several times. */
+/** `WRITES_MAX` is enough to fill a log of such files several times. */
 const WRITES_MAX = 400
 const VALUE = 'x'.repeat(64 * 1024)
 const limit = (f: LiveFleet, bytes: string): Promise<unknown> =>
   promisify(execFile)('prlimit', ['--pid', String(f.etcdPid), `--fsize=${bytes}:`])
 
-/** What a full store says. */
+/** `sentence` returns the error message of a full store. */
 async function sentence(client: EtcdClient): Promise<string | undefined> {
   for (;;) {
     const error = await client.keys.set('/full/more', VALUE).catch((problem: unknown) => problem)
@@ -78,7 +78,7 @@ t.test('a clock that is set', async t => {
   })
   for (const jumpMs of [86_400_000, -86_400_000]) {
     Date.now = () => real() + jumpMs
-    // Longer than what is renewed is left alone.
+    // Wait longer than the interval between renewals.
     await new Promise(resolve => setTimeout(resolve, 2_000))
     t.same(machine.systemd.running, ['u.service'])
     t.equal(machine.systemd.starts.get('u.service'), 1, 'nothing was moved or restarted')

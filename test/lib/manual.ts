@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 
 const DOCS = resolve(import.meta.dirname, '../../docs')
-/** What a line of an example begins with when it is a command. */
+/** `COMMAND` matches the lines of an example that are commands. */
 const COMMAND = /^(?:npm|npx|sudo|vagrant|ssh|VBoxManage|genisoimage) /
 
 /** `commandsOf` gives the commands in the examples of a page of the manual, as their reader types them. */

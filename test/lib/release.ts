@@ -15,7 +15,7 @@ export function madeUpBlock(number: number): Buffer {
   return Buffer.concat(parts)
 }
 
-/** What a build gives for a release, small and made up: a root of such blocks, and two boot files. */
+/** `madeUpSlot` makes a small fake build output for a release: a root of such blocks, and two boot files. */
 export async function madeUpSlot(
   folder: string,
   { version, blocks, kernel = 'kernel' }: { version: string; blocks: readonly number[]; kernel?: string },

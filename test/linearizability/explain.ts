@@ -8,8 +8,8 @@ const SHRINK_TRIES_MAX = 400
 const CONTEXT_OPERATIONS = 8
 
 /**
- * The smallest part of a refused history that shows why: cut at the first time at which it cannot be right, and without
- * all that can be left out. Only what changes nothing is left out: what remains is then wrong by itself.
+ * `shrink` returns the smallest part of a refused history that shows why. It cuts at the first time at which the
+ * history is invalid, and drops what it can. It drops only operations without effect, so the rest is invalid by itself.
  */
 export function shrink<S, I, O>(
   model: Model<S, I, O>,

@@ -1,6 +1,6 @@
 /** One operation of a client, as the client saw it. Times are in any unit that grows. */
 export interface Operation<I, O> {
-  /** Its place in the history, for people. */
+  /** `id` is the position in the history, for messages. */
   id: number
   client: number
   call: number
@@ -11,7 +11,7 @@ export interface Operation<I, O> {
   output: O | undefined
 }
 
-/** What operations mean, one at a time. */
+/** `Model` defines the sequential meaning of operations. */
 export interface Model<S, I, O> {
   readonly initial: S
   /**
@@ -21,7 +21,7 @@ export interface Model<S, I, O> {
   step(state: S, input: I, output: O | undefined): readonly S[]
   /** The same text for the same state. */
   keyOf(state: S): string
-  /** For people. */
+  /** `describe` formats an operation for messages. */
   describe(input: I, output: O | undefined): string
   describeState(state: S): string
 }

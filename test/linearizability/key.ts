@@ -1,6 +1,6 @@
 import type { Model } from './history.ts'
 
-/** What a client asks one key of the v2 store for. `prevIndex` 0 and `prevValue` '' are not tested. */
+/** `KeyInput` is an operation on one key of the v2 store. `prevIndex` 0 and `prevValue` '' are not tested. */
 export type KeyInput =
   | { kind: 'get' }
   | { kind: 'set' | 'create' | 'update'; value: string }

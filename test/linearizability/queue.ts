@@ -1,6 +1,6 @@
 import type { Model } from './history.ts'
 
-/** What a client asks a directory with in-order keys for. */
+/** `QueueInput` is an operation on a directory with in-order keys. */
 export type QueueInput = { kind: 'append'; value: string } | { kind: 'list' }
 
 /** One in-order key: its number and what is in it. */

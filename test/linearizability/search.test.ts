@@ -180,7 +180,7 @@ t.test('histories of an atomic key are right, and wrong when one answer is anoth
     if (verdict.kind === 'refused') refused += 1
   }
   t.ok(mutated > 40)
-  // One without an answer may have got any index.
+  // An unanswered operation may have got any index.
   t.ok(refused >= mutated * 0.9, `${refused} of ${mutated}`)
   t.end()
 })

@@ -1,12 +1,12 @@
 import type { Model, Operation } from './history.ts'
 
-/** What a search found. */
+/** `Verdict` is the result of a search. */
 export type Verdict<S, I, O> =
   | { kind: 'accepted'; steps: number }
   | { kind: 'refused'; steps: number; deepest: Deepest<S, I, O> }
   | { kind: 'gave-up'; steps: number }
 
-/** As far as any order came. */
+/** `Deepest` is the longest valid order that the search found. */
 export interface Deepest<S, I, O> {
   order: Operation<I, O>[]
   state: S
@@ -18,7 +18,7 @@ export interface Deepest<S, I, O> {
 export const SEARCH_STEPS_MAX = 3_000_000
 
 interface Choice<S> {
-  /** An operation, the ones with an answer first. */
+  /** `index` identifies an operation. Answered operations are numbered first. */
   index: number
   state: S
 }
@@ -51,7 +51,7 @@ export function search<S, I, O>(
 
 class Search<S, I, O> {
   readonly #model: Model<S, I, O>
-  /** Those with an answer by their call, then those without. */
+  /** `#operations` holds the answered operations by call time, then the unanswered ones. */
   readonly #operations: Operation<I, O>[]
   readonly #answered: number
   readonly #done: Uint8Array
@@ -115,7 +115,7 @@ class Search<S, I, O> {
     return { state, index, choices, next: 0 }
   }
 
-  /** What may come next: whatever was called before the first of the others returned. */
+  /** `#candidates` lists the operations that may come next: those called before any remaining one returned. */
   #candidates(): number[] {
     const operations = this.#operations
     let returnMin = Number.POSITIVE_INFINITY

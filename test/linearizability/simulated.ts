@@ -2,7 +2,10 @@ import type { Random } from '../sim/world/random.ts'
 import type { Operation } from './history.ts'
 import type { KeyInput, KeyNode, KeyOutput } from './key.ts'
 
-/** A history that is right by its making: each operation happens at one moment between its call and its return. */
+/**
+ * `simulateKey` makes a history that is linearizable by construction: each operation happens at one moment between its
+ * call and its return.
+ */
 export function simulateKey(
   random: Random,
   options: { clients: number; operations: number; lostProbability: number },

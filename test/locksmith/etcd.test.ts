@@ -85,7 +85,7 @@ async function setUpMachine(t, id, place) {
     const world = new LocalWorld({ env: bus.env, coordinator, machine, health })
     const lines = []
     world.log = line => lines.push(line)
-    // What it waits for comes sooner here.
+    // The test shortens the daemon's pauses.
     world.pause = (ms, signal) => pauseBeside(machine.files.need, Math.min(ms, PAUSE_MS_MAX), signal)
     const daemon = new Daemon(world, { strategy: 'etcd-lock', store, window: undefined })
     let isOver = false

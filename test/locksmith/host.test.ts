@@ -1,4 +1,4 @@
-// What locksmith does outside: the bus, files, terminals, other services. All of them are the test's own.
+// These tests cover locksmith's use of the bus, files, terminals and other services. The test sets up all of them.
 
 import { once } from 'node:events'
 import { readFile, rm, writeFile } from 'node:fs/promises'

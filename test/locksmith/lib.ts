@@ -7,13 +7,13 @@ import { decodeMessage, encodeMessage, messageLength } from '#lib/dbus/codec.ts'
 import { type DBusValue, type Message, MessageType } from '#lib/dbus/types.ts'
 import { LocalMachine } from '../../daemons/locksmith/host/machine.ts'
 
-/** What a call is answered with: its signature and values, or the name of an error. */
+/** `Answer` is the reply to a call: a signature and values, or the name of an error. */
 export type Answer = readonly [signature: string, ...values: DBusValue[]] | string
 
 /** A system bus with whatever services a test needs behind it. */
 export class FakeBus {
   readonly env: NodeJS.ProcessEnv
-  /** What was called, and with what; signals too. */
+  /** `heard` records calls and signals with their arguments. */
   readonly heard: string[] = []
   /** Answers by `Member` or, for properties, by `Interface.Name` without what all begin with. */
   readonly answers = new Map<string, Answer>()

@@ -5,7 +5,7 @@ import { SimCluster } from './sim/cluster.ts'
 import { PLANTED } from './sim/planted.ts'
 
 const SEEDS = Number(process.env.ORLOP_SEEDS ?? 15)
-/** Within which a planted mistake has to show. */
+/** A planted bug must show within `PLANTED_SEEDS_MAX` seeds. */
 const PLANTED_SEEDS_MAX = 200
 const STORY_LINES = 40
 

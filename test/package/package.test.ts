@@ -43,7 +43,7 @@ t.test('the packed package, where it is installed', async t => {
   const file = (await readdir(folder)).find(name => name.endsWith('.tgz'))!
   const place = join(folder, 'place')
   await mkdir(place)
-  // What this checkout was installed from is in npm's cache; the registry is asked for the rest.
+  // npm's cache has the packages of this checkout. The rest comes from the registry.
   const installed = await run('npm', ['install', '--prefer-offline', ...NPM_FLAGS, join(folder, file)], place)
   t.equal(installed.status, 0, installed.stderr)
   const command = join(place, 'node_modules/.bin/orlop')

@@ -29,7 +29,7 @@ export interface LogEntry {
   fua: boolean
   /** The sectors read as zeros from now on. */
   discard: boolean
-  /** A label that whoever keeps the log put there; its text follows. */
+  /** `mark` is true for a label that the log's writer inserted. Its text follows. */
   mark: boolean
   /** Bytes that follow the entry, padded to whole sectors: what was written, or the text of a mark. */
   dataBytes: number

@@ -6,7 +6,7 @@ import type { Tried } from './proof.ts'
 import { Random } from './random.ts'
 import { openLog, Replay } from './replay.ts'
 
-/** What a machine said after it was started from a cut disk. */
+/** `Booted` holds a machine's status after it booted from the disk of a cut. */
 export interface Booted {
   cut: Cut
   slot: string
@@ -79,7 +79,7 @@ export async function bootOnce(cut: Cut, folder: string, disk: string, host: Mac
     host,
   )
   try {
-    // Whatever number of starts it takes: a machine that restarts once more has recovered too.
+    // Any number of boots is allowed: a machine that restarts once more has recovered too.
     const { slot } = await machine.waitBoot({ timeoutMs: BOOT_TIMEOUT_MS })
     const ask = async (command: string) =>
       (await machine.ssh.exec(command, { timeoutMs: BOOT_TIMEOUT_MS })).stdout.trim()

@@ -21,11 +21,11 @@ export interface Piece {
 
 /** One state of the disk after a power cut. */
 export interface Cut {
-  /** For reports; with the log it says exactly which state this is. */
+  /** `name` appears in reports. Together with the log it identifies the state exactly. */
   name: string
   /** Entries before this index are on the medium as a whole. */
   durable: number
-  /** Of later ones, this is too; in the order of the log. */
+  /** `landed` lists the pieces of later entries that are on the medium too, in log order. */
   landed: Piece[]
 }
 
@@ -79,7 +79,7 @@ export function partialCut(entries: readonly LogEntry[], window: Window, random:
   const issued = writes.slice(0, count)
   const style = random.pick(STYLES)
   const chosen = choose(entries, issued, style, random)
-  // A write that asked for it is on the medium as soon as it is done; only the last one may be under way.
+  // A FUA write is on the medium as soon as it completes. Only the last one may still be in flight.
   const forced = issued
     .slice(0, -1)
     .filter(entry => entries[entry]!.fua)

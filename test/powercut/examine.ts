@@ -12,7 +12,7 @@ import type { SlotName, SlotState } from '../../update-engine/slots/state.ts'
 import type { Stretch } from './replay.ts'
 import { EXT4_HEAD_BYTES, ext4Size, partitionOf, readTables, tableProblems } from './tables.ts'
 
-/** What a power cut must not have changed, taken from the image that was booted. */
+/** `Original` holds the data of the booted image that a power cut must not change. */
 export interface Original {
   gpt: Gpt
   /** SHA-256 of each file that boots slot a, by its path on the ESP. */
@@ -21,7 +21,7 @@ export interface Original {
   update?: Map<string, string>
 }
 
-/** What was seen on a disk after a cut. */
+/** `Seen` holds the findings on a disk after a cut. */
 export interface Seen {
   problems: string[]
   /** Which copy of the partition table was used. */
@@ -37,7 +37,7 @@ export interface Seen {
 const BOOT_FILES = ['a/slot.cfg', 'a/vmlinuz', 'a/initrd', 'grub/grub.cfg', 'EFI/BOOT/BOOTX64.EFI']
 /** e2fsck: 0 clean, 1 errors corrected; anything beyond needs a person, or is worse. */
 const FSCK_CORRECTED = 1
-/** Of e2fsck's report. */
+/** `FSCK_LINES_MAX` limits how much of e2fsck's report is shown. */
 const FSCK_LINES_MAX = 12
 
 /** Reads from an image what its disk must keep. */
@@ -50,7 +50,7 @@ export async function readOriginal(image: string, tools: Tools): Promise<Origina
   })
 }
 
-/** What of a disk is looked at; what did not change since it was found good is left out. */
+/** `Aspects` selects the parts of a disk to check. Parts that are unchanged since they last passed are skipped. */
 export interface Aspects {
   esp: boolean
   state: boolean
@@ -140,13 +140,13 @@ async function examineEsp(
 
 /** The superblock has two sectors; a cut between them leaves one that does not match its checksum. */
 const TORN_SUPERBLOCK = 'superblock could not be read'
-/** Of `e2fsck -f -y`, as in the initrd's FSCK_ROUNDS. */
+/** `FSCK_ROUNDS` limits the runs of `e2fsck -f -y`, like the initrd's FSCK_ROUNDS. */
 const FSCK_ROUNDS = 3
 
 /**
- * As the initrd does it: `e2fsck -p`, which must suffice but for a torn superblock: for that, `e2fsck -f -y` takes the
- * copy. After it has replayed the journal it may stumble over the torn one again and end with 12, which is why it
- * gets another round. What they leave must be in perfect order.
+ * `repairState` repairs STATE as the initrd does. `e2fsck -p` must suffice unless the superblock is torn; then `e2fsck
+ * -f -y` uses the backup. After replaying the journal, it may hit the torn one again and exit with 12, so it gets
+ * another round. The file system must be clean afterwards.
  */
 export async function repairState(path: string, tools: Tools): Promise<string[]> {
   const rounds = [await fsck(tools, ['-p', path], `${path}.fsck`)]
@@ -161,7 +161,7 @@ export async function repairState(path: string, tools: Tools): Promise<string[]>
   return [...history, `then e2fsck -f -n ended with ${check.status}: ${check.text}`]
 }
 
-/** What e2fsck finds goes to its stdout, which a failed tool's error does not have: hence the file. */
+/** `fsck` writes e2fsck's stdout, with its findings, to a file, because a failed tool's error lacks stdout. */
 async function fsck(tools: Tools, args: string[], report: string): Promise<{ status: number; text: string }> {
   let status = 0
   let errors = ''

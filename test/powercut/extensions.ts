@@ -6,9 +6,9 @@ import { EXTENSIONS, ExtensionStore } from '../../update-engine/extensions/host/
 import { repairState } from './examine.ts'
 import { type LoggedEntry, readEntry, type WriteLog } from './replay.ts'
 
-/** `Found` is what a machine finds of its extensions at the next start. */
+/** `Found` describes the extensions that a machine finds at its next start. */
 export interface Found {
-  /** Those of the set, by name. */
+  /** `names` lists the extensions in the set. */
   names: string[]
   problems: string[]
 }
@@ -36,7 +36,7 @@ export async function examineExtensions(state: string, tools: Tools): Promise<Fo
   }
 }
 
-/** The log of a disk that has lost a write: the one which begins as the extension does. */
+/** `loseExtension` returns the log without the write that begins with `head`, as if the disk had lost it. */
 export async function loseExtension(log: WriteLog, begin: number, head: Buffer): Promise<LoggedEntry[]> {
   for (let index = begin; index < log.entries.length; index++)
     if ((await readEntry(log, index, head.length)).equals(head)) return log.entries.toSpliced(index, 1)

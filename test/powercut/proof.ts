@@ -11,7 +11,7 @@ import { type LoggedEntry, openLog, Replay, type Stretch, type WriteLog } from '
 import { Scratch } from './scratch.ts'
 import { partitionOf } from './tables.ts'
 
-/** What is to be proved, and how thoroughly. */
+/** `ProofOptions` says what to prove, and how thoroughly. */
 export interface ProofOptions {
   /** The disk before the log. */
   base: string
@@ -31,7 +31,7 @@ export interface ProofOptions {
   /** Partial cuts for each such flush on STATE, and for each on the ESP or the tables. */
   partialCuts: { state: number; critical: number }
   note?: (line: string) => void
-  /** Has the log say something else, to see whether the proof finds it. */
+  /** `change` alters the log, to test that the proof notices. */
   change?: (log: WriteLog) => Promise<LoggedEntry[]>
 }
 
@@ -140,7 +140,7 @@ function planCuts(entries: readonly LogEntry[], areas: Areas, options: ProofOpti
   return { cuts, flushes: windows.length, critical: critical.size }
 }
 
-/** What a cut changed since everything was examined last: by durable writes, or by those that landed. */
+/** `aspectsOf` returns the parts that a cut's durable or landed writes changed since the last full check. */
 function aspectsOf(entries: readonly LogEntry[], cut: Cut, examined: number, areas: Areas): Aspects {
   if (examined < 0) return { esp: true, state: true }
   const changed = [

@@ -4,7 +4,7 @@ import { qemuImg } from '../../build/vm/machine/disk.ts'
 import { Machine, type MachineHost } from '../../build/vm/machine/machine.ts'
 import { countEntries } from './replay.ts'
 
-/** What a machine did to its disk, and when. */
+/** `Recording` describes a machine's disk writes and their phases. */
 export interface Recording {
   /** Path of the log. */
   log: string
@@ -19,7 +19,7 @@ const DISK_BYTES = 4 * 1024 ** 3
 /** Logging every write and a busy host both cost time. */
 const BOOT_TIMEOUT_MS = 600_000
 
-/** What a machine is had to do meanwhile; `ended` closes a phase. */
+/** `Story` drives the machine during a recording. `ended` closes a phase. */
 export type Story = (machine: Machine, ended: (name: string) => Promise<void>) => Promise<void>
 
 /**
@@ -35,7 +35,7 @@ export async function recordFirstBoots(
   return await recordWrites({ image, folder, host, note }, async (machine, ended) => {
     await machine.waitBoot({ count: 1, timeoutMs: BOOT_TIMEOUT_MS })
     await ended('first boot')
-    // What was still under way then, such as the growth of STATE.
+    // Wait for work that is still running, such as the growth of STATE.
     await machine.ssh.exec('systemctl is-system-running --wait; sync', { timeoutMs: BOOT_TIMEOUT_MS })
     await ended('settled')
     // The answer to this may be lost: the machine goes down under it.
@@ -45,7 +45,7 @@ export async function recordFirstBoots(
   })
 }
 
-/** The same of a machine that takes an update, and starts the new version. */
+/** `recordUpdate` records the writes of a machine that takes an update and starts the new version. */
 export async function recordUpdate(
   where: Place,
   update: (machine: Machine) => Promise<void>,
@@ -62,7 +62,7 @@ export async function recordUpdate(
   })
 }
 
-/** What is booted, and where its disk and log go. */
+/** `Place` names the image to boot, and where its disk and log go. */
 export interface Place {
   image: string
   folder: string

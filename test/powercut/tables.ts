@@ -34,7 +34,7 @@ export async function readTables(
   return { ok: false, problem: `no partition table: ${primary.problem}; at the end: ${backup.problem}` }
 }
 
-/** What is wrong with a table, against the one of the image. */
+/** `tableProblems` compares a partition table with the image's, and lists the problems. */
 export function tableProblems(found: Gpt, image: Gpt): string[] {
   const problems: string[] = []
   const names = (gpt: Gpt) => gpt.partitions.map(partition => partition.name).join(' ')

@@ -1,7 +1,7 @@
 import { open, rm, writeFile } from 'node:fs/promises'
 import type { Tools } from '../../build/tools/tools.ts'
 
-/** Of an ext4 superblock (kernel: Documentation/filesystems/ext4/super.rst). */
+/** These constants describe an ext4 superblock (kernel: Documentation/filesystems/ext4/super.rst). */
 const SUPERBLOCK_OFFSET = 1024
 const SUPERBLOCK_BYTES = 1024
 const BLOCKS_PER_GROUP = 0x20

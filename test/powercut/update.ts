@@ -15,7 +15,7 @@ export interface LoggedUpdate {
   /** The slot that was filled. */
   slot: Stretch
   verity: VerityParameters
-  /** Entries of the log in which it was. */
+  /** `begin` and `end` delimit the log entries during which the slot was filled. */
   begin: number
   end: number
 }
@@ -30,8 +30,7 @@ function writesInto(entry: LogEntry, { offset, size }: Stretch): boolean {
 }
 
 /**
- * What is wrong with the slot: it must hold what was released, all of it flushed before any cut after which it is
- * booted.
+ * `slotProblems` checks that the slot holds the release, fully flushed before any cut after which the slot is booted.
  */
 export async function slotProblems(
   update: LoggedUpdate,
@@ -58,13 +57,13 @@ export async function slotProblems(
   }
 }
 
-/** What the log would say had the agent been written wrongly. */
+/** `Mistake` changes the log to what a faulty agent would have written. */
 export interface Mistake {
   name: string
   plant(update: LoggedUpdate, log: WriteLog): Promise<LoggedEntry[]>
 }
 
-/** Mistakes that a proof worth its name finds. */
+/** `MISTAKES` lists the mistakes that the proof must find. */
 export const MISTAKES: readonly Mistake[] = [
   {
     name: 'the boot loader is told first',

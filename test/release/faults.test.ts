@@ -60,14 +60,14 @@ for (const code of ['EIO', 'ENOSPC', undefined])
       }
       let status = {}
       const fired = await withFault({ at, code }, async () => {
-        // What cannot even note its state ends as a process does.
+        // An update that cannot even save its state throws, which would end the process.
         status = await update().catch(error => ({ hasFailed: true, reason: String(error.message) }))
       })
       if (fired !== '') {
         kinds.add(fired)
         const name = `${fired} ${at}`
         if (status.hasFailed) refused++
-        // What is only noted for people, while it goes on, may fail.
+        // A write that only reports progress may fail without failing the update.
         else t.equal(status.operation, 'UPDATED_NEED_REBOOT', name)
         if (status.hasFailed && code !== undefined)
           t.match(status.reason, new RegExp(`^[^\\n]*${code}[^\\n]*$`), name)

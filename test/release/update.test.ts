@@ -112,7 +112,7 @@ t.test('the release key is stolen: old machines follow, and the thief is not bel
   )
   publisher = { ...publisher, keyring }
   await publishChannel(publisher, 'stable', { days: 7 })
-  // One that was away all the time, with the first root in its image, takes a release of the old days.
+  // A machine that was offline all the time, with the first root in its image, takes an old release.
   const late = await newMachine()
   const status = await check(late)
   t.match(status, { operation: 'UPDATED_NEED_REBOOT', newVersion: '1.2.0' }, status.reason)

@@ -2,7 +2,7 @@ import { accessSync, constants } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { type Browser, chromium } from 'playwright-core'
 
-/** It asks nobody for anything but the page. */
+/** `FLAGS` keep the browser from requesting anything but the page. */
 const FLAGS = [
   '--disable-quic',
   '--disable-background-networking',

@@ -8,7 +8,7 @@ import type {
   Timeline,
 } from '../../update-engine/server/api.ts'
 
-/** What machines say of themselves is text, whatever is in it. */
+/** The page must show names that machines report as plain text, whatever they contain. */
 export const HOSTILE_NAMES = [
   '<img src=x onerror=alert(1)>',
   `"quotes" & 'more' </span>`,

@@ -17,12 +17,12 @@ const TOKEN = 'secret'
 /** Serves the page and an API of the same types as the update server's, on loopback. */
 export class MockServer {
   readonly fleet: MockFleet
-  /** What was posted, in its order. */
+  /** `commands` records the posted commands in order. */
   readonly commands: { group: string; command: RolloutCommand }[] = []
   role: Session['role'] = 'admin'
   /** The answer to the next command, when it is to be refused. */
   refusal: string | undefined
-  /** Where the page is; the same after it was away. */
+  /** `url` is the page's address. It stays the same across a restart. */
   url = ''
   /** How many requests there were to each path. */
   readonly asked = new Map<string, number>()

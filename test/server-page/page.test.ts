@@ -32,7 +32,7 @@ async function open(t, { place = '', role = 'admin', fleet = new MockFleet(Date.
     await server.close()
   })
   await page.goto(`${server.url}${place}`)
-  /** What the page has computed until now, however busy the host is. */
+  /** `busyMs` returns the time that the page has spent computing so far, however busy the host is. */
   const busyMs = async () => {
     const { metrics } = await session.send('Performance.getMetrics')
     return Math.round(metrics.find(({ name }) => name === 'TaskDuration').value * 1000)

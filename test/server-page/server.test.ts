@@ -1,4 +1,4 @@
-// The page and the update server together: what machines report by Omaha is what an operator sees.
+// These tests run the page with the real update server: an operator must see what machines report by Omaha.
 
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -39,7 +39,7 @@ async function startServer(t) {
   return server
 }
 
-/** What a machine says when it asks for updates. */
+/** `ask` sends a machine's update check. */
 async function ask(server, machineId, events = []) {
   const app = {
     appId: ORLOP_APP,

@@ -33,7 +33,7 @@ async function start(data, mirror, failpoints) {
   return { ended }
 }
 
-/** What a machine is told to be; the answer means that the server knows it. */
+/** `tell` sends a machine's report. An answer means that the server has recorded it. */
 async function tell(url, id, check, events) {
   const app = {
     appId: ORLOP_APP,

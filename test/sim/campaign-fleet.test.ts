@@ -1,5 +1,5 @@
-// Simulated fleets at length, and every planted bug, so that we know the net holds. The seeds are the same each time, so
-// that a change is judged by itself; ORLOP_SIM_SEED=any takes others, ORLOP_SIM_MINUTES more of them.
+// These tests run long fleet simulations, and plant every bug to show that the checks find it. The seeds are fixed, so
+// that only the code varies between runs. ORLOP_SIM_SEED=any takes others, ORLOP_SIM_MINUTES more of them.
 
 import { spawn } from 'node:child_process'
 import { join } from 'node:path'
@@ -8,10 +8,10 @@ import { patience } from '../lib/pace.ts'
 
 /** Minutes of seeds. */
 const MINUTES = Number(process.env.ORLOP_SIM_MINUTES ?? 0.5)
-/** For one planted bug; most are found in a second. */
+/** `PLANTED_MINUTES_MAX` limits the search for one planted bug. Most are found in a second. */
 const PLANTED_MINUTES_MAX = 2
 const PLANTED_MIN = 20
-/** So many seeds do each kind of harm. */
+/** `SEEDS_FOR_ALL` seeds are enough to inject every kind of fault. */
 const SEEDS_FOR_ALL = 60
 const SLACK_MS = 120_000
 const isAny = process.env.ORLOP_SIM_SEED === 'any'

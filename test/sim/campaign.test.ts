@@ -1,5 +1,5 @@
-// The simulator at length, on all cores, and every planted bug, so that we know the net holds. The seeds are the same each
-// time, so that a change is judged by itself; ORLOP_SIM_SEED=any takes others.
+// These tests run long simulations on all cores, and plant every bug to show that the checks find it. The seeds are
+// fixed, so that only the code varies between runs. ORLOP_SIM_SEED=any takes others.
 
 import { spawn } from 'node:child_process'
 import { join } from 'node:path'
@@ -8,7 +8,9 @@ import { patience } from '../lib/pace.ts'
 
 /** Minutes of seeds, together. */
 const MINUTES = Number(process.env.ORLOP_SIM_MINUTES ?? 5)
-/** How they are shared, most on what the server runs, and the first seed of each share. Two at a time. */
+/**
+ * `ROUNDS` divides the minutes, mostly to the server's own code, and gives each share a first seed. Two run at a time.
+ */
 const ROUNDS = [
   [
     ['member', 1],
@@ -21,7 +23,7 @@ const ROUNDS = [
 ] as const
 const SHARES = ROUNDS.flat().length
 const isAny = process.env.ORLOP_SIM_SEED === 'any'
-/** For one planted bug; most are found in one or two seconds. */
+/** `PLANTED_MINUTES_MAX` limits the search for one planted bug. Most are found in one or two seconds. */
 const PLANTED_MINUTES_MAX = 1
 const SLACK_MS = 600_000
 

@@ -3,7 +3,7 @@ import { runSeed } from './run.ts'
 import { SUBJECTS } from './subjects.ts'
 import { FaultCounts } from './world/faults.ts'
 
-/** What many runs have come to. */
+/** `Campaign` holds the totals of many runs. */
 export interface Campaign {
   firstSeed: number
   seeds: number
@@ -20,7 +20,7 @@ export interface Campaign {
   violation: Outcome | undefined
 }
 
-/** What each run of a campaign is of. */
+/** `Simulated` holds the settings that all runs of a campaign share. */
 export interface Simulated {
   /** By its name in `SUBJECTS`. */
   subject: string
@@ -34,7 +34,7 @@ export interface CampaignRequest extends Simulated {
   firstSeed: number
   /** Called after each run; false ends the campaign. */
   goesOn: (campaign: Campaign) => boolean
-  /** Seconds of any clock. */
+  /** `clock` returns seconds from any origin. */
   clock: () => number
 }
 

@@ -10,7 +10,7 @@ interface Climate {
 }
 
 const QUICK: Partial<SubjectOptions> = { preVote: false, checkQuorum: false, electionTicks: 2 }
-/** Nobody comes, goes, or stands still. */
+/** In `STEADY` runs, no member joins, leaves or pauses. */
 const STEADY: Partial<RunOptions> = {
   founders: 3,
   membershipMsMean: 0,
@@ -28,11 +28,11 @@ const RESTLESS: Partial<NetworkOptions> = {
 }
 
 /**
- * Some planted bugs need several rare things at once. In a run that looks for one, the weather is such that these are
- * not rare: what is enabled otherwise by a seed in a hundred is so in each. The bug itself is left to show by chance.
+ * `CLIMATES` makes the rare conditions that some planted bugs need frequent: options that one seed in a hundred would
+ * enable are on in every run. The bug must still show by chance.
  */
 const CLIMATES: Record<string, Climate> = {
-  // Figure 8: leaders that fall before their first entry is everywhere, messages of one entry each.
+  // Figure 8 needs leaders that crash before their first entry is everywhere, and one entry a message.
   commitOldTerm: {
     run: {
       ...STEADY,
@@ -67,7 +67,7 @@ const CLIMATES: Record<string, Climate> = {
     syncMsMean: 1,
     subject: { ...QUICK, snapshotEntries: 20 },
   },
-  // Few members, who come and go and fall.
+  // This bug needs few members, which join, leave and crash.
   voteTellsNothing: {
     run: {
       founders: 2,
@@ -80,7 +80,7 @@ const CLIMATES: Record<string, Climate> = {
     network: { delayMsMin: 5, delayMsMean: 50, lossProbability: 0.05, partitions: [], clogProbability: 0 },
     subject: { snapshotEntries: 1000 },
   },
-  // The one that is left falls right then, and long enough for the other to be gone.
+  // The remaining member crashes at that moment, and stays down until the other is gone.
   removeAtOnce: {
     run: {
       founders: 2,
@@ -94,7 +94,7 @@ const CLIMATES: Record<string, Climate> = {
     network: { delayMsMin: 20, delayMsMean: 100, lossProbability: 0.05, partitions: [], clogProbability: 0 },
     subject: { snapshotEntries: 1000 },
   },
-  // A leader that falls after it has answered and before it has told; a slow disk under the next one.
+  // A leader crashes after it answers and before it announces the commit. The next leader has a slow disk.
   readEarly: {
     run: {
       ...STEADY,
@@ -108,14 +108,14 @@ const CLIMATES: Record<string, Climate> = {
     syncMsMean: 30,
     subject: { ...QUICK, snapshotEntries: 1000 },
   },
-  // A leader alone that goes on writing, and others that forget soon.
+  // An isolated leader keeps writing, while the others compact their logs early.
   snapshotKeepsTail: {
     run: { ...STEADY, clients: 24, thinkMsMean: 5 },
     network: { ...RESTLESS, delayMsMin: 1, delayMsMean: 5, lossProbability: 0 },
     syncMsMean: 1,
     subject: { ...QUICK, snapshotEntries: 3, keptEntries: 0 },
   },
-  // Two candidates of one term, and a voter that falls between their questions.
+  // Two candidates run in one term, and a voter crashes between their requests.
   voteUnsaved: {
     run: { ...STEADY, founders: 3, crashMsMean: 300, downMsMean: 20, thinkMsMean: 200 },
     network: { delayMsMin: 1, delayMsMean: 80, partitions: [], clogProbability: 0 },

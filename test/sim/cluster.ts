@@ -12,7 +12,7 @@ import { type Schedule, US_PER_MS } from './world/schedule.ts'
 const RESTART_MS_MIN = 200
 const RESTART_MS_MEAN = 1000
 
-/** Where a member stands in its life; `lost` and `removed` are for ever. */
+/** `Standing` is a member's lifecycle state. `lost` and `removed` are final. */
 export type Standing = 'running' | 'down' | 'lost' | 'removed'
 
 /** A member with its machine. */
@@ -28,7 +28,7 @@ export interface Node {
   seen: Inspection | undefined
 }
 
-/** What a cluster is made of. */
+/** `ClusterParts` holds the dependencies of a `Cluster`. */
 export interface ClusterParts {
   schedule: Schedule
   random: Random
@@ -110,7 +110,7 @@ export class Cluster {
     })
     const { member } = node
     network.attach(node.id, (from, bytes) => {
-      // On the machine, so that a process that stands still gets it when it goes on.
+      // Delivery is an event of the process, so that a paused process gets the message when it resumes.
       if (alive()) this.#parts.schedule.after(0, process, 'receive', () => member.receive(from, bytes))
     })
   }
@@ -137,7 +137,7 @@ export class Cluster {
     node.standing = 'removed'
   }
 
-  /** What ended itself stays down, or is started again after a while. */
+  /** `setRestarts` decides whether a process that exited by itself is restarted after a while. */
   setRestarts(on: boolean): void {
     this.#restarts = on
   }
@@ -150,7 +150,7 @@ export class Cluster {
     this.#parts.schedule.after(0, process, 'request', () => member.request(request, done))
   }
 
-  /** Looks at the member whose event it was last. */
+  /** `check` inspects the member that had the last event. */
   check(): void {
     const owner = this.#parts.schedule.touched
     const node = owner === undefined ? undefined : this.#byNumber[owner.number]
@@ -179,7 +179,7 @@ export class Cluster {
     return best
   }
 
-  /** The configuration of whoever has applied most. */
+  /** `configuration` returns the configuration of the member that has applied most. */
   configuration(): { voters: readonly string[]; learners: readonly string[] } {
     let best: Inspection | undefined
     for (const { seen } of this.nodes.values())

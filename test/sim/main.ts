@@ -11,7 +11,7 @@ import { EVENTS_DEFAULT, type Outcome } from './run.ts'
 import { SUBJECTS } from './subjects.ts'
 
 const MINUTES_DEFAULT = 1
-/** Minutes for one planted bug, where nobody says otherwise. */
+/** `PLANTED_MINUTES_DEFAULT` is the default time to search for one planted bug. */
 const PLANTED_MINUTES_DEFAULT = 1
 
 const HELP = `Usage: npm run sim -- [options]
@@ -32,7 +32,7 @@ thing that must never happen.
 The same seed and number of events give the same run, event for event.
 `
 
-/** What is no cluster of members: it has a simulator of its own. */
+/** `FLEET` is the subject that is not a cluster of members. It has its own simulator. */
 const FLEET = 'fleet'
 const SUBJECT_DEFAULT = 'wal'
 
@@ -104,7 +104,7 @@ function wishesFor(wishes: Wishes, { subject }: Planted): Wishes {
   return subject === undefined ? wishes : { ...wishes, subject }
 }
 
-/** Of processor time: whoever has to share processors tries as many seeds as who does not. */
+/** `seconds` measures CPU time, so that a busy host tries as many seeds as an idle one. */
 const seconds = () => {
   const { user, system } = process.cpuUsage()
   return (user + system) / 1_000_000

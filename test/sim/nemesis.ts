@@ -8,7 +8,7 @@ import { type Schedule, US_PER_MS } from './world/schedule.ts'
 
 /** How far the wall clock jumps at most, either way. */
 const WALL_JUMP_MS_MAX = 3_600_000
-/** Milliseconds between two looks of the operator at who is to be taken away or replaced, on average. */
+/** `TIDY_MS_MEAN` is the mean time between the operator's checks for members to remove or replace. */
 const TIDY_MS_MEAN = 500
 
 /** Kinds of messages whose absence hurts. A subject may know others, or none of these. */
@@ -23,14 +23,14 @@ const KINDS = [
   'readIndexAnswer',
 ]
 
-/** What a nemesis needs. */
+/** `NemesisParts` holds the dependencies of a `Nemesis`. */
 export interface NemesisParts {
   schedule: Schedule
   random: Random
   cluster: Cluster
   faults: FaultCounts
   options: RunOptions
-  /** Whether flipped bits are noticed by what is tried. */
+  /** `flips` says whether the subject detects flipped bits. */
   flips: boolean
   network: Network
   kindOf: (bytes: Uint8Array) => string
@@ -38,9 +38,9 @@ export interface NemesisParts {
 }
 
 /**
- * Does harm to machines, and operates the cluster meanwhile: adds, removes and replaces members, hands over leadership.
- * What is lost for ever (a disk, a flipped bit that is found) stays within what a majority can make good: one member at
- * a time, and the next only after that one was replaced.
+ * `Nemesis` injects faults into machines while it operates the cluster: it adds, removes and replaces members, and
+ * transfers leadership. Permanent losses (a disk, a detected bit flip) stay within what a majority can recover from:
+ * one member at a time, and the next only after that one was replaced.
  */
 export class Nemesis {
   readonly #parts: NemesisParts
@@ -80,7 +80,7 @@ export class Nemesis {
     if (options.clockDrift > 0) faults.enable('clock-skewed')
   }
 
-  /** Does no more harm, and makes good what can be. What is lost is replaced still. */
+  /** `heal` stops injecting faults and repairs what it can. Lost members are still replaced. */
   heal(): void {
     this.#on = false
     const { cluster } = this.#parts
@@ -129,7 +129,7 @@ export class Nemesis {
     this.#later(options.downMsMean, () => cluster.start(node))
   }
 
-  /** A leader falls while its first entries are on their way: where most of the paper's care is needed. */
+  /** `#strike` fails a leader while its first entries are in flight, the case that needs most care in the paper. */
   #strike(node: Node): void {
     const { options, random, faults, cluster, log } = this.#parts
     if (!this.#on || !random.chance(options.strikeProbability)) return
@@ -153,7 +153,7 @@ export class Nemesis {
     })
   }
 
-  /** Most messages of one kind or two stay away for a while. */
+  /** `#filter` drops most messages of one or two kinds for a while. */
   #filter(): void {
     const { network, random, faults, options, kindOf, log } = this.#parts
     const share = random.pick([0.5, 0.9, 1])
@@ -216,7 +216,7 @@ export class Nemesis {
     if (where === undefined) return
     this.#flipped = node
     this.#parts.log(() => `${node.id}: a bit flips in ${where}`)
-    // It is felt when it is read, at the next start.
+    // The flip takes effect when the file is read, at the next start.
     this.#later(this.#parts.options.downMsMean, () => this.#down('process', node))
   }
 

@@ -29,7 +29,7 @@ export interface RunOptions {
   /** How likely a new leader is struck down at once, and how soon on average. */
   strikeProbability: number
   strikeMsMean: number
-  /** How often one kind of message is kept away, from whom to whom ever, for how long, and how much of it. */
+  /** These say how often one kind of message is dropped between any members, and for how long. */
   filterMsMean: number
   filterLastsMsMean: number
   compactMsMean: number
@@ -39,7 +39,10 @@ export interface RunOptions {
   subject: SubjectOptions
 }
 
-/** What a seed makes of a run: swarm testing, as a run with every fault at once hides what needs a calm sea. */
+/**
+ * `chooseOptions` derives a run's options from its seed. This is swarm testing: a run with every fault at once hides
+ * bugs that need quiet periods.
+ */
 export function chooseOptions(random: Random): RunOptions {
   const some = (probability: number, low: number, high: number) => {
     const value = low * (high / low) ** random.next()

@@ -1,7 +1,7 @@
 import type { Campaign } from './campaign.ts'
 import type { Outcome } from './run.ts'
 
-/** What a run was asked for, beside its seed. */
+/** `Asked` holds a run's parameters other than its seed. */
 export interface Asked {
   /** Undefined for the usual one. */
   subject: string | undefined
@@ -18,7 +18,7 @@ export function replayCommand(seed: number, { subject, events, planted }: Asked)
   return words.join(' ')
 }
 
-/** A campaign in lines for people. */
+/** `describeCampaign` formats a campaign as readable lines. */
 export function describeCampaign(campaign: Campaign): string[] {
   const { firstSeed, seeds, events, worldMs, operations, committed, elections, seconds } = campaign
   const hours = (worldMs / 3_600_000).toFixed(1)
@@ -36,7 +36,7 @@ export function describeCampaign(campaign: Campaign): string[] {
   return lines
 }
 
-/** One run in lines for people. */
+/** `describeRun` formats one run as readable lines. */
 export function describeRun(outcome: Outcome): string[] {
   const lines = [
     `seed ${outcome.seed}: trace ${outcome.traceHash}, ${outcome.events} events, ${outcome.answered} of ${outcome.operations} operations answered, ${outcome.unknown} unknown`,
@@ -45,7 +45,7 @@ export function describeRun(outcome: Outcome): string[] {
   return lines
 }
 
-/** What a run has found, in lines for people, the command that replays it last. */
+/** `describeViolation` formats a run's violation, with the command that replays it in the last line. */
 export function describeViolation(outcome: Outcome, replay: string): string[] {
   const { violation, seed } = outcome
   if (violation === undefined) return []

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import t from 'tap'
 
 const FOLDERS = [import.meta.dirname, join(import.meta.dirname, '../linearizability')]
-/** Where a run is started from: outside of the world. */
+/** `OUTSIDE` lists the files that start a run, and so are not part of the simulated world. */
 const OUTSIDE = ['main.ts']
 const FORBIDDEN =
   /\b(Date\b|Math\.random|setTimeout|setInterval|setImmediate|queueMicrotask|Promise\b|async\b|await\b|performance\.|process\.(?!paused|ended)|crypto\b)/

@@ -11,23 +11,23 @@ import { Network } from './world/network.ts'
 import { Random } from './world/random.ts'
 import { Schedule, US_PER_MS } from './world/schedule.ts'
 
-/** Events of the phase with faults, where nobody says otherwise. */
+/** `EVENTS_DEFAULT` is the default number of events in the phase with faults. */
 export const EVENTS_DEFAULT = 40_000
-/** Milliseconds of the world within which a healed cluster must elect and commit, and again to be of one mind. */
+/** A healed cluster must elect and commit within this simulated time, and converge within as much again. */
 export const LIVENESS_MS_MAX = 30_000
 /** Events of one liveness phase; more means that it runs in circles. */
 const LIVENESS_EVENTS_MAX = 2_000_000
 /** Lines before a violation that are shown. */
 const TRACE_LINES_MAX = 40
-/** Milliseconds of the world between two looks at whether a liveness phase is over. */
+/** `LOOK_MS` is the simulated time between checks for the end of a liveness phase. */
 const LOOK_MS = 100
 
-/** What to run. */
+/** `RunRequest` describes one run. */
 export interface RunRequest {
   seed: number
   subject: SubjectMaker
   events?: number
-  /** A bug that the members have: the weather is such that it can show. */
+  /** `planted` names the members' bug, so that the run chooses faults that can expose it. */
   planted?: string | undefined
   /** Gets each line of the trace as it happens. */
   verbose?: (line: string) => void
@@ -35,7 +35,7 @@ export interface RunRequest {
   change?: (options: RunOptions) => RunOptions
 }
 
-/** What came of a run. */
+/** `Outcome` is the result of a run. */
 export interface Outcome {
   seed: number
   events: number
@@ -165,7 +165,7 @@ class Run {
     return true
   }
 
-  /** The liveness phase: all faults end, and the cluster must elect, commit, and be of one mind. */
+  /** `#settle` runs the liveness phase: all faults end, and the cluster must elect, commit and converge. */
   #settle(): void {
     this.#log(() => 'all faults end')
     this.#network.heal()
@@ -200,9 +200,9 @@ class Run {
   }
 
   /**
-   * So many voters are lost for good that there is no majority any more: by the newest configuration, or by the one that
-   * each of those who are left counts by. The second is a change that was committed, and known to be so by the lost ones
-   * only. One that ended itself because it was removed is not lost: it may do so only when the others can do without it.
+   * `#isStranded` says whether the majority is lost for good, either in the newest configuration or in the one that
+   * each survivor uses. The second case arises when only lost members knew that a change was committed. A member that
+   * exited because it was removed is not lost: it may exit only when the others can do without it.
    */
   #isStranded(): boolean {
     const { voters } = this.#cluster.configuration()
@@ -220,7 +220,7 @@ class Run {
     const { committed } = this.#cluster.safety.progress()
     return [...voters, ...learners].every(id => {
       const node = this.#cluster.nodes.get(id)
-      // One that is lost is still to be replaced.
+      // A lost member has yet to be replaced.
       if (node === undefined || node.standing !== 'running') return true
       return node.seen !== undefined && node.seen.applied === committed
     })

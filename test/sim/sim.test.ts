@@ -1,4 +1,4 @@
-// Whole clusters on seeds, the same ones each time, and planted bugs, so that we know the net holds.
+// These tests run whole clusters on fixed seeds, and plant bugs to show that the checks find them.
 
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
@@ -9,9 +9,9 @@ import { describeCampaign, describeViolation, replayCommand } from './report.ts'
 import { runSeed } from './run.ts'
 import { SUBJECTS } from './subjects.ts'
 
-/** The same seeds each time: who wants others says so. */
+/** The seeds are the same each time, unless ORLOP_SIM_SEED is set. */
 const FIRST_SEED = Number(process.env.ORLOP_SIM_SEED ?? 1)
-/** For one planted bug; most are found in the first ten. */
+/** `PLANTED_SEEDS_MAX` limits the search for one planted bug. Most are found in the first ten seeds. */
 const PLANTED_SEEDS_MAX = 500
 /** One of each layer. */
 const PLANTED = ['voteTwice', 'skipSync', 'countTwice']

@@ -1,18 +1,18 @@
 import type { Disk, Env } from '../../daemons/etcd/member/env.ts'
 
-/** What a member is started with. Whatever else it knows it has from its disk. */
+/** `Identity` holds a member's start parameters. The member reads everything else from its disk. */
 export interface Identity {
   /** Lower-case hex, as everywhere. */
   id: string
   /** The folder that is its own; made, and its name durable. */
   folder: string
-  /** Who founds the cluster, itself included; empty for a member that waits to be added. */
+  /** `founders` lists the founding members, including this one. It is empty for a member that waits to be added. */
   founders: readonly string[]
-  /** Whom a member that waits to be added was told of: the others of that moment. */
+  /** `peers` gives a member that waits to be added the other members of that moment. */
   peers: readonly string[]
 }
 
-/** What surrounds a member beside its `Env`. */
+/** `Surroundings` connects a member to the simulator, in addition to its `Env`. */
 export interface Surroundings {
   /** Sends to another member, perhaps in vain. Never calls back. */
   send(to: string, bytes: Uint8Array): void
@@ -28,7 +28,7 @@ export interface Surroundings {
  */
 export type ExitReason = 'disk' | 'corrupt' | 'removed'
 
-/** What a member shows to checkers. All of it costs little: it is asked after every event. */
+/** `Inspection` exposes a member's state to checkers. It must be cheap, since they read it after every event. */
 export interface Inspection {
   readonly term: number
   /** The term that it will find again after a crash; it may lag behind. */
@@ -39,13 +39,13 @@ export interface Inspection {
   readonly leader: string
   readonly commit: number
   readonly applied: number
-  /** The first entry that is still there is the one behind this; its index and term. */
+  /** These are the index and term of the entry just before the first one in the log. */
   readonly snapshotIndex: number
   readonly snapshotTerm: number
   readonly lastIndex: number
   /** Up to here the member would promise to others that its log is durable. */
   readonly durableIndex: number
-  /** Who votes, as far as this member has applied. */
+  /** `voters` lists the voters in the configuration that this member has applied. */
   readonly voters: readonly string[]
   readonly learners: readonly string[]
   /** Term of an entry from the snapshot's to the last. */
@@ -54,7 +54,7 @@ export interface Inspection {
   hashAt(index: number): number
 }
 
-/** What a client asks a member for. */
+/** `Request` is a client's request to a member. */
 export type Request =
   | { kind: 'get'; key: string }
   | { kind: 'list'; key: string }
@@ -72,8 +72,8 @@ export type Request =
   | { kind: 'compact' }
 
 /**
- * What a client is told. `failed` means that nothing has happened and nothing will; `unknown` that it may still happen.
- * `error` is the number of a v2 error.
+ * `Reply` is the answer to a client. `failed` means that nothing has happened and nothing will; `unknown` that it may
+ * still happen. `error` is the number of a v2 error.
  */
 export type Reply =
   | { kind: 'node'; node: FileNode; previous: FileNode | undefined }
@@ -84,7 +84,9 @@ export type Reply =
   | { kind: 'failed' }
   | { kind: 'unknown' }
 
-/** A file of the v2 store: its value, modifiedIndex and createdIndex. Of a deleted one, the index of the deletion. */
+/**
+ * `FileNode` is a file of the v2 store: value, modifiedIndex and createdIndex. A deleted file has the deletion's index.
+ */
 export interface FileNode {
   value: string
   index: number
@@ -100,22 +102,22 @@ export interface Member {
   inspect(): Inspection | undefined
 }
 
-/** What is simulated: something that makes members. */
+/** `Subject` is the implementation under test. It creates members. */
 export interface Subject {
   readonly name: string
   /** Whether it refuses to start when a bit of what it has saved is wrong. Without that none is flipped. */
   readonly detectsFlips: boolean
-  /** What kind of message it is, so that one kind can be kept away. */
+  /** `kindOf` classifies a message, so that the nemesis can drop one kind. */
   kindOf(bytes: Uint8Array): string
   /** Starts a member, also on a disk that has been used. Nothing is called back before it returns. */
   start(env: Env & { readonly disk: Disk }, identity: Identity, around: Surroundings): Member
 }
 
-/** What one run asks of its subject. */
+/** `SubjectOptions` configures the subject for one run. */
 export interface SubjectOptions {
   preVote: boolean
   checkQuorum: boolean
-  /** Ticks of 100 ms. Few, so that elections meet one another. */
+  /** `electionTicks` counts ticks of 100 ms. It is small, so that elections collide. */
   electionTicks: number
   /** Entries between two snapshots. */
   snapshotEntries: number
@@ -123,7 +125,7 @@ export interface SubjectOptions {
   keptEntries: number
   /** Small, so that files end often. */
   segmentBytes: number
-  /** Few, so that flow control is felt. */
+  /** These limits are small, so that flow control takes effect. */
   appendBytesMax: number
   inflightMessagesMax: number
 }

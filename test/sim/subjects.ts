@@ -2,7 +2,7 @@ import { memberSubject } from './member/subject.ts'
 import { raftSubject, walSubject } from './raft/subject.ts'
 import type { SubjectMaker } from './subject.ts'
 
-/** `SUBJECTS` is what can be simulated, by the name that the command line has for it. */
+/** `SUBJECTS` lists the implementations that can be simulated, by their names on the command line. */
 export const SUBJECTS: Readonly<Record<string, SubjectMaker>> = {
   member: memberSubject,
   wal: walSubject,

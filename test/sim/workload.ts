@@ -20,13 +20,13 @@ type Change = Exclude<
   'member-add' | 'member-remove' | 'member-promote' | 'transfer' | 'compact'
 >
 
-/** What clients saw of one key each. */
+/** `Histories` holds the clients' operations by key. */
 export interface Histories {
   files: Map<string, Operation<KeyInput, KeyOutput>[]>
   queues: Map<string, Operation<QueueInput, QueueOutput>[]>
 }
 
-/** What a workload needs. */
+/** `WorkloadParts` holds the dependencies of a `Workload`. */
 export interface WorkloadParts {
   schedule: Schedule
   random: Random
@@ -38,13 +38,13 @@ export interface WorkloadParts {
 
 interface Client {
   readonly number: number
-  /** Whom it asks; another one after a failure. */
+  /** `node` is the member that the client asks. It changes after a failure. */
   node: Node | undefined
-  /** Counts its operations, so that a late answer is known for one. */
+  /** `turn` counts the client's operations, so that a late answer can be recognised. */
   turn: number
 }
 
-/** Clients that ask one thing after the other, and write down what they were told. */
+/** `Workload` runs clients that send one request after another and record the answers. */
 export class Workload {
   readonly histories: Histories = { files: new Map(), queues: new Map() }
   /** Operations, those that were answered, those that may have happened. */
@@ -58,7 +58,7 @@ export class Workload {
   #queues = 0
   #queueEntries = 0
   #values = 0
-  /** The last node that was seen of each key, for conditions that hold now and then. */
+  /** `#last` holds the last node seen for each key, so that conditional writes sometimes succeed. */
   readonly #last = new Map<string, FileNode>()
 
   constructor(parts: WorkloadParts) {
@@ -109,7 +109,7 @@ export class Workload {
     travel(() => cluster.request(node, request, reply => travel(() => end(reply))))
   }
 
-  /** Writes down the call; what is returned writes down the answer. */
+  /** `#record` records the call, and returns a function that records the answer. */
   #record(client: Client, request: Request): (reply: Reply) => void {
     const { schedule } = this.#parts
     const { files, queues } = this.histories

@@ -8,27 +8,27 @@ const ARROWS: Record<string, string[]> = {
   build: ['update-engine', 'daemons/lib', 'daemons/cloudinit'],
   'update-engine': ['daemons/lib'],
   'daemons/lib': [],
-  // A package of its own, for others too: it stands on Node alone.
+  // This is a separate package that others use too, so it depends only on Node.
   'daemons/journald': [],
   test: ['build', 'update-engine', 'daemons'],
 }
 /** A daemon (`daemons/NAME`) may import from there, and what another daemon offers to its clients. */
 const DAEMON_ARROWS = ['daemons/lib']
 const PUBLIC_OF_DAEMON = /^daemons\/[^/]+\/(client|types)\.ts$/
-/** Packages of this repository, by the name under which all may import them, and by their only door. */
+/** `OWN_PACKAGES` maps each package of this repository, which any code may import, to its only entry point. */
 const OWN_PACKAGES = new Map([['systemd-journald-ts', 'daemons/journald/mod.ts']])
 /** Code that goes into the binary of the image: Node and what is here, nothing from npm. */
 const IN_IMAGE = /^(daemons|update-engine)\//
 /** Only the host's command line and tests may draw in native code. */
 const NATIVE = new Map([['node-pty', /^(build\/vm|build\/cli|test)\//]])
-/** What tests share, beside whatever code they stand. */
+/** `FOR_TESTS` holds helpers that tests in any folder share. */
 const FOR_TESTS = 'test/lib/'
 const CODE_FILE = /\.([cm]?[jt]sx?|py|pl|rb|lua|wasm|node)$/
-/** The only door to encrypted servers. */
+/** `HTTPS` is the only module through which code may reach encrypted servers. */
 const HTTPS = 'daemons/lib/tls/host/https.ts'
 const DATA_FOLDERS = /^(image|kernel-config)\//
 
-/** Imports against the arrows of the architecture, by line of text for people. */
+/** `checkArrows` returns a message for each import that the architecture forbids. */
 export function checkArrows(sources: readonly Source[]): string[] {
   const problems: string[] = []
   for (const source of sources.filter(isCode)) {
@@ -41,7 +41,7 @@ export function checkArrows(sources: readonly Source[]): string[] {
   return problems
 }
 
-/** The npm package holds a bundle of each program instead of its source: whoever starts one asks where it is. */
+/** `checkPrograms` finds code that locates a program by its source path. The npm package has bundles, not sources. */
 export function checkPrograms(sources: readonly Source[]): string[] {
   return sources
     .filter(

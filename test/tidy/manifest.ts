@@ -1,7 +1,7 @@
 import { importsOf } from './scan.ts'
 import { isCode, type Source } from './sources.ts'
 
-/** What the rule reads of package.json. */
+/** `Manifest` holds the fields of package.json that the rule reads. */
 export interface Manifest {
   name?: string
   /** Folders of packages of ours. */

@@ -1,4 +1,4 @@
-// Each command in the pages about the ways in is run by a test, as it stands there, or has a reason not to be.
+// Each command in the pages on installing and booting is run verbatim by a test, or has a reason not to be.
 
 import t from 'tap'
 import { commandsOf, typed } from '../lib/manual.ts'

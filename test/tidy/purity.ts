@@ -3,15 +3,17 @@ import { importsOf, programOf } from './scan.ts'
 import type { Source } from './sources.ts'
 
 /**
- * Decisions and codecs that touch nothing outside: given the same values they give the same answer, so that they can be tested in
- * every case and simulated. In what machines run that is everything but `host/`, the programs themselves, and the page.
+ * Decisions and codecs must be pure, so that they can be tested in every case and simulated. In the code that machines
+ * run, that applies to everything but `host/`, the programs themselves, and the page.
  */
 const IN_MACHINES = /^(daemons|update-engine)\//
 const OUTSIDE_BY_NATURE = /\/(host|page)\/|\/main\.ts$|\.test\.ts$/
-/** Files that only hand on what others export. */
+/** `DOORS` lists files that only re-export. */
 const DOORS = ['daemons/etcd/client.ts', 'daemons/journald/mod.ts']
 
-/** The same of the builder, whose work is with files: these decide, the others do it. A folder stands for all that is in it. */
+/**
+ * `IN_BUILDER` lists the builder's pure files, which decide while the others do the I/O. A folder covers all its files.
+ */
 const IN_BUILDER: readonly string[] = [
   'build/bundle/programs.ts',
   'build/cli/calling.ts',
@@ -119,11 +121,11 @@ const COMPUTING = new Set([
   'xz-decompress',
   'yaml',
 ])
-/** What reaches for the clock, chance, the process, the network, or another turn of the event loop. */
+/** `OUTSIDE` matches uses of the clock, randomness, the process, the network, or a later turn of the event loop. */
 const OUTSIDE =
   /(?<![.\w])(Date\.now|new Date\(\s*\)|Math\.random|random(Bytes|UUID|Int|FillSync|Fill)\(|(setTimeout|setInterval|setImmediate|queueMicrotask|fetch)\(|(performance|process|console|globalThis)\.)/
 
-/** Pure files that are not, and entries of the list that name no file. */
+/** `checkPurity` reports files that should be pure and are not, and entries of the list that name no file. */
 export function checkPurity(sources: readonly Source[], pure = pureFiles(sources)): string[] {
   const problems: string[] = []
   const found = pure.map(entry => sources.filter(({ path }) => isNamed(path, entry)))

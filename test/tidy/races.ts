@@ -5,7 +5,9 @@ import { isCode, type Source } from './sources.ts'
 const STALE =
   /(?<!\b(?:const|let) )(?<![\w.#])([\w.#]+) (?:=(?![=>])[^\n]*(?<![\w.#])\1(?![\w.(])[^\n]*\bawait\b|[+*-]= [^\n)]*\bawait\b)/
 
-/** Values that are read, waited over and written back: what others wrote meanwhile is lost. One line at a time. */
+/**
+ * `checkRaces` finds values that one line reads before an `await` and writes after it, which loses concurrent writes.
+ */
 export function checkRaces(sources: readonly Source[]): string[] {
   const problems: string[] = []
   for (const { path, text } of sources.filter(isCode))

@@ -103,7 +103,7 @@ function headingsOf(text: string): string[] {
   )
 }
 
-/** What web pages made of Markdown call the headings; the second of two equal ones gets a number. */
+/** `anchorsOf` returns the anchors of headings in rendered Markdown. The second of two equal ones gets a number. */
 function anchorsOf(headings: readonly string[]): string[] {
   const seen = new Map<string, number>()
   return headings.map(heading => {

@@ -15,7 +15,7 @@ export interface Source {
 export const ROOT = resolve(import.meta.dirname, '../..')
 const LIST_BYTES_MAX = 16 * 1024 * 1024
 
-/** All that is tracked, and what is new and not ignored: so a rule speaks before the commit. */
+/** `listSources` lists tracked files and new ones that are not ignored, so that a rule fails before the commit. */
 export async function listSources(root: string = ROOT): Promise<Source[]> {
   const words = ['ls-files', '-z', '--cached', '--others', '--exclude-standard']
   const { stdout } = await promisify(execFile)('git', words, { cwd: root, maxBuffer: LIST_BYTES_MAX })
@@ -37,7 +37,7 @@ export function isCode(source: Source): boolean {
   return source.path.endsWith('.ts')
 }
 
-/** Code that is no test and serves none: what the length rules are for. */
+/** `isProduct` selects the code that the length rules apply to: all but test files and test/fixtures. */
 export function isProduct(source: Source): boolean {
   return isCode(source) && !source.path.endsWith('.test.ts') && !source.path.startsWith('test/fixtures/')
 }

@@ -1,4 +1,4 @@
-// The rules of the house, read from the sources. Each rule is first shown something that breaks it.
+// These tests check the sources against the house rules. Each rule is first tried on an example that breaks it.
 
 import { execFile } from 'node:child_process'
 import { readFile } from 'node:fs/promises'
@@ -206,7 +206,7 @@ t.test('dependencies are exact, used and declared', async t => {
   t.same(checkManifest(JSON.parse(await readFile(join(ROOT, 'package.json'), 'utf8')), sources), [])
 })
 
-/** The hosts that this machine gets Debian and npm packages from, but for names that mean it itself. */
+/** `packageHosts` lists the hosts that this machine gets Debian and npm packages from, except its own names. */
 async function packageHosts(): Promise<string[]> {
   const mirrors = await findMirrors()
   const npm = await promisify(execFile)('npm', ['config', 'get', 'registry'], { cwd: ROOT })

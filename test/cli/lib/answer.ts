@@ -1,11 +1,11 @@
 import type { Test } from 'tap'
 import type { Said } from './checkout.ts'
 
-/** Nobody answers there: what is not in the cache cannot be had. */
+/** `NO_MIRROR` is an address where nothing listens, so only cached files are available. */
 export const NO_MIRROR = 'http://127.0.0.1:9/debian'
 
 /**
- * A command has failed as people can bear it: one line that says what is wrong, no stack, nothing on stdout.
+ * `saysOneLine` asserts that a command failed cleanly: one line that says what is wrong, no stack, nothing on stdout.
  *
  * @param status 1 for work that failed, 2 for a command line that is wrong
  */

@@ -28,7 +28,7 @@ export async function copyCheckout(from: string, to: string): Promise<void> {
   await symlink(join(from, 'node_modules'), join(to, 'node_modules'))
 }
 
-/** A new cache that has the downloads of another one and nothing made of them. */
+/** `shareDownloads` makes a new cache with the downloads of another one, but none of its build results. */
 export async function shareDownloads(fromCache: string, toCache: string): Promise<void> {
   await mkdir(join(toCache, 'debs'), { recursive: true })
   for (const name of await readdir(join(fromCache, 'debs'))) {
@@ -49,9 +49,9 @@ export interface OrlopRun {
   env?: Record<string, string>
   /** Octal, as the shell takes it. */
   umask?: string
-  /** Puts a file system with so little room over a folder, for this command alone. */
+  /** `smallDisk` mounts a file system of this size over a folder, for this command alone. */
   smallDisk?: { folder: string; kib: number }
-  /** Called once it runs; may end it. */
+  /** `onStart` is called once the command runs, and may send it a signal. */
   onStart?: (signal: (name: NodeJS.Signals) => void) => void
 }
 
@@ -66,14 +66,14 @@ export async function canMount(): Promise<boolean> {
   )
 }
 
-/** What a user sees of a command. */
+/** `Said` holds the result of a command as a user sees it. */
 export interface Said {
   code: number | null
   stdout: string
   stderr: string
 }
 
-/** Runs the `orlop` of a checkout to its end; nothing of it stays. */
+/** `runOrlop` runs the `orlop` of a checkout until it exits, and leaves nothing running. */
 export async function runOrlop(run: OrlopRun): Promise<Said> {
   const script = [`umask ${run.umask ?? '022'}`]
   // In a mount namespace of its own, where an ordinary user may mount.

@@ -3,7 +3,7 @@ import { type ClientAgent, type ClientResponse, request } from '#lib/http/host/c
 /** A request to the client port of a member. */
 export interface Question {
   method?: 'GET' | 'PUT' | 'POST' | 'DELETE'
-  /** With its query. */
+  /** `path` includes the query. */
   path: string
   /** Sent as a form. */
   form?: Record<string, string>
@@ -11,7 +11,7 @@ export interface Question {
   agent?: ClientAgent
 }
 
-/** Its answer. */
+/** `Told` is the answer to a `Question`. */
 export interface Told {
   status: number
   headers: ClientResponse['headers']
@@ -28,7 +28,7 @@ export interface JsonNode {
   createdIndex?: number
 }
 
-/** What the keys of the v2 store answer with: an event, or an error. */
+/** `JsonAnswer` is an answer of the v2 keys API: an event or an error. */
 export interface JsonAnswer {
   action?: string
   node?: JsonNode

@@ -13,13 +13,13 @@ const KEY_OPERATIONS_MAX = 250
 const QUEUE_ENTRIES_MAX = 40
 /** How long a client waits: some give up early, some longer than the server itself. */
 const PATIENCE_MS = { low: 500, high: 9_000 } as const
-/** Before a client asks another member after one was of no help. */
+/** A client waits this long after a failed request before it asks another member. */
 const RETRY_MS = 100
-/** For the reads at the end, when nothing is broken any more. */
+/** `LAST_READ_MS` is the timeout of the final reads, after all faults have ended. */
 const LAST_READ_MS = 15_000
 const QUEUE_PROBABILITY = 0.12
 
-/** What clients are made of. */
+/** `ClientsOptions` configures `Clients`. */
 export interface ClientsOptions {
   urls: readonly string[]
   random: Random
@@ -27,22 +27,22 @@ export interface ClientsOptions {
   /** Keys in use at the same time. */
   keys: number
   thinkMsMean: number
-  /** Reads ask the member alone, which may be behind: what a check of the histories must notice. */
+  /** With `hasLocalReads`, reads skip the quorum and may be stale. The check of the histories must notice that. */
   hasLocalReads?: boolean
 }
 
 /**
- * Clients that ask one thing after the other, of any member, and write down what they were told. What had no answer, or
- * one that leaves open whether it happened, stays open for ever in the history; what reached nobody is left out.
+ * `Clients` send one request after another to any member, and record the answers. An operation with no answer or an
+ * ambiguous one stays open for ever in the history. A request that reached no member is left out.
  */
 export class Clients {
   /** Times are in microseconds. */
   readonly histories: Histories = { files: new Map(), queues: new Map() }
   started = 0
   answered = 0
-  /** Nobody was reached. */
+  /** `refused` counts requests that reached no member. */
   refused = 0
-  /** It may have happened. */
+  /** `unknown` counts requests that may or may not have taken effect. */
   unknown = 0
   /** Answers that nothing explains. */
   readonly surprises: string[] = []
@@ -50,7 +50,7 @@ export class Clients {
   readonly #agent = new ClientAgent()
   readonly #stop = new AbortController()
   readonly #running: Promise<void>[] = []
-  /** The last node that was seen of each key, for conditions that hold now and then. */
+  /** `#last` holds the last node seen for each key, so that conditional writes sometimes succeed. */
   readonly #last = new Map<string, KeyNode>()
   readonly #generations: number[]
   #queue = 0
@@ -91,7 +91,7 @@ export class Clients {
       const isFine = random.chance(QUEUE_PROBABILITY)
         ? await this.#useQueue(asker, random)
         : await this.#useKey(asker, random)
-      // As real clients do: another member after a failure, and now and then without one.
+      // Like real clients, switch members after a failure, and sometimes without one.
       if (!isFine || random.chance(0.02)) url = random.pick(urls)
       if (!isFine) await pause(RETRY_MS, undefined, { signal: this.#stop.signal }).catch(() => {})
     }
@@ -176,7 +176,7 @@ export class Clients {
       output: undefined,
     }
     const isRead = input.kind === 'get' || input.kind === 'list'
-    // Open from the start: others may see its effect before its answer comes.
+    // The operation is recorded now, because others may see its effect before its answer arrives.
     if (!isRead) history.push(operation)
     try {
       const told = await ask(url, { ...question, timeoutMs: patienceMs, agent: this.#agent })

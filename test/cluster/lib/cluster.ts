@@ -7,15 +7,15 @@ import { Member } from './member.ts'
 import type { ServerProgram } from './programs.ts'
 import { until } from './until.ts'
 
-/** Those of the original. Every member has an address of its own, on which no outgoing connection can take a port. */
+/** The ports are the original's. Every member has its own address, where no outgoing connection can take a port. */
 const CLIENT_PORT = 2379
 const PEER_PORT = 2380
-/** Addresses of a cluster in the last byte: members from 1 on, where others believe them to be from 129 on. */
+/** The last byte of a member's real address counts from 1, and that of its advertised address from 129. */
 const MEMBERS_MAX = 9
 const ADVERTISED_FIRST = 129
 /** Clusters that one process may have at the same time. */
 const CLUSTERS_MAX = 12
-/** With the slowest machine beside other work. */
+/** `LEADER_TIMEOUT_MS` allows for the slowest machine under other load. */
 const LEADER_TIMEOUT_MS = 20_000
 const EXIT_INTERRUPTED = 130
 
@@ -23,7 +23,7 @@ const EXIT_INTERRUPTED = 130
 export interface ClusterOptions {
   size: number
   program: ServerProgram
-  /** For all members, after those that each one needs. */
+  /** `flags` go to all members, after the flags that each one needs. */
   flags?: readonly string[]
 }
 
@@ -36,7 +36,9 @@ process.on('exit', () => {
   for (const cluster of open) rmSync(cluster.folder, { recursive: true, force: true, maxRetries: 3 })
 })
 
-/** Some members on this machine, whose talk passes through this process. Its owner closes it, whatever happens. */
+/**
+ * `Cluster` runs members on this machine and routes their traffic through this process. Its owner must always close it.
+ */
 export class Cluster {
   readonly folder: string
   readonly members: readonly Member[]
@@ -111,7 +113,7 @@ export class Cluster {
     return this.members.map(({ clientUrl }) => clientUrl)
   }
 
-  /** Lives of members that ended although nobody wanted them to, with their logs. */
+  /** `accidents` lists the member processes that exited unexpectedly, with their logs. */
   get accidents(): string[] {
     return this.members.flatMap(({ accidents }) => accidents)
   }
@@ -121,12 +123,12 @@ export class Cluster {
     return this.#reigns.size
   }
 
-  /** Who leads in the highest term, and knows it; or undefined. */
+  /** `findLeader` returns the member that reports itself as leader in the highest term, or undefined. */
   async findLeader(): Promise<Member | undefined> {
     const asked = this.members.filter(({ isRunning }) => isRunning)
     const statuses = await Promise.all(asked.map(member => member.status().catch(() => undefined)))
     const term = Math.max(...statuses.map(status => status?.term ?? 0))
-    // One that leads in an older term than others know leads no more.
+    // A leader of an older term than others know has been deposed.
     const at = statuses.findIndex((status, at) => status?.term === term && status.leader === asked[at]!.name)
     const found = asked[at]
     if (found !== undefined) this.#reigns.add(`${term} ${found.name}`)

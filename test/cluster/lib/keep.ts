@@ -3,13 +3,13 @@ import type { Member } from './member.ts'
 import { until } from './until.ts'
 import type { Promised } from './writers.ts'
 
-/** For one directory, beside other work. */
+/** `READ_TIMEOUT_MS` covers reading one directory on a busy host. */
 const READ_TIMEOUT_MS = 20_000
 const CAUGHT_UP_TIMEOUT_MS = 30_000
 /** Problems that are shown. */
 const PROBLEMS_MAX = 10
 
-/** What should be there. */
+/** `Kept` describes the keys that a member should have. */
 export interface Kept {
   promised: ReadonlyMap<string, Promised>
   /** Keys that may be there or not. */

@@ -1,4 +1,4 @@
-// The network of the tests itself: two ends in this process, so that every byte is known.
+// These tests check the test network itself. Both ends are in this process, so that every byte is known.
 
 import { once } from 'node:events'
 import { connect, createServer, type Server, type Socket } from 'node:net'

@@ -2,7 +2,7 @@ import { connect, createServer, type Server, type Socket } from 'node:net'
 import { ownerOf } from './owner.ts'
 import { Pipe, type Way } from './pipe.ts'
 
-/** A member as the network knows it: where others believe it to be, and where it really is. */
+/** `Station` holds a member's advertised address and its real one. */
 export interface Station {
   /** IPv4 addresses of loopback. */
   advertised: string
@@ -31,7 +31,7 @@ export class Links {
   readonly #servers: Server[] = []
   readonly #connections = new Set<Connection>()
   readonly #sockets = new Set<Socket>()
-  /** Connections whose caller is none of the members, and was gone when it was looked for. */
+  /** `strangers` counts connections whose caller is not a member, or had exited before the lookup. */
   strangers = 0
 
   private constructor(stations: readonly Station[]) {
@@ -41,7 +41,7 @@ export class Links {
     )
   }
 
-  /** Listens where each station is believed to be. */
+  /** `open` listens on each station's advertised address. */
   static async open(stations: readonly Station[]): Promise<Links> {
     const links = new Links(stations)
     try {
@@ -53,12 +53,12 @@ export class Links {
     return links
   }
 
-  /** What goes on between two, in one direction. */
+  /** `way` returns the state of the link from one member to another. */
   way(from: number, to: number): Readonly<Way> {
     return this.#ways[from]![to]!
   }
 
-  /** Stops what one says to another. */
+  /** `block` stops the traffic from one member to another. */
   block(from: number, to: number): void {
     this.#ways[from]![to]!.isBlocked = true
   }
@@ -100,7 +100,7 @@ export class Links {
 
   async #listen(to: number): Promise<void> {
     const { advertised, port } = this.#stations[to]!
-    // Paused until it is known who calls.
+    // A connection stays paused until its caller is identified.
     const server = createServer({ allowHalfOpen: true, pauseOnConnect: true, noDelay: true }, caller => {
       this.#own(caller)
       void this.#accept(caller, to)
@@ -131,7 +131,7 @@ export class Links {
     this.#establish(connection)
   }
 
-  /** Both directions are needed for that. */
+  /** `#establish` connects to the target only when both directions are open. */
   #establish(connection: Connection): void {
     const { from, to, caller } = connection
     const [there, back] = [this.#ways[from]![to]!, this.#ways[to]![from]!]

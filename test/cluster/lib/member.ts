@@ -5,11 +5,11 @@ import { type Exit, ServerProcess } from './process.ts'
 import type { ServerProgram } from './programs.ts'
 import { until } from './until.ts'
 
-/** Beside other work on two cores. */
+/** `READY_TIMEOUT_MS` allows for other load on two cores. */
 const READY_TIMEOUT_MS = 30_000
-/** Of the log of a member that is not ready. */
+/** `LOG_SHOWN` limits how much of its log is shown when a member is not ready. */
 const LOG_SHOWN = 4_000
-/** To one that is asked how it is. */
+/** `STATUS_TIMEOUT_MS` limits the wait for a member's status. */
 const STATUS_TIMEOUT_MS = 1_000
 
 /** Where a member is and what it is started with. */
@@ -22,27 +22,27 @@ export interface MemberSetup {
   program: ServerProgram
 }
 
-/** What a member says of itself. */
+/** `MemberStatus` is the status that a member reports. */
 export interface MemberStatus {
-  /** Name of who leads as far as it knows, or ''. */
+  /** `leader` names the leader that the member knows, or is ''. */
   leader: string
   term: number
-  /** Of the store: what is applied. */
+  /** `storeIndex` is the index that the member's store has applied. */
   storeIndex: number
 }
 
-/** A member of a cluster over all its lives. */
+/** `Member` is one member of a cluster across all its restarts. */
 export class Member {
   readonly name: string
   readonly clientUrl: string
   readonly folder: string
-  /** Lives that ended although nobody wanted them to. */
+  /** `accidents` lists the unexpected exits of its process. */
   readonly accidents: string[] = []
   readonly #setup: MemberSetup
-  /** What its next lives are of. */
+  /** `program` is used from the next start on. */
   program: ServerProgram
   #process: ServerProcess | undefined
-  /** Ending it is wanted. */
+  /** `#isEnding` is true when the process is expected to exit. */
   #isEnding = false
 
   constructor(setup: MemberSetup) {
@@ -61,7 +61,7 @@ export class Member {
     return this.pid !== undefined
   }
 
-  /** Of the last life. */
+  /** `log` is the log of the latest process. */
   get log(): string {
     return this.#process?.log ?? ''
   }
@@ -83,7 +83,7 @@ export class Member {
     return life
   }
 
-  /** Starts the process whose end is what is looked for. */
+  /** `startAndEnd` starts a process that is expected to exit, and waits for that. */
   async startAndEnd(timeoutMs: number): Promise<Exit & { log: string }> {
     const life = await this.start()
     this.#isEnding = true
@@ -94,7 +94,7 @@ export class Member {
     return { ...exit, log: life.log }
   }
 
-  /** Ends it as a power cut would end it, but for what the kernel holds. */
+  /** `kill` ends the process like a power cut, except that data in the kernel's cache survives. */
   async kill(): Promise<Exit> {
     if (this.#process === undefined) throw new Error(`${this.name} was never started`)
     this.#isEnding = true
@@ -110,7 +110,7 @@ export class Member {
     return await until(`${this.name} to end on SIGTERM`, timeoutMs, () => life.exit)
   }
 
-  /** Stands still until `resume`; resolves when it does. */
+  /** `pause` suspends the process until `resume`, and resolves once it has stopped. */
   async pause(): Promise<void> {
     const life = this.#process
     if (life === undefined) throw new Error(`${this.name} was never started`)

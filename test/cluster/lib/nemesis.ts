@@ -3,7 +3,7 @@ import type { Random } from '../../sim/world/random.ts'
 import type { Cluster } from './cluster.ts'
 import type { Member } from './member.ts'
 
-/** What can go wrong. */
+/** `FAULTS` lists the faults that the nemesis can inject. */
 export const FAULTS = [
   'kill leader',
   'kill follower',
@@ -16,13 +16,13 @@ export const FAULTS = [
   'deafen leader',
   'slow network',
 ] as const
-/** One of them. */
+/** `Fault` is the name of a fault. */
 export type Fault = (typeof FAULTS)[number]
 
 /** How long a fault lasts, and how long nothing is wrong between two. */
 const FAULT_MS = { low: 500, high: 3_000 } as const
 const CALM_MS = { low: 200, high: 900 } as const
-/** Two way, of heartbeats that come every 100 ms and elections that begin after a second. */
+/** `SLOW_MS` applies in both directions. Heartbeats come every 100 ms, and elections begin after a second. */
 const SLOW_MS = { low: 20, high: 150 } as const
 
 /** One fault as it happened. */
@@ -32,7 +32,7 @@ export interface Strike {
   /** Milliseconds since the beginning, and for how long. */
   atMs: number
   lastedMs: number
-  /** It was felt: the process is gone or stands still, or something was stopped or late on its way. */
+  /** `wasFelt` is true if the fault had an effect: the process died or paused, or traffic was blocked or delayed. */
   wasFelt: boolean
 }
 
@@ -63,7 +63,7 @@ export class Nemesis {
     }
   }
 
-  /** For people. */
+  /** `report` lists the faults in readable lines. */
   get report(): string[] {
     return this.strikes.map(({ fault, member, atMs, lastedMs, wasFelt }) => {
       const time = `${(atMs / 1000).toFixed(1)} s`

@@ -15,7 +15,7 @@ export interface Endpoint {
  * Which of these processes opened the connection, by what the kernel knows: all members connect from 127.0.0.1, and not
  * everything they ask for says who they are.
  *
- * @param local the side of whoever opened it
+ * @param local the side that opened the connection
  * @returns the process, or undefined when it is none of them, or gone
  */
 export async function ownerOf(

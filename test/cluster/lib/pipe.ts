@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net'
 
-/** What a pipe holds before it reads no more, so that whoever sends notices. */
+/** A pipe stops reading when it buffers this many bytes, so that the sender sees backpressure. */
 const HELD_BYTES_MAX = 1024 * 1024
 
 /** The way from one member to another, as it is at this moment. The owner changes it and calls `wake` of its pipes. */
@@ -17,8 +17,8 @@ export interface Way {
 type Item = { due: number; what: Buffer | 'end' | 'cut' }
 
 /**
- * One direction of a connection. What is sent arrives in order, later by the delay of the way; while the way is
- * blocked, nothing arrives, not even that the connection has ended: as if its packets were lost and sent again.
+ * `Pipe` is one direction of a connection. Data arrives in order, after the delay of its `Way`. While that is blocked,
+ * nothing arrives, not even the end of the connection, as if packets were lost and retransmitted.
  */
 export class Pipe {
   readonly #source: Socket
@@ -40,7 +40,7 @@ export class Pipe {
       this.#hasEnded = true
       this.#push('end')
     })
-    // After an end in order, the other direction may still be on its way.
+    // After a clean close, the other direction may still have data in flight.
     source.on('close', hadError => {
       if (hadError || !this.#hasEnded) this.#push('cut')
     })

@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { readFile } from 'node:fs/promises'
 import type { ServerProgram } from './programs.ts'
 
-/** What is kept of a server's log, for people. */
+/** `LOG_CHARACTERS_MAX` limits how much of a server's log is kept for messages. */
 const LOG_CHARACTERS_MAX = 64 * 1024
 
 /** How a process ended. */
@@ -11,20 +11,20 @@ export interface Exit {
   signal: NodeJS.Signals | null
 }
 
-/** Those that run, so that none outlives this process. */
+/** `running` tracks the child processes, so that none outlives this process. */
 const running = new Set<ChildProcess>()
 
 process.on('exit', () => {
   for (const child of running) child.kill('SIGKILL')
 })
 
-/** One life of a server. */
+/** `ServerProcess` is one run of a server, from start to exit. */
 export class ServerProcess {
   readonly pid: number
   /** Resolves when it has ended and its log is complete. */
   readonly ended: Promise<Exit>
   exit: Exit | undefined
-  /** The end of what it wrote. */
+  /** `log` holds the tail of the server's output. */
   log = ''
   readonly #child: ChildProcess
 
@@ -48,7 +48,7 @@ export class ServerProcess {
   /** Resolves when the process exists, not when it is ready. */
   static async start(program: ServerProgram, flags: readonly string[], cwd: string): Promise<ServerProcess> {
     const [file, ...words] = program.command
-    // A child of this process's group: whoever ends the group ends it too.
+    // The child stays in this process group, so that killing the group kills it too.
     const child = spawn(file, [...words, ...flags], {
       cwd,
       env: { ...bare(process.env), ...program.env },
@@ -61,7 +61,7 @@ export class ServerProcess {
     return new ServerProcess(child)
   }
 
-  /** Sends a signal; SIGKILL also ends one that stands still. */
+  /** `signal` sends a signal. SIGKILL also ends a stopped process. */
   signal(signal: NodeJS.Signals): void {
     this.#child.kill(signal)
   }

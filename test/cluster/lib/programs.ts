@@ -15,8 +15,8 @@ const ROOT = resolve(import.meta.dirname, '../../..')
 const OURS = join(ROOT, 'daemons/etcd/main.ts')
 
 /**
- * Ours; with ORLOP_ETCD_SERVER another etcd by its path, or that of the locked Debian packages for `original`. The same
- * tests then show what they say of a server that is known to be right.
+ * `findServer` returns our server, unless ORLOP_ETCD_SERVER has the path of another etcd, or `original` for that of the
+ * locked Debian packages. That checks the tests themselves against a server that is known to be correct.
  */
 export async function findServer(env: NodeJS.ProcessEnv): Promise<ServerProgram> {
   const named = env.ORLOP_ETCD_SERVER ?? ''

@@ -5,8 +5,8 @@ import type { Member } from './member.ts'
 const run = promisify(execFile)
 
 /**
- * Lets a running member make no file longer than this, or any again. It needs no rights and no disk of its own, and
- * hits where a full disk hits first: at the next segment of the log.
+ * `limitFiles` sets or lifts a file size limit on a running member. That needs no privileges and no separate disk, and
+ * fails where a full disk fails first: at the next segment of the log.
  *
  * Source: prlimit(1), RLIMIT_FSIZE of getrlimit(2). The hard limit stays, so that it can be lifted.
  */

@@ -4,7 +4,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 const POLL_MS = 20
 
 /**
- * Waits for a condition that nothing tells of by itself.
+ * `until` polls a condition for which there is no event.
  *
  * @param what for the error, after "waited N ms for "
  * @param probe gives undefined or false while it does not hold; an error of it counts as that

@@ -26,7 +26,7 @@ export class Writers {
   refused = 0
   /** Where requests have failed. */
   readonly failedAt = new Set<string>()
-  /** Between two acknowledged writes, of any writer; may be set to 0. */
+  /** `longestGapMs` is the longest time between two acknowledged writes of any writers. Tests may reset it to 0. */
   longestGapMs = 0
   readonly #urls: readonly string[]
   readonly #padding: string

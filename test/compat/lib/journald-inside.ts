@@ -1,5 +1,5 @@
-// Runs where /run, /var/log and /etc/machine-id are its own: starts Debian's journald there, writes to it, follows
-// what it keeps through all that journald does with its files, and prints what came of it.
+// This program runs with a private /run, /var/log and /etc/machine-id. It starts Debian's journald, writes to it,
+// follows the journal through everything that journald does with its files, and prints the result.
 
 import { spawn } from 'node:child_process'
 import { existsSync } from 'node:fs'
@@ -7,7 +7,7 @@ import { mkdir, readdir } from 'node:fs/promises'
 import { Formatter, Journal, JournalWriter } from '../../../daemons/journald/mod.ts'
 import { until } from '../../fleet/lib/live.ts'
 
-/** What is printed. */
+/** `Inside` is the result that this program prints. */
 export interface Inside {
   /** Messages as they were followed. */
   followed: string[]

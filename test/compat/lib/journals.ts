@@ -30,7 +30,7 @@ export class JournalPrograms {
     const child = spawn(program, args, {
       env: {
         ...env,
-        // Names in small letters it takes for none, and its default for them.
+        // The writer does not recognise lower-case names, and uses its default for them.
         SYSTEMD_JOURNAL_COMPRESS: compression.toUpperCase(),
         SYSTEMD_JOURNAL_KEYED_HASH: isKeyed ? '1' : '0',
         SYSTEMD_JOURNAL_COMPACT: isCompact ? '1' : '0',
@@ -68,7 +68,7 @@ export class JournalPrograms {
     await writer.end()
   }
 
-  /** What journalctl prints. */
+  /** `journalctl` runs journalctl and returns its output. */
   async journalctl(args: readonly string[]): Promise<Buffer> {
     const words = ['--no-pager', '--utc', ...args]
     const { file, args: all, env } = this.#tools.command('journalctl', words)

@@ -1,6 +1,6 @@
 import type { Answer } from './script.ts'
 
-/** What differs from server to server without meaning. */
+/** `Names` holds the values that differ between servers but do not matter. */
 export interface Names {
   client: string
   peer: string

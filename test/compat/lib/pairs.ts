@@ -93,7 +93,7 @@ export function formatPairs(items: readonly Item[]): string {
   return `${lines.join('\n')}\n`
 }
 
-/** Sends a request as bytes of its own, so that it may be as wrong as it likes; the answer as lines. */
+/** `ask` sends a request as raw bytes, so that it may be malformed, and returns the answer as lines. */
 export async function ask(pair: Pair, names: Names): Promise<string[]> {
   const url = new URL(names.client)
   const fill = (text: string): string =>

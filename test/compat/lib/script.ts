@@ -25,7 +25,7 @@ export interface Step {
   expected: Answer
 }
 
-/** What a command answers. */
+/** `Answer` holds a command's output and exit status. */
 export interface Answer {
   out: string
   err: string

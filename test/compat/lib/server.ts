@@ -80,7 +80,7 @@ async function isPublished(client: string): Promise<boolean> {
   return members.every(member => member.clientURLs.length > 0) && version.etcdcluster !== 'not_decided'
 }
 
-/** Ports that were free a moment ago, all at the same time: one after the other may be twice the same. */
+/** `freePorts` finds ports that were free a moment ago. It opens all at once, so that it cannot get one twice. */
 async function freePorts(count: number): Promise<number[]> {
   const servers = Array.from({ length: count }, () => createServer())
   const ports = await Promise.all(

@@ -39,7 +39,7 @@ export class VirtualClock implements Clock {
     })
   }
 
-  /** Lets so much time pass, and everything happen that is due in it. */
+  /** `advance` moves time forward and fires every timer that falls due. */
   async advance(ms: number): Promise<void> {
     const end = this.#now + ms
     await setImmediate()
@@ -55,7 +55,7 @@ export class VirtualClock implements Clock {
     this.#now = end
   }
 
-  /** Lets time pass until something is so. False when that takes longer. */
+  /** `until` advances time until the condition holds. It returns false after `maxMs`. */
   async until(condition: () => boolean | Promise<boolean>, maxMs: number, stepMs = 50): Promise<boolean> {
     const end = this.#now + maxMs
     while (!(await condition())) {
@@ -78,7 +78,7 @@ export class VirtualClock implements Clock {
   }
 }
 
-/** The clock of one machine, which may stand still. What is due meanwhile happens when it goes on. */
+/** `MachineClock` is one machine's clock, which can be paused. Timers that fall due meanwhile fire when it resumes. */
 export class MachineClock implements Clock {
   readonly #base: VirtualClock
   /** How much later it is in the world than here. */

@@ -18,7 +18,7 @@ import { Schedule, US_PER_MS } from '../../sim/world/schedule.ts'
 import type { VirtualClock } from './clock.ts'
 import type { Link } from './etcd.ts'
 
-/** The world of the members follows the fleet's in steps of this. */
+/** The members' simulated time follows the fleet's in steps of `STEP_MS`. */
 const STEP_MS = 5
 const REQUEST_TIMEOUT_MS = 2_000
 const SUBJECT = {
@@ -80,7 +80,7 @@ export class FakeCluster {
     return { client: new EtcdClient({ endpoints, transport: { send, close: () => {} } }), link }
   }
 
-  /** Events of the members, each followed by the look of `npm run sim`, up to the time of the fleet. */
+  /** `#run` runs the members' events up to the fleet's time, with the checks of `npm run sim` after each. */
   async #run(): Promise<void> {
     const { signal } = this.#ending
     while (!signal.aborted) {

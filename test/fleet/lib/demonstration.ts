@@ -1,7 +1,7 @@
 import type { Test } from 'tap'
 import { type CommandOptions, type LiveFleet, type Result, until } from './live.ts'
 
-/** The first unit of everyone. */
+/** `HELLO` is the usual first example of a unit. */
 export const HELLO = `[Unit]
 Description=Hello World
 
@@ -101,7 +101,7 @@ async function look(t: Test, f: LiveFleet, run: Run, driver: Driver): Promise<vo
     t.match(status, { status: 0, out: 'hello.service on a: active\n', ran: [] })
     t.equal(journal.out, 'hello.service line 1 on a\nhello.service line 2 on a\n')
   } else {
-    // No daemon is asked: the machine itself is, as it was of old.
+    // fleetctl asks the machine by SSH instead of a daemon, as the original did.
     t.match(status.ran, [/^ssh .* core@10\.0\.0\.1 -- systemctl status --no-pager -l hello\.service$/])
     t.match(journal.ran, [
       /core@10\.0\.0\.1 -- journalctl --unit hello\.service --no-pager -n 2 --output short$/,
@@ -122,7 +122,7 @@ async function takeDown(t: Test, f: LiveFleet, run: Run): Promise<void> {
     ran: [],
   })
   t.match(await run('stop', 'hello'), { status: 0, out: '', err: 'Successfully stopped units [].\n' })
-  // The agent and the engine take it away beside one another: whoever looks in between still finds its machine.
+  // The agent and the engine remove the unit concurrently, so a reader in between still sees its machine.
   t.match(await run('unload', 'hello'), {
     status: 0,
     out: /^Unit hello\.service inactive(?: on aaaaaaaa\.\.\.\/10\.0\.0\.1)?\n$/,

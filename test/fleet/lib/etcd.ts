@@ -20,17 +20,17 @@ import type { Clock } from '../../../daemons/fleet/clock.ts'
 import type { VirtualClock } from './clock.ts'
 import { type Replica, Replicas } from './replicas.ts'
 
-/** How often what is due expires. */
+/** `SYNC_MS` is the interval at which due keys expire. */
 const SYNC_MS = 500
 const REQUEST_TIMEOUT_MS = 2_000
-/** How long a member asks the others in vain. */
+/** `ELECTION_MS_MAX` limits how long a member waits for a majority that does not answer. */
 const ELECTION_MS_MAX = 1_500
-/** What is on its way is sent again so often while the way is cut. */
+/** `RESEND_MS` is the interval of retransmissions while a link is cut. */
 const RESEND_MS = 1_000
-/** A member that is behind is looked at again so soon. */
+/** `LOOK_MS` is the interval at which a lagging member is polled. */
 const LOOK_MS = 20
 
-/** How the way between a client and the store is. */
+/** `Link` is the state of the connection between a client and the store. */
 export interface Link {
   /** Nothing gets through: requests time out, watches stay silent. */
   isCut: boolean
@@ -42,11 +42,11 @@ export interface Link {
   isEnded: boolean
 }
 
-/** Told of everything that goes to the store, and comes from it. */
+/** `StoreObserver` sees all traffic to and from the store. */
 export interface StoreObserver {
   /** A client sends. */
   asked(client: string, request: KeysRequest): void
-  /** A change that watchers are told of was agreed on. */
+  /** `changed` reports a committed change that watchers can see. */
   changed(event: Event): void
   /**
    * A client got what a directory holds, or a change of it, as of an index of a life of the store.
@@ -74,16 +74,16 @@ export class FakeEtcd {
   readonly requests = new Map<string, number>()
   /** Each way takes up to so much longer. */
   slowMs = 0
-  /** The members elect: nothing that needs all of them is answered. */
+  /** During an election, no request that needs consensus is answered. */
   isElecting = false
   /** Watches can go back by so many changes. */
   historyMax = Number.POSITIVE_INFINITY
   /** Reads are served, and writes refused. */
   isFull = false
   observer: StoreObserver | undefined
-  /** Answers to writes that were carried out and of which nobody heard. */
+  /** `lostAnswers` counts writes that were applied but whose answer was lost. */
   lostAnswers = 0
-  /** Watches that were told that what they ask for is forgotten. */
+  /** `forgotten` counts watches whose index had left the history. */
   forgotten = 0
   /** Requests that were refused for want of a majority, or of space. */
   refusals = 0
@@ -106,7 +106,7 @@ export class FakeEtcd {
     return this.#isDown
   }
 
-  /** Everything in it is gone, as when its disks were. */
+  /** `wipe` deletes all data, as if the disks were lost. */
   wipe(): void {
     this.replicas.wipe()
     this.observer?.wiped()
@@ -210,7 +210,7 @@ export class FakeEtcd {
     return reply
   }
 
-  /** Each is agreed on for itself, and all have one answer. */
+  /** `#writeAll` commits each write separately, and returns one answer for all. */
   async #writeAll(way: Way, writes: readonly Write[], signal: AbortSignal): Promise<Reply> {
     for (const { wanted } of writes)
       if (!(wanted instanceof StoreError)) this.observer?.asked(way.client, wanted)
@@ -229,7 +229,7 @@ export class FakeEtcd {
     return replyOf({ status: 200, index: this.index, body })
   }
 
-  /** The way of an answer, which may get lost. */
+  /** `#bringBack` delivers an answer, or loses it. */
   async #bringBack(way: Way, isWrite: boolean, signal: AbortSignal): Promise<void> {
     const isLost = isWrite && this.#random() < way.link.loss
     if (isLost || way.link.isDeaf) {
@@ -258,7 +258,7 @@ export class FakeEtcd {
     return replyOf(answer)
   }
 
-  /** Whether the others agree; the refusal when they are not heard of. */
+  /** `#ask` returns a refusal if the member reaches no majority, and otherwise undefined. */
   async #ask(replica: Replica, signal: AbortSignal): Promise<Reply | undefined> {
     if (!this.isElecting && !replica.isIsolated && this.replicas.hasMajority) return undefined
     await this.#clock.sleep(this.#random() * ELECTION_MS_MAX, signal)
@@ -294,7 +294,7 @@ export class FakeEtcd {
     store.watchers.remove(watcher)
     const last = events.at(-1)
     if (signal.aborted || last === undefined) throw signal.reason
-    // Some connections break where the way is cut, and others only wait, and bring late what happened meanwhile.
+    // When a link is cut, some connections break. Others stall and deliver their events late.
     const isPatient = this.#random() < 0.5
     while (isPatient && (way.link.isCut || way.link.isDeaf || this.#isDown) && !signal.aborted)
       await way.clock.sleep(RESEND_MS, signal)

@@ -10,7 +10,7 @@ import { FakeEtcd, type Link } from './etcd.ts'
 import { olderStore } from './older.ts'
 import { FakeSystemd } from './systemd.ts'
 
-/** How a fleet of a test is. */
+/** `FleetOptions` configures a `TestFleet`. */
 export interface FleetOptions {
   random?: () => number
   agentTtlMs?: number
@@ -19,7 +19,7 @@ export interface FleetOptions {
   log?: (machine: string) => Log
   /** Members of the store. */
   members?: number
-  /** Another store than the usual one, of which a test may look at nothing. */
+  /** `store` replaces the usual store. A test cannot inspect the replacement. */
   store?: (clock: VirtualClock) => Pick<FakeEtcd, 'connect' | 'close'>
   /** Makes a node; another than the usual one to plant a bug in it. */
   build?: (options: NodeOptions) => FleetNode
@@ -27,7 +27,7 @@ export interface FleetOptions {
 
 /** A machine of the fleet: what outlives its daemon, and the daemon. */
 export interface TestMachine {
-  /** Of its own, also where two machines have the same ID by mistake. */
+  /** `name` is unique, even when two machines have the same ID by mistake. */
   name: string
   id: string
   ip: string
@@ -120,7 +120,7 @@ export class TestFleet {
 
   /** Ends a daemon as SIGKILL does; its units go on. */
   async kill(machine: TestMachine): Promise<void> {
-    // What it still had to say is not heard any more.
+    // Requests that the daemon has not sent yet are lost.
     Object.assign(machine.link!, { isCut: true, isEnded: true })
     machine.clock.goOn()
     const ended = machine.node!.kill()
@@ -128,7 +128,7 @@ export class TestFleet {
     await this.pass(ended)
   }
 
-  /** Ends a daemon in order. */
+  /** `stop` shuts a daemon down cleanly. */
   async stop(machine: TestMachine): Promise<void> {
     const link = machine.link!
     const ended = machine.node!.stop()
@@ -201,7 +201,7 @@ export class TestFleet {
   }
 }
 
-/** What a daemon has of its machine while it lives: one that was killed does nothing any more, whatever it was at. */
+/** `handOf` wraps a machine's systemd for one daemon, so that calls of a killed daemon have no effect. */
 function handOf({ systemd }: TestMachine, isAlive: () => boolean): FakeSystemd {
   return new Proxy(systemd, {
     get(target, key) {

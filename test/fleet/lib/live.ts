@@ -21,13 +21,13 @@ import { originalApi, originalStore } from './original.ts'
 import { FakeSystemd } from './systemd.ts'
 
 const ETCD = join(import.meta.dirname, '../../../daemons/etcd/main.ts')
-/** Long, as tests are for what is said: a host that stands still for a second is no loss of a machine. */
+/** `TTL_MS` is long because these tests check output: a host that stalls for a second must not lose a machine. */
 const TTL_MS = 30_000
 const CLOSE_GRACE_MS = 100
-/** A command looks so many times as often as it would for people. */
+/** Commands poll `HASTE` times as often as in real use. */
 const HASTE = 5
 
-/** What a command printed, and its status. */
+/** `Result` holds a command's output and exit status. */
 export interface Result {
   status: number
   out: string
@@ -41,21 +41,21 @@ export interface CommandOptions {
   /** On its disk, by path. */
   files?: Record<string, string | Uint8Array>
   env?: Record<string, string>
-  /** Of the machine on which it runs. */
+  /** `machineId` identifies the machine on which fleetctl runs. */
   machineId?: string
   /** Status of ssh, systemctl and journalctl, which are not really run. */
   programStatus?: number
-  /** Is told what is printed, as it comes. */
+  /** `out` receives the output as it is printed. */
   out?: (text: string) => void
   /** `etcd` reads and writes the registry; else the API of the first machine does, `original` as the original has it. */
   driver?: 'API' | 'etcd' | 'original'
 }
 
-/** What a fleet is opened with. */
+/** `LiveFleetOptions` configures a `LiveFleet`. */
 export interface LiveFleetOptions {
   /** An etcd to start with its flags; ours when not given. */
   server?: { file: string; flags: readonly string[] }
-  /** Life of a sign of life, where a test waits for its end or for its being renewed. */
+  /** `ttlMs` sets the heartbeat's TTL, for tests that wait for its expiry or renewal. */
   ttlMs?: number
 }
 
@@ -73,7 +73,7 @@ export interface LiveMachine {
 export class LiveFleet {
   readonly machines: LiveMachine[] = []
   readonly etcd: string
-  /** Of the etcd's process. */
+  /** `etcdPid` is the process ID of etcd. */
   readonly etcdPid: number
   readonly folder: string
   readonly #ttlMs: number
@@ -210,7 +210,7 @@ export class LiveFleet {
   }
 }
 
-/** Waits until something is so. */
+/** `until` waits until the condition holds. */
 export async function until(condition: () => boolean | Promise<boolean>, maxMs = 15_000): Promise<void> {
   const waitMs = patience(maxMs)
   const end = performance.now() + waitMs

@@ -6,8 +6,8 @@ import type { KeyStore } from '#lib/fleet/registry/store.ts'
 const FIELD = ',"LetsKeepStates":true'
 
 /**
- * The store as it is to a daemon that does not know of states which are kept, such as the original's: its entry does not
- * say that it does, it sees nothing of `lease/states`, and neither keeps states nor takes away what others have left.
+ * `olderStore` makes a daemon act like one without support for kept states, such as the original's. Its entry does not
+ * announce support, it cannot see `lease/states`, and it neither keeps states nor removes those that others have left.
  */
 export function olderStore(store: KeyStore, keys: Keys, machineId: string): KeyStore {
   const own = keys.machineObject(machineId)
@@ -16,7 +16,7 @@ export function olderStore(store: KeyStore, keys: Keys, machineId: string): KeyS
     Promise.reject(new EtcdError(code, 'not for an older daemon', key, 1))
   return {
     get: async (key, options, signal) => {
-      // It asks for all states only where somebody wants to see them, and for one heartbeat never.
+      // Such a daemon lists all states only for a client, and never reads a single heartbeat.
       if (key === keys.states || key.endsWith('/job-state')) return await refuse(ErrorCode.keyNotFound, key)
       const answer = await store.get(key, options, signal)
       return key === keys.leases ? { ...answer, node: without(answer.node, keys.keeping) } : answer

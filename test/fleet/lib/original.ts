@@ -9,7 +9,7 @@ import type { ApiReply, ApiStream, ApiTransport } from '../../../daemons/fleetct
  * store is one of them.
  */
 
-/** The original hears of a change some time later, and of what was changed back meanwhile never. */
+/** The original sees a change after a delay, and misses one that is reverted meanwhile. */
 const LOOK_MS = 300
 /** Fields of machines, states, units and answers that are ours. */
 const OURS = new Set([
@@ -40,7 +40,7 @@ export function originalStore(store: KeyStore, clock: Clock): KeyStore {
         const event = await watcher.next(signal)
         if (!key.endsWith('/job')) return event
         await clock.sleep(LOOK_MS, signal)
-        // It does not follow, but looks at all of it again.
+        // The original does not apply events; it reads the whole registry again.
         throw new EtcdError(ErrorCode.historyCleared, 'looks again', key, event.index)
       }
       return { next }

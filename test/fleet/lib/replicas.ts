@@ -5,7 +5,7 @@ import { Store } from '../../../daemons/etcd/store/store.ts'
 import type { Watcher } from '../../../daemons/etcd/store/watcher.ts'
 import type { VirtualClock } from './clock.ts'
 
-/** What is watched from the beginning on. */
+/** `FLEET_ROOT` is watched from the start. */
 export const FLEET_ROOT = '/1/_coreos.com/fleet'
 
 /** One member of the store: it applies what all have agreed on, sooner or later. */
@@ -16,7 +16,7 @@ export interface Replica {
   applied: number
   /** How long after the others it applies. */
   lagMs: number
-  /** It hears of nothing, and answers only what needs no other: reads of what it has. */
+  /** An isolated member gets no updates, and answers only local reads. */
   isIsolated: boolean
 }
 
@@ -27,9 +27,9 @@ export class Replicas {
   #log: Operation[] = []
   #truth!: Store
   #watcher!: Watcher
-  /** Counts the lives of the store: a wiped one begins another. */
+  /** `life` is the store's generation. Each wipe starts a new one. */
   life = 0
-  /** Told of each change, in order, when it is agreed on. */
+  /** `onChange` is called for each change when it is committed, in order. */
   onChange: ((event: Event) => void) | undefined
 
   constructor(clock: VirtualClock, count: number) {
@@ -44,12 +44,12 @@ export class Replicas {
     this.#begin()
   }
 
-  /** What was agreed on, all of it. */
+  /** `truth` is the store with every committed operation applied. */
   get truth(): Store {
     return this.#truth
   }
 
-  /** Whether enough of them hear of one another. */
+  /** `hasMajority` says whether a majority of the members is connected. */
   get hasMajority(): boolean {
     return this.all.filter(({ isIsolated }) => !isIsolated).length > this.all.length / 2
   }
@@ -95,7 +95,7 @@ export class Replicas {
     })
   }
 
-  /** No real etcd has had no change at all; an index of 0 would mean something else to a watch. */
+  /** `#begin` makes a first change, as every real etcd has had one: index 0 has a special meaning for a watch. */
   #begin(): void {
     this.#truth = this.all.length === 1 ? this.all[0]!.store : new Store()
     const watcher = this.#truth.watch(FLEET_ROOT, true, true, 0, { wake: () => {} })

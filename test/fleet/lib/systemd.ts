@@ -5,14 +5,14 @@ import type { UnitManager, UnitStatus } from '../../../daemons/fleet/systemd/man
 /** States of a unit whose processes may still be there. */
 const ALIVE: ReadonlySet<string> = new Set(['active', 'activating', 'deactivating'])
 
-/** What systemd does with a unit. */
+/** `SystemdVerb` names an action of systemd on a unit. */
 export type SystemdVerb = 'link' | 'disable' | 'reload' | 'start' | 'stop' | 'restart' | 'resetFailed'
 
 /** A systemd of one machine in memory, with what was asked of it, and the disk beside it. */
 export class FakeSystemd implements UnitManager, UnitFiles {
   /** Unit files on the disk. */
   readonly files = new Map<string, string>()
-  /** What systemd was told of, with its state. */
+  /** `units` holds the units that systemd knows, with their states. */
   readonly units = new Map<string, UnitStatus>()
   /** Every call that does something: `start a.service`. */
   readonly calls: string[] = []
@@ -21,23 +21,23 @@ export class FakeSystemd implements UnitManager, UnitFiles {
   /** How often a unit began to run. */
   readonly starts = new Map<string, number>()
   memory: string | undefined
-  /** Without one, nothing takes any time. */
+  /** Without a `clock`, every operation is instant. */
   clock: Clock | undefined
   /** The bus does not connect: whatever is asked fails, and units go on. */
   isAway = false
   /** How long a call takes. */
   callMs = 0
-  /** How long an answer about states is under way; it is of the moment in which it was given. */
+  /** `answerMs` delays an answer about states. The answer shows the states from before the delay. */
   answerMs = 0
   /** How long it takes until a unit has started or stopped, after the call. */
   jobMs = 0
-  /** Told of each call when it is made. */
+  /** `onAsk` is called when a call is made. */
   onAsk: ((verb: SystemdVerb, name: string) => void) | undefined
-  /** Told of each call that is about to be carried out. */
+  /** `onCall` is called just before a call is carried out. */
   onCall: ((verb: SystemdVerb, name: string) => void) | undefined
   /** Texts as they were when systemd last read them. */
   readonly known = new Map<string, string>()
-  /** Texts by which what runs was started. */
+  /** `runs` holds the text with which each running unit was started. */
   readonly runs = new Map<string, string>()
   readonly #jobs = new Map<string, symbol>()
   readonly #listeners = new Set<() => void>()
@@ -66,7 +66,7 @@ export class FakeSystemd implements UnitManager, UnitFiles {
 
   async disable(name: string): Promise<void> {
     await this.#call('disable', name)
-    // What runs goes on without its file.
+    // A running unit keeps running without its file.
     if (!this.alive.includes(name)) this.#forget(name)
   }
 
@@ -149,7 +149,7 @@ export class FakeSystemd implements UnitManager, UnitFiles {
     this.files.delete(name)
   }
 
-  /** The bus connects again, or systemd has started anew: who listens asks for everything. */
+  /** `comeBack` simulates a reconnected bus or a restarted systemd. Listeners then query all states again. */
   comeBack(): void {
     this.isAway = false
     for (const listener of this.#listeners) listener()
@@ -179,7 +179,7 @@ export class FakeSystemd implements UnitManager, UnitFiles {
 
   #begin(name: string): void {
     this.starts.set(name, (this.starts.get(name) ?? 0) + 1)
-    // What it has read once it keeps until it is told to read again.
+    // systemd caches a unit's text until the next reload.
     const text = this.files.get(name)
     if (text !== undefined && !this.known.has(name)) this.known.set(name, text)
     this.runs.set(name, this.known.get(name) ?? '')
@@ -192,20 +192,20 @@ export class FakeSystemd implements UnitManager, UnitFiles {
     this.#later(name, () => this.#set(name, 'active', 'running'))
   }
 
-  /** Of a unit without a file nothing is left when it has ended. */
+  /** `#ended` forgets a unit that has ended and has no file. */
   #ended(name: string): void {
     this.#jobs.delete(name)
     this.#set(name, 'inactive', 'dead')
     if (!this.files.has(name)) this.#forget(name)
   }
 
-  /** Of what nobody needs any more it knows nothing, and reads it again when it is asked for. */
+  /** `#forget` drops an unused unit, as systemd does. Its file is read again when it is next needed. */
   #forget(name: string): void {
     this.units.delete(name)
     this.known.delete(name)
   }
 
-  /** The job's end, unless another one takes its place. */
+  /** `#later` completes a job after `jobMs`, unless another job replaces it. */
   #later(name: string, done: () => void): void {
     const job = Symbol(name)
     this.#jobs.set(name, job)

@@ -2,7 +2,7 @@ import type { TestFleet } from './fleet.ts'
 
 const DAY_MS = 86_400_000
 
-/** What a machine says of a unit in the registry. */
+/** `Word` is a unit state or launch marker that a machine has published in the registry. */
 export interface Word {
   /** `a.service on m1`, or `a.service launched by m1`. */
   text: string
@@ -11,7 +11,7 @@ export interface Word {
   lifeMs: number
 }
 
-/** All that machines say of units now, but for the place where daemons of old look. */
+/** `wordsOf` lists all that machines have published about units, except the keys for old daemons. */
 export function wordsOf({ etcd, keys }: TestFleet): Word[] {
   const words: Word[] = []
   const add = (text: string, machineId: string, key: string): void =>
@@ -26,7 +26,7 @@ export function wordsOf({ etcd, keys }: TestFleet): Word[] {
   return words
 }
 
-/** Whether it does not end by itself for as long as any test lasts. */
+/** `isKeptWord` says whether the key's TTL outlasts any test. */
 export function isKeptWord({ lifeMs }: Word): boolean {
   return lifeMs > DAY_MS
 }

@@ -5,14 +5,14 @@ const SLOW_MS_MAX = 3_000
 const CALL_MS_MAX = 1_500
 const JOB_MS_MAX = 8_000
 const LAG_MS_MAX = 4_000
-/** A history that is short: of any etcd where others write much. */
+/** `HISTORY_MAX` makes the history short, as on an etcd where other clients write a lot. */
 const HISTORY_MAX = 1
 const LEAP_MS_MAX = 60_000
 
 /** Does one thing to a machine, a unit, or the store. */
 type Do = (nemesis: Nemesis, machine: TestMachine, unit: string) => Promise<void> | void
 
-/** What is wanted of units. */
+/** `WORK` holds the operator's actions on units. */
 export const WORK = {
   put: async ({ parts: { fleet, wishes, random } }, _, unit) => {
     const { text } = wishes.choose(unit, random)
@@ -29,7 +29,7 @@ export const WORK = {
   },
 } satisfies Record<string, Do>
 
-/** Whether a daemon can end in order. */
+/** `canLeave` says whether a daemon can shut down cleanly. */
 function canLeave({ node, clock, systemd, link }: TestMachine): boolean {
   return node !== undefined && !clock.isStopped && !systemd.isAway && !link!.isCut && !link!.isDeaf
 }
@@ -57,7 +57,7 @@ const DAEMONS = {
     nemesis.touch(machine)
     nemesis.parts.fleet.start(machine)
   },
-  /** By one that does not know of states which are kept, or by one that does. */
+  /** The new daemon may or may not support kept states. */
   replace: async (nemesis, machine) => {
     if (machine.node !== undefined && !machine.isOlder) {
       if (!canLeave(machine)) return
@@ -100,7 +100,7 @@ const DAEMONS = {
   twin: (nemesis, machine) => {
     const { fleet } = nemesis.parts
     const name = `${machine.id}-twin`
-    // It joins in good faith when the first one is gone; so only one that is there is copied.
+    // A twin may rightly join when the first machine is gone, so only a running machine is copied.
     if (fleet.machines.has(name) || machine.name !== machine.id || machine.node === undefined) return
     const { metadata, capacity } = machine
     const twin = fleet.add(machine.id, { name, metadata, capacity })
@@ -230,7 +230,7 @@ const SYSTEMD = {
     const name = isThere ? random.pick(here) : unit
     systemd.failing.add(`${verb} ${name}`)
     nemesis.befall(machine, 'call-failed', () => void systemd.failing.delete(`${verb} ${name}`))
-    // It is asked for soon.
+    // Trigger that call soon.
     if (!isThere || fleet.etcd.peek(fleet.keys.jobKey(name, 'object')) === undefined) return
     if (verb === 'disable') await fleet.destroy(name)
     else if (verb === 'stop') await fleet.setDesired(name, random.pick(['inactive', 'loaded']))
@@ -252,5 +252,5 @@ const SYSTEMD = {
 /** Everything that is done, by name. */
 export const ACTS = { ...WORK, ...DAEMONS, ...LINKS, ...STORE, ...SYSTEMD } satisfies Record<string, Do>
 
-/** The name of one of them. */
+/** `Act` is the name of an action in `ACTS`. */
 export type Act = keyof typeof ACTS

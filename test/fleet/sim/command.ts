@@ -9,7 +9,7 @@ import {
 } from './report.ts'
 import { type FleetOutcome, runFleet } from './run.ts'
 
-/** What the command line of the simulator asks for. */
+/** `FleetWishes` holds the simulator's command-line options. */
 export interface FleetWishes {
   minutes: number | undefined
   seed: number | undefined
@@ -23,15 +23,15 @@ export interface FleetWishes {
 /** The world outside of the simulated one. */
 export interface FleetOutside {
   print: (lines: readonly string[]) => void
-  /** Seconds of any clock. */
+  /** `clock` returns seconds from any origin. */
   clock: () => number
-  /** For campaigns without one. */
+  /** `anySeed` chooses a seed for a campaign that was given none. */
   anySeed: () => number
 }
 
 const MINUTES_DEFAULT = 1
 
-/** Runs fleets as the words of the command line say; whether all was well. */
+/** `simulateFleets` runs fleets as the command line says, and returns whether all passed. */
 export async function simulateFleets(wishes: FleetWishes, outside: FleetOutside): Promise<boolean> {
   const { planted, seed, minutes } = wishes
   const isOne = seed !== undefined && minutes === undefined

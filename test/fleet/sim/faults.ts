@@ -1,4 +1,4 @@
-/** Everything that befalls a simulated fleet. */
+/** `FLEET_FAULTS` lists the faults of a simulated fleet. */
 export const FLEET_FAULTS = [
   'machine-crashed',
   'daemon-killed',

@@ -7,21 +7,21 @@ import type { SystemdVerb } from '../lib/systemd.ts'
 import type { Truth, Version } from './truth.ts'
 import type { Wishes } from './units.ts'
 
-/** What must never happen has happened. */
+/** `Finding` describes a violated invariant. */
 export interface Finding {
   checker: string
   message: string
 }
 
-/** A daemon acts on what it heard at most so long ago, by its own clock, and on nothing that it heard before. */
+/** A daemon may act on a view of the registry that is at most `VIEW_MS` old, by its own clock. */
 const VIEW_MS = 4_000
-/** The clock of the daemon, of the store, and a turn of each. */
+/** `SLACK_MS` allows for the clocks of daemon and store, and one turn of each. */
 const SLACK_MS = 2_000
 /** A unit may run on two machines for so long when both daemons and the store are well. */
 export const DOUBLE_MS_MAX = 20_000
-/** After what befell it, a machine is well only so long later: the longest pause before something is tried again. */
+/** A machine counts as healthy `WELL_MS` after a fault, which covers the longest pause before a retry. */
 const WELL_MS = 90_000
-/** A daemon that ends in the midst of something may do it again. */
+/** A daemon that dies during a start may repeat it. A repeat after `NEEDLESS_MS` counts as needless. */
 const NEEDLESS_MS = 60_000
 
 const JOBS = `${FLEET_ROOT}/job`
@@ -30,7 +30,7 @@ const TARGET = /\/job\/[^/]+\/target$/
 const SIGN = /\/machines\/[^/]+\/object$/
 const WENT_AWAY = /^unscheduled Unit\((.*)\) from Machine\((.*)\): target Machine\(.*\) went away$/
 
-/** What one daemon has heard, by its own clock. */
+/** `Ear` records what one daemon has received, timed by its own clock. */
 interface Ear {
   /** Views of the units that it was given: each holds from its time on. */
   views: { at: number; moment: number }[]
@@ -43,11 +43,14 @@ interface Ear {
   ended: Set<string>
 }
 
-/** What the lookout needs to know of the nemesis. */
+/** `Weather` gives the lookout the state of the nemesis's faults. */
 export interface Weather {
-  /** Since when neither the store nor this machine has had anything. */
+  /** `wellSince` returns the time since which the store and this machine have been free of faults. */
   wellSince(machine: TestMachine): number
-  /** How long ago the store came back after nobody could write, with this machine well since before; else undefined. */
+  /**
+   * `backFor` returns the time since the store accepts writes again, if this machine has been healthy since before the
+   * outage. Otherwise it returns undefined.
+   */
   backFor(machine: TestMachine): number | undefined
   /** The machine stood still without knowing it, and may not have noticed yet. */
   isDazed(machine: TestMachine): boolean
@@ -58,8 +61,8 @@ export interface Weather {
 }
 
 /**
- * Looks on while a fleet runs, and says when a daemon does what it must not, as far as it could know: each act is
- * held against all that the registry said at the moments of which the daemon has heard lately.
+ * `Lookout` watches a running fleet and reports forbidden actions. It judges a daemon by what it could know: each
+ * action is compared with all states of the registry that the daemon has seen recently.
  */
 export class Lookout implements StoreObserver {
   finding: Finding | undefined
@@ -69,7 +72,7 @@ export class Lookout implements StoreObserver {
   placings = 0
   /** Calls to systemd that were looked at. */
   acts = 0
-  /** Signs of life live so long. */
+  /** `#ttlMs` is the time to live of a heartbeat. */
   readonly #ttlMs: number
   readonly #fleet: TestFleet
   readonly #truth: Truth
@@ -88,7 +91,7 @@ export class Lookout implements StoreObserver {
 
   /** Looks at a machine from now on. */
   attach(machine: TestMachine): void {
-    // A daemon answers for the moment in which it asks; what it asked for may come later, as when all stands still.
+    // A call is judged when the daemon makes it. It may take effect later, for example after a pause.
     machine.systemd.onAsk = (verb, name) => this.#asked(machine, verb, name)
     machine.systemd.onCall = (verb, name) => this.#called(machine, verb, name)
     this.#earOf(machine.name)
@@ -164,7 +167,7 @@ export class Lookout implements StoreObserver {
     const [, unit, id] = WENT_AWAY.exec(line) ?? []
     const machine = [...this.#fleet.machines.values()].find(other => other.id === id)
     if (machine?.node === undefined) return
-    // It was there before the store went, and is there now: nothing has befallen it.
+    // The machine was alive before the store's outage, is alive now, and has had no fault.
     const backMs = this.#weather.backFor(machine)
     if (backMs !== undefined)
       this.#find(
@@ -208,7 +211,7 @@ export class Lookout implements StoreObserver {
   #asked(machine: TestMachine, verb: SystemdVerb, name: string): void {
     this.acts++
     if (verb === 'reload' || verb === 'resetFailed' || verb === 'link') return
-    // Taking a unit away that has ended is part of what was judged before.
+    // Removing a unit that has ended belongs to an action that was judged earlier.
     const isOver = verb === 'disable' && !machine.systemd.alive.includes(name)
     if (!isOver && !this.#weather.isLeaving(machine))
       this.#judge(machine, this.#earOf(machine.name), verb, name)
@@ -256,7 +259,7 @@ export class Lookout implements StoreObserver {
 
   #mayStop({ id }: TestMachine, verb: SystemdVerb, version: Version, last: number): boolean {
     const { hash, desired, target, isLost, moment } = version
-    // What went with the whole store is not to be stopped for that; only a registry that has units again is believed.
+    // A wipe of the store is no reason to stop a unit. The registry counts again only once it has units.
     if (hash === undefined) return !isLost || this.#truth.inhabitedAfter(moment) <= last
     if (desired === 'inactive' || (verb === 'stop' && desired === 'loaded')) return true
     // Which global units a machine has depends on the others: the oracle looks at that in the end.

@@ -7,7 +7,7 @@ import type { FleetFault } from './faults.ts'
 import type { Lookout, Weather } from './lookout.ts'
 import { UNITS, type Wishes } from './units.ts'
 
-/** What a nemesis is made of. */
+/** `NemesisParts` holds the dependencies of a `Nemesis`. */
 export interface NemesisParts {
   fleet: TestFleet
   random: Random
@@ -16,9 +16,9 @@ export interface NemesisParts {
   log: (line: string) => void
 }
 
-/** Signs of life and leases of before are over so long after the store came back, and what was begun has ended. */
+/** `SETTLE_MS` after the store is back, old heartbeats and leases have expired and pending work has finished. */
 const SETTLE_MS = 90_000
-/** What was begun before the store went away may end. */
+/** `UNDER_WAY_MS` lets work finish that began before the store's outage. */
 const UNDER_WAY_MS = 10_000
 const AWAY_MS_MAX = 110_000
 /** Most faults end by themselves within this. */
@@ -32,11 +32,11 @@ const SILENT: ReadonlySet<FleetFault> = new Set<FleetFault>(['store-electing', '
 /** The unit that others drive away. */
 const DRIVEN = 'u3.service'
 
-/** Does random things to a fleet, by name, and knows what is not well and since when. */
+/** `Nemesis` injects random faults into a fleet, by name, and tracks which parts are unhealthy and since when. */
 export class Nemesis implements Weather {
   readonly parts: NemesisParts
   lookout!: Lookout
-  /** Of the check after an outage. */
+  /** `finding` holds the problem that the check after an outage found. */
   finding: string | undefined
   readonly #illAt = new Map<TestMachine, number>()
   readonly #ill = new Map<TestMachine, number>()
@@ -45,7 +45,7 @@ export class Nemesis implements Weather {
   #wipedAt = Number.NEGATIVE_INFINITY
   #storeIll = 0
   #storeIllAt = 0
-  /** The last time in which the store let nobody write, and was well before. */
+  /** `#silence` is the latest period in which a previously healthy store accepted no writes. */
   #silence = { from: 0, to: 0 }
   #running: { endAt: number; end: () => Promise<void> | void }[] = []
 
@@ -93,7 +93,7 @@ export class Nemesis implements Weather {
     }
   }
 
-  /** Ends what is over. To be called each second. */
+  /** `tick` ends the faults whose time is up. Call it each second. */
   async tick(): Promise<void> {
     const now = this.parts.fleet.clock.now()
     const over = this.#running.filter(({ endAt }) => endAt <= now)
@@ -108,7 +108,7 @@ export class Nemesis implements Weather {
     for (const machine of fleet.machines.values()) if (machine.node === undefined) fleet.start(machine)
   }
 
-  /** Something that befalls a machine for a while. */
+  /** `befall` registers a temporary fault of a machine. */
   befall(machine: TestMachine, fault: FleetFault, end: () => Promise<void> | void): void {
     this.#ill.set(machine, (this.#ill.get(machine) ?? 0) + 1)
     this.#last(fault, async () => {
@@ -118,7 +118,7 @@ export class Nemesis implements Weather {
     })
   }
 
-  /** Something that befalls the store for a while. */
+  /** `befallStore` registers a temporary fault of the store. */
   befallStore(fault: FleetFault, end: () => void): void {
     const from = this.parts.fleet.clock.now()
     this.#storeIll++
@@ -130,7 +130,7 @@ export class Nemesis implements Weather {
     })
   }
 
-  /** Something befell a machine just now. */
+  /** `touch` records that a machine has just had a fault. */
   touch(machine: TestMachine): void {
     this.#illAt.set(machine, this.parts.fleet.clock.now())
   }
@@ -156,8 +156,8 @@ export class Nemesis implements Weather {
   }
 
   /**
-   * The store is away, long enough for every sign of life to end: nothing is stopped while it is away, nor because of
-   * that when it is back.
+   * `outage` takes the store down for a random time, usually long enough for every heartbeat to expire. No unit may be
+   * stopped during the outage, or because of it afterwards.
    */
   async outage(): Promise<void> {
     const { fleet, random } = this.parts
@@ -170,7 +170,7 @@ export class Nemesis implements Weather {
     this.fired('store-away')
     await this.#pass(UNDER_WAY_MS)
     const before = new Map(machines.map(machine => [machine, machine.systemd.calls.length]))
-    // What is not in the registry is nobody's.
+    // Units that are not in the registry have no owner, and are not checked.
     const isKnown = (name: string): boolean => etcd.peek(fleet.keys.jobKey(name, 'object')) !== undefined
     const ran = new Map(machines.map(machine => [machine, machine.systemd.alive.filter(isKnown)]))
     await this.#pass(random.below(AWAY_MS_MAX))
@@ -198,7 +198,7 @@ export class Nemesis implements Weather {
     if (this.#storeIll === 0 && this.#storeIllAt < from - FAULT_MS_MAX) this.#silence = { from, to }
   }
 
-  /** Time in which faults end, but nothing else begins. */
+  /** `#pass` lets time pass, in which faults end and no new ones begin. */
   async #pass(ms: number): Promise<void> {
     const { clock } = this.parts.fleet
     for (const end = clock.now() + ms; clock.now() < end; ) {

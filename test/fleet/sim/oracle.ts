@@ -2,7 +2,7 @@ import type { TestFleet, TestMachine } from '../lib/fleet.ts'
 import type { Truth, Version } from './truth.ts'
 import { hashOfText, MACHINE_CORES, MACHINE_MB, names, type Wish, type Wishes } from './units.ts'
 
-/** What the oracle looks at. */
+/** `OracleParts` holds the things that the oracle inspects. */
 export interface OracleParts {
   fleet: TestFleet
   truth: Truth
@@ -17,8 +17,8 @@ interface Unit extends Version {
 }
 
 /**
- * Says what is wrong with a fleet in which nothing is under way: rules of placing, machines, registry, each from the
- * wishes as the test wrote them, and with nothing of the engine's or the agent's own code.
+ * `Oracle` checks placement, machines and registry of a fleet at rest. It derives the rules from the test's own wishes,
+ * and uses no code of the engine or the agent.
  */
 export class Oracle {
   readonly #parts: OracleParts
@@ -40,7 +40,7 @@ export class Oracle {
     return [...found, ...this.#registry(units, expected)]
   }
 
-  /** What an honest API lists in a fleet without mistakes: units, states, machines. */
+  /** `listing` returns the units, states and machines that the API must list in a correct fleet. */
   listing(): string[] {
     const machines = [...this.#parts.fleet.machines.values()]
     const units = this.#units()
@@ -106,13 +106,13 @@ export class Oracle {
       this.#hasZone(machine, wish) &&
       hasPeers &&
       !here.some(other => conflict(unit, other)) &&
-      // Who asks for nothing has room also beside those that ask for all.
+      // A unit without a reservation fits even on a fully reserved machine.
       (wish.memoryMb === 0 || reserved(here).memoryMb + wish.memoryMb <= MACHINE_MB) &&
       (wish.cores === 0 || reserved(here).cores + wish.cores <= MACHINE_CORES)
     )
   }
 
-  /** What must not be together, and what must. */
+  /** `#rules` checks which units must share a machine and which must not. */
   #rules(machine: TestMachine, here: readonly Unit[]): string[] {
     const found: string[] = []
     for (const [at, unit] of here.entries()) {
@@ -128,7 +128,7 @@ export class Oracle {
     return found
   }
 
-  /** What systemd and the disk of a machine have. */
+  /** `#machine` checks a machine's systemd and disk. */
   #machine(machine: TestMachine, here: readonly Unit[]): string[] {
     const { systemd, name: machineName } = machine
     const found: string[] = []
@@ -150,7 +150,7 @@ export class Oracle {
     return found
   }
 
-  /** What daemons say in the registry. */
+  /** `#registry` checks the keys that daemons publish in the registry. */
   #registry(units: readonly Unit[], expected: ReadonlyMap<TestMachine, Unit[]>): string[] {
     const { etcd, keys } = this.#parts.fleet
     const found: string[] = []
@@ -186,7 +186,7 @@ export class Oracle {
   }
 }
 
-/** What units reserve together. */
+/** `reserved` sums the reservations of units. */
 function reserved(units: readonly Unit[]): { memoryMb: number; cores: number } {
   let [memoryMb, cores] = [0, 0]
   for (const { wish } of units) {

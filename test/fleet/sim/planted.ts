@@ -9,7 +9,7 @@ import { FleetNode, type NodeOptions } from '../../../daemons/fleet/node.ts'
 import type { Act } from './acts.ts'
 import type { KindName } from './units.ts'
 
-/** What befalls a fleet in a run that looks for one bug; the bug itself is left to show by chance. */
+/** `Climate` selects the faults of a run that looks for one bug. The bug must still show by chance. */
 export interface Climate {
   readonly kinds?: readonly KindName[]
   readonly harm?: readonly Act[]
@@ -21,15 +21,15 @@ export interface Climate {
 /** An error that a careless implementation makes, put into the parts that a node is made of. Nothing of it is in service. */
 export interface PlantedFleetBug {
   readonly name: string
-  /** Some bugs need several rare things: in a run that looks for one, the weather is such that these are not rare. */
+  /** `climate` makes the rare conditions that this bug needs frequent. */
   readonly climate?: Climate
   /** Builds the node of one machine with the bug in it. */
   readonly build?: (options: NodeOptions) => FleetNode
-  /** Puts it where all machines have it, and gives what takes it away again. */
+  /** `patch` plants the bug for all machines, and returns a function that removes it. */
   readonly patch?: () => () => void
 }
 
-/** Something like the store, but for some of what it does. */
+/** `storeLike` wraps the store with some methods replaced. */
 function storeLike(store: KeyStore, own: Partial<KeyStore>): KeyStore {
   return {
     get: (...words) => store.get(...words),
@@ -42,7 +42,7 @@ function storeLike(store: KeyStore, own: Partial<KeyStore>): KeyStore {
   }
 }
 
-/** A part with some of its properties replaced; what it keeps for itself it keeps. */
+/** `like` replaces some properties of a part, which keeps its private state. */
 function like<T extends object>(part: T, own: Partial<T>): T {
   return new Proxy(part, {
     get(target, key) {
@@ -83,7 +83,7 @@ function patchStation(own: Partial<Station>): () => void {
 
 const STORE_BUGS: readonly PlantedFleetBug[] = [
   {
-    // A listing that fails is taken for one of nothing.
+    // A failed listing counts as an empty one.
     name: 'failureIsEmpty',
     climate: { harm: ['forget', 'elect'], members: 3 },
     build: options => {
@@ -118,7 +118,7 @@ const STORE_BUGS: readonly PlantedFleetBug[] = [
       }),
   },
   {
-    // What the store has forgotten is passed over.
+    // Events that have left the store's history are skipped.
     name: 'skipsForgotten',
     climate: { harm: ['forget', 'slow'] },
     build: options =>
@@ -149,7 +149,7 @@ const STORE_BUGS: readonly PlantedFleetBug[] = [
       }),
   },
   {
-    // The lease is taken and kept whoever has it.
+    // An engine takes and keeps the lease even if another holds it.
     name: 'leaseUnconditional',
     build: options => {
       const { store, keys } = options
@@ -215,7 +215,7 @@ const ENGINE_BUGS: readonly PlantedFleetBug[] = [
     build: options => withPatience(options, () => 0),
   },
   {
-    // An outage that fell between two beats of the one that leads now is none.
+    // The leader ignores an outage that fell between two of its heartbeats.
     name: 'believesItself',
     climate: { harm: ['elect'] },
     build: options =>
@@ -224,7 +224,7 @@ const ENGINE_BUGS: readonly PlantedFleetBug[] = [
       ),
   },
   {
-    // Only the unit that comes is asked with whom it conflicts, and not those that are there.
+    // Only the new unit's conflicts are checked, not those of placed units.
     name: 'conflictsOneWay',
     climate: { kinds: ['conflictsMany', 'conflictsOne'] },
     patch: () =>
@@ -238,7 +238,7 @@ const ENGINE_BUGS: readonly PlantedFleetBug[] = [
       }),
   },
   {
-    // What is driven away goes where it is driven away again.
+    // A replaced unit moves to a machine where it is replaced again.
     name: 'replacesForEver',
     climate: { kinds: ['replaces'], harm: ['put'] },
     patch: () => patchStation({ replacementOf: () => undefined, drivesAway: () => false }),
@@ -278,7 +278,7 @@ const AGENT_BUGS: readonly PlantedFleetBug[] = [
     },
   },
   {
-    // What failed once is never tried again.
+    // A failed step is never retried.
     name: 'neverTriesAgain',
     climate: { harm: ['fail', 'bus'] },
     build: options =>
@@ -313,7 +313,7 @@ const REPORTER_BUGS: readonly PlantedFleetBug[] = [
       }),
   },
   {
-    // The word that a unit is launched stays after its stop.
+    // A unit's launch marker stays after it stops.
     name: 'heartbeatStays',
     build: options =>
       changed(options, ({ registry }) => {
@@ -345,7 +345,7 @@ const REPORTER_BUGS: readonly PlantedFleetBug[] = [
 
 const KEEPING_BUGS: readonly PlantedFleetBug[] = [
   {
-    // Who leads takes every daemon for one that understands that states are kept.
+    // The leader assumes that every daemon supports kept states.
     name: 'keepsForAll',
     climate: { harm: ['put'], olderPart: 0.5 },
     build: options => {
@@ -407,7 +407,7 @@ const KEEPING_BUGS: readonly PlantedFleetBug[] = [
     },
   },
   {
-    // What a lost machine has said is left to end by itself, though it is kept.
+    // A lost machine's states are left to expire, although they are kept alive.
     name: 'leavesWords',
     climate: { harm: ['put'], olderPart: 0 },
     build: options =>
@@ -420,7 +420,7 @@ const KEEPING_BUGS: readonly PlantedFleetBug[] = [
   },
 ]
 
-/** All of them. */
+/** `PLANTED_FLEET_BUGS` lists every bug. */
 export const PLANTED_FLEET_BUGS: readonly PlantedFleetBug[] = [
   ...STORE_BUGS,
   ...ENGINE_BUGS,

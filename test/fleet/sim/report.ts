@@ -3,7 +3,7 @@ import { FLEET_FAULTS, type FleetFault } from './faults.ts'
 import type { PlantedFleetBug } from './planted.ts'
 import { type FleetOutcome, runFleet } from './run.ts'
 
-/** What many runs have come to. */
+/** `FleetCampaign` holds the totals of many runs. */
 export interface FleetCampaign {
   firstSeed: number
   seeds: number
@@ -26,7 +26,7 @@ export interface FleetCampaignRequest {
   verbose?: ((line: string) => void) | undefined
   /** Called after each run; false ends the campaign. */
   goesOn: (campaign: FleetCampaign) => boolean
-  /** Seconds of any clock. */
+  /** `clock` returns seconds from any origin. */
   clock: () => number
 }
 
@@ -69,7 +69,7 @@ export function replayFleet(seed: number, acts: number | undefined, planted: str
   return words.join(' ')
 }
 
-/** A campaign in lines for people. */
+/** `describeFleetCampaign` formats a campaign as readable lines. */
 export function describeFleetCampaign(campaign: FleetCampaign): string[] {
   const { firstSeed, seeds, events, worldMs, calls, placings, leaderships, seconds, faults } = campaign
   const hours = (worldMs / 3_600_000).toFixed(1)
@@ -81,7 +81,7 @@ export function describeFleetCampaign(campaign: FleetCampaign): string[] {
   ]
 }
 
-/** One run in lines for people. */
+/** `describeFleetRun` formats one run as readable lines. */
 export function describeFleetRun(outcome: FleetOutcome): string[] {
   const { seed, traceHash, events, worldMs, calls, placings, faults } = outcome
   const counts = Object.entries(faults.table()).map(([fault, count]) => `${fault} ${count}`)
@@ -92,7 +92,7 @@ export function describeFleetRun(outcome: FleetOutcome): string[] {
   ]
 }
 
-/** What a run has found, in lines for people, the command that replays it last. */
+/** `describeFinding` formats a run's finding, with the command that replays it in the last line. */
 export function describeFinding(outcome: FleetOutcome, replay: string): string[] {
   const { finding, trace, seed } = outcome
   if (finding === undefined) return []

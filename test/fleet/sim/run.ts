@@ -14,24 +14,24 @@ import type { PlantedFleetBug } from './planted.ts'
 import { Truth } from './truth.ts'
 import { MACHINE_CORES, MACHINE_MB, Wishes } from './units.ts'
 
-/** Things done to a fleet in one run, where nobody says otherwise. */
+/** `ACTS_DEFAULT` is the default number of actions in one run. */
 export const ACTS_DEFAULT = 30
 const TTL_MS = 30_000
 const PAUSE_MS_MAX = 15_000
-/** A healed fleet is as it should be within this: a lost sign of life, the longest pause between attempts, and a bit. */
+/** A healed fleet must converge within this time: a lost heartbeat, the longest retry pause, and a margin. */
 export const CONVERGE_MS_MAX = 150_000
-/** And stays so: a sign of life, a renewal, a round without an event. */
+/** The fleet must then stay correct through a heartbeat, a renewal and a round without an event. */
 const STAY_MS = 40_000
-/** What is wanted of a fleet in which all is well is done, and said in the registry, within this. */
+/** A healthy fleet must carry out a request and publish the result within this time. */
 export const CALM_MS_MAX = 8_000
-/** Who keeps alive what machines say is settled within this: all have understood it for long enough, and heard of it. */
+/** Within this time, all daemons have supported kept states for long enough and know who keeps them. */
 const KEEPING_MS_MAX = 120_000
-/** What a lost machine has said is gone within this: its sign of life, a leader, its patience, and a look at the rest. */
+/** A lost machine's states must go within this time: its heartbeat, an election, the grace period and a sweep. */
 const LOST_MS_MAX = 150_000
 const SECOND_MS = 1_000
 const TRACE_LINES_MAX = 60
 
-/** What to run. */
+/** `FleetRunRequest` describes one run. */
 export interface FleetRunRequest {
   seed: number
   acts?: number | undefined
@@ -40,7 +40,7 @@ export interface FleetRunRequest {
   verbose?: ((line: string) => void) | undefined
 }
 
-/** What came of a run. */
+/** `FleetOutcome` is the result of a run. */
 export interface FleetOutcome {
   seed: number
   acts: number
@@ -151,7 +151,7 @@ class FleetRun {
     }
   }
 
-  /** Faults, each run with some of them: one with all hides what needs a calm sea. */
+  /** `#storm` injects only some kinds of fault in each run, since all at once hide bugs that need quiet periods. */
   async #storm(): Promise<void> {
     const random = this.#random.stream('storm')
     const all = Object.keys(ACTS) as Act[]
@@ -168,7 +168,7 @@ class FleetRun {
     }
   }
 
-  /** Everything is healed: all is as it should be in time, and stays so. */
+  /** `#heal` ends all faults. The fleet must converge in time and stay correct. */
   async #heal(): Promise<void> {
     this.#log('all faults end')
     await this.#nemesis.heal()
@@ -180,7 +180,7 @@ class FleetRun {
     if (await this.#settle('liveness', CONVERGE_MS_MAX - TTL_MS, STAY_MS)) await this.#keeps()
   }
 
-  /** Machines renew what they say where one of them has an older daemon, and nowhere else. */
+  /** `#keeps` checks that machines renew their own states exactly when one has an older daemon. */
   async #keeps(): Promise<void> {
     const isMixed = [...this.#fleet.machines.values()].some(({ isOlder }) => isOlder)
     const isWrong = (): string[] =>
@@ -201,7 +201,7 @@ class FleetRun {
     if (await this.#settle('replacement', CONVERGE_MS_MAX, 0)) await this.#keeps()
   }
 
-  /** A machine is lost for good, and with it what it has said. */
+  /** `#lose` loses a machine for good. Its states must disappear. */
   async #lose(machine: TestMachine): Promise<void> {
     this.#log(`${machine.name} is lost`)
     await this.#fleet.crash(machine)
@@ -223,7 +223,7 @@ class FleetRun {
     return this.#found() === undefined ? mistakes() : []
   }
 
-  /** Nothing befalls the fleet: what is wanted happens at once, and nothing else. */
+  /** `#calm` runs without faults: requests must take effect at once, and nothing else may happen. */
   async #calm(): Promise<void> {
     const fleet = this.#fleet
     const random = this.#random.stream('calm')
@@ -283,7 +283,7 @@ class FleetRun {
     return this.#found() === undefined
   }
 
-  /** What the API of a machine answers is so. */
+  /** `#tellsTruth` checks that a machine's API reports the true state. */
   async #tellsTruth({ node, id }: TestMachine): Promise<void> {
     const { clock } = this.#fleet
     const log = this.#logOf('api')

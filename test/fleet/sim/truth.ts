@@ -9,7 +9,7 @@ export interface Version {
   readonly hash: string | undefined
   readonly desired: string
   readonly target: string | undefined
-  /** It went with the whole store. */
+  /** `isLost` is true if the unit vanished in a wipe of the store. */
   readonly isLost: boolean
 }
 
@@ -18,8 +18,8 @@ const NONE: Version = { moment: 0, hash: undefined, desired: 'inactive', target:
 const GONE: ReadonlySet<string> = new Set(['delete', 'compareAndDelete', 'expire'])
 
 /**
- * What the registry said of each unit at each moment, told by the store itself. Moments go on over a wipe, where
- * indexes begin again.
+ * `Truth` records each unit's history in the registry, from the store's own events. Moments keep counting across a
+ * wipe, whereas indexes restart.
  */
 export class Truth {
   readonly #versions = new Map<string, Version[]>()
@@ -76,7 +76,7 @@ export class Truth {
     else if (key === 'target') this.#put(name!, { ...before, target: value })
   }
 
-  /** All of it is gone, and nobody wanted it. */
+  /** `wiped` records that all units were lost rather than deleted on request. */
   wiped(): void {
     this.#moment += 1
     this.#lifeBegan.push(this.#moment)

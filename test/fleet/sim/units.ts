@@ -1,7 +1,7 @@
 import { hashUnit, parseUnit } from '#lib/fleet/unit/file.ts'
 import type { Random } from '../../sim/world/random.ts'
 
-/** What a unit asks for, as the test meant it; the engine has to find it out from the text. */
+/** `Wish` holds a unit's constraints as the test meant them. The engine has to parse them from the text. */
 export interface Wish {
   readonly text: string
   readonly isGlobal: boolean
@@ -50,7 +50,7 @@ const KINDS = {
 } satisfies Record<string, Kind>
 const KINDS_OF_RUN = 3
 
-/** What a unit may ask for, by name. */
+/** `KindName` names a kind of constraint. */
 export type KindName = keyof typeof KINDS
 
 /** Wishes by the hash of their text. */
@@ -82,7 +82,7 @@ export class Wishes {
     return this.#add({ isGlobal: true, zone }, LIGHT, 0)
   }
 
-  /** What the text of a hash asks for. */
+  /** `of` returns the wish for the text with this hash. */
   of(hash: string): Wish {
     return this.#byHash.get(hash)!
   }

@@ -38,7 +38,7 @@ export function makeAr(members: { name: string; content: Uint8Array }[]): Buffer
   return Buffer.concat(parts)
 }
 
-/** What a made package is to be. */
+/** `DebRecipe` describes a package for `makeDeb`. */
 export interface DebRecipe {
   name: string
   items: TarItem[]

@@ -10,9 +10,9 @@ export type Trick = (request: IncomingMessage, response: ServerResponse, bytes: 
 /** A Debian mirror on the loopback interface, holding what a test puts there. */
 export class FakeMirror {
   readonly files = new Map<string, Buffer>()
-  /** What was asked for: path and, when there is one, the range. */
+  /** `requests` records the path of each request, and its range if it has one. */
   readonly requests: string[] = []
-  /** Has the first word on every request. */
+  /** `trick` sees every request first. */
   trick: Trick | undefined
   readonly #server: Server
 

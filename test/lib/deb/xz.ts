@@ -1,6 +1,6 @@
 import { crc32 } from 'node:zlib'
 
-/** What a chunk of LZMA2 that is not compressed may hold. */
+/** `CHUNK_BYTES` is the largest size of an uncompressed LZMA2 chunk. */
 const CHUNK_BYTES = 0x10000
 
 /**

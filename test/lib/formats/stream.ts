@@ -11,7 +11,7 @@ const SECTOR = 512
 /** KDMV, and the flags for compressed grains and for markers. */
 const MAGIC = 0x564d444b
 const FLAGS = 0x30000
-/** Place, and length or zero, of whatever follows; without a length there is a type. */
+/** A marker holds the position and length of the data that follows. If the length is zero, a type follows. */
 const MARKER_BYTES = 12
 const TYPES = { end: 0, grainTable: 1, grainDirectory: 2, footer: 3 }
 

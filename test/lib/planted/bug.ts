@@ -8,12 +8,12 @@ export interface PlantedBug {
 export interface Edit {
   /** Path in the repository. */
   file: string
-  /** Stands in the file once. */
+  /** `from` must occur exactly once in the file. */
   from: string
   to: string
 }
 
-/** Changes of one file, as pairs of what stands there and what comes in its place. */
+/** `edits` builds the changes of one file from pairs of old and new text. */
 export function edits(file: string, ...pairs: readonly (readonly [from: string, to: string])[]): Edit[] {
   return pairs.map(([from, to]) => ({ file, from, to }))
 }

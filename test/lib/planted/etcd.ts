@@ -111,8 +111,8 @@ export const RAFT_BUGS: readonly PlantedBug[] = [
     ],
   },
   {
-    // Without a leader nobody learns that a change of members is committed, so who lacks it waits for votes that cannot
-    // come.
+    // Without a leader, no member learns that a membership change is committed. A member that has not applied it waits
+    // for votes that cannot come.
     name: 'voteTellsNothing',
     edits: edits(`${RAFT}/election.ts`, ['message.commit = core.log.committed', 'return']),
   },
@@ -210,7 +210,7 @@ export const MEMBER_BUGS: readonly PlantedBug[] = [
     edits: edits(`${MEMBER}/changes.ts`, ['roster.find(id)?.isLearner === true', 'true']),
   },
   {
-    // Who the others are is read when an entry is applied, but not when a snapshot was all that there was.
+    // The roster is refreshed when an entry is applied, but not after a snapshot alone.
     name: 'rosterUnread',
     edits: edits(`${MEMBER}/core.ts`, [
       '    this.machine.refreshRoster(this.raft.configuration)\n    this.#setPeers()',

@@ -64,7 +64,7 @@ function bugOf(url: string): string | undefined {
   return url.startsWith('file:') ? (new URL(url).searchParams.get(PARAMETER) ?? undefined) : undefined
 }
 
-/** Where a module stands in this repository; undefined for those of others. */
+/** `fileOf` returns a module's path in this repository, or undefined for a module outside it. */
 function fileOf(url: string): string | undefined {
   if (!url.startsWith('file:')) return undefined
   const file = relative(ROOT, fileURLToPath(url))

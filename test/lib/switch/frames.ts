@@ -2,7 +2,7 @@ import { MAC_BYTES } from '../../../build/vm/switch/address.ts'
 
 /** All machines of a network. */
 export const BROADCAST = 0xffffffffffff
-/** For experiments on one network (IEEE 802). */
+/** `TYPE` is the EtherType for local experiments (IEEE 802). */
 const TYPE = 0x88b5
 
 /** The address of the machine of this number. */

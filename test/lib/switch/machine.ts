@@ -9,7 +9,7 @@ import { textOf } from './frames.ts'
 /** How long a frame may take on a busy host. */
 const PATIENCE_MS = 20_000
 
-/** What QEMU is to a switch: a connection that sends and gets frames. */
+/** `Machine` stands in for QEMU on a switch: a connection that sends and receives frames. */
 export class Machine {
   readonly socket: Socket
   readonly #reader = new FrameReader()

@@ -10,23 +10,23 @@ import { SimMachine } from './machine.ts'
 const MINUTE = 60_000
 const HOUR = 60 * MINUTE
 const KEY = '/coreos.com/updateengine/rebootlock/semaphore'
-/** Bad, and the one that follows it. */
+/** `BAD` is the version that fails. The good version follows it. */
 const BAD = '2'
 const LAST = '3'
 const CHAOS_MS = 30 * HOUR
 /** Each machine has its window once a day, and may miss it for the others' sake. */
 const CALM_MS_MAX = 8 * 24 * HOUR
 const LOOK_MS = 10_000
-/** Of the answers to writes. */
+/** `LOSS` is the share of answers to writes that are lost. */
 const LOSS = 0.1
-/** Between a window that closes and the lock that is given back: a crash, an etcd that is away. */
+/** A machine may hold the lock this long after its window closes, to allow for a crash or an etcd outage. */
 const LET_GO_MS_MAX = 15 * MINUTE
 
 /**
  * Some machines and their lock, for as long as two updates take: the first one is bad. Rules:
  *
- * 1. Never are more machines away for a restart at once than the lock lets, until they are good again.
- * 2. Who waits for his window does not have the lock.
+ * 1. No more machines restart at once than the lock allows. A restart lasts until the machine is healthy.
+ * 2. A machine that waits for its window does not hold the lock.
  * 3. The bad version costs as many restarts as the lock has places.
  * 4. When all is well again every machine gets the good version, and nobody has the lock.
  */
@@ -40,7 +40,7 @@ export class SimCluster {
   /** Nothing more goes wrong. */
   isCalm = false
   readonly problems: string[] = []
-  /** What everybody said and did, by time. */
+  /** `story` logs all messages and actions in order of time. */
   readonly story: string[] = []
   readonly #etcd: FakeEtcd
   readonly #clients = new Map<string, ReturnType<FakeEtcd['connect']>>()
@@ -61,7 +61,7 @@ export class SimCluster {
     for (let at = 0; at < count; at++) this.machines.push(new SimMachine(`m${at}`, this, this.#window()))
   }
 
-  /** Plays it all, and gives what broke a rule. */
+  /** `run` runs the whole simulation and returns the violations. */
   async run(): Promise<readonly string[]> {
     for (const machine of this.machines) {
       this.#later(0, () => machine.setNeed(BAD))
@@ -81,16 +81,16 @@ export class SimCluster {
     return this.problems
   }
 
-  /** The way of a machine to the store. */
+  /** `client` returns a machine's client of the store. */
   client(id: string): EtcdClient {
     const found = this.#clients.get(id) ?? this.#etcd.connect(id)
     this.#clients.set(id, found)
-    // What was written, and of which nobody heard, is tried again.
+    // A write whose answer is lost is retried.
     found.link.loss = this.isCalm ? 0 : LOSS
     return found.client
   }
 
-  /** Somebody restarts, as locksmithd told. */
+  /** `isLeaving` records that locksmithd restarts a machine. */
   isLeaving({ id }: SimMachine, version: string | undefined): void {
     this.log(id, `restarts into ${version}`)
     this.#away.add(id)
@@ -101,7 +101,7 @@ export class SimCluster {
     if (this.#intoBad > this.#max) this.fail(`${this.#intoBad} restarts into a version that is bad`)
   }
 
-  /** Somebody is good again. */
+  /** `isBack` records that a machine is healthy again. */
   isBack({ id, version }: SimMachine): void {
     this.log(id, `is good again, with ${version}`)
     this.#away.delete(id)
@@ -113,7 +113,7 @@ export class SimCluster {
     this.problems.push(problem)
   }
 
-  /** Writes the story on. */
+  /** `log` appends a line to `story`. */
   log(id: string, line: string): void {
     this.story.push(`${new Date(this.clock.now()).toISOString().slice(5, 19)} ${id} ${line}`)
   }
@@ -138,7 +138,7 @@ export class SimCluster {
     void this.clock.sleep(afterMs + this.random.below(6 * HOUR)).then(act)
   }
 
-  /** What happens to machines now and then. */
+  /** `#trouble` injects occasional faults into machines. */
   #trouble(): void {
     const { random } = this
     const machine = random.pick(this.machines)
@@ -166,7 +166,7 @@ export class SimCluster {
     return decodeSemaphore(this.#etcd.peek(KEY) ?? '', KEY).holders ?? []
   }
 
-  /** Rule 2. People who were told in time may take the restart a little past the end. */
+  /** `#checkIdle` checks rule 2. A timely warning to logged-in users may delay the restart a little past the window. */
   #checkIdle(): void {
     const holders = this.#holders()
     const now = new Date(this.clock.now())

@@ -2,7 +2,9 @@ import type { LockStore } from '../../../daemons/locksmith/core/lock.ts'
 
 const NEVER = new Promise<never>(() => {})
 
-/** One life of a daemon: it dies before or after anything that it does, and then nothing that it began goes on. */
+/**
+ * `Life` is one run of a daemon. The daemon may die before or after any call, and none of its pending work continues.
+ */
 export class Life {
   isOver = false
   readonly #over = Promise.withResolvers<void>()

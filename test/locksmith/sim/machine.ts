@@ -24,13 +24,13 @@ export class SimMachine {
   need: Need | undefined
   holding: Holding | undefined
   isUp = true
-  /** All that others count on is back. */
+  /** `isGood` is true when all services that other machines rely on are back. */
   isGood = true
   logins = 0
-  /** What the agent has put into the other slot. */
+  /** `#installed` is the update that the agent has written to the other slot. */
   #installed: Need | undefined
   #outcome: Outcome | undefined
-  /** What came of the last update, until the agent has said so. */
+  /** `#unsaid` holds the result of the last update until the agent reports it. */
   #unsaid: { version: string; isGood: boolean } | undefined
   #isGoingDown = false
   /** It tries a version that is bad. */
@@ -40,7 +40,7 @@ export class SimMachine {
   #restarts = 0
   #bootedAt = 0
   #life: Life | undefined
-  /** Of commands. */
+  /** `#lives` holds the runs of commands. */
   readonly #lives: Life[] = []
   /** Resolves when nobody changes the lock and its note. */
   #alone: Promise<void> = Promise.resolve()
@@ -149,7 +149,7 @@ export class SimMachine {
     if (!(await pass(10, 300))) return
     this.isGood = true
     this.#cluster.isBack(this)
-    // The agent may come late with its word.
+    // The agent may report late.
     if (!(await pass(0, 240)) || this.#unsaid === undefined) return
     const at = new Date(this.#cluster.clock.now()).toISOString()
     this.#outcome = { ...this.#unsaid, reason: this.#unsaid.isGood ? '' : 'it did not come up', at }
@@ -227,7 +227,7 @@ export class SimMachine {
     if (this.#isGoingDown) throw new UserError('there is already a shutdown in progress')
     if (this.#random.chance(0.05)) throw new UserError('somebody inhibits the restart')
     this.#isGoingDown = true
-    // One that is in the middle of failing goes into nothing new.
+    // A machine that is trying a bad version does not restart into a new one.
     this.#cluster.isLeaving(this, this.#isFailing ? undefined : this.#installed?.version)
     const boot = this.#boot
     void this.#cluster.clock.sleep(this.#random.between(1, 20) * SECOND).then(() => {

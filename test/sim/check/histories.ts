@@ -44,7 +44,7 @@ function check<S, I, O>(
   history: readonly Operation<I, O>[],
   isRead: (input: I) => boolean,
 ): number {
-  // Most of what had no answer and left no trace did not happen. Where that explains all, the search is short.
+  // Most unanswered operations without a trace did not happen. If that explains the history, the search is short.
   if (search(model, withoutTraceless(history), STEPS_MAX).kind === 'accepted') return 0
   const verdict = search(model, history, STEPS_MAX)
   if (verdict.kind !== 'refused') return verdict.kind === 'gave-up' ? 1 : 0
@@ -56,7 +56,7 @@ function check<S, I, O>(
   ])
 }
 
-/** The history without the operations that had no answer, and whose value, which is theirs alone, nobody saw. */
+/** `withoutTraceless` removes the unanswered operations whose unique value no client saw. */
 function withoutTraceless<I, O>(history: readonly Operation<I, O>[]): Operation<I, O>[] {
   const seen = new Set<string>()
   for (const { output } of history) if (output !== undefined) collectValues(output, seen)

@@ -9,7 +9,7 @@ interface Fake extends Partial<Omit<Inspection, 'termAt' | 'hashAt' | 'lastIndex
   leads?: boolean
 }
 
-/** A member as it might show itself. All is durable that is not said to be less. */
+/** `show` builds a member's `Inspection`. Everything is durable unless `fake` says otherwise. */
 function show(fake: Fake): Inspection {
   const log = fake.log ?? []
   const start = fake.snapshotIndex ?? 0
@@ -35,7 +35,7 @@ function show(fake: Fake): Inspection {
   }
 }
 
-/** The checker that objects to the last of these looks; all before must be right. */
+/** `objection` names the checker that rejects the last inspection. All earlier ones must pass. */
 function objection(...looks: [id: string, fake: Fake][]): string | undefined {
   const safety = new Safety()
   for (const [at, [id, fake]] of looks.entries()) {

@@ -2,7 +2,7 @@ import type { Inspection } from '../subject.ts'
 import { type Seen, Shadow } from './shadow.ts'
 import { Violation } from './violation.ts'
 
-/** Each log is compared entry by entry once in so many looks at it; else from its end. */
+/** Each log is compared in full once in `WHOLE_EVERY` inspections, and otherwise only from its end. */
 const WHOLE_EVERY = 500
 
 interface Known {
@@ -12,18 +12,18 @@ interface Known {
   leading: boolean
   commit: number
   looks: number
-  /** The configuration at the last look. */
+  /** `voters` is the configuration at the last inspection. */
   voters: readonly string[]
   /** It was seen since its last start. */
   up: boolean
 }
 
 interface Committed extends Seen {
-  /** The term of who was the first to know. */
+  /** `knownInTerm` is the term of the member that first knew of the commit. */
   knownInTerm: number
 }
 
-/** What a run has come to, for the report. */
+/** `Progress` sums up a run for the report. */
 export interface Progress {
   committed: number
   termMax: number
@@ -31,8 +31,8 @@ export interface Progress {
 }
 
 /**
- * Looks at a member after each of its events, and compares it with all that was ever seen of every member. The cost is
- * that of what has changed.
+ * `Safety` inspects a member after each of its events, and compares it with the history of every member. The cost
+ * depends only on what has changed.
  *
  * Source: the properties of the Raft paper, figure 3, and what they rest on.
  */
@@ -41,7 +41,7 @@ export class Safety {
   readonly #leaders = new Map<number, string>()
   /** Every entry ever seen at an index by its term, with the term of the entry before it. */
   readonly #entries: Map<number, { hash: number; before: number }>[] = []
-  /** Index i stands at i − 1. */
+  /** `#committed` stores index i at position i − 1. */
   readonly #committed: Committed[] = []
   readonly #states = new Map<number, { hash: number; by: string }>()
   readonly #configurations = new Map<number, { text: string; by: string }>()
@@ -117,7 +117,7 @@ export class Safety {
     return known
   }
 
-  /** What it had promised to others must be there again. */
+  /** `#checkRestart` checks that a restarted member still has all that it promised to others. */
   #checkRestart(id: string, known: Known, now: Inspection): void {
     const { shadow } = known
     const durable = Math.min(shadow.durable, shadow.last)
@@ -187,7 +187,7 @@ export class Safety {
 
   #checkCommitted(id: string, known: Known, now: Inspection): void {
     const { shadow } = known
-    // Founders begin with entries that are committed by their making.
+    // Founders begin with entries that are committed by construction.
     const isFounder =
       known.looks === 1 && now.term === 1 && !now.leading && known.commit === this.#committed.length
     if (now.commit > shadow.last)
@@ -219,9 +219,9 @@ export class Safety {
     }
   }
 
-  /** Who has applied the same entries has the same members. */
+  /** `#checkConfiguration` checks that members with the same applied entries have the same configuration. */
   #checkConfiguration(id: string, now: Inspection): void {
-    // One that waits to be added has none.
+    // A member that waits to be added has no configuration.
     if (now.applied === 0) return
     const text = `voters ${[...now.voters].toSorted().join()} learners ${[...now.learners].toSorted().join()}`
     const other = this.#configurations.get(now.applied)
@@ -233,7 +233,7 @@ export class Safety {
       )
   }
 
-  /** What is committed for the first time is durable on a majority. */
+  /** `#checkQuorum` checks that a newly committed entry is durable on a majority. */
   #checkQuorum(id: string, known: Known, now: Inspection, index: number, term: number): void {
     if (index !== this.#committed.length + 1)
       throw new Violation(
@@ -243,8 +243,8 @@ export class Safety {
     const holders = (voters: readonly string[]) =>
       voters.filter(voter => this.#holdsDurably(voter, index, term)).length
     const enough = (voters: readonly string[]) => holders(voters) > voters.length / 2
-    // A change of members may have taken effect in the same event, after the count. And it is the leader that counts,
-    // by what it has applied: while its disk stands still, that is less than what its followers have.
+    // A membership change may have taken effect in the same event, after the count. Also, the leader counts by the
+    // configuration that it has applied, which lags behind its followers' while its disk stalls.
     const leaders = [...this.#members.values()].filter(({ leading, term }) => leading && term === now.term)
     const counted = [now.voters, known.voters, ...leaders.map(({ voters }) => voters)]
     if (counted.some(voters => voters.length > 0 && enough(voters))) return

@@ -6,17 +6,17 @@ export interface Seen {
   hash: number
 }
 
-/** What one look at a log has shown. */
+/** `Changes` describes how a log differs from the previous inspection. */
 export interface Changes {
-  /** The first index that is new or other than before; behind the last one when nothing is. */
+  /** `from` is the first new or changed index, or the one after the last if nothing changed. */
   from: number
-  /** Entries were replaced that stood there before. */
+  /** `replaced` is true if existing entries were overwritten. */
   replaced: boolean
 }
 
-/** What a checker remembers of the log of one member: all that it held at the last look. */
+/** `Shadow` is a checker's copy of one member's log, as of the last inspection. */
 export class Shadow {
-  /** The entry of index i stands at i − start − 1. */
+  /** `#entries` stores index i at position i − start − 1. */
   #entries: Seen[] = []
   start = 0
   startTerm = 0
@@ -36,7 +36,7 @@ export class Shadow {
   }
 
   /**
-   * Takes up what has changed. It looks back from the end to where the terms agree; with `whole` at every entry.
+   * `update` copies the changes. It scans back from the end until the terms agree, or with `whole` scans every entry.
    */
   update(now: Inspection, whole: boolean): Changes {
     if (now.snapshotIndex > this.last || now.snapshotIndex < this.start) {

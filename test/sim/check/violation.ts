@@ -1,6 +1,6 @@
 /** Something happened that must never happen. */
 export class Violation extends Error {
-  /** What noticed it. */
+  /** `checker` names the check that failed. */
   readonly checker: string
   /** More lines for people. */
   readonly details: readonly string[]

@@ -27,9 +27,9 @@ import type {
 } from '../subject.ts'
 import { mix } from '../world/random.ts'
 
-/** The whole state is looked at after each so many entries: that takes long. */
+/** The whole state is hashed only every `HASHED_ENTRIES` entries, because that is slow. */
 const HASHED_ENTRIES = 32
-/** What says that a disk must not be used again. */
+/** `UNUSABLE` lists the error codes after which a disk must not be used again. */
 const UNUSABLE = new Set(['ECORRUPT', 'EMARK', 'EVERSION'])
 
 type Changeable<T> = { -readonly [Name in keyof T]: T[Name] }
@@ -39,7 +39,7 @@ export class MemberHost implements Member {
   readonly #env: Env & { readonly disk: Disk }
   readonly #identity: Identity
   readonly #around: Surroundings
-  /** Who has spoken to it. */
+  /** `#callers` holds the members that have sent this one a message. */
   readonly #callers = new Set<string>()
   #member: RunningMember | undefined
   #mirror = new Mirror(undefined, [])
@@ -87,7 +87,7 @@ export class MemberHost implements Member {
     })
   }
 
-  /** What the public API of the server would be served by; undefined until the member has read its disk. */
+  /** `service` would back the server's public API. It is undefined until the member has read its disk. */
   get service(): MemberService | undefined {
     return this.#member
   }
@@ -103,7 +103,7 @@ export class MemberHost implements Member {
     }
     const { meta, data } = message.snapshot
     const sink = member.snapshotOffered(message, meta)
-    // In two pieces, as no network keeps to the sender's.
+    // The data arrives in two pieces, since a network does not preserve the sender's chunks.
     const half = data.length >> 1
     sink?.chunk(data.subarray(0, half))
     sink?.chunk(data.subarray(half))
@@ -129,8 +129,8 @@ export class MemberHost implements Member {
   }
 
   /**
-   * What the core says at the end of a turn. Between turns it is ahead of what it has given out: it knows entries that
-   * no log was told of, and leads by them.
+   * `#look` records the core's state at the end of a turn. Between turns the core is ahead of its output: it has
+   * entries that it has not passed to the log, and leads by them.
    */
   #look(): void {
     const { raft } = this.#member!
@@ -177,7 +177,7 @@ export class MemberHost implements Member {
     }
   }
 
-  /** As the real one, it reaches only those of whom the member has told it, and answers whoever spoke to it. */
+  /** `#network`, like the real one, reaches only peers that the member has named or that have called it. */
   #network(): Network {
     let peers: ReadonlyMap<string, unknown> = new Map()
     return {
@@ -239,7 +239,7 @@ export class MemberHost implements Member {
   }
 }
 
-/** Past the checks of `addMember`: the simulator chooses ids, and dares more. */
+/** `change` bypasses the checks of `addMember`: the simulator chooses ids, and makes riskier changes. */
 function change(member: RunningMember, kind: ChangeKind, id: string, done: (reply: Reply) => void): void {
   member.enter().proposer.proposeChange(
     (session, sequence) => {
@@ -289,7 +289,7 @@ function replyOf(request: Writing, result: WriteResult): Reply {
     prevNode === undefined
       ? undefined
       : { value: prevNode.value!, index: prevNode.modifiedIndex, created: prevNode.createdIndex }
-  // Of what is gone the event has no value; what it had is meant.
+  // The event of a deletion has no value, so the previous value is used.
   const value = node.value ?? prevNode!.value!
   return { kind: 'node', node: { value, index: node.modifiedIndex, created: node.createdIndex }, previous }
 }

@@ -41,7 +41,7 @@ export class RaftHost implements Member {
   #raft: Raft | undefined
   #journal: Journal | undefined
   #mirror = new Mirror(undefined, [])
-  /** What is applied but not a snapshot yet. */
+  /** `#snapshotIndex` is the index of the latest snapshot. Entries applied after it are in no snapshot yet. */
   #snapshotIndex = 0
   #snapshotting = false
   /** Members that wait for a snapshot made after they were added. */
@@ -239,7 +239,7 @@ export class RaftHost implements Member {
     }
     for (const message of ready.messages) {
       if (message.snapshot !== undefined && !isFor(message.to, message.snapshot)) {
-        // Whoever was added after it was made would refuse it, again and again.
+        // A member that was added after the snapshot was made would refuse it every time.
         this.#unsent.add(message.to)
         this.#takeSnapshot(raft)
         continue

@@ -1,6 +1,6 @@
 import type { Entry, HardState, Snapshot } from '../../../daemons/etcd/raft/types.ts'
 
-/** What a member finds on its disk. */
+/** `Recovered` holds the state that a member finds on its disk. */
 export interface Recovered {
   hardState: HardState | undefined
   snapshot: Snapshot | undefined
@@ -10,9 +10,9 @@ export interface Recovered {
 /** One step of a member that is to be durable: first the snapshot, then the entries, then the hard state. */
 export interface Save {
   hardState: HardState | undefined
-  /** In place of all that is there. */
+  /** `snapshot` replaces all stored state. */
   snapshot: Snapshot | undefined
-  /** In place of all from the first one's index on. */
+  /** `entries` replace the stored entries from the first one's index on. */
   entries: readonly Entry[]
   mustSync: boolean
 }

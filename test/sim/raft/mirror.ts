@@ -24,7 +24,10 @@ export class Mirror {
   snapshotTerm = 0
   /** Lines up to here are durable. */
   durableIndex = 0
-  /** Of a snapshot that is not durable yet, or 0. An older write that becomes durable does not make it so. */
+  /**
+   * `#snapshotUnderWay` is the index of a snapshot that is not durable yet, or 0. An older write cannot make it
+   * durable.
+   */
   #snapshotUnderWay = 0
 
   constructor(start: SnapshotMeta | undefined, entries: readonly Entry[]) {
@@ -69,8 +72,8 @@ export class Mirror {
   }
 
   /**
-   * How far a commit of the core can be looked at here. While many writes are under way the core has entries that were
-   * not given out yet, and where they are to stand there may still be those that they replace.
+   * `commitAt` returns how far the core's commit can be checked here. With many writes in flight, the core has entries
+   * that it has not given out yet, and the mirror may still hold the entries that they replace.
    */
   commitAt(commit: number, termOf: (index: number) => number): number {
     let index = Math.min(commit, this.lastIndex)

@@ -30,7 +30,7 @@ class SimpleJournal implements Journal {
   #queue: Step[] = []
   #busy = false
   #over = false
-  // What the file says, to be written again into the next one.
+  // These fields hold the file's content, to be written again into the next file.
   #hardState: HardState | undefined
   #snapshot: Snapshot | undefined
   #entries: Entry[] = []

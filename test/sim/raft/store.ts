@@ -1,7 +1,7 @@
 import type { FileNode, Reply, Request } from '../subject.ts'
 import { hashText, mix } from '../world/random.ts'
 
-/** Marks of one origin that are remembered; one that comes later by more than these does not count. */
+/** `MARKS_MAX` marks are remembered for each origin. A proposal that is later by more than that is ignored. */
 const MARKS_MAX = 64
 
 /** The keys of the v2 store as far as the workload uses them: files, and directories with in-order keys. */

@@ -170,7 +170,7 @@ class WalJournal implements Journal {
       })
   }
 
-  /** Snapshot first, then its mark in the log, then what nobody needs any more goes. */
+  /** `#write` saves the snapshot, then marks it in the log, then removes obsolete data. */
   #write({ meta, data }: Snapshot, done: (saved: boolean) => void): void {
     this.#writing = true
     this.#snapshots.save(meta, [data].values(), (error, oldest) => {

@@ -13,7 +13,7 @@ export class Clock {
   #rate: number
   #sinceUs = 0
   #baseMs = 0
-  /** What the wall clock is wrong by, in milliseconds. */
+  /** `wallOffsetMs` is the error of the wall clock. */
   wallOffsetMs = 0
 
   constructor(schedule: Schedule, rate: number) {
@@ -41,7 +41,7 @@ export class Clock {
     return Math.floor(EPOCH_MS + this.nowMs() + this.wallOffsetMs)
   }
 
-  /** What a delay by this clock is in microseconds of the world. */
+  /** `delayUs` converts a delay on this clock to microseconds of the world. */
   delayUs(delayMs: number): number {
     return (Math.max(0, delayMs) * US_PER_MS) / this.#rate
   }

@@ -1,6 +1,6 @@
 import type { Random } from './random.ts'
 
-/** What a disk writes as a whole or not at all, in bytes. */
+/** `SECTOR_BYTES` is the unit that a disk writes atomically. */
 export const SECTOR_BYTES = 512
 
 const ZEROS = new Uint8Array(SECTOR_BYTES)
@@ -16,16 +16,16 @@ interface LengthVersion {
   length: number
 }
 
-/** What a crash did to a file. */
+/** `Loss` describes a crash's damage to a file. */
 export interface Loss {
   sectorsLost: number
-  /** Of one write some sectors are there and some are not. */
+  /** `torn` is true if only some sectors of a write survived. */
   torn: boolean
 }
 
 /**
- * What is in a file, in two layers: what reads see, and for every sector that has been written since the last sync all
- * that the platter may hold for it. A sector that was never written reads as zeros and takes no room.
+ * `Content` holds a file in two layers: the data that reads see, and every version that the platter may hold of each
+ * sector written since the last sync. A sector that was never written reads as zeros and takes no space.
  */
 export class Content {
   length = 0
@@ -119,7 +119,7 @@ export class Content {
     while (this.#lengths.length > 1 && this.#lengths[1]!.generation <= generation) this.#lengths.shift()
   }
 
-  /** The machine stops: of what was not synced some sectors, each in some version, are left. */
+  /** `crash` keeps a random part of the unsynced sectors, each in one of its versions. */
   crash(random: Random): Loss {
     let lost = 0
     let kept = 0
@@ -139,7 +139,7 @@ export class Content {
       this.#sectors[sector] = undefined
     const rest = length % SECTOR_BYTES
     const last = this.#sectors[Math.floor(length / SECTOR_BYTES)]
-    // What lies beyond the end of the file comes back as zeros when the file grows again.
+    // Bytes beyond the end of the file read as zeros when the file grows again.
     if (rest > 0 && last !== undefined) {
       const copy = last.slice()
       copy.fill(0, rest)

@@ -8,7 +8,7 @@ import { type Owner, type Schedule, US_PER_MS } from './schedule.ts'
 /** How a disk behaves. Times in milliseconds. */
 export interface DiskOptions {
   latencyMsMin: number
-  /** Mean of what comes on top, exponentially distributed. */
+  /** `latencyMsMean` is the mean of the extra latency, which is exponentially distributed. */
   latencyMsMean: number
   syncMsMean: number
   /** How often an operation takes very long, and how long on average. */
@@ -28,13 +28,13 @@ export const CALM_DISK: DiskOptions = {
 }
 
 interface Pending {
-  /** What it does to the disk, if it still happens when its process has ended. */
+  /** `apply` carries out the operation, in case it still takes effect after its process has ended. */
   apply: (() => void) | undefined
 }
 
 /**
- * The disk of one machine. It outlives the processes that use it. What is written is seen at once by every read; it is
- * durable after a sync only, and a crash takes any part of the rest.
+ * `SimulatedDisk` is one machine's disk, and outlives the processes that use it. Reads see a write at once, but it is
+ * durable only after a sync. A crash loses any part of the unsynced data.
  */
 export class SimulatedDisk {
   readonly #schedule: Schedule
@@ -105,7 +105,7 @@ export class SimulatedDisk {
   }
 
   /**
-   * Flips a bit of something that was durable. It is felt when it is read.
+   * `flipBit` flips a bit of durable data. The fault takes effect when the data is read.
    *
    * @returns where, or undefined when nothing suitable was found
    */
@@ -136,7 +136,7 @@ export class SimulatedDisk {
     })
   }
 
-  /** Runs a sync: what had answered before it was asked for is durable when it answers. */
+  /** `sync` makes durable the operations that had completed before it was called. */
   sync(owner: Owner, kind: string, effect: () => void, done: Answer): void {
     this.#schedule.after(this.#latencyUs(this.#options.syncMsMean), owner, kind, () => {
       if (this.failed || (this.#random.chance(this.#options.syncFailProbability) && this.mayFail())) {
@@ -190,7 +190,7 @@ export class SimulatedDisk {
     return failure('ENOSPC', 'no space left on the device')
   }
 
-  /** A read felt a flipped bit. */
+  /** `felt` records that a read hit a flipped bit. */
   felt(): void {
     this.#faults.fired('bit-flipped')
   }

@@ -28,7 +28,7 @@ export const FAULTS = [
 /** The name of a fault. */
 export type Fault = (typeof FAULTS)[number]
 
-/** Counts how often each fault was felt, so that a net with a hole in it is noticed. */
+/** `FaultCounts` counts how often each fault took effect, so that gaps in coverage show. */
 export class FaultCounts<Name extends string = Fault> {
   readonly #names: readonly Name[]
   readonly #enabled = new Set<Name>()

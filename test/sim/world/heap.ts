@@ -1,4 +1,4 @@
-/** What a heap orders: earlier time first, at the same time the one that was planned first. */
+/** `Ordered` items sort by time, and at equal times in the order in which they were planned. */
 export interface Ordered {
   readonly time: number
   readonly sequence: number

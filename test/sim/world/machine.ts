@@ -44,7 +44,7 @@ export class Machine {
     return this.process?.paused === true
   }
 
-  /** A new process. What it gets does nothing any more once the process has ended. */
+  /** `start` starts a new process. The environment that it returns stops working when the process ends. */
   start(): Env & { readonly disk: Disk } {
     if (this.process !== undefined) throw new Error(`${this.name} runs already`)
     this.lives += 1

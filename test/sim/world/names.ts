@@ -10,8 +10,8 @@ interface Change {
 }
 
 /**
- * A folder in two layers: the names that are seen, and those that are durable. What is between them is a list of
- * changes, of which a crash keeps some: the first ones, as journals do, or any, as POSIX allows.
+ * `Folder` holds visible names and durable names, with a list of the changes between them. A crash keeps some of the
+ * changes: the first ones, as journals do, or any, as POSIX allows.
  */
 export class Folder {
   readonly names = new Map<string, Node>()

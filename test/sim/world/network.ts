@@ -5,7 +5,7 @@ import { type Schedule, US_PER_MS } from './schedule.ts'
 /** How the network treats what is sent over it. All times in milliseconds, all probabilities from 0 to 1. */
 export interface NetworkOptions {
   delayMsMin: number
-  /** Mean of what comes on top of the minimum, exponentially distributed: this is what reorders. */
+  /** `delayMsMean` is the mean of the exponentially distributed extra delay, which reorders messages. */
   delayMsMean: number
   lossProbability: number
   duplicateProbability: number
@@ -96,7 +96,7 @@ export class Network {
     this.#receivers.set(name, receiver)
   }
 
-  /** What arrives for `name` is lost from now on, and some of what it has sent last, as when a connection breaks. */
+  /** `detach` drops messages to `name` from now on, and some that it sent last, like a broken connection. */
   detach(name: string): void {
     this.#receivers.delete(name)
     for (const [key, path] of this.#paths) {

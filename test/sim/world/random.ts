@@ -33,7 +33,7 @@ export class Random {
     return new Random(this.#seed, `${this.#name}/${name}`)
   }
 
-  /** 32 even bits. */
+  /** `bits` returns 32 uniformly distributed bits. */
   bits(): number {
     const product = Math.imul(this.#b, 5)
     const result = Math.imul((product << 7) | (product >>> 25), 9) >>> 0

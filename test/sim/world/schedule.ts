@@ -4,11 +4,11 @@ import { mix } from './random.ts'
 /** Microseconds in a millisecond: the world counts whole microseconds, its members see milliseconds. */
 export const US_PER_MS = 1000
 
-/** Something that events belong to, and that may stand still or end: one life of a process. */
+/** `Owner` is one run of a process. It owns events, and may pause or end. */
 export interface Owner {
   /** A small number of its own, part of the trace. */
   readonly number: number
-  /** Its events wait while it stands still. */
+  /** While `paused` is true, the owner's events wait. */
   paused: boolean
   /** Nothing planned for it happens once it has ended. */
   ended: boolean
@@ -19,7 +19,7 @@ export interface Planned {
   time: number
   readonly sequence: number
   readonly owner: Owner | undefined
-  /** What kind of event it is, for people. */
+  /** `kind` labels the event for readers. */
   readonly kind: string
   readonly run: () => void
   cancelled: boolean
@@ -34,9 +34,9 @@ export class Schedule {
   nowUs = 0
   /** Events that happened. */
   events = 0
-  /** Of all that happened, in its order: the same seed gives the same number. */
+  /** `traceHash` covers all events in order. The same seed gives the same hash. */
   traceHash = 1
-  /** Whose event it was last; a checker need look at no other. */
+  /** `touched` is the owner of the last event. A checker need inspect no other. */
   touched: Owner | undefined
   readonly #heap = new Heap<Planned>()
   readonly #held = new Map<Owner, Planned[]>()
@@ -95,7 +95,7 @@ export class Schedule {
     this.traceHash = mix(this.traceHash, value)
   }
 
-  /** Lets a process go on: what waited for it comes in its old order, now. */
+  /** `resume` continues a paused process. Its waiting events run now, in their original order. */
   resume(owner: Owner): void {
     owner.paused = false
     const held = this.#held.get(owner) ?? []

@@ -29,7 +29,7 @@ export class TestService implements MemberService {
   clusterVersion: string | undefined = '3.4.0'
   failure: Failure | undefined = undefined
   isHealthy = true
-  /** What happens to changes of members; undefined: they are made. */
+  /** `refusal` is the answer to membership changes. If it is undefined, they succeed. */
   refusal: ChangeRefusal | undefined = undefined
   changes: unknown[] = []
   list: ClusterMember[] = [

@@ -31,7 +31,7 @@ export interface Node {
 }
 
 const LATENCY_MS = 1
-/** What a member has seen of the others when the test does not care: long connected. */
+/** `LONG_AGO_MS` makes peers look long connected, for tests that do not care. */
 const LONG_AGO_MS = 1
 /** The wall clock when a world begins. */
 export const WALL_MS = 1_700_000_000_000
@@ -105,7 +105,7 @@ export class World {
     this.nowMs = untilMs
   }
 
-  /** Lets time pass until something is so; throws when it is not within so many milliseconds. */
+  /** `until` advances time until `reached` holds, and throws after `ms` milliseconds. */
   until(what: string, reached: () => boolean, ms = 20_000): void {
     for (let passedMs = 0; !reached(); passedMs += 10) {
       if (passedMs >= ms) throw new Error(`not within ${ms} ms: ${what}`)

@@ -10,7 +10,9 @@ import type { Message } from '../../../../daemons/etcd/raft/message.ts'
 import { newMessage } from '../../../../daemons/etcd/raft/message.ts'
 import type { MemberId } from '../../../../daemons/etcd/raft/types.ts'
 
-/** The outside world, where time is so many times as fast. What takes as long as the machine likes wants 1. */
+/**
+ * `worldAt` returns an environment whose time runs `speed` times as fast. Use 1 if a test depends on the host's speed.
+ */
 export function worldAt(speed: number): PeerEnv {
   return {
     now: () => performance.now() * speed,
@@ -23,10 +25,10 @@ export function worldAt(speed: number): PeerEnv {
   }
 }
 
-/** For what waits for time to pass. */
+/** `FAST` serves tests that wait for time to pass. */
 export const FAST: PeerEnv = worldAt(20)
 
-/** A member as far as the transport knows one: it notes what it is told. */
+/** `TestMember` stands in for a member behind the transport, and records the events that it gets. */
 export class TestMember implements NetworkEvents {
   readonly id: MemberId
   readonly transport: PeerTransport
@@ -103,7 +105,7 @@ export class TestMember implements NetworkEvents {
 /** A bound for a host that has much else to do. */
 const TIMEOUT_MS = 60_000
 
-/** Waits until something is so, and fails after a while that is long for loopback. */
+/** `until` waits for a condition, with a timeout that is generous for loopback. */
 export async function until(what: string, isSo: () => boolean): Promise<void> {
   const deadline = performance.now() + TIMEOUT_MS
   while (!isSo()) {
@@ -112,11 +114,11 @@ export async function until(what: string, isSo: () => boolean): Promise<void> {
   }
 }
 
-/** A place on the way to a member, where connections can be cut and damaged. */
+/** `Way` is a proxy in front of a member that can cut and corrupt connections. */
 export class Way {
   readonly #server: Server
   readonly #sockets = new Set<Socket>()
-  /** What becomes of bytes on the way to the member. */
+  /** `forward` handles the bytes on their way to the member. */
   forward: (bytes: Buffer, to: Socket, from: Socket) => void = (bytes, to) => void to.write(bytes)
   url = ''
 

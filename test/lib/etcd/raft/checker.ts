@@ -2,7 +2,7 @@ import type { Raft } from '../../../../daemons/etcd/raft/raft.ts'
 import type { Entry, MemberId } from '../../../../daemons/etcd/raft/types.ts'
 import type { Peer } from './peer.ts'
 
-/** What the paper's figure 3 promises does not hold. */
+/** `SafetyError` reports a violation of a property in figure 3 of the Raft paper. */
 export class SafetyError extends Error {}
 
 interface Known {

@@ -61,7 +61,7 @@ function bodyOf(type: Message['type'], message: Message): string {
   }
 }
 
-/** Where a member stands, in one line. */
+/** `describeState` formats a member's state in one line. */
 export function describeState(raft: Raft): string {
   const leader = raft.leader === '' ? 'nobody' : raft.leader
   const terms: number[] = []

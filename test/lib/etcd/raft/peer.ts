@@ -12,7 +12,7 @@ import type {
   SnapshotMeta,
 } from '../../../../daemons/etcd/raft/types.ts'
 
-/** What a member does that others see or that rules are about. */
+/** `PeerEvents` reports the actions of a member that others see or that rules apply to. */
 export interface PeerEvents {
   sends(message: Message): void
   takes(peer: Peer, ready: Ready): void
@@ -22,7 +22,7 @@ export interface PeerEvents {
   changesRole(peer: Peer, raft: Raft): void
 }
 
-/** What survives a crash. */
+/** `PeerDisk` holds the state that survives a crash. */
 export interface PeerDisk {
   hardState: HardState
   /** Where the log starts, or undefined for its very start. */
@@ -73,8 +73,8 @@ export class Peer {
   }
 
   /**
-   * Loses what is not durable, but for the first `kept` of the writes that wait and, of the next one, some entries:
-   * a disk may have got further than it had reported.
+   * `crash` loses all that is not durable, except the first `kept` pending writes and `keptEntries` entries of the next
+   * one. A disk may have written more than it has reported.
    */
   crash(kept = 0, keptEntries = 0): void {
     for (const [at, ready] of this.#unsaved.entries()) {
@@ -145,7 +145,7 @@ export class Peer {
   /** Forgets entries up to `index`, on disk as well: at a restart the log starts at the snapshot. */
   compact(meta: SnapshotMeta, index: number): void {
     this.raft!.compact(index)
-    // The disk keeps what is behind the snapshot; what is before may go at once.
+    // The disk keeps the entries after the snapshot. Earlier ones may go at once.
     const { disk } = this
     disk.entries = disk.entries.filter(entry => entry.index > meta.index)
     disk.snapshot = meta

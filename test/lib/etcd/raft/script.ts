@@ -8,7 +8,7 @@ import { describeConfiguration, describeEntry, describeMessage, describeState } 
 import { Peer, type PeerDisk, type PeerEvents } from './peer.ts'
 
 const NO_DATA = new Uint8Array(0)
-/** What the network of a script holds at most; more is a storm. */
+/** `DELIVERIES_MAX` limits the messages in a script's network. More means a message storm. */
 const DELIVERIES_MAX = 10_000
 
 /**
@@ -61,7 +61,7 @@ export class Script implements PeerEvents {
       this.#settings = { ...this.#settings, [name]: parsed }
       settingsFrom(this.#settings)
     },
-    // Whoever runs the script has loaded this module with the bug (`importPlanted`).
+    // The script's runner has already loaded this module with the bug (`importPlanted`).
     plant: () => {},
     nodes: words => {
       const { '': voters = [], learners = [] } = sections(words, ['learners'])

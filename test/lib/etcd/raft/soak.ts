@@ -16,7 +16,7 @@ const NETWORK_MESSAGES_MAX = 400
 const HEAL_TICKS_MAX = 400
 const IDS: readonly MemberId[] = ['1', '2', '3', '4', '5', '6', '7', '8']
 
-/** What is varied between runs. */
+/** `SoakOptions` holds the settings that vary between runs. */
 export interface SoakOptions {
   seed: number
   steps: number
@@ -24,14 +24,14 @@ export interface SoakOptions {
   changes: boolean
 }
 
-/** What a run saw; for tests that want to know that something happened. */
+/** `SoakResult` sums up a run, so that tests can check that something happened. */
 export interface SoakResult {
   applied: number
   leaders: number
   reads: number
   installs: number
   changes: number
-  /** What broke, if something did. */
+  /** `broken` describes the violation, if there was one. */
   broken: string | undefined
 }
 

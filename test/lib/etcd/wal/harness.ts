@@ -8,7 +8,7 @@ import { MemoryDisk } from './memory-disk.ts'
 
 /** Where tests keep their log. */
 export const FOLDER = 'data/member/wal'
-/** Whose log it is in tests. */
+/** `IDENTITY` is the owner of the log in tests. */
 export const IDENTITY = { member: 'deadbeefcafe0001', cluster: 'f' }
 /** Small segments, so that tests see several. */
 export const SMALL: LogOptions = { segmentBytesFirst: 4096, segmentBytesMax: 4096 }

@@ -45,8 +45,8 @@ export class MemoryDisk implements Disk {
   }
 
   /**
-   * The disk after a power cut now: of every sector that was not synced, `keep` says whether it is there; of every name
-   * that was not, too. What was under way is never answered.
+   * `crash` returns the disk as a power cut would leave it now. `keep` decides which unsynced sectors survive, and
+   * `keepName` which unsynced names. Pending calls are never answered.
    */
   crash(keep: (path: string, sector: number) => boolean, keepName: (path: string) => boolean): MemoryDisk {
     const after = new MemoryDisk()
@@ -82,7 +82,7 @@ export class MemoryDisk implements Disk {
     this.#syncedNames.set(path, content)
   }
 
-  /** What a reader sees. */
+  /** `get` returns a file's content as a reader sees it. */
   get(path: string): Uint8Array | undefined {
     return this.#names.get(path)?.bytes
   }
