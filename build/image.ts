@@ -31,13 +31,13 @@ import { signSlot } from './secure-boot/slot.ts'
 import { together } from './together.ts'
 import { variantLock } from './variants/lock.ts'
 
-/** `ROOT_DOCUMENT_PATH` is where a machine finds the root of its trust. */
+/** The path of the root document, which is a machine's root of trust. */
 const ROOT_DOCUMENT_PATH = 'usr/share/orlop/root.json'
 
-/** `LATE_FILES` is what differs from one release to the next when no package does. */
+/** The files that change between releases even when no package does. */
 const LATE_FILES = [BINARY_PATH, 'usr/lib/os-release', ROOT_DOCUMENT_PATH, SBOM_PATH]
 
-/** `BuildOptions` is what a build is asked for, and what it may use. */
+/** The settings and resources of a build. */
 export interface BuildOptions {
   /** The repository whose image/, kernel-config/, daemons/ and update-engine/ are built. */
   root: string
@@ -46,7 +46,7 @@ export interface BuildOptions {
   out: string
   progress: Progress
   signal?: AbortSignal | undefined
-  /** Beside raw, which is always made. */
+  /** Formats to write in addition to raw, which is always written. */
   formats?: Exclude<Format, 'raw'>[]
   /** Kits to make out of the image, for other ways to start it. */
   kits?: readonly Kit[]
@@ -54,7 +54,7 @@ export interface BuildOptions {
   boxUrl?: string | undefined
   /** Fills slot b with the same system too: for tests of falling back. */
   bothSlots?: boolean
-  /** Of the image; by default that of package.json. */
+  /** The version of the image. Defaults to that of package.json. */
   version?: string | undefined
   /** Name of a file in image/variants; by default the image is that of image/ itself. */
   variant?: string | undefined
@@ -63,13 +63,13 @@ export interface BuildOptions {
   /** The keys whose releases its machines will take, or a folder for them; by default those of this user. */
   keys?: string | undefined
   /**
-   * For machines on this host that wait for it: unless the small image that is released has been built, gives one of
-   * the same system that is compressed in seconds, under another name.
+   * Saves time when local machines wait for the image. Unless the small release image is already built, the result is
+   * an image of the same system that compresses in seconds and has another name.
    */
   quick?: boolean
 }
 
-/** `BuildResult` is what a build made. */
+/** The output of a build. */
 export interface BuildResult {
   version: string
   /** Path of each image; `raw` is sparse. */
@@ -88,7 +88,7 @@ export interface BuildResult {
     root: number
     kernel: number
     initrd: number
-    /** Of the single binary, and of the JavaScript in it. */
+    /** Bytes of the single binary, and of the JavaScript in it. */
     binary: number
     bundle: number
   }
@@ -253,7 +253,7 @@ async function compress(
   return { isQuick, root, initrd: { kind: 'blob', ...packed } }
 }
 
-/** The image that is released, unless somebody waits for one and it would have to be made first. */
+/** Chooses the release compression, unless a quick build is requested and the release image is not built yet. */
 function chooseCompression(system: System, options: Pick<BuildOptions, 'quick'>, context: BuildContext) {
   const { initrd, inputs, composed } = system
   const { erofs, quick } = inputs.recipe

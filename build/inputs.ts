@@ -10,11 +10,11 @@ import { parseRecipe, type Recipe } from './rootfs/recipe.ts'
 import { readVariant } from './variants/host/read.ts'
 import { variantModules, variantRecipe } from './variants/inputs.ts'
 
-/** `Inputs` is what the repository says of an image, beside the files of its root. */
+/** The repository's configuration of an image, apart from the files of its root. */
 export type Inputs = Awaited<ReturnType<typeof readInputs>>
 
 /**
- * Reads and checks it all, before anything long begins.
+ * Reads and validates all inputs before any slow step begins.
  *
  * @param version of the image; by default that of package.json
  * @param variantId of a file in image/variants; absent: the default image

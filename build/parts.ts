@@ -15,7 +15,7 @@ import type { Content, FileEntry, TreeEntry } from './rootfs/entry.ts'
 import { together } from './together.ts'
 import { Tools } from './tools/tools.ts'
 
-/** `BuildContext` is what every step of a build may use. */
+/** The context that all build steps share. */
 export interface BuildContext {
   cache: Cache
   mirrors: typeof findMirrors
@@ -24,13 +24,13 @@ export interface BuildContext {
   tools: Tools
 }
 
-/** `Parts` is what an image is put together from. */
+/** The parts from which an image is assembled. */
 export interface Parts {
   binary: Binary
-  /** Unpacked, of the lock's group `root`. */
+  /** The unpacked packages of the lock's group `root`. */
   packages: PackageContents[]
   kernel: KernelParts
-  /** For the root and for the initrd, pruned and with their indexes. */
+  /** Kernel modules for the root and for the initrd, pruned and with their indexes. */
   modules: { image: TreeEntry[]; initrd: TreeEntry[] }
   /** The statically linked one, for the initrd. */
   busybox: Content
@@ -44,7 +44,7 @@ export async function prepareParts(
   const { root, lock, inputs } = request
   const groups = ['root', 'kernel', 'initrd'] as const
   const wanted = new Map(groups.flatMap(group => packagesOf(lock, group)).map(item => [item.sha256, item]))
-  // Those of the tools too: all that is missing is fetched, or missed, at once.
+  // The tools' packages are included, so that everything is fetched, or reported missing, in one go.
   const debs = await fetchPackages([...wanted.values(), ...packagesOf(lock, 'tools')], without)
   const context = { ...without, tools: await Tools.open(lock, without) }
   const { binary, rest } = await together(without.signal, {

@@ -15,7 +15,7 @@ export const PROGRAMS = {
   unpack: 'build/deb/unpack-worker.ts',
 } as const
 
-/** Folder of the bundles in the package. It stands where `build` stands in a checkout, and has no folders in it. */
+/** Folder of the bundles in the package. It takes the place of a checkout's `build` and has no subfolders. */
 export const BUNDLES = 'dist'
 /** Name of the daemons' bundle there, which is packed into the image's binary. */
 export const DAEMONS = 'daemons.cjs'

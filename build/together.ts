@@ -1,6 +1,6 @@
 /**
- * Does pieces of work side by side, and gives the results by their names. When one fails the others are asked to
- * stop; the first failure is thrown when all have ended, because who is told of it may end the process.
+ * Runs tasks concurrently and returns the results by their names. When one fails the others are asked to stop; the
+ * first failure is thrown when all have ended, because the caller may then end the process.
  */
 export async function together<Results extends Record<string, unknown>>(
   signal: AbortSignal | undefined,

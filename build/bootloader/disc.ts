@@ -23,9 +23,9 @@ const VOLUME_SECTOR = 16
 
 /** GRUB for a medium that is a disc and a stick at once. */
 export interface DiscGrub {
-  /** A BIOS loads its beginning from a disc; on a stick the boot code loads what is behind that. */
+  /** A BIOS loads the start of this image from a disc. On a USB stick, the boot code loads the part after that. */
   image: Buffer
-  /** For the first sector of a stick. */
+  /** Boot code for the first sector of a USB stick. */
   mbr: Buffer
 }
 
@@ -46,8 +46,8 @@ export async function makeDiscGrub(tools: ToolRunner): Promise<DiscGrub> {
 }
 
 /**
- * Tells GRUB where on the medium it stands, as mkisofs and xorriso do with --grub2-boot-info and --grub2-mbr. Source: GRUB 2,
- * grub-core/boot/i386/pc/{cdboot,boot,diskboot}.S.
+ * Patches GRUB with its position on the medium, as mkisofs and xorriso do with --grub2-boot-info and --grub2-mbr.
+ * Source: GRUB 2, grub-core/boot/i386/pc/{cdboot,boot,diskboot}.S.
  *
  * @param sector of the disc, at which the image begins
  */
@@ -65,7 +65,7 @@ export function placeDiscGrub(grub: DiscGrub, sector: number): DiscGrub {
   return { image, mbr }
 }
 
-/** For firmware of UEFI: Debian's signed shim and the GRUB that looks for a disc, by their paths. */
+/** Returns the UEFI loader files by path: Debian's signed shim, and the GRUB that searches for a disc. */
 export async function discLoader(tools: ToolRunner): Promise<Map<string, Content>> {
   const read = async (path: string): Promise<Content> => ({
     kind: 'bytes',

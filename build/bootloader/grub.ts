@@ -49,7 +49,7 @@ const BIOS_PREFIX = '(,gpt2)/grub'
 export interface Grub {
   /** Boot code for sector 0, at most 440 bytes of it are used. */
   boot: Buffer
-  /** For the BIOS boot partition; made for a given first sector by `placeBiosGrub`. */
+  /** The image for the BIOS boot partition. `placeBiosGrub` adapts it to the partition's first sector. */
   core: Buffer
 }
 
@@ -79,8 +79,8 @@ const CORE_LOAD_SEGMENT = 0x820
 const CORE_SECTORS_MAX = 1024
 
 /**
- * `placeBiosGrub` gives what grub-bios-setup would do, without a block device: boot code for sector 0 that loads the core, and
- * the core that loads the rest of itself. Source: GRUB 2, grub-core/boot/i386/pc/{boot,diskboot}.S and util/setup.c.
+ * Does the work of grub-bios-setup without a block device. It returns boot code for sector 0 that loads the core, and a
+ * core that loads the rest of itself. Source: GRUB 2, grub-core/boot/i386/pc/{boot,diskboot}.S and util/setup.c.
  * @param lba first sector of the BIOS boot partition
  * @param sectors its length
  */

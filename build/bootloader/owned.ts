@@ -28,21 +28,21 @@ const MODULES = [
 const PLATFORM = 'x86_64-efi'
 const PREFIX = '/grub'
 /**
- * Before anything is read: whoever comes to the prompt has to log in as somebody who has no password. At the prompt one could
- * switch the checks off.
+ * `CONFIGURATION` runs before GRUB reads anything. It locks the prompt behind a user who has no password, because the
+ * checks could be switched off from there.
  */
 const CONFIGURATION = `set superusers=nobody
 export superusers
 `
 const PATH = 'EFI/BOOT/BOOTX64.EFI'
-/** By these generations firmware and shim tell revoked boot loaders (SBAT). The first line is part of the format. */
+/** Firmware and shim recognise revoked boot loaders by these SBAT generations. The first line is part of the format. */
 const GENERATIONS = `sbat,1,SBAT Version,sbat,1,https://github.com/rhboot/shim/blob/main/SBAT.md
 grub,5,Free Software Foundation,grub,2.12,https://www.gnu.org/software/grub/
 `
 
 /**
- * The boot loader of machines that trust their owner alone, by its path on the ESP: GRUB, signed for the firmware, which reads
- * nothing that the owner has not signed.
+ * The boot loader of machines that trust their owner alone, by its path on the ESP: GRUB, signed for the firmware,
+ * which reads nothing that the owner has not signed.
  */
 export async function ownedLoader(tools: ToolRunner, owner: SigningKey): Promise<Map<string, Content>> {
   const work = await mkdtemp(join(tmpdir(), 'orlop-grub-'))
@@ -54,7 +54,7 @@ export async function ownedLoader(tools: ToolRunner, owner: SigningKey): Promise
     }
     await tools.run('grub-mkimage', [
       ...['-d', tools.path(`usr/lib/grub/${PLATFORM}`), '-O', PLATFORM, '-p', PREFIX, '-o', output],
-      // Shim is not there, and firmware itself checks the kernel.
+      // There is no shim, so the firmware itself checks the kernel.
       ...['--pubkey', await write('boot.gpg', openPgpKey(owner)), '--disable-shim-lock'],
       ...['--sbat', await write('sbat.csv', GENERATIONS), '-c', await write('first.cfg', CONFIGURATION)],
       ...MODULES,

@@ -12,15 +12,15 @@ configfile $prefix/grub.cfg
 `
 
 /**
- * `FILES` is where the files stand on the ESP, and in the tools. Firmware starts shim, which Microsoft has signed; shim starts
- * GRUB, and GRUB the kernel, which Debian has signed.
+ * `FILES` maps paths on the ESP to paths in the tools tree. Firmware starts shim, which Microsoft has signed; shim
+ * starts GRUB, and GRUB the kernel, which Debian has signed.
  */
 const FILES = {
   'EFI/BOOT/BOOTX64.EFI': 'usr/lib/shim/shimx64.efi.signed',
   'EFI/BOOT/grubx64.efi': 'usr/lib/grub/x86_64-efi-signed/grubx64.efi.signed',
-  // Shim starts it when a signature is wrong: without it, it would only say that this file is missing.
+  // Shim starts this file when a signature is wrong. Without it, shim would only report the missing file.
   'EFI/BOOT/mmx64.efi': 'usr/lib/shim/mmx64.efi.signed',
-  // For grub.cfg where Secure Boot is off: the signed GRUB lacks it.
+  // grub.cfg needs this module when Secure Boot is off, and the signed GRUB lacks it.
   'grub/hashsum.mod': 'usr/lib/grub/x86_64-efi/hashsum.mod',
 }
 

@@ -66,7 +66,7 @@ export class Cache {
     return path
   }
 
-  /** Moves finished work (a path on the cache's file system) to its final name; a twin that came first wins. */
+  /** Moves finished work (a path on the cache's file system) to its final name. An existing entry is kept. */
   async adopt(kind: string, key: string, partial: string): Promise<string> {
     const path = this.path(kind, key)
     await mkdir(join(path, '..'), { recursive: true })

@@ -9,7 +9,7 @@ const PATIENCE_MS = 2 * BOOT_TIMEOUT_MS
 const PATIENCE_OF_ONE_MORE_MS = BOOT_TIMEOUT_MS / 2
 
 /**
- * Tells how far the boot of a machine is, until it is complete.
+ * Reports the progress of a machine's boot, until it is complete.
  *
  * @param beside how many others boot at the same time
  * @throws UserError when it fails, takes too long, or somebody does not want to wait; the machine is left as it is
@@ -46,7 +46,7 @@ function leftBooting(name: string, reason: string): UserError {
   )
 }
 
-/** `describeMarker` gives what a marker means to a person; undefined for those that say nothing new. */
+/** Describes a marker for the user. Returns undefined for markers that add no information. */
 export function describeMarker(marker: Marker): string | undefined {
   switch (marker.kind) {
     case 'grub':

@@ -22,7 +22,7 @@ export const VARIANT_FLAG = {
   help: 'of image/variants/NAME.json (default the whole image)',
 } as const
 
-/** The flags of commands that make what machines start. */
+/** The flags of commands that build bootable files. */
 export const OWNER_FLAGS: Record<string, Flag> = {
   'secure-boot': {
     type: 'string',
@@ -32,10 +32,10 @@ export const OWNER_FLAGS: Record<string, Flag> = {
   'passphrase-file': KEY_FLAGS['passphrase-file']!,
 }
 
-/** Kits that start by what others have signed. */
+/** Kits whose boot files are signed by third parties. */
 const FOREIGN: readonly Kit[] = ['pxe', 'iso']
 
-/** `ownerOf` says whose keys sign what is started; undefined when nobody is named. @throws UserError */
+/** Reads the owner whose keys sign the boot files. Returns undefined if none is given. @throws UserError */
 export async function ownerOf(parsed: Arguments): Promise<Owner | undefined> {
   const folder = parsed.text('secure-boot')
   return folder === undefined ? undefined : await readOwner(resolve(folder), await findPassphrases(parsed))
@@ -115,7 +115,7 @@ async function build(
   })
 }
 
-/** @throws UsageError when it is none that Vagrant could fetch from, or there will be no boxes */
+/** @throws UsageError when Vagrant could not fetch from the URL, or there will be no boxes */
 function boxUrl(text: string | undefined, hasBoxes: boolean): string | undefined {
   if (text === undefined) return undefined
   if (!hasBoxes) throw new UsageError('build: --url is for boxes', 'add --format vagrant')

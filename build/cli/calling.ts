@@ -1,11 +1,11 @@
-/** `IN_CHECKOUT` is how `orlop` is called in a checkout. Messages and examples are written so. */
+/** The way to call `orlop` in a checkout. Messages and examples are written in this form. */
 export const IN_CHECKOUT = 'npm run orlop --'
 
-/** At the start of a line, of what is quoted, or of a further command: elsewhere it is somebody's text. */
+/** `ADVICE` matches only at the start of a line, a quotation or a chained command. Anything else is user text. */
 const ADVICE = /(?<=^ *|`|&& )npm (?:run (?:orlop --|build\b)|start\b(?: --)?)/gm
 
 /**
- * Names commands of a message as this person has to type them.
+ * Rewrites the commands in a message to the form that this user has to type.
  *
  * @param call how `orlop` is called, such as `npx orlop`
  */

@@ -77,7 +77,7 @@ export const channelCommand: Command = {
   },
 }
 
-/** `offerOf` gives what the flags say of a release in a channel. */
+/** Converts the flags for a release in a channel to a `ChannelEdit`. */
 export function offerOf(parsed: Arguments): ChannelEdit {
   const [waves, from] = [parsed.text('waves'), parsed.text('from')]
   return {

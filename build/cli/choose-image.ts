@@ -5,7 +5,7 @@ import { buildImage } from '../image.ts'
 import type { DiskFormat } from '../vm/machine/arguments.ts'
 import type { Arguments, CliContext } from './command.ts'
 
-/** `ChosenImage` is what new machines start from. */
+/** The image that new machines start from. */
 export interface ChosenImage {
   disk: { base: string; format: DiskFormat }
   /** Images of the same system: a machine that began from any of them needs no new disk. */
@@ -21,7 +21,7 @@ const FORMATS: Readonly<Record<string, DiskFormat>> = {
 
 /**
  * The image that the command line names, else that of this checkout: the released one if `orlop build` has made it,
- * else one that is there soon.
+ * else one that is quick to build.
  */
 export async function chooseImage(parsed: Arguments, context: CliContext): Promise<ChosenImage> {
   const given = parsed.text('image')

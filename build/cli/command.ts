@@ -6,12 +6,12 @@ import type { Progress } from '#lib/progress.ts'
 export interface Flag {
   type: 'boolean' | 'string'
   short?: string
-  /** What stands for the value in the help, such as `MIB`. */
+  /** The placeholder for the value in the help, such as `MIB`. */
   value?: string
   /** One line of help. */
   help: string
   default?: string
-  /** It may be given again and again: see `Arguments.all`. */
+  /** The flag may be repeated: see `Arguments.all`. */
   multiple?: boolean
 }
 
@@ -20,7 +20,7 @@ export interface Command {
   name: string
   /** One line for the list of commands. */
   summary: string
-  /** What follows `orlop NAME` in the usage line, such as `[NAME] [--json]`. */
+  /** The text after `orlop NAME` in the usage line, such as `[NAME] [--json]`. */
   usage: string
   flags: Record<string, Flag>
   /** How many operands are taken. */
@@ -33,7 +33,7 @@ export interface Command {
 /** A command line after parsing. */
 export interface Arguments {
   operands: string[]
-  /** What follows a bare `--`, untouched; undefined when there was none. */
+  /** The arguments after a bare `--`, untouched; undefined when there was none. */
   rest: string[] | undefined
   text(flag: string): string | undefined
   /** The values of a flag that may be repeated. */
@@ -45,7 +45,7 @@ export interface Arguments {
   count(flag: string, bounds: { min: number; max: number }): number | undefined
 }
 
-/** `CliContext` is what a command gets from the world. */
+/** The environment in which a command runs. */
 export interface CliContext {
   /** The repository this command belongs to, or the npm package, which holds its image/ and kernel-config/. */
   root: string
@@ -56,7 +56,7 @@ export interface CliContext {
   progress: Progress
   /** Aborted by the first SIGINT or SIGTERM; the second one ends the process at once. */
   signal: AbortSignal
-  /** True when a person looks at stdout and stdin. */
+  /** True when stdout and stdin are a terminal. */
   interactive: boolean
 }
 

@@ -29,7 +29,8 @@ export const consoleCommand: Command = {
       await pipeline(createReadStream(join(folder, FILES.consoleLog)), process.stdout, { end: false })
       return 0
     }
-    // Closed before sitting down: QEMU answers one visitor at a time, and other commands want answers meanwhile.
+    // The connection is closed before attaching: QEMU serves one client at a time, and other commands need it
+    // meanwhile.
     const machine = await openMachine(named, context)
     try {
       await refuseSecondSeat(machine)

@@ -67,7 +67,7 @@ export const extensionCommand: Command = {
   },
 }
 
-/** A recipe that leads to nothing is taken back: it would be in the way of every other command. */
+/** A new recipe is removed again if the build fails, because it would get in the way of every other command. */
 async function withRecipe<T>(
   name: string,
   packages: readonly string[],

@@ -14,7 +14,7 @@ export function startsEtcd(userData: string): boolean {
   )
 }
 
-/** `isHealthy` tells whether `etcdctl cluster-health` speaks of a healthy cluster of so many members. */
+/** Checks whether `etcdctl cluster-health` reports a healthy cluster of at least `count` members. */
 export function isHealthy(output: string, count: number): boolean {
   const members = output.match(/^member \S+ is healthy/gm) ?? []
   return /^cluster is healthy$/m.test(output) && members.length >= count
@@ -22,7 +22,7 @@ export function isHealthy(output: string, count: number): boolean {
 
 /**
  * Waits until the machines have formed a cluster, when their user-data has them do so, and shows what etcd says of it.
- * That it takes too long is told and no failure: the machines are up.
+ * A timeout is reported but is not a failure, because the machines are up.
  */
 export async function waitHealthy(
   machines: readonly NamedMachine[],

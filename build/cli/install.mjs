@@ -10,13 +10,13 @@ const INSTALLED = 'node_modules/.package-lock.json'
 /** Without a network npm would try for minutes. */
 const RETRY_MS_MIN = 1000
 const RETRY_MS_MAX = 5000
-/** Of the packages and npm's cache. */
+/** Disk space for the packages and npm's cache. */
 const SPACE = '1 GB'
 
 /**
  * Makes sure that node_modules has what package-lock.json names, and adds what is missing.
  *
- * @param tests whether also what only tests and benchmarks import
+ * @param tests whether to include the packages that only tests and benchmarks import
  * @returns what is wrong and what to do about it; undefined when all is there
  */
 export function install(root, tests) {
@@ -70,7 +70,7 @@ function flock(folder, how) {
 
 function runNpm(root, tests, folder) {
   process.stderr.write('orlop: installing npm packages by package-lock.json (once)\n')
-  // What a build under way may be using stays where it is when only the packages for tests are added.
+  // Adding only the test packages leaves the rest in place, because a running build may be using it.
   const how = missing(root, false).length === 0 ? ['install', '--no-save'] : ['ci']
   // `npm ci` begins by removing everything. Should it be killed then, the list must not have outlived what it names.
   if (how[0] === 'ci' && existsSync(join(root, INSTALLED))) unlinkSync(join(root, INSTALLED))
@@ -92,7 +92,7 @@ function runNpm(root, tests, folder) {
     : undefined
 }
 
-/** What npm says in many lines, in one that says what to do. */
+/** Condenses npm's error output to one line that says what to do. */
 export function explain(text) {
   const find = pattern => (pattern.exec(text) || [])[1]
   const code = find(/^npm \S+ code (\S+)/m) || 'no reason given'

@@ -27,7 +27,7 @@ const LOCK = {
   },
 }
 
-/** Stands for npm: installs what it is asked for when somebody has read its number and opened the gate. */
+/** A fake npm. It installs the requested packages once the test has read its process ID and opened the gate. */
 const NPM = `#!${process.execPath}
 import { appendFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 const words = process.argv.slice(2)

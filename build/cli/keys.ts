@@ -16,7 +16,7 @@ import { makeOwner } from '../secure-boot/host/keys.ts'
 import { type Arguments, type CliContext, type Command, UsageError } from './command.ts'
 import { findPassphrases, KEY_FLAGS, keyFolders } from './operator.ts'
 
-/** The folder of keys for firmware, in that of all keys. */
+/** The subfolder of the key folder that holds the firmware keys. */
 const SECURE_BOOT = 'secure-boot'
 const DAYS = { min: 1, max: 3650 }
 const KEYS = { min: 1, max: 16 }

@@ -53,7 +53,7 @@ function unfit() {
   return `Node ${process.versions.node} is too old; install Node ${needed} or newer (https://nodejs.org)`
 }
 
-/** npm makes what the package consists of when it packs a git repository, unless it is told to run no scripts. */
+/** npm builds the package's files when it packs a git repository, unless scripts are disabled. */
 function absent(program) {
   if (existsSync(join(root, program))) return undefined
   return `${join(root, program)} is missing; install Orlop again, from git with --ignore-scripts=false`

@@ -28,7 +28,9 @@ export function homeFolder(environment: Environment = process.env): string {
   return environment.ORLOP_HOME || join(state, 'orlop')
 }
 
-/** The config that is taken when none is named: in `ORLOP_HOME`, else `XDG_CONFIG_HOME/orlop`, else `~/.config/orlop`. */
+/**
+ * The config that is taken when none is named: in `ORLOP_HOME`, else `XDG_CONFIG_HOME/orlop`, else `~/.config/orlop`.
+ */
 export function configPath(environment: Environment = process.env): string {
   const home = environment.ORLOP_HOME
   const folder = home || join(environment.XDG_CONFIG_HOME || join(homedir(), '.config'), 'orlop')
@@ -95,7 +97,7 @@ export async function machineNames(): Promise<string[]> {
   }
 }
 
-/** Ends what machines share when none of the cluster runs any more. */
+/** Stops the shared services once no machine of the cluster is running. */
 export async function stopShared(): Promise<void> {
   const names = await machineNames()
   const found = await Promise.all(

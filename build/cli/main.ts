@@ -40,7 +40,7 @@ function makeContext(quiet: boolean): CliContext {
   const progress = terminalProgress(process.stderr, () => performance.now())
   return {
     root,
-    // What is installed may belong to somebody else, and goes with the next version.
+    // An installed package's folder may belong to another user, and the next version replaces it.
     out: process.env.ORLOP_OUT || (isPackage ? resolve('out') : join(root, 'out')),
     print: line => process.stdout.write(`${asCalled(call, line)}\n`),
     progress: quiet ? silent : { ...progress, note: line => progress.note(asCalled(call, line)) },

@@ -71,7 +71,7 @@ export const networkCommand: Command = {
   },
 }
 
-/** The groups of a partition: what stands before `--`, and what stands after each. */
+/** Splits the arguments into the groups of a partition, at each `--`. */
 export function groupsOf(first: readonly string[], rest: readonly string[] | undefined): string[][] {
   const groups: string[][] = [[...first]]
   if (rest !== undefined) groups.push([])
@@ -82,7 +82,7 @@ export function groupsOf(first: readonly string[], rest: readonly string[] | und
   return groups
 }
 
-/** `describe` gives what the switch says of itself, for people or programs. */
+/** Formats the status of the switch as text or JSON. */
 export function describe(status: SwitchStatus, json: boolean): string[] {
   if (json) return [JSON.stringify(status)]
   const ports = Object.entries(status.ports).filter(([name]) => name in status.names)

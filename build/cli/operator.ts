@@ -6,7 +6,7 @@ import type { Publisher } from '../release/host/publish.ts'
 import { DAY_MS } from '../release/time.ts'
 import type { Arguments, CliContext, Flag } from './command.ts'
 
-/** Whoever has to fetch root keys from afar needs some time. */
+/** The warning comes early because root keys that are stored elsewhere take time to fetch. */
 const WARN_DAYS = 90
 
 /** Flags of all commands that sign. */
@@ -23,7 +23,7 @@ export const OUT_FLAG: Flag = {
   help: 'the release folder (default out/releases)',
 }
 
-/** `releasesFolder` says where releases go that nobody has named a folder for. */
+/** Returns the folder for releases: the one that the flag names, or the default. */
 export function releasesFolder(parsed: Arguments, context: CliContext, flag = 'out'): string {
   const given = parsed.text(flag)
   return given === undefined ? join(context.out, 'releases') : resolve(given)
@@ -35,7 +35,7 @@ export function keyFolders(parsed: Arguments): { folder: string; others: string[
   return { folder: resolve(parsed.text('keys') ?? keysFolder()), others: others.map(path => resolve(path)) }
 }
 
-/** Passphrases from where the command line says, or from whoever sits there. */
+/** Gets passphrases from the source that the command line names, or by prompting at the terminal. */
 export async function findPassphrases(parsed: Arguments): Promise<Passphrases> {
   const { stdin, stderr, env } = process
   const ask = stdin.isTTY ? askAt(stdin, stderr) : undefined

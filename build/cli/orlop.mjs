@@ -7,7 +7,7 @@ import { launch, root } from './launch.mjs'
 const source = 'build/cli/main.ts'
 const isCheckout = existsSync(join(root, source))
 const isLocal = /\/node_modules\/\.bin\/[^/]+$/.test(process.argv[1])
-// How this command is called: what messages advise has to be what works for this person.
+// How this command was called. Messages must suggest commands that work for this user.
 const ORLOP_COMMAND = isCheckout ? 'npm run orlop --' : isLocal ? 'npx orlop' : 'orlop'
 
 launch(isCheckout ? source : 'dist/orlop.js', process.argv.slice(2), { tests: false, env: { ORLOP_COMMAND } })

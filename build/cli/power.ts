@@ -15,14 +15,14 @@ import {
   stopShared,
 } from './machines.ts'
 
-/** As many as a cluster may have. */
+/** The maximum number of machines in a cluster. */
 export const NAMES_MAX = 50
 
 /** Presses the power button; a guest that does not react in time is cut off. */
 export async function shutDown(machine: Machine, context: CliContext): Promise<void> {
   const task = context.progress.begin(`Shutting ${machine.name} down`)
   try {
-    // A machine that is held cannot react.
+    // A paused machine cannot react.
     await machine.cont()
     await machine.powerdown()
     task.end()
@@ -133,7 +133,7 @@ export const resumeCommand: Command = {
   },
 }
 
-/** Lets a machine go on, whichever way it was suspended. */
+/** Resumes a machine, however it was suspended. */
 async function wake(named: NamedMachine, context: CliContext): Promise<void> {
   const found = await lookUp(named.folder)
   if (found?.record.isSaved && !found.running) return await wakeSaved(named, context)
@@ -145,7 +145,7 @@ async function wake(named: NamedMachine, context: CliContext): Promise<void> {
   })
 }
 
-/** Starts what machines of the cluster share, if one of these has its memory on the disk: it may be alone. */
+/** Starts the cluster's shared services if one of these machines was suspended to disk: no other may be running. */
 export async function shareForSaved(machines: readonly NamedMachine[], cluster: Cluster): Promise<void> {
   const found = await Promise.all(machines.map(({ folder }) => lookUp(folder)))
   const saved = machines.filter((_, at) => found[at]?.record.isSaved && !found[at].running)
@@ -153,7 +153,7 @@ export async function shareForSaved(machines: readonly NamedMachine[], cluster: 
   if (members.length > 0) await cluster.share(members)
 }
 
-/** Lets a machine go on whose memory is on the disk. What it shares with others has to be there. */
+/** Resumes a machine that was suspended to disk. The shared services must be running. */
 export async function wakeSaved({ name, folder }: NamedMachine, context: CliContext): Promise<void> {
   const { host } = await openTools(context)
   const machine = await Machine.resume(folder, host, 'detached').catch((error: unknown) => {
@@ -161,7 +161,7 @@ export async function wakeSaved({ name, folder }: NamedMachine, context: CliCont
     const way = `\`npm run orlop -- halt --force ${name}\` gives its memory up, and \`up\` boots it`
     throw new UserError(`machine ${name} cannot go on: ${error.message}`, way)
   })
-  // Its clock stood still for as long as it was away, and is next compared with the host's in half an hour.
+  // The guest's clock stopped while it was suspended, and would next be synchronised with the host in half an hour.
   await machine.ssh.exec('sudo systemctl try-restart systemd-timesyncd').catch(() => undefined)
   await machine.close()
 }

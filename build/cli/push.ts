@@ -17,7 +17,7 @@ import type { Arguments, CliContext, Command } from './command.ts'
 import { machineCalled, openMachine } from './machines.ts'
 import { releasesFolder } from './operator.ts'
 
-/** `PLACE` is where a release lies in the machine while it is installed. The agent sees no folders for temporary files. */
+/** `PLACE` holds the release on the machine during installation. The agent cannot see the temporary folders. */
 const PLACE = '/home/core/.orlop-release'
 const INSTALL_MS_MAX = 3_600_000
 
@@ -101,7 +101,7 @@ async function chooseVersion(source: string, parsed: Arguments): Promise<string>
   )
 }
 
-/** `Running` is what a machine runs. */
+/** The system that a machine runs. */
 interface Running {
   version: string | undefined
   rootHash: string | undefined

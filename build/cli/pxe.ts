@@ -120,7 +120,7 @@ async function filesOf(version: string | undefined, context: CliContext): Promis
   throw new UserError(`${missing} is not there`, `make it: orlop build --format pxe --version ${version}`)
 }
 
-/** The card of this host with an address. */
+/** Finds the network interface of this host that has the given address. */
 function cardOf(host: string): { name: string; address: string; netmask: string } {
   const hint = 'name one that machines reach: --listen 10.0.0.2:8080 --dnsmasq'
   if (host.startsWith('127.')) throw new UsageError('pxe: no machine reaches an address of loopback', hint)

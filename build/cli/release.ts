@@ -16,7 +16,7 @@ import { type Arguments, type CliContext, type Command, UsageError } from './com
 import { KEY_FLAGS, keyFolders, OUT_FLAG, openPublisher } from './operator.ts'
 import { formatBytes } from './terminal.ts'
 
-/** So many releases for trying are kept: each has the size of an image. */
+/** The number of trial releases to keep. Each is as large as an image. */
 const TRIALS_KEPT = 3
 const INDEX_MAX = 1_000_000
 
@@ -110,7 +110,10 @@ export const releaseCommand: Command = {
   },
 }
 
-/** Extensions that go along, so that an update finds them. A variant has other packages than they are made for. */
+/**
+ * Lists the extensions to ship with the release, so that an update finds them. A variant gets none, because they are
+ * built for other packages.
+ */
 async function extensionsFor(parsed: Arguments, root: string): Promise<string[]> {
   const named = parsed.all('extension')
   const isVariant = parsed.text('variant') !== undefined

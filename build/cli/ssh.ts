@@ -52,7 +52,7 @@ export const sshCommand: Command = {
   },
 }
 
-/** The program with the agent of whoever calls, which it is not given otherwise. */
+/** Passes the caller's SSH agent to the program, which does not get it otherwise. */
 function withAgent(program: ProgramCommand, forward: boolean): ProgramCommand {
   if (!forward) return program
   const socket = process.env.SSH_AUTH_SOCK

@@ -8,10 +8,10 @@ import type { Command } from './command.ts'
 import { lookUp, machineCalled, machineNames, type NamedMachine, notRunning } from './machines.ts'
 import { NAMES_MAX } from './power.ts'
 
-/** `MachineStatus` is what is told about a machine. */
+/** The status that is reported for a machine. */
 export interface MachineStatus {
   name: string
-  /** `failed`: its health checks did. */
+  /** `failed` means that its health checks failed. */
   state: 'stopped' | 'booting' | 'up' | 'failed' | 'suspended'
   firmware: string
   memoryMiB: number
@@ -19,10 +19,10 @@ export interface MachineStatus {
   folder: string
   /** Present while it runs. */
   sshPort?: number
-  /** In the network of its cluster. */
+  /** The address in the cluster's network. */
   address?: string
   pid?: number
-  /** The last start as its console tells it. */
+  /** The slot of the last boot, according to the console. */
   slot?: string
   version?: string
 }
@@ -91,7 +91,7 @@ async function lastBoot(folder: string, fromByte: number): Promise<Boot | undefi
   }
 }
 
-/** `runState` gives what QEMU says of itself; `running` when its control socket is busy, for then somebody works with it. */
+/** Returns QEMU's run state. A busy control socket counts as `running`, because somebody is using the machine. */
 async function runState(folder: string): Promise<string> {
   try {
     const qmp = await QmpClient.connect(join(folder, FILES.visitors), ANSWER_TIMEOUT_MS)

@@ -103,7 +103,7 @@ class Start {
   async run(machines: readonly NamedMachine[]): Promise<void> {
     const { print } = this.#context
     const cluster = this.#cluster
-    // Looked at before the long work: what can not be is said at once.
+    // These checks come before the slow work, so that mistakes are reported at once.
     const members = machines.map(({ name }) => cluster.member(name)).filter(member => member !== undefined)
     const path = userDataPath(this.#parsed)
     const userData = members.length > 0 || path !== undefined ? await cluster.userData(path) : ''
@@ -145,7 +145,7 @@ class Start {
       twins,
       lifetime: 'detached',
       registry: await busyboxRegistry(tools, cache),
-      // Whoever reaches the console of this machine owns its disk file anyway.
+      // Autologin is safe: anyone who can reach this machine's console owns its disk file anyway.
       credentials: { 'agetty.autologin': 'core', 'login.noauth': 'yes' },
     }
   }
@@ -165,7 +165,7 @@ class Start {
     const isNew = !existsSync(folder)
     const machine = await Machine.start({ ...options, name, folder, ...shape }, host).catch(
       async (error: unknown) => {
-        // Nothing of a machine that never was: `status` would show it for ever.
+        // A machine that never started is removed, or `status` would list it forever.
         if (isNew) await rm(folder, { recursive: true, force: true })
         throw error
       },
@@ -180,7 +180,7 @@ class Start {
   }
 }
 
-/** `Common` is what all machines of one start have in common. */
+/** The options shared by all machines that start together. */
 type Common = Omit<MachineOptions, 'name' | 'folder'> & {
   host: Parameters<typeof Machine.start>[1]
   twins: ChosenImage['twins']
@@ -194,7 +194,8 @@ async function beganFromOneOf(folder: string, images: readonly string[]): Promis
 type Shape = Pick<MachineOptions, 'memoryMiB' | 'cpus' | 'firmware' | 'diskBus' | 'networkCard'>
 
 /**
- * `machineShape` gives what the command line asks for, else what the machine had, else what the config says, else the defaults.
+ * `machineShape` takes each setting from the command line, else the machine's record, else the config, else the
+ * defaults.
  */
 export function machineShape(
   parsed: Arguments,

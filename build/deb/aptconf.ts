@@ -4,7 +4,7 @@
  */
 export function parseAptConfiguration(text: string): Map<string, string> {
   const values = new Map<string, string>()
-  /** Names of the blocks around. */
+  /** Names of the enclosing blocks. */
   const scopes: string[] = []
   let words: string[] = []
   const take = () => {

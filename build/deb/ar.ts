@@ -7,7 +7,7 @@ export interface ArMember {
   size: number
 }
 
-/** `AR_MAGIC` is what every ar archive starts with. */
+/** The first bytes of every ar archive. */
 export const AR_MAGIC = '!<arch>\n'
 /** Bytes of a member's header. */
 export const AR_HEADER_BYTES = 60

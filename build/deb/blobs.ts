@@ -9,21 +9,22 @@ const BLOBS = 'blobs'
 let counter = 0
 
 /**
- * `blobPath` says where the blob with this hash is, or would be. Folders by the first two digits keep each one small enough for
- * file systems that search them one by one.
+ * `blobPath` says where the blob with this hash is, or would be. Folders by the first two digits keep each one small
+ * enough for file systems that search them one by one.
  */
 export function blobPath(cacheRoot: string, sha256: string): string {
   return join(cacheRoot, BLOBS, sha256.slice(0, 2), sha256)
 }
 
 /**
- * `hasBlob` tells whether a blob is there in full. A power cut may leave one short, because blobs are not synced one by one.
+ * `hasBlob` tells whether a blob is there in full. A power cut may leave one short, because blobs are not synced one by
+ * one.
  */
 export function hasBlob(cacheRoot: string, sha256: string, size: number): boolean {
   return statSync(blobPath(cacheRoot, sha256), { throwIfNoEntry: false })?.size === size
 }
 
-/** `removePartialBlobs` removes what the worker thread wrote that was stopped between a write and its rename. */
+/** Removes the partial blobs of a worker thread that was stopped between a write and its rename. */
 export function removePartialBlobs(cacheRoot: string, worker: number): void {
   const folder = join(cacheRoot, 'partial')
   if (!existsSync(folder)) return

@@ -46,7 +46,7 @@ export function parseProvides(field: string | undefined): Provided[] {
   )
 }
 
-/** As it stands in a control file, for messages. */
+/** Formats a dependency as in a control file, for messages. */
 export function formatDependency(dependency: Dependency): string {
   return dependency
     .map(({ name, qualifier, version }) => {

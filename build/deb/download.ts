@@ -18,7 +18,7 @@ export class Download {
   readonly #cache: Cache
   readonly #signal: AbortSignal
   readonly #task: Task
-  /** Bytes already told to the progress bar; a transfer that starts over does not count twice. */
+  /** Bytes already reported to the progress bar; a transfer that starts over does not count twice. */
   #told = 0
 
   constructor(item: LockedPackage, transport: Transport, cache: Cache, signal: AbortSignal, task: Task) {
@@ -136,7 +136,7 @@ function firstByte(response: IncomingMessage): number {
   return match === null ? Number.NaN : Number(match[1])
 }
 
-/** `isLocal` tells whether a failure is of the disk: another attempt would not help. */
+/** Checks whether an error comes from the local disk, in which case a retry would not help. */
 function isLocal(error: unknown): boolean {
   return ['ENOSPC', 'EDQUOT', 'EACCES', 'EROFS', 'EIO', 'ENOENT', 'EMFILE'].includes(errorCode(error) ?? '')
 }

@@ -17,7 +17,7 @@ export function groupOfExtension(name: string): string {
   return `extension-${name}`
 }
 
-/** `recipePath` says where the recipe of an extension stands. */
+/** Returns the path of an extension's recipe. */
 export function recipePath(name: string): string {
   return `image/extensions/${name}.json`
 }
@@ -56,7 +56,7 @@ export function lockExtensions(
   }
 }
 
-/** Resolved together with the image's packages, so that what those need and exclude counts here too. */
+/** An extension is resolved together with the image's packages, so that their dependencies and exclusions apply too. */
 function resolveExtension(
   lock: Lock,
   index: PackageIndex,
@@ -74,7 +74,7 @@ function resolveExtension(
   return resolveGroup(index, group, request.architecture, label).filter(({ name }) => !inImage.has(name))
 }
 
-/** @throws UserError when the lock does not answer the recipe as it is now */
+/** @throws UserError when the lock does not match the current recipe */
 export function checkExtensionLock(lock: Lock, name: string, extension: ExtensionRequest): void {
   if (lock.extensions?.[name] === extensionHash(extension)) return
   throw new UserError(`image/packages.lock.json knows nothing of ${recipePath(name)} as it is now`)

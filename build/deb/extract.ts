@@ -2,7 +2,7 @@ import type { Header } from 'tar-stream'
 import type { DirectoryEntry, TreeEntry } from '../rootfs/entry.ts'
 import { openDeb, walkTar } from './archive.ts'
 
-/** `Extracted` is what a .deb holds, with the content of files handed elsewhere. */
+/** The contents of a .deb. The data of its files is stored elsewhere. */
 export interface Extracted {
   /** The fields of its control file, named as there (`Installed-Size`); continuation lines keep their newline. */
   control: Record<string, string>
@@ -15,7 +15,7 @@ export interface Extracted {
 /** Keeps the content of a file somewhere and gives the path. */
 export type KeepContent = (bytes: Buffer) => { path: string; size: number; sha256: string }
 
-/** `PAX_XATTR` is where pax headers hold extended attributes, as GNU tar and libarchive write them. */
+/** The prefix of extended attributes in pax headers, as GNU tar and libarchive write them. */
 const PAX_XATTR = 'SCHILY.xattr.'
 
 /**

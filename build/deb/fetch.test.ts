@@ -44,7 +44,7 @@ async function setUp(test: Test, names = ['alpha', 'beta', 'gamma'], stallMs = S
   return { mirror, packages, context }
 }
 
-/** Does something when so many bytes of a package have been kept. */
+/** Calls `act` once `bytes` bytes of a package have been stored. */
 async function whenKept({ cache }: FetchContext, bytes: number, act: () => void): Promise<void> {
   const folder = join(cache.root, 'partial')
   const kept = () => readdirSync(folder).some(name => statSync(join(folder, name)).size >= bytes)
@@ -301,7 +301,8 @@ t.test('through a proxy', async t => {
 
 t.test('a disk that is full', async t => {
   const { packages, context } = await setUp(t, ['alpha'])
-  // Every write to this device fails with ENOSPC, as one to a full file system does. By a link, which may be removed.
+  // Every write to this device fails with ENOSPC, as one to a full file system does. A link is used because the path
+  // may get removed.
   const link = join(context.cache.root, 'partial', 'link')
   symlinkSync('/dev/full', link)
   const cache = Object.assign(Object.create(context.cache), { partialPath: () => link })

@@ -8,14 +8,14 @@ import type { LockedPackage } from './lock.ts'
 import type { Mirrors } from './mirrors.ts'
 import { PARALLEL_MAX, Transport } from './transport.ts'
 
-/** `FetchContext` is what fetching needs. */
+/** The context of `fetchPackages`. */
 export interface FetchContext {
   cache: Cache
   /** A function is asked only when something must be fetched: a full cache needs no mirror. */
   mirrors: Mirrors | (() => Promise<Mirrors>)
   progress: Progress
   signal?: AbortSignal | undefined
-  /** For tests that do not want to wait. */
+  /** Tests set this to avoid waiting. */
   transport?: Transport
 }
 
@@ -69,12 +69,12 @@ async function fetchMissing(missing: LockedPackage[], context: FetchContext): Pr
   const transport = context.transport ?? new Transport({ proxy: mirrors.proxy })
   const total = missing.reduce((sum, item) => sum + item.size, 0)
   const task = context.progress.begin('Downloading packages', { total, unit: 'bytes' })
-  // One failure stops the others, so that nothing goes on behind an error that was reported.
+  // One failure stops the others, so that no work continues after the error is reported.
   const stop = new AbortController()
   const signal = context.signal === undefined ? stop.signal : AbortSignal.any([context.signal, stop.signal])
   const gone: LockedPackage[] = []
   let failure: unknown
-  // The biggest first: then no connection is left alone with it at the end.
+  // The biggest packages go first, so that one long download does not run alone at the end.
   const queue = [...missing].sort((a, b) => b.size - a.size || (a.name < b.name ? -1 : 1))
   const worker = async (): Promise<void> => {
     for (let item = queue.shift(); item !== undefined; item = queue.shift()) {

@@ -69,7 +69,9 @@ export class PackageIndex {
     return candidate
   }
 
-  /** Has a package be what a lock says, whatever the suites have by now. One that has left them stays unknown. */
+  /**
+   * Pins a package to its locked version, whatever the suites offer now. A package that has left them stays unknown.
+   */
   pin(
     item: Pick<Candidate, 'name' | 'version' | 'architecture' | 'size' | 'sha256' | 'suite' | 'path'>,
   ): void {

@@ -131,7 +131,7 @@ export function packagesOf(lock: Lock, group: string): LockedPackage[] {
 }
 
 /**
- * Makes sure that a lock answers the request as it is now.
+ * Makes sure that a lock matches the current request.
  *
  * @throws UserError when the request was changed since
  */
@@ -140,7 +140,7 @@ export function checkLock(lock: Lock, request: Request, fileName: string): void 
   throw new UserError(`${fileName}: was made for another list of wanted packages`, HINT)
 }
 
-/** `describeLockChange` gives what a new lock changes, one line for each package: for people and for commit messages. */
+/** Lists the changes in a new lock, one line per package, for users and commit messages. */
 export function describeLockChange(old: Lock | undefined, now: Lock): string[] {
   const before = new Map((old?.packages ?? []).map(item => [item.name, item]))
   const after = new Map(now.packages.map(item => [item.name, item]))

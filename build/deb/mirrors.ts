@@ -6,7 +6,7 @@ import { parseStanzas } from './control.ts'
 export interface Mirrors {
   main: string
   security: string
-  /** HTTP proxy to go through, as apt is told to. */
+  /** The HTTP proxy that apt is configured to use. */
   proxy?: string
 }
 
@@ -19,18 +19,18 @@ export interface Source {
   signedBy: string
 }
 
-/** `MIRROR_VARIABLES` is where a user may name the archives, for hosts whose apt cannot tell or that have no apt. */
+/** Environment variables that name the archives, for hosts that have no apt or whose apt does not know them. */
 export const MIRROR_VARIABLES = {
   main: 'ORLOP_DEBIAN_MIRROR',
   security: 'ORLOP_DEBIAN_SECURITY_MIRROR',
 } as const
 
-// Releases and the names that move over them; third parties name their suites otherwise or lack a Debian key.
+// Releases and their moving aliases; third parties name their suites otherwise or lack a Debian key.
 const RELEASES =
   'stretch|buster|bullseye|bookworm|trixie|forky|duke|sid|oldoldstable|oldstable|stable|testing|unstable'
 const DEBIAN_SUITES = new RegExp(`^(${RELEASES})(-updates|-backports|-proposed-updates)?$`)
 const DEBIAN_SECURITY_SUITES = new RegExp(`^(${RELEASES})(-security|/updates)$`)
-/** `NO` is what apt takes for a no. */
+/** The values that apt reads as false. */
 const NO = new Set(['no', 'false', 'without', 'off', 'disable', '0'])
 
 /** Parses a `*.sources` file (deb822). */

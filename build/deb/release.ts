@@ -14,9 +14,9 @@ export interface Release {
   files: Map<string, { size: number; sha256: string }>
 }
 
-/** `ReleaseTrust` is what a Release file is judged by. */
+/** The criteria for accepting a Release file. */
 export interface ReleaseTrust {
-  /** The suite it must be of. */
+  /** The expected suite. */
   codename: string
   keys: Key[]
   /** Seconds since the epoch. */
@@ -85,7 +85,7 @@ async function verifiedText(inRelease: string, name: string, trust: ReleaseTrust
         await signature.verified
         return result.data
       } catch (error) {
-        // Debian signs with several keys and we need not know all: the last one's complaint is told only if none is good.
+        // Debian signs with several keys and we need not know all: the last error is reported only if none is good.
         const text = (error as Error).message
         if (!text.startsWith('Could not find signing key')) problem = text
       }

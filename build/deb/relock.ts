@@ -15,10 +15,10 @@ import { type Request, requestHash, type SuiteRequest, takenFrom } from './reque
 import { resolveGroup } from './resolve.ts'
 import { NotFoundError, Transport } from './transport.ts'
 
-/** `RelockContext` is what making a lock needs. */
+/** The context of `makeLock` and `extendLock`. */
 export interface RelockContext {
   request: Request
-  /** How to call the request in messages. */
+  /** The name of the request in messages. */
   requestName: string
   /** The keys that may sign an index. */
   keys: Key[]
@@ -30,9 +30,9 @@ export interface RelockContext {
   now?: number
   /** Takes an index that has expired. */
   acceptExpired?: boolean
-  /** For tests that do not want to wait. */
+  /** Tests set this to avoid waiting. */
   transport?: Transport
-  /** The lock of before, from which packages stay whose suite has left the mirrors. */
+  /** The previous lock. It supplies the packages whose suite has left the mirrors. */
   previous?: Lock | undefined
   /** Packages of extensions beyond the group `root`, by the extensions' names. */
   extensions?: ReadonlyMap<string, ExtensionRequest>
@@ -50,9 +50,9 @@ export async function makeLock(context: RelockContext): Promise<Lock> {
   try {
     const index = new PackageIndex()
     const suites: Lock['suites'] = []
-    // Not `Promise.all`: nothing may go on behind an error that was reported.
+    // Not `Promise.all`: no work may continue after an error is reported.
     const loaded = await Promise.allSettled(request.suites.map(suite => loadSuite(suite, transport, context)))
-    // In the order of the request, whichever came first.
+    // Results are handled in the order of the request, whichever finished first.
     const gone = new Set<string>()
     for (const [at, result] of loaded.entries()) {
       if (result.status === 'rejected') {
@@ -75,7 +75,7 @@ export async function makeLock(context: RelockContext): Promise<Lock> {
       )
       const wanted = group.wanted.filter(wish => !kept.some(({ name }) => name === wish))
       const resolved = resolveGroup(index, { ...group, wanted }, request.architecture, label)
-      // What those that stay need is known by the lock alone.
+      // Only the previous lock knows the dependencies of the kept packages.
       const before = kept.length === 0 ? [] : (context.previous?.groups[name] ?? [])
       groups[name] = [...new Set([...resolved.map(candidate => candidate.name), ...before])].sort()
       for (const candidate of resolved) packages.set(candidate.name, lockedOf(candidate))

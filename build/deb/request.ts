@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { UserError } from '#lib/errors.ts'
 
-/** `Request` is what `image/packages.json` asks for: the packages by their purpose, and where they come from. */
+/** The content of `image/packages.json`: the packages by their purpose, and where they come from. */
 export interface Request {
   /** Debian's name of the machine type, such as `amd64`. */
   architecture: string
@@ -67,7 +67,9 @@ export function parseRequest(text: string, fileName: string): Request {
   return result
 }
 
-/** `takenFrom` says which packages are taken from a suite, by name: those that a suite has to itself come from it alone. */
+/**
+ * `takenFrom` says which packages are taken from a suite, by name: those that a suite has to itself come from it alone.
+ */
 export function takenFrom(suite: SuiteRequest, suites: readonly SuiteRequest[]): (name: string) => boolean {
   const owners = new Map(suites.flatMap(owner => owner.packages.map(name => [name, owner.name] as const)))
   return name => (owners.get(name) ?? (suite.packages.length === 0 ? suite.name : undefined)) === suite.name

@@ -16,7 +16,7 @@ import { satisfies } from './version.ts'
  * The wanted packages are all chosen before any dependency is looked at, and dependencies are visited breadth
  * first from the sorted list: so the result depends on the request and the index alone.
  *
- * @param label where the group stands, for messages: `image/packages.json: group root`
+ * @param label where the group is defined, for messages: `image/packages.json: group root`
  * @throws UserError when a package does not exist, a dependency cannot be met, or two packages exclude each other
  */
 export function resolveGroup(
@@ -143,7 +143,9 @@ class Resolver {
     return version === undefined || satisfies(candidate.version, version.relation, version.bound)
   }
 
-  /** Whether one of a package's other names will do: a versioned dependency needs a versioned `Provides` (policy 7.5). */
+  /**
+   * Whether one of a package's other names will do: a versioned dependency needs a versioned `Provides` (policy 7.5).
+   */
   #provides(candidate: Candidate, { name, version }: Alternative): boolean {
     return candidate.provides.some(provided => {
       if (provided.name !== name) return false
@@ -192,7 +194,7 @@ class Resolver {
     )
   }
 
-  /** Who wants a package, from the request down: `wanted docker.io → containerd → runc`. */
+  /** Returns the dependency chain from the request to a package: `wanted docker.io → containerd → runc`. */
   #chain(name: string): string {
     const names = [name]
     for (let by = this.#wantedBy.get(name); by !== undefined; by = this.#wantedBy.get(by)) names.unshift(by)

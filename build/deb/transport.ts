@@ -9,7 +9,7 @@ const STALL_MS_MAX = 30_000
 const REDIRECTS_MAX = 5
 /** Connections to one server. */
 export const PARALLEL_MAX = 6
-/** Of a file that is kept in memory. */
+/** The size limit for a file that is kept in memory. */
 const BODY_BYTES_MAX = 64 * 1024 * 1024
 
 /** `Retries` says how often a failed transfer is tried again. */
@@ -118,7 +118,7 @@ export class Transport {
     })
   }
 
-  /** Runs attempts until one succeeds or the failure is not of the passing kind. */
+  /** Retries until an attempt succeeds or fails with an error that is not transient. */
   async withRetries<T>(signal: AbortSignal | undefined, attempt: () => Promise<T>): Promise<T> {
     for (let tries = 1; ; tries += 1) {
       signal?.throwIfAborted()
@@ -174,8 +174,8 @@ export class Transport {
 }
 
 /**
- * `asTransient` gives what a broken transfer means: an abort stays one, what was decided already stays, everything else may
- * pass.
+ * Classifies a transfer error. Aborts and errors that are already classified stay as they are; all others are
+ * transient.
  */
 export function asTransient(url: string, error: unknown, signal?: AbortSignal): unknown {
   if (signal?.aborted) return signal.reason

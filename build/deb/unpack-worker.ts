@@ -6,7 +6,7 @@ import { errorCode } from '#lib/errors.ts'
 import { keepBlob } from './blobs.ts'
 import { type Extracted, extractDeb } from './extract.ts'
 
-/** `UnpackOrder` is what a worker is asked: unpack this .deb. */
+/** A request to a worker to unpack one .deb. */
 export interface UnpackOrder {
   path: string
   name: string
@@ -14,12 +14,12 @@ export interface UnpackOrder {
   cacheRoot: string
 }
 
-/** `UnpackAnswer` is what it answers. */
+/** A worker's reply. */
 export type UnpackAnswer =
   | { extracted: Extracted }
   /** The .deb is not what it should be. */
   | { damaged: string }
-  /** The machine failed. `code` is of the system error. */
+  /** The host failed. `code` is the system error code. */
   | { failed: string; code: string | undefined; path: string | undefined }
 
 parentPort?.on('message', async (order: UnpackOrder) => {

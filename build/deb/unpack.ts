@@ -12,12 +12,12 @@ import type { Extracted } from './extract.ts'
 import type { LockedPackage } from './lock.ts'
 import type { UnpackAnswer, UnpackOrder } from './unpack-worker.ts'
 
-/** `PackageContents` is what a package holds. */
+/** The contents of an unpacked package. */
 export interface PackageContents extends Extracted {
   package: LockedPackage
 }
 
-/** `UnpackContext` is what unpacking needs. */
+/** The context of `unpackPackages`. */
 export interface UnpackContext {
   cache: Cache
   progress: Progress
@@ -32,8 +32,8 @@ const FORMAT = 1
 const WORKERS_MAX = 8
 
 /**
- * `unpackPackages` gives what packages hold, in the order given. File contents are cache blobs. Each package is unpacked once;
- * later calls only read the index, and unpack again when a blob has vanished.
+ * `unpackPackages` returns the contents of packages, in the order given. File contents are cache blobs. Each package is
+ * unpacked once; later calls only read the index, and unpack again when a blob has vanished.
  *
  * @param debs SHA-256 → path, as `fetchPackages` gives it
  * @throws UserError naming the package that is damaged, or when the disk is full
@@ -111,7 +111,7 @@ class UnpackPool {
   readonly #results = new Map<string, Extracted>()
 
   constructor(packages: LockedPackage[], debs: Map<string, string>, context: UnpackContext) {
-    // The biggest first, so that no core is left alone with it at the end.
+    // The biggest packages go first, so that one long job does not run alone at the end.
     this.#queue = [...new Map(packages.map(item => [item.sha256, item])).values()].sort(
       (a, b) => b.size - a.size,
     )
@@ -125,7 +125,7 @@ class UnpackPool {
     const count = Math.min(availableParallelism(), WORKERS_MAX, this.#queue.length)
     const packages = this.#queue.length
     const workers = Array.from({ length: count }, () => new Worker(programFile('unpack')))
-    // Not `Promise.all`: who is told of a failure may end the process, and nothing may be half written by then.
+    // Not `Promise.all`: the caller may exit on a failure, and nothing may be half written at that point.
     const ends = await Promise.allSettled(workers.map(worker => this.#drive(worker)))
     await Promise.all(workers.map(worker => this.#stop(worker)))
     const failed = ends.find(end => end.status === 'rejected')
@@ -140,7 +140,7 @@ class UnpackPool {
     removePartialBlobs(this.#context.cache.root, threadId)
   }
 
-  /** Has one package after the other unpacked; when that fails, the others begin no further one. */
+  /** Feeds packages to a worker one by one. After a failure, the other workers start no new package. */
   async #drive(worker: Worker): Promise<void> {
     try {
       await this.#unpackAll(worker)

@@ -61,7 +61,10 @@ function comparePart(a: string, b: string): number {
   return 0
 }
 
-/** `~` sorts before the end of the part, the end (and a digit, which ends the run) before letters, letters before the rest. */
+/**
+ * `~` sorts before the end of the part, the end (and a digit, which ends the run) before letters, letters before the
+ * rest.
+ */
 function rank(text: string, index: number): number {
   if (index >= text.length || isDigit(text, index)) return 0
   const character = text[index]!

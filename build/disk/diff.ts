@@ -16,7 +16,7 @@ export interface DiskDiff {
   identical: boolean
   a: DiskInfo
   b: DiskInfo
-  /** Of every label on either disk. */
+  /** One entry for every label on either disk. */
   partitions: {
     label: string
     change: 'same' | 'differs' | 'only in a' | 'only in b' | 'resized'
@@ -81,7 +81,10 @@ async function comparePartition(
   return { label, change: bytes === 0 ? 'same' : 'differs', differingBytes: bytes }
 }
 
-/** `sameOutside` gives what no partition covers: boot code and tables at the front, the gap and the backup table at the end. */
+/**
+ * `sameOutside` compares the bytes outside the partitions: boot code and tables at the front, the gap and the backup
+ * table at the end.
+ */
 async function sameOutside(a: OpenDisk, b: OpenDisk, info: DiskInfo): Promise<boolean> {
   const front = Math.min(...info.partitions.map(part => part.offset))
   const end = Math.max(...info.partitions.map(part => part.offset + part.size))
@@ -138,7 +141,7 @@ async function compareRoots(a: OpenDisk, b: OpenDisk, slot: 'a' | 'b', tools: To
   }
 }
 
-/** A file in few words: equal words, equal file. */
+/** A short description of a file. Two files are equal if their `words` are. */
 export interface FileSummary {
   size: number
   words: string

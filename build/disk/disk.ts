@@ -24,7 +24,7 @@ import { BOOT_CODE_BYTES, encodeGpt, SECTOR } from './gpt.ts'
 import { checkEspSize, checkSlotSize, GROWTH_FACTOR, type Layout, planLayout } from './layout.ts'
 import { derivedUuid } from './uuid.ts'
 
-/** `SlotContent` is what one slot holds. */
+/** The content of one slot. */
 export interface SlotContent {
   version: string
   root: RootImage
@@ -43,15 +43,15 @@ export interface DiskRequest {
   grubConfig: Content
   /** Kernel parameters beside those of the slots, see kernel-config/cmdline.json. */
   words: string[]
-  /** Of all files and file systems, seconds since the epoch. */
+  /** The timestamp of all files and file systems, in seconds since the epoch. */
   time: number
-  /** Not made for release: it only has to fit, because later systems in its slots are released ones. */
+  /** A quick image is not for release. It only has to fit, because later systems in its slots are released ones. */
   isQuick?: boolean
   /** Signs all that a machine with Secure Boot starts. By default that is what Microsoft and Debian have signed. */
   owner?: Owner | undefined
 }
 
-/** `DiskContext` is what writing a disk may use. */
+/** The context for writing a disk. */
 export interface DiskContext {
   tools: ToolRunner
   progress: Progress

@@ -31,7 +31,7 @@ const NAME_CHARACTERS = 36
 export const FIRST_USABLE = 2 + ENTRY_SECTORS
 export const SECTORS_BEHIND = 1 + ENTRY_SECTORS
 
-/** `BOOT_CODE_BYTES` is where boot code ends in sector 0 and what follows it belongs to the partition table. */
+/** The end of the boot code in sector 0. The rest of the sector belongs to the partition table. */
 export const BOOT_CODE_BYTES = 440
 
 /** One entry of the table. */

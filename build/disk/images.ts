@@ -11,16 +11,16 @@ import { composeDisk, type DiskContext, type DiskRequest } from './disk.ts'
 /** Images as files: paths by format; `raw` is sparse. */
 export type ImageFiles = { raw: string } & Partial<Record<Format, string>>
 
-/** `ImagesRequest` is what images are asked for. */
+/** The images to write. */
 export interface ImagesRequest {
   /** Folder of the finished images. */
   out: string
-  /** Of the image, without an ending. */
+  /** The name of the image, without a file extension. */
   name: string
   disk: Omit<DiskRequest, 'out'>
-  /** Beside raw. */
+  /** Formats to write in addition to raw. */
   formats: Exclude<Format, 'raw'>[]
-  /** Of the system in it, the same however it is compressed. */
+  /** Identifies the system in the image, regardless of its compression. */
   identity: string
 }
 
@@ -91,9 +91,9 @@ function imageKey({ disk }: ImagesRequest, context: DiskContext): string {
   return createHash('sha256').update(JSON.stringify(parts)).digest('hex')
 }
 
-/** `Stamp` is what a build notes beside an image. */
+/** The record that a build writes next to an image. */
 interface Stamp extends Mark {
-  /** Of all that decides its bytes. */
+  /** A hash of all inputs that determine the image's bytes. */
   key: string
   identity?: string
 }

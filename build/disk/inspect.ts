@@ -7,7 +7,7 @@ import { readFatFile } from '../fs/fat.ts'
 import type { ToolRunner } from '../fs/runner.ts'
 import { extent, type OpenDisk, withDisk } from './read.ts'
 
-/** `DiskInfo` is what a disk says of itself; nothing of it is verified. */
+/** The metadata read from a disk. None of it is verified. */
 export interface DiskInfo {
   /** Bytes. */
   size: number
@@ -19,11 +19,11 @@ export interface DiskInfo {
   slots: Record<SlotName, SlotInfo | undefined>
 }
 
-/** `SlotInfo` is what a filled slot holds. */
+/** The metadata of a filled slot. */
 export interface SlotInfo {
   version: string
   verity: VerityParameters
-  /** Bytes of the root with its hash tree, and of the partition they stand in. */
+  /** Bytes of the root with its hash tree, and of the partition that holds them. */
   used: number
   available: number
   /** Kernel parameters beside those of the slot. */

@@ -7,7 +7,7 @@ import { derivedUuid } from './uuid.ts'
 export const LABELS = ['BIOS', 'ESP', 'ROOT-A', 'ROOT-B', 'OEM', 'STATE'] as const
 export type Label = (typeof LABELS)[number]
 
-/** `TYPES` is what a partition is, by label. ROOT: the type of x86-64 roots in the Discoverable Partitions Specification. */
+/** Partition type GUIDs by label. ROOT has the type of x86-64 roots in the Discoverable Partitions Specification. */
 export const TYPES: Record<Label, string> = {
   BIOS: '21686148-6449-6E6F-744E-656564454649',
   ESP: 'C12A7328-F81F-11D2-BA4B-00A0C93EC93B',
@@ -24,7 +24,7 @@ const BIOS_SIZE = MIB
 /** Room for the backup table behind the last partition. */
 const TAIL = MIB
 
-/** `Layout` says where everything is. Pure consequence of the sizes and the seed. */
+/** The positions of everything on a disk. They depend only on the sizes and the seed. */
 export interface Layout {
   gpt: Gpt
   /** Bytes of the whole disk. */
@@ -69,8 +69,7 @@ export function planLayout(sizes: Recipe['sizes'], seed: string): Layout {
 }
 
 /**
- * `GROWTH_FACTOR` is how many times what is in it now a slot must hold: it can never grow on installed machines, and releases
- * do.
+ * A slot must be this many times the size of its content: releases grow, but the slots of installed machines cannot.
  */
 export const GROWTH_FACTOR = 2
 

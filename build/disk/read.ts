@@ -20,7 +20,7 @@ export interface OpenDisk {
   raw: string
   file: FileHandle
   gpt: Gpt
-  /** What is wrong without making the table unreadable. */
+  /** Problems that leave the table readable. */
   warnings: string[]
   /** The partition of that label. @throws UserError when there is none */
   partition(label: string): { offset: number; size: number }

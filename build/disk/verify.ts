@@ -5,14 +5,17 @@ import { type DiskInfo, describeDisk } from './inspect.ts'
 import { LABELS } from './layout.ts'
 import { type OpenDisk, withDisk } from './read.ts'
 
-/** One thing that was looked at. */
+/** The result of one check. */
 export interface Check {
   name: string
-  /** What is wrong; undefined when nothing is. */
+  /** The problem found, or undefined if the check passed. */
   problem: string | undefined
 }
 
-/** Looks at everything that can be checked offline: both partition tables, every block of every filled slot, the files on the ESP, the ext4 file systems. */
+/**
+ * Verifies everything that can be checked offline: both partition tables, every block of every filled slot, the files
+ * on the ESP, the ext4 file systems.
+ */
 export async function verifyDisk(path: string, tools: ToolRunner): Promise<Check[]> {
   return await withDisk(path, tools, async disk => {
     const checks: Check[] = []

@@ -9,8 +9,8 @@ import { Tree } from '../rootfs/tree.ts'
 const FINDINGS_SHOWN_MAX = 12
 
 /**
- * Takes out of an extension what the image has as well, and gives folders the attributes that they have there: those of
- * the extension would count.
+ * Removes from an extension the files that the image also has. Folders get the image's attributes, because the
+ * extension's would override them.
  *
  * @throws UserError naming each file that it would replace
  */

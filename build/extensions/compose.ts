@@ -13,22 +13,22 @@ import { checkBeside, leaveImage } from './beside.ts'
 import { moveOutside } from './outside.ts'
 import type { ExtensionRecipe } from './recipe.ts'
 
-/** Everything that decides an extension. */
+/** All inputs of an extension. */
 export interface ExtensionInput {
   name: string
-  /** How to call the recipe in messages. */
+  /** The name of the recipe in messages. */
   file: string
   recipe: ExtensionRecipe
-  /** Of the system that it fits. */
+  /** The version of the system that the extension is built for. */
   version: string
   /** ID in os-release. */
   id: string
   packages: PackageContents[]
-  /** Files of its own, which lie over those of the packages. */
+  /** The extension's own files, which override those of the packages. */
   own: TreeEntry[]
-  /** The image that it comes to, with the packages that that was made of. */
+  /** The image that is extended, and the packages it was built from. */
   image: { tree: Tree; packages: PackageContents[]; outside: string[]; accounts: AccountsFile }
-  /** Those that hold for extensions too. */
+  /** The prune rules that also apply to extensions. */
   rules: PruneRule[]
   /** Seconds since the epoch. */
   time: number
@@ -37,14 +37,14 @@ export interface ExtensionInput {
 const PRESET = 'usr/lib/systemd/system-preset/50-extension.preset'
 const UNITS = 'usr/lib/systemd/system'
 
-/** `releasePath` says where systemd looks whether an extension fits the system. */
+/** Returns the path of the file in which systemd checks whether an extension fits the system. */
 export function releasePath(name: string): string {
   return `usr/lib/extension-release.d/extension-release.${name}`
 }
 
 /**
- * Makes the tree of an extension: it has a usr alone, which is laid over the image's. What belongs into /etc and /var is
- * made by its tmpfiles.d, its users by its sysusers.d, with the image's numbers.
+ * Makes the tree of an extension: only a usr, which is overlaid on the image's. Its tmpfiles.d creates the entries in
+ * /etc and /var, and its sysusers.d creates its users, with the image's IDs.
  *
  * @throws UserError when it would replace a file of the image, or is not whole beside it
  */
@@ -79,7 +79,7 @@ function leftOut(path: string, { image, file, time }: ExtensionInput): TreeEntry
   return { ...entry, mtime: Math.min(entry.mtime, time) }
 }
 
-/** Enabled by links in /usr, which go with the extension. */
+/** Enables units through links in /usr, so that the links come and go with the extension. */
 function enableUnits(maker: Maker, units: readonly string[]): void {
   const { tree } = maker
   if (units.length > 0) {

@@ -4,14 +4,14 @@ import type { Maker } from '../rootfs/put.ts'
 import type { Tree } from '../rootfs/tree.ts'
 import { accountsOf } from './accounts.ts'
 
-/** `etcFolder` says where the files of an extension for /etc stand. */
+/** Returns the folder that holds an extension's files for /etc. */
 export function etcFolder(name: string): string {
   return `usr/share/extensions/${name}/etc`
 }
 
 /**
- * Has tmpfiles.d make what an extension needs outside of /usr: folders in /var and /etc, and in /etc links to its files,
- * so that they change with it. An administrator may put a file of his own in place of a link.
+ * Has tmpfiles.d make what an extension needs outside of /usr: folders in /var and /etc, and in /etc links to its
+ * files, so that they change with it. An administrator may put a file of his own in place of a link.
  *
  * @throws UserError when a package has a file in /var, or anything elsewhere
  */

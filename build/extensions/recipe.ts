@@ -5,7 +5,7 @@ import { parseStrict } from '../rootfs/strict.ts'
 
 const PACKAGE = /^[a-z0-9][a-z0-9+.-]+$/
 
-/** image/extensions/NAME.json: what an extension is made of. Files of its own stand in the folder NAME beside it. */
+/** image/extensions/NAME.json: what an extension is made of. Its own files are in the folder NAME beside it. */
 export interface ExtensionRecipe extends ExtensionRequest {
   /** One line for people. */
   summary: string
@@ -38,12 +38,12 @@ export function parseExtensionRecipe(text: string, file: string): ExtensionRecip
   return recipe
 }
 
-/** The recipe that stands for a command line. */
+/** Formats a recipe for the packages given on a command line. */
 export function formatExtensionRecipe(packages: readonly string[]): string {
   return `${JSON.stringify({ summary: packages.join(', ').slice(0, 120), packages }, undefined, 2)}\n`
 }
 
-/** @throws UserError when an extension cannot be called so */
+/** @throws UserError when the name is not valid for an extension */
 export function checkExtensionName(name: string): string {
   if (EXTENSION_NAME.test(name)) return name
   throw new UserError(

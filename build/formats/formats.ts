@@ -14,7 +14,10 @@ export type Format = (typeof FORMATS)[number]
 export const KITS = ['ova', 'vagrant', 'pxe', 'iso'] as const
 export type Kit = (typeof KITS)[number]
 
-/** `OPTIONS` is what qemu-img is asked for. VMDK: the form that VirtualBox and VMware import, compressed and written once. */
+/**
+ * The qemu-img options for each format. VMDK uses the form that VirtualBox and VMware import, compressed and written
+ * once.
+ */
 const OPTIONS: Record<Exclude<Format, 'raw'>, string[]> = {
   qcow2: ['-O', 'qcow2', '-c', '-o', 'compression_type=zstd,compat=1.1'],
   vmdk: ['-O', 'vmdk', '-o', 'subformat=streamOptimized,adapter_type=lsilogic'],
@@ -70,7 +73,7 @@ export async function detectFormat(path: string): Promise<Format> {
   }
 }
 
-/** Makes a raw image of any. */
+/** Converts an image of any other format to raw. */
 export async function toRaw(
   path: string,
   format: Exclude<Format, 'raw'>,

@@ -24,8 +24,9 @@ export function settleDescriptor(text: string, settled: { id: string; name: stri
 }
 
 /**
- * Settles the descriptor inside a streamOptimized VMDK that qemu-img wrote, and adds what it leaves out: the marker of the
- * stream's end, a sector of zeros. VirtualBox reads such a disk marker after marker, and without this one past its end.
+ * Applies `settleDescriptor` to a streamOptimized VMDK that qemu-img wrote, and adds what it leaves out: the marker of
+ * the stream's end, a sector of zeros. VirtualBox reads such a disk marker after marker, and without this one past its
+ * end.
  */
 export async function settleVmdk(path: string, settled: { id: string; name: string }): Promise<void> {
   const file = await open(path, 'r+')

@@ -4,7 +4,7 @@ import { readElf } from '../rootfs/elf.ts'
 import type { FileEntry } from '../rootfs/entry.ts'
 import type { Tree } from '../rootfs/tree.ts'
 
-/** `LIBRARY_FOLDERS` is where the loader looks without a cache; the initrd has none. */
+/** The folders that the loader searches without a cache. The initrd has no cache. */
 const LIBRARY_FOLDERS = ['usr/lib/x86_64-linux-gnu', 'usr/lib']
 
 /** A file of the root under the path at which the loader will look for it. */

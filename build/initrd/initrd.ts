@@ -11,7 +11,7 @@ import type { Content, TreeEntry } from '../rootfs/entry.ts'
 import type { Tree } from '../rootfs/tree.ts'
 import { programsWithLibraries } from './closure.ts'
 
-/** `InitrdParts` is what goes into an initrd. */
+/** The inputs of an initrd. */
 export interface InitrdParts {
   /** The statically linked busybox, from group `initrd`. */
   busybox: Content
@@ -92,7 +92,7 @@ function encodeArchives(items: readonly { entry: TreeEntry }[]): Buffer {
   return Buffer.concat([encodeCpio(programs), encodeCpio(modules)])
 }
 
-/** `hasInitrd` tells whether `makeInitrd` has nothing to do for these parts. */
+/** Checks whether the cache already has the initrd for these parts. */
 export function hasInitrd(parts: InitrdParts, { cache }: { cache: Cache }): boolean {
   return cache.has('initrd', planInitrd(parts).key)
 }
@@ -125,8 +125,8 @@ function compress(bytes: Buffer, level: number): Promise<Buffer> {
 }
 
 /**
- * All entries belong to root and have no time, so that nothing of the host or of the order of work shows. With the date of
- * the lock, each refresh of it would have machines fetch a new initrd.
+ * All entries belong to root and have no time, so that nothing of the host or of the order of work shows. With the date
+ * of the lock, each refresh of it would have machines fetch a new initrd.
  */
 function initrdItems(parts: InitrdParts): { entry: TreeEntry }[] {
   const common = { uid: 0, gid: 0, mtime: 0, origin: 'orlop' }

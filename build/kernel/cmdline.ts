@@ -1,6 +1,6 @@
 import { UserError } from '#lib/errors.ts'
 
-/** Bytes that an x86 kernel takes, COMMAND_LINE_SIZE less the end. */
+/** The longest command line that an x86 kernel accepts: COMMAND_LINE_SIZE minus the terminator. */
 export const COMMAND_LINE_BYTES = 2047
 
 /** Reads `kernel-config/cmdline.json` into the words of the command line, in order. */
@@ -18,7 +18,8 @@ export function parseCommandLineWords(text: string, file: string): string[] {
     if (extra !== undefined)
       throw new UserError(`${file}[${index}]: unknown key '${extra}'`, 'known keys: word, why')
     if (typeof why !== 'string' || why === '') throw new UserError(`${file}[${index}].why must be a sentence`)
-    // What GRUB's script language would change is refused rather than quoted: no kernel parameter of ours needs it.
+    // Characters that GRUB's script language would interpret are refused rather than quoted: no kernel parameter of
+    // ours needs them.
     if (typeof word !== 'string' || !/^[A-Za-z0-9_.,=:/+-]+$/.test(word)) {
       throw new UserError(`${file}[${index}].word must be one kernel parameter without spaces or quotes`)
     }

@@ -1,6 +1,6 @@
 /**
- * `ModuleIndex` is what depmod says about a kernel's modules, as pure data. Names are normalised as the kernel does: `-` is
- * `_`.
+ * `ModuleIndex` holds depmod's output for a kernel's modules, as pure data. Names are normalised as the kernel does:
+ * `-` is `_`.
  */
 export interface ModuleIndex {
   /** Name → path under the module folder, such as `kernel/drivers/net/dummy.ko.xz`. */

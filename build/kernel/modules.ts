@@ -10,7 +10,10 @@ import { staticNodes } from './nodes.ts'
 import { type KernelPackage, type KernelParts, kernelParts } from './package.ts'
 import { chooseModules, type ModuleDrop, type ModuleRule } from './rules.ts'
 
-/** `ModuleForm` says which index files are kept beside the modules: libkmod reads the binary ones, busybox the text ones. */
+/**
+ * `ModuleForm` says which index files are kept beside the modules: libkmod reads the binary ones, busybox the text
+ * ones.
+ */
 export type ModuleForm = 'image' | 'initrd'
 
 const INDEX_FILES: Record<ModuleForm, string[]> = {
@@ -28,12 +31,12 @@ const INDEX_FILES: Record<ModuleForm, string[]> = {
   initrd: ['modules.alias', 'modules.builtin', 'modules.dep', 'modules.softdep'],
 }
 
-/** Counts the ways in which this file made its cache entries: raise it when what is made changes. */
+/** The version of this file's cache entries. Raise it when their content changes. */
 const RECIPE_VERSION = 3
 /** Arguments to one call of xz, so that no command line grows past what the kernel takes. */
 const FILES_PER_CALL = 256
 
-/** `ModuleContext` is what choosing modules may use. */
+/** The context of `selectModules`. */
 export interface ModuleContext {
   cache: Cache
   tools: ToolRunner
@@ -72,7 +75,7 @@ export async function selectModules(
   return toEntries(files, folder, parts)
 }
 
-/** Instead of `modules.devname`, so that no boot has to work it out. */
+/** Writes the static nodes in place of `modules.devname`, so that they are not computed at every boot. */
 async function writeNodes(base: string, devname: string): Promise<void> {
   const path = join(base, 'usr/lib/tmpfiles.d/static-nodes.conf')
   await mkdir(dirname(path), { recursive: true })
@@ -137,7 +140,7 @@ async function assemble(
   await depmod(path, parts.version, context)
 }
 
-/** depmod looks for `lib/modules` below its base; ours stand below `usr/lib`. */
+/** depmod looks for `lib/modules` below its base; ours are below `usr/lib`. */
 async function depmod(base: string, version: string, context: ModuleContext): Promise<void> {
   const link = join(base, 'lib')
   await symlink('usr/lib', link)

@@ -7,7 +7,7 @@ interface OptionGroup {
   options: string[]
 }
 
-/** `OptionRules` is what `kernel-config/options.json` says. */
+/** The content of `kernel-config/options.json`. */
 export interface OptionRules {
   /** Must be `y` or `m`. */
   required: OptionGroup[]
@@ -67,7 +67,7 @@ export function parseKernelConfig(text: string): Map<string, string> {
   return options
 }
 
-/** `findBrokenOptions` gives what of the rules this kernel breaks, one line each. */
+/** Lists the rules that this kernel breaks, one line each. */
 export function findBrokenOptions(rules: OptionRules, config: Map<string, string>): string[] {
   const broken: string[] = []
   const check = (groups: OptionGroup[], demand: string, holds: (value: string | undefined) => boolean) => {

@@ -1,7 +1,7 @@
 import { UserError } from '#lib/errors.ts'
 import type { FileEntry, TreeEntry } from '../rootfs/entry.ts'
 
-/** The kernel package as unpacked: what of `PackageContents` is needed here. */
+/** The fields of the unpacked kernel package's `PackageContents` that are needed here. */
 export interface KernelPackage {
   package: { name: string; version: string; sha256: string }
   entries: TreeEntry[]

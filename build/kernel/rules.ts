@@ -14,7 +14,7 @@ export interface ModuleRule {
   modules: string[]
   /** Patterns of the same form that this rule leaves out again, unless something else needs them. */
   except: string[]
-  /** Where the rule stands, when that is not in the list of the kernel's configuration. */
+  /** Where the rule is defined, if not in the list of the kernel's configuration. */
   place?: string
 }
 
@@ -26,11 +26,11 @@ export interface ModuleDrop {
 
 /** `ModuleRules` says which modules go where. */
 export interface ModuleRules {
-  /** Into the root file system. */
+  /** Modules for the root file system. */
   image: ModuleRule[]
-  /** Into the initrd, to find and mount the root. */
+  /** Modules for the initrd, to find and mount the root. */
   initrd: ModuleRule[]
-  /** Out of both; what matches a pattern stays where something else needs it. */
+  /** Modules to drop from both. A module that matches a pattern stays if another one needs it. */
   drop?: ModuleDrop[]
 }
 
@@ -121,7 +121,7 @@ export function chooseModules(
   return [...chosen].sort()
 }
 
-/** A pattern may mean more than can go; whoever names a module means it. */
+/** A pattern may match modules that are still needed, but a module dropped by name must be removable. */
 function checkUnneeded(name: string, chosen: string[], index: ModuleIndex, place: string): void {
   const path = isGlob(name) ? undefined : index.paths.get(moduleName(name))
   if (path === undefined || !chosen.includes(path)) return

@@ -11,8 +11,8 @@ export interface ArchiveFile {
 }
 
 /**
- * Writes files as a tar archive (ustar) in the order they are given, which readers of appliances and boxes care about. They
- * belong to root and all have the same time, so that the same files give the same bytes.
+ * Writes files as a tar archive (ustar) in the order they are given, which readers of appliances and boxes care about.
+ * They belong to root and all have the same time, so that the same files give the same bytes.
  *
  * @param time seconds since the epoch
  */

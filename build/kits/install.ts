@@ -19,8 +19,8 @@ import type { BuildContext } from '../parts.ts'
 const ZSTD_LEVEL = 9
 
 /**
- * Writes what a machine that runs from memory needs to put its system on a disk: the pieces of the image that it lacks, in
- * one file. @returns the list of all pieces, which it trusts
+ * Writes what a machine that runs from memory needs to put its system on a disk: the pieces of the image that it lacks,
+ * in one file. @returns the list of all pieces, which it trusts
  */
 export async function writeInstallFile(
   out: string,

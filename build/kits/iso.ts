@@ -13,7 +13,7 @@ import { writeInstallFile } from './install.ts'
 import { type NetbootParts, writeNetbootInitrd, writeNetbootKernel } from './netboot.ts'
 import { withWorkFolder } from './work.ts'
 
-/** By which GRUB and orlop-install find the medium. */
+/** The label by which GRUB and orlop-install find the medium. */
 const LABEL = 'ORLOP'
 const EFI_BYTES = 8 << 20
 /** Drives for discs read ahead, and some report an error at the very end. */
@@ -65,10 +65,10 @@ async function makeFiles(
   context: BuildContext,
 ): Promise<Map<string, string>> {
   const { slot, menu, time } = parts
-  // As machines know it that ask a server for it.
+  // The file has the same name that machines request from a server.
   const install = `orlop-${slot.version}.install.zst`
   const names = {
-    // The signed GRUB knows the medium by it.
+    // The signed GRUB recognises the medium by this file.
     '.disk/info': 'info',
     'boot/grub/grub.cfg': 'menu',
     [BIOS_IMAGE]: 'bios',
@@ -97,7 +97,9 @@ async function makeEfi(path: string, time: number, { tools }: BuildContext): Pro
   })
 }
 
-/** Boot code, and a table with the partition that firmware of UEFI starts from, make a stick of it. */
+/**
+ * Writes boot code and a partition table with the UEFI boot partition, so that the image also boots from a USB stick.
+ */
 async function writeTables(
   file: FileHandle,
   { sectors, end }: DiscLayout,

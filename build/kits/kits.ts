@@ -18,15 +18,15 @@ export interface KitParts {
   root: string
   /** Folder of the finished files. */
   out: string
-  /** Of the image, such as `orlop-0.1.0`. */
+  /** The name of the image, such as `orlop-0.1.0`. */
   name: string
-  /** Of all that decides the bytes of the raw image. */
+  /** A hash of all inputs that determine the raw image's bytes. */
   key: string
   /** Path of the raw image. */
   raw: string
   /** Contents of its first slot. */
   slot: SlotContent
-  /** Of all files, seconds since the epoch. */
+  /** The timestamp of all files, in seconds since the epoch. */
   time: number
   /** Where Vagrant will fetch the boxes; by default from the folder they are made in. */
   boxUrl: string | undefined

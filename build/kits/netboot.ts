@@ -9,16 +9,17 @@ import type { Content, FileEntry } from '../rootfs/entry.ts'
 /** The kernel looks for the next archive at a multiple of this. */
 const ALIGNMENT = 4
 
-/** `NetbootParts` is what a start over the network is made of, and the time of its files in seconds since the epoch. */
+/** The inputs of a network boot, and the timestamp of its files in seconds since the epoch. */
 export interface NetbootParts {
   slot: SlotContent
   time: number
 }
 
 /**
- * Writes the initrd of a machine without a disk: that of the slot as it is, an archive with the root's hash, one with the list
- * by which the machine can put its system on a disk, and one with the root itself. The kernel unpacks them one after the other. The root is compressed already, so its archive is not; whoever
- * trusts what stands before it trusts all of it, because the hash is there.
+ * Writes the initrd of a machine without a disk: that of the slot as it is, an archive with the root's hash, one with
+ * the list by which the machine can put its system on a disk, and one with the root itself. The kernel unpacks them one
+ * after the other. The root is compressed already, so its archive is not. Trust in the earlier archives extends to the
+ * root, because they contain its hash.
  */
 export async function writeNetbootInitrd(
   out: string,

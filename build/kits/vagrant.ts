@@ -11,7 +11,7 @@ import { makeAppliance } from './ova.ts'
 import { baseMac, encodeCatalogue, encodeMetadata, type Provider } from './text/boxes.ts'
 import { growDisk, withWorkFolder } from './work.ts'
 
-/** `VagrantParts` is what boxes are made of. */
+/** The inputs of the Vagrant boxes. */
 export interface VagrantParts {
   /** The folder that becomes the project. */
   folder: string
@@ -33,14 +33,14 @@ const BOXES: Record<Provider, string> = {
   libvirt: 'orlop-libvirt.box',
 }
 
-/** `VAGRANT_TEMPLATES` is what all of it is made from, beside the image. */
+/** The templates from which, with the image, the project is built. */
 export const VAGRANT_TEMPLATES: readonly string[] = [...PROJECT, 'box/Vagrantfile', 'box/cloud-config.yml']
 /** Everything in the project's folder. */
 export const VAGRANT_FILES: readonly string[] = [...Object.values(BOXES), CATALOGUE, ...PROJECT]
 
 /**
- * Makes a project of Vagrant: boxes for VirtualBox and libvirt, their catalogue, and the files by which `vagrant up` starts a
- * cluster. The disk of the boxes is the image with Vagrant's public keys on its OEM partition.
+ * Makes a project of Vagrant: boxes for VirtualBox and libvirt, their catalogue, and the files by which `vagrant up`
+ * starts a cluster. The disk of the boxes is the image with Vagrant's public keys on its OEM partition.
  */
 export async function writeVagrant(parts: VagrantParts, context: BuildContext): Promise<void> {
   const { folder, templates, time } = parts

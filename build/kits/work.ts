@@ -4,12 +4,15 @@ import { copySparse } from '../fs/sparse.ts'
 import type { BuildContext } from '../parts.ts'
 
 /**
- * `DISK_BYTES` is what the disk of a machine holds that is imported: nobody makes it larger by hand afterwards. The first start
- * lets STATE grow into it, and on the host it takes what is used.
+ * The disk size of an imported machine, which nobody enlarges by hand afterwards. STATE grows to fill it on first boot,
+ * and only the used part takes space on the host.
  */
 const DISK_BYTES = 16 * 1024 ** 3
 
-/** A folder for the time of `use`, in the cache, whose next user removes it when this process is killed. */
+/**
+ * Provides a temporary folder in the cache while `use` runs. If this process is killed, the cache's next user removes
+ * it.
+ */
 export async function withWorkFolder<T>(
   { cache }: Pick<BuildContext, 'cache'>,
   use: (folder: string) => Promise<T>,
@@ -23,7 +26,9 @@ export async function withWorkFolder<T>(
   }
 }
 
-/** Copies a raw image into a folder, as a sparse one that is as large as an imported machine needs. @returns its path */
+/**
+ * Copies a raw image into a folder, as a sparse one that is as large as an imported machine needs. @returns its path
+ */
 export async function growDisk(raw: string, folder: string): Promise<string> {
   const path = join(folder, 'disk.raw')
   const file = await open(path, 'wx')

@@ -1,4 +1,4 @@
-/** A card of this host and its place in a network of IPv4. */
+/** A network interface of this host and its IPv4 configuration. */
 export interface Card {
   name: string
   address: string
@@ -10,8 +10,8 @@ const LOADERS = { x86PC: 'undionly.kpxe', BC_EFI: 'snponly.efi', 'X86-64_EFI': '
 const LOADERS_FOLDER = '/usr/lib/ipxe'
 
 /**
- * The configuration by which dnsmasq sends machines to the boot server. It gives out no addresses: the DHCP server that is
- * there already does.
+ * The configuration by which dnsmasq sends machines to the boot server. It gives out no addresses: the DHCP server that
+ * is there already does.
  */
 export function dnsmasqConfig(card: Card, port: number): string {
   const network = networkOf(card.address, card.netmask)

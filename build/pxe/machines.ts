@@ -6,7 +6,7 @@ import { View } from '../../daemons/cloudinit/cloudconfig/view.ts'
 /** `Boot` says how machines start: from memory, from memory to install themselves, or from their disk. */
 export type Boot = 'diskless' | 'install' | 'disk'
 
-/** `Profile` is what `machines.yml` says of one machine, or of every other one. */
+/** An entry of `machines.yml`, for one machine or for all remaining ones. */
 export interface Profile {
   /** Such as `52-54-00-12-34-56`. */
   mac: string | undefined
@@ -21,11 +21,11 @@ export interface Profile {
   vars: ReadonlyMap<string, string>
   /** Further words of the kernel command line. */
   kernel: string
-  /** Where it stands in the file, for messages. */
+  /** The profile's line in the file, for messages. */
   line: number
 }
 
-/** `Caller` is what a machine says of itself when it asks. */
+/** The identifiers that a machine sends with a request. */
 export interface Caller {
   /** As in a profile. */
   mac: string

@@ -1,7 +1,7 @@
 import { methodNotAllowed, notFound, type Reply, textError } from '#lib/http/reply.ts'
 import { type Caller, readMac, readUuid } from './machines.ts'
 
-/** `Asked` is what a request asks the boot server for. */
+/** A parsed request to the boot server. */
 export type Asked =
   | { kind: 'first' }
   | { kind: 'script' | 'user-data' | 'installed'; caller: Caller }
@@ -11,7 +11,7 @@ export type Asked =
 const FILES = '/files/'
 
 /**
- * `routeOf` gives what a request means.
+ * Maps an HTTP request to its route.
  *
  * @param files names of the files that may be fetched; there are no others
  */

@@ -1,21 +1,21 @@
 import type { Caller, Profile } from './machines.ts'
 
-/** `Place` is what a script needs to know beside the machine's profile. */
+/** The inputs of a script apart from the machine's profile. */
 export interface Place {
   /** Where the machine reaches this server, without a slash at its end. */
   base: string
-  /** Of the image, such as `orlop-0.1.0`. */
+  /** The name of the image, such as `orlop-0.1.0`. */
   image: string
 }
 
-/** As on the disks of an image, but that the root's file system has to have room for the root itself. */
+/** The same parameters as on an image's disk, except that the initial file system needs room for the root image. */
 const WORDS = 'rootfstype=ramfs console=tty0 console=ttyS0,115200n8 panic=5 quiet loglevel=4 ro'
 /** Seconds that a message stays on a screen before the machine tries its next device. */
 const MESSAGE_SECONDS = 30
 
 /**
- * The script for everybody: it asks again and says who asks. With UEFI an iPXE that was loaded by the firmware has no
- * address yet.
+ * Returns the first script of every machine, which sends a second request that identifies the machine. With UEFI an
+ * iPXE that was loaded by the firmware has no address yet.
  */
 export function firstScript(base: string): string {
   return lines(

@@ -26,7 +26,7 @@ export interface KeyFile {
   secret: { plain: Buffer } | { scrypt: Cost; salt: Buffer; nonce: Buffer; sealed: Buffer }
 }
 
-/** `Cost` is what a guess of the passphrase costs. */
+/** The scrypt parameters, which set the cost of guessing the passphrase. */
 interface Cost {
   N: number
   r: number
@@ -35,19 +35,19 @@ interface Cost {
 
 /** 128 MiB and a third of a second for each guess. */
 const COST: Cost = { N: 2 ** 17, r: 8, p: 1 }
-/** A file may ask for as much, and no more. */
+/** The most memory that a key file's scrypt parameters may demand. */
 const MEMORY_BYTES_MAX = 512 * 1024 ** 2
 const CIPHER = 'aes-256-gcm'
 const KEY_BYTES = 32
 const TAG_BYTES = 16
 const BASE64 = /^[A-Za-z0-9+/]{1,200}={0,2}$/
-/** Of keys: `release-1`. */
+/** Valid key names, such as `release-1`. */
 export const KEY_NAME = /^[a-z][a-z0-9-]{0,40}$/
 
 /** Bytes of the salt, which files of one passphrase may share, and of the nonce, which has to be new for each. */
 export const RANDOM_BYTES = { salt: 32, nonce: 12 } as const
 
-/** `Seal` says how a key is closed. */
+/** The parameters for encrypting a key. */
 export interface Seal {
   passphrase: string
   salt: Uint8Array
@@ -110,7 +110,7 @@ export function openKeyFile(
     const key = createPrivateKey({ key: bytes, format: 'der', type: 'pkcs8' })
     if (spkiOf(createPublicKey(key)) === spki) return key
   } catch {
-    // Said below.
+    // The error is thrown below.
   }
   throw new UserError(`${file}: the private key is not that of ${name}`)
 }
@@ -135,7 +135,7 @@ function unseal(
   }
 }
 
-/** Keys that were made together have one salt, and are closed and opened at the price of one. */
+/** Keys that were made together share a salt, so one key derivation encrypts or decrypts all of them. */
 let last: { name: string; key: Buffer } | undefined
 
 function stretch(passphrase: string, salt: Uint8Array, cost: Cost): Buffer {

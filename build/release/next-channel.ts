@@ -11,7 +11,7 @@ const REVOKED_MAX = 256
 /** A release that lies in the folder, as channels name it. */
 export type Available = Pick<Offered, 'version' | 'sha256' | 'rollbackIndex'>
 
-/** `ChannelEdit` is what is to be otherwise in the next document of a channel. */
+/** The changes to make in a channel's next document. */
 export interface ChannelEdit {
   days: number
   /** Versions to offer from now on. */
@@ -22,7 +22,7 @@ export interface ChannelEdit {
   revoke?: readonly string[]
   /** The release that the next four are about; by default the highest one. */
   version?: string | undefined
-  /** None: everybody may. */
+  /** Without waves, every machine may update. */
   waves?: readonly Wave[] | undefined
   critical?: boolean | undefined
   from?: string | undefined
@@ -33,7 +33,7 @@ export interface ChannelEdit {
  * The document of a channel after `before`.
  *
  * @param available the releases that are in the folder
- * @throws UserError for what would leave machines without a way
+ * @throws UserError for an edit that would leave machines without an update path
  */
 export function nextChannel(
   name: string,
@@ -60,7 +60,7 @@ export function nextChannel(
   checkRollbackIndex(name, before, minRollbackIndex, chosen)
   return {
     type: 'channel',
-    // By the clock, so that it rises too when the folder was lost and is made anew.
+    // The version follows the clock, so that it still rises after the folder was lost and recreated.
     version: Math.max((before?.version ?? 0) + 1, Math.floor(nowMs / 1000)),
     channel: name,
     arch: ARCH,

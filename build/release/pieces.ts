@@ -1,6 +1,6 @@
 import type { Chunk } from '../../update-engine/release/chunks.ts'
 
-/** Blocks of an image, one behind the other. */
+/** A run of consecutive blocks of an image. */
 export interface Piece {
   /** The first one. */
   start: number
@@ -8,8 +8,8 @@ export interface Piece {
 }
 
 /**
- * `lackingPieces` says which pieces of an image somebody lacks who has other chunks already. Near ones are joined, and more of
- * them the more there are, so that there are never more than `piecesMax`.
+ * `lackingPieces` lists the pieces of an image that the known chunks do not cover. It merges nearby pieces, across
+ * wider gaps if needed, so that there are at most `piecesMax`.
  *
  * @param known hashes of chunks, in hex
  */

@@ -3,7 +3,7 @@ import { keyIdOf, publicKeyOf } from '../../update-engine/release/envelope.ts'
 import { ROLE_NAMES, type RoleName, type RootText } from '../../update-engine/release/root.ts'
 import { KEY_NAME } from './keyfile.ts'
 
-/** So much of an id is shown, and has to be typed. */
+/** The number of characters of an id that are shown and must be typed. */
 const ID_LETTERS_MIN = 8
 
 /** A public key that is to sign for a role. */
@@ -13,7 +13,7 @@ export interface NamedKey {
   spki: string
 }
 
-/** `RootChange` is what a new root is to say otherwise than the one before it. */
+/** The changes from one root to the next. */
 export interface RootChange {
   add?: readonly NamedKey[]
   /** Names or ids of keys. */
@@ -71,7 +71,7 @@ export function changeRoot(before: RootText, change: RootChange): RootText {
   return { ...before, version: before.version + 1, expires: change.expires, keys, roles }
 }
 
-/** `describeChange` gives what a root says otherwise than the one before it: whoever signs has to see it. */
+/** Lists the differences between two roots, which a signer must see before signing. */
 export function describeChange(before: RootText, after: RootText): string[] {
   const lines: string[] = []
   for (const role of ROLE_NAMES) {
@@ -87,7 +87,7 @@ export function describeChange(before: RootText, after: RootText): string[] {
   return [...lines, `it is good until ${after.expires.slice(0, 10)}`]
 }
 
-/** Names are what somebody has written there: the id is what counts. */
+/** The id is shown because it identifies the key. The name is only a label that anyone could have written. */
 function describeKey({ keys }: RootText, id: string): string {
   const name = keys[id]?.name ?? ''
   return `${KEY_NAME.test(name) ? name : 'a key'} (${id.slice(0, ID_LETTERS_MIN)})`

@@ -13,7 +13,7 @@ await writeFile(join(folder, '.hidden'), 'x')
 
 const answers: Answered[] = []
 const server = await serveFolder(folder, { onAnswer: one => answers.push(one) })
-/** The server tells of an answer when its client may have it already. */
+/** The server may report a response after the client has received it. */
 const answered = async (count: number) => {
   while (answers.length < count) await new Promise(resolve => setImmediate(resolve))
 }

@@ -4,30 +4,30 @@ import type { Request } from '#lib/http/request.ts'
 import type { Response } from '#lib/http/response.ts'
 import { answerFile, type Sent } from '../../update-engine/files/host/answer.ts'
 
-/** `Answered` is what was asked and how it was answered. */
+/** A request and the response to it. */
 export interface Answered {
   method: string
   path: string
   range: string | undefined
   status: number
-  /** Of the body. */
+  /** The size of the body. */
   bytes: number
 }
 
 /** `ServeOptions` says how a release folder is served. */
 export interface ServeOptions {
-  /** By default any port of this host, for this host. */
+  /** By default the server listens on any free port, for this host only. */
   host?: string
   port?: number
-  /** Told of each answer. */
+  /** Called for each response. */
   onAnswer?: (answered: Answered) => void
-  /** For trying what clients make of bad servers: true when it has answered, or will. */
+  /** Lets tests imitate a faulty server. Returns true when it handles the request. */
   intercept?: (request: Request, response: Response) => boolean
 }
 
 /** A server that runs. */
 export interface ServedFolder {
-  /** With a slash at its end: what stands in `MIRROR`. */
+  /** The value for `MIRROR`, with a trailing slash. */
   url: string
   close(): Promise<void>
 }
@@ -35,7 +35,7 @@ export interface ServedFolder {
 const CLOSE_MS = 1000
 
 /**
- * Serves the static files of a release folder, as any web server with ranges would. For trying and for tests.
+ * Serves the static files of a release folder, as any web server with ranges would. It is meant for trials and tests.
  */
 export async function serveFolder(folder: string, options: ServeOptions = {}): Promise<ServedFolder> {
   const server = createServer({

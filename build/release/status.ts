@@ -1,4 +1,4 @@
-/** `UpdateStatus` is what a machine says of its update. */
+/** The update status that a machine reports. */
 export interface UpdateStatus {
   /** Without `UPDATE_STATUS_`: `DOWNLOADING`, `UPDATED_NEED_REBOOT`. */
   operation: string
@@ -14,7 +14,7 @@ export class StatusReader {
   readonly others: string[] = []
   #rest = ''
 
-  /** Takes the next piece; true when it said something new. */
+  /** Parses the next piece of output. Returns true when the status changed. */
   update(text: string): boolean {
     const before = JSON.stringify(this.status)
     const lines = (this.#rest + text).split('\n')

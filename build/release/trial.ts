@@ -3,12 +3,12 @@ import { compareVersions } from '../../update-engine/release/version.ts'
 const TRIAL = /(?:^|[-.])dev\.\d{6}\.\d{1,6}$/
 
 /**
- * A version for whoever only tries: above `base` and every trial before it, so that machines take it, and below the next
- * version that `base` could get. 0.1.0 gives 0.1.1-dev.261218.171305, from the date and the time of day.
+ * Returns a version for a trial release. It is above `base` and every trial before it, so that machines take it, and
+ * below the next version that `base` could get. 0.1.0 gives 0.1.1-dev.261218.171305, from the date and the time of day.
  */
 export function trialVersion(base: string, nowMs: number): string {
   const [date = '', time = ''] = new Date(nowMs).toISOString().slice(2, 19).replaceAll(/[-:]/g, '').split('T')
-  // As numbers: in versions they have no zeros before them.
+  // The parts become numbers because versions allow no leading zeros.
   const mark = `dev.${Number(date)}.${Number(time)}`
   const [numbers = '', ...words] = base.split('-')
   if (words.length > 0) return `${base}.${mark}`
@@ -21,7 +21,7 @@ export function trialBase(own: string, released: readonly string[]): string {
   return [own, ...released.filter(version => !TRIAL.test(version))].sort(compareVersions).at(-1)!
 }
 
-/** Of some versions the trials that nobody will ask for any more: all but the latest. */
+/** Returns the trial versions that are no longer needed: all but the latest `keep`. */
 export function oldTrials(versions: readonly string[], keep: number): string[] {
   return versions
     .filter(version => TRIAL.test(version))

@@ -1,6 +1,6 @@
 import { UserError } from '#lib/errors.ts'
 
-/** A user as /etc/passwd tells it. */
+/** An entry of /etc/passwd. */
 export interface User {
   name: string
   uid: number
@@ -10,7 +10,7 @@ export interface User {
   shell: string
 }
 
-/** A group as /etc/group tells it. */
+/** An entry of /etc/group. */
 export interface Group {
   name: string
   gid: number
@@ -26,7 +26,7 @@ export interface Accounts {
 /** The highest id: 65535 means "no change" to the kernel's 16-bit calls. */
 const ID_MAX = 65534
 
-/** `NAME` is what a name may be: systemd's strict rule, so that every tool takes it. */
+/** Valid user and group names. This is systemd's strict rule, so that every tool accepts them. */
 const NAME = /^[a-z_][a-z0-9_-]{0,30}$/i
 
 /** Parses a passwd file; passwords in it are ignored. */
@@ -66,7 +66,7 @@ export function formatAccounts(accounts: Accounts): {
   return {
     passwd: lines(users, u => [u.name, 'x', u.uid, u.gid, u.gecos, u.home, u.shell].join(':')),
     group: lines(groups, g => [g.name, 'x', g.gid, g.members.toSorted().join(',')].join(':')),
-    // no date of the last change: it would say when, and an empty field asks for no ageing
+    // The date of the last change stays empty: a date would record the build time, and an empty field disables ageing.
     shadow: lines(users, u => `${u.name}:${u.name === 'root' ? '!*' : '*'}:::::::`),
     gshadow: lines(groups, g => [g.name, '!*', '', g.members.toSorted().join(',')].join(':')),
   }

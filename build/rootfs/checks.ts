@@ -15,7 +15,7 @@ const PROGRAM_FOLDERS = ['usr/local/sbin', 'usr/local/bin', 'usr/sbin', 'usr/bin
 
 /**
  * Checks that the tree is whole: every link leads somewhere, every program finds its libraries and its interpreter,
- * every unit finds its programs. This is what tells at build time that pruning went too far.
+ * every unit finds its programs. This reveals at build time when pruning went too far.
  *
  * @param outside patterns of paths that exist only in the running system
  * @throws UserError listing what is missing
@@ -55,7 +55,8 @@ export function missingLibraries(tree: Tree, elfs: Map<string, Elf>): string[] {
     const origin = parentOf(path)
     const own = elf.runpath.map(folder => folder.replace(/\$\{?ORIGIN\}?/, origin).replace(/^\//, ''))
     for (const name of elf.needed) {
-      // the last one: what lies beside a library of systemd's own folder is loaded before it, by who loads both
+      // `origin` is searched too: a program that loads a library from systemd's own folder has already loaded its
+      // neighbours.
       const found = [...own, ...folders, origin].some(
         folder => tree.resolve(`${folder}/${name}`).entry?.type === 'file',
       )

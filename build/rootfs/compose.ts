@@ -29,7 +29,7 @@ export const BINARY_PATH = 'usr/lib/orlop/orlop'
 export const SBOM_PATH = 'usr/share/orlop/sbom.spdx.json'
 const CERTIFICATES_PATH = 'etc/ssl/certs/ca-certificates.crt'
 
-/** Everything that decides a root file system. */
+/** All inputs of a root file system. */
 export interface RootInput {
   /** The packages of the lock's group `root`, unpacked. */
   packages: PackageContents[]
@@ -38,7 +38,7 @@ export interface RootInput {
   binary: { path: string; size: number; sha256: string }
   /** Names under which the binary is called. */
   programs: string[]
-  /** What the binary is made of, for the bill of materials. */
+  /** The software bundled in the binary, for the bill of materials. */
   bundled?: BundledSoftware[]
   /** The repository's image folder: overlay/, prune.json, layout.json, accounts.json. */
   imageFolder: string
@@ -90,7 +90,7 @@ export async function composeRoot(input: RootInput): Promise<Root> {
     input.packages.map(contents => contents.package.name),
   )
   const certificates = certificateBundle(tree)
-  // A variant may lack what a rule is about: that rules are not stale is seen in the default image.
+  // A variant may lack the files that a rule names. The build of the default image detects stale rules.
   const isOptional = input.variant !== undefined
   pruneTree(tree, isOptional ? rules.map(rule => ({ ...rule, optional: true })) : rules, files.prune.name)
 

@@ -1,6 +1,6 @@
 import type { ReadAt } from './content.ts'
 
-/** `Elf` is what the dynamic loader needs to know about an ELF file. */
+/** The fields of an ELF file that the dynamic loader needs. */
 export interface Elf {
   /** 64 or 32. */
   bits: 64 | 32
@@ -32,8 +32,8 @@ interface Segment {
 }
 
 /**
- * Reads the dynamic part of an ELF file; undefined when it is no ELF file. Only 64-bit little-endian files are read
- * further, of others the header alone is told. Source: the System V ABI, chapters 4 and 5.
+ * Reads the dynamic part of an ELF file; undefined when it is no ELF file. Only 64-bit little-endian files are read in
+ * full; for others, only the header is reported. Source: the System V ABI, chapters 4 and 5.
  *
  * @throws Error when an ELF file contradicts itself
  */

@@ -5,8 +5,8 @@
 export type TreeEntry = DirectoryEntry | FileEntry | SymlinkEntry | DeviceEntry
 
 /**
- * `EntryAttributes` is what every entry has. Paths are relative without a leading or trailing slash (`usr/bin/ls`); the root is
- * ''.
+ * The attributes common to all entries. Paths are relative without a leading or trailing slash (`usr/bin/ls`); the root
+ * is ''.
  */
 export interface EntryAttributes {
   path: string
@@ -18,11 +18,11 @@ export interface EntryAttributes {
   mtime: number
   /** Extended attributes by full name, such as `security.capability`. */
   xattrs?: Record<string, Uint8Array>
-  /** Who brought it: a package's name, or `orlop` for what we made ourselves. For the SBOM and for messages. */
+  /** The entry's source, for the SBOM and for messages: a package name, or `orlop` for our own files. */
   origin: string
 }
 
-/** A folder; what is in it are entries of their own. */
+/** A folder. Its children are separate entries. */
 export interface DirectoryEntry extends EntryAttributes {
   type: 'directory'
 }

@@ -6,7 +6,7 @@ export interface CachedLibrary {
   name: string
   /** The absolute path. */
   path: string
-  /** What it is; see FLAGS_X86_64. */
+  /** The library's type; see FLAGS_X86_64. */
   flags: number
 }
 
@@ -14,8 +14,8 @@ export interface CachedLibrary {
 export const FLAGS_X86_64 = 0x0303
 
 // Layout, from glibc's sysdeps/generic/dl-cache.h (struct cache_file_new), all little-endian:
-//   0  "glibc-ld.so.cache" "1.1"      24  u8 flags: 2 = little-endian
-//   20 u32 number of libraries        28..32 padding, u32 offset of extensions, then 3 unused u32
+//   0  "glibc-ld.so.cache" "1.1"      20 u32 number of libraries        24 u32 bytes of strings
+//   28 u8 flags: 2 = little-endian    29..31 padding                    32 u32 offset of extensions, then 3 unused u32
 //   48 libraries: s32 flags, u32 name, u32 path (offsets in the file), u32 zero, u64 hwcap
 //   then the strings, each ended by a NUL; extensions aligned to 4
 const MAGIC = 'glibc-ld.so.cache1.1'
@@ -26,8 +26,8 @@ const EXTENSION_MAGIC = 0xeaa42174
 const LIBRARIES_MAX = 100_000
 
 /**
- * /etc/ld.so.cache in the format of glibc 2.33 and later. The loader searches it by halving, so the order is part
- * of the format: falling by `compareNames`. Equal names keep the order they are given in.
+ * /etc/ld.so.cache in the format of glibc 2.33 and later. The loader uses a binary search, so the order is part of the
+ * format: descending by `compareNames`. Equal names keep the order they are given in.
  */
 export function encodeCache(libraries: CachedLibrary[]): Uint8Array {
   const sorted = libraries.toSorted((a, b) => compareNames(b.name, a.name))

@@ -5,9 +5,7 @@ import type { FileEntry } from './entry.ts'
 import { type CachedLibrary, encodeCache, FLAGS_X86_64 } from './ldcache.ts'
 import { nameOf, type Tree } from './tree.ts'
 
-/**
- * `SYSTEM_FOLDERS` is where the loader looks without being told, before and after the cache; the multiarch folders of amd64.
- */
+/** The folders that the loader searches by default, before and after the cache: the multiarch folders of amd64. */
 const SYSTEM_FOLDERS = ['lib/x86_64-linux-gnu', 'usr/lib/x86_64-linux-gnu', 'lib', 'usr/lib']
 
 /** `INCLUDE_DEPTH_MAX` bounds how deep ld.so.conf may include itself. */

@@ -62,7 +62,8 @@ function putChecked(
 }
 
 /**
- * `sameThing` tells whether an entry adds nothing to what is there: the same bytes or link, or a folder where one already is.
+ * `sameThing` tells whether an entry adds nothing to what is there: the same bytes or link, or a folder where one
+ * already is.
  */
 function sameThing(tree: Tree, existing: TreeEntry, entry: TreeEntry): boolean {
   if (entry.type === 'directory')
@@ -73,7 +74,10 @@ function sameThing(tree: Tree, existing: TreeEntry, entry: TreeEntry): boolean {
   return false
 }
 
-/** `replaces` tells whether a package's Replaces field names the other; versions in it are taken as true, apt resolved them. */
+/**
+ * `replaces` tells whether a package's Replaces field names the other; versions in it are taken as true, apt resolved
+ * them.
+ */
 function replaces(contents: PackageContents, other: string): boolean {
   const names = (contents.control.Replaces ?? '').split(',').map(item => item.trim().split(/[ (:]/, 1)[0])
   return names.includes(other)

@@ -8,7 +8,7 @@ import { comparePaths } from './tree.ts'
 const FILE_BYTES_MAX = 1024 * 1024
 
 /**
- * The files and links of a folder, to be laid over the packages. Of the modes only "executable" counts (0755, else
+ * The files and links of a folder, to be laid over the packages. Only the executable bit of a mode counts (0755, else
  * 0644), since that is all git keeps and the umask of whoever cloned must not matter; owner is root.
  *
  * @param mtime seconds since the epoch, for every entry

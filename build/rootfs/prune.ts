@@ -5,9 +5,9 @@ import { parentOf, type Tree } from './tree.ts'
 
 /** One rule of image/prune.json. */
 export interface PruneRule {
-  /** Patterns of what goes; a folder goes with all in it. */
+  /** Patterns of paths to remove. A folder is removed with its contents. */
   remove: string[]
-  /** Patterns of what stays nevertheless; a folder stays with all in it. */
+  /** Patterns of paths to keep nevertheless. A folder is kept with its contents. */
   keep: string[]
   reason: string
   /** Whether the rule may find nothing. */
@@ -16,7 +16,10 @@ export interface PruneRule {
   extensions?: boolean
 }
 
-/** Parses image/prune.json: `{ "rules": [{ "remove": […], "keep"?: […], "reason": "…", "optional"?: true, "extensions"?: true }] }`. */
+/**
+ * Parses image/prune.json:
+ * `{ "rules": [{ "remove": […], "keep"?: […], "reason": "…", "optional"?: true, "extensions"?: true }] }`.
+ */
 export function parsePruneRules(text: string, file: string): PruneRule[] {
   const top = parseStrict(text, file)
   const rules = top.objects('rules').map(item => {

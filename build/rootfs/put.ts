@@ -25,7 +25,7 @@ export class Maker {
     this.tree.put({ ...this.#base(path, 0o777), type: 'symlink', target, ...attributes })
   }
 
-  /** A folder; of one that is there already the attributes are set and the content stays. */
+  /** Adds a folder. An existing folder gets the new attributes and keeps its contents. */
   directory(path: string, mode = 0o755, owner: { uid: number; gid: number } = { uid: 0, gid: 0 }): void {
     this.tree.put({ ...this.#base(path, mode), type: 'directory', ...owner })
   }

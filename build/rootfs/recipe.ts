@@ -2,25 +2,25 @@ import { UserError } from '#lib/errors.ts'
 import { VERSION } from '../../update-engine/release/version.ts'
 import { parseStrict, type StrictObject } from './strict.ts'
 
-/** `Recipe` is what one image is: its name and version, the sizes of its partitions, how its root is compressed. */
+/** `Recipe` defines an image: its name and version, the sizes of its partitions, how its root is compressed. */
 export interface Recipe {
-  /** As people read it, such as `Orlop`. */
+  /** The display name, such as `Orlop`. */
   name: string
-  /** As programs read it (os-release ID), such as `orlop`. */
+  /** The ID in os-release, such as `orlop`. */
   id: string
   version: string
-  /** What sets this image apart from others of its version, for people. */
+  /** A label that distinguishes this image from others of the same version. */
   variant?: string
   /** The machine's name until something better is known. */
   hostname: string
   /** Bytes of each partition; all are multiples of 1 MiB. */
   sizes: { esp: number; slot: number; oem: number; state: number }
   erofs: ErofsSettings
-  /** For machines that start before there is a released image; absent: they wait for it. */
+  /** Compression for machines that start before a release image is built. If absent, they wait for that image. */
   quick?: ErofsSettings
 }
 
-/** A recipe as it stands in its file: without a version, images have that of package.json. */
+/** A recipe as written in its file: without a version, images have that of package.json. */
 export type WrittenRecipe = Omit<Recipe, 'version'> & { version?: string }
 
 /** `ErofsSettings` says how a root file system is compressed. */
@@ -32,11 +32,10 @@ export interface ErofsSettings {
   /** Further features (`-E`). */
   features: string[]
   /**
-   * Files that are compressed otherwise than the rest, with the reason; paths or patterns. Of an `optional` rule they
-   * may be missing.
+   * Paths or patterns of files that use another compressor, with the reason. An `optional` rule's files may be missing.
    */
   special: { why: string; compressor: string; files: string[]; optional?: boolean }[]
-  /** For what changes with every release; absent: as the rest. */
+  /** Compression for the files that change with every release. Defaults to that of the other files. */
   late?: Pick<ErofsSettings, 'compressor' | 'clusterSize'>
 }
 

@@ -15,7 +15,7 @@ export interface BundledSoftware {
 /** Groups of the lock of which something is in the image. */
 const SHIPPED_GROUPS = ['root', 'kernel', 'initrd']
 
-/** `SbomFacts` is what the document tells beyond the lock. */
+/** The SBOM's inputs other than the lock. */
 export interface SbomFacts {
   recipe: Recipe
   /** Codename of the distribution, such as `trixie`. */

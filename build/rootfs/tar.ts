@@ -18,8 +18,8 @@ export type TarHeader = Partial<Header> & Pick<Header, 'name'>
 
 /**
  * A tree, or a list of entries in an order of its own, as one tar stream: the same bytes for the same entries, no user
- * names, times as in the entries. Names that do not fit a plain header and extended attributes travel in pax headers. Files
- * with the same bytes and attributes become hard links to the first, so that a file system stores them once.
+ * names, times as in the entries. Names that do not fit a plain header and extended attributes travel in pax headers.
+ * Files with the same bytes and attributes become hard links to the first, so that a file system stores them once.
  */
 export function writeTar(tree: Pick<Tree, 'list'>): Readable {
   const pack = newPack()
@@ -61,7 +61,7 @@ async function writeEntry(pack: Pack, header: TarHeader, content: Content | unde
   await new Promise<void>((resolve, reject) => {
     const sink = pack.entry(header, error => (error ? reject(error) : resolve()))
     if (content === undefined) return
-    // A file that is not as long as it was said to be.
+    // This error means that a file's length differs from its declared size.
     sink.on('error', reject)
     if (content.kind === 'bytes' || content.size <= READ_BYTES) sink.end(readContent(content))
     else pipeline(createReadStream(content.path, { highWaterMark: READ_BYTES }), sink).catch(reject)
@@ -90,7 +90,7 @@ export function tarHeader(entry: TreeEntry): TarHeader {
   }
 }
 
-/** `twinKey` gives what two files must share to become one; undefined when the file must stay alone. */
+/** Returns the key that two files must share to be hard-linked, or undefined for a file that must not be linked. */
 function twinKey(entry: TreeEntry & { type: 'file' }): string | undefined {
   if (sizeOf(entry.content) === 0 || (entry.mode & 0o6000) !== 0 || entry.xattrs !== undefined)
     return undefined

@@ -9,7 +9,7 @@ const LINKS_MAX = 40
 export interface Resolved {
   /** The path without symbolic links. */
   path: string
-  /** What is there; undefined when nothing is. */
+  /** The entry at that path, if there is one. */
   entry: TreeEntry | undefined
 }
 
@@ -119,7 +119,7 @@ export class Tree {
     return before - this.#entries.size
   }
 
-  /** What is directly inside a folder, sorted by name. */
+  /** Returns the direct children of a folder, sorted by name. */
   children(path: string): TreeEntry[] {
     const names = [...(this.#children.get(path) ?? [])].sort(comparePaths)
     return names.map(name => this.#entries.get(path === '' ? name : `${path}/${name}`)!)
@@ -150,7 +150,7 @@ export class Tree {
   }
 }
 
-/** A folder of root's. */
+/** Returns a folder entry owned by root. */
 export function folder(
   path: string,
   attributes: { mode: number; mtime: number; origin: string },

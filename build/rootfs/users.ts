@@ -8,7 +8,7 @@ import type { Tree } from './tree.ts'
 const MASTER_FOLDER = 'usr/share/base-passwd'
 const SYSUSERS_FOLDER = 'usr/lib/sysusers.d'
 
-/** image/accounts.json: who is on the machine beyond what packages bring, and the numbers given out. */
+/** image/accounts.json: the accounts beyond those of the packages, and the assigned IDs. */
 export interface AccountsFile {
   ids: FixedIds
   /** Groups of our own, by the id table's number. */

@@ -6,12 +6,14 @@ const RSA_WITH_SHA256 = '1.2.840.113549.1.1.11'
 const SUBJECT_KEY_ID = '2.5.29.14'
 const BASIC_CONSTRAINTS = '2.5.29.19'
 const NULL = element(0x05)
-/** Tags of the context. */
+/** Context-specific ASN.1 tags. */
 const VERSION = 0xa0
 const EXTENSIONS = 0xa3
 const VERSION_3 = integer(Buffer.from([2]))
 
-/** A certificate, DER, that says of itself whose it is: firmware knows no others than those it was given. */
+/**
+ * Creates a self-signed certificate in DER. That is enough, because firmware knows only the certificates it was given.
+ */
 export function selfSigned(request: {
   commonName: string
   /** Private, RSA: firmware takes nothing else. */

@@ -2,8 +2,8 @@ import { createHash, createPublicKey, type KeyObject, sign, X509Certificate } fr
 import type { SigningKey } from './owner.ts'
 
 /**
- * Keys and signatures as GRUB checks the files that it reads (RFC 4880, version 4). It knows RSA, so the key that signs programs
- * for the firmware signs these as well, and there is one less to keep.
+ * Keys and signatures as GRUB checks the files that it reads (RFC 4880, version 4). It knows RSA, so the key that signs
+ * programs for the firmware signs these as well, and there is one less to keep.
  */
 const VERSION = 4
 const RSA = 1
@@ -15,7 +15,7 @@ const OF_BYTES = 0
 const CREATED = 2
 const ISSUER = 16
 
-/** The key by which GRUB checks; it is linked into it. */
+/** Returns the public key that is linked into GRUB to verify signatures. */
 export function openPgpKey(owner: SigningKey): Buffer {
   return packet(PUBLIC_KEY, keyBody(owner))
 }
@@ -56,7 +56,10 @@ function keyId(owner: SigningKey): Buffer {
     .subarray(-8)
 }
 
-/** Of the key and of all that it signs: that of its certificate, so that the same files get the same signatures. */
+/**
+ * Returns the creation time of the key and its signatures. It comes from the certificate, so that signatures are
+ * reproducible.
+ */
 function createdAt({ certificate }: SigningKey): Buffer {
   const time = Buffer.alloc(4)
   time.writeUInt32BE(new X509Certificate(certificate).validFromDate.getTime() / 1000)

@@ -4,11 +4,11 @@ import type { KeyObject } from 'node:crypto'
 export interface Owner {
   /** Private, RSA. */
   key: KeyObject
-  /** Of that key, DER. */
+  /** The key's certificate, in DER. */
   certificate: Buffer
   /** Variables that make a firmware trust the owner, by their names; none when other tools have made the keys. */
   variables: ReadonlyMap<string, Buffer>
 }
 
-/** `SigningKey` is what signing needs of an owner. */
+/** The fields of an owner that signing needs. */
 export type SigningKey = Pick<Owner, 'key' | 'certificate'>

@@ -13,10 +13,10 @@ const OPTIONAL_AT = 24
 const MAGIC_64 = 0x20b
 const CHECKSUM_AT = 64
 const HEADERS_SIZE_AT = 60
-/** Of the entry that says where the certificates are, in the optional header of 64 bits. */
+/** The offset of the certificate table entry in the 64-bit optional header. */
 const CERTIFICATES_AT = 112 + 4 * 8
 const SECTION_BYTES = 40
-/** Of length, revision and type, in front of each certificate. */
+/** The size of the length, revision and type fields before each certificate. */
 const CERTIFICATE_HEAD = 8
 const REVISION = 0x0200
 const TYPE_PKCS = 0x0002
@@ -25,7 +25,7 @@ const ALIGNMENT = 8
 const INDIRECT_DATA = '1.3.6.1.4.1.311.2.1.4'
 const IMAGE_DATA = '1.3.6.1.4.1.311.2.1.15'
 const SHA256 = '2.16.840.1.101.3.4.2.1'
-/** No flags, and the name of a file that is none: what every tool puts there. */
+/** No flags and an empty file name, as every tool writes them. */
 const NO_FILE = Buffer.from('3009030100a004a2028000', 'hex')
 
 /** `Parts` says where the parts are that a signature leaves out. */
@@ -61,7 +61,7 @@ export function signProgram(given: Uint8Array, what: string, owner: SigningKey):
   return signed
 }
 
-/** The hash of a program without its certificates, and what changes with them. @throws UserError */
+/** The hash of a program without its certificates, and without the fields that change with them. @throws UserError */
 export function authenticodeHash(program: Buffer, what: string): Buffer {
   const { checksum, entry, headersSize, sections, certificates } = partsOf(program, what)
   const hash = createHash('sha256')

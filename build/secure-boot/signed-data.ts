@@ -9,23 +9,23 @@ const SHA256 = '2.16.840.1.101.3.4.2.1'
 const RSA = '1.2.840.113549.1.1.1'
 const NULL = element(0x05)
 const SET = 0x31
-/** Tag of the context, with further elements in it. */
+/** A context-specific, constructed ASN.1 tag. */
 const FIRST = 0xa0
 const VERSION = integer(Buffer.from([1]))
 
-/** `SignedContent` is what is signed. */
+/** The content to sign. */
 export interface SignedContent {
   /** Object identifier of its type. */
   type: string
-  /** The element that stands in the signature; undefined when it stands elsewhere. */
+  /** The element to embed in the signature; undefined for a detached signature. */
   value?: Buffer
-  /** The bytes that the signature is of. */
+  /** The bytes that the signature covers. */
   bytes: Uint8Array
 }
 
 /**
- * A signature of PKCS #7 (RFC 2315), without a time: the same content and key give the same bytes. With the content in it, its
- * hash is signed along with its type, as Authenticode wants it.
+ * A signature of PKCS #7 (RFC 2315), without a time: the same content and key give the same bytes. With the content in
+ * it, its hash is signed along with its type, as Authenticode wants it.
  */
 export function signedData({ type, value, bytes }: SignedContent, { key, certificate }: SigningKey): Buffer {
   const algorithm = sequence(identifier(SHA256), NULL)
@@ -51,12 +51,12 @@ export function signedData({ type, value, bytes }: SignedContent, { key, certifi
   )
 }
 
-/** The same with what it is said first, as files have it. */
+/** Wraps signed data with its content type, as it is stored in files. */
 export function wrapped(data: Buffer): Buffer {
   return sequence(identifier(SIGNED_DATA), element(FIRST, data))
 }
 
-/** Name of the issuer and serial number, as they stand in the certificate. */
+/** Name of the issuer and serial number, as they appear in the certificate. */
 function issuerOf(certificate: Buffer): [Buffer, Buffer] {
   const body = childrenOf(childrenOf(certificate)[0]!)
   // Version, serial number, algorithm, issuer: RFC 5280, 4.1.

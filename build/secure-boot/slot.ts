@@ -6,7 +6,7 @@ import type { Content } from '../rootfs/entry.ts'
 import { openPgpSignature } from './openpgp.ts'
 import type { SigningKey } from './owner.ts'
 
-/** `Startable` is what a machine starts from a slot. */
+/** The parts of a slot that a machine boots. */
 export interface Startable {
   version: string
   root: { verity: VerityParameters }
@@ -20,7 +20,7 @@ export interface Startable {
 export interface BootSignatures {
   vmlinuz: Buffer
   initrd: Buffer
-  /** Of slot.cfg, which names the slot. */
+  /** Signatures of slot.cfg, one per slot because the file names its slot. */
   slots: Record<SlotName, Buffer>
 }
 

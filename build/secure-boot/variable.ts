@@ -2,21 +2,21 @@ import type { SigningKey } from './owner.ts'
 import { signedData } from './signed-data.ts'
 
 /**
- * The variables in which firmware keeps the keys that it trusts, as files that it takes while it is in setup mode (UEFI 2.10,
- * 8.2.2 and 32.4.1).
+ * The variables in which firmware keeps the keys that it trusts, as files that it takes while it is in setup mode (UEFI
+ * 2.10, 8.2.2 and 32.4.1).
  */
 const GLOBAL = '8be4df61-93ca-11d2-aa0d-00e098032b8c'
 const DATABASE = 'd719b2cb-3d3a-4596-a3bc-dad00e67656f'
 const X509 = 'a5c059a1-94e4-4aa7-87b5-ab155c2bf072'
 const PKCS7 = '4aafd29d-68df-49ee-8aa9-347d375665a7'
 const DATA = '1.2.840.113549.1.7.1'
-/** Kept without power, there before and after the system starts, and changed by whoever signs with a time. */
+/** Non-volatile, accessible at boot time and at run time, with time-based authenticated writes. */
 const ATTRIBUTES = 0x27
 const REVISION = 0x0200
 const TYPE_GUID = 0x0ef1
 const GUID_BYTES = 16
 
-/** Their names: who may change the others, who may change the list, and who may sign what is started. */
+/** The variables by name. PK says who may change the others, KEK who may change db, and db who may sign boot files. */
 export const VARIABLES = { PK: GLOBAL, KEK: GLOBAL, db: DATABASE } as const
 export type VariableName = keyof typeof VARIABLES
 
@@ -46,7 +46,7 @@ function signatureList({ certificate, ownerId }: { certificate: Buffer; ownerId:
   return Buffer.concat([guid(X509), sizes, guid(ownerId), certificate])
 }
 
-/** Year, month, day, hour, minute and second; of the rest nothing counts. */
+/** Encodes year, month, day, hour, minute and second. The remaining fields are unused. */
 function timeOf(ms: number): Buffer {
   const date = new Date(ms)
   const time = Buffer.alloc(16)
@@ -62,7 +62,7 @@ function timeOf(ms: number): Buffer {
   return time
 }
 
-/** The bytes of an identity: its first three numbers stand with the lowest byte first. */
+/** Encodes a GUID. Its first three fields are little-endian. */
 function guid(text: string): Buffer {
   const bytes = Buffer.from(text.replaceAll('-', ''), 'hex')
   bytes.subarray(0, 4).reverse()

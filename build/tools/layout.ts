@@ -1,7 +1,7 @@
 import { posix } from 'node:path'
 import type { TreeEntry } from '../rootfs/entry.ts'
 
-/** `PRUNED` is what only people read, and what is large: the tools tree does without. */
+/** Documentation and large files that the tools tree does without. */
 const PRUNED =
   /^usr\/share\/(doc|man|locale|info|lintian|bug|bash-completion|zsh|applications|icons|perl5|pixmaps)(\/|$)/
 /** Folders that Debian moved below usr. */

@@ -4,7 +4,7 @@ export const LOADER = 'usr/lib64/ld-linux-x86-64.so.2'
 /** Folders of shared libraries within the tree. */
 export const LIBRARY_FOLDERS = ['usr/lib/x86_64-linux-gnu', 'usr/lib'] as const
 
-/** Folders that programs name themselves by a path of a whole system, where the tree is not. */
+/** Library folders that programs refer to by absolute path, which would point outside the tree. */
 const OWN_LIBRARY_FOLDERS = ['usr/lib/x86_64-linux-gnu/systemd'] as const
 
 /** Folders in which a program is looked for when it is named without one. */
@@ -43,7 +43,9 @@ export function programKind(head: Uint8Array): ProgramKind {
   return 'direct'
 }
 
-/** A shell script that starts a program of the tree from wherever the tree is, for programs that start others by name. */
+/**
+ * A shell script that starts a program of the tree from wherever the tree is, for programs that start others by name.
+ */
 export function wrapperScript(program: string, kind: ProgramKind): string {
   const name = program.slice(program.lastIndexOf('/') + 1)
   // The script is in TREE/bin; it may be called through a relative path or found by PATH, never through a link.

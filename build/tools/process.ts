@@ -6,9 +6,9 @@ import { errorCode, UserError } from '#lib/errors.ts'
 /** `RunOptions` says how to run a tool. */
 export interface RunOptions {
   cwd?: string
-  /** Beyond those that every tool gets; the host's environment is not passed on. */
+  /** Variables beyond those that every tool gets; the host's environment is not passed on. */
   env?: Record<string, string>
-  /** What it reads from stdin; nothing when absent. */
+  /** The tool's stdin; empty when absent. */
   input?: Uint8Array | Readable
   /** Where its stdout goes: kept (the default), shown, or to a new file at this path. */
   stdout?: 'capture' | 'inherit' | { path: string }
@@ -64,7 +64,8 @@ export async function finish(
     child.on('close', (status, signal) => resolve({ status, signal }))
   })
   const fed = child.stdin === null ? Promise.resolve() : feed(options.input!, child)
-  // Both, so that neither rejection is left unhandled; a program that ends before its input does is judged by its status.
+  // Both are awaited, so that neither rejection is left unhandled; a program that ends before its input does is judged
+  // by its status.
   const [end, feeding] = await Promise.allSettled([ended, fed])
   if (end.status === 'rejected') throw end.reason
   if (feeding.status === 'rejected' && !isClosedPipe(feeding.reason)) throw feeding.reason

@@ -15,7 +15,7 @@ import { makeTree, readHead } from './tree.ts'
 
 export { type RunOptions, ToolError } from './process.ts'
 
-/** `ToolsContext` is what opening the tools needs. */
+/** The context of `Tools.open`. */
 export interface ToolsContext {
   cache: Cache
   mirrors: Mirrors | (() => Promise<Mirrors>)
@@ -148,7 +148,7 @@ export class Tools {
   }
 }
 
-/** The same for everybody, so that no locale, time zone or configuration of the host reaches what is built. */
+/** The environment is fixed, so that no locale, time zone or configuration of the host reaches what is built. */
 function toolEnvironment(folder: string): Record<string, string> {
   return {
     PATH: `${folder}/bin:/usr/bin:/bin`,

@@ -21,7 +21,7 @@ export function withVariants(request: Request, variants: readonly Variant[]): Re
 }
 
 /**
- * The lock as the variant's image is made by it.
+ * Returns the lock from which the variant's image is built.
  *
  * @throws UserError when a package is dropped that the default image does not have
  */

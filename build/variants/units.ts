@@ -8,9 +8,9 @@ import { parseUnit } from '../rootfs/unitfile.ts'
 import type { Variant } from './variant.ts'
 
 const FOLDERS = ['etc/systemd/system', 'usr/lib/systemd/system']
-/** Before those of the image, since the first line that matches a unit decides. */
+/** This preset sorts before the image's, since the first line that matches a unit decides. */
 const PRESET = 'usr/lib/systemd/system-preset/10-variant.preset'
-/** A unit that says one of these of another cannot start without it. */
+/** The keys that name units without which a unit cannot start. */
 const NEEDS = ['Requires', 'Requisite', 'BindsTo']
 
 /**

@@ -7,7 +7,7 @@ import { parseStrict, type StrictObject } from '../rootfs/strict.ts'
 export interface Choice {
   why: string
   names: string[]
-  /** Where it stands, for messages: `image/variants/minimal.json: drop.units[0]`. */
+  /** Its location, for messages: `image/variants/minimal.json: drop.units[0]`. */
   place: string
 }
 
@@ -25,7 +25,7 @@ export interface Changes {
 export interface Variant {
   /** Name of its file, and part of the names of its images. */
   id: string
-  /** As people read it. */
+  /** The display name. */
   name: string
   drop: Changes & { files: Choice[] }
   /** `files` is a folder beside the variant's file, laid over the root. */

@@ -22,8 +22,8 @@ const LIST = /\.(list|sources)$/
 const CONFIGURATION = /^[^.]*$|\.conf$/
 
 /**
- * Finds the Debian archives that this host uses, from the environment and apt's configuration. apt itself is asked where
- * it is installed; otherwise its files are read as it would.
+ * Finds the Debian archives that this host uses, from the environment and apt's configuration. apt itself is asked
+ * where it is installed; otherwise its files are read as it would.
  *
  * @param folder apt's configuration
  * @throws UserError when neither names them
@@ -42,16 +42,16 @@ export async function findMirrors(
 }
 
 /**
- * The sources that count by apt's own reading. It does not tell whose keys they are signed with, which is taken from what
- * is written. Undefined when there is no apt to ask.
+ * Asks apt for its effective sources. apt does not report their signing keys, so those come from `written`. Returns
+ * undefined when there is no apt.
  */
 async function askSources(folder: string, written: readonly Source[]): Promise<Source[] | undefined> {
-  // As apt writes them: one slash before a path, and none behind.
+  // Normalises a URI as apt does: one slash before a path and none at the end.
   const plain = (uri: string) => uri.replace(/^([a-z+]+:)\/\/(?=\/)/, '$1').replace(/\/+$/, '')
   const answer = await ask('apt-get', [
     'indextargets',
     `-oDir::Etc=${folder}`,
-    // What was downloaded says nothing about what is configured, and takes a second to read.
+    // The downloaded lists are skipped: they say nothing about the configuration and take a second to read.
     ...['-oDir::State::Lists=/nonexistent/', '-oAPT::Get::IndexTargets::ReleaseInfo=false'],
     ...['--format', '$(REPO_URI) $(RELEASE) $(COMPONENT)', 'Created-By: Packages'],
   ])
@@ -76,7 +76,7 @@ async function readSources(folder: string): Promise<Source[]> {
   return sources
 }
 
-/** In the order in which apt reads it: what comes later counts. */
+/** Reads the configuration in apt's order, in which later values win. */
 async function readConfiguration(folder: string): Promise<string> {
   const answer = folder === FOLDER ? await ask('apt-config', ['dump', 'Acquire::http']) : undefined
   if (answer !== undefined) return answer
@@ -108,7 +108,7 @@ async function resolveMirrorLists(uris: string[]): Promise<string[]> {
   return resolved
 }
 
-/** Files that are absent or not ours to read say nothing. */
+/** A missing or unreadable file counts as empty. */
 async function read(path: string): Promise<string> {
   return await readFile(path, 'utf8').catch(() => '')
 }

@@ -28,7 +28,7 @@ export async function readRequest(root: string): Promise<Request> {
 }
 
 /**
- * Reads `image/packages.lock.json` and makes sure that it answers `image/packages.json`.
+ * Reads `image/packages.lock.json` and makes sure that it matches `image/packages.json`.
  *
  * @throws UserError when it is missing, broken or outdated
  */
@@ -77,12 +77,12 @@ export async function lockRecipes(root: string, context: RefreshContext): Promis
   return lock
 }
 
-/** `RefreshContext` is what refreshing the lock needs. */
+/** The context of `refreshLock` and `lockRecipes`. */
 export interface RefreshContext {
   cache: Cache
   progress: Progress
   signal?: AbortSignal | undefined
-  /** Those of apt's sources or the environment when absent. */
+  /** Defaults to the mirrors from apt's sources or the environment. */
   mirrors?: Mirrors
 }
 

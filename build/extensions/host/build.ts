@@ -32,19 +32,19 @@ import { composeExtension, releasePath } from '../compose.ts'
 import type { ExtensionRecipe } from '../recipe.ts'
 import { deedsOf } from '../scripts.ts'
 
-/** Parts that making extensions needs. */
+/** The inputs for building extensions. */
 export interface ExtensionSources {
   /** The repository whose image/extensions is built. */
   root: string
   cache: Cache
-  /** Of the system that they fit; by default that of package.json. */
+  /** The version of the system that they are built for. Defaults to that of package.json. */
   version?: string | undefined
   keys: string
   progress: Progress
   signal?: AbortSignal | undefined
 }
 
-/** The same for a file that machines take by itself. */
+/** The inputs for building an extension as a standalone file. */
 export interface ExtensionOptions extends ExtensionSources {
   /** Folder for the finished file. */
   out: string
@@ -123,12 +123,12 @@ async function make(
     units: recipe.enable,
     packages: packages.map(({ package: item }) => `${item.name} ${item.version}`),
   }
-  // As machines will read it: what they would refuse is refused here.
+  // The document is decoded as machines will decode it, so that the build rejects anything they would reject.
   const extension = decodeExtension(documentBytes(document), `the document of extension ${name}`)
   return { extension, path: image.path, packages }
 }
 
-/** The lock, which learns of a recipe that is new to it. */
+/** Returns the lock, after adding the recipe if the lock does not cover it yet. */
 async function lockFor(name: string, recipe: ExtensionRecipe, options: ExtensionSources): Promise<Lock> {
   const lock = await readLock(options.root)
   try {
@@ -190,7 +190,7 @@ async function writeExtension(
   })
 }
 
-/** Scripts are read for those packages alone that are new: what the image's would do is done by its builder. */
+/** Reads the scripts of the new packages only. The image builder already does the work of the image's scripts. */
 async function undoneBy(packages: readonly PackageContents[], context: Context): Promise<string[]> {
   const debs = await fetchPackages(
     packages.map(contents => contents.package),

@@ -1,4 +1,4 @@
-/** What Vagrant reads beside a disk: the description of a box, and the catalogue of several. Pure. */
+/** The files that Vagrant reads beside a disk: the description of a box, and the catalogue of several. Pure. */
 
 /** A provider that there is a box for. */
 export type Provider = 'virtualbox' | 'libvirt'
@@ -6,14 +6,14 @@ export type Provider = 'virtualbox' | 'libvirt'
 /** A finished box. */
 export interface Box {
   provider: Provider
-  /** Whole: Vagrant looks for a relative one where the command is typed. */
+  /** An absolute URL, because Vagrant resolves a relative one against the working directory. */
   url: string
   sha256: string
 }
 
 const ARCHITECTURE = 'amd64'
 const GIB = 1024 ** 3
-/** The first half of an address belongs to VirtualBox. */
+/** VirtualBox's vendor prefix, the first half of a MAC address. */
 const VIRTUALBOX_MAC = '080027'
 
 /** `metadata.json` of a box. @param capacity bytes of its disk */
@@ -33,7 +33,10 @@ export function encodeCatalogue(version: string, boxes: readonly Box[]): string 
   return `${JSON.stringify({ name: 'orlop', description, versions: [{ version, providers }] }, null, 2)}\n`
 }
 
-/** The address that VirtualBox gives the first card of each machine, each in a network of its own. It follows from the image. */
+/**
+ * The address that VirtualBox gives the first card of each machine, each in a network of its own. It follows from the
+ * image.
+ */
 export function baseMac(sha256: string): string {
   return `${VIRTUALBOX_MAC}${sha256.slice(0, 6)}`.toUpperCase()
 }

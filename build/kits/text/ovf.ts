@@ -1,11 +1,11 @@
 /**
- * The description of a virtual machine that VirtualBox, VMware and others import (DMTF DSP0243, Open Virtualization Format
- * 1.1). Pure.
+ * The description of a virtual machine that VirtualBox, VMware and others import (DMTF DSP0243, Open Virtualization
+ * Format 1.1). Pure.
  */
 
-/** `Appliance` is what the description has to know. */
+/** The inputs of an OVF description. */
 export interface Appliance {
-  /** Of the machine, as it is offered at the import. */
+  /** The machine name that the import suggests. */
   name: string
   disk: {
     /** Name of the VMDK beside the description. */
@@ -75,8 +75,8 @@ const NAMESPACES = [
 ]
 
 /**
- * The OVF of an appliance with one disk. It has no `vbox:Machine`, which would have to name the disk by an identity that
- * VirtualBox compares and refuses where it differs; without one, VirtualBox takes the hardware as it is listed.
+ * The OVF of an appliance with one disk. It has no `vbox:Machine`, which would have to name the disk by an identity
+ * that VirtualBox compares and refuses where it differs; without one, VirtualBox takes the hardware as it is listed.
  */
 export function encodeOvf({ name, disk }: Appliance): string {
   const format = 'http://www.vmware.com/interfaces/specifications/vmdk.html#streamOptimized'

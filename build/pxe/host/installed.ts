@@ -6,8 +6,8 @@ import { replaceFile, syncDirectory } from '#lib/host/durable.ts'
 const INSTALLED_MAX = 100_000
 
 /**
- * Machines that have said that they are installed: a file for each, named by its hardware address. Who wants a machine to be
- * installed again removes its file.
+ * Records the machines that reported a finished installation, one file each, named by MAC address. Remove a machine's
+ * file to have it installed again.
  */
 export class Installed {
   readonly folder: string
@@ -34,7 +34,10 @@ export class Installed {
     }
   }
 
-  /** It survives a power cut once this resolves. False when there are too many: anybody in the network may say so. */
+  /**
+   * The record survives a power cut once this resolves. Returns false when there are too many records, since anyone on
+   * the network can add one.
+   */
   async add(mac: string): Promise<boolean> {
     if (await this.has(mac)) return true
     if ((await readdir(this.folder)).length >= INSTALLED_MAX) return false

@@ -6,7 +6,7 @@ import { compileConfig } from '../../../daemons/cloudinit/config.ts'
 import { type Caller, PLAIN, type Profile, parseMachines } from '../machines.ts'
 import { fillTemplate } from '../template.ts'
 
-/** `Machines` is what the boot server knows of machines. */
+/** The boot server's configuration of machines. */
 export interface Machines {
   profiles: readonly Profile[]
   /** The configuration of a machine; undefined when its profile has none. */
@@ -45,7 +45,7 @@ export async function readMachines(path: string, note: (line: string) => void): 
   return { profiles, userData }
 }
 
-/** What stands outside of the folder is no user-data: whoever writes the file need not be who may read this host. */
+/** Refuses user-data outside the folder, because the file's author may not be entitled to read this host's files. */
 async function readWithin(path: string, { userData, line }: Profile): Promise<Buffer> {
   const folder = await realpath(dirname(path))
   const place = `${path}:${line}: user_data: `

@@ -11,17 +11,17 @@ import { firstScript, machineScript } from '../script.ts'
 import type { Installed } from './installed.ts'
 import type { Machines } from './read.ts'
 
-/** `BootOptions` is what a boot server is made of. */
+/** The options of a boot server. */
 export interface BootOptions {
   host: string
   port: number
-  /** Of the image, such as `orlop-0.1.0`. */
+  /** The name of the image, such as `orlop-0.1.0`. */
   image: string
   /** Paths of its files, all in one folder. */
   files: readonly string[]
   machines: Machines
   installed: Installed
-  /** Told what happens, a line each. */
+  /** Receives one line per event. */
   log(line: string): void
 }
 
@@ -39,7 +39,7 @@ const TEXT = headerBlock([
   ['Content-Type', 'text/plain; charset=utf-8'],
   ['Cache-Control', 'no-store'],
 ])
-/** `HOST` is what a client may call this server: it goes into scripts. */
+/** The accepted Host headers. The value is restricted because it ends up in scripts. */
 const HOST = /^(?:[a-z0-9.-]+|\[[0-9a-f:]+\])(?::\d{1,5})?$/i
 
 const STARTS: Record<Boot, string> = {
@@ -125,7 +125,7 @@ async function noteInstalled(
   return { status: 200, headers: TEXT, body: '' }
 }
 
-/** The address by which the client came: through a tunnel or a router it is not the one that is listened at. */
+/** Returns the address that the client used. Behind a tunnel or a router, it differs from the listening address. */
 function baseOf({ host, port }: BootOptions, request: Request): string {
   const named = request.header('host')
   return named !== undefined && HOST.test(named) ? `http://${named}` : urlOf(host, port)

@@ -15,7 +15,7 @@ const AGENT = 'update_engine'
 const TRUSTED = '/var/lib/update_engine/root.json'
 const COPY_MS_MAX = 3_600_000
 
-/** Means of the host that `bringAgent` needs. */
+/** The host resources that `bringAgent` needs. */
 interface BringContext {
   /** The repository, whose binary is copied. */
   root: string

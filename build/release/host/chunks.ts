@@ -36,14 +36,14 @@ export async function chunksOfRelease(folder: string, { root }: Release): Promis
   return pages.flatMap(page => decodePage(file.subarray(page.offset, page.offset + page.size), page, path))
 }
 
-/** A release document whose signatures are somebody else's matter. */
+/** Reads a release document without verifying its signatures. */
 export async function readRelease(folder: string): Promise<Release | undefined> {
   const file = join(folder, RELEASE_FILE)
   const bytes = await readIfThere(file)
   return bytes && decodeRelease(decodeEnvelope(bytes, file).payload, file)
 }
 
-/** `KnownSystem` is what is known here of the system that a machine runs. */
+/** The locally known hashes of the system that a machine runs. */
 export interface KnownSystem {
   /** Hashes of its chunks, in hex. */
   chunks: ReadonlySet<string>

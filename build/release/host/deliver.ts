@@ -14,16 +14,16 @@ import { chunksOfRelease, findSystem, type KnownSystem, readRelease } from './ch
 
 /** A release on its way to a machine. */
 export interface Delivery {
-  /** The release folder here. */
+  /** The release folder on this host. */
   source: string
   version: string
-  /** The folder there. */
+  /** The destination folder on the machine. */
   place: string
   /** Root hash of what the machine runs. */
   running: string | undefined
 }
 
-/** `Cargo` is what is copied: a file, or pieces of one. */
+/** A file, or pieces of one, to copy. */
 interface Cargo {
   path: string
   size: number
@@ -32,12 +32,12 @@ interface Cargo {
 
 const COPY_MS_MAX = 3_600_000
 const READ_BYTES = 1 << 20
-/** Each piece starts a program over there. */
+/** Each piece starts a process on the machine. */
 const PIECES_MAX = 64
 
 /**
- * Copies a release, and the documents that say that it may be installed. The machine takes from its own slot what it has
- * already; that is left out here too, as holes in the file.
+ * Copies a release, and the documents that say that it may be installed. The machine takes from its own slot what it
+ * has already; that is left out here too, as holes in the file.
  */
 export async function deliver(
   { source, version, place, running }: Delivery,
@@ -95,7 +95,7 @@ function bytesOf({ size, pieces }: Cargo): number {
   return pieces === undefined ? size : pieces.reduce((sum, { blocks }) => sum + blocks * VERITY_BLOCK, 0)
 }
 
-/** The command that takes what comes and puts it in its place. */
+/** Returns the shell command that writes its input to the right place in the file. */
 function receiving(path: string, { size, pieces }: Cargo): string {
   const file = shellQuote(path)
   if (pieces === undefined) return `cat > ${file}`

@@ -27,12 +27,14 @@ import type { Keyring } from './keyring.ts'
 export interface StoredRelease {
   release: Release
   envelope: Envelope
-  /** Of the document, as channels name it. */
+  /** The document's hash, by which channels refer to it. */
   sha256: string
   file: string
 }
 
-/** The releases in a folder, by rising version. Those are left out whose document no key of the operator ever signed. */
+/**
+ * The releases in a folder, by rising version. Those are left out whose document no key of the operator ever signed.
+ */
 export async function readReleases(out: string, keyring: Keyring): Promise<StoredRelease[]> {
   const above = dirname(join(out, releaseFolder('0.0.0')))
   const versions = (await namesIn(above)).filter(name => VERSION.test(name)).sort(compareVersions)
@@ -52,7 +54,7 @@ export async function readReleases(out: string, keyring: Keyring): Promise<Store
   return found
 }
 
-/** The document of a channel that was published last, signed by a channel key of then. */
+/** The document of a channel that was published last, signed by a channel key that was valid at the time. */
 export async function readChannel(out: string, name: string, keyring: Keyring): Promise<Channel | undefined> {
   const file = join(out, channelPath(checkChannelName(name)))
   const bytes = await readIfThere(file)
@@ -76,7 +78,7 @@ export async function channelNames(out: string): Promise<string[]> {
     .sort()
 }
 
-/** Demands the name of a channel. */
+/** Validates a channel name. */
 export function checkChannelName(name: string): string {
   if (CHANNEL_NAME.test(name)) return name
   throw new UserError(`'${name}' is no name of a channel`, 'use letters, digits, dots and dashes')

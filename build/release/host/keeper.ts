@@ -26,13 +26,13 @@ import { DRAFT, FOLDERS, Keyring, makePrivateFolder, readDraft } from './keyring
 import { generateKeys, newSeals, writeKeys } from './newkeys.ts'
 import type { Passphrases } from './passphrase.ts'
 
-/** Keys for trying out should never be what stops anybody. */
+/** Development keys last long, so that their expiry never blocks anyone. */
 const DEVELOPMENT_DAYS = 3650
 
-/** `Beginning` is what a new operator begins with. */
+/** The settings for a new operator's keys. */
 export interface Beginning {
   rootKeys: number
-  /** So many of the root keys have to sign a new root. */
+  /** The number of root keys that must sign a new root. */
   threshold: number
   days: number
 }
@@ -59,7 +59,7 @@ export async function beginKeys(
 }
 
 /**
- * The keys in a folder; for whoever has none, keys for development, which are made when they are missing.
+ * Opens the keys in a folder. If there are none, it uses development keys, which it creates when missing.
  *
  * @param others folders with further private keys
  */
@@ -80,7 +80,7 @@ export async function openKeys(folder: string, others: readonly string[] = []): 
   return (await Keyring.read(development))!
 }
 
-/** Makes them beside their place: of two builds that begin at once, both go on with the same keys. */
+/** Creates the keys in a sibling folder first, so that two concurrent builds end up with the same keys. */
 async function makeDevelopmentKeys(folder: string): Promise<void> {
   const work = `${folder}.${randomBytes(6).toString('hex')}`
   try {
@@ -99,21 +99,21 @@ async function makeDevelopmentKeys(folder: string): Promise<void> {
   }
 }
 
-/** `Outcome` is what became of a change: it counts, or it waits for signatures. */
+/** The result of a key change, which is either in effect or waiting for signatures. */
 export interface Outcome {
   keyring: Keyring
   /** Names of new keys. */
   added: string[]
   version: number
-  /** More signatures that are needed; 0 when the new root counts. */
+  /** The number of signatures still needed; 0 when the new root is in effect. */
   missing: number
 }
 
-/** A change of who may sign, as a person asks for it. */
+/** A requested change to the signing keys. */
 export interface Wish {
   /** Roles that get a new key each. */
   add?: readonly RoleName[]
-  /** Names or ids of keys that shall not count any more. */
+  /** Names or ids of the keys to revoke. */
   remove?: readonly string[]
   threshold?: number | undefined
   days: number
@@ -139,7 +139,7 @@ export async function changeKeys(
     expires: inDays(days),
     ...(threshold === undefined ? {} : { threshold }),
   })
-  // Opened before anything is written: who has forgotten a passphrase is left with what was.
+  // The keys are opened before anything is written, so that a forgotten passphrase leaves everything unchanged.
   const signers = await openRootKeys(keyring, [root], passphrases)
   if (made.length > 0) {
     const passphrase = root.isForDevelopment ? undefined : await passphrases.choose('the new key')
@@ -172,7 +172,7 @@ export async function signDraft(keyring: Keyring, passphrases: Passphrases): Pro
   return { keyring: (await Keyring.read(keyring.folder))!, added: [], version, missing }
 }
 
-/** Closes private keys by another passphrase. */
+/** Re-encrypts private keys with another passphrase. */
 export async function closeAnew(
   keyring: Keyring,
   names: readonly string[],

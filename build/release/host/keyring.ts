@@ -26,7 +26,7 @@ import type { Passphrases } from './passphrase.ts'
 export const FOLDERS = { root: 'root', private: 'private', development: 'development' } as const
 /** A root that lacks signatures. */
 export const DRAFT = 'next.json'
-/** `KEY_ENDING` is how files of private keys end. */
+/** The file extension of private keys. */
 export const KEY_ENDING = '.key'
 
 /** Folder of this user's keys: `ORLOP_KEYS`, else `XDG_CONFIG_HOME/orlop/keys`, else `~/.config/orlop/keys`. */
@@ -41,7 +41,7 @@ export interface RootFile {
   bytes: Uint8Array
 }
 
-/** A private key that is here, still closed. */
+/** A private key that is available locally and not yet decrypted. */
 export interface FoundKey {
   key: KeyFile
   file: string
@@ -79,7 +79,7 @@ export class Keyring {
     return new Keyring(folder, roots, keys)
   }
 
-  /** The root that counts. */
+  /** The root document that is in effect. */
   get newest(): RootFile {
     return this.roots.at(-1)!
   }
@@ -88,17 +88,17 @@ export class Keyring {
     return this.newest.root
   }
 
-  /** The newest root as it is written, to make the next one of. */
+  /** The newest root in its written form, from which the next one is derived. */
   get text(): RootText {
     return textOf(this.newest.bytes)
   }
 
-  /** What people call a key. */
+  /** Returns the display name of a key. */
   nameOf(id: string): string {
     return this.text.keys[id]?.name ?? this.keys.get(id)?.key.name ?? id.slice(0, 8)
   }
 
-  /** As many keys of a role as have to sign. @throws UserError that names those that are missing */
+  /** Opens as many of a role's keys as its threshold requires. @throws UserError naming the missing keys */
   async signers(role: Role, what: string, passphrases: Passphrases): Promise<Signer[]> {
     const here = [...role.keys.keys()].flatMap(id => this.keys.get(id) ?? [])
     if (here.length < role.threshold) {
@@ -114,7 +114,7 @@ export class Keyring {
   }
 }
 
-/** The document in an envelope that was looked at before. */
+/** Returns the document from an envelope that has already been checked. */
 export function textOf(envelope: Uint8Array): RootText {
   return JSON.parse(Buffer.from(decodeEnvelope(envelope, 'root').payload).toString('utf8')) as RootText
 }

@@ -30,7 +30,7 @@ export async function generateKeys(
   })
 }
 
-/** Writes private keys, each to a file of its own; without a passphrase whoever reads them has them. */
+/** Writes private keys, each to a file of its own; without a passphrase they are not encrypted. */
 export async function writeKeys(
   folder: string,
   keys: readonly NewKey[],
@@ -46,7 +46,7 @@ export async function writeKeys(
   }
 }
 
-/** Gives seals by one passphrase. */
+/** Returns a function that makes seals for one passphrase. */
 export function newSeals(passphrase: string): () => Seal {
   const salt = randomBytes(RANDOM_BYTES.salt)
   return () => ({ passphrase, salt, nonce: randomBytes(RANDOM_BYTES.nonce) })

@@ -15,8 +15,7 @@ const TRIES_MAX = 3
 const HINT = 'type it at a terminal, or give it in ORLOP_PASSPHRASE or by --passphrase-file'
 
 /**
- * `Passphrases` says where passphrases come from: a file, the environment, or a person; one that was typed serves for all keys
- * it opens.
+ * `Passphrases` gets passphrases from a file, the environment or a prompt. A typed one is reused for all keys it opens.
  */
 export class Passphrases {
   readonly #given: { text: string; source: string } | undefined
@@ -50,7 +49,10 @@ export class Passphrases {
     return signerOf(opened)
   }
 
-  /** The same of a key that other programs know too, in PEM; it may be open. @throws UserError also when it is no key */
+  /**
+   * Like `open`, for a PEM key, which other programs read too and which may be unencrypted. @throws UserError also when
+   * the text is not a key
+   */
   async openPem(text: string, file: string): Promise<KeyObject> {
     if (!text.includes('ENCRYPTED')) {
       const key = readPem(text, undefined)
@@ -60,7 +62,7 @@ export class Passphrases {
     return await this.#try(passphrase => readPem(text, passphrase), basename(file, '.key'), file)
   }
 
-  /** Tries what is known, or asks, until `open` gives something. */
+  /** Tries the known passphrases, or prompts, until `open` succeeds. */
   async #try<T>(open: (passphrase: string) => T | undefined, name: string, file: string): Promise<T> {
     const known = this.#given === undefined ? this.#typed : [this.#given.text]
     for (const passphrase of known) {

@@ -160,7 +160,7 @@ t.test('the day a release key is stolen', async t => {
     passphrases,
   )
   const renewed = { ...publisher, keyring: changed.keyring }
-  // What the thief puts there is not signed anew by accident.
+  // A release that the thief planted must not be re-signed by accident.
   await release({ version: '6.6.6' }, [6])
   await t.rejects(publishChannel(renewed, 'beta', { days, add: ['6.6.6'] }), {
     message: /6\.6\.6\/release\.json is signed by a key that counts no more, and was never in this channel/,

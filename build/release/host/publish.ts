@@ -24,8 +24,8 @@ export interface Publisher {
 }
 
 /**
- * Publishes the next document of a channel. Machines may look at any moment, so what it needs is there before it:
- * releases signed by keys that count, then the roots that say so, and the channel last.
+ * Publishes the next document of a channel. Machines may poll at any moment, so its prerequisites go first: releases
+ * signed by valid keys, then the roots that list those keys, and the channel last.
  */
 export async function publishChannel(
   { out, keyring, passphrases }: Publisher,
@@ -60,7 +60,7 @@ export async function publishChannel(
   return channel
 }
 
-/** @throws UserError when machines would not listen any more */
+/** @throws UserError when the root has expired, so that machines would reject it */
 export function checkExpiry({ root, folder }: Keyring, nowMs: number): void {
   if (Date.parse(root.expires) > nowMs) return
   throw new UserError(
@@ -70,8 +70,8 @@ export function checkExpiry({ root, folder }: Keyring, nowMs: number): void {
 }
 
 /**
- * What a key signed that was taken out since is signed anew when the channel has offered it before. Anything else may
- * be the work of whoever stole the key.
+ * A release signed by a revoked key is re-signed only if the channel offered it before. Any other release may come from
+ * someone who stole the key.
  */
 function refuseNews(stale: readonly StoredRelease[], before: Channel | undefined): void {
   for (const { release, file, sha256 } of stale) {

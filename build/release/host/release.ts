@@ -8,17 +8,17 @@ import { checkRoots, readReleases, type StoredRelease } from './folder.ts'
 import { checkExpiry, type Publisher } from './publish.ts'
 import { holdsSame, type SlotParts, writeRelease } from './write.ts'
 
-/** A release as somebody asks for it. */
+/** A request for a release. */
 export interface ReleaseWish {
   version: string
   /** By default that of the release before. */
   rollbackIndex?: number | undefined
   notes?: string | undefined
-  /** A version below the newest one is meant: for machines that stay on an older line. */
+  /** Allows a version below the newest one, for machines that stay on an older line. */
   allowsOlder?: boolean
 }
 
-/** A release that can be made: nothing speaks against it, and the keys are open. */
+/** A release that has passed all checks, with its keys decrypted. */
 export interface PlannedRelease {
   publisher: Publisher
   version: string

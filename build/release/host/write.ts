@@ -28,22 +28,22 @@ import type { BootSignatures } from '../../secure-boot/slot.ts'
 import { documentBytes, type Signer, signEnvelope } from '../signing.ts'
 import { readPieces } from './chunks.ts'
 
-/** `SlotParts` is what a build made for a slot. */
+/** The build output for a slot. */
 export interface SlotParts {
   version: string
-  /** The root file system; what stands behind `dataSize` is its hash tree, which machines compute. */
+  /** The root file system. The bytes after `dataSize` are its hash tree, which machines compute themselves. */
   root: { path: string; dataSize: number; verity: VerityParameters }
   vmlinuz: Content
   initrd: Content
   /** Kernel parameters beside those of the slot. */
   words: string[]
-  /** For machines whose owner has signed what they start. */
+  /** Signatures for machines that boot files signed by their owner. */
   signatures?: BootSignatures
-  /** For the machines that have them; each path is a file system with its hash tree. */
+  /** Extensions, for the machines that use them. Each path is a file system with its hash tree. */
   extensions?: readonly { extension: Extension; path: string }[]
 }
 
-/** `ReleaseFacts` is what a release says of itself. */
+/** The metadata of a release. */
 export interface ReleaseFacts {
   rollbackIndex: number
   created: string
@@ -135,7 +135,7 @@ async function writeParts(
     ...(extensions.length === 0 ? {} : { extensions }),
     notes: facts.notes,
   }
-  // As machines will read it: what they would refuse is refused here.
+  // The document is decoded as machines will decode it, so that the build rejects anything they would reject.
   return decodeRelease(documentBytes(document), `the document of release ${version}`)
 }
 

@@ -14,7 +14,7 @@ import { encodeVariable, VARIABLES, type VariableName } from '../variable.ts'
 
 const KEY_BITS = 2048
 const SERIAL_BYTES = 16
-/** Nobody looks at it: firmware has no clock that it trusts. */
+/** The validity period is never checked, because firmware has no trusted clock. */
 const YEARS = 30
 const CIPHER = 'aes-256-cbc'
 const CERTIFICATES = ['db.crt', 'db.pem']
@@ -23,7 +23,7 @@ const RSA = 'rsa'
 /**
  * The folder of an owner's keys for Secure Boot. For each of PK, KEK and db:
  *
- *   NAME.key   private, closed by a passphrase (PEM, PKCS #8)
+ *   NAME.key   private, encrypted with a passphrase (PEM, PKCS #8)
  *   NAME.crt   its certificate (PEM)
  *   NAME.cer   the same for the menu of a firmware (DER)
  *   NAME.auth  the variable of the firmware, signed, for `enroll-secure-boot` and other tools

@@ -4,7 +4,7 @@ import { errorCode, UserError } from '#lib/errors.ts'
 import { nearestOf } from '../../rootfs/strict.ts'
 import { parseVariant, VARIANT_ID, type Variant } from '../variant.ts'
 
-/** `VARIANTS` is where the files are, one for each variant. */
+/** The folder that holds one file per variant. */
 export const VARIANTS = 'image/variants'
 
 /** @throws UserError for a name that no file has, or a file that is wrong */
@@ -19,7 +19,7 @@ export async function readVariant(root: string, id: string): Promise<Variant> {
   return parseVariant(await readFile(join(root, file), 'utf8'), file, id)
 }
 
-/** All of them, by their names. */
+/** Reads all variants, ordered by name. */
 export async function readVariants(root: string): Promise<Variant[]> {
   return await Promise.all((await variantIds(root)).map(id => readVariant(root, id)))
 }

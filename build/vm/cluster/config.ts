@@ -5,7 +5,7 @@ import { integerOfWord, isNullWord, truthOfWord } from '#lib/text/scalar.ts'
 import { Expression, notPlain, parseRuby, TOKEN_BLOCK } from './ruby.ts'
 
 /**
- * `ClusterConfig` is what a cluster on this host looks like. The names are those of coreos-vagrant's config.rb, without their
+ * `ClusterConfig` describes a cluster on this host. The names are those of coreos-vagrant's config.rb, without their
  * `$`.
  */
 export interface ClusterConfig {
@@ -27,7 +27,7 @@ export interface ClusterConfig {
   userData: string | undefined
 }
 
-/** `DEFAULT_CONFIG` is what a cluster is when nobody says otherwise. */
+/** The default settings of a cluster. */
 export const DEFAULT_CONFIG: ClusterConfig = {
   numInstances: 3,
   instanceNamePrefix: 'core',
@@ -57,7 +57,7 @@ const ALIASES: Readonly<Record<string, string>> = {
   cpus: 'vm_cpus',
   name_base: 'instance_name_prefix',
 }
-/** `MEANINGLESS` is what those files also set, and what has no meaning here, with the reason. */
+/** Settings in those files that have no effect here, each with the reason. */
 const MEANINGLESS: Readonly<Record<string, string>> = {
   vm_gui: 'machines have a serial console, see `orlop console`',
   vb_gui: 'machines have a serial console, see `orlop console`',
@@ -218,7 +218,7 @@ function parseYaml(text: string, path: string): Setting[] {
   const document = parseDocument(text, {
     lineCounter: lines,
     prettyErrors: false,
-    // What a value is depends on the option, not on its look.
+    // The option determines a value's type, so YAML must not infer one.
     schema: 'failsafe',
   })
   const error = document.errors[0]

@@ -6,9 +6,9 @@ export interface Member {
   /** From 1 on. */
   number: number
   name: string
-  /** In the network that the machines share; what `$private_ipv4` and `$public_ipv4` become. */
+  /** The address in the shared network. It replaces `$private_ipv4` and `$public_ipv4`. */
   address: string
-  /** Of the card in that network. */
+  /** The MAC address of the interface in that network. */
   mac: string
   /** Ports of this host that lead into it. */
   forwards: { guest: number; host: number }[]
@@ -18,7 +18,7 @@ export interface Member {
 export const NETWORK = '172.17.8'
 /** Bits of its netmask. */
 export const PREFIX_BITS = 24
-/** `HOST_ADDRESS` is where the host answers questions for names and for the time. */
+/** The address at which the host serves DNS and NTP. */
 export const HOST_ADDRESS = `${NETWORK}.1`
 /** The domain that short names are looked up in. */
 export const DOMAIN = 'orlop.internal'
@@ -31,7 +31,10 @@ export function planMembers(config: ClusterConfig): Member[] {
   return Array.from({ length: config.numInstances }, (_, index) => planMember(config, index + 1))
 }
 
-/** The machine of this name; undefined when a name is none that this cluster gives, whether it has so many or not. */
+/**
+ * Returns the member with this name, even beyond the configured count. Returns undefined for a name outside the
+ * cluster's scheme.
+ */
 export function memberNamed(config: ClusterConfig, name: string): Member | undefined {
   const prefix = `${config.instanceNamePrefix}-`
   const digits = name.startsWith(prefix) ? name.slice(prefix.length) : ''
@@ -48,14 +51,14 @@ function planMember(config: ClusterConfig, number: number): Member {
   return { number, name, address: `${NETWORK}.${FIRST_ADDRESS + number}`, mac: macOf(name), forwards }
 }
 
-/** An address that is always the same for a name, locally administered, of one card (IEEE 802: bits 1 and 0). */
+/** Derives a stable MAC address from a name. It is locally administered and unicast (IEEE 802: bits 1 and 0). */
 function macOf(name: string): string {
   const bytes = createHash('sha256').update(`orlop cluster ${name}`).digest().subarray(0, 6)
   bytes[0] = (bytes[0]! & 0xfc) | 0x02
   return [...bytes].map(byte => byte.toString(16).padStart(2, '0')).join(':')
 }
 
-/** `memberMetadata` gives what a machine is told about itself, beside the user-data (`opt/io.orlop/metadata`). */
+/** Returns the metadata that a machine receives along with the user-data (`opt/io.orlop/metadata`). */
 export function memberMetadata(
   member: Member,
   more: { late?: readonly Member[]; channel?: string | undefined },

@@ -2,21 +2,21 @@ import { UserError } from '#lib/errors.ts'
 import type { Setting } from './config.ts'
 
 /**
- * `TOKEN_BLOCK` is how the sample of coreos-vagrant puts a fresh discovery token into the user-data: the one program that most
- * files have. It stands for itself as the name of a setting.
+ * `TOKEN_BLOCK` starts the block in coreos-vagrant's sample that puts a fresh discovery token into the user-data. It is
+ * the only code in most files. The parser reports it as a setting with this name.
  */
 export const TOKEN_BLOCK = "if File.exist?('user-data')"
 const BLOCK_START = /^if\s+File\.exists?\?\s*\(?\s*['"][^'"]*user-data/
-/** Of a hash over several lines. */
+/** The most lines that a multi-line hash may span. */
 const VALUE_LINES_MAX = 1000
 
 /** A value that is no literal: it is refused where it is needed. */
 export class Expression {}
 
 /**
- * The assignments of a config.rb: `$name = literal`, where a literal is a number, a text in quotes, true, false, nil, or
- * a hash of such (`{8080 => 80}`). Comments and empty lines are skipped. Anything else is Ruby, and refused by its line:
- * half a program does something else than the whole.
+ * The assignments of a config.rb: `$name = literal`, where a literal is a number, a text in quotes, true, false, nil,
+ * or a hash of such (`{8080 => 80}`). Comments and empty lines are skipped. Anything else is Ruby, and refused by its
+ * line: half a program does something else than the whole.
  *
  * @throws UserError
  */
@@ -44,7 +44,7 @@ export function parseRuby(text: string, path: string): Setting[] {
   return settings
 }
 
-/** That a line is Ruby and no value. */
+/** Returns the error for a line that is Ruby code rather than a plain value. */
 export function notPlain(path: string, line: number): UserError {
   return new UserError(
     `${path}:${line}: only lines such as $num_instances=3 are understood, not Ruby in general`,
@@ -84,7 +84,7 @@ class Literals {
     return new Expression()
   }
 
-  /** A comma may stand behind the last pair. */
+  /** A trailing comma is allowed. */
   #hash(): unknown {
     const pairs = new Map<unknown, unknown>()
     while (this.#take(/^,?\s*\}/) === undefined) {

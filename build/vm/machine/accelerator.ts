@@ -11,19 +11,19 @@ import { PROBE_EXIT_STATUS, probeSector } from './probe-sector.ts'
 import type { Programs } from './programs.ts'
 
 /**
- * `Accelerator` says how the guest's instructions are run: by the processor, or translated by QEMU (ten times slower, works
- * everywhere).
+ * `Accelerator` says how the guest's instructions are run: by the processor, or translated by QEMU (ten times slower,
+ * works everywhere).
  */
 export type Accelerator = 'kvm' | 'tcg'
 
 /** A working accelerator runs the probe in a tenth of a second. */
 const PROBE_TIMEOUT_MS = 3000
-/** And a kernel with its initrd in three. */
+/** A working accelerator boots a kernel and its initrd in three seconds. */
 const KERNEL_TIMEOUT_MS = 30_000
 const KERNEL_MEMORY_MIB = 512
-/** `KERNEL_RUNS` is what the initrd of an image says on the console when it has found its root. */
+/** The text that an image's initrd prints on the console once it has found its root. */
 const KERNEL_RUNS = 'ORLOP: initrd slot='
-/** Of the console that is looked through. */
+/** The most console output that is searched. */
 const CONSOLE_BYTES_MAX = 1024 * 1024
 /** A partition that images of ours have. */
 const ROOT_LABEL = 'ROOT-A'
@@ -60,7 +60,7 @@ export async function chooseAccelerator(
   return accelerator
 }
 
-/** The kept answer if it is one, and to this question. */
+/** Returns the cached accelerator if the text is valid and was stored for this `question`. */
 export function parseAnswer(text: string, question: string): Accelerator | undefined {
   try {
     const value: unknown = JSON.parse(text)

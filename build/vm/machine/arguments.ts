@@ -7,7 +7,7 @@ export type DiskBus = 'virtio' | 'ahci' | 'nvme' | 'ide'
 export type NetworkCard = 'virtio' | 'e1000' | 'e1000e'
 export type Firmware = 'bios' | 'uefi'
 
-/** `DISK_BUSES` is what there is of each, for those who parse a command line or try all. */
+/** All values of each type, for parsing command lines and for trying each one. */
 export const DISK_BUSES: readonly DiskBus[] = ['virtio', 'ahci', 'nvme', 'ide']
 export const NETWORK_CARDS: readonly NetworkCard[] = ['virtio', 'e1000', 'e1000e']
 export const FIRMWARES: readonly Firmware[] = ['bios', 'uefi']
@@ -27,7 +27,7 @@ export interface SwitchPort {
   mac: string
 }
 
-/** `Netboot` is what iPXE does, which is in the ROM of the first card, or is loaded by the firmware. */
+/** Settings for iPXE, which runs from the first card's ROM or is loaded by the firmware. */
 export interface Netboot {
   /** Address of its script. */
   script: string
@@ -49,10 +49,13 @@ export interface QemuPlan {
   dataFolders: readonly string[]
   disk: { file: string; format: DiskFormat } | { blockdevs: readonly string[] }
   diskBus: DiskBus
-  /** False lets the guest's flushes return before the host's disk has the data: faster, and only the host's crash can tell. */
+  /**
+   * False lets the guest's flushes return before the host's disk has the data: faster, and only the host's crash can
+   * tell.
+   */
   durable: boolean
   networkCard: NetworkCard
-  /** Starts from the network before it looks at its disk. */
+  /** Boots from the network before trying the disk. */
   netboot?: Netboot
   /** A second card, of the same kind, in the network that machines share. */
   switchPort?: SwitchPort
@@ -69,9 +72,9 @@ export interface QemuPlan {
 export const FILES = {
   console: 'console.sock',
   consoleLog: 'console.log',
-  /** Control by whoever started the machine. */
+  /** The QMP socket for the process that started the machine. */
   control: 'qmp.sock',
-  /** Control by commands that come and go while the first socket is taken. */
+  /** The QMP socket for short-lived commands, while the first one is in use. */
   visitors: 'qmp-visitors.sock',
 } as const
 
@@ -79,7 +82,7 @@ export const FILES = {
 export const DISK_NODE = 'disk'
 /** Translated code that TCG keeps, MiB: the default makes a 1 GiB guest translate its kernel again and again. */
 const TRANSLATION_CACHE_MIB = 512
-/** `RECONNECT_MS` is how often a machine looks for a switch that is not there. */
+/** The interval at which a machine tries to reconnect to the switch. */
 const RECONNECT_MS = 1000
 
 /** QEMU's command line. */
@@ -91,7 +94,7 @@ export function qemuArguments(plan: QemuPlan): string[] {
     ...diskArguments(plan),
     ...networkArguments(plan),
     ...['-device', 'virtio-rng-pci'],
-    // Stopping is not the way of a watchdog: the boot counter has to see a restart.
+    // The watchdog resets the machine instead of stopping it, because the boot counter has to see a restart.
     ...['-device', 'i6300esb', '-action', 'watchdog=reset'],
     ...socketDevice('console', FILES.console, FILES.consoleLog),
     ...['-serial', 'chardev:console'],
@@ -122,10 +125,10 @@ function machineArguments(plan: QemuPlan): string[] {
 }
 
 /**
- * `EMULATED_PROCESSOR` is what programs of today ask for (x86-64-v3), by a processor that its kernel knows not to speculate: an
- * emulated one does not, and each return through a thunk against what it might have guessed is paid for. Together with
- * interrupts that are acknowledged without leaving translated code (x2apic), a boot takes 7 % less of the host's time. Features
- * that cost more than they give are not there: with `max` a guest needs a tenth longer to boot.
+ * `EMULATED_PROCESSOR` offers the features that current programs need (x86-64-v3), but identifies as a model that the
+ * kernel knows does not speculate. An emulated processor never speculates, so return thunks would only cost time.
+ * Together with interrupts that are acknowledged without leaving translated code (x2apic), a boot takes 7 % less of the
+ * host's time. Features that cost more than they give are not there: with `max` a guest needs a tenth longer to boot.
  */
 const EMULATED_PROCESSOR = 'EPYC,+x2apic,vendor=GenuineIntel,family=6,model=54,stepping=1'
 
@@ -165,13 +168,13 @@ function networkArguments({ networkCard, netboot, switchPort, forwards, guestPro
     ),
   ]
   const device = networkCard === 'virtio' ? 'virtio-net-pci' : networkCard
-  // Who does not boot from the network, or by the firmware, has no ROM for it: that would only cost time.
+  // The card gets no boot ROM unless the machine boots through it, because the ROM would only cost time.
   const rom = netboot === undefined || netboot.tftp !== undefined ? ['romfile='] : []
   const boot = [...rom, ...(netboot === undefined ? [] : [`mac=${netboot.mac},bootindex=0`])].join()
   const cards = ['-netdev', options.join(','), '-device', `${device},netdev=net,${boot}`]
   if (switchPort === undefined) return cards
   const { socket, mac } = switchPort
-  // The switch may come later, and come again.
+  // QEMU reconnects, because the switch may start later or restart.
   const stream = `stream,id=switch,server=off,addr.type=unix,addr.path=${comma(socket)},reconnect-ms=${RECONNECT_MS}`
   return [...cards, '-netdev', stream, '-device', `${device},netdev=switch,mac=${mac},romfile=`]
 }

@@ -4,12 +4,14 @@ import type { Terminal } from './terminal.ts'
 /** The key that leaves a session without ending what is behind it, as telnet and virsh have it. */
 export const DETACH_KEY = '\x1d'
 export const DETACH_HINT = 'Ctrl-] leaves'
-/** Switches off what a full-screen program may have left on: bracketed paste, mouse, alternate screen; shows the cursor. */
+/**
+ * Switches off what a full-screen program may have left on: bracketed paste, mouse, alternate screen; shows the cursor.
+ */
 const RESET_SCREEN = '\x1b[?2004l\x1b[?1000l\x1b[?1002l\x1b[?1003l\x1b[?1006l\x1b[?1049l\x1b[?25h\x1b[0m'
 
 /**
- * Shows a terminal to the person at ours until the program ends or the detach key, if there is one, is pressed. However this ends, our
- * terminal is as it was.
+ * Shows a terminal to the person at ours until the program ends or the detach key, if there is one, is pressed. However
+ * this ends, our terminal is as it was.
  *
  * @returns the program's exit status, or undefined when the person left
  */

@@ -11,9 +11,7 @@ const readFile = promisify(read)
 const openFile = promisify(open)
 const closeFile = promisify(close)
 
-/**
- * `LOOK_INTERVAL_MS` is how often the log is looked at. A reader of the log, not of the socket: any number of them may look on.
- */
+/** The interval for polling the log. Reading the log instead of the socket allows any number of readers. */
 const LOOK_INTERVAL_MS = 50
 const READ_BYTES = 64 * 1024
 const CONNECT_TIMEOUT_MS = 5000
@@ -27,7 +25,7 @@ export interface WaitOptions {
   from?: number
 }
 
-/** The serial console of a machine: everything it said, waiting for what it will say, and typing. */
+/** The serial console of a machine. It records output, waits for output and sends input. */
 export class Console {
   readonly transcript = new Transcript()
   readonly #folder: string
@@ -64,7 +62,7 @@ export class Console {
     return this.transcript.text.length
   }
 
-  /** Calls `listener` for each marker from now on; the result ends that. */
+  /** Calls `listener` for each marker from now on. The returned function unsubscribes. */
   onMarker(listener: (marker: Marker) => void): () => void {
     this.#listeners.add(listener)
     return () => this.#listeners.delete(listener)
@@ -107,7 +105,7 @@ export class Console {
   /** Types on the console. `\r` is the Enter key. */
   async write(text: string): Promise<void> {
     this.#writer ??= connectUnix(join(this.#folder, FILES.console), CONNECT_TIMEOUT_MS).then(socket => {
-      socket.on('error', () => undefined) // the log tells what the machine did; a lost typist is no news
+      socket.on('error', () => undefined) // losing the input socket is harmless; the log has the output
       socket.on('close', () => {
         this.#writer = undefined
       })

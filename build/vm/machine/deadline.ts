@@ -4,7 +4,7 @@ export class TimeoutError extends Error {
 }
 
 /**
- * The promise, or a TimeoutError after `timeoutMs`. What is behind the promise goes on: the caller ends it.
+ * The promise, or a TimeoutError after `timeoutMs`. The underlying work continues until the caller stops it.
  *
  * @param what completes the sentence "… did not happen within 5 s"
  */

@@ -6,10 +6,10 @@ import { UserError } from '#lib/errors.ts'
 import { identify, isRunning, type ProcessIdentity } from './identity.ts'
 import type { ProgramCommand } from './programs.ts'
 
-/** `LOG` is what QEMU itself says, in the machine's folder. */
+/** The file in the machine's folder that receives QEMU's own output. */
 const LOG = 'qemu.log'
 const LOG_LINES = 5
-/** `LOOK_INTERVAL_MS` is how often the end of a process that is not our child is looked for. */
+/** The interval for polling whether a process that is not our child has exited. */
 const LOOK_INTERVAL_MS = 100
 
 /** `Ended` says how QEMU ended. */
@@ -104,7 +104,7 @@ export async function explain(folder: string): Promise<string> {
   return `QEMU ended at once: ${lines || 'it said nothing'} (${join(folder, LOG)})`
 }
 
-/** `explainEnd` says how a machine ended that nobody has told to: a failure of QEMU itself is not one of the guest. */
+/** Describes an unexpected exit, distinguishing a failure of QEMU itself from one of the guest. */
 export async function explainEnd(folder: string, { signal }: Ended): Promise<string> {
   if (signal !== 'SIGABRT') return 'the machine ended'
   return `the machine ended, as QEMU itself failed: ${(await lastLines(folder, 1)).join()}`
@@ -117,7 +117,7 @@ async function lastLines(folder: string, count: number): Promise<string[]> {
 
 /**
  * Kills QEMU when this process is gone, even by SIGKILL: a shell waits on a pipe that only this process holds. When
- * QEMU ends first, the shell gets a line and leaves its number, which may be another's by then, alone.
+ * QEMU ends first, the shell gets a line and kills nothing, because the PID may have been reused by then.
  */
 function guard(child: ChildProcess): void {
   const script = 'read -r line && exit 0; kill -KILL "-$1" 2>/dev/null'

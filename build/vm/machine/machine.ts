@@ -20,20 +20,20 @@ import type { Boot } from './transcript.ts'
 
 /** A boot takes 25 to 45 s under TCG on an idle host, and more when others work. */
 export const BOOT_TIMEOUT_MS = 240_000
-/** Until QEMU's control socket answers. */
+/** The time allowed for QEMU's control socket to answer. */
 const START_TIMEOUT_MS = 30_000
 const RETRY_PAUSE_MS = 50
-/** For QEMU to be gone after it was told to quit. */
+/** The time allowed for QEMU to exit after `quit`. */
 const QUIT_TIMEOUT_MS = 15_000
-/** For the guest to shut down in order. */
+/** The time allowed for the guest to shut down cleanly. */
 export const POWERDOWN_TIMEOUT_MS = 90_000
 const SSH_READY_TIMEOUT_MS = 60_000
 const RECORD = 'machine.json'
-/** QEMU's words of the last start: a memory fits no other machine. */
+/** QEMU's arguments from the last start. Saved memory can only be restored into an identical machine. */
 const ARGUMENTS = 'arguments.json'
 const SSH_PORT = 22
 
-/** `MachineHost` is what machines need of the host. */
+/** The host resources that machines need. */
 export interface MachineHost {
   programs: Programs
   /** Where the answer to "does KVM work" is kept. */
@@ -94,7 +94,7 @@ export class Machine {
     await checkIdle(folder, options.name)
     const accelerator = await acceleratorFor(options.disk, host)
     const { args, record } = await prepareMachine(options, host.programs, accelerator)
-    // The disk goes on without the memory that was put aside with it.
+    // A fresh start keeps the disk and discards any saved memory.
     await rm(join(folder, MEMORY_FILE), { force: true })
     await replaceFile(join(folder, ARGUMENTS), JSON.stringify(args), { mode: 0o600 })
     const attached = options.lifetime !== 'detached'
@@ -102,7 +102,7 @@ export class Machine {
   }
 
   /**
-   * Lets a machine go on that was put aside by `save`. Its guest notices nothing but the clock.
+   * Resumes a machine that was suspended by `save`. Its guest notices nothing but the clock.
    *
    * @throws UserError when there is none in the folder, or its memory does not fit this QEMU
    */
@@ -145,7 +145,8 @@ export class Machine {
       if (sshPort === undefined) throw new Error('QEMU forwards no port to the guest’s SSH')
       await writeRecord(folder, { ...record, process: emulator.identity, sshPort })
       const console = await Console.follow(folder, record.consoleStart)
-      // Who stays asks a lot: under TCG each connection of its own costs the guest a second.
+      // An attached caller runs many commands, so they share a connection. Under TCG each new one costs the guest a
+      // second.
       const ssh = new Ssh(folder, host.programs, { user: 'core', port: sshPort, isShared: attached })
       const parts = { record, folder, qmp, console, ssh, ports, emulator, attached }
       return new Machine(accelerator === undefined ? parts : { ...parts, accelerator })
@@ -174,7 +175,7 @@ export class Machine {
     } catch (error) {
       emulator.release()
       if (await isRunning(record.process)) throw error
-      return undefined // it ended while we knocked
+      return undefined // QEMU exited while we were connecting
     }
   }
 
@@ -209,18 +210,18 @@ export class Machine {
     return boot
   }
 
-  /** Holds the processors; the guest notices nothing but the clock. */
+  /** Pauses the processors; the guest notices nothing but the clock. */
   async stop(): Promise<void> {
     await this.qmp.execute('stop')
   }
 
-  /** Lets the processors go on. */
+  /** Resumes the processors. */
   async cont(): Promise<void> {
     await this.qmp.execute('cont')
   }
 
   /**
-   * Puts the machine aside: its memory goes to its folder, and QEMU ends.
+   * Suspends the machine to disk: its memory goes to its folder, and QEMU ends.
    *
    * @throws UserError when the memory cannot be written; the machine goes on then
    */
@@ -253,7 +254,7 @@ export class Machine {
       : 'unknown'
   }
 
-  /** What QEMU tells about its disks (`query-block`). */
+  /** Returns QEMU's description of its disks (`query-block`). */
   async blockInfo(): Promise<unknown> {
     return await this.qmp.execute('query-block')
   }
@@ -328,7 +329,7 @@ async function checkIdle(folder: string, name: string): Promise<void> {
     throw new UserError(`machine ${name} runs already (${folder})`)
 }
 
-/** `acceleratorFor` gives what a machine with this disk runs on. */
+/** Chooses the accelerator for a machine with this disk. */
 export async function acceleratorFor(disk: DiskOptions, host: MachineHost): Promise<Accelerator> {
   const image = 'base' in disk && disk.format === 'raw' ? disk.base : undefined
   return await chooseAccelerator(host.programs, host.cacheFolder, image)
@@ -345,7 +346,7 @@ export async function readRecord(folder: string): Promise<MachineRecord | undefi
   }
 }
 
-/** Gives up the memory of a machine that was put aside: for its guest that is a power cut. */
+/** Discards the saved memory of a suspended machine. For the guest, that is a power cut. */
 export async function forgetMemory(folder: string): Promise<void> {
   const record = await readRecord(folder)
   if (!record?.isSaved) return

@@ -2,7 +2,7 @@ import { UserError } from '#lib/errors.ts'
 import type { QmpClient } from '../qmp/client.ts'
 import { TimeoutError } from './deadline.ts'
 
-/** The memory of a machine that was put aside, in its folder. Its disk goes on from that moment only. */
+/** The saved memory of a suspended machine, in its folder. It matches the disk only as it was at that moment. */
 export const MEMORY_FILE = 'memory'
 
 /** 1 GiB takes half a second; a slow disk under a large machine takes its time. */
@@ -12,7 +12,7 @@ const LOOK_MS = 50
 const BYTES_PER_SECOND = 2 ** 40
 
 /**
- * Writes the memory and the devices of a machine that is held to a file in its folder. Its disk is whole then.
+ * Writes the memory and the devices of a paused machine to a file in its folder. Its disk is consistent then.
  *
  * @throws UserError when there is no room, or QEMU cannot
  */
@@ -28,12 +28,12 @@ export async function writeMemory(qmp: QmpClient, file: string): Promise<void> {
   })
 }
 
-/** The words by which QEMU begins with a memory that was written. */
+/** Returns the QEMU arguments that restore saved memory. */
 export function memoryArguments(file: string): string[] {
   return ['-incoming', `file:${file}`]
 }
 
-/** Waits until QEMU has read the memory; the machine is held then. */
+/** Waits until QEMU has read the memory; the machine is paused then. */
 export async function untilRead(qmp: QmpClient): Promise<void> {
   await until('the memory to be read', async () => {
     const { status } = (await qmp.execute('query-status')) as { status?: string }

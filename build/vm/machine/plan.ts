@@ -9,7 +9,7 @@ import type {
 } from './arguments.ts'
 import { type GuestFile, tmpfilesLines } from './credentials.ts'
 
-/** `DiskOptions` is what a disk of a machine is. */
+/** The ways to specify a machine's disk. */
 export type DiskOptions =
   /**
    * An image that stays untouched: the machine writes to an overlay in its folder, which is kept from start to
@@ -32,7 +32,7 @@ export interface MachineOptions {
   cpus?: number
   diskBus?: DiskBus
   networkCard?: NetworkCard
-  /** Starts from the network before it looks at its disk. */
+  /** Boots from the network before trying the disk. */
   netboot?: Netboot
   /** Plugs a second card into the network of a cluster. */
   switchPort?: SwitchPort
@@ -60,7 +60,7 @@ export interface MachineOptions {
   lifetime?: 'attached' | 'detached'
 }
 
-/** `MEMORY_MIB` is what a machine gets when nobody says otherwise. */
+/** The default size of a machine. */
 export const MEMORY_MIB = 1024
 export const CPUS = 2
 /** The disk a guest sees: sparse on the host, so only what is written counts. */
@@ -68,11 +68,13 @@ export const DISK_BYTES = 8 * 1024 ** 3
 const MEMORY_MIB_MIN = 64
 const CPUS_MAX = 64
 const SSH_PORT = 22
-/** `REGISTRY_ADDRESS` is where the guest finds the registry: any address of QEMU's user network that nothing else has. */
+/**
+ * `REGISTRY_ADDRESS` is where the guest finds the registry: any address of QEMU's user network that nothing else has.
+ */
 export const REGISTRY_ADDRESS = '10.0.2.100'
 const REGISTRY_PORT = 80
 
-/** `PlanHost` is what the plan takes from the host, beside the options. */
+/** The host's inputs to the plan, in addition to the options. */
 export interface PlanHost {
   accelerator: QemuPlan['accelerator']
   dataFolders: readonly string[]

@@ -9,7 +9,7 @@ import {
 } from './arguments.ts'
 import type { ProcessIdentity } from './identity.ts'
 
-/** `MachineRecord` is what is kept about a machine between commands, in `machine.json` of its folder. */
+/** The machine state that persists between commands, in `machine.json` in its folder. */
 export interface MachineRecord {
   version: 1
   name: string
@@ -28,11 +28,11 @@ export interface MachineRecord {
   sshPort?: number
   /** Where in the console's log the last start begins. */
   consoleStart?: number
-  /** It was put aside with its memory, and goes on from there. */
+  /** The machine was suspended to disk and resumes from its saved memory. */
   isSaved?: boolean
 }
 
-/** `NAME_PATTERN` is what a machine may be called: it becomes a folder name and a word on a command line. */
+/** Valid machine names. A name is used as a folder name and as a command-line argument. */
 export const NAME_PATTERN = /^[a-z][a-z0-9-]{0,31}$/
 
 /** @throws UserError */

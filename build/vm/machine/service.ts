@@ -29,7 +29,7 @@ export async function startService(words: readonly string[], log: string): Promi
     const child = spawn(process.execPath, ['--disable-warning=ExperimentalWarning', ...words], {
       stdio: ['ignore', file, file],
       detached: true,
-      // It has nothing to do with the folder that somebody stands in, which may be removed.
+      // The service must not depend on the caller's working directory, which may be removed.
       cwd: '/',
     })
     const failed = new Promise<never>((_, reject) => child.once('error', reject))
@@ -61,7 +61,7 @@ export async function waitFor(
   }
 }
 
-/** Ends a process, in order if it can. */
+/** Stops a process, gracefully if possible. */
 export async function stopService(identity: ProcessIdentity): Promise<void> {
   const endMs = performance.now() + STOP_MS
   for (const signal of ['SIGTERM', 'SIGKILL'] as const) {
@@ -76,10 +76,7 @@ export async function stopService(identity: ProcessIdentity): Promise<void> {
   }
 }
 
-/**
- * `readJson` gives what was kept in a file as JSON; undefined when there is no such file, or it is damaged: then it is made
- * anew.
- */
+/** Reads a JSON file. Returns undefined if it is missing or damaged, so that it gets recreated. */
 export async function readJson<T>(path: string): Promise<T | undefined> {
   try {
     return JSON.parse(await readFile(path, 'utf8')) as T

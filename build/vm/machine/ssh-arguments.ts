@@ -1,14 +1,15 @@
 /**
- * `SshTarget` says how a machine is reached by SSH. File names are in the machine's folder, which is ssh's working directory.
+ * `SshTarget` says how a machine is reached by SSH. File names are in the machine's folder, which is ssh's working
+ * directory.
  */
 export interface SshTarget {
   user: string
   port: number
-  /** Whether the guest may use the agent of whoever calls. */
+  /** Whether the guest may use the caller's SSH agent. */
   forwardAgent?: boolean
   /** Whether commands share one connection, which is kept for a while after the last one. */
   isShared?: boolean
-  /** Words for ssh before ours: of an option that is there twice, the first one counts. */
+  /** Arguments for ssh that go before ours, because ssh uses the first value of a repeated option. */
   options?: readonly string[]
 }
 
@@ -17,12 +18,13 @@ export const SSH_FILES = {
   key: 'id_ed25519',
   publicKey: 'id_ed25519.pub',
   knownHosts: 'known_hosts',
-  /** Of the connection that is shared, for each user; ssh(1) puts a name for %r. */
+  /** The socket of the shared connection, one per user. ssh(1) replaces %r with the user name. */
   control: 'ssh-%r.sock',
 } as const
 
 /**
- * `CONNECT_TIMEOUT_S` is how long the TCP connection and the greeting may take, seconds: a guest under TCG takes up to a few.
+ * `CONNECT_TIMEOUT_S` is how long the TCP connection and the greeting may take, seconds: a guest under TCG takes up to
+ * a few.
  */
 const CONNECT_TIMEOUT_S = 20
 /** A guest that answers nothing for interval × count seconds is gone. */

@@ -29,7 +29,7 @@ export interface Executed {
 /** `ExecOptions` says how a command is run. */
 export interface ExecOptions {
   timeoutMs?: number
-  /** What the command reads; nothing when absent. */
+  /** The command's stdin; empty when absent. */
   input?: Readable
   /** Where its stdout goes instead of the result. */
   output?: Writable

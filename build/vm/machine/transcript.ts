@@ -1,4 +1,4 @@
-/** Something that Orlop says on its console about how far it is. */
+/** A boot progress message that Orlop prints on its console. */
 export type Marker =
   | { kind: 'grub'; slot: string; tries: number }
   | { kind: 'initrd'; slot: string }
@@ -32,9 +32,9 @@ export function plainText(text: string): string {
   return text.replace(CONTROL, '')
 }
 
-/** `parseMarker` gives what a line of the console (without control sequences) says, if it is a marker. */
+/** Parses a console line, without control sequences, if it is a marker. */
 export function parseMarker(line: string): Marker | undefined {
-  // What a program prints may follow a prompt or a half line of another one: markers are looked for anywhere.
+  // A marker may appear anywhere in a line, because it can follow a prompt or another program's partial line.
   const grub = /ORLOP: grub slot=(\w+) tries=(\d)/.exec(line)
   if (grub) return { kind: 'grub', slot: grub[1]!, tries: Number(grub[2]!) }
   const initrd = /ORLOP: initrd slot=(\w+) root mounted/.exec(line)

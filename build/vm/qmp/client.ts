@@ -4,7 +4,7 @@ import { within } from '../machine/deadline.ts'
 import { connectUnix } from '../machine/sockets.ts'
 import { decodeMessage, encodeCommand, LineSplitter, type QmpMessage } from './protocol.ts'
 
-/** `COMMAND_TIMEOUT_MS` is what a command may take unless the caller says otherwise. */
+/** The default timeout of a command. */
 export const COMMAND_TIMEOUT_MS = 20_000
 
 /** An event of QEMU, such as RESET, SHUTDOWN, STOP, RESUME, WATCHDOG. */
@@ -104,7 +104,7 @@ export class QmpClient {
     }
   }
 
-  /** Calls `listener` for each event from now on; the result ends that. */
+  /** Calls `listener` for each event from now on. The returned function unsubscribes. */
   onEvent(listener: (event: QmpEvent) => void): () => void {
     this.#emitter.on('event', listener)
     return () => this.#emitter.off('event', listener)

@@ -1,6 +1,6 @@
 /**
- * The QEMU Machine Protocol as bytes and values: one JSON object per line in each direction
- * (QEMU's docs/interop/qmp-spec). Nothing here talks to anybody.
+ * The QEMU Machine Protocol as bytes and values: one JSON object per line in each direction (QEMU's
+ * docs/interop/qmp-spec). This file does no I/O.
  */
 export type QmpMessage =
   | { kind: 'greeting'; version: string }

@@ -1,6 +1,6 @@
 import { type Digest, MANIFEST_TYPE } from './image.ts'
 
-/** `RegistryContents` is what a registry knows, wherever it keeps it. */
+/** The contents of a registry, independent of how they are stored. */
 export interface RegistryContents {
   /** Digest of the manifest that a repository's tag names. */
   tag(repository: string, tag: string): Digest | undefined

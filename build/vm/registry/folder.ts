@@ -20,7 +20,7 @@ export async function writeRegistry(folder: string, images: Record<string, Regis
   await writeFile(join(folder, 'index.json'), `${JSON.stringify(index, null, 2)}\n`)
 }
 
-/** `folderContents` gives what a registry folder holds. */
+/** Reads the contents of a registry folder. */
 export function folderContents(folder: string): RegistryContents {
   const index: Record<string, Digest> = JSON.parse(readFileSync(join(folder, 'index.json'), 'utf8'))
   return {

@@ -1,8 +1,8 @@
-/** Bytes of an address of Ethernet. */
+/** Bytes of an Ethernet address. */
 export const MAC_BYTES = 6
 
 /**
- * The address of Ethernet at `at`, as a number of 48 bits: a key that costs no text.
+ * Reads the Ethernet address at `at` as a 48-bit number, which serves as a key without building a string.
  *
  * @param bytes at least `at + 6` of them
  */
@@ -12,7 +12,7 @@ export function readMac(bytes: Uint8Array, at: number): number {
   return high * 2 ** 32 + (low >>> 0)
 }
 
-/** `isGroup` tells whether the address at `at` is of many: a group, or all (IEEE 802: the first bit sent). */
+/** `isGroup` tells whether the address at `at` is multicast or broadcast (IEEE 802: the first bit sent). */
 export function isGroup(bytes: Uint8Array, at: number): boolean {
   return (bytes[at]! & 1) === 1
 }
@@ -23,14 +23,14 @@ export function formatMac(mac: number): string {
   return digits.replace(/..(?=.)/g, '$&:')
 }
 
-/** The address that a text such as `02:00:00:00:00:01` means; undefined when it means none. */
+/** Parses a MAC address such as `02:00:00:00:00:01`. Returns undefined if it is invalid. */
 export function parseMac(text: string): number | undefined {
   return /^[0-9a-f]{2}(:[0-9a-f]{2}){5}$/i.test(text)
     ? Number.parseInt(text.replaceAll(':', ''), 16)
     : undefined
 }
 
-/** The address of IP that a text such as `172.17.8.1` means, as a number of 32 bits; undefined when it means none. */
+/** Parses an IPv4 address such as `172.17.8.1` into a 32-bit number. Returns undefined if it is invalid. */
 export function parseIpv4(text: string): number | undefined {
   const parts = text.split('.')
   if (parts.length !== 4) return undefined

@@ -3,7 +3,7 @@ import type { Counters } from './fabric.ts'
 import type { Direction, FaultState, LinkRule } from './faults.ts'
 import { checkAddress, checkPortName, fieldsOf, show } from './switch-settings.ts'
 
-/** `Request` is what a switch is asked to do: one line of JSON each. */
+/** A control request to the switch, sent as one line of JSON. */
 export type Request =
   | { do: 'status' }
   | { do: 'partition'; groups: string[][] }
@@ -22,14 +22,14 @@ export interface PortStatus extends Counters {
   connections: number
   /** Why the last connection ended. */
   lastEnd?: string
-  /** What waits to be written to the machine. */
+  /** The data waiting to be written to the machine. */
   queued: { frames: number; bytes: number }
 }
 
-/** `SwitchStatus` is what a switch says of itself. */
+/** The status that a switch reports. */
 export interface SwitchStatus {
   version: 1
-  /** Number of its process. */
+  /** The process ID of the switch. */
   pid: number
   upMs: number
   /** Where the host answers. */
@@ -80,7 +80,7 @@ export function parseRequest(line: string): Request {
 }
 
 /**
- * Ports that a request speaks of as there, for a check against those that are.
+ * Returns the ports that a request expects to exist, so that the caller can check them.
  *
  * @throws never
  */

@@ -1,8 +1,8 @@
-/** `LINE_BYTES_MAX` bounds what may be on its way between two ports. 4 MiB are a third of a second at 100 Mbit/s. */
+/** `LINE_BYTES_MAX` bounds the bytes in flight between two ports. 4 MiB is a third of a second at 100 Mbit/s. */
 export const LINE_BYTES_MAX = 4 * 1024 * 1024
-/** Frames between two ports. */
+/** The most frames in flight between two ports. */
 export const LINE_FRAMES_MAX = 4096
-/** `TOTAL_BYTES_MAX` bounds what may be on its way between all. */
+/** The most bytes in flight between all ports. */
 export const TOTAL_BYTES_MAX = 64 * 1024 * 1024
 
 /** A frame whose time has come. */
@@ -15,18 +15,18 @@ export interface Arrival {
 interface Line {
   from: string
   to: string
-  /** In order: only the first of them can arrive, though another may be due before. Those before `next` have arrived. */
+  /** Frames arrive in order, even if a later one is due earlier. Those before `next` have arrived. */
   frames: { dueMs: number; frame: Buffer }[]
   next: number
   bytes: number
 }
 
-/** `COMPACT_FRAMES` is how many arrived frames a line keeps before it is made shorter. */
+/** The number of delivered frames that a line keeps before it is compacted. */
 const COMPACT_FRAMES = 256
 
 /**
  * Frames on slow links. Between two ports they stay in order, whatever their delays: a cable does not let one overtake
- * another. Times are milliseconds of any clock that does not go back.
+ * another. Times are milliseconds of a monotonic clock.
  */
 export class DelayLines {
   readonly #lines = new Map<string, Line>()
@@ -84,7 +84,7 @@ export class DelayLines {
     return { from: first.from, to: first.to, frame: due.frame }
   }
 
-  /** Loses what is on its way from or to a port. */
+  /** Drops the frames in flight from or to a port. */
   forget(port: string): void {
     for (const [key, line] of this.#lines) {
       if (line.from !== port && line.to !== port) continue
@@ -94,7 +94,7 @@ export class DelayLines {
   }
 }
 
-/** No name of a port has a blank. */
+/** A space is a safe separator, because port names contain none. */
 function keyOf(from: string, to: string): string {
   return `${from} ${to}`
 }

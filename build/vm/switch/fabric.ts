@@ -3,30 +3,30 @@ import type { Faults } from './faults.ts'
 import type { Entry, Forwarding } from './forwarding.ts'
 import { ETHERNET_BYTES } from './frame.ts'
 
-/** `Outcome` is what became of a frame that was given to a port: nobody may be there, or its queue be full. */
+/** The result of passing a frame to a port, which may be disconnected or have a full queue. */
 export type Outcome = 'sent' | 'down' | 'full'
 /** Takes a frame for a port; it has to be done with the bytes when it returns. */
 export type Output = (frame: Buffer) => Outcome
 
 /** `Dropped` says why frames were lost. */
 export interface Dropped {
-  /** From the port: shorter than the head of a frame. */
+  /** Incoming: shorter than a frame header. */
   runt: number
-  /** From the port: for somebody on the same port, or for neighbours on one cable only. */
+  /** Incoming: addressed to the same port, or link-local. */
   filtered: number
-  /** To the port: nobody was connected. */
+  /** Outgoing: no machine was connected. */
   down: number
-  /** To the port: too much was waiting. */
+  /** Outgoing: the queue was full. */
   full: number
-  /** To the port: the way was cut. */
+  /** Outgoing: the link was cut. */
   cut: number
-  /** To the port: chance had it so (`dropRatio`). */
+  /** Outgoing: dropped at random (`dropRatio`). */
   lost: number
-  /** To the port: too much was on its way over a slow link. */
+  /** Outgoing: too much was in flight on a slow link. */
   held: number
 }
 
-/** `Counters` is what went through a port since it is there. Bytes are those of frames, without their headers. */
+/** The traffic of a port since it was created. Bytes are those of frames, without their headers. */
 export interface Counters {
   /** From the machine. */
   in: { frames: number; bytes: number }
@@ -42,8 +42,8 @@ interface Port {
 }
 
 /**
- * The switch without its sockets: ports by name, and what becomes of frames between them. Times are milliseconds of any
- * clock that does not go back.
+ * The switch without its sockets: ports by name, and the forwarding of frames between them. Times are milliseconds of a
+ * monotonic clock.
  */
 export class Fabric {
   readonly faults: Faults
@@ -62,7 +62,7 @@ export class Fabric {
     this.#ports.set(name, { name, output, counters: newCounters() })
   }
 
-  /** Takes a port away, with all that is known of it, its rules too. */
+  /** Removes a port with all its state and rules. */
   remove(name: string): void {
     this.unplug(name)
     this.#ports.delete(name)
@@ -70,7 +70,9 @@ export class Fabric {
     this.faults.forget(name)
   }
 
-  /** The cable of a port was pulled: who was behind it may come back elsewhere. What it sent is on its way. */
+  /**
+   * Forgets the addresses behind an unplugged port, since they may reappear elsewhere. Frames it sent stay in flight.
+   */
   unplug(name: string): void {
     this.#forwarding.forget(name)
   }
@@ -107,7 +109,7 @@ export class Fabric {
     return this.#delays.nextMs
   }
 
-  /** Lets the frames arrive that were slow, and whose time has come. */
+  /** Delivers the delayed frames that are due. */
   advance(nowMs: number): void {
     for (let due = this.#delays.take(nowMs); due !== undefined; due = this.#delays.take(nowMs)) {
       const to = this.#ports.get(due.to)
@@ -117,13 +119,13 @@ export class Fabric {
     }
   }
 
-  /** What went through a port; undefined when there is none. */
+  /** Returns a port's counters, or undefined if there is no such port. */
   counters(name: string): Counters | undefined {
     const port = this.#ports.get(name)
     return port && structuredClone(port.counters)
   }
 
-  /** Who is behind which port. */
+  /** Lists the learned addresses and their ports. */
   addresses(nowMs: number): Entry[] {
     return this.#forwarding.entries(nowMs)
   }
@@ -131,7 +133,7 @@ export class Fabric {
   #pass(from: Port, to: Port, frame: Buffer, nowMs: number): void {
     const verdict = this.faults.judge(from.name, to.name)
     if (verdict === 'cut' || verdict === 'lost') to.counters.dropped[verdict]++
-    // Behind those that are still on their way, though the link has become fast.
+    // A frame queues behind those still in flight, even if the link is no longer slow.
     else if (verdict === 'pass' && !this.#delays.isBusy(from.name, to.name)) deliver(to, frame)
     else if (!this.#delays.push(from.name, to.name, frame, nowMs + (verdict === 'pass' ? 0 : verdict)))
       to.counters.dropped.held++

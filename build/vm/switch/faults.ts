@@ -1,13 +1,13 @@
 /** `Direction` says which way frames of an isolated port are lost: from it, to it, or both. */
 export type Direction = 'both' | 'in' | 'out'
 
-/** `LinkRule` is what happens to frames from one port to another. A link without a rule is perfect. */
+/** The delay and loss of frames from one port to another. A link without a rule is perfect. */
 export interface LinkRule {
   from: string
   to: string
   /** Milliseconds that each frame takes. */
   delayMs: number
-  /** Each frame takes so much more or less, evenly. The order of frames stays. */
+  /** The uniform random variation of the delay, in either direction. Frames stay in order. */
   jitterMs: number
   /** How many frames are lost, from 0 (none) to 1 (all). */
   dropRatio: number
@@ -19,25 +19,27 @@ export interface FaultState {
   groups: string[][]
   /** Ports that are cut off from all others. */
   isolated: { port: string; direction: Direction }[]
-  /** Ways that are cut, each in one direction only. */
+  /** Links that are cut, each in one direction only. */
   cuts: { from: string; to: string }[]
   links: LinkRule[]
-  /** Where the generator of chance stands: an unsigned number of 32 bits. */
+  /** The state of the random generator, an unsigned 32-bit number. */
   random: number
 }
 
-/** `Verdict` is what becomes of a frame: it passes, is lost for a reason, or comes after so many milliseconds. */
+/** The decision for a frame: pass, a reason for dropping it, or a delay in milliseconds. */
 export type Verdict = 'pass' | 'cut' | 'lost' | number
 
-/** No rules. `seed` decides what chance will do. */
+/** Returns a state without rules. `seed` seeds the random generator. */
 export function noFaults(seed: number): FaultState {
   return { groups: [], isolated: [], cuts: [], links: [], random: seed >>> 0 }
 }
 
-/** `Faults` is what is broken between ports, and how. Chance comes from the seed: the same frames meet the same fate. */
+/**
+ * `Faults` holds the fault rules between ports. Randomness is seeded, so the same frames always get the same verdicts.
+ */
 export class Faults {
   #state: FaultState
-  /** Verdicts and rules by way, from then to, since the last change. */
+  /** A cache of verdicts and rules, by source and then destination port. Every change clears it. */
   #ways = new Map<string, Map<string, 'pass' | 'cut' | LinkRule>>()
   #perfect: boolean
 
@@ -61,12 +63,12 @@ export class Faults {
     return Math.max(0, rule.delayMs + (2 * this.#random() - 1) * rule.jitterMs)
   }
 
-  /** Whether nothing passes that way, whatever chance says. */
+  /** Checks whether this direction is blocked, regardless of random loss. */
   isCut(from: string, to: string): boolean {
     return !this.#perfect && this.#rule(from, to) === 'cut'
   }
 
-  /** Parts the ports into groups that do not reach each other, in place of the groups that were. */
+  /** Splits the ports into groups that cannot reach each other, replacing any earlier partition. */
   partition(groups: readonly (readonly string[])[]): void {
     this.#change({ groups: groups.map(group => [...group]) })
   }
@@ -83,19 +85,21 @@ export class Faults {
     this.#change({ cuts: [...others, { from, to }] })
   }
 
-  /** Makes a way slow or lossy, in place of the rule that it had. One without faults takes that away. */
+  /**
+   * Makes one direction slow or lossy, replacing its earlier rule. A rule without faults just removes the earlier one.
+   */
   link(rule: LinkRule): void {
     const others = this.#state.links.filter(way => way.from !== rule.from || way.to !== rule.to)
     const isPlain = rule.delayMs === 0 && rule.jitterMs === 0 && rule.dropRatio === 0
     this.#change({ links: isPlain ? others : [...others, { ...rule }] })
   }
 
-  /** Takes every rule away. Chance goes on from where it is. */
+  /** Removes all rules. The random generator keeps its state. */
   heal(): void {
     this.#change({ groups: [], isolated: [], cuts: [], links: [] })
   }
 
-  /** Takes the rules of one port away: it is gone. */
+  /** Removes the rules of a port that no longer exists. */
   forget(port: string): void {
     const { groups, isolated, cuts, links } = this.#state
     const isOther = (way: { from: string; to: string }) => way.from !== port && way.to !== port

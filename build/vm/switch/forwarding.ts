@@ -23,27 +23,27 @@ interface Seen {
   lastMs: number
 }
 
-/** `Forwarding` is what a switch knows of who is where. Times are milliseconds of any clock that does not go back. */
+/** `Forwarding` maps learned addresses to ports. Times are milliseconds of a monotonic clock. */
 export class Forwarding {
   readonly #entries = new Map<number, Seen>()
   readonly #entriesMax: number
   readonly #ageMaxMs: number
   #sweptMs = Number.NEGATIVE_INFINITY
 
-  /** @param bounds others than the usual */
+  /** @param bounds overrides of the default limits */
   constructor(bounds: { entriesMax?: number; ageMaxMs?: number } = {}) {
     this.#entriesMax = bounds.entriesMax ?? ENTRIES_MAX
     this.#ageMaxMs = bounds.ageMaxMs ?? AGE_MAX_MS
   }
 
   /**
-   * Learns from whom a frame is, and decides where it goes.
+   * Learns a frame's source address, and decides where it goes.
    *
    * @param frame at least 14 bytes
    * @param from the port that it came by
    */
   route(frame: Uint8Array, from: string, nowMs: number): Route {
-    // A group sends nothing: such a source is an error, or an attempt to draw a group's frames to one port.
+    // A multicast source is never learned: it is an error, or an attempt to divert a group's frames to one port.
     if (!isGroup(frame, MAC_BYTES)) this.#learn(readMac(frame, MAC_BYTES), from, nowMs)
     if (isGroup(frame, 0)) return isLinkLocal(frame) ? 'none' : 'flood'
     const seen = this.#entries.get(readMac(frame, 0))
@@ -56,7 +56,7 @@ export class Forwarding {
     for (const [mac, { route }] of this.#entries) if (route.to === port) this.#entries.delete(mac)
   }
 
-  /** What is known at this time. */
+  /** Lists the addresses known at `nowMs`. */
   entries(nowMs: number): Entry[] {
     return [...this.#entries]
       .map(([mac, { route, lastMs }]) => ({ mac, port: route.to, ageMs: nowMs - lastMs }))

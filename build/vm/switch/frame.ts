@@ -9,7 +9,7 @@ export const ETHERNET_BYTES = 14
 /** The largest packet of IP, in a frame with a VLAN's tag. It bounds what a reader gathers. */
 export const FRAME_BYTES_MAX = 64 * 1024 + 18
 
-/** Bytes that QEMU would not send: where the next frame begins is lost, and the connection of no more use. */
+/** The stream has bytes that QEMU would not send. The frame boundary is lost, so the connection is unusable. */
 export class FramingError extends Error {
   override readonly name: string = 'FramingError'
 }

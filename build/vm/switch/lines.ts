@@ -1,4 +1,4 @@
-/** A line is longer than anything that is said here: the other side speaks something else. */
+/** A line is longer than any valid message, so the peer must be using another protocol. */
 export class LineError extends Error {
   override readonly name: string = 'LineError'
 }

@@ -1,16 +1,16 @@
 import { formatIpv4 } from './address.ts'
 
-/** `Found` is what the table says about a name. `zone` counts the labels at its end that are what we are the authority for. */
+/** The result of a name lookup. `zone` is the number of trailing labels for which we are authoritative. */
 export type Found =
   /** A machine, asked for by its name alone when `zone` is 0. */
   | { kind: 'address'; address: number; zone: number }
-  /** An address that was turned around, as in `101.8.17.172.in-addr.arpa`. */
+  /** A reverse lookup, as in `101.8.17.172.in-addr.arpa`. */
   | { kind: 'pointer'; name: string[]; zone: number }
   /** Our domain itself. */
   | { kind: 'zone'; zone: number }
-  /** It would be ours, and is not there. */
+  /** The name is in our zone but does not exist. */
   | { kind: 'absent'; zone: number }
-  /** Not ours to say. */
+  /** The name is outside our zones. */
   | { kind: 'foreign' }
 
 const REVERSE = ['in-addr', 'arpa']

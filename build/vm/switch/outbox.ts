@@ -4,7 +4,7 @@ import { HEADER_BYTES, writeHeader } from './frame.ts'
 export const QUEUE_BYTES_MAX = 2 * 1024 * 1024
 /** Frames that wait for one port. */
 export const QUEUE_FRAMES_MAX = 4096
-/** `WRITE_BYTES_MAX` bounds what is written at once, so that room is given back before all is gone. */
+/** `WRITE_BYTES_MAX` limits one write, so that space is freed before the whole queue has drained. */
 export const WRITE_BYTES_MAX = 256 * 1024
 
 /**
@@ -24,7 +24,7 @@ export class Outbox {
   #lengths: number[] = []
   #flightFrames = 0
 
-  /** @param bounds others than the usual */
+  /** @param bounds overrides of the default limits */
   constructor(bounds: { bytesMax?: number; framesMax?: number } = {}) {
     this.#ring = Buffer.allocUnsafeSlow(bounds.bytesMax ?? QUEUE_BYTES_MAX)
     this.#framesMax = bounds.framesMax ?? QUEUE_FRAMES_MAX
@@ -58,7 +58,7 @@ export class Outbox {
   }
 
   /**
-   * What is to be written next: whole frames, in order. Nothing while something is in flight.
+   * Returns the next whole frames to write, in order, or nothing while a write is in flight.
    *
    * @returns at most two stretches, good until `release`
    */
@@ -80,12 +80,12 @@ export class Outbox {
     return [this.#ring.subarray(this.#head), this.#ring.subarray(0, end - this.#ring.length)]
   }
 
-  /** What was taken has been written. */
+  /** Frees the frames from `take` once they are written. */
   release(): void {
     this.#head = (this.#head + this.#flight) % this.#ring.length
     this.#flight = 0
     this.#flightFrames = 0
-    // From the start again: a ring that is mostly empty stays in few pages, and in one stretch.
+    // An empty ring restarts at 0, so that light traffic stays contiguous and touches few pages.
     if (this.#waiting === 0) this.#head = 0
   }
 

@@ -8,24 +8,24 @@ export const CONTROL = 'control'
 /** The port of the host itself, in rules and counters. No machine can be called so. */
 export const HOST_PORT = '@host'
 
-/** `SETTINGS_FILE` is where a process finds what it begins with, in its folder. */
+/** The file in the switch's folder that holds its initial settings. */
 export const SETTINGS_FILE = 'settings.json'
 
 /** A port, which is called like the machine that belongs there. */
 export interface PortSettings {
   name: string
-  /** Of the machine, in the cluster's network: the name is answered with it. */
+  /** The machine's address in the cluster's network, to which its name resolves. */
   address?: string
 }
 
-/** `SwitchSettings` is what a switch begins with. */
+/** The initial settings of a switch. */
 export interface SwitchSettings {
   version: 1
   /** Where the host answers: the network is that of its first three numbers. */
   address: string
   /** The domain of the machines, such as `orlop.internal`. */
   domain: string
-  /** Decides what chance does on lossy links. */
+  /** Seeds the random drops on lossy links. */
   seed: number
   ports: PortSettings[]
 }
@@ -34,7 +34,7 @@ const PORT_NAME = /^[a-z][a-z0-9-]{0,31}$/
 const DOMAIN = /^[a-z0-9]([a-z0-9-]{0,30}[a-z0-9])?(\.[a-z0-9]([a-z0-9-]{0,30}[a-z0-9])?){0,4}$/
 const SEED_MAX = 2 ** 32 - 1
 
-/** @throws UserError when a port cannot be called so */
+/** @throws UserError when the name is not valid for a port */
 export function checkPortName(name: unknown): string {
   if (typeof name === 'string' && PORT_NAME.test(name) && name !== CONTROL) return name
   throw new UserError(
@@ -43,7 +43,7 @@ export function checkPortName(name: unknown): string {
   )
 }
 
-/** @throws UserError when that is no address of IP, such as `172.17.8.101` */
+/** @throws UserError when the value is not an IPv4 address, such as `172.17.8.101` */
 export function checkAddress(address: unknown): string {
   const number = typeof address === 'string' ? parseIpv4(address) : undefined
   if (number !== undefined) return formatIpv4(number)

@@ -24,14 +24,16 @@ export interface ClusterPlaces {
   defaultConfig: string
 }
 
-/** `ClusterRecord` is what is kept about a cluster from command to command. */
+/** The cluster state that persists between commands. */
 interface ClusterRecord {
   version: 1
   /** The token that its members find one another by. */
   token?: string
-  /** For so many members. */
+  /** The cluster size for which the token was issued. */
   tokenSize?: number
-  /** Machines that can not be founders any more, because there is a cluster: those that come anew, or late. */
+  /**
+   * Machines that must join the existing cluster instead of founding it, because they were recreated or added later.
+   */
   late: string[]
 }
 
@@ -42,13 +44,13 @@ const SAMPLE = 'image/examples/user-data'
 /** Name of the user-data in the firmware of a machine. */
 const USER_DATA_NAME = 'opt/io.orlop/config'
 const METADATA_NAME = 'opt/io.orlop/metadata'
-/** `ETCD_ENVIRONMENT` is what etcd.service reads before it starts. */
+/** The environment file that etcd.service reads before it starts. */
 const ETCD_ENVIRONMENT = '/run/etcd.env'
 
 /** The machines of this user that form a cluster, with what they share. */
 export class Cluster {
   readonly config: ClusterConfig
-  /** What of the config has no effect, by line. */
+  /** Notes on the config lines that have no effect. */
   readonly notes: readonly string[]
   readonly #places: ClusterPlaces
   readonly #userDataPath: string
@@ -77,7 +79,7 @@ export class Cluster {
     return new Cluster(places, config, notes, userData)
   }
 
-  /** Everything of the cluster that is of no single machine. */
+  /** The folder for cluster state that belongs to no single machine. */
   get folder(): string {
     return join(this.#places.home, FOLDER)
   }
@@ -106,7 +108,7 @@ export class Cluster {
   }
 
   /**
-   * Starts what machines share, and gives what each of them is started with beside its disk.
+   * Starts the shared services, and returns each machine's start options other than its disk.
    *
    * @param count how many machines a new cluster is for
    * @param fresh names of machines that begin with an empty disk
@@ -143,14 +145,14 @@ export class Cluster {
     )
   }
 
-  /** Starts what machines share for those that go on as they were. */
+  /** Starts the shared services for machines that resume. */
   async share(members: readonly Member[]): Promise<void> {
     const known = new Map([...this.members(), ...members].map(one => [one.name, one]))
     await this.#openSwitch([...known.values()])
     if ((await this.#record()).token !== undefined) await this.#discovery.start()
   }
 
-  /** Ends what machines share, whatever the config says. */
+  /** Stops the shared services, regardless of the config. */
   static async stop({ home }: Pick<ClusterPlaces, 'home'>): Promise<void> {
     const folder = join(home, FOLDER)
     await stopSwitch(join(folder, 'switch'))
@@ -173,7 +175,7 @@ export class Cluster {
     const base = await this.#discovery.start()
     const registered = record.token === undefined ? undefined : await this.#discovery.members(record.token)
     if (registered === undefined || (registered.length === 0 && record.tokenSize !== count)) {
-      // Nobody has used the one there is.
+      // No member has registered under the old token, so it can be replaced.
       record.token = await this.#discovery.token(count)
       record.tokenSize = count
       record.late = []
@@ -196,7 +198,7 @@ export class Cluster {
   }
 }
 
-/** A token is put into the text of user-data, so it has to be one. */
+/** Decompresses gzipped user-data, because a token can only be inserted into text. */
 function unpacked(bytes: Buffer, path: string): Buffer {
   if (bytes[0] !== GZIP[0] || bytes[1] !== GZIP[1]) return bytes
   try {

@@ -9,7 +9,7 @@ import { Discovery } from './discovery.ts'
 t.test('tokens are there after the service was stopped and started', async t => {
   const folder = t.testdir()
   const discovery = new Discovery(folder)
-  // Not by a teardown: the folder, by which it knows what to stop, is gone by then.
+  // A teardown would be too late: the folder that records the processes to stop is gone by then.
   try {
     await keepsTokens(t, discovery, folder)
   } finally {

@@ -31,7 +31,7 @@ interface Services {
 /**
  * The discovery service of the clusters of this user: our `discovery` over an etcd of one member, both on the loopback
  * of this host, where machines reach them and nobody else does. Their data stay in the folder, and so do their ports as
- * far as these are free, because machines have been told them.
+ * far as these are free, because machines are configured with them.
  */
 export class Discovery {
   readonly #folder: string
@@ -41,7 +41,7 @@ export class Discovery {
     this.#folder = folder
   }
 
-  /** Starts what does not run, and gives the URL that tokens begin with, as machines see it. */
+  /** Starts the services that are not running, and returns the URL that tokens begin with, as machines see it. */
   async start(): Promise<string> {
     await mkdir(this.#folder, { recursive: true, mode: 0o700 })
     const services = await this.#read()
@@ -67,8 +67,8 @@ export class Discovery {
   }
 
   /**
-   * What members have registered under a token, each `NAME=PEER-URL[,NAME=PEER-URL]`; undefined when the service does not
-   * know it.
+   * Returns the members registered under a token, each `NAME=PEER-URL[,NAME=PEER-URL]`; undefined when the service does
+   * not know it.
    */
   async members(token: string): Promise<string[] | undefined> {
     const { discovery } = await this.#read()

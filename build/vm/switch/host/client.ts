@@ -8,12 +8,12 @@ import type { Direction, LinkRule } from '../faults.ts'
 import { LineReader } from '../lines.ts'
 import { CONTROL } from '../switch-settings.ts'
 
-/** `REQUEST_TIMEOUT_MS` is what a request may take unless the caller says otherwise. */
+/** The default timeout of a request. */
 export const REQUEST_TIMEOUT_MS = 10_000
 /** The status of a switch with all its ports and a full table of addresses stays below. */
 const ANSWER_BYTES_MAX = 1024 * 1024
 
-/** `ABSENT` is how a connection fails when nobody listens, or not any more. */
+/** The error codes that mean that no switch is listening. */
 const ABSENT = ['ENOENT', 'ECONNREFUSED', 'ECONNRESET']
 
 interface Waiting {
@@ -81,7 +81,7 @@ export class SwitchClient {
     await this.request({ do: 'cut', from, to })
   }
 
-  /** Makes one way slow or lossy; what is not given is none. */
+  /** Makes one way slow or lossy; omitted values default to zero. */
   async link(rule: Pick<LinkRule, 'from' | 'to'> & Partial<LinkRule>): Promise<void> {
     await this.request({ delayMs: 0, jitterMs: 0, dropRatio: 0, ...rule, do: 'link' })
   }
@@ -121,7 +121,7 @@ export class SwitchClient {
     try {
       answer = await within(answered, this.#timeoutMs, `the switch's answer to ${request.do}`)
     } catch (error) {
-      // Answers have no numbers: one that comes late would be taken for the next.
+      // Responses carry no ID, so a late one would be mistaken for the next.
       if (error instanceof TimeoutError) this.#end(error)
       throw error
     }

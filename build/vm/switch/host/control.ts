@@ -5,13 +5,13 @@ import { LineReader } from '../lines.ts'
 import { CONTROL } from '../switch-settings.ts'
 import { closeServer, type SocketFolder } from './listener.ts'
 
-/** `CLIENTS_MAX` is who controls the switch at the same time. */
+/** The maximum number of concurrent control clients. */
 export const CLIENTS_MAX = 32
 
-/** `FAREWELL_MS` is how long a client has to take what was written to it, when the switch ends. */
+/** The time that a client gets to read pending output when the switch stops. */
 const FAREWELL_MS = 1000
 
-/** Does what is asked for, and says what came of it. */
+/** Executes a request and returns its result. */
 export type Handler = (request: Request) => Promise<object>
 
 /** The socket for control: a request a line, an answer a line, in order. */

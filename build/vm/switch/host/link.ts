@@ -2,19 +2,19 @@ import type { Socket } from 'node:net'
 import { FrameReader, FramingError } from '../frame.ts'
 import { Outbox } from '../outbox.ts'
 
-/** `LinkEvents` is what a link tells the switch. */
+/** The callbacks from a link to the switch. */
 export interface LinkEvents {
-  /** A frame has come; it is good until this returns. */
+  /** A frame has arrived. The buffer is valid only during the call. */
   onFrame(frame: Buffer): void
-  /** All frames of one piece of the stream were given: now is the time to write. */
+  /** All frames of one chunk were delivered, so the queues should be flushed now. */
   onPause(): void
-  /** Once: nothing comes any more. */
+  /** Called once, when the connection ends. */
   onEnd(reason: string): void
 }
 
 /**
- * The connection of one machine. What comes is read at once, always: a machine that sends is never held up by one that
- * does not read, whose frames are lost instead.
+ * The connection of one machine. Input is always read at once, so a sender is never blocked by a machine that does not
+ * read. Frames for that machine are dropped instead.
  */
 export class Link {
   readonly #socket: Socket
@@ -27,13 +27,13 @@ export class Link {
     this.#socket = socket
     this.#events = events
     socket.on('data', chunk => this.#receive(chunk))
-    // QEMU ends both ways at once, and a half of a cable is of no use.
+    // QEMU ends both ways at once, and a half-open connection is of no use.
     socket.on('end', () => this.close('the machine ended the connection'))
     socket.on('error', error => this.close(error.message))
     socket.on('close', () => this.close('the connection was closed'))
   }
 
-  /** What waits to be written. */
+  /** The data waiting to be written. */
   get queued(): { frames: number; bytes: number } {
     return { frames: this.#outbox.frames, bytes: this.#outbox.bytes }
   }

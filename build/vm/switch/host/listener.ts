@@ -2,12 +2,12 @@ import { chmodSync, closeSync, openSync, rmSync } from 'node:fs'
 import { createServer, type Server, type Socket } from 'node:net'
 import { errorCode, UserError } from '#lib/errors.ts'
 
-/** `SOCKET_MODE` is who may speak: the user whose switch it is. */
+/** Only the user who owns the switch may connect. */
 const SOCKET_MODE = 0o600
 
 /**
- * A folder in which sockets are made. It is kept open, and they are made through /proc/self/fd: the path of a socket must
- * not be longer than 107 bytes, and that of the folder may be.
+ * A folder in which sockets are made. It is kept open, and they are made through /proc/self/fd: the path of a socket
+ * must not be longer than 107 bytes, and that of the folder may be.
  */
 export class SocketFolder {
   readonly #fd: number
@@ -42,18 +42,18 @@ export class SocketFolder {
         cause: error,
       })
     }
-    // Such as EMFILE while one connects, who tries again.
+    // An error such as EMFILE during a connection attempt is only logged, because the client retries.
     server.on('error', error => process.stderr.write(`${name}: ${error.message}\n`))
     return server
   }
 
-  /** Nothing of it may be listening any more: the names of sockets go when they are closed. */
+  /** All servers must be closed first, because they remove their socket files when they close. */
   close(): void {
     closeSync(this.#fd)
   }
 }
 
-/** Ends a server; its connections have to be ended by who took them. */
+/** Closes a server. The caller must close the connections that it accepted. */
 export async function closeServer(server: Server): Promise<void> {
   await new Promise<void>(resolve => server.close(() => resolve()))
 }

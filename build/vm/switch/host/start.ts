@@ -14,7 +14,7 @@ import {
 } from '../switch-settings.ts'
 import { SwitchClient } from './client.ts'
 
-/** `RECORD` says which process it is. */
+/** The file that identifies the switch's process. */
 const RECORD = 'switch.json'
 const LOG = 'switch.log'
 /** A busy host is slow. */
@@ -28,8 +28,8 @@ interface Recorded {
 }
 
 /**
- * Starts the switch of a folder as a process that outlives this one, or takes the one that runs: it gets the ports that
- * it does not have, keeps those that it has, and its rules.
+ * Starts the switch of a folder as a process that outlives this one, or reuses the running one. A running switch gains
+ * the missing ports and keeps its other ports and its rules.
  *
  * @param ports names, or names with the addresses that the host tells for them
  * @returns a connection to it, which the caller closes
@@ -42,7 +42,7 @@ export async function startSwitch(
 ): Promise<SwitchClient> {
   const { address, domain, seed = 1 } = options
   const wanted = ports.map(port => (typeof port === 'string' ? { name: port } : port))
-  // What the process would refuse is said here, where somebody reads it.
+  // The settings are validated here, where the user sees the error, before the process can reject them.
   const settings = parseSettings(formatSettings({ version: 1, address, domain, seed, ports: wanted }))
   await mkdir(folder, { recursive: true, mode: 0o700 })
   await chmod(folder, 0o700)

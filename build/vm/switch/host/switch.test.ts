@@ -54,7 +54,7 @@ async function build(t: Test, ports = PORTS) {
   return { folder, instance, client, one, two, three }
 }
 
-/** Waits until the switch knows that these machines are there: each look is a turn of its loop. */
+/** Polls until the switch sees these machines. Each poll lets its event loop run. */
 async function connected(client: SwitchClient, ports: readonly string[], is = true): Promise<SwitchStatus> {
   for (;;) {
     const status = await client.status()
@@ -215,7 +215,7 @@ t.test('a new switch takes the place of one that is gone, and machines connect a
   await instance.stop()
   await closed
   t.equal(existsSync(join(folder, 'core-01.sock')), false, 'sockets go with it')
-  // As one leaves them that was killed.
+  // These files imitate the sockets that a killed switch leaves behind.
   writeFileSync(join(folder, 'core-01.sock'), '')
   writeFileSync(join(folder, 'control.sock'), '')
   await open(t, folder)

@@ -1,12 +1,12 @@
 /*
- * A switch of Ethernet for virtual machines, in one process without any privilege.
+ * An Ethernet switch for virtual machines, in one process without any privilege.
  *
  *   QEMU core-01 ── core-01.sock ─┐                     ┌─ control.sock ── orlop, tests
  *   QEMU core-02 ── core-02.sock ─┤ Link ─ Fabric ─ Link┤
  *   QEMU core-03 ── core-03.sock ─┘   │                 └─ @host: the host's address, names and time
  *                                  Forwarding, Faults, DelayLines
  *
- * What it does with a frame:
+ * A frame goes through these steps:
  *   1. `Link` cuts the stream into frames (frame.ts). Reading never stops.
  *   2. `Fabric` learns who sent it and finds the port, or ports, that it is for (forwarding.ts).
  *   3. For each of them the rules decide: it passes, is lost, or is on its way for a while (faults.ts, delay.ts).
@@ -15,11 +15,12 @@
  *   5. After each piece of a stream, the queues that got something are written, many frames at once.
  *
  * All decisions are in files without I/O; here are sockets, the clocks and one timer. Rules, addresses and counters are
- * in memory only: a new process begins with perfect links and knows nobody, and machines connect to it by themselves.
+ * in memory only: a new process begins with perfect links and no learned addresses, and machines connect to it by
+ * themselves.
  *
- * The folder holds a socket for each port, which is called like the machine that belongs there, and one for control.
- * Only one machine at a time is on a port: while it is there, another one is turned away. To machines a connection
- * that ends is a cable that is pulled.
+ * The folder holds a socket for each port, which is named after the machine that belongs there, and one for control.
+ * Only one machine at a time is on a port: while it is there, another one is turned away. To machines a connection that
+ * ends is a cable that is pulled.
  */
 import { stat } from 'node:fs/promises'
 import type { Server, Socket } from 'node:net'
@@ -39,9 +40,11 @@ import { ControlServer } from './control.ts'
 import { Link } from './link.ts'
 import { closeServer, SocketFolder } from './listener.ts'
 
-/** `FOLDER_LOOK_MS` is how often it looks whether its folder is still there: without it nobody could end the process. */
+/**
+ * The interval at which the switch checks that its folder exists. Without the folder, nobody could stop the process.
+ */
 const FOLDER_LOOK_MS = 2000
-/** For the answer of a switch that may be there already. */
+/** The time allowed for an already running switch to answer. */
 const RIVAL_TIMEOUT_MS = 2000
 
 interface Port {
@@ -101,7 +104,7 @@ export class Switch {
     const instance = new Switch(folder, settings, log)
     try {
       for (const { name, address } of settings.ports) await instance.#add(name, address)
-      // The last one: who can connect to it finds the ports, too.
+      // The control socket opens last, so that a client that can connect to it also finds the ports.
       instance.#control = await ControlServer.open(instance.#sockets, request => instance.handle(request))
       return instance
     } catch (error) {
@@ -151,13 +154,13 @@ export class Switch {
         await this.#remove(request.port)
         break
       case 'stop':
-        // After the answer to this was written.
+        // The switch stops only after this response is written.
         setImmediate(() => void this.stop())
     }
     return { ok: true }
   }
 
-  /** What it says of itself. */
+  /** Returns the status of the switch. */
   status(): SwitchStatus {
     const nowMs = performance.now()
     const { address, domain } = this.#settings
@@ -279,7 +282,7 @@ export class Switch {
     this.#timer = { dueMs, handle }
   }
 
-  /** The host as one more machine, whose cable is a function. */
+  /** Adds the host as one more port, backed by a function instead of a socket. */
   #addHost(): void {
     const station = { mac: STATION_MAC, address: parseIpv4(this.#settings.address)!, names: this.#names }
     this.#fabric.add(HOST_PORT, frame => {
@@ -300,7 +303,9 @@ export class Switch {
   }
 }
 
-/** A process that was killed may accept for a moment, but it does not answer; one that is stopped still has the folder. */
+/**
+ * A process that was killed may accept for a moment, but it does not answer; one that is stopped still has the folder.
+ */
 async function isServed(folder: string): Promise<boolean> {
   let client: SwitchClient | undefined
   try {

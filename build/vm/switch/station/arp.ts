@@ -28,6 +28,6 @@ export function answerArp(
   reply.writeUInt16BE(REPLY, 6)
   reply.writeUIntBE(mac, 8, MAC_BYTES)
   reply.writeUInt32BE(address, 14)
-  request.copy(reply, 18, 8, 18) // to whom it may concern: who asked
+  request.copy(reply, 18, 8, 18) // the requester becomes the target
   return reply
 }

@@ -41,7 +41,7 @@ function ask(name: string, type: number, more: { class?: number; options?: strin
   return { flags: answer.readUInt16BE(2).toString(16), counts, rest: answer.subarray(end).toString('hex') }
 }
 
-/** The record that says where the zone begins, which stands in the question at `at`. */
+/** Builds the SOA record of the zone whose name is at offset `at` in the question. */
 function start(at: string): string {
   const data = `c0${at} 0a ${Buffer.from('hostmaster').toString('hex')} c0${at}`
   return `c0${at} 0006 0001 00000005 0023 ${data} 00000001 00000e10 00000258 00015180 00000005`.replaceAll(

@@ -6,7 +6,7 @@ const Type = { A: 1, SOA: 6, PTR: 12, OPT: 41, ANY: 255 } as const
 const CLASS_IN = 1
 const CLASS_ANY = 255
 
-/** `Code` is what an answer says in four bits (RFC 1035, 4.1.1); the last one needs more of them (RFC 6891). */
+/** Response codes have four bits (RFC 1035, 4.1.1); the last one needs more of them (RFC 6891). */
 const Code = { OK: 0, FORMAT: 1, ABSENT: 3, UNKNOWN: 4, REFUSED: 5, VERSION: 16 } as const
 
 const RESPONSE = 0x8000
@@ -17,9 +17,9 @@ const DNSSEC_OK = 0x8000
 
 /** `TTL_S` is how long an answer may be kept, in seconds. */
 export const TTL_S = 60
-/** `NEGATIVE_TTL_S` is how long it may be kept that there is none: machines are added. */
+/** The time for which a negative answer may be cached. It is short because machines get added. */
 export const NEGATIVE_TTL_S = 5
-/** `PAYLOAD_BYTES` is what clients may send us in one datagram; ours are far smaller. */
+/** The largest datagram that clients may send us. Our own are far smaller. */
 const PAYLOAD_BYTES = 1232
 const HEADER_BYTES = 12
 /** `QUESTION_AT` is where the question's name is, for records that are about it. */
@@ -60,14 +60,14 @@ function decide(asked: Query, found: Found): Reply {
   }
   if (found.kind === 'pointer' && wants(Type.PTR))
     return { code: Code.OK, answer: record({ ...about, type: Type.PTR, data: encodeName(found.name) }) }
-  // A name alone is in no zone of ours whose beginning could be shown.
+  // A single-label name is in none of our zones, so there is no SOA record to return.
   if (found.zone === 0) return { code: Code.OK }
   const start = startOfZone(asked, found.zone)
   if (found.kind === 'zone' && wants(Type.SOA)) return { code: Code.OK, answer: start }
   return { code: found.kind === 'absent' ? Code.ABSENT : Code.OK, authority: start }
 }
 
-/** The record that lets a client remember that there is nothing (RFC 2308). */
+/** Builds the SOA record that lets a client cache a negative answer (RFC 2308). */
 function startOfZone({ labels }: Query, zone: number): Buffer {
   const before = labels.slice(0, labels.length - zone)
   const at = QUESTION_AT + before.reduce((bytes, label) => bytes + 1 + label.length, 0)
@@ -90,7 +90,7 @@ function record({ at, type, ttl, data }: { at: number; type: number; ttl: number
   return Buffer.concat([pointer(at), head, data])
 }
 
-/** A name that stands elsewhere in the message (RFC 1035, 4.1.4). */
+/** Encodes a pointer to a name elsewhere in the message (RFC 1035, 4.1.4). */
 function pointer(at: number): Buffer {
   return Buffer.from([0xc0 | (at >> 8), at & 0xff])
 }
@@ -116,7 +116,7 @@ function encode(query: Buffer, asked: Query | undefined, { code, answer, authori
   header.writeUInt16BE(asked?.options === undefined ? 0 : 1, 10)
   return Buffer.concat([
     header,
-    // As it was asked, with its capitals: clients compare.
+    // The question is echoed in its original case, because clients compare it.
     asked === undefined ? Buffer.alloc(0) : query.subarray(QUESTION_AT, asked.end),
     answer ?? Buffer.alloc(0),
     authority ?? Buffer.alloc(0),

@@ -1,10 +1,10 @@
 import { isGroup, MAC_BYTES, readMac } from '../address.ts'
 import { ETHERNET_BYTES } from '../frame.ts'
 
-/** `EtherType` is what a frame carries. */
+/** The payload types of a frame. */
 export const EtherType = { IPV4: 0x0800, ARP: 0x0806 } as const
 
-/** Without the checksum, which is not in frames here: shorter ones are filled up. */
+/** Shorter frames are padded. The size excludes the checksum, which frames here do not carry. */
 const FRAME_BYTES_MIN = 60
 
 /** A frame of Ethernet (II). */
@@ -14,11 +14,11 @@ export interface EthernetFrame {
   isToGroup: boolean
   source: number
   type: number
-  /** With what a short frame was filled up. */
+  /** Includes the padding of a short frame. */
   payload: Buffer
 }
 
-/** Reads a frame; undefined when it is too short, or comes from an address that nobody has. */
+/** Reads a frame; undefined when it is too short, or comes from a multicast address. */
 export function parseEthernet(bytes: Buffer): EthernetFrame | undefined {
   if (bytes.length < ETHERNET_BYTES || isGroup(bytes, MAC_BYTES)) return undefined
   return {

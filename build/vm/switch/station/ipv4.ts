@@ -1,9 +1,9 @@
-/** `Protocol` is what a packet carries. */
+/** The payload types of a packet. */
 export const Protocol = { ICMP: 1, UDP: 17 } as const
 
 const HEADER_BYTES = 20
 const DONT_FRAGMENT = 0x4000
-/** Of a fragment: more of them follow, or something came before. */
+/** The bits that mark a fragment: the more-fragments flag and the offset. */
 const FRAGMENT_BITS = 0x3fff
 const TIME_TO_LIVE = 64
 const MULTICAST_FIRST = 0xe0000000
@@ -17,7 +17,7 @@ export interface Ipv4Packet {
 }
 
 /**
- * Reads a packet (RFC 791). What follows it, as in a frame that was filled up, is left.
+ * Reads a packet (RFC 791). Trailing bytes, such as frame padding, are ignored.
  *
  * @returns undefined when it is none, is damaged, a fragment, or from an address that cannot be answered
  */

@@ -1,12 +1,12 @@
 /** A question of DNS (RFC 1035, 4.1). */
 export interface Query {
-  /** Of the name, in lower case; a byte is a letter of latin1. */
+  /** The name's labels in lower case, decoded as latin1. */
   labels: string[]
   type: number
   class: number
   /** Where the question ends. */
   end: number
-  /** What came with EDNS (RFC 6891). */
+  /** The EDNS options (RFC 6891). */
   options: { version: number; flags: number } | undefined
 }
 
@@ -55,7 +55,7 @@ function readAdditional(
   return at === bytes.length ? { options } : undefined
 }
 
-/** A name that stands there in full: nothing is before it in a question that it could point to. */
+/** Reads an uncompressed name. A question has no earlier name to point to. */
 function readName(bytes: Buffer, start: number): { labels: string[]; end: number } | undefined {
   const labels: string[] = []
   let at = start

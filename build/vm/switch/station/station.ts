@@ -7,12 +7,12 @@ import { encodeIpv4Packet, type Ipv4Packet, Protocol, parseIpv4Packet } from './
 import { answerNtp } from './ntp.ts'
 import { encodeUdp, parseUdp } from './udp.ts'
 
-/** `Port` is where it listens. */
+/** The ports on which the station listens. */
 const Port = { DNS: 53, NTP: 123 } as const
-/** Administered here, of one card (IEEE 802), and the rest says `orlop`. */
+/** A locally administered unicast address (IEEE 802). The remaining bytes spell `orlop`. */
 export const STATION_MAC = 0x02_6f_72_6c_6f_70
 
-/** `Station` is who the host is to the machines of a network. */
+/** The host's identity on the machines' network. */
 export interface Station {
   mac: number
   address: number
@@ -20,10 +20,10 @@ export interface Station {
 }
 
 /**
- * `answerFrame` gives what the host answers to a frame: who has its address, echo, names and the time. Any bytes may come; what
- * is not a question to it, or damaged, gets no answer.
+ * Returns the host's reply to an ARP, echo, DNS or NTP request. It accepts any bytes, and ignores frames that are
+ * damaged or are not requests to the host.
  *
- * @param nowMs the time that machines are told: milliseconds since 1970
+ * @param nowMs the time to serve: milliseconds since 1970
  */
 export function answerFrame(station: Station, bytes: Buffer, nowMs: number): Buffer | undefined {
   const frame = parseEthernet(bytes)

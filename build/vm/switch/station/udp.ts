@@ -16,7 +16,7 @@ export function parseUdp(packet: Ipv4Packet): Datagram | undefined {
   const length = bytes.readUInt16BE(4)
   if (length < HEADER_BYTES || length > bytes.length) return undefined
   const datagram = bytes.subarray(0, length)
-  // None was computed when it is zero.
+  // A zero checksum means that none was computed.
   if (datagram.readUInt16BE(6) !== 0 && datagramSum(packet, datagram) !== 0xffff) return undefined
   const sourcePort = datagram.readUInt16BE(0)
   if (sourcePort === 0) return undefined
@@ -38,7 +38,7 @@ export function encodeUdp(
   return { ...way, protocol: Protocol.UDP, payload: bytes }
 }
 
-/** Of a datagram, and of what is before it in thought: both addresses, the protocol and the length. */
+/** Sums a datagram and its pseudo-header: both addresses, the protocol and the length. */
 function datagramSum(
   { source, destination }: { source: number; destination: number },
   bytes: Buffer,
