@@ -6,7 +6,7 @@ import { treeBytes, VERITY_BLOCK, type VerityParameters } from '../slots/verity.
 
 /** Type of the contents in an extension's envelope. */
 export const EXTENSION_TYPE = 'application/vnd.orlop.extension+json'
-/** It becomes the name of a folder, of a file and of a part of a unit's state. */
+/** An extension's name is used for a folder, a file and a part of a unit's state. */
 export const EXTENSION_NAME = /^[a-z0-9][a-z0-9-]{0,31}$/
 
 const BLOCKS_MAX = (16 * 1024 ** 3) / VERITY_BLOCK
@@ -18,11 +18,11 @@ const PACKAGE = /^[a-z0-9][a-z0-9+.-]+ [A-Za-z0-9.+:~-]+$/
 export interface Extension {
   type: 'extension'
   name: string
-  /** Of the system that it fits, and of no other. */
+  /** The one system version that the extension fits. */
   version: string
   arch: string
   summary: string
-  /** Of the erofs at the start of the file; its hash tree stands right behind it. */
+  /** The verity parameters of the erofs at the start of the file. The hash tree follows it directly. */
   verity: VerityParameters
   /** Units that are started with it. */
   units: string[]
@@ -35,7 +35,7 @@ export function imageBytes({ dataBlocks }: VerityParameters): number {
   return dataBlocks * VERITY_BLOCK + treeBytes(dataBlocks)
 }
 
-/** Reads the document, whose signatures were looked at. @throws UserError */
+/** Reads the document, whose signatures the caller has verified. @throws UserError */
 export function decodeExtension(payload: Uint8Array, what: string): Extension {
   return extensionIn(new Fields(parseStrict(payload, what), what))
 }

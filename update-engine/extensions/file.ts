@@ -1,11 +1,11 @@
 import { UserError } from '#lib/errors.ts'
 
 /**
- * The file of an extension: an erofs, its hash tree, the signed document, and a trailer that says how long that is. So it
- * is one thing to copy, and the file system in it can be used where it lies.
+ * The file of an extension: an erofs, its hash tree, the signed document, and a trailer that says how long that is. So
+ * it is one thing to copy, and the file system in it can be used where it lies.
  */
 export const TRAILER_BYTES = 16
-/** As documents of releases. */
+/** The same limit as for release documents. */
 export const ENVELOPE_BYTES_MAX = 256 * 1024
 
 const MAGIC = Buffer.from('ORLEXT1\0', 'latin1')

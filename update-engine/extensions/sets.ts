@@ -4,13 +4,13 @@ import { parseStrict } from '../release/json.ts'
 import { VERSION } from '../release/version.ts'
 import { type Extension, extensionIn } from './document.ts'
 
-/** As many systems are remembered as a machine can go back and forth between, and one that is on its way. */
+/** The versions remembered: those that a machine can switch between, plus one being installed. */
 const SYSTEMS_MAX = 3
 const LEFT_OUT_MAX = 64
 
 /**
- * `Sets` says which extensions a machine has: a set for each version of its system, since an extension fits one alone. So a
- * machine that goes back to another version has the set that it had there.
+ * `Sets` says which extensions a machine has: a set for each version of its system, since an extension fits one alone.
+ * So a machine that goes back to another version has the set that it had there.
  */
 export interface Sets {
   /** By version, the one that was changed last at the end. */
@@ -51,7 +51,10 @@ export function encodeSets({ systems, leftOut }: Sets): string {
   return `${JSON.stringify(form)}\n`
 }
 
-/** The sets with another one for a system. What was left out for its faults may be tried again once it is put in anew. */
+/**
+ * Replaces the set of one system version. An extension that was left out as faulty gets another try once it is
+ * reinstalled.
+ */
 export function withSet({ systems, leftOut }: Sets, version: string, set: readonly Extension[]): Sets {
   const others = [...systems].filter(([other]) => other !== version).slice(1 - SYSTEMS_MAX)
   const before = new Set(systems.get(version) ?? [])
@@ -64,7 +67,7 @@ export function withSet({ systems, leftOut }: Sets, version: string, set: readon
   }
 }
 
-/** The sets with a word on why an extension is left out from now on. */
+/** Records that an extension is left out from now on, and why. */
 export function withFault(sets: Sets, { verity }: Extension, reason: string): Sets {
   return { ...sets, leftOut: new Map([...sets.leftOut, [verity.rootHash, reason]]) }
 }

@@ -12,7 +12,7 @@ t.test('ranges of a file of 100 bytes', async t => {
     ['bytes=-1000', { start: 0, end: 100 }],
     ['bytes=100-', 'unsatisfiable'],
     ['bytes=-0', 'unsatisfiable'],
-    // Passed over, as if it were not there.
+    // These headers are ignored.
     ['bytes=20-10', undefined],
     ['bytes=0-1,5-6', undefined],
     ['bytes=-', undefined],

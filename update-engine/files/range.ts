@@ -5,8 +5,8 @@ export interface ByteRange {
 }
 
 /**
- * `parseRange` gives what a `Range` header asks of a file (RFC 9110 §14.2). Undefined: the whole file, also for what is no
- * single range of bytes, which a server may pass over. `unsatisfiable`: nothing of it is in the file.
+ * Parses a `Range` header (RFC 9110 §14.2). Undefined means the whole file, and covers anything other than a single
+ * byte range, which a server may ignore. `unsatisfiable` means that the range lies outside the file.
  */
 export function parseRange(
   header: string | undefined,

@@ -11,7 +11,7 @@ const disksOf = (...blockdevices: object[]) => parseDisks(JSON.stringify({ block
 const need = { size: 2 * GIB, overwrites: false }
 const all = { ...need, overwrites: true }
 
-/** What is said of a disk that cannot be taken. */
+/** Returns the message with which a disk is refused. */
 function refused(run: () => unknown): string {
   try {
     run()

@@ -24,7 +24,7 @@ export interface Disk {
   parts: string[]
 }
 
-/** A device in the answer of lsblk, with what stands on it. */
+/** A device in lsblk's output, with the devices on top of it. */
 interface Device {
   name: string
   path: string
@@ -92,7 +92,7 @@ function usersOf({ type, name, mountpoints }: Device): string[] {
   return PARTS.has(type) ? mounted : [`${type} ${name} uses it`, ...mounted]
 }
 
-/** Demands on a disk. */
+/** The requirements for the target disk. */
 export interface Need {
   /** Bytes. */
   size: number

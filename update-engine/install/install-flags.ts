@@ -4,7 +4,7 @@ import { describeFlags } from '#lib/cli/help.ts'
 /** Stands for the smallest disk that will do. */
 export const SMALLEST = 'smallest'
 
-/** Wishes of the command line. */
+/** The settings from the command line. */
 export interface Settings {
   /** Path of the disk, or `smallest`. */
   disk: string
@@ -14,17 +14,17 @@ export interface Settings {
   base: string | undefined
   /** A file that is here already, in place of one that is fetched. */
   file: string | undefined
-  /** That must be installed; undefined: the one that runs. */
+  /** The version to install; undefined means the running one. */
   version: string | undefined
   /** Whether the files for networkd that this system has made go along. */
   copiesNetwork: boolean
-  /** Whether a disk may be used that something is on. */
+  /** Whether a disk that holds data may be overwritten. */
   overwrites: boolean
-  /** Whether it ends when all is checked. */
+  /** Whether to stop after the checks. */
   isPlanOnly: boolean
   json: boolean
   verbose: boolean
-  /** Address that is told when the disk has the system. */
+  /** The URL to notify once the system is on the disk. */
   report: string | undefined
   /** Whether the machine restarts then. */
   restarts: boolean
@@ -113,7 +113,7 @@ export function readSettings(words: readonly string[], kernel: KernelWords): Set
   }
 }
 
-/** Wishes of the kernel's command line for an installation. */
+/** The installation settings on the kernel command line. */
 export interface KernelWords {
   /** `coreos.inst.install_dev=`: the disk of an installation without a person. */
   disk: string | undefined
@@ -121,13 +121,16 @@ export interface KernelWords {
   config: string | undefined
   /** `orlop.files=`: where the kernel came from. */
   files: string | undefined
-  /** `orlop.installed=`: what is told of an installation, so that a boot server lets the machine start from its disk. */
+  /**
+   * `orlop.installed=`: the URL to notify of an installation, so that a boot server lets the machine start from its
+   * disk.
+   */
   report: string | undefined
   /** `orlop.overwrite`: as `--overwrite`. */
   overwrites: boolean
 }
 
-/** Reads them; the last one counts when a word is there twice. */
+/** Parses the installation settings. The last value of a repeated parameter wins. */
 export function readKernelWords(commandLine: string): KernelWords {
   const words = commandLine.trim().split(/\s+/)
   const value = (name: string) =>

@@ -5,7 +5,7 @@ import { install, type Output } from './host/install.ts'
 import { helpText, readKernelWords, readSettings, type Settings } from './install-flags.ts'
 
 const EXIT_USAGE = 2
-/** `STEPS` is how often it says how far it is. */
+/** The number of steps in which progress is reported. */
 const STEPS = 20
 
 /**

@@ -18,12 +18,12 @@ export interface Extent {
 }
 
 /**
- * All that an installer must know of an image: what its disk holds, piece by piece, and where it gets that from. Whoever
- * trusts this list needs to trust nothing that he fetches.
+ * All that an installer must know of an image: what its disk holds, piece by piece, and where it gets that from. An
+ * installer that trusts this list need not trust anything it fetches.
  */
 export interface InstallList {
   version: string
-  /** Of the whole disk, bytes. */
+  /** The size of the whole disk in bytes. */
   size: number
   /** The root with its hash tree, which a machine that runs this version has already. */
   root: Extent
@@ -37,7 +37,7 @@ export interface InstallList {
 /** `Origin` says where the bytes of a piece come from. */
 export type Origin = 'zeros' | 'root' | 'file'
 
-/** Tells it of the piece with this index. */
+/** Returns the origin of the piece with this index. */
 export function originOf({ pieces, root }: Pick<InstallList, 'pieces' | 'root'>, index: number): Origin {
   if (pieces[index] === undefined) return 'zeros'
   const at = index * PIECE_BYTES
@@ -49,7 +49,7 @@ export function pieceSize({ size }: Pick<InstallList, 'size'>, index: number): n
   return Math.min(PIECE_BYTES, size - index * PIECE_BYTES)
 }
 
-/** As `orlop-VERSION.install.json` holds it. */
+/** Encodes the list for `orlop-VERSION.install.json`. */
 export function encodeInstallList(list: InstallList): string {
   const { version, size, root, state, file } = list
   const pieces = list.pieces.map(sum => sum ?? null)

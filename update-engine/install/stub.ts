@@ -30,7 +30,7 @@ export function stubSector(text: string): Buffer {
   sector.set(code)
   sector.writeUInt16LE(LOADED_AT + code.length, 5)
   const words = Buffer.from(`\r\n${text}\r\n\0`, 'latin1')
-  // Behind it old systems keep the disk's number and the partitions.
+  // The bytes after 440 hold the MBR's disk ID and partition table.
   if (code.length + words.length > 440) throw new UserError(`the text is too long for a sector: ${text}`)
   sector.set(words, code.length)
   sector.writeUInt16LE(SIGNATURE, SECTOR - 2)

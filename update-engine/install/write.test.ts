@@ -3,7 +3,7 @@ import { PIECE_BYTES } from './pieces.ts'
 import { sha256 } from './unpack.ts'
 import { HEAD_BYTES, type Target, writeDisk } from './write.ts'
 
-/** An image of four pieces and a half; the second is empty. Its tables stand at both ends. */
+/** An image of four pieces and a half; the second is empty. Its tables are at both ends. */
 const image = Buffer.concat([
   Buffer.alloc(PIECE_BYTES, 'one'),
   Buffer.alloc(PIECE_BYTES),
@@ -79,7 +79,10 @@ t.test('a power cut after any write leaves the whole system or none', async t =>
   }
 })
 
-/** What firmware finds by the tables at both ends. @throws Error for a table of a system that is not whole */
+/**
+ * Returns the system that firmware finds through the tables at both ends. @throws Error for a table of a system that is
+ * not whole
+ */
 function stateOf(disk: Buffer, before: Buffer): string {
   const table = (whole: Buffer) => whole.subarray(512, 1024)
   const second = (whole: Buffer) => whole.subarray(-512)

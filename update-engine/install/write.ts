@@ -17,7 +17,7 @@ export interface Target {
   flush(): Promise<void>
 }
 
-/** Bytes to be written, and those that are. */
+/** The data to write, and a callback for progress. */
 export interface Job {
   list: Pick<InstallList, 'size' | 'pieces'>
   /** Bytes of a piece that does not hold zeros alone. */
@@ -26,9 +26,9 @@ export interface Job {
 }
 
 /**
- * Writes a disk so that a cut at any time leaves one that starts the whole system, or nothing and says why. First the
- * tables at both ends go, then come the pieces, each checked before, and all are read back from the disk. The piece with
- * the second table follows, and the first one ends it.
+ * Writes a disk so that after an interruption at any point it either boots the complete system or says why it cannot.
+ * The partition tables at both ends are erased first. The pieces are then verified, written and read back. The piece
+ * with the backup table follows, and the primary table comes last.
  *
  * @throws UserError when a piece is not what the list says, or the disk does not hold what was written
  */
@@ -77,7 +77,7 @@ async function readPiece(list: Job['list'], read: Job['read'], index: number): P
   return piece
 }
 
-/** An empty disk stays as it is where it shall be empty: that is most of it. */
+/** Skips a piece of zeros if the disk already holds zeros there. That covers most of an empty disk. */
 async function writeUnlessZeros(target: Target, at: number, piece: Buffer): Promise<void> {
   if (isZeros(piece) && isZeros(await target.read(at, piece.length))) return
   await target.write(at, piece)

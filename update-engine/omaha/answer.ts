@@ -1,10 +1,10 @@
 import { UserError } from '#lib/errors.ts'
 import { openTag, readXml, type XmlElement } from './xml.ts'
 
-/** Of an answer; the original's clients take no more either. */
+/** The size limit of a response. The original clients have the same limit. */
 export const ANSWER_BYTES_MAX = 1024 * 1024
 
-/** A file of an update. Its hashes find accidents; what is installed is decided by signatures. */
+/** A file of an update. Its hashes detect accidental damage; signatures decide what is installed. */
 export interface OmahaPackage {
   name: string
   size: number
@@ -14,14 +14,14 @@ export interface OmahaPackage {
   sha256?: string
 }
 
-/** `CheckAnswer` is what a check is answered: a version and where it is, or why there is none. */
+/** The response to an update check: a version and its location, or the reason why there is none. */
 export type CheckAnswer =
   | { status: 'ok'; version: string; codebases: string[]; packages: OmahaPackage[] }
   | { status: 'noupdate'; reason?: string }
   /** `error-internal` and others of the protocol. */
   | { status: `error-${string}` }
 
-/** `AppAnswer` is what is answered about an application. */
+/** The response for one application. */
 export interface AppAnswer {
   appId: string
   /** `ok`, or an error of the protocol. */
@@ -64,7 +64,7 @@ function writeCheck(check: CheckAnswer): string {
   ].join('')
 }
 
-/** Reads an answer. What nobody here knows is passed over. @throws UserError */
+/** Reads an answer. Unknown elements and attributes are ignored. @throws UserError */
 export function decodeAnswer(bytes: Uint8Array): AppAnswer[] {
   const what = "the update server's answer"
   const root = readXml(bytes, ANSWER_BYTES_MAX, what)

@@ -1,34 +1,34 @@
-/** Something that a machine tells of its update. */
+/** An update event that a machine reports. */
 export interface OmahaEvent {
   type: number
   result: number
-  /** Of a failure: see docs/updates.md. */
+  /** The code of a failure: see docs/updates.md. */
   errorCode?: number
   /** The version that ran before; `0.0.0.0` is sent when there was none. */
   previousVersion?: string
-  /** Of ours: why it failed, for people. */
+  /** Our addition to the protocol: a readable reason for the failure. */
   reason?: string
 }
 
-/** `Step` is what an event means for the way of a machine to its version. */
+/** The step of an update that an event represents. */
 export type Step = 'downloading' | 'downloaded' | 'installed' | 'good' | 'failed'
 
 /** Kinds of events. */
 export const EVENT_TYPES = { update: 3, downloading: 13, downloaded: 14, installed: 800 } as const
-/** `EVENT_RESULTS` is how they ended. */
+/** The result codes of events. */
 export const EVENT_RESULTS = { error: 0, success: 1, successAfterReboot: 2 } as const
 
 const STEPS: Readonly<Record<string, Step>> = {
   '13/1': 'downloading',
   '14/1': 'downloaded',
   '800/1': 'installed',
-  // Of machines that know no 800: written, and not yet booted.
+  // Machines that do not know event 800 send this when an update is written but not yet booted.
   '3/1': 'installed',
   '3/2': 'good',
   '3/0': 'failed',
 }
 
-/** The step that an event tells of; undefined for what says nothing about it. */
+/** Returns the step that an event reports, or undefined if it reports none. */
 export function stepOf({ type, result }: OmahaEvent): Step | undefined {
   return STEPS[`${type}/${result}`]
 }
@@ -48,7 +48,9 @@ export function eventOf(step: Step, more: Omit<OmahaEvent, 'type' | 'result'> = 
   return { type, result, ...more }
 }
 
-/** Clients with a server of their own set bit 28, some write bit 31 as a sign: the number below is what they mean. */
+/**
+ * Strips the flag bits from an error code. Clients with a custom server set bit 28, and some write bit 31 as a sign.
+ */
 export function plainCode(code: number): number {
   return code & 0x0fff_ffff
 }

@@ -2,29 +2,29 @@ import { UserError } from '#lib/errors.ts'
 import { type OmahaEvent, plainCode } from './events.ts'
 import { escapeXml, openTag, readXml, type XmlElement } from './xml.ts'
 
-/** Of a request. */
+/** The size limit of a request. */
 export const REQUEST_BYTES_MAX = 64 * 1024
 /** Applications of one request; machines send one. */
 const APPS_MAX = 16
 const EVENTS_MAX = 32
-/** The longest text that a machine may tell of itself; more is cut off. */
+/** The longest text that a machine may report about itself; more is cut off. */
 const TEXT_MAX = 512
 
-/** `ORLOP_APP` is what Orlop's machines call themselves, unless their settings have another id. */
+/** The application id of Orlop's machines, unless their settings give another. */
 export const ORLOP_APP = '{0f6b6c1e-5a3d-4a55-9c0a-2f6f1f0f7a11}'
 /** The id of Flatcar's machines. */
 export const FLATCAR_APP = '{e96281a6-d1af-4bde-9a0a-97b76e56dc57}'
 
-/** `OmahaRequest` is what a machine asks and tells. */
+/** A machine's request, with its update checks and events. */
 export interface OmahaRequest {
   /** The program that asks, and its version. */
   client: string
-  /** A person asks, not a timer. */
+  /** The request was triggered by a user rather than a timer. */
   isOnDemand: boolean
   apps: AppRequest[]
 }
 
-/** `AppRequest` is what is asked about one application. Texts are as the machine says; whoever shows them takes care. */
+/** The request for one application. Its strings come from the machine unchecked, so display them with care. */
 export interface AppRequest {
   appId: string
   version: string
@@ -33,7 +33,7 @@ export interface AppRequest {
   board: string
   machineId: string
   bootId: string
-  /** What people call the machine. */
+  /** The machine's display name. */
   alias: string
   oem: string
   oemVersion: string
@@ -45,7 +45,7 @@ export interface AppRequest {
   events: OmahaEvent[]
 }
 
-/** Reads a request. Attributes and elements that nobody here knows are passed over. @throws UserError */
+/** Reads a request. Unknown attributes and elements are ignored. @throws UserError */
 export function decodeRequest(bytes: Uint8Array): OmahaRequest {
   const what = 'the request'
   const root = readXml(bytes, REQUEST_BYTES_MAX, what)

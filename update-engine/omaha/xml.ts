@@ -1,6 +1,6 @@
 import { UserError } from '#lib/errors.ts'
 
-/** An element with its attributes. Omaha says nothing in text between elements, so that is passed over. */
+/** An element with its attributes. Text between elements is skipped, because Omaha does not use it. */
 export interface XmlElement {
   name: string
   attributes: Map<string, string>
@@ -18,14 +18,15 @@ const CLOSING = /<\/([A-Za-z_][\w.:-]{0,63})\s*>/y
 const ATTRIBUTE = /\s+([A-Za-z_][\w.:-]{0,63})\s*=\s*(?:"([^"<]*)"|'([^'<]*)')/y
 const END_OF_TAG = /\s*(\/?)>/y
 const TEXT = /[^<]+/y
-/** `FORBIDDEN` is what XML 1.0 knows no way to write. */
+/** The characters that XML 1.0 cannot represent. */
 const FORBIDDEN = /[\0-\x08\x0b\x0c\x0e-\x1f\ufffe\uffff]/
 const REFERENCE = /&(?:(amp|lt|gt|quot|apos)|#(\d{1,7})|#x([0-9A-Fa-f]{1,6}));|&/g
 const ENTITIES: Readonly<Record<string, string>> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" }
 
 /**
- * Reads the XML that Omaha is written in: UTF-8, elements, attributes and comments. There are the five entities of XML and
- * numbers of characters, which Go writes quotes by; no document type, so nothing can be defined that grows.
+ * Reads the XML that Omaha is written in: UTF-8, elements, attributes and comments. It supports XML's five entities and
+ * numeric character references, which Go uses for quotes. Document types are not supported, so no expanding entity can
+ * be defined.
  *
  * @param what names the document in messages
  * @throws UserError that says where the document is wrong
@@ -162,7 +163,7 @@ const ESCAPES: Readonly<Record<string, string>> = {
   '\n': '&#10;',
   '\r': '&#13;',
 }
-/** Nearly all texts are: letters, digits and signs of ASCII that mean nothing to XML. */
+/** Matches ASCII text that needs no escaping, which is nearly all text. */
 const PLAIN = /^[ !#-%(-;=?-~]*$/
 const FORBIDDEN_EACH = new RegExp(FORBIDDEN, 'g')
 
@@ -175,7 +176,7 @@ export function openTag(name: string, attributes: Readonly<Record<string, string
   return tag
 }
 
-/** A text as the value of an attribute. What XML cannot hold becomes U+FFFD. */
+/** Escapes text for an attribute value. Characters that XML cannot represent become U+FFFD. */
 export function escapeXml(text: string): string {
   if (PLAIN.test(text)) return text
   return text

@@ -1,4 +1,4 @@
-/** What the update server says under `/api/v1`, and what its page shows. Times are ISO 8601 in UTC. */
+/** The types that the update server returns under `/api/v1` and that its page shows. Times are ISO 8601 in UTC. */
 
 /** `MachineState` says where a machine is on its way to the version of its group. */
 export type MachineState =
@@ -26,7 +26,7 @@ export type ReasonCode =
   | 'stage'
   | 'period-limit'
   | 'concurrent-limit'
-  /** It was offered the version, and something on the way broke: it asks again, and is offered it again. */
+  /** The update was interrupted after the offer. The machine gets the offer again at its next check. */
   | 'interrupted'
 
 /** A reason, and the sentence that people read. */
@@ -43,7 +43,7 @@ export interface Stage {
   soakMinutes: number
 }
 
-/** `Rollout` says how a version comes to the machines of a group. */
+/** The roll-out of a version to the machines of a group. */
 export interface Rollout {
   version: string
   state: 'running' | 'paused' | 'halted' | 'done'
@@ -51,18 +51,18 @@ export interface Rollout {
   /** Index of the stage that runs. */
   stage: number
   startedAt: string
-  /** When the next stage begins if nothing fails; absent while machines of this one are on their way. */
+  /** When the next stage begins if nothing fails; absent while machines of this one are still updating. */
   nextAt?: string
   /** Machines that were found good with the version, and those that failed with it. */
   good: number
   failed: number
-  /** It halts at so many failures, if they are this part of all that ended. */
+  /** The roll-out halts once failures reach both this count and this ratio of the finished updates. */
   limit: { failures: number; ratio: number }
   /** The sentence that says why it was halted, or who paused it. */
   why?: string
 }
 
-/** Days and hours in which updates are given out, by the clock on the wall. */
+/** Days and hours in which updates are given out, in local time. */
 export interface UpdateWindow {
   /** From 0, Sunday. */
   days: number[]
@@ -73,18 +73,21 @@ export interface UpdateWindow {
   timeZone: string
 }
 
-/** `Policy` is what holds for every roll-out of a group. `GET` and `PUT /api/v1/groups/{id}/policy`. */
+/** The rules for every roll-out of a group. `GET` and `PUT /api/v1/groups/{id}/policy`. */
 export interface Policy {
-  /** For roll-outs that begin from now on. */
+  /** The stages of future roll-outs. */
   stages: Stage[]
-  /** A roll-out halts at so many failures, if they are this part of all that ended; at one in the first stage. */
+  /**
+   * A roll-out halts once failures reach both this count and this ratio of the finished updates. In the first stage,
+   * one failure halts it.
+   */
   limit: { failures: number; ratio: number }
   /** A machine that installed a version counts as failed when it says nothing for so long. */
   silentMinutes: number
   window?: UpdateWindow
-  /** So many machines may begin in so many minutes. */
+  /** At most `machines` machines may start updating within `minutes` minutes. */
   periodLimit?: { machines: number; minutes: number }
-  /** So many may be on their way at once. */
+  /** The most machines that may be updating at once. */
   concurrentMax?: number
 }
 
@@ -103,7 +106,7 @@ export interface Group {
 /** A machine in a list. */
 export interface MachineRow {
   id: string
-  /** What people call it; its id when it has told no name. */
+  /** The machine's display name, or its id if it has reported none. */
   name: string
   group: string
   version: string
@@ -113,35 +116,38 @@ export interface MachineRow {
 }
 
 /**
- * `GET /api/v1/machines?group=&state=&version=&reason=&search=&sort=&after=&limit=`. `sort` is `name`, `version`, `state` or
- * `lastSeen`, with `-` before it for the other way round; by state, failed machines come first, then silent ones, those on
- * their way, waiting and current ones. `search` is part of a name or an id in any case. `limit` is 100 unless told, and 1,000
- * at most.
+ * `GET /api/v1/machines?group=&state=&version=&reason=&search=&sort=&after=&limit=`. `sort` is `name`, `version`,
+ * `state` or `lastSeen`, with `-` before it to reverse the order; by state, failed machines come first, then silent
+ * ones, then updating, waiting and current ones. `search` is part of a name or an id in any case. `limit` is 100 by
+ * default, and 1,000 at most.
  */
 export interface MachineList {
   machines: MachineRow[]
-  /** All that fit the filter. */
+  /** The number of machines that match the filter. */
   total: number
-  /** What `after` has to be for those that follow; absent at the end. */
+  /** The `after` value for the next page; absent on the last page. */
   after?: string
 }
 
 /**
  * Something that happened: to a machine, to a roll-out, or by a person. `GET /api/v1/activity?after=&limit=` gives
- * `{ events, after? }`, the newest first. It leaves out what machines report on a good way, which their own history has: with
- * 10,000 of them nobody would find the failure.
+ * `{ events, after? }`, the newest first. It leaves out the routine reports of machines, which stay in each machine's
+ * history: with 10,000 of them nobody would find the failure.
  */
 export interface Happening {
   at: string
-  /** Of a machine: `offered`, `downloading`, `installed`, `good`, `failed`, …; of a roll-out: `began`, `stage`, `halted`, … */
+  /**
+   * Machine events: `offered`, `downloading`, `installed`, `good`, `failed`, …; roll-out events: `began`, `stage`,
+   * `halted`, …
+   */
   kind: string
   text: string
   group?: string
   machine?: string
-  /** What people call that machine. */
+  /** The display name of that machine. */
   name?: string
   version?: string
-  /** The last lines of what failed. */
+  /** The last log lines of the failure. */
   log?: string
 }
 
@@ -158,8 +164,8 @@ export interface Timeline {
 }
 
 /**
- * `GET /api/v1/stream`, server-sent events with these names: `group` has a `Group`, `machine` a `MachineRow`, `happening` a
- * `Happening`, `missed` says that the reader was too slow and asks anew.
+ * `GET /api/v1/stream`, server-sent events with these names: `group` has a `Group`, `machine` a `MachineRow`,
+ * `happening` a `Happening`, `missed` says that the reader was too slow and asks anew.
  */
 export interface StreamEvents {
   group: Group
@@ -174,16 +180,16 @@ export type RolloutCommand =
   | { action: 'target'; version: string }
 
 /**
- * A version that a group can be pointed at. `GET /api/v1/releases?group=` gives `{ releases: Release[] }`, the newest first;
- * without a group, those of Orlop.
+ * A version that a group can be pointed at. `GET /api/v1/releases?group=` gives `{ releases: Release[] }`, the newest
+ * first; without a group, those of Orlop.
  */
 export interface Release {
   version: string
 }
 
 /**
- * `GET /api/v1/session`: what whoever asks may do. `POST` with `{ token }` answers the same and sets the cookie; a token that
- * is none is a 401. Who may not even look gets `none` here, and a 401 everywhere else.
+ * `GET /api/v1/session` returns the caller's role. `POST` with `{ token }` does the same and sets the cookie; an
+ * invalid token gets a 401. A caller without read access gets `none` here and a 401 everywhere else.
  */
 export interface Session {
   role: 'admin' | 'viewer' | 'none'

@@ -3,7 +3,7 @@ import { compareVersions } from '../release/version.ts'
 import type { MachineList, MachineRow, MachineState } from './api.ts'
 import { type Machine, orderable } from './rollout/model.ts'
 
-/** `Wanted` is what somebody wants to see of the machines. */
+/** A query for the list of machines. */
 export interface Wanted {
   group?: string
   state?: string
@@ -102,7 +102,9 @@ interface Item {
   machine: Machine
 }
 
-/** The first so many in their order. Those behind them are never sorted: a page shows few of many, and asks often. */
+/**
+ * Returns the first `count` items in order. The rest stay unsorted, because the page often asks for a few out of many.
+ */
 function firstOf(items: readonly Item[], count: number, compare: (a: Item, b: Item) => number): Item[] {
   const first: Item[] = []
   let worst: Item | undefined

@@ -3,15 +3,15 @@ import { UserError } from '#lib/errors.ts'
 /** A flag, for parsing and for the help. */
 export interface ServeFlag {
   type: 'boolean' | 'string'
-  /** What stands for the value in the help. */
+  /** The placeholder for the value in the help. */
   value?: string
   help: string
   default?: string
-  /** It may be given again and again. */
+  /** The flag may be repeated. */
   multiple?: boolean
 }
 
-/** Of `orlop serve` and of `update-server`, which are one program. */
+/** The flags of `orlop serve` and of `update-server`, which are one program. */
 export const SERVE_FLAGS: Record<string, ServeFlag> = {
   data: { type: 'string', value: 'DIR', help: 'folder of the database; made when it is not there' },
   listen: { type: 'string', value: 'HOST:PORT', help: 'where to answer', default: '127.0.0.1:8000' },
@@ -39,7 +39,7 @@ export const SERVE_FLAGS: Record<string, ServeFlag> = {
   speed: { type: 'string', value: 'N', help: 'fake: so many times as fast as real ones', default: '60' },
 }
 
-/** `Given` is what a command line of the server says, whoever has parsed it. */
+/** The server's command line, independent of the parser used. */
 export interface Given {
   operands: readonly string[]
   text(flag: string): string | undefined
@@ -47,7 +47,7 @@ export interface Given {
   set(flag: string): boolean
 }
 
-/** `SERVE_TASKS` is what the server can be called for beside serving. */
+/** The server's subcommands other than serving. */
 export const SERVE_TASKS = ['token', 'export', 'import', 'fake'] as const
 
 /** Reads `HOST:PORT`. @throws UserError */
@@ -58,7 +58,7 @@ export function readAddress(text: string): { host: string; port: number } {
   return { host: inner ?? (plain || '0.0.0.0'), port: Number(port) }
 }
 
-/** Reads an address of the web, without slashes at its end. @throws UserError */
+/** Parses an HTTP or HTTPS URL and strips trailing slashes. @throws UserError */
 export function readUrl(flag: string, text: string): string {
   if (/^https?:\/\/[^/]/i.test(text) && URL.canParse(text)) return text.replace(/\/+$/, '')
   throw new UserError(`--${flag} must be an address that begins with https:// or http://, not '${text}'`)

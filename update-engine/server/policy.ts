@@ -6,11 +6,11 @@ import { isTimeZone } from './rollout/window.ts'
 const STAGES_MAX = 20
 const MINUTES_MAX = 90 * 24 * 60
 const MACHINES_MAX = 1_000_000
-/** Machines ask every 45 minutes, 5 more or less: who is called silent sooner is only between two questions. */
+/** Machines check every 45 minutes, give or take 5. A lower limit would mark them as silent between two checks. */
 const SILENT_MINUTES_MIN = 55
 const TIME = /^([01]\d|2[0-3]):[0-5]\d$/
 
-/** Reads what somebody wants to hold for a group. @throws UserError that names the member */
+/** Parses a group's policy. @throws UserError that names the field */
 export function readPolicy(value: unknown): Policy {
   const fields = new Fields(value, 'the policy')
   const stages = fields.list('stages', STAGES_MAX, (item, where): Stage => {

@@ -4,7 +4,7 @@ import type { Group, Machine } from './rollout/model.ts'
 
 /** More points than a page has room for say nothing more. */
 const POINTS_MAX = 300
-/** Versions that a picture can tell apart; those of few machines are summed up. */
+/** Versions that a chart can tell apart; those of few machines are summed up. */
 const SERIES_MAX = 12
 
 /** A group as the API has it. */
@@ -71,10 +71,10 @@ export function countFleet(fleet: Fleet): {
   return { states: Object.fromEntries(states), versions: Object.fromEntries(versions) }
 }
 
-/** Counts at moments, by name, as a picture needs them. */
+/** Converts samples to the named series that a chart needs. */
 export function viewTimeline(samples: readonly { at: number; counts: Record<string, number> }[]): Timeline {
   const step = Math.max(1, Math.ceil(samples.length / POINTS_MAX))
-  // The last one is what is now.
+  // The last sample is always kept, because it shows the present.
   const chosen = samples.filter((_, index) => (samples.length - 1 - index) % step === 0)
   const most = new Map<string, number>()
   for (const { counts } of chosen)

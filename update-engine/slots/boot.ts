@@ -1,12 +1,12 @@
 import type { SlotName } from './state.ts'
 
-/** `Boot` is what the kernel command line says of this boot. */
+/** The facts about this boot from the kernel command line. */
 export interface Boot {
   /** Undefined on a machine that runs from memory (PXE). */
   slot: SlotName | undefined
   /** No slot had tries left when it began. */
   lastResort: boolean
-  /** Of the root file system that runs; undefined when it is not in a slot. */
+  /** The hash of the running root file system; undefined when it is not in a slot. */
   rootHash: string | undefined
   dataBlocks: number | undefined
 }

@@ -1,6 +1,6 @@
 import { burnTry, type SlotName, type SlotState, type Tries } from './state.ts'
 
-/** `Choice` is what the boot loader does with a state. */
+/** The boot loader's decision for a state. */
 export interface Choice {
   slot: SlotName
   /** Tries of the slot after this boot began. */
@@ -12,8 +12,9 @@ export interface Choice {
 }
 
 /**
- * `chooseSlot` says which slot boots: the first in order that has tries, one of which is burnt before anything of it runs. When
- * none has, the first good one, else the first: a machine that may still come up beats one that certainly does not.
+ * `chooseSlot` says which slot boots: the first in order that has tries, one of which is burnt before anything of it
+ * runs. When none has, the first good one, else the first: a machine that may still come up beats one that certainly
+ * does not.
  *
  * `image/boot/grub.cfg` decides the same way in GRUB's language; test/vm/grub-choice.test.ts runs it over every
  * state and compares.

@@ -18,8 +18,8 @@ const VARIABLES_MAX = 100
 export type Environment = Map<string, string>
 
 /**
- * Decodes an environment block as GRUB's loadenv reads it: header, `name=value` lines in which a backslash takes the next
- * character literally, lines with a comment, `#` to the end.
+ * Decodes an environment block as GRUB's loadenv reads it: header, `name=value` lines in which a backslash takes the
+ * next character literally, lines with a comment, `#` to the end.
  *
  * @throws UserError saying what is wrong with the block
  */
@@ -76,9 +76,8 @@ export function encodeEnvironment(environment: Environment): Uint8Array {
 }
 
 /**
- * `stateAsGrubReads` gives what GRUB makes of an environment, damaged or not: it has no way to refuse one, so each variable
- * that is missing or nonsense counts as the least it could mean. Nothing at all is read as two slots without tries: A as the
- * last resort.
+ * Interprets an environment as GRUB does. GRUB cannot reject a damaged one, so each missing or invalid variable takes
+ * its lowest value. An empty environment means two slots without tries, with A as the last resort.
  */
 export function stateAsGrubReads(environment: Environment): SlotState {
   const slot = (name: SlotName): Slot => {
@@ -136,7 +135,9 @@ export function decodeState(block: Uint8Array): SlotState {
   return readState(decodeEnvironment(block))
 }
 
-/** Slot state and environment of a block. Of one that cannot be read nothing is known but that `running` is good. */
+/**
+ * Returns the slot state and environment of a block. For an unreadable block, it assumes only that `running` is good.
+ */
 export function readOrRepair(
   block: Uint8Array,
   running: SlotName,

@@ -1,5 +1,4 @@
-// The shell scripts that judge a boot, in a folder that stands for the machine and with a systemctl that is told
-// what to answer.
+// Tests the shell scripts that judge a boot, with a folder as the machine's root and a scripted systemctl.
 
 import { spawnSync } from 'node:child_process'
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -21,7 +20,7 @@ done
 exit $status
 `
 
-/** The log of a unit, with all that JSON must not be broken by. */
+/** A unit's log, with characters that need escaping in JSON. */
 const JOURNALCTL = `#!/bin/sh
 printf 'log of %s\\n\\t"a\\\\b"\\001\\n' "$2"
 `

@@ -1,9 +1,7 @@
 import { UserError } from '#lib/errors.ts'
 import type { VerityParameters } from './verity.ts'
 
-/**
- * `SlotConfig` is what stands in a slot, as `/a/slot.cfg` and `/b/slot.cfg` on the ESP tell GRUB and whoever inspects the disk.
- */
+/** The description of a slot in `/a/slot.cfg` or `/b/slot.cfg` on the ESP, for GRUB and for inspecting the disk. */
 export interface SlotConfig {
   slot: 'a' | 'b'
   version: string

@@ -7,7 +7,7 @@ export const TRIES_MAX = 3
 /** Boots left: 0 to `TRIES_MAX`. */
 export type Tries = 0 | 1 | 2 | 3
 
-/** `Slot` is what is known of one slot. */
+/** The boot state of one slot. */
 export interface Slot {
   /** Boots left before the other slot is taken. Burnt before a boot, refunded by `markGood` alone. */
   readonly tries: Tries
@@ -16,7 +16,7 @@ export interface Slot {
 }
 
 /**
- * `SlotState` is what decides which slot boots: the slots and the order of preference. An immutable value; it is stored in
+ * `SlotState` decides which slot boots: the slots and the order of preference. An immutable value; it is stored in
  * GRUB's environment block (grubenv.ts), GRUB decides by it (choice.ts), the running system rewrites it.
  */
 export interface SlotState {
@@ -97,8 +97,8 @@ export function prefer(state: SlotState, name: SlotName): SlotState {
 }
 
 /**
- * The state for an environment block that can not be read any more, as seen from a healthy boot of `running`.
- * Of the other slot nothing is known, so it only is the last resort.
+ * The state for an environment block that can not be read any more, as seen from a healthy boot of `running`. Nothing
+ * is known about the other slot, so it is only the last resort.
  */
 export function repairedState(running: SlotName): SlotState {
   return markGood(slotState(running, EMPTY_SLOT, EMPTY_SLOT), running)

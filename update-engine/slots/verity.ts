@@ -11,7 +11,7 @@ export const VERITY_BLOCK = 4096
 const DIGEST_BYTES = 32
 const HASHES_PER_BLOCK = VERITY_BLOCK / DIGEST_BYTES
 
-/** `VerityParameters` is what the kernel needs to check a root file system; each part is on the kernel command line. */
+/** The parameters that the kernel needs to check a root file system; each is on the kernel command line. */
 export interface VerityParameters {
   /** 64 hex digits. */
   rootHash: string

@@ -54,7 +54,7 @@ export async function runnersOf(folder: string): Promise<Runner[]> {
     if (program === undefined) continue
     const own = await lstat(`/proc/${pid}/root/`).catch(() => undefined)
     if (own?.ino !== root?.ino || own?.dev !== root?.dev) continue
-    // Of a /usr that was replaced since, the kernel gives paths without /usr.
+    // If /usr was replaced after the process started, the kernel reports the path without /usr.
     const places = [program, `/usr${program}`].map(path => join(folder, path))
     if (!(await Promise.all(places.map(isFile))).includes(true)) continue
     const group = await readFile(`/proc/${pid}/cgroup`, 'utf8').catch(() => '')

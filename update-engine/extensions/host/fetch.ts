@@ -58,7 +58,7 @@ export async function fetchByName(
   }
 }
 
-/** The document of the version that runs: no channel needs to offer it any more. */
+/** Reads the release document of the running version, even if no channel offers it any more. */
 async function readOwnRelease(source: WebSource, root: Root, version: string): Promise<Release> {
   const path = `${releaseFolder(version)}/${RELEASE_FILE}`
   const what = `${source.name}/${path}`

@@ -40,7 +40,7 @@ export async function attach(extension: Extension, file: string): Promise<void> 
   }
 }
 
-/** Takes a mount away. What still runs from it keeps it until it ends. */
+/** Unmounts lazily. Processes that still use the mount keep it until they exit. */
 async function detach(folder: string): Promise<void> {
   await tryRun('umount', '--lazy', folder)
   await tryRun('dmsetup', 'remove', '--deferred', deviceOf(folder))
@@ -50,7 +50,7 @@ async function detach(folder: string): Promise<void> {
   await rm(folder, { recursive: false, force: true }).catch(() => tryRun('rmdir', folder))
 }
 
-/** Has /usr consist of the image and exactly these extensions, which are attached. */
+/** Makes /usr an overlay of the image and exactly these extensions, which must be attached. */
 export async function layOver(set: readonly Extension[]): Promise<void> {
   await mkdir(NAMES, { recursive: true })
   const wanted = new Map(set.map(extension => [extension.name, folderOf(extension)]))

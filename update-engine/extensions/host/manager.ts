@@ -40,9 +40,9 @@ export class Manager {
   }
 
   /**
-   * Puts extensions in, or others in place of those of the same names. All of them or none.
+   * Installs extensions, replacing any of the same name. Either all are installed or none.
    *
-   * @param words files, or names of extensions that come with the version that runs; those that are in use are passed over
+   * @param words files, or names of extensions that come with the version that runs; those in use are skipped
    */
   async install(words: readonly string[]): Promise<Extension[]> {
     const version = await this.#version()
@@ -122,7 +122,7 @@ export class Manager {
     if (set.length === 0) return
     await layOver(set)
     await settle(set)
-    // Not waited for: what they need may come later in this start.
+    // The call does not block, because the units' dependencies may start later in this boot.
     await startUnits(
       set.flatMap(extension => extension.units),
       '--no-block',
@@ -149,7 +149,7 @@ export class Manager {
     return states
   }
 
-  /** The switch itself. When the new set cannot be laid over the system, the old one is there again. */
+  /** Switches to the new set. If it cannot be overlaid on the system, the old set is restored. */
   async #change(before: Sets, after: Sets, version: string): Promise<void> {
     const [old, next] = [usedBy(before, version), usedBy(after, version)]
     const hashes = (set: readonly Extension[]) => new Set(set.map(({ verity }) => verity.rootHash))

@@ -5,7 +5,7 @@ import { verifyRange } from '../../slots/host/verity.ts'
 import { decodeExtension, EXTENSION_TYPE, type Extension, imageBytes } from '../document.ts'
 import { decodeTrailer, TRAILER_BYTES } from '../file.ts'
 
-/** Reads what an extension is, and whether it may be believed. Its content is not looked at. @throws UserError */
+/** Reads an extension's document and verifies its signatures. The content is not checked. @throws UserError */
 export async function readExtension(path: string, role: Role): Promise<Extension> {
   const file = await open(path)
   try {

@@ -15,7 +15,7 @@ export async function run(program: string, ...args: string[]): Promise<string> {
   })
 }
 
-/** The same, for what is only tidied up: whether it worked. */
+/** Like `run`, for cleanup steps. Returns whether the program succeeded. */
 export async function tryRun(program: string, ...args: string[]): Promise<boolean> {
   return await run(program, ...args).then(
     () => true,

@@ -7,7 +7,7 @@ import type { Extension } from '../document.ts'
 import { decodeSets, encodeSets, hashesOf, NO_SETS, type Sets } from '../sets.ts'
 import { faultOf } from './open.ts'
 
-/** `EXTENSIONS` is where they are on a machine, and what is held while they are changed. */
+/** The folder of a machine's extensions, and the lock that is held while they change. */
 export const EXTENSIONS = 'var/lib/orlop/extensions'
 export const EXTENSIONS_LOCK = 'run/orlop/extensions.lock'
 
@@ -29,7 +29,7 @@ export class ExtensionStore {
     }
   }
 
-  /** The switch from the old sets to the new ones: a machine that loses power has the one or the other. */
+  /** Replaces the sets atomically, so that a power cut leaves either the old or the new ones. */
   async write(sets: Sets): Promise<void> {
     await replaceFile(join(this.folder, 'sets.json'), encodeSets(sets))
   }
@@ -43,7 +43,9 @@ export class ExtensionStore {
     return join(this.folder, `${verity.rootHash}.ext`)
   }
 
-  /** Copies the file of an extension, unless it is here and whole. @throws UserError when it is damaged, or has no room */
+  /**
+   * Copies the file of an extension, unless it is here and whole. @throws UserError when it is damaged, or has no room
+   */
   async add(source: string, extension: Extension): Promise<void> {
     const path = this.pathOf(extension)
     await this.prepare()
@@ -62,7 +64,7 @@ export class ExtensionStore {
         { cause: error },
       )
     }
-    // The copy is looked at: what was read before may have been changed since.
+    // The copy is verified, because the source may have changed since it was read.
     const fault = await faultOf(path, extension)
     if (fault === undefined) return
     await rm(path, { force: true })
@@ -80,8 +82,8 @@ export class ExtensionStore {
   }
 
   /**
-   * Why the last start of this version was given up, if it had extensions. One of another version says nothing about those that
-   * are used now: the machine has gone back, and they served it well.
+   * Returns why the last boot of this version was abandoned, if it had extensions. A failure of another version says
+   * nothing about the current extensions: the machine has rolled back to a set that worked.
    */
   async suspicionOf(version: string): Promise<string | undefined> {
     const text = await readFile(join(this.folder, 'suspect'), 'utf8').catch(() => '')

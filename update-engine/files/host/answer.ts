@@ -9,13 +9,13 @@ import { type ByteRange, parseRange } from '../range.ts'
 /** `Sent` says how a file was answered. */
 export interface Sent {
   status: number
-  /** Of the body. */
+  /** The size of the body. */
   bytes: number
 }
 
-/** No names that begin with a dot: such are files under way. */
+/** Names that begin with a dot are refused, because such files are still being written. */
 const PATH = /^(?:\/[A-Za-z0-9_-][A-Za-z0-9._-]*)+$/
-/** `PIECE_BYTES` is what is held in memory for one answer. */
+/** The most bytes held in memory for one response. */
 const PIECE_BYTES = 256 * 1024
 /** A client that takes nothing for so long is gone. */
 const STALLED_MS = 60_000
@@ -39,7 +39,7 @@ export async function answerFile(
 async function sendFile(file: FileHandle, request: Request, response: Response): Promise<Sent> {
   const { size, ino, mtimeNs } = await file.stat({ bigint: true })
   const length = Number(size)
-  // Files of a release are replaced, never written to: another file, another tag.
+  // Release files are replaced, never modified in place, so new content gets a new tag.
   const tag = `"${ino.toString(16)}-${mtimeNs.toString(16)}"`
   // Documents may get further signatures; what they name never changes.
   const isDocument = request.decodedPath.endsWith('.json')
@@ -71,7 +71,9 @@ async function sendFile(file: FileHandle, request: Request, response: Response):
   return { status, bytes }
 }
 
-/** Sends no faster than the client reads. Gives the bytes that were sent: fewer when it went away, or the file shrank. */
+/**
+ * Sends no faster than the client reads. Gives the bytes that were sent: fewer when it went away, or the file shrank.
+ */
 async function sendBody(file: FileHandle, { start, end }: ByteRange, response: Response): Promise<number> {
   let at = start
   while (at < end && !response.isGone) {

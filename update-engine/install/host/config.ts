@@ -6,7 +6,7 @@ import { fetchFile, isAddress } from './fetch.ts'
 import { tryTool } from './run.ts'
 import type { StateFile } from './state.ts'
 
-/** As for user data from any source. */
+/** The same limit as for user data from any other source. */
 const BYTES_MAX = 16 << 20
 /** `USER_DATA` is where a machine looks for the configuration of its installation. */
 const USER_DATA = 'var/lib/coreos-install/user_data'

@@ -4,10 +4,10 @@ import { tryTool } from './run.ts'
 /** Tries again when a server is busy or not there yet, as it is while a rack starts. */
 const RETRIES = 8
 const CONNECT_SECONDS = 20
-/** Slower than this for so long is a server that hangs. */
+/** A server that stays below this rate for this long counts as hung. */
 const SLOWEST = { bytesPerSecond: 1024, seconds: 60 }
 
-/** Nobody reads the answer to what is told. */
+/** The limit for the response to a report, which is never used. */
 const ANSWER_BYTES_MAX = 1 << 16
 
 /** `isAddress` tells whether a word is an address, and no path. */
@@ -15,12 +15,12 @@ export function isAddress(word: string): boolean {
   return /^https?:\/\//i.test(word)
 }
 
-/** Fetches a file into memory. The machine's own authorities count for https. @throws UserError */
+/** Fetches a file into memory. The machine's own certificate authorities are trusted for https. @throws UserError */
 export async function fetchFile(url: string, bytesMax: number): Promise<Buffer> {
   return await ask(url, bytesMax, [])
 }
 
-/** Tells an address that something is done. @throws UserError */
+/** Reports completion to a URL. @throws UserError */
 export async function post(url: string): Promise<void> {
   await ask(url, ANSWER_BYTES_MAX, ['--request', 'POST'])
 }

@@ -5,7 +5,7 @@ import { decodeInstallList, type InstallList } from '../pieces.ts'
 import { fetchFile, isAddress } from './fetch.ts'
 import { runTool } from './run.ts'
 
-/** The initrd leaves it there when the system runs from memory. */
+/** The initrd leaves the install list here when the system runs from memory. */
 const LIST = '/run/orlop/install.json'
 /** The disc or stick of `orlop build --format iso`, and the file on it. */
 const MEDIUM = { device: '/dev/disk/by-label/ORLOP', file: 'orlop/install.zst' }
@@ -26,14 +26,14 @@ export async function readOwnList(): Promise<InstallList> {
 
 /** `Place` says where the file with the pieces is. */
 export interface Place {
-  /** As people are told. */
+  /** The name shown to the user. */
   name: string
   read(): Promise<Buffer>
 }
 
 /**
- * Finds the file with the pieces: the one that is named, on the server that is named, on the disc, or where the kernel came
- * from.
+ * Finds the file with the pieces: the one that is named, on the server that is named, on the disc, or where the kernel
+ * came from.
  *
  * @throws UserError when there is no such place
  */

@@ -15,7 +15,7 @@ import { findDisk, readFully, withTarget } from './target.ts'
 /** The root in memory, as the initrd leaves it. */
 const ROOT = '/run/orlop/dev/root'
 
-/** `Output` says where an installation speaks to. */
+/** The callbacks through which an installation reports. */
 export interface Output {
   /** Steps that are done, and decisions that were made. */
   tell(line: string): void
@@ -23,7 +23,9 @@ export interface Output {
   progress: Job['progress']
 }
 
-/** Checks all, and then writes the disk unless only a plan was asked for. @throws UserError with nothing half-written */
+/**
+ * Checks all, and then writes the disk unless only a plan was asked for. @throws UserError with nothing half-written
+ */
 export async function install(settings: Settings, output: Output): Promise<void> {
   if (process.getuid?.() !== 0) throw new UserError('only root can write to disks', 'use sudo')
   const own = await readOwnList()

@@ -3,7 +3,7 @@ import { errorCode, UserError } from '#lib/errors.ts'
 
 /** Any of the tools has long ended by then, or hangs. */
 const TIMEOUT_MS = 10 * 60_000
-/** Of what a tool says. */
+/** The limit for a tool's output. */
 const OUTPUT_BYTES_MAX = 1 << 24
 
 /** `Ended` says how a tool ended. */

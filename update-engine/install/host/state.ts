@@ -14,14 +14,14 @@ export interface StateFile {
   mode: number
 }
 
-/** The initrd lays what is in it over the folders that it fills at the first start, and removes it. */
+/** On first boot, the initrd copies this folder's contents over the folders that it fills, and then removes it. */
 const FOLDER = 'install'
 /** Words that debugfs takes without quotes. */
 const PATH = /^[A-Za-z0-9._@:+/-]+$/
 
 /**
- * Puts files into the STATE partition of an image before it is written: on the disk nothing has to be mounted, which a kernel
- * that still knows old partitions would refuse.
+ * Puts files into the STATE partition of an image before it is written: on the disk nothing has to be mounted, which a
+ * kernel that still knows old partitions would refuse.
  *
  * @param pieces those of the image that are not empty; they are replaced where the files change them
  * @returns the list that the disk will answer to
@@ -86,7 +86,7 @@ async function putFiles(device: string, files: readonly StateFile[], folder: str
       commands.push(`set_inode_field ${target} ${field} ${value}`)
   }
   await runTool('debugfs', ['-w', '-f', '-', device], `${commands.join('\n')}\n`)
-  // Its status does not tell whether a command failed.
+  // The files are read back, because the exit status of debugfs does not show whether a command failed.
   for (const { path, bytes } of files) {
     const back = await runTool('debugfs', ['-R', `cat ${FOLDER}/${path}`, device])
     if (!back.equals(bytes)) throw new UserError(`debugfs did not write ${path}`)

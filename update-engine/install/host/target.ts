@@ -19,7 +19,7 @@ export async function findDisk(wanted: string, need: Need): Promise<Disk> {
 }
 
 /**
- * Opens a disk for itself alone: as long as that lasts, nobody mounts it or a part of it.
+ * Opens a disk exclusively, so that nobody can mount it or its partitions meanwhile.
  *
  * @throws UserError when somebody else has it
  */
@@ -43,7 +43,7 @@ export async function withTarget<T>({ path, size }: Disk, use: (target: Target) 
   }
 }
 
-/** Reads so much; what is behind the end of the file reads as zeros. */
+/** Reads `length` bytes. Bytes past the end of the file read as zeros. */
 export async function readFully(file: FileHandle, at: number, length: number): Promise<Buffer> {
   const buffer = Buffer.alloc(length)
   for (let done = 0; done < length; ) {

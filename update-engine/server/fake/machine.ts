@@ -1,21 +1,21 @@
 import { eventOf, type OmahaEvent } from '../../omaha/events.ts'
 
-/** `Fate` is what can become of a version on a machine. */
+/** The possible outcomes of an update on a machine. */
 export type Fate = 'good' | 'fell-back' | 'vanished' | 'not-installed'
 
-/** `FakeSettings` says how fake machines are. */
+/** The behaviour of fake machines. */
 export interface FakeSettings {
-  /** Below 1; a number of a fixed sequence for a seed. */
+  /** Returns the next number below 1 from a seeded sequence. */
   random: () => number
   fate: (version: string) => Fate
-  /** Between two questions. */
+  /** The interval between update checks. */
   pollMs: number
   downloadMs: number
   /** Until an installed version is started. */
   restartMs: number
 }
 
-/** `FakeRequest` is what a fake machine says next. */
+/** The next request of a fake machine. */
 export interface FakeRequest {
   version: string
   bootId: string
@@ -27,8 +27,8 @@ const FELL_BACK = 44
 const WRITE_FAILED = 14
 
 /**
- * A machine that only talks: it asks, and tells of updates that it never makes. `request` is what it says now; `answered`
- * takes the answer and says how long it is quiet. Undefined: for ever.
+ * `FakeMachine` checks for updates and reports them without installing anything. `request` returns its next request.
+ * `answered` takes the response and returns the delay until the next request, or undefined if none follows.
  */
 export class FakeMachine {
   readonly id: string
@@ -101,7 +101,7 @@ export class FakeMachine {
     this.#events = [eventOf(step)]
   }
 
-  /** Machines that began together do not stay so. */
+  /** Adds jitter, so that machines that started together drift apart. */
   #spread(ms: number): number {
     return ms * (0.9 + 0.2 * this.#settings.random())
   }

@@ -3,11 +3,11 @@ import type { Request } from '#lib/http/request.ts'
 import type { Session } from '../api.ts'
 import type { TokenGate } from './tokens.ts'
 
-/** `Visitor` is who asks, and what they may do. */
+/** The identity and role of a caller. */
 export interface Visitor {
   role: Session['role']
   name: string
-  /** Known by a cookie, which browsers send along whoever asks them to. */
+  /** The caller was identified by a cookie, which browsers also send with requests from other sites. */
   hasCookie: boolean
 }
 
@@ -17,7 +17,7 @@ const COOKIE_SECONDS = 30 * 86_400
 const LOOPBACK = /^(?:127\.\d+\.\d+\.\d+|::1|::ffff:127\.\d+\.\d+\.\d+)$/
 const LOCAL_HOST = /^(?:localhost|127\.\d+\.\d+\.\d+|\[::1\])(?::\d+)?$/i
 
-/** Finds out who asks. 'busy': too many tokens are being looked at. */
+/** Identifies the caller. Returns 'busy' when too many tokens are being verified. */
 export async function identify(request: Request, gate: TokenGate): Promise<Visitor | 'busy'> {
   const bearer = /^Bearer\s+(\S+)$/i.exec(request.header('authorization') ?? '')?.[1]
   const cookie = cookieOf(request)
@@ -29,8 +29,8 @@ export async function identify(request: Request, gate: TokenGate): Promise<Visit
 }
 
 /**
- * `isLocal` tells whether somebody on this machine asks, and not a page in their browser whose name was pointed here, nor a
- * proxy for others.
+ * Checks that a request comes from a user on this machine, and not through DNS rebinding in their browser or through a
+ * proxy.
  */
 function isLocal(request: Request): boolean {
   const isPassedOn = ['forwarded', 'x-forwarded-for', 'via'].some(name => request.header(name) !== undefined)
@@ -39,9 +39,7 @@ function isLocal(request: Request): boolean {
   )
 }
 
-/**
- * `isOwnPage` tells whether a page of ours asks, for requests that change something: cookies go with those of other pages too.
- */
+/** Checks that a state-changing request comes from our own page, since browsers send cookies from other pages too. */
 export function isOwnPage(request: Request): boolean {
   const origin = request.header('origin')
   if (origin === undefined || !URL.canParse(origin)) return false
@@ -59,7 +57,7 @@ function cookieOf(request: Request): string | undefined {
   }
 }
 
-/** The header that has a browser show the token from now on. */
+/** Returns the cookie header that makes a browser send the token from now on. */
 export function cookieHeader(token: string, isEncrypted: boolean): string {
   const parts = [`${COOKIE}=${encodeURIComponent(token)}`, 'Path=/', 'HttpOnly', 'SameSite=Strict']
   parts.push(`Max-Age=${COOKIE_SECONDS}`)

@@ -15,7 +15,7 @@ import type { Catalog } from './catalog.ts'
 import type { Kept, Store } from './store.ts'
 import type { TokenGate } from './tokens.ts'
 
-/** `ApiDesk` is what the API answers from. */
+/** The state that the API handlers use. */
 export interface ApiDesk {
   fleet: Fleet
   store: Store
@@ -33,7 +33,7 @@ const JSON_HEADERS = headerBlock([
 const HISTORY_MAX = 200
 const DAY_MS = 86_400_000
 
-/** Something that cannot be answered: a sentence, and the member of the request that is wrong. */
+/** A rejected request, with a message and the field that is wrong. */
 class ApiError extends Error {
   readonly status: number
   readonly field: string | undefined
@@ -50,7 +50,7 @@ export function json(status: number, value: unknown, headers = ''): Reply {
   return { status, headers: JSON_HEADERS + headers, body: JSON.stringify(value) }
 }
 
-/** Answers a request below `/api/v1/`; `path` is what follows. */
+/** Answers a request below `/api/v1/`; `path` is the rest of the URL path. */
 export async function answerApi(
   path: string,
   request: Request,
@@ -111,7 +111,7 @@ function lifeOf(id: string, fleet: Fleet, store: Store): MachineLife {
   return { ...rowOf(machine), firstSeen: new Date(machine.firstSeen).toISOString(), history }
 }
 
-/** `releasesFor` gives what a group can be pointed at, the newest first. */
+/** Lists the releases that a group can target, newest first. */
 function releasesFor(group: string, { releases }: Catalog): Release[] {
   return [...releases[productOfGroup(group)].keys()].reverse().map(version => ({ version }))
 }

@@ -10,7 +10,7 @@ import { Store } from './store.ts'
 const FORMAT = 'orlop-update-server'
 const VERSION = 1
 
-/** All that a server knows but its history and tokens, as one JSON. It may run meanwhile. */
+/** Exports a server's state as JSON, without history and tokens. The server may keep running. */
 export function exportState(folder: string): string {
   const file = databaseFile(folder)
   if (!existsSync(file)) throw new UserError(`${file} is not there`, 'name the folder of a server by --data')
@@ -27,8 +27,8 @@ export function exportState(folder: string): string {
 }
 
 /**
- * Takes an export into a server that knows nothing yet. Roll-outs that ran are paused: what has happened since then is not
- * known, so a person looks first.
+ * Imports an export into an empty server. Running roll-outs are paused for an operator to review, because events since
+ * the export are unknown.
  *
  * @throws UserError when the file is no export, or the server has groups of its own
  */

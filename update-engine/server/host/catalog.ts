@@ -24,17 +24,17 @@ export interface Catalog {
   releases: Readonly<Record<Product, ReadonlyMap<string, Offerable>>>
   /** The lowest version that may take each. */
   floors: ReadonlyMap<string, string | undefined>
-  /** For the operator: documents that cannot be read, or that expire soon. */
+  /** Warnings for the operator about documents that cannot be read, or that expire soon. */
   warnings: string[]
 }
 
 const DAY_MS = 86_400_000
-/** A channel is signed anew each day; machines take it for seven. */
+/** A channel is re-signed daily, and machines accept it for seven days. */
 const WARN_MS = 3 * DAY_MS
 
 /**
- * Reads what lies in the folders. Signatures are not looked at here: machines do, and a server that was broken into could
- * not make them take anything else.
+ * Reads the releases in the folders without verifying signatures. Machines verify them, so even a compromised server
+ * could not make them install anything else.
  */
 export async function readCatalog(folders: readonly string[], now: number): Promise<Catalog> {
   const releases = new Map<string, Offerable>()

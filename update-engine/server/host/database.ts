@@ -20,7 +20,7 @@ const TABLES = `
   CREATE TABLE tokens (name TEXT PRIMARY KEY, role TEXT NOT NULL, salt BLOB NOT NULL, hash BLOB NOT NULL) STRICT;
 `
 const BUSY_MS = 5000
-/** Pages of changes that wait before they go to their places. */
+/** The number of pages that the write-ahead log collects before a checkpoint. */
 const CHECKPOINTS = 'PRAGMA wal_autocheckpoint = 4000'
 const SQLITE_FULL = 13
 const SQLITE_BUSY = 5
@@ -61,7 +61,7 @@ export function connect(folder: string): DatabaseSync {
 }
 
 function makeFolder(folder: string): void {
-  // Names of machines are in it.
+  // The folder is private because it holds machine names.
   mkdirSync(folder, { recursive: true, mode: 0o700 })
 }
 
@@ -90,7 +90,8 @@ function numberOf(database: DatabaseSync, pragma: string): number {
 }
 
 /**
- * Keeps a second server away from a data folder, for as long as this process lives: a lock that a dead one does not hold.
+ * Keeps a second server away from a data folder, for as long as this process lives. The lock is released when the
+ * process dies.
  *
  * @throws UserError when there is one
  */
@@ -113,7 +114,7 @@ export function lockFolder(folder: string): DatabaseSync {
   })
 }
 
-/** Calls `use`; what the database refuses gets words that say what to do. */
+/** Calls `use`, and turns database errors into messages that say what to do. */
 export function withWords<T>(file: string, use: () => T): T {
   try {
     return use()
@@ -123,7 +124,7 @@ export function withWords<T>(file: string, use: () => T): T {
   }
 }
 
-/** `describeDatabaseError` gives what an error of SQLite means for its owner; undefined for a bug. */
+/** Translates an SQLite error for the operator. Returns undefined for a bug. */
 export function describeDatabaseError(file: string, error: unknown): UserError | undefined {
   if (error instanceof UserError) return undefined
   const number = errorNumber(error)

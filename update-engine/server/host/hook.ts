@@ -7,7 +7,7 @@ const TRIES_MAX = 4
 const TIMEOUT_MS = 10_000
 const PAUSE_MS = 2000
 
-/** Tells another server what became of a roll-out: a POST of a `Happening`, whose `text` chat servers show. */
+/** `Hook` posts roll-out events to a web hook, each as a `Happening`. Chat servers display its `text`. */
 export class Hook {
   readonly #url: string
   readonly #log: (line: string) => void

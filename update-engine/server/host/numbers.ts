@@ -9,17 +9,17 @@ import {
 import type { Fleet, FleetEvent } from '../rollout/fleet.ts'
 
 const SECONDS = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.02, 0.05, 0.1, 0.5, 1]
-/** Versions and codes are what machines say: nobody may fill a monitoring server by lies. */
+/** Machines supply the versions and codes. This limit keeps false reports from flooding a monitoring server. */
 const SERIES_MAX = 300
 
-/** `Numbers` is what the update server counts, for `/metrics`. */
+/** `Numbers` collects the update server's metrics for `/metrics`. */
 export class Numbers {
   readonly metrics = new Metrics()
   readonly #checks: Counter
   readonly #failures: Counter
   readonly #failureLabels = new Set<string>()
   readonly #times: HistogramFamily
-  /** By what they are of: each request asks for one. */
+  /** Histograms by request kind, cached because every request needs one. */
   readonly #known = new Map<string, Histogram>()
   readonly #answers = new Map<string, string>()
 

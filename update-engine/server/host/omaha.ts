@@ -11,7 +11,7 @@ import { groupOf, type Product, productOfApp } from '../rollout/product.ts'
 import type { Catalog } from './catalog.ts'
 import type { Store } from './store.ts'
 
-/** `OmahaDesk` is what answering a machine needs. */
+/** The state needed to answer a machine. */
 export interface OmahaDesk {
   fleet: Fleet
   store: Store
@@ -19,7 +19,7 @@ export interface OmahaDesk {
   now: number
   /** Where this server is reached, without a slash at its end. */
   base: string
-  /** Told of each check, for the metrics. */
+  /** Called for each update check, for the metrics. */
   checked(answer: string): void
 }
 
@@ -27,7 +27,7 @@ const XML = headerBlock([['Content-Type', 'text/xml; charset=utf-8']])
 const MACHINE_ID = /^[\x21-\x7e]{1,128}$/
 const DEFAULT_GROUP = 'stable'
 
-/** Answers a request of machines. What it changed that must last is on the disk before. */
+/** Answers a machine's request. Changes that must be durable reach the disk before the response is sent. */
 export function answerOmaha(request: Request, desk: OmahaDesk): Reply | Promise<Reply> {
   let apps: AppRequest[]
   let isOnDemand: boolean

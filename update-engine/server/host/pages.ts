@@ -4,7 +4,7 @@ import type { Request } from '#lib/http/request.ts'
 import type { Response } from '#lib/http/response.ts'
 import { type PageFile, readPage } from './page.ts'
 
-/** Nothing from elsewhere, nothing written into the page by what machines say, and no other page around it. */
+/** These headers forbid external resources, content injected through machines' reports, and framing by other pages. */
 const SAFE = headerBlock([
   [
     'Content-Security-Policy',
@@ -15,11 +15,11 @@ const SAFE = headerBlock([
   ['Cache-Control', 'no-cache'],
 ])
 
-/** Gives out the files of the page, which are made when somebody first looks. */
+/** `Pages` serves the page's files, which it builds on the first request. */
 export class Pages {
   #files: Promise<ReadonlyMap<string, PageFile>> | undefined
 
-  /** Whether there is such a file, which then was answered. */
+  /** Serves the requested file if it exists, and returns whether it did. */
   async answer(request: Request, response: Response): Promise<boolean> {
     this.#files ??= readPage()
     const file = (await this.#files).get(request.path)

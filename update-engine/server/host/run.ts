@@ -12,11 +12,11 @@ import { UpdateServer } from './server.ts'
 import { listTokens, makeToken, removeToken } from './tokens.ts'
 import { readSecret } from './update-path.ts'
 
-/** `ServeContext` is what the program says, and how it is ended. */
+/** The program's output channels and its stop signal. */
 export interface ServeContext {
-  /** Answers. */
+  /** Prints results. */
   print(line: string): void
-  /** What happens. */
+  /** Logs events. */
   log(line: string): void
   signal: AbortSignal
 }

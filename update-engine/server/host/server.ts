@@ -27,7 +27,7 @@ export interface ServerSettings extends StateSettings {
   releases: readonly string[]
   /** Where machines reach the files of releases; by default, by the name under which they asked. */
   url?: string
-  /** At the end of the path at which machines ask; without one, any machine may. */
+  /** A secret suffix of the update path. Without one, any machine may ask. */
   secret?: string
   now?: () => number
 }
@@ -95,7 +95,7 @@ export class UpdateServer {
     return server
   }
 
-  /** What was answered is on the disk already; times of checks are written now. */
+  /** Writes the pending check times. Acknowledged changes are on the disk already. */
   async close(): Promise<void> {
     for (const timer of this.#timers) clearInterval(timer)
     this.state.streams.close()
@@ -114,7 +114,7 @@ export class UpdateServer {
     for (const warning of this.#catalog.warnings) this.#warn(warning)
   }
 
-  /** Says it once: the folders are read again and again. */
+  /** Logs each warning only once, because the folders are read repeatedly. */
   #warn(line: string): void {
     if (this.#warned.has(line)) return
     this.#warned.add(line)
@@ -166,7 +166,7 @@ export class UpdateServer {
     return HOST.test(host) ? `${this.#settings.tls === undefined ? 'http' : 'https'}://${host}` : this.url
   }
 
-  /** Undefined when the answer is on its way by itself. */
+  /** Returns undefined when a handler has sent the response itself. */
   async #answerOthers(request: Request, response: Response): Promise<Reply | undefined> {
     const path = request.path
     const isRead = request.method === 'GET' || request.method === 'HEAD'

@@ -9,21 +9,21 @@ import { Streams } from './stream.ts'
 import type { Writing } from './writing.ts'
 
 const SAMPLE_MS = 5 * 60_000
-/** `FOR_HOOK` is what a web hook is told. */
+/** The kinds of event that are sent to a web hook. */
 const FOR_HOOK: ReadonlySet<string> = new Set(['began', 'stage', 'halted', 'done', 'paused', 'resumed'])
 
-/** `StateSettings` is what the state of a server is made with. */
+/** The settings of a server's `State`. */
 export interface StateSettings {
   /** Folder of its database. */
   data: string
-  /** Told what becomes of roll-outs. */
+  /** The URL that receives roll-out events. */
   hook?: string
   log: (line: string) => void
-  /** Other than by a thread: for tests. */
+  /** Replaces the writer thread in tests. */
   write?: () => Writing
 }
 
-/** The fleet in memory, and all who learn of its changes: disk, pages, numbers, web hook. */
+/** `State` holds the fleet in memory and passes its changes to the disk, open pages, metrics and the web hook. */
 export class State {
   readonly store: Store
   readonly fleet: Fleet
@@ -92,13 +92,13 @@ export class State {
     this.numbers.happened(news)
     this.streams.send('happening', happening)
     if (!FOR_HOOK.has(news.kind)) return
-    this.#sampledAt = Number.NEGATIVE_INFINITY // What was before and after it is worth a point.
+    this.#sampledAt = Number.NEGATIVE_INFINITY // This change deserves its own sample.
     this.#log(`group ${JSON.stringify(news.group)}: ${oneLine(news.text)}`)
     this.#hook?.tell(happening)
   }
 }
 
-/** Texts of machines stand in it: they stay in their line. */
+/** The text may come from machines, so it must not be able to break out of its line. */
 function oneLine(text: string): string {
   return text.replaceAll(/[\0-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069]/g, ' ')
 }

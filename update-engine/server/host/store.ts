@@ -7,7 +7,7 @@ import { readGroups, readMachines } from './rows.ts'
 import type { Batch } from './writer.ts'
 import { type Writing, WritingThread } from './writing.ts'
 
-/** Something that happened, as it is kept. */
+/** An event in its stored form. */
 export interface Kept extends FleetEvent {
   number: number
   at: number
@@ -20,18 +20,20 @@ export interface Sample {
   versions: Record<string, number>
 }
 
-/** `Urgent` is what is on its way to the disk, and must not be lost. */
+/** Pending changes that must not be lost. */
 interface Urgent {
   machines: Map<string, Machine>
   groups: Map<string, Group>
   happenings: Kept[]
 }
 
-/** `ROUTINE` is what machines report on a good way: their own history has it, the activity of all would drown in it. */
+/**
+ * The events of normal operation. They appear only in a machine's own history, as they would swamp the activity feed.
+ */
 const ROUTINE: ReadonlySet<string> = new Set([
   ...['joined', 'moved', 'heard', 'offered', 'downloading', 'downloaded', 'installed', 'good'],
 ])
-/** Written in one go, which those wait for who come behind it. */
+/** The size of one background write is limited, because later writes wait for it. */
 const SLICE_MAX = 500
 const SEEN_MAX = 2000
 const LAZY_MS = 500
@@ -39,22 +41,22 @@ const WAITING_MAX = 50_000
 const RETRY_MS = 1000
 
 /**
- * The state on the disk. What must not be lost is written at once, many in one go, and `settled` says when it is there;
- * times of checks follow within a second. A thread of its own writes, so that nobody else waits for the disk.
+ * `Store` keeps the state on disk. It writes durable changes at once, in batches, and `settled` resolves when they are
+ * stored. Check times follow within a second. A separate thread writes, so that nothing else waits for the disk.
  */
 export class Store {
   readonly file: string
-  /** For what is read seldom: tokens, history. */
+  /** The connection for infrequent reads: tokens and history. */
   readonly database: DatabaseSync
   readonly #log: (line: string) => void
   readonly #writing: Writing
   #urgent: Urgent = nothing()
-  /** What is being written of it now. */
+  /** The urgent changes that are being written now. */
   #leaving: Urgent = nothing()
   readonly #lazy = new Map<string, Machine>()
-  /** When machines were last heard of, by their numbers: all that most checks change. */
+  /** Last-seen times by row number. Most checks change nothing else. */
   readonly #seen = new Map<number, number>()
-  /** Rows of machines: small keys that follow each other are written by the page. */
+  /** Row numbers by machine id. Small consecutive keys let rows be written a page at a time. */
   readonly #numbers = new Map<string, number>()
   #lastNumber = 0
   #lastHappening: number
@@ -85,7 +87,7 @@ export class Store {
     return readGroups(this.database)
   }
 
-  /** @param isSeen only the time has changed, at which it was heard of */
+  /** @param isSeen only the last-seen time has changed */
   putMachine(machine: Machine, { isDurable, isSeen }: { isDurable: boolean; isSeen: boolean }): void {
     const { id, lastSeen } = machine
     if (isDurable || this.#urgent.machines.has(id)) {
@@ -103,17 +105,17 @@ export class Store {
     this.#urgent.groups.set(group.id, group)
   }
 
-  /** Gives what was made of it. */
+  /** Queues an event and returns its stored form. */
   happened(news: FleetEvent, at: number): Kept {
     const kept = { ...news, number: ++this.#lastHappening, at }
     const { happenings } = this.#urgent
     happenings.push(kept)
-    // Only a disk that refuses them lets them grow.
+    // The queue only grows this long while writes fail.
     if (happenings.length > WAITING_MAX) happenings.shift()
     return kept
   }
 
-  /** Whether something about this machine, or of all, is not on the disk that must be. */
+  /** Checks whether a durable change to this machine or to any group has yet to reach the disk. */
   isPending(machineId: string): boolean {
     return [this.#urgent, this.#leaving].some(
       ({ machines, groups }) => machines.has(machineId) || groups.size > 0,
@@ -126,7 +128,7 @@ export class Store {
     return this.#settling
   }
 
-  /** Whoever comes while another write is under way goes with the next one, and so do all of this turn. */
+  /** Changes that arrive during a write, or in the same turn of the event loop, share the next write. */
   async #settle(): Promise<boolean> {
     await this.#left
     await turn()
@@ -157,7 +159,7 @@ export class Store {
     return rows.map(({ at, data }) => ({ at: Number(at), ...JSON.parse(String(data)) }))
   }
 
-  /** The newest first: of one machine, or what is news for everybody. */
+  /** Returns one machine's events, or the fleet's non-routine events, newest first. */
   history(options: { machine?: string; before?: number; limit: number }): Kept[] {
     const { machine, before = Number.MAX_SAFE_INTEGER, limit } = options
     const which = machine === undefined ? 'isNews = 1' : 'machine = ?'
@@ -193,7 +195,7 @@ export class Store {
     return isWritten
   }
 
-  /** What was refused is written with the next ones; what came meanwhile is newer. */
+  /** Requeues a failed batch for the next write. Changes that arrived meanwhile take precedence. */
   #takeBack({ machines, groups, happenings }: Urgent): void {
     const newer = this.#urgent
     for (const [id, machine] of machines) {
@@ -209,7 +211,7 @@ export class Store {
     await rest(LAZY_MS)
     while (this.#lazy.size + this.#seen.size > 0 && !this.#isClosed) {
       const isWritten = this.#lazy.size > 0 ? await this.#writeSlice() : await this.#writeSeen()
-      // Few are worth no write of their own: they wait for others.
+      // A few changes are not worth their own write, so they wait for more.
       const isMuch = this.#lazy.size > 0 || this.#seen.size >= SEEN_MAX
       if (!isWritten || !isMuch) await rest(isWritten ? LAZY_MS : RETRY_MS)
     }
@@ -254,7 +256,7 @@ export class Store {
   }
 }
 
-/** Keeps no process alive that has ended. */
+/** Sleeps without keeping the process alive. */
 function rest(ms: number): Promise<void> {
   return pause(ms, undefined, { ref: false })
 }

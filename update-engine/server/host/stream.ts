@@ -3,7 +3,7 @@ import type { Response } from '#lib/http/response.ts'
 import type { StreamEvents } from '../api.ts'
 
 const STREAMS_MAX = 200
-/** `UNSENT_MAX` bounds what a reader may leave unread; then it is told to ask anew. */
+/** The most bytes that a reader may leave unread. Beyond that, it gets a `missed` event and must fetch again. */
 const UNSENT_MAX = 512 * 1024
 const ALIVE_MS = 15_000
 const HEADERS = headerBlock([
@@ -12,7 +12,7 @@ const HEADERS = headerBlock([
   ['X-Accel-Buffering', 'no'],
 ])
 
-/** Tells all who watch what changes. */
+/** `Streams` sends changes to all connected readers. */
 export class Streams {
   readonly #readers = new Map<Response, { hasMissed: boolean }>()
   #timer: NodeJS.Timeout | undefined
@@ -46,7 +46,7 @@ export class Streams {
         reader.hasMissed = false
         response.write('event: missed\ndata: {}\n\n')
       }
-      // So that the drain is told of.
+      // This write makes sure that `onDrain` gets called.
       if (response.write(': slow\n\n')) response.onDrain()
     }
   }

@@ -3,18 +3,18 @@ import type { DatabaseSync } from 'node:sqlite'
 import { promisify } from 'node:util'
 import { UserError } from '#lib/errors.ts'
 
-/** `Role` is what the owner of a token may do. */
+/** The permissions of a token. */
 export type Role = 'admin' | 'viewer'
 
 const derive = promisify(scrypt) as (secret: string, salt: Uint8Array, bytes: number) => Promise<Buffer>
 const HASH_BYTES = 32
 const SECRET_BYTES = 32
 const TOKENS_MAX = 100
-/** Hashing is slow on purpose: so many guesses at once, and no more, keep the server from its work. */
+/** Hashing is slow on purpose, so concurrent guesses are limited to keep the server responsive. */
 const GUESSES_MAX = 4
 const KNOWN_MAX = 1000
 const NAME = /^[A-Za-z0-9][\w.@-]{0,63}$/
-/** `NAME:SECRET`: the name says which hash to compare, so that one guess costs one. */
+/** `NAME:SECRET`: the name says which hash to compare, so that one guess costs one hash. */
 const TOKEN = /^([A-Za-z0-9][\w.@-]{0,63}):([\w-]{43})$/
 
 /** Makes a token, and gives it: only its hash is kept. @throws UserError */
@@ -37,7 +37,7 @@ export async function makeToken(database: DatabaseSync, name: string, role: Role
   return `${name}:${secret}`
 }
 
-/** Removes a token; whoever uses it is out at once. @throws UserError when there is none */
+/** Removes a token, which locks its users out at once. @throws UserError when there is none */
 export function removeToken(database: DatabaseSync, name: string): void {
   const { changes } = database.prepare('DELETE FROM tokens WHERE name = ?').run(name)
   if (changes === 0) throw new UserError(`there is no token ${name}`, 'orlop serve token --list has them')
@@ -49,10 +49,10 @@ export function listTokens(database: DatabaseSync): { name: string; role: Role }
   return rows.map(({ name, role }) => ({ name: String(name), role: role === 'admin' ? 'admin' : 'viewer' }))
 }
 
-/** Knows tokens again. */
+/** `TokenGate` verifies tokens. */
 export class TokenGate {
   readonly #database: DatabaseSync
-  /** Hashes of tokens that were right, with the salt of then: one that was made anew is another. */
+  /** Hashes of verified tokens, each with its salt at the time, so that a reissued token does not match. */
   readonly #known = new Map<string, string>()
   #guesses = 0
 
@@ -60,12 +60,12 @@ export class TokenGate {
     this.#database = database
   }
 
-  /** Whether nobody has made any. */
+  /** Whether no token exists. */
   get isOpen(): boolean {
     return this.#database.prepare('SELECT 1 FROM tokens LIMIT 1').get() === undefined
   }
 
-  /** Who shows this token; undefined when it is none. 'busy': too many are being looked at. */
+  /** Returns the token's owner, undefined for an invalid token, or 'busy' when too many are being verified. */
   async identify(token: string): Promise<{ name: string; role: Role } | 'busy' | undefined> {
     const [, name, secret] = TOKEN.exec(token) ?? []
     if (name === undefined) return undefined

@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises'
 import { UserError } from '#lib/errors.ts'
 
 const UPDATE = /^\/v1\/update(?:\/(?<secret>[^/]+))?\/?$/
-/** `SECRET` is what stands in a path as it is. */
+/** A secret may only contain characters that need no escaping in a URL path. */
 const SECRET = /^[\w.~-]{16,128}$/
 
 /** The path at which machines ask: for everybody, or with a secret at its end that only the machines know. */

@@ -4,10 +4,10 @@ import { connect, databaseFile, describeDatabaseError, lineOf } from './database
 
 /** Rows that are written in one go, all or none. */
 export interface Batch {
-  /** Somebody is answered when they are on the disk; others may be lost with the last second. */
+  /** A response waits until a durable batch is on the disk. Other batches of the last second may be lost. */
   isDurable: boolean
   machines?: [number: number, id: string, data: string][]
-  /** When machines were last heard of, by their numbers: all that most checks change. */
+  /** Last-seen times by row number. Most checks change nothing else. */
   seen?: [number: number, at: number][]
   groups?: [id: string, data: string][]
   happenings?: [number: number, at: number, machine: string | null, isNews: number, data: string][]
@@ -28,7 +28,7 @@ export class Writer {
     this.database = connect(folder)
   }
 
-  /** Gives the line that says why nothing was written; undefined when all was. */
+  /** Writes a batch. Returns an error message if nothing was written, or undefined on success. */
   write(batch: Batch): string | undefined {
     const database = this.database
     try {
@@ -66,7 +66,7 @@ export class Writer {
     if (sample !== undefined) this.#addSample(sample)
   }
 
-  /** Once in some minutes: the time to drop what is too old, too. */
+  /** Samples come only every few minutes, so this is also where old rows are deleted. */
   #addSample(sample: [at: number, data: string]): void {
     this.#prepare('INSERT OR REPLACE INTO samples (at, data) VALUES (?, ?)').run(...sample)
     this.#prepare(

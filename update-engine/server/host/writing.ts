@@ -3,7 +3,7 @@ import { Worker } from 'node:worker_threads'
 import { program } from './thread/program.ts'
 import type { Batch } from './writer.ts'
 
-/** `Writing` is what writes batches, one after the other; gives the line that says why one was not written. */
+/** `Writing` writes batches in order. `write` returns an error message for a batch that failed. */
 export interface Writing {
   write(batch: Batch): Promise<string | undefined>
   close(): Promise<void>
@@ -18,7 +18,7 @@ export class WritingThread implements Writing {
     this.#worker = new Worker(program, { eval: typeof program === 'string', workerData: folder })
     // Answers come in the order of the batches.
     this.#worker.on('message', (problem: string | undefined) => this.#waiting.shift()!(problem))
-    // A bug, as it would be in this thread.
+    // An error in the worker is a bug, and is thrown as it would be in this thread.
     this.#worker.on('error', error => {
       throw error
     })

@@ -19,20 +19,20 @@ import { stateLines, versionLines } from './series.ts'
 /** The first rows come quickly, the rest in few answers. */
 const FIRST_ROWS = 100
 const MORE_ROWS = 1_000
-/** A list that has changed is fetched anew by itself after a moment; a longer one waits for its reader. */
+/** A changed list of up to this many rows reloads automatically after a moment. A longer one waits for the user. */
 export const RENEWED_ROWS_MAX = 1_000
 const STALE_MS = 5_000
 /** Events are shown together, so that a busy fleet does not make the page flicker. */
 const EVENTS_MS = 200
-/** Sums are asked for so often: that finds a connection that died without a word, too. */
+/** The interval for polling the totals, which also detects a connection that died silently. */
 const PULSE_MS = 20_000
-/** However often the server says that events were missed, all is asked for anew only so often. */
+/** The minimum interval between full reloads, however often the server reports missed events. */
 const REFRESH_MS = 3_000
-/** When machines were seen last is in no event: a fleet in which nothing changes would make too many. */
+/** Last-seen times are polled. Sending them as events would produce too many, even from an idle fleet. */
 const RENEW_MS = 60_000
 const HOUR_MS = 3_600_000
 
-/** Keeps the model as the server has it, and does what people press. */
+/** `App` keeps the model in sync with the server and handles user actions. */
 export class App {
   model: Model
   readonly #draw: () => void
@@ -51,7 +51,7 @@ export class App {
     this.#live = new Live({
       opened: () => {
         this.set({ link: 'live', heardAt: now() })
-        // What was answered before the stream began may have changed in between.
+        // Data fetched before the stream opened may be stale.
         this.refresh()
       },
       lost: () => this.set({ link: 'lost' }),
@@ -59,7 +59,7 @@ export class App {
     })
   }
 
-  /** Begins: the first answers are asked for beside the stream, not after it. */
+  /** Fetches the initial data while the stream opens, without waiting for it. */
   start(): void {
     this.#live.open()
     this.refresh()
@@ -104,14 +104,14 @@ export class App {
     ])
   }
 
-  /** Lists what another filter means. */
+  /** Changes the filter and reloads the list. */
   filter(change: Partial<Filter>): void {
     this.set({ filter: { ...this.model.filter, ...change } })
     this.#remember()
     void this.list(FIRST_ROWS)
   }
 
-  /** Fetches the list from its beginning; as much of it as there was, lest the reader lose the place. */
+  /** Reloads the list from the start, with as many rows as before, so that the user keeps their place. */
   async list(rows: number = this.model.list.rows.length): Promise<void> {
     clearTimeout(this.#renewal)
     this.#renewal = undefined
@@ -129,7 +129,7 @@ export class App {
       if (!(await this.#fetchRows(MORE_ROWS, this.model.list.after))) return
   }
 
-  /** Shows a machine's life, or none. */
+  /** Shows a machine's details and history, or none. */
   async choose(chosen: string | undefined): Promise<void> {
     const same = this.model.life?.id === chosen
     this.set({ chosen, lifeError: undefined, ...(same ? {} : { life: undefined }) })
@@ -196,7 +196,7 @@ export class App {
     }
   }
 
-  /** Signs in; the answer is a sentence when the token is none. */
+  /** Signs in. Returns an error message if the token is invalid. */
   async signIn(token: string): Promise<string | undefined> {
     try {
       const { role } = await ask<Session>('session', { token })
@@ -226,13 +226,13 @@ export class App {
     }
   }
 
-  /** Sums, and the proof that the server is there. */
+  /** Fetches the totals, which also shows that the server is reachable. */
   async #pulse(): Promise<void> {
     if (this.model.role === 'none') return
     try {
       const { groups } = await ask<{ groups: Group[] }>('groups')
       this.set({ groups, isLoaded: true, heardAt: now() })
-      // An answer is no stream: what was lost is lost until that opens again.
+      // A response does not restore the stream. The link counts as lost until the stream reopens.
       if (this.model.link === 'lost') this.#live.open()
     } catch (error) {
       this.#failed(error)

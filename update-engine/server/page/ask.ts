@@ -1,7 +1,7 @@
 /** A server that takes longer is as good as gone. */
 const ANSWER_MS = 15_000
 
-/** The server said no, in a sentence. */
+/** The server rejected a request, with a message. */
 export class Refusal extends Error {
   readonly status: number
 
@@ -11,7 +11,7 @@ export class Refusal extends Error {
   }
 }
 
-/** `aheadMs` is what the server's clock is ahead of this one's: times on the page are the server's. */
+/** How far the server's clock is ahead of the browser's. The page shows server time. */
 let aheadMs = 0
 
 /** Now, by the clock of the server. */
@@ -45,7 +45,7 @@ export async function ask<T>(path: string, body?: unknown, signal?: AbortSignal)
   )
 }
 
-/** The header has whole seconds: differences that may come from that are none. */
+/** Small differences are ignored, because the header only has whole seconds. */
 function setClock(serverMs: number): void {
   const difference = serverMs - Date.now()
   aheadMs = Math.abs(difference) < 2_000 ? 0 : difference

@@ -24,7 +24,7 @@ export interface Loaded {
   isStale: boolean
 }
 
-/** No answer yet: no other value is this one. */
+/** The list before the first response. It is compared by identity. */
 export const EMPTY: Loaded = { rows: [], total: 0, after: undefined, isStale: false }
 
 /** The query for the machines that a filter means. */
@@ -33,7 +33,7 @@ export function queryOf(filter: Filter, limit: number, after?: string): string {
   return new URLSearchParams(words.filter((word): word is [string, string] => !!word[1])).toString()
 }
 
-/** `placeOf` gives what the address of the page says after its `#`: a view that can be reloaded, and sent to a colleague. */
+/** Encodes the view as a URL fragment, so that it can be reloaded or shared. */
 export function placeOf(filter: Filter, machine: string | undefined): string {
   const words = Object.entries(filter).filter(([name, value]) => value !== ALL[name as keyof Filter])
   return new URLSearchParams(machine === undefined ? words : [...words, ['machine', machine]]).toString()
@@ -68,8 +68,8 @@ export function fits(filter: Filter, row: MachineRow): boolean {
 }
 
 /**
- * Takes what is new about some machines. Rows keep their places, lest they jump from under the hand that points at them;
- * whether the list has to be fetched anew is noted.
+ * Applies updates to some machines. Rows keep their positions, so that they do not move under the pointer. The result
+ * records whether the list needs reloading.
  */
 export function patch(loaded: Loaded, news: ReadonlyMap<string, MachineRow>, filter: Filter): Loaded {
   if (loaded === EMPTY) return loaded
@@ -82,7 +82,7 @@ export function patch(loaded: Loaded, news: ReadonlyMap<string, MachineRow>, fil
     if (!fits(filter, fresh)) isStale = true
     return fresh
   })
-  // One that is not listed may belong there since now: the machine that just failed above all.
+  // An unlisted machine may match the filter now, in particular one that just failed.
   if (found < news.size) {
     const listed = new Set(loaded.rows.map(({ id }) => id))
     for (const row of news.values()) if (!listed.has(row.id) && fits(filter, row)) isStale = true

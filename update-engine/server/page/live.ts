@@ -1,11 +1,9 @@
 import type { StreamEvents } from '../api.ts'
 
-/**
- * `RETRY_MS` is how long nothing is tried after the server refused the stream; a lost connection is tried anew by the browser.
- */
+/** The delay before a retry after the server refused the stream. The browser retries a lost connection itself. */
 const RETRY_MS = 5_000
 
-/** `Listener` is who is told what comes. */
+/** The callbacks for the event stream. */
 export interface Listener {
   /** The stream has begun, for the first time or anew: what happened before is not in it. */
   opened(): void
@@ -23,7 +21,7 @@ export class Live {
     this.#listener = listener
   }
 
-  /** Begins, or begins anew. */
+  /** Opens or reopens the stream. */
   open(): void {
     this.close()
     const source = new EventSource('/api/v1/stream')
@@ -37,7 +35,7 @@ export class Live {
       source.addEventListener(name, event => this.#listener.event(name, JSON.parse(event.data)))
   }
 
-  /** Ends it. */
+  /** Closes the stream. */
   close(): void {
     clearTimeout(this.#retry)
     this.#source?.close()

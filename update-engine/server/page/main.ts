@@ -5,7 +5,7 @@ import { readPlace } from './list.ts'
 import { newModel } from './model.ts'
 import { Page, titleOf } from './view/page.ts'
 
-/** "In 5 min" is not to stay so. */
+/** The redraw interval that keeps relative times such as "in 5 min" current. */
 const CLOCK_MS = 15_000
 
 const { filter, machine } = readPlace(location.hash.slice(1))

@@ -8,7 +8,7 @@ export const ACTIVITY_MAX = 1_000
 /** Events of one machine that are kept. */
 const HISTORY_MAX = 1_000
 
-/** `Question` is what a person is asked before a roll-out changes. */
+/** The confirmation shown before a roll-out changes. */
 export interface Question {
   group: Group
   action: RolloutCommand['action']
@@ -32,7 +32,7 @@ export interface Model {
   activity: readonly Happening[]
   /** Where older activity begins. */
   earlier: string | undefined
-  /** The machine whose life is shown. */
+  /** The machine whose details are shown. */
   chosen: string | undefined
   life: MachineLife | undefined
   lifeError: string | undefined
@@ -41,9 +41,9 @@ export interface Model {
   states: Lines | undefined
   releases: readonly Release[]
   question: Question | undefined
-  /** Somebody who may only look wants to do more. */
+  /** A user with read-only access is signing in for more rights. */
   isSigningIn: boolean
-  /** For those who hear the page: what has changed in a roll-out. */
+  /** The latest roll-out change, announced to screen readers. */
   said: string
 }
 
@@ -88,7 +88,7 @@ export function takeMachines(model: Model, news: ReadonlyMap<string, MachineRow>
   const fresh = model.life && news.get(model.life.id)
   const list = patch(model.list, news, model.filter)
   if (model.life === undefined || fresh === undefined) return { list }
-  // What a row lacks, the machine has no more: its reason above all.
+  // A field that the new row lacks no longer applies to the machine, in particular its reason.
   const { firstSeen, history } = model.life
   return { list, life: { ...fresh, firstSeen, history } }
 }
@@ -102,11 +102,12 @@ export function takeHappening(model: Model, event: Happening): Partial<Model> {
   return news
 }
 
-/** `ROUTINE` is what machines report on a good way. */
+/** The events that machines report in normal operation. */
 const ROUTINE = ['joined', 'moved', 'heard', 'offered', 'downloading', 'downloaded', 'installed', 'good']
 
 /**
- * `isNotable` tells whether an event is for all to see: the routine of thousands of machines would bury the failure among them.
+ * `isNotable` tells whether an event is for all to see: the routine of thousands of machines would bury the failure
+ * among them.
  */
 export function isNotable({ machine, kind }: Happening): boolean {
   return machine === undefined || !ROUTINE.includes(kind)

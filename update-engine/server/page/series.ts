@@ -5,17 +5,17 @@ import { MOVING } from './words.ts'
 const LINES_MAX = 5
 /** The server sums up small ones under this name, and so does the page. */
 const OTHERS = 'others'
-/** Means failure, and nothing else. */
+/** This colour is reserved for failures. */
 const RED = 6
 
-/** `Lines` is what a chart draws. */
+/** The data of a chart. */
 export interface Lines {
   /** Seconds since 1970. */
   times: number[]
   lines: Line[]
 }
 
-/** `Line` says how many machines are one thing. */
+/** One series of machine counts. */
 export interface Line {
   name: string
   /** Which of the page's colours it has: `--line-1` and so on. */
@@ -41,8 +41,8 @@ export function versionLines(timeline: Timeline): Lines {
 }
 
 /**
- * `stateLines` gives what moves and what failed. Machines that are current or wait are left out: they are thousands, and beside
- * them a dozen that failed would be a flat line.
+ * `stateLines` returns the lines for updating and failed machines. Machines that are current or wait are left out: they
+ * are thousands, and beside them a dozen that failed would be a flat line.
  */
 export function stateLines(timeline: Timeline): Lines {
   const having = (states: readonly MachineState[]) =>

@@ -4,7 +4,7 @@ import type { Group, MachineState, ReasonCode, Rollout } from '../api.ts'
 export interface StateWords {
   mark: string
   name: string
-  /** What it means, for a tooltip. */
+  /** An explanation for the tooltip. */
   means: string
 }
 
@@ -38,13 +38,13 @@ export const REASONS: Readonly<Record<ReasonCode, string>> = {
   interrupted: 'Was interrupted',
 }
 
-/** States of machines that are on their way. */
+/** States of machines that are updating. */
 export const MOVING: readonly MachineState[] = ['offered', 'downloading', 'downloaded', 'installed']
 
 const counts = new Intl.NumberFormat('en')
 const clock = new Intl.DateTimeFormat('en-GB', { hour: '2-digit', minute: '2-digit' })
 const day = new Intl.DateTimeFormat('en-GB', { day: 'numeric', month: 'short' })
-/** A space at which no line ends. */
+/** A non-breaking space. */
 const NO_BREAK = '\u00a0'
 const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS
@@ -60,7 +60,7 @@ export function many(value: number, noun: string): string {
   return `${count(value)} ${noun}${value === 1 ? '' : 's'}`
 }
 
-/** A part of all as `2.5 %`; what is not nothing is never shown as nothing, nor what is not all as all. */
+/** Formats a fraction as `2.5 %`. It shows 0 and 100 only when they are exact. */
 export function percent(part: number): string {
   const value = part * 100
   const shown = (text: string) => `${text}${NO_BREAK}%`
@@ -102,7 +102,7 @@ export function sumStates(groups: readonly Group[]): Record<MachineState, number
   return sums
 }
 
-/** `Verdict` is what the whole comes to, in one line. */
+/** A one-line summary of the fleet. */
 export interface Verdict {
   level: 'bad' | 'moving' | 'good'
   text: string
@@ -145,7 +145,7 @@ export function byNeed(groups: readonly Group[]): Group[] {
   return groups.toSorted((a, b) => need(a) - need(b))
 }
 
-/** `limitWords` gives what stops a roll-out by itself. */
+/** Describes the failure limit at which a roll-out halts automatically. */
 export function limitWords({ limit }: Rollout): string {
   if (limit.failures <= 1 && limit.ratio === 0) return 'halts at the first failure'
   const many = `halts at ${count(limit.failures)}`

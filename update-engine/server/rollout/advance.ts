@@ -2,18 +2,18 @@ import type { Policy } from '../api.ts'
 import type { Rollout, Tally } from './model.ts'
 
 const MINUTE_MS = 60_000
-/** In that time each machine that lives has asked: failures while nobody listened are known then. */
+/** Every live machine checks in within this time, so failures from the server's downtime are known by then. */
 const ROUND_MINUTES = 60
 
-/** `Advance` is what becomes of a roll-out by itself. */
+/** An automatic transition of a roll-out. */
 export type Advance = 'halt' | 'stage' | 'done' | undefined
 
-/** At how many failures a roll-out halts, if they are this part of all that ended: one is enough in the first stage. */
+/** Returns the failure count and ratio at which a roll-out halts. In the first stage, one failure is enough. */
 export function limitOf(rollout: Rollout, policy: Policy): Policy['limit'] {
   return rollout.stage === 0 ? { failures: 1, ratio: 0 } : policy.limit
 }
 
-/** `isTooMany` tells whether so many failures are too many. */
+/** Checks whether the failures have reached the limit. */
 export function isTooMany(failed: number, good: number, limit: Policy['limit']): boolean {
   return failed > 0 && failed >= limit.failures && failed / (failed + good) >= limit.ratio
 }
@@ -30,8 +30,8 @@ export function advance(rollout: Rollout, tally: Tally, policy: Policy, now: num
 }
 
 /**
- * When the next stage begins if nothing fails. Undefined while machines of this one are on their way, before any machine
- * has proved the version, and in the last stage.
+ * When the next stage begins if nothing fails. Undefined while machines of this one are still updating, before any
+ * machine has proved the version, and in the last stage.
  */
 export function nextStageAt(rollout: Rollout, tally: Tally): number | undefined {
   const { state, stage, stages, goodAt, stageAt } = rollout

@@ -4,7 +4,7 @@ import type { RolloutCommand } from '../api.ts'
 import type { Fleet } from './fleet.ts'
 import type { Group, Rollout } from './model.ts'
 
-/** `WHY_MAX` bounds what somebody who steers a roll-out may say about it. */
+/** The maximum length of the reason that an operator gives for a command. */
 const WHY_MAX = 500
 
 /** A command that cannot be done. `field` names what is wrong in it. */
@@ -38,7 +38,7 @@ export function readCommand(value: unknown): RolloutCommand {
 }
 
 /**
- * Does what a person wants of a roll-out.
+ * Applies an operator's command to a roll-out.
  *
  * @param versions those that there are; undefined when this server has no releases and others give them out
  * @throws CommandError when it cannot be done
@@ -88,7 +88,7 @@ function target(
 ): void {
   if (versions !== undefined && !versions.has(version))
     throw new CommandError(`there is no release ${version} in the folders of this server`, 'version')
-  // Who points at a version knows what it did before, and has mended it.
+  // An operator who targets a version is assumed to know of its earlier failures and to have fixed the cause.
   fleet.forgive(group, version)
   const rollout: Rollout = {
     version,

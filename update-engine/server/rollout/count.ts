@@ -20,7 +20,7 @@ export class GroupCount {
   #first: { id: string; place: number } | undefined
   #waiting = 0
 
-  /** Begins anew, when another version was chosen. */
+  /** Counts from scratch, for example after the target version changed. */
   recount(group: Group, machines: Iterable<Machine>): void {
     this.machines.clear()
     this.states.clear()
@@ -29,7 +29,10 @@ export class GroupCount {
     for (const machine of machines) this.add(machine, group)
   }
 
-  /** Looks at who waits, and at the line: both change by time alone, since machines are switched off. */
+  /**
+   * Recounts the waiting machines and finds the first in line. Both change without any request, as machines get
+   * switched off.
+   */
   survey(group: Group, machines: ReadonlyMap<string, Machine>, now: number): void {
     const version = group.rollout?.version
     this.#waiting = 0
@@ -43,7 +46,7 @@ export class GroupCount {
     }
   }
 
-  /** A machine's place in the line, which is a hash: each check asks for it. */
+  /** Returns a machine's place in the line. The hash is cached because every check needs it. */
   place(id: string, version: string): number {
     if (this.#placesOf !== version) this.#places.clear()
     this.#placesOf = version
@@ -69,12 +72,12 @@ export class GroupCount {
     this.#begun.push(now)
   }
 
-  /** The clock was ahead: nothing has begun later than now. */
+  /** Clamps the offer times to `now` after the clock was set back. */
   setBack(now: number): void {
     this.#begun = this.#begun.map(at => Math.min(at, now))
   }
 
-  /** What the decisions ask for. */
+  /** Returns the counts on which decisions are based. */
   tally({ policy }: Group, now: number, listeningSince: number): Tally {
     const since = now - (policy.periodLimit?.minutes ?? 0) * MINUTE_MS
     const gone = this.#begun.findIndex(at => at > since)
@@ -90,14 +93,17 @@ export class GroupCount {
     }
   }
 
-  /** A machine that was not there when the line was looked at. */
+  /** Counts a machine that joined after the last `survey`. */
   joined({ id, state }: Machine, group: Group): void {
     if (state !== 'waiting') return
     this.#waiting += 1
     this.#findFirst(group, id)
   }
 
-  /** Only before anybody was offered the version: a place in the line is a hash, and machines are many. */
+  /**
+   * Tracks the first machine in line, but only until the first offer, because it costs a hash for each of many
+   * machines.
+   */
   #findFirst({ rollout }: Group, id: string): void {
     const isUntried = this.#underWay + this.#good + this.#failed === 0
     if (rollout?.stage !== 0 || rollout.state !== 'running' || !isUntried) return

@@ -56,7 +56,7 @@ t.test('reasons come in their order', t => {
     periodLimit: { machines: 3, minutes: 60 },
     concurrentMax: 2,
   }
-  // Everything speaks against it; one obstacle after the other goes away.
+  // The test starts with every obstacle in place and removes them one by one.
   const all = {
     group: { rollout: { ...rollout, state: 'paused', stage: 1, why: 'a holiday' }, policy },
     machine: { ...machine, version: '1.2.3', failed: ['1.2.3'] },

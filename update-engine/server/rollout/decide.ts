@@ -4,7 +4,7 @@ import type { Floors, Group, Machine, Rollout, Tally } from './model.ts'
 import { orderable, UNDER_WAY } from './model.ts'
 import { describeWindow, isOpen } from './window.ts'
 
-/** `Question` is what decides whether a machine is offered something now. */
+/** The inputs for deciding whether a machine gets an offer now. */
 export interface Question {
   group: Group
   machine: Machine
@@ -13,9 +13,9 @@ export interface Question {
   now: number
   /** The machine's place in the line for the version of the roll-out, from 0 to 9999. */
   place: number
-  /** A person asks: window, stage and limits are passed over. */
+  /** A user asked for the update, so window, stage and limits are ignored. */
   isOnDemand: boolean
-  /** The machine takes only versions that begin so. */
+  /** The machine only takes versions with this prefix. */
   pin?: string
 }
 
@@ -46,12 +46,12 @@ export function decide(question: Question): Decision {
       `version ${version} wants one between it and ${machine.version}, which this server lacks`,
     )
   const offer: Decision = { offer: next }
-  // Whoever was offered it and asks again gets the same answer, whatever has filled up since.
+  // A machine that already has the offer gets it again, even if a limit has been reached since.
   const isAgain = machine.grant?.version === next && UNDER_WAY.has(machine.state)
   if (isAgain || question.isOnDemand) return offer
   if (policy.window !== undefined && !isOpen(policy.window, now))
     return no('window', `updates are given out ${describeWindow(policy.window)}`)
-  // Behind a floor a machine keeps its turn.
+  // A machine keeps its turn after it installs an intermediate version (a floor).
   const hasTurn = machine.grant?.rollout === version || isInStage(machine.id, question.place, rollout, tally)
   if (!hasTurn) return no('stage', describeStage(rollout))
   return limitReason(group, tally) ?? offer

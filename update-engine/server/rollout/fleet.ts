@@ -15,9 +15,9 @@ import {
 } from './model.ts'
 import { productOfGroup } from './product.ts'
 
-/** `FleetEvents` is what is told of each change, before whoever asked is answered. */
+/** The callbacks for every change. They run before the request is answered. */
 export interface FleetEvents {
-  /** @param isDurable it must not be lost once it is answered: more than the time of a check */
+  /** @param isDurable the change must not be lost once it is acknowledged, unlike a mere check time */
   machine(machine: Machine, before: Machine | undefined, isDurable: boolean): void
   group(group: Group): void
   news(news: FleetEvent): void
@@ -36,17 +36,17 @@ export interface Asked extends Told {
   pin?: string
 }
 
-/** Machines of which a server keeps track, and groups. Whoever asks beyond is refused. */
+/** The most machines and groups that a server tracks. It refuses requests that would add more. */
 export const FLEET_MAX = { machines: 200_000, groups: 100 }
 const SURVEY_MS = 60_000
-/** Between two ticks, which are a second apart. */
+/** A gap of this length between ticks, which are normally a second apart, counts as an interruption. */
 const BREAK_MS = 5 * 60_000
 const REASON_MACHINES_MAX = 5
 const NO_FLOORS: Floors = new Map()
-/** `CASUAL` is what a machine tells again when it was forgotten. */
+/** These events need not be durable: if one is lost, the machine's next request causes it again. */
 const CASUAL: ReadonlySet<FleetEvent['kind']> = new Set(['joined', 'moved', 'heard'])
 
-/** All that a server knows of machines and roll-outs, in memory. Time is given, nothing is asked for. */
+/** `Fleet` holds all machines and roll-outs in memory. It does no I/O, and callers pass in the time. */
 export class Fleet {
   readonly machines = new Map<string, Machine>()
   readonly groups = new Map<string, Group>()
@@ -61,7 +61,7 @@ export class Fleet {
     this.#events = events
   }
 
-  /** Takes what was known before. */
+  /** Loads the stored state. */
   load(groups: Iterable<Group>, machines: Iterable<Machine>, now: number): void {
     this.#listeningSince = this.#tickedAt = now
     for (const group of groups) this.groups.set(group.id, group)
@@ -77,7 +77,7 @@ export class Fleet {
     this.#setBack(now)
   }
 
-  /** Times that lie ahead come from a clock that was wrong: nothing may wait for them. */
+  /** Clamps future times to `now`. They come from a wrong clock, and nothing may wait for them. */
   #setBack(now: number): void {
     for (const machine of this.machines.values())
       if (machine.lastSeen > now) this.#put({ ...machine, lastSeen: now }, machine, false)
@@ -90,7 +90,7 @@ export class Fleet {
     }
   }
 
-  /** Which versions want another one before them. */
+  /** Sets the minimum version that each release requires. */
   setFloors(floors: Floors): void {
     this.#floors = floors
   }
@@ -114,7 +114,8 @@ export class Fleet {
   }
 
   /**
-   * Hears what a machine tells, and answers when it asks. Undefined when there are too many machines or groups.
+   * Applies a machine's report and answers its update check, if any. Returns undefined when there are too many machines
+   * or groups.
    */
   ask(asked: Asked, now: number): Decision | 'heard' | undefined {
     const known = this.machines.get(asked.machineId)
@@ -165,7 +166,7 @@ export class Fleet {
       machine,
       place: group.rollout === undefined ? 0 : count.place(machine.id, group.rollout.version),
       tally: count.tally(group, now, this.#listeningSince),
-      // Those of our channels: no other system has any.
+      // Floors come from our channels, so other systems have none.
       floors: productOfGroup(group.id) === 'orlop' ? this.#floors : NO_FLOORS,
       now,
       isOnDemand: asked?.isOnDemand ?? false,
@@ -173,7 +174,7 @@ export class Fleet {
     })
   }
 
-  /** What time alone changes: silence, stages. To be called each few seconds. */
+  /** Applies the changes that depend on time alone: silent machines and stages. Call it every few seconds. */
   tick(now: number): void {
     // The process stood still, or the clock was set: either way it is not known what was missed.
     if (Math.abs(now - this.#tickedAt) > BREAK_MS) this.#listeningSince = now
@@ -206,7 +207,7 @@ export class Fleet {
     for (const group of this.groups.values()) this.count(group.id).survey(group, this.machines, now)
   }
 
-  /** Has the roll-out of a group go on, or halt. */
+  /** Advances or halts the roll-out of a group. */
   #proceed(id: string, now: number, news: readonly MachineEvent[]): void {
     const group = this.groups.get(id)!
     let { rollout } = group
@@ -253,7 +254,7 @@ export class Fleet {
     return `${failed} of ${failed + good} machines failed with version ${version}: ${shown}${last}`
   }
 
-  /** Replaces the roll-out of a group, says so, and gives its waiting machines their new reasons. */
+  /** Replaces the roll-out of a group, emits the event, and gives its waiting machines their new reasons. */
   change(group: Group, rollout: Rollout, news: Omit<FleetEvent, 'group'>, now: number): void {
     const isOther = group.rollout?.version !== rollout.version
     const changed = this.#setRollout(group, rollout)
@@ -274,10 +275,10 @@ export class Fleet {
     this.#events.group(changed)
   }
 
-  /** What a machine is, now that its group has another version. */
+  /** Updates a machine's state after its group's target version changed. */
   #reconsider(machine: Machine, version: string): void {
     const { grant, state } = machine
-    // Those on their way to another version are asked about it when they come.
+    // A machine that is updating to another version is reconsidered at its next request.
     if (UNDER_WAY.has(state) || state === 'silent') return
     if (grant?.rollout === version && state !== 'waiting') return
     const isCurrent = compareVersions(orderable(machine.version), version) >= 0
@@ -296,7 +297,7 @@ export class Fleet {
     }
   }
 
-  /** What holds for a group from now on; the stages, from its next roll-out on. */
+  /** Sets a group's policy. New stages apply from the next roll-out, and everything else at once. */
   setPolicy({ id }: Group, policy: Policy, who: string): void {
     const group = { ...this.groups.get(id)!, policy }
     this.groups.set(id, group)
@@ -332,9 +333,9 @@ export class Fleet {
 
 function withReason(machine: Machine, reason: Reason, version: string | undefined): Machine {
   const hasIt = version === undefined || compareVersions(orderable(machine.version), version) >= 0
-  // It may be paused for all and yet be there already.
+  // A machine may already have the version even though the roll-out is paused.
   if (hasIt || reason.code === 'current') return { ...machine, state: 'current', reason: undefined }
-  // What failed says how, and what is installed will be started.
+  // A failed machine keeps its failure reason, and an installed version will still be booted.
   if (machine.state === 'failed') return machine
   if (machine.state === 'installed') return { ...machine, reason }
   return { ...machine, state: 'waiting', reason, grant: undefined }

@@ -4,14 +4,14 @@ import { compareVersions } from '../../release/version.ts'
 import type { Grant, Machine } from './model.ts'
 import { orderable, UNDER_WAY } from './model.ts'
 
-/** `Told` is what a machine says of itself in a request. */
+/** The data that a machine reports in a request. */
 export interface Told {
   machineId: string
   alias: string
   group: string
   version: string
   bootId: string
-  /** It asks for an update, which it does not do while one waits for the restart. */
+  /** The request checks for an update. A machine does not check while an update waits for the restart. */
   isCheck: boolean
   events: readonly OmahaEvent[]
 }
@@ -37,23 +37,26 @@ export interface MachineEvent {
   code?: number
 }
 
-/** A machine after a request, and what is new about it. */
+/** A machine after a request, and the events that the request caused. */
 export interface Heard {
   machine: Machine
   news: MachineEvent[]
 }
 
-/** `FAILED_MAX` bounds what is remembered of failures on one machine. */
+/** The most failed versions remembered for one machine. */
 const FAILED_MAX = 32
 const FELL_BACK = 44
-/** It had failed there before; the machine never began. */
+/** The machine did not start the update, because the version had failed on it before. */
 const FAILED_BEFORE = 1112
-/** Requests and transfers that broke, and answers of HTTP: they say nothing about a version, which may be asked for again. */
+/**
+ * Codes for broken requests and transfers. Like HTTP errors, they do not count against the version, which may be
+ * retried.
+ */
 const OF_THE_WAY: ReadonlySet<number> = new Set([2, 9, 37, 40, CODES.extension])
 const HTTP_CODES = { first: 2000, last: 2599 }
 const STEPS = ['offered', 'downloading', 'downloaded', 'installed'] as const
 
-/** Applies what a machine tells to what is known of it. */
+/** Applies a machine's report to its stored state. */
 export function hear(known: Machine | undefined, told: Told, now: number): Heard {
   const news: MachineEvent[] = []
   const { alias, group, version } = told
@@ -90,12 +93,12 @@ function newMachine({ machineId, alias, group, version }: Told, now: number): Ma
 
 function applyEvent(machine: Machine, event: OmahaEvent, told: Told, news: MachineEvent[]): Machine {
   const step = stepOf(event)
-  // Whether a version is good is told by its running, below.
+  // `judge` decides from the running version whether an update is good.
   if (step === undefined || step === 'good') return machine
   const { grant } = machine
   if (step === 'failed') return applyFailure(machine, event, news)
   if (grant === undefined || !UNDER_WAY.has(machine.state)) return machine
-  // What was on its way for long, or is told twice, takes nothing back.
+  // A late or duplicate event must not move the state backwards.
   const isLate = STEPS.indexOf(step) <= STEPS.indexOf(machine.state as (typeof STEPS)[number])
   if (isLate) return machine
   const { version } = grant
@@ -136,12 +139,12 @@ function applyFailure(machine: Machine, event: OmahaEvent, news: MachineEvent[])
   return failedBy(machine, grant, text)
 }
 
-/** `isOpenGrant` tells whether something can still become of the offer. */
+/** Checks whether the outcome of the machine's offer is still open. */
 function isOpenGrant({ state }: Machine): boolean {
   return UNDER_WAY.has(state) || state === 'silent'
 }
 
-/** Looks at the version that runs: it says how an installed one ended, whatever was reported. */
+/** Derives the outcome of an update from the running version, regardless of the reported events. */
 function judge(machine: Machine, told: Told, news: MachineEvent[]): Machine {
   const { grant, state } = machine
   if (grant === undefined) return machine
@@ -151,7 +154,7 @@ function judge(machine: Machine, told: Told, news: MachineEvent[]): Machine {
     const failed = machine.failed.filter(one => one !== version)
     if (state === 'current' || state === 'waiting') return machine
     news.push({ kind: 'good', text: `runs ${machine.version}, and is healthy`, version })
-    // Behind a floor the way goes on; the next check says where to.
+    // After an intermediate version (a floor), the next check picks the next step.
     if (grant.rollout !== version) return { ...machine, state: 'waiting', failed }
     return { ...machine, state: 'current', failed, reason: undefined }
   }
@@ -162,7 +165,7 @@ function judge(machine: Machine, told: Told, news: MachineEvent[]): Machine {
   return failedBy(machine, grant, text)
 }
 
-/** Whoever looks at the machine wants to know what went wrong, and not that nothing follows. */
+/** The reason carries the failure's text, which helps an operator more than a note that no offer follows. */
 function failedBy(machine: Machine, grant: Grant, text: string): Machine {
   const reason = { code: 'failed-before', text } as const
   return { ...machine, ...withFailed(machine, grant, text), state: 'failed', reason }
@@ -177,13 +180,13 @@ function withFailed(
   return { failed: [...others, version].slice(-FAILED_MAX), lastFailure: { version, text } }
 }
 
-/** Machines that say nothing for a day are passed over: a stage does not wait for what is switched off. */
+/** Machines that are silent for a day are ignored, so that a stage does not wait for machines that are switched off. */
 export const LIVE_MS = 24 * 60 * 60 * 1000
 
 /**
- * `afterSilence` gives what a machine's silence means at a moment; undefined when it changes nothing.
+ * Updates the state of a machine that has been silent for too long. Returns undefined when nothing changes.
  *
- * @param since when the server began to listen: who spoke before that may have spoken since
+ * @param since when the server began to listen; earlier silence does not count, as requests may have been missed
  */
 export function afterSilence(
   machine: Machine,

@@ -1,7 +1,7 @@
 import { VERSION } from '../../release/version.ts'
 import type { MachineState, Policy, Reason, Stage } from '../api.ts'
 
-// What the server knows, as the decisions see it. Times are milliseconds since 1970.
+// The server's state, on which decisions are based. Times are milliseconds since 1970.
 
 /** Machines that get the same version: those that ask with the same `GROUP`. */
 export interface Group {
@@ -10,7 +10,7 @@ export interface Group {
   rollout?: Rollout
 }
 
-/** `Rollout` says how a version comes to the machines of a group. */
+/** The roll-out of a version to the machines of a group. */
 export interface Rollout {
   version: string
   state: 'running' | 'paused' | 'halted' | 'done'
@@ -29,20 +29,20 @@ export interface Rollout {
 /** An offer that a machine got. */
 export interface Grant {
   version: string
-  /** The version of the group then: another one when a floor lies between. */
+  /** The group's target version at the time. It differs from `version` when a floor lies in between. */
   rollout: string
   at: number
-  /** The start of the machine during which it installed the version. */
+  /** The boot during which the machine installed the version. */
   bootId?: string
 }
 
-/** A machine, by what it has told. */
+/** A machine, as known from its reports. */
 export interface Machine {
   id: string
-  /** What people call it; may be empty. */
+  /** The display name; may be empty. */
   alias: string
   group: string
-  /** As it said; `orderable` makes one of it that can be compared. */
+  /** The version as reported. `orderable` makes it comparable. */
   version: string
   state: MachineState
   /** Why it gets nothing. */
@@ -50,7 +50,7 @@ export interface Machine {
   grant: Grant | undefined
   /** Versions that failed on it. */
   failed: string[]
-  /** What it said of the last of them. */
+  /** The machine's report of the latest failure. */
   lastFailure?: { version: string; text: string }
   firstSeen: number
   lastSeen: number
@@ -58,12 +58,12 @@ export interface Machine {
 
 /** `Tally` says how far the roll-out of a group is. */
 export interface Tally {
-  /** Were offered it, and have not ended. */
+  /** Machines that got the offer and have not finished. */
   underWay: number
   good: number
-  /** Failed or are silent. */
+  /** Machines that failed or are silent. */
   failed: number
-  /** Were offered something within the period of the limit. */
+  /** Offers made within the period of the rate limit. */
   begun: number
   /** The live machine with the first place in the line. */
   first: string | undefined
@@ -73,7 +73,7 @@ export interface Tally {
   listeningSince: number
 }
 
-/** `Floors` is what the releases demand: the lowest version that may take one. */
+/** Maps each release to the lowest version that may update to it. */
 export type Floors = ReadonlyMap<string, string | undefined>
 
 /** States of machines that have an offer and have not ended. */
@@ -84,7 +84,7 @@ export const UNDER_WAY: ReadonlySet<MachineState> = new Set([
   'installed',
 ])
 
-/** Of a group that nobody has told anything else. */
+/** The policy of a group that has not been configured. */
 export const DEFAULT_POLICY: Readonly<Policy> = {
   stages: [
     { permyriad: 100, soakMinutes: 60 },
@@ -95,7 +95,7 @@ export const DEFAULT_POLICY: Readonly<Policy> = {
   silentMinutes: 60,
 }
 
-/** A machine's version in a form that has a place in the order; what is none counts as the oldest. */
+/** Returns a machine's version in comparable form. An invalid version counts as the oldest. */
 export function orderable(version: string): string {
   const plain = version.split('+', 1)[0]!
   return VERSION.test(plain) ? plain : '0.0.0'

@@ -1,6 +1,6 @@
 import { FLATCAR_APP, ORLOP_APP } from '../../omaha/request.ts'
 
-/** Systems whose machines the server knows. What is made for one is never offered to another. */
+/** Systems whose machines the server knows. A release for one is never offered to another. */
 export type Product = 'orlop' | 'flatcar'
 
 const FLATCAR_GROUP = 'flatcar-'

@@ -2,11 +2,11 @@ import type { UpdateWindow } from '../api.ts'
 
 const DAYS = ['Sun', 'Mon', 'Tue', 'Wed', 'Thu', 'Fri', 'Sat']
 const DAY_MINUTES = 24 * 60
-/** Making one takes far longer than using it, and each check uses one. */
+/** Formatters are cached, because creating one is far slower than using it and every check needs one. */
 const clocks = new Map<string, Intl.DateTimeFormat>()
 const CLOCKS_MAX = 64
 
-/** `isOpen` tells whether updates may be offered at a moment, by the clock on the wall of the window's time zone. */
+/** `isOpen` tells whether updates may be offered at a moment, by the local time in the window's time zone. */
 export function isOpen(window: UpdateWindow, now: number): boolean {
   const parts = new Map(
     clockOf(window.timeZone)

@@ -18,7 +18,7 @@ const ENVIRONMENT = 'grub/grubenv'
 const LOCK = '/run/orlop/esp.lock'
 /** A copy of the block for those who may not mount: as it was when a program of ours last changed it. */
 const PUBLISHED = '/run/orlop/grubenv'
-/** `BOOT_FILES` is what GRUB needs to start a slot. */
+/** The files that GRUB needs to boot a slot. */
 const BOOT_FILES = ['slot.cfg', 'vmlinuz', 'initrd']
 /** A FAT file system on a sane disk mounts at once; a disk that hangs must not hang the boot. */
 const MOUNT_TIMEOUT_MS = 30_000
@@ -40,8 +40,8 @@ export async function withEspFolder<T>(folder: string, use: (esp: Esp) => Promis
 }
 
 /**
- * Mounts the ESP of the boot disk for as long as `use` runs. It is not mounted otherwise: what is not mounted is
- * not torn by a power cut.
+ * Mounts the ESP of the boot disk for as long as `use` runs. It stays unmounted otherwise, so that a power cut cannot
+ * corrupt it.
  */
 export async function withEsp<T>(access: 'ro' | 'rw', use: (esp: Esp) => Promise<T>): Promise<T> {
   const device = await findDevice()
@@ -61,8 +61,8 @@ export async function withEsp<T>(access: 'ro' | 'rw', use: (esp: Esp) => Promise
 }
 
 /**
- * Gives back what power cuts have left on the ESP: clusters that belong to no file. Copying kernels again and again
- * would fill it else. The tool makes files of them, which go.
+ * Frees the lost clusters that power cuts leave on the ESP, which repeated kernel copies would otherwise fill. fsck.fat
+ * turns them into files, which are then deleted.
  */
 export async function repairEsp(): Promise<void> {
   const device = await findDevice()

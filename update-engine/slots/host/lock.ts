@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process'
 import { UserError } from '#lib/errors.ts'
 
 const WAIT_SECONDS = 60
-/** Of flock, when somebody else holds the lock all that time. */
+/** The exit status of flock when the wait for the lock times out. */
 const BUSY = 75
 
 /**
@@ -28,7 +28,7 @@ export async function withLock<T>(
             : new UserError(`flock ${path} ended with status ${status}`),
         ),
       )
-      holder.stdin.on('error', () => {}) // Its end is told above.
+      holder.stdin.on('error', () => {}) // Its exit is handled above.
       holder.stdout.once('data', () => resolve())
       holder.stdin.write('\n') // `cat` gives it back once the lock is held.
     })

@@ -73,7 +73,7 @@ function openEsp<T>(options: Options, access: 'ro' | 'rw', use: (esp: Esp) => Pr
   return options.esp === undefined ? withEsp(access, use) : withEspFolder(options.esp, use)
 }
 
-/** Everybody may look; only root may mount. */
+/** Any user may read the state, but only root may mount the ESP. */
 async function readEnvironment(options: Options): Promise<Uint8Array> {
   if (options.esp === undefined && process.getuid?.() !== 0) return await readPublishedEnvironment()
   return await openEsp(options, 'ro', esp => esp.readEnvironment())

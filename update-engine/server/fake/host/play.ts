@@ -7,13 +7,13 @@ import { decodeAnswer } from '../../../omaha/answer.ts'
 import { encodeRequest, ORLOP_APP } from '../../../omaha/request.ts'
 import { FakeMachine } from '../machine.ts'
 
-/** A fleet that is none. */
+/** The settings of a simulated fleet. */
 export interface PlaySettings {
   url: string
   machines: number
-  /** Part of the machines that no new version suits. */
+  /** The fraction of machines on which every new version fails. */
   failing: number
-  /** So many times as fast as real machines. */
+  /** The speed-up relative to real machines. */
   speed: number
   log: (line: string) => void
   signal: AbortSignal
@@ -30,7 +30,10 @@ const UPDATE_PATH = '/v1/update/'
 const NAMES = ['core', 'edge', 'store', 'build', 'web']
 const FATES = ['fell-back', 'fell-back', 'not-installed', 'vanished'] as const
 
-/** Plays machines against a real server, until the signal comes. They ask and report over the network, and install nothing. */
+/**
+ * Simulates machines against a real server, until the signal comes. They ask and report over the network, and install
+ * nothing.
+ */
 export async function playFleet(settings: PlaySettings): Promise<void> {
   const { log, signal, machines, speed } = settings
   const agent = new ClientAgent({ socketsMax: SOCKETS_MAX })
@@ -60,7 +63,7 @@ export async function playFleet(settings: PlaySettings): Promise<void> {
 /** @throws UserError when nobody answers there, or somebody else */
 async function findServer(url: string, agent: ClientAgent): Promise<void> {
   try {
-    // It is refused, as no machine asks so, and by no other server in this way.
+    // No machine sends a GET here, and the 405 that refuses it identifies an update server.
     const { status } = await request({ url: `${url}${UPDATE_PATH}`, agent, timeoutMs: TIMEOUT_MS })
     if (status === 405) return
   } catch (error) {

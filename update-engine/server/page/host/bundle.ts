@@ -5,7 +5,9 @@ import type { PageFile } from '../../host/page.ts'
 /** The page, and what it was made of. */
 export interface PageBundle {
   files: Map<string, PageFile>
-  /** Paths from the root of the repository: whoever passes on the page passes on the licences of its libraries. */
+  /**
+   * Paths from the repository's root. They are needed because the page must ship with the licences of its libraries.
+   */
   inputs: string[]
 }
 
@@ -19,13 +21,13 @@ const TYPES: Record<string, string> = {
 }
 
 /**
- * Makes the page from its sources; the same sources give the same bytes. Where programs are packed, `build/bundle/page.ts`
- * puts its result in place of this file.
+ * Makes the page from its sources; the same sources give the same bytes. Where programs are packed,
+ * `build/bundle/page.ts` puts its result in place of this file.
  *
  * @throws esbuild's BuildFailure, which has file and line, when a source does not compile
  */
 export async function bundlePage(): Promise<PageBundle> {
-  // Only the builder has it.
+  // esbuild is imported lazily because only the builder has it.
   const { build } = await import('esbuild')
   const { outputFiles, metafile } = await build({
     absWorkingDir: ROOT,

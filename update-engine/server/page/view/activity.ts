@@ -34,7 +34,7 @@ export function keyOf({ at, kind, machine, group, text }: Happening): string {
   return JSON.stringify([at, kind, machine, group, text])
 }
 
-/** `subjectOf` says whose event it is: texts do not say that. A machine's name leads to its life. */
+/** Shows the subject of an event, which its text omits. A machine's name links to its details. */
 function subjectOf({ machine, name, group }: Happening, { app, model }: View): ComponentChild {
   if (machine === undefined) {
     const known = model.groups.find(({ id }) => id === group)?.name ?? group

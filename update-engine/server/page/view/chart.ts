@@ -7,7 +7,7 @@ import { count, when } from '../words.ts'
 const HEIGHT_PX = 112
 const AXIS_PX = 46
 const DAY_SECONDS = 86_400
-/** Each line has its own dashes, for whom colours do not tell apart. The legend draws the same. */
+/** Each line has its own dashes, for users who cannot tell the colours apart. The legend draws the same. */
 const DASHES = [[], [7, 3], [2, 3], [9, 3, 2, 3], [4, 4]]
 const dark = matchMedia('(prefers-color-scheme: dark)')
 
@@ -127,7 +127,7 @@ function optionsOf(
         stroke: color(`line-${line.color}`),
         width: 1.5,
         dash: DASHES[index] ?? [],
-        // A line needs two of them.
+        // A lone point is drawn as a dot, because a line needs two.
         points: { show: (plot: uPlot) => (plot.data[0]?.length ?? 0) < 2 },
       })),
     ],
@@ -138,7 +138,7 @@ function optionsOf(
 const clock = new Intl.DateTimeFormat('en-GB', { hour: '2-digit', minute: '2-digit' })
 const day = new Intl.DateTimeFormat('en-GB', { day: 'numeric', month: 'short' })
 
-/** `markOf` gives what stands below a mark of the axis: a time of day, or the day where there is one mark for each. */
+/** Returns the label of an axis tick: the time of day, or the date when ticks are at least a day apart. */
 function markOf(seconds: number, all: number[]): string {
   const step = (all[1] ?? 0) - (all[0] ?? 0)
   return (step >= DAY_SECONDS ? day : clock).format(seconds * 1000)

@@ -5,7 +5,7 @@ import type { View } from './page.ts'
 import { Row } from './row.ts'
 import { useRows } from './use-rows.ts'
 
-/** The columns; those with a word for it can be sorted by. */
+/** The columns. Those with a `sort` key are sortable. */
 const COLUMNS: { name: string; sort?: string }[] = [
   { name: 'Name', sort: 'name' },
   { name: 'State', sort: 'state' },
@@ -18,8 +18,8 @@ const COLUMNS: { name: string; sort?: string }[] = [
 const PAGE_ROWS = 20
 
 /**
- * The list of machines. Of thousands of rows only those in sight exist; the others are fetched as the reader comes near.
- * It is one stop of the Tab key: arrows move in it, Enter opens a machine.
+ * The list of machines. Only the visible rows are rendered, out of thousands; the others are fetched as the reader
+ * comes near. It is one stop of the Tab key: arrows move in it, Enter opens a machine.
  */
 export function Grid({ app, model, now }: View): ComponentChild {
   const { rows, total } = model.list

@@ -5,7 +5,7 @@ import { ago, STATES, when } from '../words.ts'
 import { Entry, keyOf } from './activity.ts'
 import type { View } from './page.ts'
 
-/** One machine: how it is, why, and all that happened to it. */
+/** `Life` shows one machine's state, the reason for it and its history. */
 export function Life({ app, model, now }: View): ComponentChild {
   const { life, lifeError, chosen } = model
   const close = useRef<HTMLButtonElement>(null)

@@ -28,7 +28,7 @@ export function Machines(view: View): ComponentChild {
   )
 }
 
-/** The sums are the filter: who reads "12 failed" presses it. */
+/** The totals double as filter buttons: clicking "12 failed" lists those machines. */
 function StateFilter({ app, model }: View): ComponentChild {
   const { group, state } = model.filter
   const sums = sumStates(model.groups.filter(({ id }) => group === '' || id === group))
@@ -118,7 +118,7 @@ function choice(
   options: [value: string, text: string][],
   onChoice: (value: string) => void,
 ): ComponentChild {
-  // What the address asks for is shown even if it is no more among them.
+  // The value from the URL is shown even if it is no longer among the options.
   const all =
     value === '' || options.some(([known]) => known === value) ? options : [...options, [value, value]]
   return h(

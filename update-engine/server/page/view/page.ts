@@ -11,7 +11,7 @@ import { Rollouts } from './rollouts.ts'
 import { SignIn } from './sign-in.ts'
 import { textOf } from './value.ts'
 
-/** `View` is what every part of the page gets. */
+/** The props that every part of the page receives. */
 export interface View {
   app: App
   model: Model

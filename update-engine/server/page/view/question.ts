@@ -5,7 +5,7 @@ import type { Question } from '../model.ts'
 import { many } from '../words.ts'
 import type { View } from './page.ts'
 
-/** `TEXTS` is what each action does, so that nobody has to try it. */
+/** `TEXTS` explains each action, so that nobody has to find out by trying it. */
 const TEXTS: Record<Question['action'], { title: string; text: string; button: string }> = {
   pause: {
     title: 'Pause the roll-out',

@@ -16,7 +16,7 @@ const ACTIONS: Record<Question['action'], string> = {
   halt: 'Halt',
   target: 'Set version',
 }
-/** `POSSIBLE` is what can be done with a roll-out, by its state. */
+/** The actions available for a roll-out in each state. */
 const POSSIBLE: Record<Rollout['state'], Question['action'][]> = {
   running: ['pause', 'halt', 'target'],
   paused: ['resume', 'halt', 'target'],

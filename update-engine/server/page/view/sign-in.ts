@@ -2,7 +2,7 @@ import { type ComponentChild, h } from 'preact'
 import { useState } from 'preact/hooks'
 import type { View } from './page.ts'
 
-/** Asks for a token, which who may not look needs, and who wants to change something. */
+/** Asks for a token, which a user needs to gain read access or to make changes. */
 export function SignIn({ app, model }: View): ComponentChild {
   const [problem, setProblem] = useState<string>()
   const submit = async (event: SubmitEvent) => {

@@ -23,7 +23,7 @@ export interface Rows {
 /**
  * Says which of `count` rows are in sight.
  *
- * @param onLast told the last of them, whenever it is another one or there are more rows
+ * @param onLast called with the last visible row, whenever it changes or there are more rows
  */
 export function useRows(count: number, onLast: (row: number) => void): Rows {
   const scroller = useRef<HTMLDivElement>(null)

@@ -1,4 +1,4 @@
-/** `textOf` gives what the field or choice holds that an event comes from. */
+/** Returns the value of the input or select element that an event comes from. */
 export function textOf({ currentTarget }: Event): string {
   return (currentTarget as HTMLInputElement | HTMLSelectElement).value
 }
