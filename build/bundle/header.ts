@@ -1,19 +1,19 @@
 import { type FileHandle, open } from 'node:fs/promises'
 
-/** `TYPE` is where a program header has its fields: ELF of 64 bits, little-endian. */
+/** `TYPE` and the next three constants give field offsets in a program header of 64-bit little-endian ELF. */
 const TYPE = 0
 const OFFSET = 8
 const FILE_SIZE = 32
 const MEMORY_SIZE = 40
 const LOAD = 1
 const NOTE = 4
-/** Of a note: lengths of its name and its contents, and its type. */
+/** A note's header holds the length of its name, the length of its contents, and its type. */
 const NOTE_HEAD = 12
 /** The note in which Node finds its program. */
 const PROGRAM = 'NODE_SEA_BLOB\0'
 
 interface Segment {
-  /** Where its header is in the file. */
+  /** File offset of the segment's header. */
   at: number
   type: number
   offset: number
@@ -21,14 +21,14 @@ interface Segment {
 }
 
 /**
- * `steadyHeader` makes what a packed binary says of itself independent of the length of its program: machines that
- * update fetch all that is compressed together with a byte that changed.
+ * `steadyHeader` makes the ELF headers of a packed binary independent of the length of its program. This keeps updates
+ * small: one changed byte makes machines fetch everything that is compressed with it.
  *
- * - No sections are named. Nothing that runs needs them, and their table, whose place the first block tells, goes.
- * - The note with the program reaches to the end of what is loaded of it, a multiple of 64 KiB. Node reads the program
- *   from its beginning, and no further than it says.
+ * - The section table, whose offset is in the first block, is removed. Nothing needs sections at run time.
+ * - The program's note is extended to the end of its loaded segment, a multiple of 64 KiB. Node reads the program
+ *   from its beginning, and only as far as the program's own length.
  *
- * @throws Error when the file is no such binary
+ * @throws Error when the file is not a packed binary
  */
 export async function steadyHeader(path: string): Promise<void> {
   const file = await open(path, 'r+')

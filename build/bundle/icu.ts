@@ -1,4 +1,4 @@
-/** One item of the data that ICU has: its name without the package's, such as `lang/de.res`. */
+/** `Item` describes one item of ICU's data. Its name omits the package prefix, as in `lang/de.res`. */
 interface Item {
   name: string
   /** Offsets from the table of contents. */
@@ -6,27 +6,27 @@ interface Item {
   at: number
 }
 
-/** `Trimmed` is what `trimIcu` took. */
+/** `Trimmed` counts the items and bytes that `trimIcu` removed. */
 export interface Trimmed {
   items: number
   bytes: number
 }
 
-/** `MAGIC` is how a package begins: length of its header, this magic, and at its place the name of its format. */
+/** An ICU package starts with its header length and `MAGIC`. The name of its format follows at `FORMAT_AT`. */
 const MAGIC = Buffer.from([0xda, 0x27])
 const FORMAT = Buffer.from('CmnD')
 const FORMAT_AT = 12
-/** A name of an item: package with version and byte order, then the item's own. */
+/** `ITEM` matches a full item name: the package with version and byte order, then the item's own name. */
 const ITEM = /^icudt\d+l\/(.+)$/
 
 /** `de.res`, `lang/zh_Hant_TW.res`; but no `res_index.res`. */
 const LANGUAGE = /^(?:[a-z]+\/)?([a-z]{2,3})(?:_+[A-Z0-9][A-Za-z0-9]*)*_*\.res$/
-/** Windows-1252: messages show by it what stands in files of an old code page. UTF-8 and UTF-16 need no table. */
+/** Error messages use Windows-1252 to show text from files in an old code page. UTF-8 and UTF-16 need no table. */
 const CODE_PAGE = 'ibm-5348_P100-1997.cnv'
-/** Transliteration, numbers as words, breaks of words in Asian scripts, names of characters, profiles of strings. */
+/** `UNUSED` matches transliteration, spelled-out numbers, Asian word breaks, character names and string profiles. */
 const UNUSED = /^(translit|rbnf)\/|\.dict$|_model\w*\.res$|^unames\.icu$|\.spp$|^confusables/
 
-/** Our programs speak English, and read UTF-8 and UTF-16. Whoever asks for another language gets English. */
+/** Our programs print English and read UTF-8 and UTF-16. A request for another language falls back to English. */
 export function isNeeded(name: string): boolean {
   if (name.endsWith('.cnv')) return name === CODE_PAGE
   if (UNUSED.test(name)) return false
@@ -34,10 +34,10 @@ export function isNeeded(name: string): boolean {
 }
 
 /**
- * Takes items out of the ICU data inside a Node binary, in place: the table of contents loses them, and zeros stand
- * where they were. Everything else stays where it is, so nothing that points into the file changes.
+ * `trimIcu` removes items from the ICU data inside a Node binary, in place: it drops them from the table of contents
+ * and zeroes their bytes. Nothing else moves, so offsets into the file stay valid.
  *
- * @throws when the binary has no such data: then this Node is made otherwise than the one this was written for
+ * @throws when the binary has no such data, which means that this Node is built differently than expected
  */
 export function trimIcu(binary: Buffer, needed: (name: string) => boolean = isNeeded): Trimmed {
   const toc = findContents(binary)
@@ -51,7 +51,7 @@ export function trimIcu(binary: Buffer, needed: (name: string) => boolean = isNe
   const kept = items.filter(item => needed(item.name))
   let bytes = 0
   for (const item of items) {
-    // The package does not say where the last one ends: that stays, out of reach.
+    // The package does not record where its last item ends, so those bytes stay, unreferenced.
     const end = ends.get(item.at)
     if (kept.includes(item) || end === undefined) continue
     toc.fill(0, item.at, end)
@@ -61,7 +61,7 @@ export function trimIcu(binary: Buffer, needed: (name: string) => boolean = isNe
   return { items: items.length - kept.length, bytes }
 }
 
-/** From the table of contents to the end of the file. */
+/** `findContents` returns the bytes from the table of contents to the end of the file. */
 function findContents(binary: Buffer): Buffer {
   for (let at = binary.indexOf(FORMAT); at !== -1; at = binary.indexOf(FORMAT, at + 1)) {
     const start = at - FORMAT_AT

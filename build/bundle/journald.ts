@@ -8,10 +8,10 @@ import { promisify } from 'node:util'
 const FOLDER = 'daemons/journald'
 
 /**
- * Makes what `npm publish` takes of the package systemd-journald-ts: JavaScript with its types. Its sources are not
- * published, because Node runs TypeScript only outside of node_modules.
+ * `packJournald` builds systemd-journald-ts for `npm publish`, as JavaScript with type declarations. The sources are
+ * not published, because Node runs TypeScript only outside of node_modules.
  *
- * @param out a folder, which is made anew
+ * @param out a folder, which is recreated
  */
 export async function packJournald(root: string, out: string): Promise<void> {
   const sources = join(root, FOLDER)
@@ -34,7 +34,7 @@ export async function packJournald(root: string, out: string): Promise<void> {
   await writeFile(configFile, JSON.stringify(config))
   await promisify(execFile)(join(root, 'node_modules/.bin/tsc'), ['-p', configFile])
   await rm(configFile)
-  // Private are the sources only, lest they be published by mistake.
+  // Only the source package is marked private, so that it cannot be published by mistake.
   const { private: _, ...manifest } = JSON.parse(await readFile(join(sources, 'package.json'), 'utf8'))
   manifest.exports = { '.': { types: './mod.d.ts', default: './mod.js' } }
   await writeFile(join(out, 'package.json'), `${JSON.stringify(manifest, null, 2)}\n`)

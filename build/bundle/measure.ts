@@ -1,17 +1,17 @@
 import { spawn } from 'node:child_process'
 import type { Binary } from './binary.ts'
 
-/** `BinaryMeasure` is what the single binary costs. */
+/** `BinaryMeasure` holds the size and start-up time of the single binary. */
 export interface BinaryMeasure {
   /** Bytes of JavaScript in it. */
   bundleBytes: number
-  /** Bytes of the whole, with Node. */
+  /** Bytes of the whole binary, including Node. */
   binaryBytes: number
   /** Milliseconds from starting a program to its end, for one that only prints its help. */
   startMs: { min: number; median: number }
 }
 
-/** `RUNS` is how many starts are measured; one more before them warms the page cache. */
+/** `RUNS` sets the number of measured starts. One extra start before them warms the page cache. */
 const RUNS = 15
 
 /**

@@ -5,9 +5,9 @@ const LICENCE_FILE = /^(licen[cs]e|copying|notice)/i
 const PACKAGE_FOLDER = /^.*node_modules\/(?:@[^/]+\/)?[^/]+/
 
 /**
- * The licences of the npm packages that files come from: whoever passes on a bundle passes them on too.
+ * `noticesFor` collects the licences of the npm packages that `files` come from, since they must ship with a bundle.
  *
- * @param files paths below `root`; those of ours are left out
+ * @param files paths below `root`; our own files are skipped
  */
 export async function noticesFor(files: readonly string[], root: string): Promise<string> {
   const folders = new Set(files.flatMap(file => PACKAGE_FOLDER.exec(file) ?? []))

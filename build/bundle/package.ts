@@ -1,4 +1,4 @@
-// Makes the JavaScript of the npm package, in dist/. npm runs it whenever it packs Orlop: see `prepare` in package.json.
+// This script builds the npm package's JavaScript in dist/. npm runs it on every pack: see `prepare` in package.json.
 
 import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { join, relative } from 'node:path'
@@ -11,11 +11,11 @@ import { pageInside } from './page.ts'
 import { parsePrograms } from './programs.ts'
 import { threadInside } from './thread.ts'
 
-/** CommonJS packages among the modules expect these. */
+/** The bundled CommonJS packages expect these variables. */
 const COMMONJS = `import { createRequire as requireFrom } from 'node:module'
 const { filename: __filename, dirname: __dirname } = import.meta
 const require = requireFrom(__filename)`
-/** Loaded by packages for what we do not use, and not installed. */
+/** Dependencies load these packages only for features that we do not use, so they are not installed. */
 const ABSENT = ['@aws-sdk/client-s3']
 
 for (const folder of ['image', 'kernel-config']) await refuseLinks(folder)
@@ -36,9 +36,9 @@ try {
 }
 
 /**
- * Bundles what runs on the host, with all packages but those that npm installs beside ours.
+ * `bundleHost` bundles the host's programs with all their packages, except those that npm installs beside ours.
  *
- * @returns the paths of the files that went into it
+ * @returns the paths of the bundle's source files
  */
 async function bundleHost(folder: string): Promise<string[]> {
   const manifest: { dependencies: Record<string, string> } = JSON.parse(

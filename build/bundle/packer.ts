@@ -12,9 +12,9 @@ interface Order {
 }
 
 /**
- * V8 orders what it writes into a code cache by hashes, whose seed it draws at random: with a seed that is given, the
- * same program gives the same cache. V8 leaves this flag out of the check whether a cache fits the flags it is read
- * with, so the binary, which runs with random hashes, accepts it.
+ * V8 orders the contents of a code cache by hashes with a random seed. With a fixed seed, the same program gives the
+ * same cache. V8 ignores this flag when it checks a cache against the current flags, so the binary accepts the cache
+ * although it runs with random hashes.
  */
 const GENERATOR_FLAG = '--random-seed=1'
 
@@ -25,8 +25,8 @@ seedGenerator()
 // among the package's exports, hence the path.
 const { default: sea } = await import('../../node_modules/@yao-pkg/pkg/lib-es5/sea.js')
 
-// pkg works in a new folder under TMPDIR. The path of the main file ends up in the binary, so it must be the same
-// everywhere: relative to that folder it is.
+// pkg works in a new folder under TMPDIR. The path of the main file ends up in the binary and must be the same on every
+// host, so it is given relative to that folder.
 const seaConfig = { ...order.seaConfig, main: '../orlop.cjs' }
 await sea.default(join(order.work, 'orlop.cjs'), {
   targets: [{ nodeRange: 'node24', platform: 'linux', arch: 'x64', output: join(order.work, 'orlop') }],
@@ -34,7 +34,7 @@ await sea.default(join(order.work, 'orlop.cjs'), {
   seaConfig,
 })
 
-/** pkg starts Node to compile the program and has no way to pass a flag; so it is added where pkg starts it. */
+/** pkg starts Node to compile the program but cannot pass it a flag, so `seedGenerator` patches `execFile`. */
 function seedGenerator(): void {
   const childProcess: { execFile: unknown } = require('node:child_process')
   const execute = promisify(execFile)

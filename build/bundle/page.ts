@@ -6,10 +6,10 @@ import { packFiles } from '../../update-engine/server/page/host/packed.ts'
 const BUNDLER = /[/]update-engine[/]server[/]page[/]host[/]bundle\.ts$/
 
 /**
- * Puts the page of the update server into a bundle, in place of what makes it: packed programs have neither esbuild nor
- * the sources.
+ * `pageInside` embeds the update server's built page in a bundle, in place of the code that builds it, because packed
+ * programs have neither esbuild nor the sources.
  *
- * @param inputs gets the files that the page is made of
+ * @param inputs receives the page's source files
  */
 export function pageInside(inputs: string[]): Plugin {
   return {

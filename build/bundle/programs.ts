@@ -36,8 +36,8 @@ export function parsePrograms(text: string, file: string): Programs {
 }
 
 /**
- * The source of the binary's entry: it looks at the name it was called by and runs that program. Each module is
- * evaluated only when it is the chosen one, so a small program does not pay for the big ones beside it.
+ * `multicallSource` generates the binary's entry point, which picks a program by the name it was called by. Only the
+ * chosen module is evaluated, so a small program does not pay for the big ones.
  */
 export function multicallSource(programs: Programs): string {
   const table = [...programs]

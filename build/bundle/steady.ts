@@ -1,9 +1,9 @@
 import { readFile } from 'node:fs/promises'
 import type { Plugin } from 'esbuild'
 
-/** Modules begin at multiples of this: most changes of a line or two move nothing behind their module. */
+/** Modules start at multiples of `STEP_BYTES`, so most changes of a line or two do not move later modules. */
 const STEP_BYTES = 512
-/** The bundler keeps comments that begin so. */
+/** The bundler keeps comments that start with an exclamation mark. */
 const MARK = '/*! end of module */'
 const SOURCE = /\.ts$/
 
@@ -22,11 +22,11 @@ export const markModules: Plugin = {
 }
 
 /**
- * `steadyBundle` puts blanks in the place of the marks, so that a change of one module leaves the others where they are.
- * The image is compressed and fetched in pieces: what stays in its place costs machines nothing when they update.
+ * `steadyBundle` replaces the marks with padding, so that a change in one module does not move the others. The image is
+ * compressed and fetched in pieces, and an update does not fetch bytes that stay in place.
  */
 export function steadyBundle(bundle: Uint8Array): Uint8Array {
-  // A character for each byte, so that lengths are those of the file.
+  // latin1 has one character per byte, so string lengths equal lengths in the file.
   const parts = Buffer.from(bundle).toString('latin1').split(MARK)
   let text = ''
   for (const part of parts) text += part + ' '.repeat(-(text.length + part.length) & (STEP_BYTES - 1))

@@ -4,8 +4,8 @@ import type { Plugin } from 'esbuild'
 const PROGRAM = /[/]update-engine[/]server[/]host[/]thread[/]program\.ts$/
 
 /**
- * Puts the program of the thread in which the update server writes into a bundle, as a text: packed programs have no file
- * that a thread could run.
+ * `threadInside` embeds the program of the update server's writer thread in a bundle as a string, because packed
+ * programs have no file that a thread could run.
  */
 export function threadInside(): Plugin {
   return {

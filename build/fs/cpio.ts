@@ -19,10 +19,10 @@ const TYPE_BITS = {
 /** The archive's end is padded to this, as every other writer does. */
 const BLOCK = 512
 
-/** An entry with its bytes at hand. */
+/** `CpioItem` pairs an entry with its content. */
 export interface CpioItem {
   entry: TreeEntry
-  /** Of a file; others have none. */
+  /** Only regular files have data. */
   data?: Uint8Array
 }
 
@@ -43,8 +43,8 @@ export function encodeCpio(items: CpioItem[]): Buffer {
 }
 
 /**
- * Bytes before and behind those of a single file in an archive of its own, for files that are too large to be held
- * in memory.
+ * `frameFile` returns the bytes before and after the content in a single-file archive, for files that are too large to
+ * hold in memory.
  */
 export function frameFile(
   entry: TreeEntry & { type: 'file' },
@@ -55,7 +55,7 @@ export function frameFile(
   return { before, after: Buffer.concat([fill, encodeEnd(before.length + size + fill.length)]) }
 }
 
-/** The trailer behind so many bytes, and the padding of the archive. */
+/** `encodeEnd` returns the trailer and final padding for an archive that has `length` bytes so far. */
 function encodeEnd(length: number): Buffer {
   const trailer = encodeTrailer()
   return Buffer.concat([trailer, padding(length + trailer.length, BLOCK)])

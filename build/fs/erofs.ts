@@ -27,39 +27,39 @@ import type { ToolRunner } from './runner.ts'
 
 /** A root file system ready for a slot. */
 export interface RootImage {
-  /** erofs with its hash tree right behind it: byte for byte what stands at the start of a slot's partition. */
+  /** The file holds the erofs followed by its hash tree, exactly as at the start of a slot's partition. */
   path: string
-  /** Bytes of all. */
+  /** Bytes of the whole file. */
   size: number
-  /** SHA-256 of all. */
+  /** SHA-256 of the whole file. */
   sha256: string
   /** Bytes of the erofs alone. */
   dataSize: number
   verity: VerityParameters
 }
 
-/** Raise it when the same tree and settings give other bytes. */
+/** Raise `RECIPE_VERSION` when the same tree and settings start to give different bytes. */
 const RECIPE_VERSION = 3
 /**
- * Of what changes with every release, no more is compressed together: without a bound, a change of a line would move where
- * each piece behind it begins, and machines would fetch all of them.
+ * `LATE_EXTENT_BYTES` limits how much is compressed together in files that change with every release. Without it, a
+ * one-line change would move the start of every later extent, and machines would fetch them all.
  */
 const LATE_EXTENT_BYTES = 128 * 1024
 
-/** `RootRequest` is what decides a root file system, beside the tools. */
+/** `RootRequest` holds all inputs of a root file system except the tools. */
 export interface RootRequest {
   tree: Tree
   settings: ErofsSettings
   /**
-   * Paths of files that change with every release. They are laid behind everything else, where nothing moves when their
-   * size changes: a machine fetches little more than what is new in them, and the rest is compressed once.
+   * `late` lists the files that change with every release. They are placed last, so nothing moves when their size
+   * changes: a machine fetches little more than their new parts, and the rest is compressed only once.
    */
   late: readonly string[]
-  /** Of everything in it, seconds since the epoch: equal times make small inodes. */
+  /** Timestamp of every entry, in seconds since the epoch. Equal timestamps keep inodes small. */
   time: number
 }
 
-/** `RootContext` is what making file systems may use. */
+/** `RootContext` holds the services needed to build a file system. */
 interface RootContext {
   cache: Cache
   tools: ToolRunner
@@ -68,8 +68,8 @@ interface RootContext {
 }
 
 /**
- * Makes the compressed root file system of a tree, and the hash tree over it. Cached by the tree, the settings and
- * the tools; what is in it without the late files is cached by itself.
+ * `makeRootImage` builds the compressed root file system of a tree, and its hash tree. The cache key covers the tree,
+ * the settings and the tools. The base without the late files is cached separately.
  */
 export async function makeRootImage(request: RootRequest, context: RootContext): Promise<RootImage> {
   const key = rootKey(request, context.tools)
@@ -103,7 +103,7 @@ export async function findRootImage(rootHash: string, cache: Cache): Promise<Roo
   return undefined
 }
 
-/** The file system of all that seldom changes, which takes most of the time. */
+/** `makeBase` builds the file system of the files that seldom change, which takes most of the build time. */
 async function makeBase(request: RootRequest, hints: string, context: RootContext): Promise<string> {
   return await context.cache.entry('root-base', rootKey(request, context.tools), async path => {
     const task = context.progress.begin('Compressing the root file system')
@@ -117,7 +117,7 @@ async function runMkfs(
   { tree, settings, time, hints, isAddition }: RootRequest & { hints: string; isAddition: boolean },
   { tools, signal }: RootContext,
 ): Promise<void> {
-  // One level of a compressor in one run: which of two it takes for a file depends on which thread comes first.
+  // A run uses only one level per compressor. Given two, mkfs.erofs picks a file's level by which thread is first.
   const own = isAddition ? { ...settings, ...settings.late } : settings
   const args = erofsArguments(own, time, derivedUuid(treeDigest(tree), 'root'))
   if (isAddition) args.push('--incremental=data', `--max-extent-bytes=${LATE_EXTENT_BYTES}`)
@@ -133,7 +133,7 @@ async function runMkfs(
   }
 }
 
-/** The tree without some files, and these alone with the folders above them. */
+/** `splitTree` returns the tree without the late files, and a tree of only those files and their parent folders. */
 export function splitTree(tree: Tree, late: readonly string[]): [early: Tree, late: Tree] {
   const parts: [Tree, Tree] = [new Tree(), new Tree()]
   const isAbove = (path: string) => late.some(file => path === '' || file.startsWith(`${path}/`))
@@ -193,7 +193,7 @@ export function compressHints(tree: Tree, settings: ErofsSettings): string {
     .join('')
 }
 
-/** The salt follows from the data: it serves against precomputed collisions, and images must not be random. */
+/** The salt guards against precomputed collisions. It is derived from the data to keep images reproducible. */
 async function appendHashTree(path: string): Promise<Omit<RootImage, 'path'>> {
   const { size } = await stat(path)
   const dataSize = Math.ceil(size / VERITY_BLOCK) * VERITY_BLOCK

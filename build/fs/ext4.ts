@@ -11,7 +11,7 @@ export interface Ext4Request {
   uuid: string
   /** Seed of directory hashes, a UUID. */
   hashSeed: string
-  /** Seconds since the epoch: when it was made. */
+  /** Creation time, in seconds since the epoch. */
   time: number
   /** MiB of journal. */
   journal: number
@@ -19,9 +19,9 @@ export interface Ext4Request {
 
 /**
  * Block and inode sizes are given because mke2fs would choose those of a small disk, and STATE grows to any size.
- * No blocks are reserved: who fills the disk here is root in a container, whom a reserve does not stop.
- * No orphan file: when the old one was destroyed, e2fsck 1.47.2 makes one that the kernel refuses to mount.
- * The inode tables and the journal stay unwritten until the kernel uses them: the image stays sparse.
+ * No blocks are reserved: this disk gets filled by root in a container, and a reserve does not stop root.
+ * The orphan file is off: e2fsck 1.47.2 replaces a destroyed one with one that the kernel refuses to mount.
+ * The inode tables and the journal stay unwritten until the kernel uses them, so the image stays sparse.
  */
 export async function makeExt4(tools: ToolRunner, request: Ext4Request): Promise<void> {
   const extended = [
@@ -55,13 +55,13 @@ export async function makeExt4(tools: ToolRunner, request: Ext4Request): Promise
   await tools.run('mke2fs', args, { env: { E2FSPROGS_FAKE_TIME: String(request.time) } })
 }
 
-/** A text in a folder of this host, and the file system that it is copied to. */
+/** `Ext4File` names a text file on this host and the file system to copy it to. */
 export interface Ext4File {
   image: string
-  /** Of the file system, bytes. */
+  /** Byte offset of the file system in the image. */
   offset: number
   folder: string
-  /** In both. */
+  /** The file has this name both in `folder` and in the file system. */
   name: string
   /** Seconds since the epoch. */
   time: number
@@ -83,7 +83,7 @@ export async function putExt4File(
     `write ${name} ${name}`,
     ...Object.entries(fields).map(([field, value]) => `set_inode_field ${name} ${field} ${value}`),
   )
-  // Its exit status does not tell whether a command failed.
+  // The exit status of debugfs does not show whether a command failed.
   const { stdout } = await debugfs(`stat ${name}`)
   if (!/Type: regular +Mode: +0644/.test(stdout)) throw new Error(`debugfs did not write ${name}: ${stdout}`)
 }

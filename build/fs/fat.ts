@@ -15,11 +15,11 @@ export interface FatRequest {
   label: string
   /** Eight hex digits. */
   serial: string
-  /** Seconds since the epoch: of every file and folder. */
+  /** Timestamp of every file and folder, in seconds since the epoch. */
   time: number
   /** Path with forward slashes → content. */
   files: Map<string, Content>
-  /** For less than 64 MiB, where there is no FAT32. */
+  /** Set `isSmall` below 64 MiB, which is too small for FAT32. */
   isSmall?: boolean
 }
 
@@ -48,7 +48,7 @@ export async function makeFat(tools: ToolRunner, request: FatRequest): Promise<v
     const made = new Set<string>()
     for (const [path, content] of request.files) {
       await makeFolders(tools, { drive, env, path, made })
-      // A copy with the wanted time, which mcopy -m takes over.
+      // The copy gets the requested timestamp, which mcopy -m preserves.
       const copy = join(work, 'file')
       await writeFile(copy, readContent(content))
       await utimes(copy, request.time, request.time)

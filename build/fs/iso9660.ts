@@ -6,7 +6,7 @@
  *     sector 16      volume descriptor, then that of the boot catalogue, then the end of descriptors
  *     …              boot catalogue, two path tables, folders, files
  *
- * Names stand in capitals. GRUB and Linux show them in small letters, and find them by these.
+ * Names are stored in upper case. GRUB and Linux show them and look them up in lower case.
  */
 
 /** Bytes in a sector of a disc. */
@@ -17,18 +17,18 @@ const CATALOGUE = DESCRIPTORS + 3
 const PATH_TABLES = CATALOGUE + 1
 const FIRST_FOLDER = PATH_TABLES + 2
 const IDENTIFIER = 'CD001'
-/** Of an entry in the catalogue: bootable, and no emulation of a floppy. */
+/** `BOOTABLE` marks a catalogue entry as bootable. The entries use no floppy emulation. */
 const BOOTABLE = 0x88
 const UEFI = 0xef
-/** Sectors of 512 bytes that a BIOS loads of its boot image. */
+/** A BIOS loads this many 512-byte sectors of its boot image. */
 const BIOS_SECTORS = 4
 
 /** Contents of a disc. */
 export interface DiscRequest {
   label: string
-  /** Of everything, seconds since the epoch. */
+  /** Timestamp of everything on the disc, in seconds since the epoch. */
   time: number
-  /** Path with slashes → bytes, in the order in which they stand on the disc. */
+  /** `files` maps each path (with slashes) to its size in bytes, in disc order. */
   files: ReadonlyMap<string, number>
   /** Files that firmware starts. */
   boot: { bios: string; uefi: string }
@@ -40,7 +40,7 @@ export interface DiscLayout {
   head: Buffer
   /** First sector of each file. */
   sectors: Map<string, number>
-  /** Sectors of all. */
+  /** Total number of sectors. */
   end: number
 }
 
@@ -75,7 +75,7 @@ export function planDisc(request: DiscRequest): DiscLayout {
   return { head, sectors, end }
 }
 
-/** Folders by their depth, as path tables want them; the first is the root. */
+/** `foldersOf` sorts the folders by depth, as path tables require. The root comes first. */
 function foldersOf(files: readonly string[]): Folder[] {
   const paths = new Set([''])
   for (const file of files)
@@ -137,7 +137,7 @@ function encodeBootRecord(): Buffer {
   return bytes
 }
 
-/** An entry that vouches for the catalogue, that of BIOS, and a section with that of UEFI. */
+/** The catalogue holds a validation entry, the BIOS entry, and a section with the UEFI entry. */
 function encodeCatalogue({ boot, files }: DiscRequest, sectors: ReadonlyMap<string, number>): Buffer {
   const bytes = Buffer.alloc(4 * 32)
   bytes[0] = 1
@@ -207,7 +207,7 @@ function encodeRecord(
   return bytes
 }
 
-/** A number in both orders of bytes, as this format has most of them. */
+/** `both32` encodes a number in both byte orders, as ISO 9660 does for most numbers. */
 function both32(value: number): Buffer {
   const bytes = Buffer.alloc(8)
   bytes.writeUInt32LE(value, 0)

@@ -3,13 +3,13 @@ import { join } from 'node:path'
 import { errorCode } from '#lib/errors.ts'
 import { replaceFile } from '#lib/host/durable.ts'
 
-/** Mark by which a finished file is known: somebody may have started or edited an image in place. */
+/** `Mark` detects changes to a finished file, since a user may have booted or edited an image in place. */
 export interface Mark {
   size: number
   mtimeMs: number
 }
 
-/** The mark of a file that is there. */
+/** `markOf` returns the mark of an existing file. */
 export async function markOf(path: string): Promise<Mark> {
   const { size, mtimeMs } = await stat(path)
   return { size, mtimeMs }
@@ -21,7 +21,7 @@ export async function isUntouched(path: string, mark: Mark): Promise<boolean> {
   return now !== undefined && now.size === mark.size && now.mtimeMs === mark.mtimeMs
 }
 
-/** Notes of a build in a JSON file; undefined when there are none, or they are damaged: then their subject is made anew. */
+/** `readNote` reads a build's JSON note. A missing or damaged note gives undefined, which causes a rebuild. */
 export async function readNote<T>(path: string): Promise<T | undefined> {
   try {
     return JSON.parse(await readFile(path, 'utf8')) as T
@@ -34,15 +34,15 @@ export async function readNote<T>(path: string): Promise<T | undefined> {
 /** Files that are made together. */
 export interface Together {
   folder: string
-  /** Of the note that tells a later run what is there. */
+  /** File name of the note that records the outputs for a later run. */
   note: string
-  /** Of all that decides the bytes of the files. */
+  /** `key` covers all inputs that affect the files' bytes. */
   key: string
-  /** In the folder. */
+  /** File names in `folder`. */
   files: readonly string[]
 }
 
-/** Makes files unless all of them are there as a run with the same key left them. */
+/** `makeOnce` calls `make` unless an earlier run with the same key made all files and they are unchanged. */
 export async function makeOnce(
   { folder, note, key, files }: Together,
   make: () => Promise<void>,

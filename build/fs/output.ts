@@ -4,8 +4,8 @@ import { basename, dirname, join } from 'node:path'
 import { syncDirectory } from '#lib/host/durable.ts'
 
 /**
- * Makes a large file so that its final name never shows a part of it: `make` works on a path beside it, which is
- * renamed when it is complete and on the disk. What a killed run left behind is removed by the next one.
+ * `writeOutput` creates a large file atomically: `make` writes to a temporary path beside it, which is renamed once the
+ * file is complete and synced. The next run removes the leftovers of a killed run.
  */
 export async function writeOutput(path: string, make: (partial: string) => Promise<void>): Promise<void> {
   const folder = dirname(path)

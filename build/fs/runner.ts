@@ -1,11 +1,11 @@
 import type { Readable } from 'node:stream'
 
 /**
- * `ToolRunner` says how programs of the tools tree are run: the part of `Tools` (build/tools) that the makers of file systems
- * and disks need, so that a test can stand in for it.
+ * `ToolRunner` runs programs from the tools tree. It has only the part of `Tools` (build/tools) needed to build file
+ * systems and disks, so that tests can substitute a fake.
  */
 export interface ToolRunner {
-  /** The unpacked tree. Its last part names its content: other tools, other name. */
+  /** Path of the unpacked tree. Its last component identifies the content, so it changes with the tools. */
   readonly folder: string
   /** Path of a file in the tools tree, such as `usr/lib/grub/i386-pc/boot.img`. */
   path(relative: string): string

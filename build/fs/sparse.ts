@@ -1,6 +1,6 @@
 import { type FileHandle, open } from 'node:fs/promises'
 
-/** `CHUNK_BYTES` is how much is copied at once, and how fine holes are kept. */
+/** `CHUNK_BYTES` sets the size of one read, and `HOLE_BYTES` the granularity of holes. */
 const CHUNK_BYTES = 1 << 20
 const HOLE_BYTES = 1 << 16
 const ZEROS = Buffer.alloc(HOLE_BYTES)
@@ -33,7 +33,7 @@ export async function writeFully(file: FileHandle, bytes: Uint8Array, position: 
   }
 }
 
-/** Reads exactly this much. @throws Error when the file ends before */
+/** `readExactly` reads exactly `length` bytes. @throws Error when the file ends early */
 export async function readExactly(file: FileHandle, position: number, length: number): Promise<Buffer> {
   const buffer = Buffer.alloc(length)
   for (let done = 0; done < length; ) {
