@@ -5,9 +5,9 @@ import type { Status } from './status.ts'
 export const BUS_NAME = 'com.coreos.update1'
 /** Path of its only object. */
 export const OBJECT = '/com/coreos/update1'
-/** `INTERFACE` is what that object can do. */
+/** `INTERFACE` names that object's D-Bus interface. */
 export const INTERFACE = 'com.coreos.update1.Manager'
-/** Of `GetStatus` and `StatusUpdate`. */
+/** D-Bus signature of `GetStatus` and `StatusUpdate`. */
 export const STATUS_SIGNATURE = 'xdssx'
 
 /** A status as it goes over the bus. */

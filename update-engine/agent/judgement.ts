@@ -6,13 +6,13 @@ export interface Installed {
   slot: SlotName
   rootHash: string
   rollbackIndex: number
-  /** When the boot loader was to be told; a time in UTC. */
+  /** UTC time just before the slot was to be marked bootable. */
   at: string
   /** The version that ran then. */
   previous?: string
 }
 
-/** `Verdict` is what this boot says of an update that was installed. */
+/** `Verdict` gives the state of an installed update, as seen from this boot. */
 export type Verdict =
   /** It runs, and is healthy. */
   | 'good'
@@ -20,14 +20,14 @@ export type Verdict =
   | 'being-judged'
   /** It was booted, and given up. */
   | 'fell-back'
-  /** Its last step was not reached: no failure of the version. */
+  /** The installation did not reach its last step, so the version itself has not failed. */
   | 'unfinished'
   /** It will be booted next. */
   | 'waits'
   /** Somebody chose the other slot by hand. */
   | 'passed-over'
 
-/** `BootFacts` is what is known of this boot. */
+/** `BootFacts` describes the current boot. */
 export interface BootFacts {
   slot: SlotName
   rootHash: string

@@ -15,23 +15,23 @@ export interface Trust {
   saveRoot(envelope: Uint8Array): Promise<void>
   readChannel(name: string): Promise<Uint8Array | undefined>
   saveChannel(name: string, envelope: Uint8Array): Promise<void>
-  /** After the keys of channels changed: what the old ones said does not count any more. */
+  /** `forgetChannels` runs after the channel keys change, since documents signed by the old keys no longer count. */
   forgetChannels(): Promise<void>
 }
 
-/** `Look` is what a look for updates depends on. */
+/** `Look` holds the inputs of an update check. */
 export interface Look {
   source: Source
   trust: Trust
   group: string
   /** Milliseconds since 1970: the clock, or the date of the running image when that is later. */
   now: number
-  /** From a folder that somebody brought: an old channel is warned of, and taken. */
+  /** A folder supplied by hand may have an expired channel, which is accepted with a warning. */
   takesExpired: boolean
   warn: (line: string) => void
 }
 
-/** Follows the roots from the one that is trusted to the newest one, and keeps each before it asks for the next. */
+/** `followRoots` follows the chain from the trusted root to the newest, saving each before it fetches the next. */
 export async function followRoots({ source, trust, now, takesExpired, warn }: Look): Promise<Root> {
   const bytes = await trust.readRoot()
   let root = withCode('rootChain', () => firstRoot(bytes, 'the root document of this machine'))
@@ -49,7 +49,7 @@ export async function followRoots({ source, trust, now, takesExpired, warn }: Lo
   return root
 }
 
-/** The channel as it is now. */
+/** `readChannel` fetches and verifies the current channel document. */
 export async function readChannel(look: Look, root: Root): Promise<Channel> {
   const { source, trust, group } = look
   const path = channelPath(group)
@@ -84,7 +84,7 @@ export async function readChannel(look: Look, root: Root): Promise<Channel> {
   return channel
 }
 
-/** A stored channel whose keys do not count any more says nothing. */
+/** `openStored` ignores a stored channel whose keys are no longer trusted. */
 function openStored(open: (bytes: Uint8Array) => Channel, stored: Uint8Array): Channel | undefined {
   try {
     return open(stored)
@@ -104,7 +104,7 @@ function expired(what: string, since: string, isTaken: boolean, warn: (line: str
   warn(`${what} is stale since ${since}; it is taken because it was brought by hand`)
 }
 
-/** The document of a release that the channel offers, of which every byte follows. */
+/** `readRelease` fetches and verifies an offered release's document, which determines every byte of the release. */
 export async function readRelease(
   source: Source,
   root: Root,

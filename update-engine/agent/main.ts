@@ -37,7 +37,7 @@ flags:
  */
 export async function main(args: string[]): Promise<number> {
   armFailpoints(process.env)
-  // Much is made and soon forgotten while an image is put together: what is young gets no more room for it, so that the agent
+  // Assembling an image creates many short-lived objects. V8's young generation is kept from growing, so that the agent
   // takes no memory from the containers.
   setFlagsFromString('--semi-space-growth-factor=1')
   const { flags, rest } = readFlags(args)
@@ -73,7 +73,7 @@ export async function main(args: string[]): Promise<number> {
   }
   service = await UpdateService.start(engine, log, process.env)
   if (service === undefined) return 0
-  // systemd says what has started it: whoever only wants to know the status does not start a check.
+  // systemd names the unit that triggered the agent. The timer starts a check, but a status query must not.
   if (process.env.TRIGGER_UNIT?.endsWith('.timer')) void engine.check({ isOnDemand: false })
   await service.untilIdle(ended.signal)
   return 0
@@ -92,7 +92,7 @@ function readFlags(args: readonly string[]) {
   }
 }
 
-// Called as a file of its own, as tests do; in the binary, its entry calls `main`.
+// Tests run this file directly. In the binary, the entry point calls `main`.
 if (import.meta.main)
   void main(process.argv.slice(2)).then(
     status => process.exit(status),

@@ -3,7 +3,7 @@ import { VERSION } from '../release/version.ts'
 import type { SlotName } from '../slots/state.ts'
 import type { Installed } from './judgement.ts'
 
-/** Versions that failed here, for as long as somebody may offer them again. */
+/** The agent remembers this many failed versions, since they may be offered again. */
 const FAILED_MAX = 32
 
 /** A version that fell back, and why. */
@@ -14,22 +14,22 @@ export interface Failed {
 }
 
 /**
- * `Memory` is what the agent remembers over restarts, in `state.json`. The truth about slots is on the boot partition: anything
- * that stands here must do no harm whatever the disk holds.
+ * `Memory` holds the agent's persistent state, in `state.json`. The boot partition is the authority on slots, so every
+ * value here must be harmless whatever the disk holds.
  */
 export interface Memory {
   /** The highest rollback index of a version that was good here. */
   rollbackIndex: number
   installed: Installed | undefined
   failed: Failed[]
-  /** The outcome that the update server was told last, by its time. */
+  /** Timestamp of the last outcome that was reported to the update server. */
   told?: string
 }
 
-/** Of a machine that has seen no update. */
+/** `NO_MEMORY` describes a machine that has never been updated. */
 export const NO_MEMORY: Memory = { rollbackIndex: 0, installed: undefined, failed: [] }
 
-/** Reads what was remembered. @throws UserError */
+/** `decodeMemory` parses `state.json`. @throws UserError */
 export function decodeMemory(text: string, what: string): Memory {
   let value: unknown
   try {

@@ -4,10 +4,10 @@ import type { Choice } from '../release/choice.ts'
 import { CODES } from '../release/failure.ts'
 import { VERSION } from '../release/version.ts'
 
-/** `Offer` is what an update server wants of this machine. It says when, and never what: that is signed. */
+/** `Offer` holds an update server's answer. The server decides the timing, but signed documents decide the content. */
 export type Offer = { version: string; base: string | undefined } | { reason: string }
 
-/** Answers that make no sense: the code of the original for them. */
+/** The original uses this error code for an invalid response. */
 const NO_SENSE = 34
 
 /** Reads the answer to a check. @throws UserError when there is none in it */
@@ -29,18 +29,18 @@ function describeStatus(app: AppAnswer | undefined): string {
   return app === undefined || app.status === 'ok' ? '' : `: ${plain(app.status)}; look at GROUP and APPID`
 }
 
-/** `baseOf` gives what stands before `release/` in an address of a release: there, channels and roots are too. */
+/** `baseOf` returns the part of a release URL before `release/`. Channels and roots have the same base. */
 function baseOf(codebases: readonly string[]): string | undefined {
   const bases = codebases.flatMap(codebase => /^(https?:\/\/[^/].*?)\/release\//i.exec(codebase)?.[1] ?? [])
   return bases[0]
 }
 
-/** A text of a server as part of a line. */
+/** `plain` makes a server's text safe to print within one line. */
 function plain(text: string): string {
   return text.replaceAll(/[\0-\x1f\x7f-\x9f\u2028-\u202e]/g, ' ').slice(0, 300)
 }
 
-/** The number by which a server is told that its offer cannot be taken. */
+/** `codeOf` returns the error code that tells a server why its offer was rejected. */
 export function codeOf(choice: Exclude<Choice, { offered: unknown }>): number {
   if (choice.obstacle === 'failed-before') return CODES.failedBefore
   if (choice.obstacle === 'revoked') return CODES.revoked

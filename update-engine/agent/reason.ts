@@ -1,6 +1,6 @@
 /**
- * A reason in at most so many characters: a line that says what failed, and behind it the last lines of its log. Where not
- * all have room, the newest are kept: they say how it ended.
+ * `shortenReason` cuts a reason to `max` characters. A reason has one line that says what failed, followed by log
+ * lines. If not all of them fit, the newest are kept, because they show how it ended.
  */
 export function shortenReason(reason: string, max: number): string {
   if (reason.length <= max) return reason

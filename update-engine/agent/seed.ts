@@ -3,11 +3,11 @@ import { type Chunk, type CutRule, Cutter } from '../release/chunks.ts'
 import { encodePage, PageCutter } from '../release/pages.ts'
 import { VERITY_BLOCK } from '../slots/verity.ts'
 
-/** `Seed` is what the running slot holds: where each of its chunks stands, and the pages of an index that it would have. */
+/** `Seed` indexes the running slot: it holds each chunk's offset, and the pages that the slot's index would have. */
 export class Seed {
   /** Hash of a chunk → where it begins. */
   readonly #chunks = new Map<string, number>()
-  /** Hash of a page → the page: short, so that this holds little memory. */
+  /** `#pages` maps a page's hash to the page. Entries are short, to save memory. */
   readonly #pages = new Map<string, Buffer>()
   readonly #cutter: Cutter
   readonly #pageCutter: PageCutter
@@ -36,7 +36,7 @@ export class Seed {
     this.#pageCutter.finish()
   }
 
-  /** Where the slot has these bytes; undefined when it does not. */
+  /** `find` returns the chunk's offset in the slot, or undefined if the slot lacks it. */
   find({ sha256 }: Chunk): number | undefined {
     return this.#chunks.get(keyOf(sha256))
   }
@@ -46,7 +46,7 @@ export class Seed {
   }
 }
 
-/** 32 characters of a byte each: half of what hex digits take. */
+/** `keyOf` encodes a hash as 32 one-byte characters, half the size of hex. */
 function keyOf(sha256: Buffer): string {
   return sha256.toString('latin1')
 }

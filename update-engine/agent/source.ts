@@ -1,8 +1,6 @@
-/**
- * `Source` says where the files of releases are read from: web servers, or a folder. Paths are those of `release/places.ts`.
- */
+/** `Source` reads release files from web servers or from a folder. `release/places.ts` defines the paths. */
 export interface Source {
-  /** For messages. */
+  /** Messages call the source by this name. */
   readonly name: string
   /** Bytes that came over the network. */
   readonly fetched: number
@@ -18,15 +16,15 @@ export interface ByteRange {
   length: number
 }
 
-/** `GAP_BYTES_MAX` bounds what may lie between two wanted parts for them to be fetched at once: asking costs more than that. */
+/** Two parts at most `GAP_BYTES_MAX` apart are fetched together, since another request costs more than the gap. */
 const GAP_BYTES_MAX = 16 * 1024
-/** Of one request: what is held in memory, and lost when a connection breaks. */
+/** `RANGE_BYTES_MAX` limits one request, whose data is held in memory and lost if the connection breaks. */
 const RANGE_BYTES_MAX = 1024 * 1024
 const RANGE_BYTES_MIN = 64 * 1024
 
 /**
- * `rangeBytesOf` gives what one request may ask for at a rate of so many bytes a second: at a low one, no more than comes in a
- * second.
+ * `rangeBytesOf` returns the largest request for a rate in bytes per second. A low rate gets one second's worth of
+ * data, but at least `RANGE_BYTES_MIN`.
  */
 export function rangeBytesOf(rate: number): number {
   return rate === 0 ? RANGE_BYTES_MAX : Math.min(RANGE_BYTES_MAX, Math.max(RANGE_BYTES_MIN, rate))

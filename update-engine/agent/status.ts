@@ -1,4 +1,4 @@
-/** `Operation` is what the agent does, by the names of the original, and their order on the bus. */
+/** `Operation` lists the agent's states, with the original's names and in their order on the bus. */
 export type Operation =
   | 'IDLE'
   | 'CHECKING_FOR_UPDATE'
@@ -9,7 +9,7 @@ export type Operation =
   | 'UPDATED_NEED_REBOOT'
   | 'REPORTING_ERROR_EVENT'
 
-/** `Status` is what is told to whoever asks. The first five stand in the original's answer too. */
+/** `Status` holds the answer to a status query. The original's answer has the first five fields too. */
 export interface Status {
   /** Seconds since 1970; 0 before the first check. */
   lastCheckedTime: number
@@ -19,16 +19,16 @@ export interface Status {
   newVersion: string
   /** Bytes of the new root file system. */
   newSize: number
-  /** Why there is no update, or why it failed: a line for people. */
+  /** `reason` explains to the user why there is no update, or why it failed. */
   reason: string
   /** The last check ended by a failure. */
   hasFailed: boolean
-  /** Bytes that the last update has fetched, of so many. */
+  /** The last update has fetched this many bytes out of `toFetch`. */
   fetched: number
   toFetch: number
 }
 
-/** Before the first check. */
+/** The agent has this status before its first check. */
 export const FIRST_STATUS: Status = {
   lastCheckedTime: 0,
   progress: 0,

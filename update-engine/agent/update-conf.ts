@@ -2,26 +2,26 @@ import { UserError } from '#lib/errors.ts'
 import { ORLOP_APP } from '../omaha/request.ts'
 import { CHANNEL_NAME } from '../release/channel.ts'
 
-/** `Settings` is what `update.conf` says, of which there are two: the operator's in /etc/coreos, and the image's. */
+/** `Settings` merges the two `update.conf` files: the operator's in /etc/coreos, and the image's. */
 export interface Settings {
   /** Name of the channel. */
   group: string
-  /** Bases of the releases, the first one first. None: those that the update server names. */
+  /** Base URLs of releases, in order of preference. If the list is empty, the update server supplies them. */
   mirrors: string[]
-  /** Bytes a second; 0 is as fast as it goes. */
+  /** Rate limit in bytes per second; 0 means unlimited. */
   rate: number
-  /** Bytes that one update may fetch; 0 is any number. */
+  /** Download limit for one update, in bytes; 0 means unlimited. */
   downloadMax: number
-  /** Only this version, or those that begin so when it ends with a dot. */
+  /** `target` pins an exact version, or a version prefix if it ends with a dot. */
   target: string | undefined
   login: { user: string; password: string } | undefined
-  /** Whom to ask whether an update is to be taken now, and to tell how it went. None: the channel decides alone. */
+  /** The update server decides when to update and receives the result. Without one, the channel alone decides. */
   server: string | undefined
-  /** What this system is called there: some servers give names of their own. */
+  /** `appId` identifies this OS on the server. Some servers assign their own IDs. */
   appId: string
-  /** What people call the machine there; its host name when nobody says so. */
+  /** `alias` sets the machine's display name on the server. It defaults to the host name. */
   alias: string | undefined
-  /** `SERVER=disabled`: nothing is looked for, unless a person asks. */
+  /** `SERVER=disabled` turns off all checks except those that a user requests. */
   isDisabled: boolean
 }
 
@@ -100,7 +100,7 @@ export function readSettings(files: readonly SettingsFile[]): Settings {
   }
 }
 
-/** Servers are named with and without the path that Omaha has. */
+/** `updateAddress` accepts a server URL with or without the Omaha path. */
 function updateAddress(server: string): string {
   const url = new URL(server)
   return url.pathname === '/' ? `${url.origin}${UPDATE_PATH}` : server

@@ -2,7 +2,7 @@ import { Fields, SHA256 } from './fields.ts'
 import { parseStrict } from './json.ts'
 import { VERSION } from './version.ts'
 
-/** `CHANNEL_TYPE` is what the envelope of a channel says that it holds. */
+/** `CHANNEL_TYPE` names the payload type of a channel's envelope. */
 export const CHANNEL_TYPE = 'application/vnd.orlop.channel+json'
 /** Names of channels (`GROUP`) are parts of paths. */
 export const CHANNEL_NAME = /^[a-z0-9][a-z0-9._-]{0,63}$/i
@@ -22,18 +22,18 @@ export interface Wave {
 /** A release that a channel offers. */
 export interface Offered {
   version: string
-  /** Of the payload of the release document. */
+  /** Hash of the release document's payload. */
   sha256: string
   rollbackIndex: number
-  /** The lowest version that may take this one; older ones go by another release first. */
+  /** The lowest version that may update to this one. Older versions need an intermediate release first. */
   from?: string
-  /** None: everybody may, at once. */
+  /** Without waves, all machines may update at once. */
   waves?: Wave[]
-  /** For holes that are being used: waves are passed over. */
+  /** A critical release skips the waves. It is meant for vulnerabilities that are being exploited. */
   critical?: boolean
 }
 
-/** `Channel` is what the machines of a group may take: signed anew each day, so that an old one is known to be old. */
+/** `Channel` lists the releases that a group may install. It is re-signed daily, so a stale copy can be detected. */
 export interface Channel {
   type: 'channel'
   version: number
@@ -41,13 +41,13 @@ export interface Channel {
   arch: string
   created: string
   expires: string
-  /** Releases with a lower index are not taken any more, and machines forget how to go back to them. */
+  /** Machines no longer install releases with a lower index, and cannot return to them. */
   minRollbackIndex: number
   releases: Offered[]
   revoked: string[]
 }
 
-/** Reads the document, whose signatures were looked at. @throws UserError */
+/** `decodeChannel` parses a document whose signatures the caller has verified. @throws UserError */
 export function decodeChannel(payload: Uint8Array, what: string): Channel {
   const fields = new Fields(parseStrict(payload, what), what)
   fields.text('type', /^channel$/, '"channel"')

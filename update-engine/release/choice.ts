@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto'
 import type { Channel, Offered } from './channel.ts'
 import { compareVersions } from './version.ts'
 
-/** `Chooser` is what a choice among the releases of a channel depends on. */
+/** `Chooser` holds the inputs for choosing among a channel's releases. */
 export interface Chooser {
   running: string
   machineId: string
@@ -12,9 +12,9 @@ export interface Chooser {
   rollbackIndex: number
   /** Versions that failed on this machine, or elsewhere in the cluster. */
   failed: ReadonlySet<string>
-  /** Only this version, or those that begin so when it ends with a dot. */
+  /** `target` pins an exact version, or a version prefix if it ends with a dot. */
   target?: string
-  /** A person asks: waves are passed over. */
+  /** A user requested the check, so waves are ignored. */
   isOnDemand: boolean
   /** A version lower than the running one may be taken, when `target` names it. */
   allowsDowngrade: boolean
@@ -30,25 +30,25 @@ export type Obstacle =
   | 'failed-before'
   | 'wave'
 
-/** A release to take, or what keeps the machine from the highest one. */
+/** `Choice` holds the release to install, or the obstacle that blocks the highest release. */
 export type Choice = { offered: Offered } | { obstacle: Obstacle; version: string } | { obstacle: 'empty' }
 
 const PERMYRIAD = 10_000
 
-/** A machine's place in the line for a version, from 0 to 9999: another one for each version, and nothing to remember. */
+/** `placeInLine` returns a machine's roll-out position, 0 to 9999. It differs per version and needs no state. */
 export function placeInLine(machineId: string, version: string): number {
   const digest = createHash('sha256').update(`${machineId}\n${version}`).digest()
   return digest.readUInt32BE(0) % PERMYRIAD
 }
 
-/** The highest release that this machine may take now, or what keeps it from the highest one. */
+/** `chooseRelease` returns the highest release that is allowed now, or else the obstacle to the highest release. */
 export function chooseRelease(channel: Channel, chooser: Chooser): Choice {
   const sorted = channel.releases.toSorted((a, b) => compareVersions(b.version, a.version))
   let first: Choice | undefined
   for (const offered of sorted) {
     const obstacle = obstacleFor(offered, channel, chooser)
     if (obstacle === undefined) return { offered }
-    // What is older than the running version says nothing about why there is no update.
+    // Only the first obstacle is kept: releases older than the running one do not explain why there is no update.
     first ??= { obstacle, version: offered.version }
   }
   return first ?? { obstacle: 'empty' }
@@ -69,7 +69,7 @@ function obstacleFor(offered: Offered, channel: Channel, chooser: Chooser): Obst
   return undefined
 }
 
-/** `isTarget` tells whether a version is the one that is wanted, or one of those when `target` ends with a dot. */
+/** `isTarget` checks that a version equals `target`, or starts with it if `target` ends with a dot. */
 export function isTarget(version: string, target: string): boolean {
   return target.endsWith('.') ? version.startsWith(target) : version === target
 }

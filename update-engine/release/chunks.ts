@@ -3,18 +3,19 @@ import { crc32 } from 'node:zlib'
 import { VERITY_BLOCK } from '../slots/verity.ts'
 
 /**
- * `CutRule` says how an image is cut. What a block says decides alone, so data that moved by whole blocks is cut the same way.
+ * `CutRule` defines how an image is split into chunks. Boundaries depend on block content alone, so data that has moved
+ * by whole blocks is split the same way.
  */
 export interface CutRule {
-  /** A chunk ends behind a block whose CRC-32 has so many of its lowest bits 0: on average each 2^cutBits blocks. */
+  /** A chunk ends after a block whose CRC-32 has this many low zero bits: every 2^cutBits blocks on average. */
   cutBits: number
   chunkBlocksMax: number
 }
 
-/** 8 KiB on average: smaller ones cost more index than they save, larger ones carry more that did not change. */
+/** Chunks average 8 KiB. Smaller ones cost more index than they save, and larger ones carry more unchanged data. */
 export const CUT_RULE: CutRule = { cutBits: 1, chunkBlocksMax: 8 }
 
-/** Some blocks of an image, one behind the other. */
+/** `Chunk` describes consecutive blocks of an image. */
 export interface Chunk {
   blocks: number
   sha256: Buffer
@@ -24,7 +25,7 @@ export interface Chunk {
 export class Cutter {
   readonly #mask: number
   readonly #add: (chunk: Chunk) => void
-  /** The chunk that has begun. Each is hashed in one call: objects that hash in steps are a hundred times its size. */
+  /** `#begun` buffers the current chunk to hash it in one call. Incremental hashers are a hundred times its size. */
   readonly #begun: Buffer
   #bytes = 0
 

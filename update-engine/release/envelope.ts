@@ -4,8 +4,8 @@ import { Fields } from './fields.ts'
 import { parseStrict } from './json.ts'
 
 /**
- * Envelopes of signed documents (DSSE): the bytes of the document in base64, what they are, and signatures over both.
- * Bytes are signed, so there is no canonical form, and nothing of the document is read before its signatures hold.
+ * `Envelope` wraps a signed document (DSSE): its bytes in base64, its type, and signatures over both. The raw bytes are
+ * signed, so no canonical form is needed, and the document is not parsed until its signatures are verified.
  */
 export interface Envelope {
   payloadType: string
@@ -13,7 +13,7 @@ export interface Envelope {
   signatures: { keyid: string; sig: Uint8Array }[]
 }
 
-/** `Role` is who may sign: public keys by their ids, and how many of them it takes. */
+/** `Role` lists the public keys that may sign, by id, and the number of signatures required. */
 export interface Role {
   keys: ReadonlyMap<string, KeyObject>
   threshold: number
@@ -31,18 +31,18 @@ export function keyIdOf(key: KeyObject): string {
     .digest('hex')
 }
 
-/** A public key from its DER form in base64. @throws UserError when it is none of Ed25519 */
+/** `publicKeyOf` parses a public key from DER in base64. @throws UserError when it is not an Ed25519 key */
 export function publicKeyOf(spki: string, where: string): KeyObject {
   try {
     const key = createPublicKey({ key: Buffer.from(spki, 'base64'), format: 'der', type: 'spki' })
     if (key.asymmetricKeyType === 'ed25519') return key
   } catch {
-    // Said below.
+    // The error is thrown below.
   }
   throw new UserError(`${where} is no public key of Ed25519`)
 }
 
-/** `signedBytes` gives what is signed: type and document, each with its length, so that no two pairs give the same bytes. */
+/** `signedBytes` returns the bytes to sign. Type and document have length prefixes, so no two pairs collide. */
 export function signedBytes(payloadType: string, payload: Uint8Array): Uint8Array {
   const type = Buffer.from(payloadType, 'utf8')
   return Buffer.concat([
@@ -77,10 +77,7 @@ export function decodeEnvelope(bytes: Uint8Array, what: string): Envelope {
   }
 }
 
-/**
- * `countSigners` says how many different keys of a role have signed. A signature that is wrong, or of another key, does not
- * count.
- */
+/** `countSigners` counts the distinct keys of a role that have signed. It ignores invalid signatures and other keys. */
 export function countSigners(envelope: Envelope, role: Role): number {
   const signed = signedBytes(envelope.payloadType, envelope.payload)
   const signers = new Set<string>()

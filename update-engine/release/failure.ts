@@ -1,8 +1,8 @@
 import { UserError } from '#lib/errors.ts'
 
 /**
- * `CODES` says why an update failed, as it is reported to servers and kept on the machine. Numbers below 1000 are the
- * original's.
+ * `CODES` lists the failure codes that are reported to servers and stored on the machine. Codes below 1000 come from
+ * the original.
  */
 export const CODES = {
   request: 2,
@@ -30,7 +30,7 @@ export const CODES = {
 /** A kind of failure. */
 export type CodeName = keyof typeof CODES
 
-/** A failure of an update that has a number of its own; the line says what to do. */
+/** `UpdateError` carries an update's failure code. Its message says what to do. */
 export class UpdateError extends UserError {
   readonly codeName: CodeName
 
@@ -45,7 +45,7 @@ export class UpdateError extends UserError {
   }
 }
 
-/** Calls `read`; what it refuses gets the number. */
+/** `withCode` calls `read`, and turns a plain `UserError` from it into an `UpdateError` with this code. */
 export function withCode<T>(codeName: CodeName, read: () => T): T {
   try {
     return read()

@@ -6,7 +6,7 @@ export const SHA256 = /^[0-9a-f]{64}$/
 export const FILE_NAME = /^(?!\.{1,2}$)[A-Za-z0-9._-]{1,100}$/
 const TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d{1,9})?Z$/
 
-/** Reads the members of an object, and names the one that is wrong. Those that nobody asks for are passed over. */
+/** `Fields` reads an object's members and names an invalid one in its error. It ignores unknown members. */
 export class Fields {
   readonly #value: Record<string, unknown>
   readonly #where: string

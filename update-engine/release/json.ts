@@ -1,12 +1,12 @@
 import { UserError } from '#lib/errors.ts'
 
-/** Documents and envelopes are small: what is longer is none. */
+/** Documents and envelopes are small, so anything longer is rejected. */
 export const DOCUMENT_BYTES_MAX = 256 * 1024
 const DEPTH_MAX = 16
 
 /**
- * Reads JSON that somebody signed, or claims to have: UTF-8, no member twice, of a size and depth that a document may
- * have. Of a member that stands twice, two readers could take one each.
+ * `parseStrict` parses JSON that is signed, or claims to be. It requires UTF-8, limits size and depth, and rejects
+ * duplicate members, because two parsers could each pick a different one.
  *
  * @param what names the document in messages
  * @throws UserError
@@ -30,7 +30,7 @@ export function parseStrict(bytes: Uint8Array, what: string): unknown {
 
 const TOKEN = /"(?:[^"\\]|\\.)*"|[{}[\],]/gs
 
-/** Finds depth and doubled members before anything is built of the text. */
+/** `checkStructure` rejects deep nesting and duplicate members before the text is parsed. */
 function checkStructure(text: string, what: string): void {
   const open: (Set<string> | undefined)[] = []
   let isName = false

@@ -16,20 +16,20 @@ const HEAD_BYTES = 20
 const PAGE_ENTRY_BYTES = 36
 const CHUNK_BYTES = 33
 const PAGE_CHUNKS_MAX = 256
-/** A page ends behind a chunk whose hash has these bits of its first byte 0: 64 chunks on average. */
+/** A page ends after a chunk whose first hash byte has these bits clear: every 64 chunks on average. */
 const PAGE_MASK = 0x3f
 
-/** `Page` is what the head says of a page. */
+/** `Page` holds a page's entry in the index head. */
 export interface Page {
   chunks: number
   blocks: number
   sha256: Buffer
-  /** Where it stands in the file. */
+  /** Byte offset of the page in the file. */
   offset: number
   size: number
 }
 
-/** `IndexHead` is what the head of an index says. */
+/** `IndexHead` holds the decoded head of an index. */
 export interface IndexHead {
   blocks: number
   rule: CutRule
@@ -94,7 +94,7 @@ export function encodeIndex(
   return { head, file: Buffer.concat([head, ...pages.map(({ bytes }) => bytes)]) }
 }
 
-/** Reads a head whose hash was compared, and finds where each page stands. @throws UserError */
+/** `decodeHead` parses a head whose hash the caller has verified, and computes page offsets. @throws UserError */
 export function decodeHead(head: Buffer, fileBytes: number, what: string): IndexHead {
   if (head.length < HEAD_BYTES || !head.subarray(0, MAGIC.length).equals(MAGIC))
     throw new UserError(`${what} is no index of an image`)
@@ -123,7 +123,7 @@ export function decodeHead(head: Buffer, fileBytes: number, what: string): Index
   return { blocks, rule, pages }
 }
 
-/** The chunks of a page, after its hash was found to be the one in the head. @throws UserError */
+/** `decodePage` checks a page against its hash in the head and returns its chunks. @throws UserError */
 export function decodePage(bytes: Buffer, page: Page, what: string): Chunk[] {
   if (bytes.length !== page.size || !sha256Of(bytes).equals(page.sha256))
     throw new UserError(`${what}: the page at byte ${page.offset} is damaged`)

@@ -1,6 +1,6 @@
 import { ARCH } from './channel.ts'
 
-// Where files lie below the base of a mirror: any web server that knows ranges will do.
+// These paths are relative to a mirror's base URL. Any web server that supports range requests can be a mirror.
 
 /** The document of a root. */
 export function rootPath(version: number): string {

@@ -5,9 +5,9 @@ import { FILE_NAME, Fields, SHA256 } from './fields.ts'
 import { parseStrict } from './json.ts'
 import { VERSION } from './version.ts'
 
-/** `RELEASE_TYPE` is what the envelope of a release says that it holds. */
+/** `RELEASE_TYPE` names the payload type of a release's envelope. */
 export const RELEASE_TYPE = 'application/vnd.orlop.release+json'
-/** `PRODUCT` is what these releases are of; also how an Omaha server knows them. */
+/** `PRODUCT` identifies the product in its releases and to an Omaha server. */
 export const PRODUCT = '0f6b6c1e-5a3d-4a55-9c0a-2f6f1f0f7a11'
 /**
  * The contract between the boot loader's configuration, which an update never touches, and what an update writes for
@@ -15,9 +15,9 @@ export const PRODUCT = '0f6b6c1e-5a3d-4a55-9c0a-2f6f1f0f7a11'
  */
 export const BOOT_INTERFACE = 1
 
-/** No blank, quote or character that GRUB reads as more than itself. */
+/** `BOOT_WORD` excludes spaces, quotes and characters that are special to GRUB. */
 const BOOT_WORD = /^(?!orlop\.)[A-Za-z0-9._,:=/@%+-]{1,256}$/
-/** Of a key of 8192 bits at most. */
+/** `SIGNATURE` allows signatures by keys of up to 8192 bits. */
 const SIGNATURE = /^[A-Za-z0-9+/]{64,1600}={0,2}$/
 const WORDS_MAX = 64
 const ROOT_BYTES_MAX = 64 * 1024 ** 3
@@ -48,11 +48,11 @@ export interface ReleaseExtension {
   image: ReleaseRoot
 }
 
-/** OpenPGP signatures of what GRUB reads, in base64. */
+/** OpenPGP signatures of the files that GRUB reads, in base64. */
 export interface ReleaseSignatures {
   vmlinuz: string
   initrd: string
-  /** Of slot.cfg, which names the slot. */
+  /** slot.cfg names its slot, so each slot has its own signature. */
   slots: { a: string; b: string }
 }
 
@@ -69,14 +69,14 @@ export interface Release {
   words: string[]
   root: ReleaseRoot
   boot: { vmlinuz: ReleaseFile; initrd: ReleaseFile }
-  /** What GRUB wants beside each file on machines that start only what their owner has signed. */
+  /** GRUB requires a signature beside each file on machines that boot only files signed by their owner. */
   signatures: ReleaseSignatures | undefined
-  /** For the machines that have them. */
+  /** A machine fetches only the extensions that it has installed. */
   extensions: ReleaseExtension[]
   notes: string
 }
 
-/** Reads the document, whose signatures were looked at. @throws UserError */
+/** `decodeRelease` parses a document whose signatures the caller has verified. @throws UserError */
 export function decodeRelease(payload: Uint8Array, what: string): Release {
   const fields = new Fields(parseStrict(payload, what), what)
   fields.text('type', /^release$/, '"release"')

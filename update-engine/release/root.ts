@@ -4,25 +4,25 @@ import { countSigners, decodeEnvelope, keyIdOf, openEnvelope, publicKeyOf, type 
 import { Fields } from './fields.ts'
 import { parseStrict } from './json.ts'
 
-/** `ROOT_TYPE` is what the envelope of a root says that it holds. */
+/** `ROOT_TYPE` names the payload type of a root's envelope. */
 export const ROOT_TYPE = 'application/vnd.orlop.root+json'
-/** As many roots are followed at once as a machine can have missed. */
+/** One check follows up to `ROOTS_MAX` roots, enough for all that a machine can have missed. */
 export const ROOTS_MAX = 64
 
 const KEYS_MAX = 32
 const KEY_ID = /^[0-9a-f]{64}$/
 
-/** `RoleName` is what a key may sign. */
+/** `RoleName` names the kind of document that a key may sign. */
 export type RoleName = 'root' | 'release' | 'channel'
 export const ROLE_NAMES: readonly RoleName[] = ['root', 'release', 'channel']
 
-/** The document that says whose signatures count. The first one is in the image; each next one is signed by the one before. */
+/** `Root` lists the trusted keys. The image contains the first root, and each root's keys sign the next one. */
 export interface Root {
   version: number
   /** A time in UTC. */
   expires: string
   roles: Record<RoleName, Role>
-  /** Made by a checkout without keys of its own: for trying out, not for machines that matter. */
+  /** A checkout without its own keys made this root. It is meant for trials, not for production. */
   isForDevelopment: boolean
 }
 
@@ -31,13 +31,13 @@ export interface RootText {
   type: 'root'
   version: number
   expires: string
-  /** Names are for the people who keep the keys; machines pass them over. */
+  /** Key names help the people who keep the keys. Machines ignore them. */
   keys: Record<string, { alg: 'ed25519'; spki: string; name?: string }>
   roles: Record<RoleName, { keyids: string[]; threshold: number }>
   development?: true
 }
 
-/** Reads the document itself, whose signatures were looked at. @throws UserError */
+/** `decodeRoot` parses the payload. The caller verifies the signatures. @throws UserError */
 export function decodeRoot(payload: Uint8Array, what: string): Root {
   const fields = new Fields(parseStrict(payload, what), what)
   fields.text('type', /^root$/, '"root"')
@@ -81,7 +81,7 @@ function readRole(fields: Fields, all: ReadonlyMap<string, KeyObject>, what: str
   return { keys, threshold: fields.integer('threshold', 1, Math.max(1, keys.size)) }
 }
 
-/** The root that a machine begins with: it is believed because it is in the image, and must be signed by its own keys. */
+/** `firstRoot` reads a machine's initial root, which is trusted because it is in the image. It must be self-signed. */
 export function firstRoot(bytes: Uint8Array, what: string): Root {
   const envelope = decodeEnvelope(bytes, what)
   const root = decodeRoot(envelope.payload, what)

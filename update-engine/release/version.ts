@@ -3,12 +3,12 @@ import { UserError } from '#lib/errors.ts'
 const NUMBER = '(0|[1-9]\\d{0,8})'
 const WORD = '(?:0|[1-9]\\d{0,8}|\\d*[A-Za-z-][0-9A-Za-z-]*)'
 
-/** Versions of releases: X.Y.Z, perhaps with `-beta.1`. A part behind `+` would make two names for one place in the order. */
+/** `VERSION` matches X.Y.Z with an optional suffix like `-beta.1`. A `+` part would let two names sort as equal. */
 export const VERSION = new RegExp(
   `^(?=.{1,64}$)${NUMBER}\\.${NUMBER}\\.${NUMBER}(?:-(${WORD}(?:\\.${WORD})*))?$`,
 )
 
-/** Demands a version. @param where names what it was given as */
+/** `checkVersion` throws unless `text` is a version. @param where names the value in the message */
 export function checkVersion(text: string, where: string): string {
   if (!VERSION.test(text))
     throw new UserError(`${where} must be a version like 1.5.0 or 1.5.0-beta.1, not '${text}'`)

@@ -76,7 +76,7 @@ export async function main(args: string[]): Promise<number> {
   }
 }
 
-/** `Client` is what can be asked of the agent, which the bus starts when it does not run. */
+/** `Client` calls the agent's methods. The bus starts the agent if it is not running. */
 class Client {
   readonly #bus: BusConnection
 
@@ -109,7 +109,7 @@ class Client {
     return JSON.parse(String(text))
   }
 
-  /** Waits until there is nothing more to wait for, and shows now and then how far it is. */
+  /** `update` requests an update, waits for it to end, and prints its progress periodically. */
   async update(words: readonly string[][]): Promise<number> {
     if (words.length === 0) await this.call('AttemptUpdate')
     else await this.call('AttemptUpdateWith', 'a{ss}', [words])
@@ -154,7 +154,7 @@ function readFlags(args: readonly string[]) {
   }
 }
 
-// Called as a file of its own, as tests do; in the binary, its entry calls `main`.
+// Tests run this file directly. In the binary, the entry point calls `main`.
 if (import.meta.main)
   void main(process.argv.slice(2)).then(
     status => process.exit(status),

@@ -1,14 +1,14 @@
 import type { ByteRange, Source } from '../source.ts'
 
-/** Ranges that are asked for at once; each is held in memory until it was used. */
+/** `IN_FLIGHT_MAX` limits concurrent range requests, since each range stays in memory until it is consumed. */
 const IN_FLIGHT_MAX = 4
 
-/** A part of a file that is on its way. */
+/** `Part` holds a requested range of a file. */
 export interface Part extends ByteRange {
   bytes: Promise<Buffer>
 }
 
-/** Parts of a file, asked for ahead of whoever takes them in order. */
+/** `ReadAhead` prefetches parts of a file for a reader that consumes them in order. */
 export class ReadAhead {
   readonly #source: Source
   readonly #path: string
@@ -21,19 +21,19 @@ export class ReadAhead {
     this.#ranges = [...ranges].reverse()
   }
 
-  /** The part that comes next; undefined behind the last one. */
+  /** `first` returns the next part, or undefined after the last one. */
   get first(): Part | undefined {
     while (this.#parts.length < IN_FLIGHT_MAX) {
       const range = this.#ranges.pop()
       if (range === undefined) break
       const bytes = this.#source.range(this.#path, range)
-      bytes.catch(() => {}) // Whoever takes it is told.
+      bytes.catch(() => {}) // The reader gets the error when it awaits the part.
       this.#parts.push({ ...range, bytes })
     }
     return this.#parts[0]
   }
 
-  /** Lets go of the part that came next. */
+  /** `drop` releases the part that `first` returned. */
   drop(): void {
     this.#parts.shift()
   }

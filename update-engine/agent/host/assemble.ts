@@ -6,25 +6,25 @@ import { readFully, writeFully } from './device.ts'
 import type { ChunkStream } from './stream.ts'
 import type { Wanted } from './wanted.ts'
 
-/** Put together and written at once. */
+/** `assemble` builds and writes at most this many bytes at a time. */
 const BATCH_BYTES = 1024 * 1024
-/** Written and not yet on the disk: more would only fill the memory, and hold up everybody else's writes. */
+/** `DIRTY_BYTES_MAX` limits unsynced data. More would only fill memory and delay other processes' writes. */
 const DIRTY_BYTES_MAX = 16 * 1024 * 1024
 
-/** `Assembly` is what an image is put together from. */
+/** `Assembly` holds the sources and the target for assembling an image. */
 export interface Assembly {
   wanted: readonly Wanted[]
   running: FileHandle
   target: FileHandle
   stream: ChunkStream
   verity: VerityParameters
-  /** Called with the part that is done, from 0 to 1. */
+  /** `progress` receives the completed fraction, from 0 to 1. */
   progress: (part: number) => void
 }
 
 /**
- * Writes the image into its slot, and the hash tree behind it. What stands there already is not written again: so an
- * attempt that was cut off is gone on with, and the disk is spared.
+ * `assemble` writes the image into its slot, followed by the hash tree. It skips data that is already in place, which
+ * resumes an interrupted attempt and saves disk writes.
  */
 export async function assemble(assembly: Assembly): Promise<void> {
   const { wanted, target, verity, progress } = assembly
@@ -75,7 +75,7 @@ async function fill(
     if (chunk.isThere) old.copy(fresh, at, at, at + bytes)
     else if (chunk.seedOffset === undefined) (await stream.take(chunk)).copy(fresh, at)
     else {
-      // Most data stands in the running slot in the same order: it is read in one go.
+      // The running slot has most data in the same order, so adjacent chunks are read in one call.
       for (; batch[index + 1]?.seedOffset === chunk.seedOffset + bytes; index++)
         bytes += batch[index + 1]!.blocks * VERITY_BLOCK
       await readFully(running, fresh.subarray(at, at + bytes), chunk.seedOffset)

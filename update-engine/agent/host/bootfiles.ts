@@ -17,8 +17,8 @@ import { hashFile, readPieces } from './pieces.ts'
 export type BootFiles = ReadonlyMap<string, string>
 
 /**
- * Writes kernel and initrd of a release, and what tells the boot loader of them, in place of the files that the slot has
- * had. Those go first, since there may be no room for both; until the boot loader is told of the slot, nothing starts it.
+ * `writeBootFiles` replaces a slot's kernel, initrd and boot loader configuration with those of a release. It deletes
+ * the old files first, since there may be no room for both sets. Nothing boots the slot until it is marked bootable.
  */
 export async function writeBootFiles(
   { folder }: Esp,
@@ -92,7 +92,7 @@ async function writePieces(
   return { sha256: hash.digest('hex'), crc }
 }
 
-/** Reads them again, from a file system that was mounted anew, and thus from the disk. */
+/** `checkBootFiles` reads the files back. The file system was remounted, so the data comes from the disk. */
 export async function checkBootFiles({ folder }: Esp, slot: SlotName, files: BootFiles): Promise<void> {
   for (const [name, sha256] of files) {
     if ((await hashFile(join(folder, slot, name))) !== sha256)

@@ -22,8 +22,8 @@ export type BootName = (typeof BOOT_NAMES)[number]
 const REFILL = 'the mirror has to be filled anew'
 
 /**
- * `BootSupply` gets the kernel and initrd of a release. It puts them together in a folder of its own: the ESP is never
- * mounted while the network is waited for, and the next attempt finds there what this one has fetched.
+ * `BootSupply` fetches the kernel and initrd of a release. It assembles them in its own folder, so that the ESP is
+ * never mounted during a wait for the network, and so that the next attempt can reuse the fetched data.
  */
 export class BootSupply {
   readonly #release: Release
@@ -91,7 +91,7 @@ export class BootSupply {
     await rm(this.#folder, { recursive: true, force: true })
   }
 
-  /** Older releases have no list, and neither has a mirror that copies only the names it knows: the file comes whole. */
+  /** Older releases and mirrors that copy only known names lack the list. The whole file is fetched then. */
   async #listPieces(name: BootName): Promise<Piece[] | undefined> {
     const { sums, size } = this.#release.boot[name]
     if (sums === undefined) return undefined

@@ -6,7 +6,7 @@ import { UserError } from '#lib/errors.ts'
 const run = promisify(execFile)
 const FLUSH_TIMEOUT_MS = 300_000
 
-/** Reads exactly so many bytes. */
+/** `readFully` fills the whole buffer, or throws. */
 export async function readFully(file: FileHandle, bytes: Buffer, position: number): Promise<void> {
   for (let done = 0; done < bytes.length; ) {
     const { bytesRead } = await file.read(bytes, done, bytes.length - done, position + done)
@@ -23,11 +23,11 @@ export async function writeFully(file: FileHandle, bytes: Uint8Array, position: 
   }
 }
 
-/** Bytes of a block device, or of the file that stands for one in tests. */
+/** `sizeOf` returns the size in bytes of a block device, or of the file that replaces it in tests. */
 export async function sizeOf(file: FileHandle): Promise<number> {
   const stats = await file.stat()
   if (!stats.isBlockDevice()) return stats.size
-  // A block device does not tell its size by stat. Reading a byte finds the end, since it cannot be passed.
+  // stat gives no size for a block device. Reads past the end return nothing, so a binary search finds the end.
   let low = 0
   let high = 2 ** 46
   const byte = Buffer.alloc(1)
@@ -40,7 +40,7 @@ export async function sizeOf(file: FileHandle): Promise<number> {
   return low
 }
 
-/** Has the kernel forget what it holds in memory of a device, so that the disk itself is read next. */
+/** `forgetBuffers` drops the kernel's cache of a device, so that the next read goes to the disk. */
 export async function forgetBuffers(path: string, file: FileHandle): Promise<void> {
   await file.sync()
   if ((await file.stat()).isBlockDevice())

@@ -24,9 +24,9 @@ import { Reporter } from './reporter.ts'
 import type { Store } from './store.ts'
 import { WebSource } from './web.ts'
 
-/** `Request` says how a check was asked for. */
+/** `Request` holds the options of an update check. */
 export interface Request {
-  /** By a person: waves are passed over, and so is `SERVER=disabled`. */
+  /** A user requested the check, so it ignores waves and `SERVER=disabled`. */
   isOnDemand: boolean
   /** A folder with releases, in place of the mirrors. */
   from?: string
@@ -38,7 +38,7 @@ export interface Request {
 
 const SAVE_STATUS_MS = 1000
 
-/** Looks for updates and installs them, one at a time, and tells how far it is. */
+/** `Engine` checks for updates, installs them one at a time, and reports its progress. */
 export class Engine {
   readonly #machine: Machine
   readonly #store: Store
@@ -48,7 +48,7 @@ export class Engine {
   #status: Status
   #savedAt = 0
   #work: Promise<void> | undefined
-  /** Whom to tell of this update: the server that offered it. */
+  /** `#offered` reports to the server that offered the current update. */
   #offered: Reporter | undefined
   #telling: Promise<void> = Promise.resolve()
 
@@ -82,7 +82,7 @@ export class Engine {
     return this.#work
   }
 
-  /** Takes an update back that waits for its restart: the slot that runs comes first again. */
+  /** `reset` cancels an update that awaits a reboot, by putting the running slot first again. */
   async reset(): Promise<void> {
     if (this.#status.operation === 'UPDATED_NEED_REBOOT') {
       const { slot } = await this.#machine.running()
@@ -94,7 +94,7 @@ export class Engine {
     await this.#set({ operation: 'IDLE', newVersion: '0.0.0', newSize: 0, progress: 0, reason: '' })
   }
 
-  /** Stops what is under way. The next check goes on from what is on the disk. */
+  /** `stop` aborts the current work. The next check resumes from the data on disk. */
   stop(): void {
     this.#abort.abort()
   }
@@ -128,7 +128,7 @@ export class Engine {
     }
   }
 
-  /** Whether an update waits for the restart now. */
+  /** `#update` returns whether an update now awaits a reboot. */
   async #update(request: Request): Promise<boolean> {
     const running = await this.#machine.running()
     const verdict = await judgeBoot(this.#machine, this.#store, this.#log)
@@ -160,8 +160,8 @@ export class Engine {
   }
 
   /**
-   * What the update server says. It is not asked when there is none, nor when a person wants a certain version, or one
-   * again that has failed: they know more.
+   * `#ask` returns the update server's answer. It skips the request when no server is set, or when a user overrides the
+   * server by choosing a version or retrying a failed one.
    */
   async #ask(settings: Settings, request: Request): Promise<Offer | undefined> {
     const isForced = request.from !== undefined || request.target !== undefined || request.retries === true
@@ -182,7 +182,7 @@ export class Engine {
     return new Reporter(await settingsOf(machine), { machine, running, store, log })
   }
 
-  /** The release to install, or why there is none. */
+  /** `#look` returns the release to install, or the reason why there is none. */
   async #look(
     source: Source,
     settings: Settings,
@@ -203,7 +203,7 @@ export class Engine {
     const root = await followRoots(look)
     const channel = await readChannel(look, root)
     const { minRollbackIndex } = channel
-    // Kept, so that no other channel lets this machine go below it.
+    // The index is saved so that no other channel can take this machine below it.
     if (minRollbackIndex > memory.rollbackIndex)
       await this.#store.saveMemory({ ...memory, rollbackIndex: minRollbackIndex })
     const target = offered ?? request.target ?? settings.target
@@ -213,7 +213,7 @@ export class Engine {
       now: look.now,
       rollbackIndex: memory.rollbackIndex,
       failed: new Set(request.retries ? [] : memory.failed.map(({ version }) => version)),
-      // Whoever has an offer had its turn on the server.
+      // An offer skips the waves, because the server has already decided that it is this machine's turn.
       isOnDemand: request.isOnDemand || offered !== undefined,
       allowsDowngrade: request.allowsDowngrade ?? false,
       ...(target === undefined ? {} : { target }),
@@ -226,7 +226,7 @@ export class Engine {
     return refused
   }
 
-  /** What this machine has of further packages comes with the version, or the version waits. @throws UpdateError */
+  /** `#bringExtensions` fetches this machine's extensions. The update waits if one is missing. @throws UpdateError */
   async #bringExtensions(
     release: Release,
     source: Source,
@@ -298,7 +298,7 @@ export class Engine {
     await this.#telling
   }
 
-  /** Tells the server whose offer this is, one step after the other, while the work goes on. */
+  /** `#tell` reports steps to the offering server in order, without blocking the update. */
   #tell(step: Step): void {
     const reporter = this.#offered
     if (reporter !== undefined) this.#telling = this.#telling.then(() => reporter.tell(step))
@@ -328,7 +328,7 @@ export class Engine {
     await this.#store.saveStatus(this.#status)
   }
 
-  /** As `#set`, for what changes often: told at each per cent, and written now and then. */
+  /** `#note` works like `#set` for frequent changes: it notifies at each per cent, and saves only periodically. */
   #note(change: Partial<Status>): void {
     const before = this.#status
     this.#status = { ...before, ...change }
@@ -336,6 +336,6 @@ export class Engine {
     if (before.operation !== this.#status.operation || hasMoved) this.#changed(this.#status)
     if (performance.now() - this.#savedAt < SAVE_STATUS_MS) return
     this.#savedAt = performance.now()
-    void this.#store.saveStatus(this.#status).catch(() => {}) // The next one may be written.
+    void this.#store.saveStatus(this.#status).catch(() => {}) // The next write may succeed.
   }
 }

@@ -24,9 +24,9 @@ export interface Supply {
 }
 
 /**
- * The extensions that a machine has, as a release brings them for its version.
+ * `extensionsFor` returns a release's builds of the extensions that a machine has installed.
  *
- * @throws UpdateError that names those it does not bring: the machine would start without them
+ * @throws UpdateError that names the extensions the release lacks, since the machine would boot without them
  */
 export function extensionsFor(
   set: readonly Extension[],
@@ -44,8 +44,8 @@ export function extensionsFor(
 }
 
 /**
- * Gets the extensions of this machine for another version, and notes them for it. Those that it has stay as they are, for as
- * long as it may go back.
+ * `bringExtensions` fetches this machine's extensions for another version and records them under that version. The
+ * current extensions stay unchanged for as long as the machine may roll back.
  */
 export async function bringExtensions(
   store: ExtensionStore,
@@ -61,14 +61,14 @@ export async function bringExtensions(
     await fetchExtension(store, one, supply, old)
   }
   const fresh = wanted.map(({ extension }) => extension)
-  // The running system's own set is put in last but one: of many versions that were tried it is not the one to be forgotten.
+  // The running system's set is recorded as second newest, so that trying many versions does not evict it.
   await store.write(withSet(withSet(sets, running, set), supply.release.version, fresh))
   return fresh
 }
 
 /**
- * Fetches the file of an extension, unless it is here and whole. What an old one has of it is not fetched, nor what an
- * attempt before has left.
+ * `fetchExtension` fetches an extension's file unless an intact copy exists. It reuses chunks from the old version and
+ * from an earlier attempt.
  */
 export async function fetchExtension(
   store: ExtensionStore,

@@ -16,7 +16,8 @@ interface BootFailure {
 }
 
 /**
- * `readBootFailure` says why the newest failed boot of a version was given up; undefined when it did not come so far as to say.
+ * `readBootFailure` returns why a version's latest failed boot was abandoned, or undefined if the boot failed too early
+ * to record a reason.
  */
 export async function readBootFailure(machine: Machine, version: string): Promise<string | undefined> {
   const lines = ((await machine.read(FAILURES)) ?? '').split('\n')
@@ -26,7 +27,7 @@ export async function readBootFailure(machine: Machine, version: string): Promis
   return shortenReason(`${failure.reason}${log === '' ? '' : `\n${log}`}`, REASON_CHARS_MAX)
 }
 
-/** A line that a power cut has torn is none. */
+/** `readLine` skips a line that was torn by a power cut. */
 function readLine(line: string): BootFailure[] {
   try {
     const value = JSON.parse(line)

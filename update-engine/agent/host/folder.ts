@@ -4,7 +4,7 @@ import { errorCode } from '#lib/errors.ts'
 import { UpdateError } from '../../release/failure.ts'
 import type { ByteRange, Source } from '../source.ts'
 
-/** Releases in a folder: of a disk that was brought, or of `orlop push`. */
+/** `FolderSource` reads releases from a folder, either on a removable disk or filled by `orlop push`. */
 export class FolderSource implements Source {
   readonly name: string
   readonly fetched = 0

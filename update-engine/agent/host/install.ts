@@ -16,31 +16,31 @@ import type { Machine, Running } from './machine.ts'
 import { ChunkStream } from './stream.ts'
 import { findWritten, listWanted, missingOf, readSeed, rootOf } from './wanted.ts'
 
-/** `Installation` is what is told while an update is installed. */
+/** `Installation` holds the inputs and progress callbacks of `install`. */
 export interface Installation {
   machine: Machine
   running: Running
   source: Source
   release: Release
-  /** Bytes that may be fetched; 0 is any number. */
+  /** Download limit in bytes; 0 means unlimited. */
   downloadMax: number
   rate: number
-  /** Bytes that will be fetched, as soon as this is known. */
+  /** `planned` receives the download size as soon as it is known. */
   planned: (bytes: number) => void
   progress: (phase: 'downloading' | 'verifying' | 'finalizing', part: number) => void
-  /** Called when all is on the disk and read back, before the boot loader is told. */
+  /** `remember` runs after everything is written and verified, and before the slot is marked bootable. */
   remember: (slot: SlotName) => Promise<void>
 }
 
 /**
- * Installs a release into the slot that does not run. The steps are such that a cut at any moment leaves the whole old
- * or the whole new system, and the next attempt goes on from what is on the disk:
+ * `install` writes a release into the inactive slot. The steps are ordered so that an interruption at any moment leaves
+ * a complete old or new system, and the next attempt resumes from the data on disk:
  *
- *   1 the boot loader is told that the slot holds nothing     one sector
- *   2 data, then the hash tree
- *   3 kernel, initrd, slot.cfg
- *   4 all of it is read back from the disk
- *   5 the boot loader is told that the slot comes first       one sector
+ *   1 mark the slot as empty for the boot loader     one sector
+ *   2 write the data, then the hash tree
+ *   3 write kernel, initrd and slot.cfg
+ *   4 read everything back from the disk
+ *   5 put the slot first in the boot order           one sector
  */
 export async function install(installation: Installation): Promise<void> {
   const { machine, running, release } = installation
@@ -95,7 +95,7 @@ async function checkRoom(target: FileHandle, slot: SlotName, { root, version }: 
     )
 }
 
-/** Finds out what has to be fetched, and refuses more than is allowed before a byte of it was. */
+/** `planDownload` finds the data to fetch, and rejects a download over the limit before it starts. */
 async function planDownload(
   installation: Installation,
   own: FileHandle,

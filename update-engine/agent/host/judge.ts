@@ -5,7 +5,7 @@ import { readBootFailure } from './failures.ts'
 import type { Machine } from './machine.ts'
 import type { Store } from './store.ts'
 
-/** Finds out what became of the last update, and remembers it. 'none': there is none to judge. */
+/** `judgeBoot` determines and records the outcome of the last update. It returns 'none' if there is none to judge. */
 export async function judgeBoot(
   machine: Machine,
   store: Store,

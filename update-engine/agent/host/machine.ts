@@ -16,7 +16,7 @@ export interface Running {
   isComplete: boolean
 }
 
-/** `Machine` says where things are on a machine. Tests lay them in a folder that stands for its root. */
+/** `Machine` locates a machine's files and devices. Tests use a folder as its root. */
 export class Machine {
   readonly root: string
   /** A folder in place of the boot partition. */

@@ -3,10 +3,10 @@ import { open, stat } from 'node:fs/promises'
 import type { ReleaseFile } from '../../release/release.ts'
 import { PIECE_BYTES, type Piece } from '../../release/sums.ts'
 
-/** Read at once: files are larger than what the agent may hold. */
+/** Files are read `READ_BYTES` at a time, because they are too large for the agent to hold in memory. */
 const READ_BYTES = 256 * 1024
 
-/** The content of a file. A piece is good until the next one is asked for. */
+/** `readPieces` yields a file's content. Each buffer is valid only until the next one is requested. */
 export async function* readPieces(path: string): AsyncGenerator<Buffer> {
   const buffer = Buffer.alloc(READ_BYTES)
   const file = await open(path)
@@ -29,8 +29,8 @@ export async function hashFile(path: string): Promise<string> {
 }
 
 /**
- * `holdsFile` tells whether a file is there with this content. Whatever is wrong with it, there is another place to get it
- * from.
+ * `holdsFile` checks that a file exists with this content. Any error counts as false, since the file can be fetched
+ * elsewhere.
  */
 export async function holdsFile(
   path: string,
@@ -44,8 +44,8 @@ export async function holdsFile(
 }
 
 /**
- * `findPieces` gives the pieces that a file has at their offsets; the bytes are good until the next one is asked for. A
- * piece that cannot be read counts as missing, since the mirror has it too.
+ * `findPieces` yields the pieces that a file has at their offsets. The bytes are valid until the next piece is
+ * requested. An unreadable piece counts as missing, since the mirror has it too.
  */
 export async function* findPieces(
   path: string,

@@ -10,9 +10,9 @@ export async function settingsOf(machine: Machine): Promise<Settings> {
 }
 
 /**
- * `mirrorsOf` says where releases are fetched: as the settings say, else where the server says, else at the server itself.
+ * `mirrorsOf` returns the configured mirrors, else the base URL from the server's offer, else the server itself.
  *
- * @param base that a server named with its offer
+ * @param base the base URL that the server sent with its offer
  */
 export function mirrorsOf({ mirrors, server }: Settings, base: string | undefined): string[] {
   if (mirrors.length > 0 || server === undefined) return mirrors

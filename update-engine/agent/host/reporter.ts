@@ -13,10 +13,10 @@ import type { Outcome, Store } from './store.ts'
 const TIMEOUT_MS = 30_000
 const REASON_MAX = 512
 const NO_VERSION = '0.0.0.0'
-/** There once this start of the machine was told. */
+/** This file exists once the current boot has been reported to the server. */
 const TOLD = 'run/update_engine/told'
 
-/** Asks the update server, and tells it how updates go. Without a server it does nothing. */
+/** `Reporter` queries the update server and reports update progress to it. Without a server it does nothing. */
 export class Reporter {
   readonly #settings: Settings
   readonly #machine: Machine
@@ -40,7 +40,7 @@ export class Reporter {
     this.#log = log
   }
 
-  /** Whether an update is to be taken now. Also tells what became of the last one. @throws UpdateError */
+  /** `ask` checks whether to update now, and also reports the last update's outcome. @throws UpdateError */
   async ask(isOnDemand: boolean): Promise<Offer> {
     const { server, target } = this.#settings
     const news = await this.#news()
@@ -59,7 +59,7 @@ export class Reporter {
     }
   }
 
-  /** Tells of a step, as well as it goes: an update does not wait for it. */
+  /** `tell` reports a step on a best-effort basis. The update does not depend on the report. */
   async tell(step: Step, more: { errorCode?: number; reason?: string } = {}): Promise<void> {
     if (step === 'downloading') await this.#store.setTaking(true)
     const reason = more.reason === undefined ? {} : { reason: shortenReason(more.reason, REASON_MAX) }
@@ -67,12 +67,12 @@ export class Reporter {
     if (isTold && (step === 'installed' || step === 'failed')) await this.#store.setTaking(false)
   }
 
-  /** Says that this machine is there: one that waits for its restart and is silent counts as lost. */
+  /** `ping` reports that this machine is alive. The server counts a silent machine that awaits a reboot as lost. */
   async ping(): Promise<void> {
     await this.#try([])
   }
 
-  /** Whether it was told. */
+  /** `#try` returns whether the server received the events. */
   async #try(events: OmahaEvent[]): Promise<boolean> {
     if (this.#settings.server === undefined) return false
     try {
@@ -125,7 +125,7 @@ export class Reporter {
     }
   }
 
-  /** What the server has not been told: how the last update ended, that one was cut off, that the machine was started. */
+  /** `#news` returns the unreported event: the last update's outcome, an interrupted update, or this boot. */
   async #news(): Promise<{ events: OmahaEvent[]; told: () => Promise<void> }> {
     const outcome = await this.#store.readOutcome()
     const memory = await this.#store.readMemory()
@@ -142,7 +142,7 @@ export class Reporter {
       }
       return { events: [outcomeEvent(outcome)], told: remember }
     }
-    // Some servers offer nothing more to a machine that they believe to be at work.
+    // Some servers make no more offers to a machine that they believe is still updating.
     if (isTaking && memory.installed === undefined)
       return { events: [eventOf('failed', { errorCode: CODES.transfer, reason: 'it was cut off' })], told }
     if ((await this.#machine.read(TOLD)) !== undefined) return { events: [], told: async () => {} }
@@ -150,7 +150,7 @@ export class Reporter {
   }
 }
 
-/** A server in messages, which everybody on the machine may read: its path may have a secret. */
+/** `placeOf` drops the URL's path, which may hold a secret, because every local user can read the messages. */
 function placeOf(server: string | undefined): string {
   return server === undefined ? '' : new URL(server).origin
 }

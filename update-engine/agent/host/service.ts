@@ -8,15 +8,15 @@ import type { Engine, Request } from './engine.ts'
 
 const BUS = 'org.freedesktop.DBus'
 const BUS_PATH = '/org/freedesktop/DBus'
-/** Answer of the bus: this connection has the name. */
+/** `RequestName` returns `OWNER` when this connection has acquired the name. */
 const OWNER = 1
 const TAKE_NO_PLACE_IN_LINE = 4
-/** The process ends when nobody has asked for so long, and nothing is under way: it starts again when it is called. */
+/** The process exits after this long without calls or work. The next call starts it again. */
 const IDLE_MS = 10_000
-/** `REPEAT_MS` is how often a status is told while it stays the same. */
+/** `REPEAT_MS` sets how often an unchanged status is broadcast again. */
 const REPEAT_MS = 10_000
 
-/** The agent as others see it on the system bus. */
+/** `UpdateService` exposes the agent on the system bus. */
 export class UpdateService {
   readonly #bus: BusConnection
   readonly #engine: Engine
@@ -33,7 +33,7 @@ export class UpdateService {
     })
   }
 
-  /** Takes the name on the bus; undefined when another agent has it: there is one at a time. */
+  /** `start` acquires the bus name. It returns undefined if another agent owns it, since only one may run. */
   static async start(
     engine: Engine,
     log: (line: string) => void,
@@ -70,7 +70,7 @@ export class UpdateService {
     this.#bus.close()
   }
 
-  /** Tells everybody who listens. */
+  /** `tell` broadcasts the status as a `StatusUpdate` signal. */
   tell(status: Status): void {
     this.#bus.send(MessageType.signal, {
       path: OBJECT,
@@ -123,7 +123,7 @@ export class UpdateService {
   }
 }
 
-/** The words of `AttemptUpdateWith`, which only root may call. */
+/** `readRequest` parses the options of `AttemptUpdateWith`, which only root may call. */
 function readRequest(body: Message['body']): Request | undefined {
   const pairs = body[0]
   if (!Array.isArray(pairs)) return undefined

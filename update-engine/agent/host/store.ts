@@ -8,7 +8,7 @@ import { decodeMemory, encodeMemory, type Memory, NO_MEMORY } from '../memory.ts
 import { FIRST_STATUS, type Status } from '../status.ts'
 import type { Machine } from './machine.ts'
 
-/** `Outcome` is what became of an update. */
+/** `Outcome` records how an update ended. */
 export interface Outcome {
   outcome: 'good' | 'fell-back'
   version: string
@@ -20,7 +20,7 @@ export interface Outcome {
 
 const IMAGE_ROOT = 'usr/share/orlop/root.json'
 
-/** The agent's files: what it trusts and remembers on the disk, what it does now in memory. */
+/** `Store` manages the agent's files: trusted documents and persistent state on disk, current status in /run. */
 export class Store implements Trust {
   readonly #machine: Machine
   readonly #warn: (line: string) => void
@@ -67,7 +67,7 @@ export class Store implements Trust {
     await syncDirectory(this.#machine.stateFolder)
   }
 
-  /** What cannot be read is begun anew: it holds nothing that must not be lost. */
+  /** `readMemory` starts afresh if the file cannot be parsed, since it holds nothing essential. */
   async readMemory(): Promise<Memory> {
     const path = this.#path('state.json')
     const bytes = await readIfThere(path)
@@ -85,12 +85,12 @@ export class Store implements Trust {
     await replaceFile(this.#path('state.json'), encodeMemory(memory), { mode: 0o600 })
   }
 
-  /** For locksmithd: what became of the last update. */
+  /** `saveOutcome` records the last update's outcome for locksmithd. */
   async saveOutcome(outcome: Outcome): Promise<void> {
     await replaceFile(this.#path('outcome.json'), `${JSON.stringify(outcome)}\n`)
   }
 
-  /** What became of the last update; undefined when there was none, or nobody can read it. */
+  /** `readOutcome` returns the last update's outcome, or undefined if there is none or it cannot be parsed. */
   async readOutcome(): Promise<Outcome | undefined> {
     try {
       const bytes = await readIfThere(this.#path('outcome.json'))
@@ -115,19 +115,19 @@ export class Store implements Trust {
     await replaceFile(join(this.#machine.runFolder, 'status.json'), `${JSON.stringify(status)}\n`)
   }
 
-  /** The file that has locksmithd restart the machine when it may. */
+  /** `setNeedReboot` writes or removes the file that asks locksmithd to reboot the machine when allowed. */
   async setNeedReboot(update: { version: string; slot: string } | undefined): Promise<void> {
     const path = join(this.#machine.runFolder, 'need-reboot')
     if (update === undefined) await rm(path, { force: true })
     else await replaceFile(path, `${JSON.stringify(update)}\n`)
   }
 
-  /** Notes that the update server knows of this start of the machine. */
+  /** `setTold` records that this boot has been reported to the update server. */
   async setTold(): Promise<void> {
     await replaceFile(join(this.#machine.runFolder, 'told'), '')
   }
 
-  /** Whether the update server believes that this machine takes an update now: it outlives a power cut. */
+  /** `isTaking` returns whether the server believes that this machine is updating. The flag survives a power cut. */
   async isTaking(): Promise<boolean> {
     return (await readIfThere(this.#path('taking'))) !== undefined
   }
@@ -147,7 +147,7 @@ function versionOf(envelope: Buffer | undefined): number {
   try {
     return firstRoot(envelope, 'root').version
   } catch {
-    return 0 // Told when it is used.
+    return 0 // The error is reported when the root is used.
   }
 }
 

@@ -5,12 +5,12 @@ import { type ByteRange, joinRanges, type Source } from '../source.ts'
 import { ReadAhead } from './ahead.ts'
 import type { Wanted } from './wanted.ts'
 
-/** The missing chunks of an image, fetched ahead of whoever takes them in order. */
+/** `ChunkStream` prefetches the missing chunks of an image for a reader that consumes them in order. */
 export class ChunkStream {
   readonly #source: Source
   readonly #path: string
   readonly #parts: ReadAhead
-  /** Bytes that are asked for in all. */
+  /** Total number of bytes to request. */
   readonly bytesAhead: number
 
   constructor(source: Source, path: string, missing: readonly Wanted[], rangeBytesMax: number) {

@@ -14,11 +14,11 @@ const READ_BYTES = 1024 * 1024
 
 /** A chunk of the new image, and where it comes from. */
 export interface Wanted extends Chunk {
-  /** In the new image. */
+  /** Byte offset in the new image. */
   offset: number
-  /** Where the running slot has it; undefined when it has not. */
+  /** Byte offset in the running slot; undefined if that slot lacks the chunk. */
   seedOffset: number | undefined
-  /** It stands in its place already, from an attempt before: nobody else has it. */
+  /** An earlier attempt has already written the chunk. Only chunks that the running slot lacks get this flag. */
   isThere: boolean
 }
 
@@ -33,7 +33,7 @@ export function rootOf({ version, arch, root }: Release): Image {
   return { folder: releaseFolder(version, arch), root }
 }
 
-/** Cuts what the running slot holds. */
+/** `readSeed` splits the running slot's data into chunks. */
 export async function readSeed(slot: FileHandle, dataBlocks: number): Promise<Seed> {
   const seed = new Seed(CUT_RULE)
   const buffer = Buffer.alloc(READ_BYTES)
@@ -63,7 +63,7 @@ async function readHead(source: Source, { folder, root }: Image): Promise<IndexH
   return head
 }
 
-/** All chunks of the new image: pages that the running slot has too are not fetched. */
+/** `listWanted` lists all chunks of the new image. It fetches only the index pages that the running slot lacks. */
 export async function listWanted(source: Source, image: Image, seed: Seed): Promise<Wanted[]> {
   const head = await readHead(source, image)
   const path = `${image.folder}/${image.root.index.name}`
@@ -73,7 +73,7 @@ export async function listWanted(source: Source, image: Image, seed: Seed): Prom
     const bytes = await source.range(path, range)
     for (const { offset, size } of missing) {
       const at = offset - range.offset
-      // Copied: a page must not keep all that was fetched with it.
+      // The page is copied so that it does not keep the whole fetched range in memory.
       if (at >= 0 && at + size <= bytes.length)
         fetched.set(offset, Buffer.from(bytes.subarray(at, at + size)))
     }
@@ -90,7 +90,7 @@ export async function listWanted(source: Source, image: Image, seed: Seed): Prom
   return wanted
 }
 
-/** Finds what an attempt before has fetched and written. The disk itself is asked: no journal can be wrong about it. */
+/** `findWritten` marks chunks that an earlier attempt wrote. It reads the disk, since a journal could be wrong. */
 export async function findWritten(target: FileHandle, wanted: readonly Wanted[]): Promise<void> {
   const buffer = Buffer.alloc(CUT_RULE.chunkBlocksMax * VERITY_BLOCK)
   for (const chunk of wanted) {
@@ -101,7 +101,7 @@ export async function findWritten(target: FileHandle, wanted: readonly Wanted[])
   }
 }
 
-/** `missingOf` gives what has to be fetched. */
+/** `missingOf` returns the chunks that must be fetched. */
 export function missingOf(wanted: readonly Wanted[]): Wanted[] {
   return wanted.filter(({ seedOffset, isThere }) => seedOffset === undefined && !isThere)
 }

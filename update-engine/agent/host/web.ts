@@ -8,36 +8,36 @@ import type { Settings } from '../update-conf.ts'
 const REDIRECTS_MAX = 5
 /** Failures in a row before the next mirror is asked. */
 const FAILURES_OF_MIRROR_MAX = 5
-/** Failures without a byte between them before the update is given up; the next check goes on where this one ended. */
+/** The update is abandoned after this many failures without progress. The next check resumes it. */
 const FAILURES_MAX = 20
 const PAUSE_MS_MAX = 60_000
-/** Nothing at all for so long: the connection is dead. */
+/** A connection that is silent for this long counts as dead. */
 const SILENCE_MS_MAX = 60_000
-/** An answer that comes slower does not end in a lifetime. */
+/** A response slower than this would practically never finish. */
 const BYTES_A_SECOND_MIN = 1024
-/** Fetched until the memory of what came before is freed. */
+/** Garbage is collected each time this many bytes have been fetched, to free earlier buffers. */
 const COLLECT_BYTES = 8 * 1024 * 1024
 const STATUS_TO_TRY_AGAIN = new Set([408, 425, 429, 500, 502, 503, 504])
 
-/** `Pause` is what is waited for. Tests make time pass by themselves. */
+/** `Pause` waits for a given time. Tests supply their own to control the clock. */
 export type Pause = (ms: number) => Promise<unknown>
 
-/** A part of a file as a server tells of it. */
+/** `Answer` holds a server's response and the URL that it came from. */
 interface Answer extends ClientResponse {
   url: string
 }
 
-/** Releases on web servers, by the mirrors of the settings. Each request goes through the same proxy, login and rate. */
+/** `WebSource` reads releases from the configured mirrors. All requests share one proxy, login and rate limit. */
 export class WebSource implements Source {
   readonly #settings: Settings
   readonly #agent: ClientAgent
   readonly #signal: AbortSignal
   readonly #pause: Pause
-  /** Of files that are read in parts: all of them must be of one and the same. */
+  /** `#tags` holds the ETag of each file read in ranges, so that all ranges come from the same file version. */
   readonly #tags = new Map<string, string>()
   #mirror = 0
   #failures = 0
-  /** When the next byte may be asked for, for the rate to hold. */
+  /** The rate limit allows the next request at this time. */
   #freeAt = 0
   fetched = 0
 
@@ -101,7 +101,7 @@ export class WebSource implements Source {
     })
   }
 
-  /** Asks again, elsewhere too, until there is an answer or too many failures without any progress. */
+  /** `#insist` retries, on other mirrors too, until it gets an answer or fails too often without progress. */
   async #insist<T>(ask: () => Promise<T>): Promise<T> {
     for (let own = 1; ; own++) {
       try {
@@ -133,7 +133,7 @@ export class WebSource implements Source {
     let url = new URL(`${this.name}/${path}`)
     const home = url.origin
     for (let redirects = 0; redirects <= REDIRECTS_MAX; redirects++) {
-      // A password is for the server that it was given for, and not for whom that one names.
+      // The password goes only to the configured server, never to another origin that it redirects to.
       const authorization =
         login === undefined || url.origin !== home
           ? {}
@@ -176,7 +176,7 @@ export class WebSource implements Source {
   }
 }
 
-/** `Mistake` is what may be otherwise when it is asked for again. */
+/** `Mistake` marks a transient failure, which a retry may fix. */
 class Mistake extends Error {}
 
 function statusError({ status, url }: Answer): Error {
@@ -193,7 +193,7 @@ function noRanges(url: string): UpdateError {
   )
 }
 
-/** `followed` says where a redirect leads: never to a file, and never out of an encrypted connection. */
+/** `followed` returns a redirect's target. It rejects other schemes, such as file:, and HTTPS-to-HTTP downgrades. */
 function followed(from: URL, location: string | undefined): URL {
   const to = location === undefined ? null : URL.parse(location, from.href)
   if (
