@@ -8,7 +8,7 @@ import { ROOT } from '../vm/lib/image.ts'
 
 const ORLOP = ['--disable-warning=ExperimentalWarning', join(ROOT, 'build/cli/main.ts')]
 
-/** An update server, as an operator runs and asks it. */
+/** `DemoServer` runs and queries an update server as an operator would. */
 export class DemoServer {
   readonly url: string
   readonly #child: ChildProcess
@@ -38,7 +38,7 @@ export class DemoServer {
     throw new Error('orlop serve did not start')
   }
 
-  /** What machines have as SERVER: the host, as QEMU's user network shows it. */
+  /** Machines use this URL as SERVER. It has the host's address in QEMU's user network. */
   get forMachines(): string {
     return this.url.replace('127.0.0.1', '10.0.2.2')
   }
@@ -47,14 +47,14 @@ export class DemoServer {
     return (await this.#ask('GET', 'groups/stable')) as Group
   }
 
-  /** A machine with its history, by the name that people call it. */
+  /** `machine` looks up a machine and its history by display name. */
   async machine(name: string): Promise<MachineLife> {
     const { machines } = (await this.#ask('GET', `machines?search=${name}`)) as { machines: MachineLife[] }
     return (await this.#ask('GET', `machines/${machines[0]!.id}`)) as MachineLife
   }
 
   /**
-   * One machine first, and then all as soon as that is good: nobody waits for hours at a demonstration.
+   * `hurry` updates one machine first, then all as soon as that one is healthy, so that the demo does not take hours.
    *
    * @param parts machines of each stage, out of 10,000
    */
@@ -64,7 +64,7 @@ export class DemoServer {
     await this.#ask('PUT', 'groups/stable/policy', { ...policy, stages })
   }
 
-  /** Sets a version; false while the server has not seen it in its folder, at which it looks each half minute. */
+  /** `takes` sets the target version. It returns false until the server's folder scan (every 30 s) has found it. */
   async takes(version: string): Promise<boolean> {
     return await this.target(version).then(
       () => true,

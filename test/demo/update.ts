@@ -1,6 +1,6 @@
-// `npm run demo:update`: an update server gives a release to one machine and then to the two others, while a service of two
-// instances answers all the time; then a release comes that never gets healthy, and stops at the first machine. Real
-// machines, and the commands that an operator types.
+// `npm run demo:update` has an update server roll a release out to one machine and then to the other two, while a
+// service with two instances keeps answering. A second release never becomes healthy and stops at the first machine.
+// The demo uses real machines and the commands that an operator types.
 
 import { spawn } from 'node:child_process'
 import { mkdtemp, readFile, writeFile } from 'node:fs/promises'
@@ -17,7 +17,7 @@ const NAMES = ['core-01', 'core-02', 'core-03']
 const WEB_PORT = 18080
 const ETCD_PORT = 12379
 const LOOK_MS = 2000
-/** For all three to have a version, or for one to have given it up: it is emulated machines that boot. */
+/** `ROUND_MS_MAX` limits the wait for all three to update, or for one to roll back. Emulated machines boot slowly. */
 const ROUND_MS_MAX = 45 * 60_000
 const WEB = `[Unit]
 Description=Web server %i
@@ -43,7 +43,7 @@ const env = { ...process.env, ORLOP_HOME: join(home, 'machines'), ORLOP_KEYS: ke
 const keeper = keepMachines(env.ORLOP_HOME)
 const begun = performance.now()
 
-/** A line of the story, with its time. */
+/** `tell` prints a progress line with the elapsed time. */
 function tell(line: string): void {
   const seconds = Math.round((performance.now() - begun) / 1000)
   process.stdout.write(
@@ -51,7 +51,7 @@ function tell(line: string): void {
   )
 }
 
-/** Types an `orlop` command. @throws Error with what it said when it fails */
+/** `orlop` runs an `orlop` command. @throws Error with the command's output when it fails */
 async function orlop(words: readonly string[], input = ''): Promise<string> {
   const args = [join(ROOT, 'build/cli/main.ts'), ...words]
   const child = spawn(process.execPath, ['--disable-warning=ExperimentalWarning', ...args], { env })
@@ -64,14 +64,14 @@ async function orlop(words: readonly string[], input = ''): Promise<string> {
   return out
 }
 
-/** What a command on a machine says; empty when the machine does not answer. */
+/** `said` returns the output of a command on a machine, or '' when the machine does not answer. */
 async function said(name: string, command: string): Promise<string> {
   return await orlop(['ssh', name, '--', command]).catch(() => '')
 }
 
 /**
- * What the machines run, by name; empty while one boots. Their consoles tell: somebody who logs in to ask would be given
- * five minutes before a restart.
+ * `versions` maps each machine's name to its version, which is empty during a boot. The versions come from the
+ * consoles, because a login would delay a reboot by five minutes.
  */
 async function versions(): Promise<Map<string, string>> {
   const all = JSON.parse(await orlop(['status', '--json'])) as MachineStatus[]
@@ -87,8 +87,8 @@ async function until(what: string, holds: () => Promise<boolean>): Promise<void>
 }
 
 /**
- * Has the timers look each minute instead of each 45. A person who asks would not do: their machine would pass over the
- * stages.
+ * `TIMER` makes machines check every minute instead of every 45. A manual check would not do, because it skips the
+ * roll-out's stages.
  */
 const TIMER = `[Timer]
 OnBootSec=
@@ -176,7 +176,7 @@ try {
   tell(`all of them run ${good}\n${await table()}`)
 
   const bad = `${good.split('-')[0]!.replace(/\d+$/, patch => String(Number(patch) + 1))}`
-  // Signed as any other, so machines take it; its containerd, like all that is written in Go, ends at once.
+  // The release is validly signed, so machines install it. Its containerd, like every Go program, exits at once.
   await maker.offer(bad, parts => ({ ...parts, words: [...parts.words, 'systemd.setenv=GOMEMLIMIT=wrong'] }))
   await until(`the server has ${bad}`, () => server.takes(bad))
   tell(`${bad} is set for the group, and never gets healthy`)

@@ -45,7 +45,7 @@ export class Prober {
   }
 }
 
-/** Looks who has the reboot lock, in whichever member of etcd answers. */
+/** `LockWatch` polls the holders of the reboot lock from any etcd member that answers. */
 export class LockWatch {
   readonly #urls: readonly string[]
   readonly #tell: (line: string) => void

@@ -1,4 +1,4 @@
-// A backup is made while the server works, and a cluster begins from it that others can join.
+// A backup is taken from a running server and starts a new cluster, which other members can join.
 
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'

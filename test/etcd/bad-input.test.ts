@@ -1,4 +1,4 @@
-// What members meet that does not belong to them: one line that says what to do, and status 1.
+// A member that meets foreign peers or data must print one line that says what to do, and exit with status 1.
 
 import { mkdir, open, readdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'

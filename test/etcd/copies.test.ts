@@ -1,4 +1,4 @@
-// Data that were set back, and data that run twice: what machines that are restored and cloned do to a cluster.
+// These tests cover restored and cloned machines: a member with rolled-back data, and two with the same data.
 
 import { cp, rename, rm } from 'node:fs/promises'
 import t from 'tap'
@@ -8,7 +8,7 @@ t.test('a member with older data, and a copy of one beside it', async t => {
   const folder = await ownFolder(t)
   const places = ['n1', 'n2', 'n3'].map(name => new Place(name, folder))
   const [n1, n2, n3] = places as [Place, Place, Place]
-  // Whoever leads must go on doing so, as it knows how far the others are.
+  // The leader must not change, because it knows how far the other members' logs reached.
   const flags = [
     '--initial-cluster',
     places.map(({ entry }) => entry).join(','),

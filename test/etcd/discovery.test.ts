@@ -1,4 +1,4 @@
-// Members that find one another by our discovery service over our store, and proxies before them.
+// Members find one another through our discovery service, backed by our store. Proxies run in front of them.
 
 import t from 'tap'
 import { request } from '#lib/http/host/client.ts'

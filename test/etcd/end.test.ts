@@ -1,4 +1,4 @@
-// What a service manager, a container and the other members see of a start and an end.
+// These tests check how start-up and shutdown appear to a service manager, a container and the other members.
 
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { readFile } from 'node:fs/promises'
@@ -16,7 +16,7 @@ function canRun(file: string, args: readonly string[]): boolean {
   return spawnSync(file, args, { stdio: 'ignore' }).status === 0
 }
 
-/** Takes what a service is told to send. */
+/** `Manager` receives the notifications that a service sends to NOTIFY_SOCKET. */
 class Manager {
   heard = ''
   readonly #child: ChildProcess

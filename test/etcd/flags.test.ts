@@ -1,4 +1,4 @@
-// Flags that change what a process does where nobody looks every day.
+// These tests cover flags whose effects are rarely seen in everyday use.
 
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'

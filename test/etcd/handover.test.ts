@@ -1,4 +1,4 @@
-// A leader that is told to end does not let the others wait.
+// A leader that is asked to shut down hands over leadership, so that the others need not wait.
 
 import t from 'tap'
 import { ownFolder, Place } from './lib/program.ts'

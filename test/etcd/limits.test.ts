@@ -1,4 +1,4 @@
-// What clients can use up, the member keeps for itself.
+// A member reserves for itself some of the resources that clients could exhaust.
 
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'

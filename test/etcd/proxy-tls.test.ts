@@ -1,4 +1,4 @@
-// A proxy between clients and members that all show certificates.
+// A proxy runs between clients and members that all present certificates.
 
 import { rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -6,7 +6,7 @@ import t from 'tap'
 import { type TestCertificate, testCertificate, testRevocationList } from '../lib/tls/certificates.ts'
 import { ownFolder, Place, until } from './lib/program.ts'
 
-/** In one step each, as careful tools do. */
+/** `write` replaces each file atomically, as careful tools do. */
 async function write(folder: string, name: string, { cert, key, ca }: TestCertificate): Promise<string[]> {
   const paths = ['pem', 'key', 'ca'].map(end => join(folder, `${name}.${end}`))
   for (const [at, text] of [cert, key, ca].entries()) {

@@ -1,4 +1,4 @@
-// A proxy before members that come and go.
+// A proxy runs in front of members that come and go.
 
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -6,7 +6,7 @@ import t from 'tap'
 import { openLines, request } from '#lib/http/host/client.ts'
 import { ownFolder, Place, type Program, until } from './lib/program.ts'
 
-/** For answers that come after somebody was found to hang. */
+/** `TIMEOUT_MS` leaves the proxy time to detect a hung member before it answers. */
 const TIMEOUT_MS = 15_000
 
 t.test('what goes through a proxy, and whom it asks', async t => {
@@ -33,7 +33,7 @@ t.test('what goes through a proxy, and whom it asks', async t => {
   const { headers } = await request({ url: `${front.clientUrl}/v2/keys/a` })
   t.ok(Number(headers['x-etcd-index']) > 0 && headers['x-etcd-cluster-id'], 'so do headers')
 
-  // These outlive the time in which a request must be written: a watch is not late.
+  // These watches outlive the proxy's write timeout, which must not apply to them.
   const poll = request({ url: `${front.clientUrl}/v2/keys/a?wait=true`, timeoutMs: 20_000 })
   const stream = await openLines({ url: `${front.clientUrl}/v2/keys/?wait=true&recursive=true&stream=true` })
   t.equal(stream.status, 200, 'headers come before events')

@@ -1,4 +1,4 @@
-// One real process: what it says, answers, keeps and ends with.
+// These tests check the log, responses, persistence and exit status of one real process.
 
 import { cp, rm } from 'node:fs/promises'
 import t from 'tap'

@@ -1,4 +1,4 @@
-// Founders that DNS names, by a name server of our own.
+// Founding members find one another through DNS, served by the test's own name server.
 
 import t from 'tap'
 import { type DnsRecord, serveNames } from './lib/dns.ts'

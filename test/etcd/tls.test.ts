@@ -50,7 +50,7 @@ t.test('clients show who they are, and certificates are exchanged under way', as
   await writeFile(caFile, ca)
   const crl = join(folder, 'revoked.pem')
   await writeFile(crl, testRevocationList([revoked]))
-  // Authorities are enough to demand certificates, on every port that has them.
+  // A trusted CA file alone makes client certificates mandatory, on every TLS port.
   const auth = ['--trusted-ca-file', caFile, '--client-crl-file', crl]
   const metrics = place.clientUrl.replace('2379', '2381')
   const server = place.start(t, [...flags, ...auth, '--listen-metrics-urls', metrics])

@@ -1,4 +1,4 @@
-// Discovery tokens that are no good: one line that says what to do, and status 1.
+// A bad discovery token must give one line that says what to do, and exit status 1.
 
 import { rm } from 'node:fs/promises'
 import t from 'tap'

@@ -9,7 +9,7 @@ const TYPE_SRV = 33
 const CLASS_IN = 1
 const TTL_SECONDS = 60
 const HEADER_BYTES = 12
-/** An answer, authoritative; with "no such name". */
+/** These header flags mark an authoritative answer and the error "no such name". */
 const ANSWER = 0x8400
 const NO_SUCH_NAME = 3
 
@@ -55,7 +55,7 @@ function encodeRecord(record: DnsRecord): Buffer {
       ? Buffer.from(record.a.split('.').map(Number))
       : Buffer.concat([words(0, 0, record.srv.port), encodeName(record.srv.target)])
   const type = 'a' in record ? TYPE_A : TYPE_SRV
-  // The name is that of the question, which stands behind the header.
+  // The name points to the question's name, which follows the header.
   return Buffer.concat([words(0xc000 | HEADER_BYTES, type, CLASS_IN, 0, TTL_SECONDS, data.length), data])
 }
 

@@ -6,7 +6,7 @@ import type { Test } from 'tap'
 import { ClientAgent, type ClientTls, request } from '#lib/http/host/client.ts'
 
 const ROOT = resolve(import.meta.dirname, '../../..')
-/** A bound, not a pace: who looks sees it at once. Beside other work a host may need long to start one process. */
+/** Polling returns as soon as it succeeds, so this is only a limit. A busy host can be slow to start a process. */
 const TIMEOUT_MS = 90_000
 const ASK_TIMEOUT_MS = 15_000
 const POLL_MS = 20
@@ -19,14 +19,14 @@ export function ownAddress(): string {
   return `127.${128 + ((process.pid >> 8) & 63)}.${process.pid & 255}.${addresses}`
 }
 
-/** A folder that is gone with the test. */
+/** `ownFolder` creates a folder that is removed after the test. */
 export async function ownFolder(t: Test): Promise<string> {
   const folder = await mkdtemp(join(tmpdir(), 'orlop-etcd-'))
   t.teardown(() => rm(folder, { recursive: true, force: true }))
   return folder
 }
 
-/** Waits until something is there, and fails with what was seen. */
+/** `until` polls until `look` returns a value. On timeout it throws with the last error. */
 export async function until<T>(what: string, look: () => Promise<T | undefined> | T | undefined): Promise<T> {
   const deadline = performance.now() + TIMEOUT_MS
   let problem = ''
@@ -42,7 +42,7 @@ export async function until<T>(what: string, look: () => Promise<T | undefined> 
   throw new Error(`in vain: ${what}; ${problem}`)
 }
 
-/** One life of a program of ours. */
+/** `Program` represents one run of one of our programs. */
 export class Program {
   log = ''
   out = ''
@@ -76,7 +76,7 @@ export class Program {
     t.teardown(() => this.kill())
   }
 
-  /** Resolves when the log has it; rejects when the program has ended without. */
+  /** `says` resolves once the log contains `text`, and rejects if the program exits without logging it. */
   async says(text: string | RegExp): Promise<void> {
     const has = () => (typeof text === 'string' ? this.log.includes(text) : text.test(this.log))
     const hasOrEnded = () => has() || this.status !== undefined || undefined
@@ -108,11 +108,11 @@ export class Program {
   }
 }
 
-/** How a place is spoken to. */
+/** `PlaceOptions` sets the URL schemes and TLS settings of a `Place`. */
 export interface PlaceOptions {
   client?: 'http' | 'https'
   peer?: 'http' | 'https'
-  /** What its clients show and trust. */
+  /** Clients present and trust these certificates. */
   tls?: ClientTls
 }
 
@@ -123,7 +123,7 @@ export class Place {
   readonly address: string
   readonly clientUrl: string
   readonly peerUrl: string
-  /** What its clients show and trust from the next request on. */
+  /** Clients present and trust these certificates. A change applies from the next request. */
   tls: ClientTls
 
   constructor(name: string, folder: string, options: PlaceOptions = {}) {
@@ -178,7 +178,7 @@ export class Place {
     return { status: answer.status, body: answer.body.toString() }
   }
 
-  /** Members by name: '' for those that have not started. */
+  /** `members` lists the members. A member that has not started has the name ''. */
   async members(): Promise<{ id: string; name: string; peerURLs: string[] }[]> {
     const { body } = await this.ask('GET', '/v2/members')
     return (JSON.parse(body) as { members: { id: string; name: string; peerURLs: string[] }[] }).members

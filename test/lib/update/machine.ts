@@ -62,7 +62,7 @@ export class TestMachine {
     return decodeState(await readFile(join(this.folder, 'esp/grub/grubenv')))
   }
 
-  /** Starts the machine anew. Gives the version that runs, after its whole root was verified. */
+  /** `boot` reboots the machine, verifies its whole root, and returns the running version. */
   async boot(options: { isHealthy?: boolean } = {}): Promise<string> {
     const choice = chooseSlot(await this.slots())
     await this.write('esp/grub/grubenv', encodeState(choice.after))
@@ -98,7 +98,7 @@ export class TestMachine {
   }
 }
 
-/** Blocks that look like data: numbers give the same ones each time. */
+/** `blocksOf` generates pseudo-random blocks. The same number always gives the same block. */
 export function blocksOf(numbers: Iterable<number>): Buffer {
   const blocks = [...numbers].map(number => {
     const block = Buffer.alloc(VERITY_BLOCK)

@@ -41,10 +41,10 @@ export function seal(payloadType: string, document: object, keys: readonly TestK
   return Buffer.from(encodeEnvelope({ payloadType, payload, signatures }))
 }
 
-/** What a release is made of. */
+/** `Content` holds the files of a release. */
 export interface Content {
   version: string
-  /** Whole blocks. */
+  /** The length must be a multiple of the block size. */
   root: Buffer
   vmlinuz?: Buffer
   initrd?: Buffer
@@ -82,7 +82,7 @@ export class Mirror {
     await this.write(rootPath(version), bytes)
   }
 
-  /** Writes a release, and gives what a channel says of it. */
+  /** `release` writes a release and returns its channel entry. */
   async release(content: Content, change: Partial<Release> = {}): Promise<Offered> {
     const { version, root, vmlinuz = Buffer.from('kernel'), initrd = Buffer.from('initrd') } = content
     const folder = releaseFolder(version)

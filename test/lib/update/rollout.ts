@@ -11,20 +11,20 @@ const MINUTE = 60_000
 const HOUR = 60 * MINUTE
 const BEGIN = Date.parse('2026-12-21T00:00:00Z')
 const GROUP = 'stable'
-/** From a machine's last word to its being called silent, with what ticks and counts need. */
+/** `NOTICED_MS` allows for the ticks and counting that the server needs to notice a failed or silent machine. */
 const NOTICED_MS = 5 * MINUTE
 
-/** What is simulated. */
+/** `Play` holds the parameters of a simulation. */
 export interface Play {
   seed: number
   machines: number
-  /** What becomes of the version on a machine; drawn from a number between 0 and 1. */
+  /** `fate` maps a random number between 0 and 1 to the update's outcome on a machine. */
   fate: (drawn: number) => Fate
   hours: number
   policy?: Partial<Policy>
 }
 
-/** How it ended. Broken promises are sentences; none may be there. */
+/** `Played` holds a simulation's result. `broken` describes each violated guarantee, and must be empty. */
 export interface Played {
   broken: string[]
   /** Machines that were offered the version, and those that run it. */
@@ -43,13 +43,13 @@ interface Actor {
 }
 
 /**
- * Plays a roll-out of version 2.0.0 to machines that run 1.0.0, in simulated time, and watches it from outside: what was
- * promised is judged by what the machines know of themselves, and not by what the fleet has counted.
+ * `RolloutWorld` rolls version 2.0.0 out to machines that run 1.0.0, in simulated time. It checks the guarantees from
+ * outside, against the machines' own state rather than the fleet's counters.
  */
 export class RolloutWorld {
   readonly #play: Play
   readonly #actors = new Map<string, Actor>()
-  /** Those that were offered the version, in this order. */
+  /** `#offered` holds the machines that were offered the version, in order of the offers. */
   readonly #offered = new Set<Actor>()
   readonly #queue = new Map<number, Actor[]>()
   readonly #fleet: Fleet
@@ -74,7 +74,7 @@ export class RolloutWorld {
     const end = BEGIN + this.#play.hours * HOUR
     let isBegun = false
     for (; this.#now < end; this.#now += MINUTE) {
-      // All have been seen before the version comes.
+      // The roll-out starts after all machines have checked in.
       if (!isBegun && this.#now >= BEGIN + HOUR) {
         isBegun = true
         this.#stageAt = this.#now
@@ -93,7 +93,7 @@ export class RolloutWorld {
     return this.#conclude()
   }
 
-  /** Two quiet hours behind the end: what comes later would be seen. */
+  /** The simulation continues for two hours after the roll-out ends, to catch late events. */
   #isOver(): boolean {
     const state = this.#fleet.groups.get(GROUP)?.rollout?.state
     if (state !== 'halted' && state !== 'done') return false
@@ -181,13 +181,13 @@ export class RolloutWorld {
     const { soakMinutes } = this.#policy.stages[stage - 1]!
     const ends = [...this.#offered].filter(({ outcome }) => outcome === 'good').map(({ endedAt }) => endedAt!)
     const last = Math.max(this.#stageAt, ...ends)
-    // A machine is good for the fleet when it says so, up to a restart later.
+    // The fleet counts a machine as good only when it reports so, which can be up to one reboot later.
     if (ends.length === 0 || this.#now - last < soakMinutes * MINUTE)
       this.#broken.add('a stage began too early')
     this.#stageAt = this.#now
   }
 
-  /** Failures that everybody must have noticed by now. */
+  /** `#judgeHalt` checks that the roll-out has halted, counting only failures that must have been noticed by now. */
   #judgeHalt(): void {
     const ended = [...this.#offered]
     const isKnown = ({ outcome, endedAt }: Actor): boolean => {

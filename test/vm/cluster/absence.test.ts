@@ -1,4 +1,4 @@
-// Members that are held, cut off, or given a new disk: the others go on, and they catch up.
+// Members are suspended, partitioned or given a new disk. The others keep working, and the absent member catches up.
 
 import t from 'tap'
 import { afterReplacement, beforeReplacement } from '../fleet/replaced.ts'

@@ -1,4 +1,4 @@
-// What machines of a cluster have been told, and the commands, shells and console by which people reach them.
+// These tests check the configuration of a cluster's machines, and the commands, shells and console that reach them.
 
 import t from 'tap'
 import { DETACH_KEY } from '../../../build/vm/machine/attach.ts'

@@ -1,5 +1,5 @@
-// Extensions on machines of a cluster, by their names: one shares a folder, another mounts it, a third is told by its
-// configuration what to have.
+// Machines of a cluster install extensions by name. One shares a folder, another mounts it, and a third installs the
+// extension that its configuration lists.
 
 import t from 'tap'
 import { silent } from '#lib/progress.ts'
@@ -16,7 +16,7 @@ EXPORT {
   Export_Id = 1; Path = /var/shared; Pseudo = /shared; Protocols = 4; Access_Type = RW; Squash = None;
   FSAL { Name = VFS; }
 }`
-/** Of daemons that an extension has no business with. */
+/** `OTHERS` prints the PIDs of daemons that an extension must not disturb. */
 const OTHERS = 'systemctl show -P MainPID containerd docker etcd fleet sshd systemd-networkd'
 
 t.setTimeout(0)

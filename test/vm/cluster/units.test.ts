@@ -1,5 +1,5 @@
-// A unit by real fleetctl, systemd and docker: its life by the commands people know, and what becomes of it when a daemon
-// or a machine goes.
+// This test takes a unit through its life cycle with real fleetctl, systemd and docker, and checks what happens to it
+// when a daemon or a machine goes down.
 
 import t from 'tap'
 import { checkFleet } from '../lib/fleet.ts'

@@ -15,7 +15,7 @@ export const CLIENT_TESTS: readonly FleetTest[] = [
   ['TestClientHelpFlag', 'none', help],
 ]
 
-/** Of the same groups, those that touch what all others need. */
+/** `HOST_KEY_TESTS` lists the tests of the same groups that change state which all other tests need. */
 export const HOST_KEY_TESTS: readonly FleetTest[] = [['TestKnownHostsVerification', 'none', knownHosts]]
 
 const TYPED_MS = 60_000
@@ -25,11 +25,11 @@ const BATCH = 10
 interface Typed {
   text: string
   status: number
-  /** Whether it asked if a machine is known. */
+  /** Whether fleetctl prompted to confirm an unknown host key. */
   isAsked: boolean
 }
 
-/** fleetctl on a terminal, by somebody who says yes to a machine that is not known. */
+/** `type` runs fleetctl on a terminal and answers yes to an unknown host key. */
 async function type(fleet: Fleet, words: readonly string[], bin: string): Promise<Typed> {
   const env = {
     ...fleet.env(),
@@ -46,7 +46,7 @@ async function type(fleet: Fleet, words: readonly string[], bin: string): Promis
   return { text: terminal.text, status, isAsked: terminal.text.includes(QUESTION) }
 }
 
-/** The original replaced the machine; here sshd there gets another key, which is the same for who connects. */
+/** The original replaced the machine. Here its sshd gets a new host key, which looks the same to a client. */
 async function knownHosts(t: Test, fleet: Fleet): Promise<void> {
   const { guest, id } = fleet.members[1]!
   const known = join(fleet.folder, '.fleetctl/known_hosts')
@@ -97,7 +97,7 @@ async function help(t: Test, fleet: Fleet): Promise<void> {
   }
 }
 
-/** fleetctl finds nothing but the first machine, and through it all others. */
+/** fleetctl can reach only the first machine directly, and tunnels through it to the others. */
 async function tunnel(t: Test, fleet: Fleet): Promise<void> {
   const known = join(fleet.folder, 'known_hosts_of_tunnel')
   await fleet.write('tunnel@.service', sleeper())

@@ -5,25 +5,25 @@ import type { Io } from '../../../daemons/fleetctl/io.ts'
 import { runProgram } from '../../../daemons/fleetctl/program.ts'
 import { ROOT } from '../lib/image.ts'
 
-/** What a command line of fleetctl said, and its status. */
+/** `Said` holds the output and exit status of a fleetctl command. */
 export interface Said {
   out: string
   err: string
   status: number
 }
 
-/** How fleetctl is run. */
+/** `FleetctlOptions` configures a run of fleetctl. */
 export interface FleetctlOptions {
   /** Its whole environment. */
   env: Readonly<Record<string, string>>
-  /** What is run where fleetctl runs `ssh`: a path. */
+  /** Path of the program to run in place of `ssh`. */
   ssh?: string
 }
 
-/** The program of fleetctl as a file. */
+/** Path of fleetctl's entry module. */
 export const FLEETCTL = join(ROOT, 'daemons/fleetctl/main.ts')
 
-/** Runs a command line of fleetctl in this process: the program as it is, but for the start of a process. */
+/** `fleetctl` runs the real program inside this process, which skips only the process start-up. */
 export async function fleetctl(words: readonly string[], options: FleetctlOptions): Promise<Said> {
   const said: Said = { out: '', err: '', status: 0 }
   const io: Io = {
@@ -42,7 +42,7 @@ export async function fleetctl(words: readonly string[], options: FleetctlOption
       said.err += ran.err
       return ran.status
     },
-    // Of no machine of the cluster: whatever is asked, is asked of the machines.
+    // This ID matches no machine of the cluster, so fleetctl sends every request to the machines.
     machineId: async () => '',
     joinSocket: () => Promise.reject(new Error('this is the far end of no tunnel')),
     isTerminal: false,

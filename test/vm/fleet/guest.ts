@@ -7,21 +7,21 @@ import type { Programs } from '../../../build/vm/machine/programs.ts'
 import { sshArguments } from '../../../build/vm/machine/ssh-arguments.ts'
 import { patience } from '../../lib/pace.ts'
 
-/** How a command in a guest ended: both of its outputs, and its status. */
+/** `Answer` holds a guest command's combined stdout and stderr, and its exit status. */
 export interface Answer {
   text: string
   status: number
 }
 
-/** Where a guest is found. */
+/** `GuestPlace` holds a guest's addresses and paths. */
 export interface GuestPlace {
   name: string
-  /** In the network of the cluster. */
+  /** Address on the cluster's network. */
   address: string
   /** Folder of the machine on the host. */
   folder: string
   sshPort: number
-  /** Where its API appears on this host: a path for a unix socket. */
+  /** The guest's API is forwarded to this unix socket on the host. */
   socketPath: string
 }
 
@@ -32,8 +32,8 @@ const API_SOCKET = '/run/fleet.sock'
 const OUTPUT_CHARS_MAX = 16 * 1024 * 1024
 
 /**
- * One guest by one connection of OpenSSH, that is kept: a shell of root that is given command after command, and beside
- * it the API of its fleetd as a socket on this host. A login for each command costs a guest under TCG a second.
+ * `Guest` keeps one OpenSSH connection open, because a login per command would cost a second under TCG. The connection
+ * carries a root shell that runs commands in turn, and forwards fleetd's API to a socket on this host.
  */
 export class Guest {
   readonly place: GuestPlace
@@ -76,7 +76,7 @@ export class Guest {
     return await turn
   }
 
-  /** As `asked`; it has to succeed. Gives what it said, without the line end. */
+  /** `said` works like `asked`, but the command must succeed. It returns the output without the final newline. */
   async said(command: string, timeoutMs = COMMAND_MS): Promise<string> {
     const { text, status } = await this.asked(command, timeoutMs)
     if (status === 0) return text.trimEnd()

@@ -15,46 +15,46 @@ import { patience } from '../../lib/pace.ts'
 import { type FleetctlOptions, fleetctl, type Said } from './fleetctl.ts'
 import { Guest } from './guest.ts'
 
-/** A test of the fleet by its name, and how the names of its units begin, which those of no other test do. */
+/** `FleetTest` holds a test's name, the prefix of its unit names (which no other test's units have), and its body. */
 export type FleetTest = readonly [name: string, prefix: string, run: (t: Test, fleet: Fleet) => Promise<void>]
 
-/** A machine of the fleet with what reaches it. */
+/** `Member` holds the connections to one machine of the fleet. */
 export interface Member {
   guest: Guest
   api: ApiClient
-  /** Of the machine, in the fleet. */
+  /** The machine's ID in the fleet. */
   id: string
 }
 
-/** How something is waited for. */
+/** `Patience` holds the polling options of `until`. */
 export interface Patience {
   withinMs?: number
   pauseMs?: number
-  /** What there is instead, for the message. */
+  /** `seen` describes the actual state for the timeout message. */
   seen?: () => string
 }
 
-/** The life of a sign of life where tests wait for its end. A guest under TCG that has much to do is late by seconds. */
+/** Tests that wait for a heartbeat to expire use this TTL. A busy guest under TCG can be seconds late. */
 export const TTL_SECONDS = 12
-/** And where they do not. */
+/** All other tests use this heartbeat TTL. */
 export const DEFAULT_TTL_SECONDS = 30
-/** Longer than a machine that is asked on behalf of another may take. */
+/** This timeout exceeds the time allowed for a request that one machine forwards to another. */
 const REQUEST_SECONDS = '40'
-/** Until a guest with much to do has said which SSH it speaks. */
+/** This timeout gives a busy guest time to send its SSH banner. */
 const SSH_SECONDS = '60'
 const SOON_MS = patience(120_000)
-/** Each look costs a guest under TCG some hundredths of a second, which it then lacks for what is waited for. */
+/** Each poll costs a guest under TCG tens of milliseconds, which slows the work that the test waits for. */
 const LOOK_MS = 500
 const CONF = '/etc/fleet/fleet.conf'
 
 /**
- * A fleet of real machines as its tests have it at hand: commands in the guests, and fleetctl on this host. A test sees
- * only its own units of it (`only`), so that others can go on beside it.
+ * `Fleet` lets tests run commands in real guests, and fleetctl on this host. A test sees only its own units (`only`),
+ * so that tests can run concurrently.
  */
 export class Fleet {
   readonly folder: string
   readonly members: readonly Member[]
-  /** Whose API is asked where nothing else is said. */
+  /** API requests go to this member by default. */
   readonly via: Member
   readonly #prefix: string
   readonly #options: FleetctlOptions
@@ -89,7 +89,7 @@ export class Fleet {
     return new Fleet({ folder, members, options: { env, ssh: join(folder, 'bin/ssh') } }, members[0]!, '')
   }
 
-  /** The same fleet with those units alone whose names begin so. */
+  /** `only` returns a view of the fleet with just the units whose names start with `prefix`. */
   only(prefix: string, via = this.via): Fleet {
     return new Fleet({ folder: this.folder, members: this.members, options: this.#options }, via, prefix)
   }
@@ -102,7 +102,7 @@ export class Fleet {
     await rm(this.folder, { recursive: true, force: true })
   }
 
-  /** The life of a sign of life, and metadata by which a machine can be asked for. */
+  /** `configure` sets the heartbeat TTL, and metadata that lets a unit select a machine. */
   async configure(ttlSeconds: number): Promise<void> {
     await this.everywhere(
       ({ name }) =>
@@ -111,7 +111,7 @@ export class Fleet {
     await this.#untilMetadata(metadata => metadata.ttl === String(ttlSeconds))
   }
 
-  /** Until every machine tells so of all of them: each of them has the new configuration then, and answers by it. */
+  /** `#untilMetadata` waits until every machine lists new metadata for all, so each uses the new configuration. */
   async #untilMetadata(isNew: (metadata: Record<string, string>) => boolean): Promise<void> {
     for (const { api, guest } of this.members)
       await this.until(`the configuration as ${guest.name} tells of it`, async () => {
@@ -133,12 +133,12 @@ export class Fleet {
     }
   }
 
-  /** fleetctl with these words. */
+  /** `run` runs fleetctl with these arguments. */
   async run(words: readonly string[], via?: Member): Promise<Said> {
     return await fleetctl(words, { ...this.#options, env: this.env(via) })
   }
 
-  /** As `run`; it has to succeed, and to say no "Error". Gives its output. */
+  /** `said` works like `run` and returns stdout. The command must succeed and print no "Error". */
   async said(...words: string[]): Promise<string> {
     const { out, err, status } = await this.run(words)
     if (status !== 0 || /Error/.test(err))
@@ -166,7 +166,7 @@ export class Fleet {
     return (await via.api.states()).filter(({ name }) => name.startsWith(this.#prefix))
   }
 
-  /** What fleetctl lists, by the first column. */
+  /** `listed` returns the rows of a fleetctl listing whose first column has this test's prefix. */
   async listed(...words: string[]): Promise<string[]> {
     const lines = (await this.said(...words, '--no-legend')).split('\n')
     return lines.filter(line => line !== '' && line.startsWith(this.#prefix))
@@ -180,7 +180,7 @@ export class Fleet {
     )
   }
 
-  /** Waits until so many units run; gives unit → machine ID (of a global unit, one of them). */
+  /** `untilRunning` waits for `count` running units, and maps each to its machine ID (any one, for a global unit). */
   async untilRunning(count: number, via?: Member): Promise<Map<string, string>> {
     let states: UnitStateBody[] = []
     await this.until(
@@ -194,7 +194,7 @@ export class Fleet {
     return new Map(states.map(({ name, machineID }) => [name, machineID!]))
   }
 
-  /** The unit, which has to be there. */
+  /** `unit` returns a unit, or throws if it does not exist. */
   async unit(name: string, via = this.via): Promise<UnitBody> {
     const unit = await via.api.unit(name)
     if (unit === undefined) throw new Error(`${name} is not there`)
@@ -208,7 +208,7 @@ export class Fleet {
     return found
   }
 
-  /** Another one. */
+  /** `other` returns a member other than the given one. */
   other(than: Member): Member {
     return this.members.find(member => member !== than)!
   }
@@ -222,7 +222,7 @@ export class Fleet {
     return await Promise.all(this.members.map(({ guest }) => guest.said(command(guest))))
   }
 
-  /** Fleet ends in order on one machine while `act` goes on, and is there again when it has. */
+  /** `without` stops fleet cleanly on one machine, runs `act`, and starts fleet again. */
   async without(member: Member, act: (other: Member) => Promise<void>): Promise<void> {
     await member.guest.said('systemctl stop fleet')
     try {
@@ -234,12 +234,12 @@ export class Fleet {
     }
   }
 
-  /** Until the API of a machine answers with what the cluster has. */
+  /** `untilAnswers` waits until a machine's API serves the cluster's data. */
   async untilAnswers(member: Member): Promise<void> {
     await this.until(`the API of ${member.guest.name}`, async () => (await member.api.machines()).length > 0)
   }
 
-  /** Looks again and again until something is so; an answer that fails is not yet one. */
+  /** `until` polls until the condition holds. An error counts as "not yet". */
   async until(what: string, holds: () => Promise<boolean>, patience: Patience = {}): Promise<void> {
     const { withinMs = SOON_MS, pauseMs = LOOK_MS, seen = () => '' } = patience
     const endMs = performance.now() + withinMs
@@ -257,9 +257,9 @@ export class Fleet {
     }
   }
 
-  /** Destroys units. Machines may still be about to let go of them. */
+  /** `clean` destroys the units. Machines may still be unloading them when it returns. */
   async clean(): Promise<void> {
-    // A daemon that has just read another configuration answers when it has heard from the store.
+    // A daemon that has just reloaded its configuration answers only after it has reached the store.
     await this.until('units that are destroyed', async () => {
       for (const { name } of await this.units()) await this.via.api.destroy(name)
       return true
@@ -291,8 +291,8 @@ function connectOptions(socketPath: string): Parameters<typeof connectApi>[0] {
 }
 
 /**
- * An `ssh` for fleetctl on this host: it finds the machines of the cluster by the addresses that they have there, where
- * this host has no way of its own. `tunnel` knows that way for the first machine only: the others are behind it.
+ * `writeSsh` writes `ssh` wrappers that let fleetctl reach machines by their cluster addresses, to which this host has
+ * no route. The `tunnel` wrapper reaches only the first machine directly, and the others through it.
  */
 async function writeSsh(folder: string, members: readonly Member[], programs: Programs): Promise<void> {
   const all = ['Host *', 'IdentitiesOnly yes', 'IdentityAgent none', 'UpdateHostKeys no', 'CheckHostIP no']

@@ -58,13 +58,13 @@ async function badToken(t: Test, fleet: Fleet): Promise<void> {
 async function metadata(fleet: Fleet): Promise<Record<string, string>[]> {
   const machines = await fleet.via.api.machines()
   return fleet.members.map(({ id }) => {
-    // What the tests have configured beside the name is not of interest here.
+    // The test setup adds `ttl` beside the host name, and it is irrelevant here.
     const { ttl: _, ...metadata } = machines.find(machine => machine.id === id)?.metadata ?? {}
     return metadata
   })
 }
 
-/** The value as the original's server wants it, and as its documentation has it: both are taken. */
+/** The API accepts a value both in the form that the original's server requires and in its documented form. */
 async function patch(t: Test, fleet: Fleet): Promise<void> {
   const [one, two] = fleet.members as [Fleet['members'][0], Fleet['members'][0]]
   const added = await ask(fleet, MACHINES, [
@@ -113,7 +113,7 @@ async function patchBad(t: Test, fleet: Fleet): Promise<void> {
   }
 }
 
-/** The original waited 40 seconds for the one that cannot be placed; its reason is there at once. */
+/** The original waited 40 seconds for the unit that cannot be placed. Here the reason is available at once. */
 async function specifiers(t: Test, fleet: Fleet): Promise<void> {
   await fleet.write('metadata@.service', sleeper(['MachineMetadata=hostname=%i']))
   const names = fleet.members.map(({ guest }) => `metadata@${guest.name}.service`)

@@ -3,7 +3,7 @@ import type { Test } from 'tap'
 import { type Fleet, type FleetTest, type Member, TTL_SECONDS } from './lab.ts'
 import { sleeper } from './units.ts'
 
-/** The groups `cluster`, `connectivity`, `node`, `server` and `shutdown` of the original's tests: machines that go. */
+/** The original's groups `cluster`, `connectivity`, `node`, `server` and `shutdown` test machines that leave. */
 export const NODE_TESTS: readonly FleetTest[] = [
   ['TestDynamicClusterNewMemberUnitMigration', 'migration@', migration],
   ['TestSingleNodeConnectivityLoss', 'loss-', connectivityLoss],
@@ -13,16 +13,16 @@ export const NODE_TESTS: readonly FleetTest[] = [
   ['TestReconfigureServer', 'reconfigured', reconfigure],
 ]
 
-/** Longer than the life of a sign of life. */
+/** `AFTER_SECONDS` exceeds the heartbeat TTL. */
 const AFTER_SECONDS = TTL_SECONDS + 3
-/** An API says that it has lost the store when that life is over: it is the end of an outage that is waited for. */
+/** The API reports a lost store only once the TTL has expired, so this wait covers just the end of the outage. */
 const OUTAGE_SECONDS = 3
 const RULE = 'OUTPUT -p tcp --dport 2379 -j'
 const ENDED = 'Result=success\nActiveState=inactive'
 const SHOW_END = 'systemctl show -p Result -p ActiveState fleet'
 const MONITOR = 'Server monitor triggered: Monitor timed out before successful heartbeat'
 
-/** What fleet has written into the journal of a machine since a mark was set there. */
+/** `Journal` reads fleet's journal entries on a machine since the call of `mark`. */
 class Journal {
   readonly #member: Member
   readonly #cursor: string
@@ -71,8 +71,8 @@ async function migration(t: Test, fleet: Fleet): Promise<void> {
 }
 
 /**
- * The original had one machine; here all of the cluster lose their store, so that nobody can place units elsewhere: first
- * the ways to it, then the store itself.
+ * The original had one machine. Here all machines lose the store, so that none can move units elsewhere. The test first
+ * blocks connections to the store, then stops the store itself.
  */
 async function connectivityLoss(t: Test, fleet: Fleet): Promise<void> {
   const kinds = { 'loss-single': [`MachineID=${fleet.members[0]!.id}`], 'loss-global': ['Global=true'] }
@@ -170,7 +170,7 @@ async function shutdownVsMonitor(t: Test, fleet: Fleet): Promise<void> {
   await fleet.untilAnswers(member)
 }
 
-/** The original's first machine was put out of work by the second one; here the second one does not get in. */
+/** In the original, the second machine displaced the first. Here the second one is refused. */
 async function detectMachineId(t: Test, fleet: Fleet): Promise<void> {
   const [first, second] = fleet.members as [Member, Member]
   const give = (id: string): Promise<string> =>

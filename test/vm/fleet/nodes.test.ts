@@ -1,5 +1,5 @@
-// The functional tests of the original in which machines go and come back, by their names. Signs of life are short, since
-// their end is waited for.
+// These functional tests, named as in the original, make machines leave and return. The heartbeat TTL is short, since
+// they wait for it to expire.
 
 import t from 'tap'
 import { TTL_SECONDS } from './lab.ts'

@@ -1,4 +1,4 @@
-// The functional tests of the original that are about machines and who gets which unit, by their names.
+// These functional tests, named as in the original, cover machines and unit placement.
 
 import t from 'tap'
 import { MACHINES_TESTS } from './machines.ts'

@@ -2,14 +2,17 @@ import type { Test } from 'tap'
 import type { Fleet } from './lab.ts'
 import { sleeper } from './units.ts'
 
-/** TestDynamicClusterMemberReboot of the original, first half: unit → machine ID of three that cannot share one. */
+/**
+ * `beforeReplacement` runs the first half of the original's TestDynamicClusterMemberReboot. It starts three conflicting
+ * units and maps each to its machine ID.
+ */
 export async function beforeReplacement(fleet: Fleet): Promise<Map<string, string>> {
   await fleet.write('conflict@.service', sleeper(['Conflicts=conflict@*.service']))
   await fleet.said('start', ...[1, 2, 3].map(number => `${fleet.folder}/conflict@${number}.service`))
   return await fleet.untilRunning(3)
 }
 
-/** Its second half, when a machine was replaced by one with another ID: just its unit is on that one now. */
+/** `afterReplacement` runs the second half: only the replaced machine's unit must have moved to the new machine ID. */
 export async function afterReplacement(
   t: Test,
   fleet: Fleet,

@@ -4,15 +4,15 @@ import { DEFAULT_TTL_SECONDS, type Fleet, type FleetTest } from './lab.ts'
 
 /** Tests of a fleet, each with units of its own. */
 export interface FleetTests {
-  /** Those that can go on beside one another: while one waits the other works. */
+  /** These tests can run concurrently, so one works while another waits. */
   together?: readonly FleetTest[]
-  /** Those that touch what others stand on. */
+  /** These tests change state that other tests depend on. */
   alone?: readonly FleetTest[]
-  /** The life of a sign of life. */
+  /** Heartbeat TTL. */
   ttlSeconds?: number
 }
 
-/** So many at once: with more of them the guests have no time for the store. */
+/** `JOBS` limits concurrent tests. With more, the guests have no CPU time left for the store. */
 const JOBS = 2
 
 /** Runs tests on three machines that have booted once. */

@@ -2,7 +2,7 @@ import type { Test } from 'tap'
 import type { Fleet, FleetTest } from './lab.ts'
 import { sleeper } from './units.ts'
 
-/** The group `scheduling` of the original's tests, as far as units do not care what else there is. */
+/** `SCHEDULING_TESTS` lists the tests of the original's group `scheduling` that other units do not affect. */
 export const SCHEDULING_TESTS: readonly FleetTest[] = [
   ['TestScheduleOneWayConflict', 'oneway-', oneWayConflict],
   ['TestScheduleGlobalUnits', 'global.', globalUnits],
@@ -13,7 +13,7 @@ export const SCHEDULING_TESTS: readonly FleetTest[] = [
   ['TestScheduleConditionMachineID', 'on-', machineId],
 ]
 
-/** Of the same group, those with a machine that goes, or units that count what is on each machine. */
+/** `PLACING_TESTS` lists the tests of that group that remove a machine or depend on each machine's unit count. */
 export const PLACING_TESTS: readonly FleetTest[] = [
   ['TestScheduleMachineOf', 'pair.', machineOf],
   ['TestScheduleReplace', 'replace.', replace],
@@ -21,7 +21,7 @@ export const PLACING_TESTS: readonly FleetTest[] = [
 
 const CONFLICTING = sleeper(['Conflicts=conflict@*.service'])
 const FIRST = 'MachineMetadata=hostname=core-01'
-/** On one of two machines: the same key twice is "or". */
+/** `TWO` allows either of two machines, since a repeated key means "or". */
 const TWO = [FIRST, 'MachineMetadata=hostname=core-02']
 
 async function machineOf(t: Test, fleet: Fleet): Promise<void> {
@@ -115,7 +115,7 @@ async function replace(t: Test, fleet: Fleet): Promise<void> {
   t.equal(after.get('replace.1.service'), before.get('replace.1.service'))
 }
 
-/** Two that drive one another away have no quarrel: both run, and neither moves for ever. */
+/** Two units that replace each other must both run, and neither may keep moving. */
 async function circularReplace(t: Test, fleet: Fleet): Promise<void> {
   const paths = await fleet.writeAll({
     'circular.0.service': sleeper([FIRST]),
@@ -128,7 +128,7 @@ async function circularReplace(t: Test, fleet: Fleet): Promise<void> {
     const states = (await fleet.units()).map(({ currentState }) => currentState)
     return states.join() === 'launched,launched,launched'
   })
-  // How wide the columns are depends on the units of others.
+  // Column widths depend on other tests' units.
   const list = async (): Promise<string> =>
     [...(await fleet.listed('list-unit-files')), ...(await fleet.listed('list-units'))]
       .join('\n')
@@ -137,7 +137,7 @@ async function circularReplace(t: Test, fleet: Fleet): Promise<void> {
   const { guest } = fleet.members[0]!
   const invocations = 'systemctl show -p Id -p InvocationID "circular*"'
   const started = await guest.said(invocations)
-  // Nothing happens: some rounds of the engine, which looks every two seconds.
+  // Nothing may change during several rounds of the engine, which runs every two seconds.
   await guest.said('sleep 6')
   t.equal(await list(), before)
   t.equal(await guest.said(invocations), started, 'none of them was started again')
@@ -151,7 +151,7 @@ async function machineId(t: Test, fleet: Fleet): Promise<void> {
   for (const { id, guest } of members) t.equal(places.get(`on-${guest.name}.service`), id)
 }
 
-/** The original's `status` and `restart` passed global units over with status 0; here they are done on each machine. */
+/** The original's `status` and `restart` skipped global units with status 0. Here they run on each machine. */
 async function globalUnits(t: Test, fleet: Fleet): Promise<void> {
   const paths = await fleet.writeAll({
     'global.plain.1.service': sleeper(),
@@ -188,7 +188,7 @@ async function globalConflicts(t: Test, fleet: Fleet): Promise<void> {
   })
   await fleet.said('start', first!)
   await fleet.untilRunning(3)
-  // The original ends with 0 and says nothing; here somebody is told that it runs nowhere.
+  // The original exits silently with 0. Here fleetctl reports that the unit runs nowhere.
   t.match(await fleet.run(['start', second!]), { status: 1, err: /runs nowhere: .* conflicts/ })
   const states = await fleet.running()
   t.same(new Set(states.map(({ name }) => name)), new Set(['global-conflict.0.service']))

@@ -9,14 +9,14 @@ export const SYSTEMD_TESTS: readonly FleetTest[] = [
   ['TestSystemdUnitFlow', 'flow', unitFlow],
 ]
 
-/** What else can happen to systemd and its machine. */
+/** `UPSET_TESTS` covers other disruptions of systemd and its machine. */
 export const UPSET_TESTS: readonly FleetTest[] = [
   ['the bus and systemd start anew under units that run', 'bus-', restartBus],
   ['a clock that jumps by an hour moves and stops nothing', 'clock-', jumpClock],
 ]
 
 const SECONDS_OF_HOUR = 3600
-/** Longer than a sign of life, and some rounds of the engine. */
+/** `CALM_SECONDS` exceeds `TTL_SECONDS` and spans several rounds of the engine. */
 const CALM_SECONDS = TTL_SECONDS + 3
 
 async function install(t: Test, fleet: Fleet): Promise<void> {
@@ -73,7 +73,7 @@ async function unitFlow(t: Test, fleet: Fleet): Promise<void> {
   t.match(await show(), /inactive\ndead/)
 }
 
-/** What a unit is, and since when. */
+/** `invocation` returns a unit's active state and invocation ID. */
 async function invocation({ guest }: Member, name: string): Promise<string> {
   return await guest.said(`systemctl show -p InvocationID -p ActiveState ${name}`)
 }
@@ -109,7 +109,7 @@ async function restartBus(t: Test, fleet: Fleet): Promise<void> {
   t.equal(await guest.said('systemctl show --value -p MainPID fleet'), fleetd, 'fleetd is the same')
 }
 
-/** Of the machine whose etcd leads: its clock is the one by which times to live are counted. */
+/** `jumpClock` changes the clock of the etcd leader's machine, because TTLs are measured by that clock. */
 async function jumpClock(t: Test, fleet: Fleet): Promise<void> {
   await fleet.write('clock-unit@.service', sleeper())
   await fleet.said('start', ...[1, 2, 3].map(number => `${fleet.folder}/clock-unit@${number}.service`))

@@ -8,7 +8,7 @@ interface Batch {
   command: 'submit' | 'load' | 'start'
   undo: 'destroy' | 'unload' | 'stop'
   count: number
-  /** How often: what is left of the first time shows in the second one. */
+  /** Number of rounds. A second round exposes leftovers of the first. */
   rounds: number
   /** How many units there are now, as the command counts them. */
   counted: (fleet: Fleet) => Promise<number>
@@ -57,7 +57,7 @@ async function runnable(t: Test, fleet: Fleet): Promise<void> {
   t.same([...(await fleet.untilRunning(1)).keys()], ['runnable.service'])
 }
 
-/** Many in one command, one by one away; and all of it once more, away in one command as well. */
+/** `bringAndUndo` adds many units in one command and undoes them one by one. Round two undoes them in one command. */
 async function bringAndUndo(
   t: Test,
   fleet: Fleet,
@@ -90,7 +90,7 @@ async function replace(t: Test, fleet: Fleet, { command, undo, count, counted }:
   await fleet.until('none', async () => (await counted(fleet)) === 0)
 }
 
-/** The original's restart did nothing to a unit that was launched: that it restarts is asserted as well. */
+/** The original's restart did nothing to a launched unit. This test also asserts that the unit restarts. */
 async function restart(t: Test, fleet: Fleet): Promise<void> {
   await fleet.write('restart@.service', sleeper())
   const names = instances('restart', 3)
@@ -125,7 +125,7 @@ async function sshActions(t: Test, fleet: Fleet): Promise<void> {
   t.equal(failed.status, 7, 'the status of the command')
 }
 
-/** The registry has no comments: what `cat` shows is the file, as it is written again. */
+/** The registry stores no comments, so `cat` shows the re-serialized file. */
 async function cat(t: Test, fleet: Fleet): Promise<void> {
   await fleet.said('submit', await fleet.write('shown.service', `# a comment\n${HELLO}`))
   t.equal(await fleet.said('cat', 'shown.service'), serializeUnit(parseUnit(HELLO)))

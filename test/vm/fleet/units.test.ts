@@ -1,4 +1,4 @@
-// The functional tests of the original that are about units, its client and systemd, by their names.
+// These functional tests, named as in the original, cover units, the client and systemd.
 
 import t from 'tap'
 import { CLIENT_TESTS } from './client.ts'

@@ -1,4 +1,4 @@
-/** A unit that speaks, as the original's tests have it. */
+/** `HELLO` prints a line every second, like the unit in the original's tests. */
 export const HELLO = `[Unit]
 Description=Hello World
 

@@ -1,4 +1,4 @@
-// What else can happen to a fleet: other host keys, a bus and a systemd that begin anew under its units, a clock that jumps.
+// These tests disrupt a fleet with new host keys, restarts of the bus and systemd under running units, and clock jumps.
 
 import t from 'tap'
 import { HOST_KEY_TESTS } from './client.ts'

@@ -2,9 +2,9 @@ import type { Test } from 'tap'
 import type { Machine } from '../../../build/vm/machine/machine.ts'
 import { SLOW_COMMAND_MS, said } from './guest.ts'
 
-/** What holds in every guest, whatever its firmware and hardware. */
+/** `checkHealthy` asserts the conditions that every guest must meet, whatever its firmware and hardware. */
 export async function checkHealthy(t: Test, machine: Machine): Promise<void> {
-  // Asked together and whatever the status, so that a failure names the units.
+  // Both commands run, whatever the exit status, so that a failure names the units.
   const { stdout } = await machine.ssh.exec(
     'systemctl is-system-running --wait; systemctl list-units --failed --no-legend --plain',
     { timeoutMs: SLOW_COMMAND_MS },
@@ -22,7 +22,7 @@ export async function checkContainers(t: Test, machine: Machine): Promise<void> 
   t.match(await said(machine, 'sudo ctr version'), /Server:\s+Version:/)
 }
 
-/** The root is what dm-verity lets through, and nothing makes it writable. */
+/** `checkRoot` asserts that the root is read through dm-verity and cannot be made writable. */
 export async function checkRoot(t: Test, machine: Machine): Promise<void> {
   const [source, type, options] = (await said(machine, 'findmnt -no SOURCE,FSTYPE,OPTIONS /')).split(/\s+/)
   t.same([source, type, options?.split(',')[0]], ['/dev/mapper/root', 'erofs', 'ro'])

@@ -4,17 +4,17 @@ import type { Answer, Guest } from '../fleet/guest.ts'
 import type { Fleet, Member } from '../fleet/lab.ts'
 import { HELLO } from './units.ts'
 
-/** What a test of machines has at hand. What is waited for is asked by the API, what people see by their commands. */
+/** `Cluster` holds the helpers of these tests. They poll through the API, and check output with users' commands. */
 interface Cluster {
   fleet: Fleet
   member(machine: string): Member
-  /** `orlop` with these words; it has to succeed. */
+  /** `shown` runs `orlop` with these arguments. The command must succeed. */
   shown(...words: string[]): Promise<string>
-  /** What a command on a machine says; it has to succeed. */
+  /** `said` runs a command on a machine and returns its output. The command must succeed. */
   said(machine: string, command: string): Promise<string>
-  /** As `said`, whatever its status. */
+  /** `asked` works like `said`, but accepts any exit status. */
   asked(machine: string, command: string): Promise<Answer>
-  /** Asks again until it is so. */
+  /** `until` polls until the condition holds. */
   until(what: string, holds: () => Promise<boolean>): Promise<void>
 }
 
@@ -23,14 +23,14 @@ const GLOBAL = `${HELLO}
 [X-Fleet]
 Global=true
 `
-/** From the moment in which the machine stands still, also when it led the engines or the store. */
+/** A unit must move within this time after its machine freezes, even if that machine led the engines or the store. */
 const MOVED_SECONDS_MAX = patience(60_000) / 1000
 const SOON_MS = patience(120_000)
 const PAUSE_MS = 500
 
 type Act = readonly [name: string, run: (t: Test, cluster: Cluster) => Promise<void>]
 
-/** What dies, with signs of life as they are by default. */
+/** `LOSSES` lists the failure scenarios. They run with the default heartbeat TTL. */
 const LOSSES: readonly Act[] = [
   ['a daemon that is killed, or told of another configuration, touches nothing', killDaemon],
   ['made Global it runs on all three', runEverywhere],
@@ -38,7 +38,7 @@ const LOSSES: readonly Act[] = [
   ['fleet ends in order on the machine that runs it', endInOrder],
 ]
 
-/** fleet on three machines, by real fleetctl, systemd and docker: the demonstration of the original, and what dies. */
+/** `checkFleet` runs the original's demo and `LOSSES` on three machines, with real fleetctl, systemd and docker. */
 export async function checkFleet(t: Test, fleet: Fleet, shown: Cluster['shown']): Promise<void> {
   const member = (name: string): Member => fleet.members.find(({ guest }) => guest.name === name)!
   const guest = (name: string): Guest => member(name).guest
@@ -115,7 +115,7 @@ async function killDaemon(t: Test, cluster: Cluster): Promise<void> {
   await until('it to answer', async () => (await asked(where, 'fleetctl list-units')).status === 0)
   t.equal(await said(where, 'systemctl show -p InvocationID hello.service'), before)
   await said('core-01', 'fleetctl destroy hello.service')
-  // The unit is gone when fleet has let go of it; its container has ten seconds to end.
+  // The unit disappears once fleet has released it, but its container has ten seconds to exit.
   await until('nothing that is left of it', async () =>
     (await said(where, 'docker ps --quiet; ls /run/fleet/units; echo end')).startsWith('end'),
   )
@@ -152,7 +152,7 @@ async function suspendMachine(t: Test, cluster: Cluster): Promise<void> {
   await until('a container to lose', async () => await isThere(first))
   await shown('suspend', first)
   const began = performance.now()
-  // The last word of the lost machine on the unit may still stand.
+  // The unit state that the lost machine last published may still be listed.
   await until('it to run on another', async () =>
     (await fleet.running(member(other))).some(({ machineID }) => machineID !== member(first).id),
   )
@@ -168,9 +168,9 @@ async function suspendMachine(t: Test, cluster: Cluster): Promise<void> {
   await until('the first one to let go of it', async () =>
     (await asked(first, 'docker ps --quiet; echo end')).text.startsWith('end'),
   )
-  // It is asked of one that did not sleep: the other shows the list of before until it has heard what it missed.
+  // Ask a machine that was not suspended. The resumed one shows the old list until it has caught up.
   await untilMachines(cluster, 3, second)
-  // Its clock stood still with it, and is behind by as long as it slept: what it writes must live no shorter for that.
+  // The resumed machine's clock lags by the length of the suspension. That must not shorten the TTL of its writes.
   const behind = Number(await said(second, 'date +%s')) - Number(await said(first, 'date +%s'))
   t.comment(`the clock of the machine that slept is ${behind} s behind`)
   for (let look = 0; look < STEADY_LOOKS; look++) {

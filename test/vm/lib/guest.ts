@@ -7,9 +7,9 @@ import type { MachineOptions } from '../../../build/vm/machine/plan.ts'
 import { patience } from '../../lib/pace.ts'
 import type { Laboratory } from './image.ts'
 
-/** Bound of a test file: boots under TCG on a host where others work as well. */
+/** The timeout of a test file allows for boots under TCG on a busy host. */
 export const FILE_TIMEOUT_MS = patience(1_400_000)
-/** Bound of one command in the guest: the first `docker run` starts dockerd, pulls, and runs. */
+/** The timeout of a guest command allows for the first `docker run`, which starts dockerd, pulls, and runs. */
 export const SLOW_COMMAND_MS = patience(200_000)
 
 /** A folder for a machine, removed after the test. */
@@ -34,7 +34,7 @@ export async function startMachine(
   return machine
 }
 
-/** A command in the guest whose stdout, trimmed, is compared. */
+/** `said` runs a command in the guest and returns its trimmed stdout. */
 export async function said(machine: Machine, command: string): Promise<string> {
   return (await machine.ssh.output(command, { timeoutMs: SLOW_COMMAND_MS })).trim()
 }

@@ -13,7 +13,7 @@ import { busyboxRegistry } from '../../../build/vm/registry/busybox.ts'
 /** The repository. */
 export const ROOT = resolve(import.meta.dirname, '../../..')
 
-/** What every test of machines needs. */
+/** `Laboratory` holds the resources that every VM test needs. */
 export interface Laboratory {
   cache: Cache
   tools: Tools

@@ -4,7 +4,7 @@ import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ROOT } from './image.ts'
 
-/** Watches over the machines of a home until somebody takes them over. */
+/** `Keeper` cleans up the machines in an ORLOP_HOME, unless the caller takes them over. */
 export interface Keeper {
   /** Destroys them and removes the home. */
   end(): Promise<void>
@@ -13,14 +13,14 @@ export interface Keeper {
 }
 
 /**
- * Sees to it that no machine outlives this process, however that ends: another process waits for its end and destroys
- * what is left.
+ * `keepMachines` ensures that no machine outlives this process, however it exits. A second process waits for the exit
+ * and destroys the remaining machines.
  *
  * @param home the ORLOP_HOME of the machines
  */
 export function keepMachines(home: string): Keeper {
   const destroy = [process.execPath, join(ROOT, 'build/cli/main.ts'), 'destroy', '--force']
-  // A line means that all is well; the end of the pipe without one, that this process is gone or wants them gone.
+  // A line on stdin releases the machines. EOF without a line means that this process died or wants them destroyed.
   const keeper = spawn('/bin/sh', ['-c', 'read -r line || "$@"', 'sh', ...destroy], {
     stdio: ['pipe', 'ignore', 'ignore'],
     detached: true,

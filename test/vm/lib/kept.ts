@@ -1,4 +1,4 @@
-// Machines that have booted once and are kept with their memory: a test that is not about booting goes on from there.
+// Machines boot once and are saved with their memory. Tests that are not about booting resume these snapshots.
 
 import { createHash } from 'node:crypto'
 import { mkdir, readdir, readFile, rm, stat, utimes } from 'node:fs/promises'
@@ -15,9 +15,9 @@ import { keepMachines } from './keeper.ts'
 import { Orlop } from './orlop.ts'
 
 const FLEET_MS = 120_000
-/** Raise it when what is kept is made otherwise. */
+/** Raise `FORMAT` when the way of making snapshots changes. */
 const FORMAT = 1
-/** Each takes one to two gigabytes: the one in use, and the one of the checkout of before. */
+/** A snapshot takes one to two gigabytes, so only the current one and the previous checkout's are kept. */
 const KEPT_MAX = 2
 const CLUSTER = 'kept-cluster'
 const MACHINE = 'kept-machine'
@@ -28,11 +28,11 @@ const SHARED = ['memory', 'base']
 export interface KeptCluster {
   orlop: Orlop
   laboratory: Laboratory
-  /** The fleet of the three, by connections that are kept. It ends with the test. */
+  /** `openFleet` opens persistent connections to the three machines. The fleet ends with the test. */
   openFleet(): Promise<Fleet>
 }
 
-/** Three machines that form a cluster, as they were when all was calm. */
+/** `keptCluster` resumes a cluster of three machines from a snapshot taken after it had settled. */
 export async function keptCluster(t: Test): Promise<KeptCluster> {
   const laboratory = await openLaboratory()
   const { images } = await testImage()
@@ -58,7 +58,7 @@ export async function keptCluster(t: Test): Promise<KeptCluster> {
     return await Fleet.open(machines, laboratory.host.programs)
   }
   const fleet = await openFleet()
-  // Each of them has slept: all must have heard from all before anything is asked of them.
+  // All machines were suspended, so each must see all the others again before the test starts.
   for (const member of fleet.members)
     await fleet.until(
       `three machines as ${member.guest.name} knows them`,
@@ -96,7 +96,7 @@ export async function keptMachine(t: Test): Promise<Machine> {
 async function makeCluster(orlop: Orlop, image: string): Promise<void> {
   await orlop.shown('up', '--image', image)
   const names = (JSON.parse(await orlop.shown('status', '--json')) as MachineStatus[]).map(({ name }) => name)
-  // Docker starts when it is first asked, which takes a guest under emulation as long as half a boot.
+  // Docker starts on first use, which takes half as long as a boot under emulation.
   await Promise.all(names.map(name => orlop.said(name, 'docker run --rm busybox true')))
   await orlop.until('three machines of the fleet', async () => {
     const { text, status } = await orlop.run('ssh', names[0]!, '--', 'fleetctl list-machines --no-legend')
@@ -105,7 +105,7 @@ async function makeCluster(orlop: Orlop, image: string): Promise<void> {
   await orlop.shown('suspend', '--to-disk')
 }
 
-/** What decides the memory and the command line of a machine. */
+/** `keyOf` hashes the inputs that determine a machine's memory and command line. */
 async function keyOf(image: string): Promise<string> {
   const stamp = await readFile(image.replace(/\.raw$/, '.json'), 'utf8')
   const userData = await readFile(join(ROOT, 'image/examples/user-data'))
@@ -115,7 +115,7 @@ async function keyOf(image: string): Promise<string> {
     .digest('hex')
 }
 
-/** The entry of the cache; the oldest ones go when another is made. */
+/** `entry` returns or creates a cache entry, and evicts the oldest ones. */
 async function entry(
   cache: Cache,
   kind: string,

@@ -4,11 +4,11 @@ import { patience } from '../../lib/pace.ts'
 import { ROOT } from './image.ts'
 
 const MAIN = join(ROOT, 'build/cli/main.ts')
-/** On an idle host what is waited for comes within a few seconds. */
+/** On an idle host, awaited conditions hold within a few seconds. */
 const SOON_MS = 120_000
 const LOOK_MS = 1000
 
-/** How a command line ended: what its terminal showed, and its status. */
+/** `Shown` holds a command's terminal output and exit status. */
 export interface Shown {
   text: string
   status: number | null
@@ -29,29 +29,29 @@ export class Orlop {
     return Terminal.spawn({ file: process.execPath, args: [MAIN, ...words], env })
   }
 
-  /** A command line to its end, whatever that is. */
+  /** `run` waits for a command to exit, with any status. */
   async run(...words: string[]): Promise<Shown> {
     const terminal = this.open(...words)
     const status = await terminal.ended
     return { text: terminal.text, status }
   }
 
-  /** What a command line shows that has to succeed. */
+  /** `shown` returns the output of a command that must succeed. */
   async shown(...words: string[]): Promise<string> {
     return await this.#expect(0, words)
   }
 
-  /** What a command line shows that has to fail. */
+  /** `refused` returns the output of a command that must fail. */
   async refused(...words: string[]): Promise<string> {
     return await this.#expect(1, words)
   }
 
-  /** What a command on a machine says; it has to succeed. */
+  /** `said` runs a command on a machine and returns its output. The command must succeed. */
   async said(machine: string, command: string): Promise<string> {
     return await this.shown('ssh', machine, '--', command)
   }
 
-  /** Asks again until the answer is right. */
+  /** `until` polls until the condition holds. */
   async until(what: string, holds: () => Promise<boolean>): Promise<void> {
     const waitMs = patience(SOON_MS)
     const endMs = performance.now() + waitMs

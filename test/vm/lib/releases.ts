@@ -1,4 +1,4 @@
-// Releases for machines of tests, by the keys that test images trust.
+// Test machines get these releases, which are signed with the keys that test images trust.
 
 import { mkdir } from 'node:fs/promises'
 import { silent } from '#lib/progress.ts'
@@ -22,7 +22,7 @@ export class Releases {
   readonly folder: string
   readonly #publisher: Publisher
   readonly #close: () => Promise<void>
-  /** What machines have as MIRROR. */
+  /** Machines use this URL as MIRROR. */
   readonly mirror: string
 
   private constructor(folder: string, publisher: Publisher, served: { url: string; close(): Promise<void> }) {
@@ -42,10 +42,10 @@ export class Releases {
   }
 
   /**
-   * Builds a release and has the channel offer it.
+   * `offer` builds a release and adds it to the channel.
    *
-   * @param change what is to be otherwise than in this checkout
-   * @param owner signs what machines start of it
+   * @param change modifies the parts built from this checkout
+   * @param owner signs the release's boot files
    */
   async offer(
     version: string,

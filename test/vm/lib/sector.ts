@@ -1,6 +1,6 @@
 /**
- * A boot sector that says a text on the serial line and halts: a machine that is up in a tenth of a second, for
- * tests of what is around the guest.
+ * `talkingSector` builds a boot sector that prints a text on the serial line and halts. Such a machine is up in a tenth
+ * of a second, which suits tests of the code around the guest.
  *
  *     cli; ds = 0; si = text
  *     next: lodsb; al == 0 → hlt for ever; out 0x3f8, al; next

@@ -1,5 +1,5 @@
-// Runs in a network of its own, as root: a DHCP server that knows nothing of Orlop, the boot server of `orlop pxe` with the dnsmasq
-// that it configures, and machines without a disk, by BIOS and by UEFI. Prints what each of them says of itself.
+// This script runs as root in its own network. It starts a DHCP server that knows nothing of Orlop, the boot server of
+// `orlop pxe` with the dnsmasq that it configures, and diskless BIOS and UEFI machines. It prints their host names.
 //
 //   site ── veth ──┐
 //   DHCP           br0 192.168.50.2: orlop pxe, dnsmasq (proxy, TFTP)
@@ -40,7 +40,7 @@ await ip('link', 'add', 'br0', 'type', 'bridge')
 await ip('addr', 'add', `${OURS}/24`, 'dev', 'br0')
 await ip('tuntap', 'add', 'tap0', 'mode', 'tap')
 
-// The network's own DHCP server, elsewhere.
+// The site's own DHCP server runs in a separate network namespace.
 const site = spawn('unshare', ['--net', 'sh', '-c', 'echo made; exec sleep infinity'])
 await once(site.stdout, 'data')
 const within = ['nsenter', `--net=/proc/${site.pid}/ns/net`]
@@ -56,7 +56,7 @@ startDnsmasq(
   within,
 )
 
-// Ours, by its manual.
+// Our boot server is set up with the commands from its manual.
 const orlop = new Orlop(folder)
 const wordsOf = (line: string): string[] =>
   line
@@ -78,7 +78,7 @@ await server.waitFor('is served at', { timeoutMs: patience(60_000) })
 
 const { host } = await openLaboratory()
 
-/** Starts a machine whose only way to a system is the bridge; gives its name. */
+/** `startFrom` starts a machine that can boot only over the bridge, and returns its host name. */
 async function startFrom(firmware: Firmware): Promise<string> {
   const own = join(folder, firmware)
   await mkdir(own)
