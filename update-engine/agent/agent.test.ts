@@ -179,6 +179,17 @@ t.test('an update is taken back', async t => {
   t.equal(await machine.boot(), '1.0.0')
 })
 
+t.test('an update is taken back after a later check has failed', async t => {
+  const { mirror, machine, update } = await setUp(t)
+  await mirror.channel([await mirror.release({ version: '1.1.0', root: blocksOf(NEW) })])
+  await update()
+  await mirror.write('channel/amd64/stable.json', Buffer.from('<html>'))
+  t.match(await update(), { hasFailed: true })
+  await (await machine.engine()).reset()
+  await t.rejects(readFile(join(machine.folder, 'run/update_engine/need-reboot')), { code: 'ENOENT' })
+  t.equal(await machine.boot(), '1.0.0')
+})
+
 t.test('what is not as it was signed never reaches the boot loader', async t => {
   const { mirror, machine, update } = await setUp(t)
   const good = async () => [await mirror.release({ version: '1.1.0', root: blocksOf(NEW) })]

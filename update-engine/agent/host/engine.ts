@@ -74,7 +74,7 @@ export class Engine {
     return this.#work !== undefined
   }
 
-  /** Begins a check, unless one is under way or an update waits for its restart. Resolves when it has ended. */
+  /** `check` runs a check, or joins the one under way. While an update awaits its reboot, the timer only sends a ping. */
   check(request: Request): Promise<void> {
     this.#work ??= this.#check(request).finally(() => {
       this.#work = undefined
@@ -84,7 +84,11 @@ export class Engine {
 
   /** `reset` cancels an update that awaits a reboot, by putting the running slot first again. */
   async reset(): Promise<void> {
-    if (this.#status.operation === 'UPDATED_NEED_REBOOT') {
+    // The disk is asked too: a check that fails leaves the status idle, and the installed slot first.
+    const waits =
+      this.#status.operation === 'UPDATED_NEED_REBOOT' ||
+      (!this.isBusy && (await judgeBoot(this.#machine, this.#store, this.#log)) === 'waits')
+    if (waits) {
       const { slot } = await this.#machine.running()
       await changeState(this.#machine, slot, state => prefer(state, slot))
       const memory = await this.#store.readMemory()
