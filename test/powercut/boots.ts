@@ -1,9 +1,9 @@
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { Machine, type MachineHost } from '../../build/vm/machine/machine.ts'
+import { Random } from '../lib/random.ts'
 import type { Cut } from './cuts.ts'
 import type { Tried } from './proof.ts'
-import { Random } from './random.ts'
 import { openLog, Replay } from './replay.ts'
 
 /** `Booted` holds a machine's status after it booted from the disk of a cut. */

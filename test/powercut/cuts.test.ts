@@ -1,7 +1,7 @@
 import t from 'tap'
+import { Random } from '../lib/random.ts'
 import type { LogEntry } from './blklog.ts'
 import { type Cut, flushCuts, partialCut, STYLES, windowsOf, writesIn } from './cuts.ts'
-import { Random } from './random.ts'
 
 const write = (sector: number, sectors: number, more: Partial<LogEntry> = {}): LogEntry => ({
   ...{ sector, sectors, dataBytes: sectors * 512 },

@@ -1,5 +1,5 @@
+import type { Random } from '../lib/random.ts'
 import type { LogEntry } from './blklog.ts'
-import type { Random } from './random.ts'
 
 /**
  * Which states a disk can be left in by a power cut, given the log of what was done to it. The rules are those of

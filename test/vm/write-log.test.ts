@@ -3,8 +3,8 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
+import { Random } from '../lib/random.ts'
 import { flushCuts, partialCut, windowsOf } from '../powercut/cuts.ts'
-import { Random } from '../powercut/random.ts'
 import { openLog, Replay } from '../powercut/replay.ts'
 import { openLaboratory } from './lib/image.ts'
 

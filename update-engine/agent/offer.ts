@@ -1,4 +1,5 @@
 import { UserError } from '#lib/errors.ts'
+import { printable } from '#lib/printable.ts'
 import { type AppAnswer, decodeAnswer } from '../omaha/answer.ts'
 import type { Choice } from '../release/choice.ts'
 import { CODES } from '../release/failure.ts'
@@ -37,7 +38,7 @@ function baseOf(codebases: readonly string[]): string | undefined {
 
 /** `plain` makes a server's text safe to print within one line. */
 function plain(text: string): string {
-  return text.replaceAll(/[\0-\x1f\x7f-\x9f\u2028-\u202e]/g, ' ').slice(0, 300)
+  return printable(text).slice(0, 300)
 }
 
 /** `codeOf` returns the error code that tells a server why its offer was rejected. */

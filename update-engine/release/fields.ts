@@ -1,4 +1,5 @@
 import { UserError } from '#lib/errors.ts'
+import { printable } from '#lib/printable.ts'
 
 /** 64 hex digits, as SHA-256 is written. */
 export const SHA256 = /^[0-9a-f]{64}$/
@@ -54,7 +55,7 @@ export class Fields {
   }
 
   object(name: string): Fields {
-    return new Fields(this.#get(name), `${this.#where}: ${name}`)
+    return new Fields(this.#get(name), `${this.#where}: ${printable(name)}`)
   }
 
   list<T>(name: string, countMax: number, read: (item: unknown, where: string) => T): T[] {

@@ -1,4 +1,5 @@
 import { UserError } from '#lib/errors.ts'
+import { printable } from '#lib/printable.ts'
 
 /** Documents and envelopes are small, so anything longer is rejected. */
 export const DOCUMENT_BYTES_MAX = 256 * 1024
@@ -24,11 +25,12 @@ export function parseStrict(bytes: Uint8Array, what: string): unknown {
   try {
     return JSON.parse(text)
   } catch (error) {
-    throw new UserError(`${what} is no JSON: ${(error as Error).message}`)
+    throw new UserError(`${what} is no JSON: ${printable((error as Error).message)}`)
   }
 }
 
-const TOKEN = /"(?:[^"\\]|\\.)*"|[{}[\],]/gs
+/** The closing quote is optional: a string without one would be scanned again from each quote in it. */
+const TOKEN = /"(?:[^"\\]|\\.)*"?|[{}[\],]/gs
 
 /** `checkStructure` rejects deep nesting and duplicate members before the text is parsed. */
 function checkStructure(text: string, what: string): void {
@@ -58,6 +60,6 @@ function addName(names: Set<string> | undefined, token: string, what: string): v
   } catch {
     // The parser will say what is wrong with it.
   }
-  if (names?.has(name)) throw new UserError(`${what} has the member ${token} twice`)
+  if (names?.has(name)) throw new UserError(`${what} has the member ${printable(token)} twice`)
   names?.add(name)
 }

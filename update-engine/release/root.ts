@@ -1,5 +1,6 @@
 import type { KeyObject } from 'node:crypto'
 import { UserError } from '#lib/errors.ts'
+import { printable } from '#lib/printable.ts'
 import { countSigners, decodeEnvelope, keyIdOf, openEnvelope, publicKeyOf, type Role } from './envelope.ts'
 import { Fields } from './fields.ts'
 import { parseStrict } from './json.ts'
@@ -61,9 +62,9 @@ function readKeys(fields: Fields, what: string): Map<string, KeyObject> {
       one.text('alg', /^ed25519$/, '"ed25519"')
       const key = publicKeyOf(
         one.text('spki', /^[A-Za-z0-9+/]{59}=$/, 'a key in base64'),
-        `${what}: key ${id}`,
+        `${what}: key ${printable(id)}`,
       )
-      if (keyIdOf(key) !== id) throw new UserError(`${what}: key ${id} has the id ${keyIdOf(key)}`)
+      if (keyIdOf(key) !== id) throw new UserError(`${what}: key ${printable(id)} has the id ${keyIdOf(key)}`)
       return [id, key]
     }),
   )

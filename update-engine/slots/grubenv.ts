@@ -1,4 +1,5 @@
 import { UserError } from '#lib/errors.ts'
+import { printable } from '#lib/printable.ts'
 import { isTries, repairedState, type Slot, type SlotName, type SlotState, slotState } from './state.ts'
 
 /** Size of the environment block that GRUB's tools and we make; GRUB itself reads any that begins with the header. */
@@ -60,7 +61,7 @@ function endOfLine(text: string, start: number): number {
 }
 
 function broken(what: string): UserError {
-  return new UserError(`GRUB environment block: ${what}`)
+  return new UserError(`GRUB environment block: ${printable(what)}`)
 }
 
 /**

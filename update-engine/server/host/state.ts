@@ -1,3 +1,4 @@
+import { printable } from '#lib/printable.ts'
 import { rowOf } from '../list.ts'
 import { Fleet, type FleetEvent } from '../rollout/fleet.ts'
 import type { Machine } from '../rollout/model.ts'
@@ -93,14 +94,9 @@ export class State {
     this.streams.send('happening', happening)
     if (!FOR_HOOK.has(news.kind)) return
     this.#sampledAt = Number.NEGATIVE_INFINITY // This change deserves its own sample.
-    this.#log(`group ${JSON.stringify(news.group)}: ${oneLine(news.text)}`)
+    this.#log(`group ${JSON.stringify(news.group)}: ${printable(news.text)}`)
     this.#hook?.tell(happening)
   }
-}
-
-/** The text may come from machines, so it must not be able to break out of its line. */
-function oneLine(text: string): string {
-  return text.replaceAll(/[\0-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069]/g, ' ')
 }
 
 function isSeenToChange(machine: Machine, before: Machine): boolean {
