@@ -65,11 +65,11 @@ async function run() {
     process.stderr.write('orlop: ' + (name === '' ? 'no program named' : 'no program ' + name) + '; it holds: ' + Object.keys(programs).join(', ') + '\\n')
     return 2
   }
-  // Node calls its process MainThread. Who looks for it by name (pgrep, top, systemctl status) looks for the program.
+  // Node calls its process MainThread. pgrep, top and systemctl status should show the name of the program.
   try {
     writeFileSync('/proc/self/comm', name)
   } catch {
-    // A matter of looks.
+    // The name is only cosmetic.
   }
   try {
     const program = await programs[name]()

@@ -4,7 +4,7 @@ import type { Source } from './sources.ts'
 /** A page below docs/, and headings in it: `docs/protocols/etcd.md, "Watches" and "Errors"`. */
 const REFERENCE = /\b(docs\/[\w./-]+\.md)((?:(?:,| and)\s(?:\s*(?:\*|\/\/|#)\s)?\s*"[^"]+")*)/g
 /** A numbered section of a specification that nobody finds here; RFCs and papers have theirs. */
-const NUMBERED = /\b(?:spec|specification|[\w-]+\.md)\s(?:\s*\*\s)?(?:§|fleet\b|[a-z]\.\d)/g
+const NUMBERED = /\b(?:spec|specification|[\w-]+\.md)\s(?:\s*\*\s)?(?:§|fleet\b|[a-z]\.\d|[A-Z]\d)/g
 const CODE_COMMENT = /^\s*(?:\/\/|\/?\*).*|\s\/\/\s.*/
 const HASH_COMMENT = /(?:^|\s)#\s.*/
 const CODE_FILE = /\.m?[jt]s$/

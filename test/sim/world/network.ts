@@ -66,7 +66,7 @@ export const CALM_NETWORK: NetworkOptions = {
  * Carries messages between members: each on its own, so that they arrive late, twice, in another order or never.
  * A path is one direction between two members.
  *
- * Source: the packet simulator of TigerBeetle (options), testing.md T2.
+ * Source: the packet simulator of TigerBeetle (options).
  */
 export class Network {
   readonly #schedule: Schedule

@@ -30,8 +30,9 @@ export async function openStage(): Promise<string> {
     // Servers may still be writing their last.
     rmSync(folder, { recursive: true, force: true, maxRetries: 5 })
   })
+  // Not `once`: the launcher passes a signal on, and the second one would end the cleaning up.
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
-    process.once(signal, () => process.exit(EXIT_INTERRUPTED))
+    process.on(signal, () => process.exit(EXIT_INTERRUPTED))
   return folder
 }
 
