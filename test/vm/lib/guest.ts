@@ -1,9 +1,9 @@
 import { mkdtemp, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { availableParallelism, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Test } from 'tap'
 import { Machine } from '../../../build/vm/machine/machine.ts'
-import type { MachineOptions } from '../../../build/vm/machine/plan.ts'
+import { CPUS, type MachineOptions } from '../../../build/vm/machine/plan.ts'
 import { patience } from '../../lib/pace.ts'
 import type { Laboratory } from './image.ts'
 
@@ -26,8 +26,10 @@ export async function startMachine(
   options: Omit<MachineOptions, 'name' | 'folder'> & { folder?: string },
 ): Promise<Machine> {
   const folder = options.folder ?? (await machineFolder(t))
+  // A guest with more processors than the host gives it spends its time waiting for itself.
+  const cpus = Math.min(CPUS, availableParallelism())
   const machine = await Machine.start(
-    { name: 'test', registry: laboratory.registry, ...options, folder },
+    { name: 'test', cpus, registry: laboratory.registry, ...options, folder },
     laboratory.host,
   )
   t.teardown(() => machine.close())
