@@ -41,21 +41,24 @@ t.test('its size', async t => {
   t.ok(size <= BYTES_MAX, `${size} bytes`)
 })
 
-t.test('a disc with BIOS, and an installation without a network', async t => {
+t.test('a disc with BIOS, and an installation without a network card', async t => {
   const disk = await emptyDisk(await machineFolder(t))
-  const machine = await startMachine(t, laboratory, { disk, extra: disc })
-  await machine.ssh.waitReady(BOOT_MS)
-  t.equal(await said(machine, '. /etc/os-release; echo $VERSION_ID'), version)
-  // Whoever sits at this console is logged in.
+  const machine = await startMachine(t, laboratory, { disk, extra: disc, isOffline: true })
+  // The console of the medium logs in by itself.
+  await machine.console.waitFor(/core@\S+\$ /, { timeoutMs: BOOT_MS })
   const from = machine.console.mark()
-  await machine.console.write(
-    'sudo ip link set eth0 down; sudo orlop-install -d /dev/vda; echo "status=$?"\n',
-  )
-  const [, status] = await machine.console.waitFor(/status=(\d+)/, { from, timeoutMs: INSTALL_MS })
-  t.equal(status, '0')
+  const lines = [
+    "printf '#cloud-config\\nhostname: from-disc\\n' > user-data",
+    'sudo orlop-install -d /dev/vda -c user-data',
+    'echo status=$? cards=$(ls /sys/class/net).',
+  ]
+  await machine.console.write(`${lines.join('; ')}\n`)
+  const [ended] = await machine.console.waitFor(/status=\d+ cards=.*\./, { from, timeoutMs: INSTALL_MS })
+  t.equal(ended, 'status=0 cards=lo.')
   await machine.close()
   const installed = await startMachine(t, laboratory, { disk })
   t.match(await installed.waitBoot({ timeoutMs: BOOT_MS }), { slot: 'a', version })
+  t.equal(await said(installed, 'hostname'), 'from-disc')
   await installed.close()
 })
 

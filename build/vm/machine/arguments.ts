@@ -57,6 +57,8 @@ export interface QemuPlan {
   networkCard: NetworkCard
   /** Boots from the network before trying the disk. */
   netboot?: Netboot
+  /** The machine gets no network card, and so is reached by its console alone. */
+  isOffline?: boolean
   /** A second card, of the same kind, in the network that machines share. */
   switchPort?: SwitchPort
   forwards: readonly Forward[]
@@ -157,7 +159,8 @@ function diskArguments({ disk, diskBus, durable }: QemuPlan): string[] {
   ]
 }
 
-function networkArguments({ networkCard, netboot, switchPort, forwards, guestPrograms }: QemuPlan): string[] {
+function networkArguments(plan: QemuPlan): string[] {
+  const { networkCard, netboot, switchPort, forwards, guestPrograms } = plan
   const options = [
     'user,id=net',
     ...bootArguments(netboot),
@@ -167,6 +170,8 @@ function networkArguments({ networkCard, netboot, switchPort, forwards, guestPro
         `guestfwd=tcp:${address}:${port}-cmd:${comma(command.map(shellQuote).join(' '))}`,
     ),
   ]
+  // The network stays, because every machine's record has a forwarded port.
+  if (plan.isOffline) return ['-netdev', options.join(',')]
   const device = networkCard === 'virtio' ? 'virtio-net-pci' : networkCard
   // The card gets no boot ROM unless the machine boots through it, because the ROM would only cost time.
   const rom = netboot === undefined || netboot.tftp !== undefined ? ['romfile='] : []

@@ -34,6 +34,8 @@ export interface MachineOptions {
   networkCard?: NetworkCard
   /** Boots from the network before trying the disk. */
   netboot?: Netboot
+  /** The machine gets no network card, and so is reached by its console alone. */
+  isOffline?: boolean
   /** Plugs a second card into the network of a cluster. */
   switchPort?: SwitchPort
   /** The address that it is to have there, for those who ask about the machine. */
@@ -104,6 +106,7 @@ export function planMachine(options: MachineOptions, host: PlanHost): QemuPlan {
     diskBus: options.diskBus ?? 'virtio',
     durable: !(options.unsafeFlush ?? options.lifetime !== 'detached'),
     networkCard: options.networkCard ?? 'virtio',
+    ...(options.isOffline ? { isOffline: true } : {}),
     ...(options.netboot === undefined ? {} : { netboot: options.netboot }),
     ...(options.switchPort === undefined ? {} : { switchPort: options.switchPort }),
     forwards: [{ guest: SSH_PORT, host: 0 }, ...(options.forwards ?? []).map(one => ({ host: 0, ...one }))],
