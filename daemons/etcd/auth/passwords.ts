@@ -7,6 +7,8 @@ const REMEMBERED_MAX = 1024
 const ROUNDS_PER_TURN = 16
 /** The most hashes computed concurrently. Each one delays other work. */
 const AT_ONCE_MAX = 64
+/** The most requests that wait for one hash. */
+const WAITING_MAX = 65_536
 
 /** `PasswordEnv` gives `Passwords` randomness and scheduling. */
 export interface PasswordEnv {
@@ -21,6 +23,8 @@ export class Passwords {
   readonly #cost: number
   /** The cache of successful checks, as digests of hash and password. */
   readonly #right = new Set<string>()
+  /** Equal checks share one hash: after a restart all clients of a user come at once, and would exceed `AT_ONCE_MAX`. */
+  readonly #waiting = new Map<string, ((isRight: boolean) => void)[]>()
   #atOnce = 0
 
   constructor(env: PasswordEnv, cost: number) {
@@ -46,10 +50,18 @@ export class Passwords {
       done(false)
       return
     }
+    const waiting = this.#waiting.get(key) ?? []
+    if (waiting.length >= WAITING_MAX) {
+      done(false)
+      return
+    }
+    if (waiting.push(done) > 1) return
+    this.#waiting.set(key, waiting)
     this.#run(password, parts.salt, parts.cost, found => {
+      this.#waiting.delete(key)
       const isRight = found !== undefined && areEqual(found, hash)
       if (isRight) this.#remember(key)
-      done(isRight)
+      for (const answer of waiting) answer(isRight)
     })
   }
 
