@@ -17,7 +17,7 @@ export interface ByteRange {
 }
 
 /** Two parts at most `GAP_BYTES_MAX` apart are fetched together, since another request costs more than the gap. */
-const GAP_BYTES_MAX = 16 * 1024
+const GAP_BYTES_MAX = 4 * 1024
 /** `RANGE_BYTES_MAX` limits one request, whose data is held in memory and lost if the connection breaks. */
 const RANGE_BYTES_MAX = 1024 * 1024
 const RANGE_BYTES_MIN = 64 * 1024
