@@ -51,7 +51,11 @@ function kernelScript(profile: Profile, caller: Caller, { base, image }: Place):
     '#!ipxe',
     `kernel ${base}/files/${image}.vmlinuz ${words.join(' ')}`,
     `initrd ${base}/files/${image}.initrd`,
-    'boot',
+    'boot ||',
+    // docs/network.md, "UEFI with little memory"
+    'echo Orlop: the kernel did not start. If memory ran out, give this machine 1 GiB, or kernel: mem=1T in machines.yml.',
+    `sleep ${MESSAGE_SECONDS}`,
+    'exit 1',
   )
 }
 

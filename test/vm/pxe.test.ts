@@ -67,7 +67,9 @@ async function loaderFor(t: Test, script: string): Promise<Netboot['tftp']> {
 for (const firmware of ['bios', 'uefi'] as const)
   t.test(`a machine with 512 MiB runs from memory (${firmware})`, async t => {
     const mac = '52:54:00:00:00:01'
-    const machines = `machines:\n  - {mac: "${mac}", hostname: core-07, user_data: user-data, vars: {rack: a3}}\n`
+    // docs/network.md, "UEFI with little memory"
+    const kernel = firmware === 'uefi' ? ' kernel: mem=1T,' : ''
+    const machines = `machines:\n  - {mac: "${mac}",${kernel} hostname: core-07, user_data: user-data, vars: {rack: a3}}\n`
     const script = await serve(t, await machineFolder(t), machines)
     const netboot = firmware === 'bios' ? { script, mac } : { script, mac, tftp: await loaderFor(t, script) }
     const machine = await startFromServer(t, netboot, { firmware, memoryMiB: 512 })
@@ -75,8 +77,23 @@ for (const firmware of ['bios', 'uefi'] as const)
     await machine.ssh.waitReady(BOOT_MS)
     t.equal(await said(machine, 'systemctl is-system-running --wait'), 'running')
     t.equal(await said(machine, 'hostname; cat /etc/rack'), 'core-07\na3')
+    if (firmware === 'uefi') {
+      const code = await said(machine, 'sudo grep "Kernel code" /proc/iomem')
+      t.ok(Number.parseInt(code, 16) <= 32 << 20, `the start was no luck: ${code}`)
+      t.notMatch(await said(machine, 'sudo grep -m1 " _text$" /proc/kallsyms'), /^ffffffff81000000/, 'KASLR')
+    }
     await machine.close()
   })
+
+t.test('a machine with UEFI and too little memory says what to do', async t => {
+  const mac = '52:54:00:00:00:03'
+  const script = await serve(t, await machineFolder(t), `machines:\n  - {mac: "${mac}"}\n`)
+  const netboot = { script, mac, tftp: await loaderFor(t, script) }
+  const machine = await startFromServer(t, netboot, { firmware: 'uefi', memoryMiB: 400 })
+  const [line] = await machine.console.waitFor(/Orlop: the kernel did not start.*\n/, { timeoutMs: BOOT_MS })
+  t.match(line, 'give this machine 1 GiB')
+  await machine.close()
+})
 
 t.test('a machine installs itself once, and starts from its disk from then on', async t => {
   const mac = '52:54:00:00:00:02'
