@@ -6,7 +6,7 @@ import t from 'tap'
 
 const FOLDERS = [import.meta.dirname, join(import.meta.dirname, '../linearizability')]
 /** `OUTSIDE` lists the files that start a run, and so are not part of the simulated world. */
-const OUTSIDE = ['main.ts']
+const OUTSIDE = ['main.ts', 'planted.ts']
 const FORBIDDEN =
   /\b(Date\b|Math\.random|setTimeout|setInterval|setImmediate|queueMicrotask|Promise\b|async\b|await\b|performance\.|process\.(?!paused|ended)|crypto\b)/
 
