@@ -71,7 +71,9 @@ async function load(
   if (release === undefined) throw new UserError(`${join(source, folder)} has no release`)
   const { root, boot } = release
   const spared = Object.values(boot).filter(({ sha256 }) => known?.boot.has(sha256))
-  const left = spared.map(({ name }) => join(folder, name))
+  const left = spared
+    .flatMap(file => (file.sums ? [file, file.sums] : [file]))
+    .map(({ name }) => join(folder, name))
   const cargo: Cargo[] = []
   for (const above of folders) {
     for (const name of (await readdir(join(source, above))).sort()) {
