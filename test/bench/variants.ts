@@ -79,7 +79,7 @@ async function measureMachines(
       progress.note(`${results.name}, boot ${boot}: SSH answers after ${taken.toFixed(1)} s`)
       if (boot < BOOTS) continue
       // The last machine of each image stays, idle, so that all take their samples of memory at once.
-      await machine.waitBoot({ timeoutMs: BOOT_TIMEOUT_MS })
+      await machine.waitBoot({ count: 1, timeoutMs: BOOT_TIMEOUT_MS })
       idle.use(turn.move())
       machines.push(machine)
     }
