@@ -159,3 +159,18 @@ t.test('a program that does not compile is named with its line', async t => {
     message: /daemons\/gone\.ts/,
   })
 })
+
+t.test('the bundle is the same when node_modules is a link', async t => {
+  const folder = t.testdir({ one: { node_modules: { word: { 'index.js': 'exports.main = () => 0' } } } })
+  const roots = [await makeRepository(join(folder, 'one')), await makeRepository(join(folder, 'a/b'))]
+  await symlink(join(roots[0], 'node_modules'), join(roots[1], 'node_modules'))
+  const bundles = []
+  for (const root of roots) {
+    await writeFile(join(root, 'daemons/talker.ts'), "export { main } from 'word'\n")
+    bundles.push(
+      Buffer.from(await bundlePrograms(root, new Map([['talker', 'daemons/talker.ts']]))).toString(),
+    )
+  }
+  t.match(bundles[0], '"node_modules/word/index.js"')
+  t.equal(bundles[1], bundles[0])
+})

@@ -105,6 +105,8 @@ export async function bundleWithInputs(
     const result = await build({
       stdin: { contents: multicallSource(programs), resolveDir: root, sourcefile: 'multicall.js' },
       absWorkingDir: root,
+      // The bundle names each module by its path, which must not depend on where a linked node_modules lies.
+      preserveSymlinks: true,
       bundle: true,
       write: false,
       metafile: true,
