@@ -4,6 +4,7 @@ import { execFile } from 'node:child_process'
 import { access, mkdtemp, rm } from 'node:fs/promises'
 import { homedir, tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 import t from 'tap'
 import { typed } from '../lib/manual.ts'
@@ -39,7 +40,8 @@ for (const [line, file] of [
 
 t.test('boxes, for oneself and for others', async t => {
   await type(typed('vagrant.md', 'npm run orlop -- build --format vagrant'))
-  t.match(await type('cat out/vagrant/orlop.json'), '"orlop-libvirt.box"')
+  const box = pathToFileURL(join(ROOT, 'out/vagrant/orlop-libvirt.box'))
+  t.match(await type('cat out/vagrant/orlop.json'), `"${box}"`)
   await type(typed('vagrant.md', 'npm run orlop -- build --format vagrant --url'))
   const catalogue = await type('cat out/vagrant/orlop.json')
   t.match(catalogue, '"https://boxes.example.org/orlop/orlop-libvirt.box"')
