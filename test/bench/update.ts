@@ -71,20 +71,7 @@ async function main(): Promise<void> {
       tools: await Tools.open(lock, context),
       progress,
     })
-    const build = async (version: string, change?: (folder: string) => Promise<void>): Promise<Built> => {
-      const copy = join(work, 'sources')
-      await copySources(copy)
-      await change?.(copy)
-      const phases: Phase[] = []
-      const timed = timedProgress(phases, () => performance.now(), progress)
-      const quick = values.quick === true
-      const parts = await buildSlot({ root: copy, version, cache, progress: timed, quick })
-      await rm(copy, { recursive: true })
-      const compressSeconds = phases
-        .filter(({ title }) => COMPRESSING.includes(title))
-        .reduce((sum, { seconds }) => sum + seconds, 0)
-      return { files: await filesOf(parts), compressSeconds }
-    }
+    const build = buildVersion.bind(undefined, { work, cache, quick: values.quick === true })
     const old = await build('1.0.0')
     const found: UpdateResults = {
       cases: [],
@@ -97,9 +84,19 @@ async function main(): Promise<void> {
       const before = isEmpty ? undefined : ((base && (await build('1.0.0', base)).files) ?? old.files)
       const place = { binary, work, slotBytes: SLOT_BYTES }
       const taken = await tryUpdate(before, files, place)
+      const { bytes: chunkBytes } = before
+        ? await tryUpdate(before, files, { ...place, lacksPatch: true })
+        : taken
       const casync = before && (await casyncBytes(allOf(before), allOf(files), work, originals))
       const fullBytes = files.root.length + files.vmlinuz.length + files.initrd.length
-      const measured: UpdateCase = { ...one, ...taken, casyncBytes: casync, fullBytes, compressSeconds }
+      const measured: UpdateCase = {
+        ...one,
+        ...taken,
+        chunkBytes,
+        casyncBytes: casync,
+        fullBytes,
+        compressSeconds,
+      }
       found.cases.push(measured)
       if (!isEmpty) continue
       const again = await tryUpdate(undefined, files, { ...place, killAt: taken.bytes / 2 })
@@ -114,6 +111,24 @@ async function main(): Promise<void> {
   } finally {
     await rm(work, { recursive: true, force: true })
   }
+}
+
+async function buildVersion(
+  { work, cache, quick }: { work: string; cache: Cache; quick: boolean },
+  version: string,
+  change?: (folder: string) => Promise<void>,
+): Promise<Built> {
+  const copy = join(work, 'sources')
+  await copySources(copy)
+  await change?.(copy)
+  const phases: Phase[] = []
+  const timed = timedProgress(phases, () => performance.now(), progress)
+  const parts = await buildSlot({ root: copy, version, cache, progress: timed, quick })
+  await rm(copy, { recursive: true })
+  const compressSeconds = phases
+    .filter(({ title }) => COMPRESSING.includes(title))
+    .reduce((sum, { seconds }) => sum + seconds, 0)
+  return { files: await filesOf(parts), compressSeconds }
 }
 
 /** All that a slot holds, as one image for casync. */

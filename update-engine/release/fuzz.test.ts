@@ -11,10 +11,12 @@ import { UserError } from '#lib/errors.ts'
 import { Random } from '../../test/lib/random.ts'
 import { blocksOf } from '../../test/lib/update/machine.ts'
 import { Mirror } from '../../test/lib/update/mirror.ts'
+import { packedImage } from '../../test/lib/update/packed.ts'
 import { decodeState, encodeState, readOrRepair } from '../slots/grubenv.ts'
 import { decodeChannel } from './channel.ts'
 import { decodeEnvelope, openEnvelope } from './envelope.ts'
 import { decodeHead, decodePage } from './pages.ts'
+import { applyPatch, decodePatch, PLAIN_BYTES_MAX } from './patch.ts'
 import { decodeRelease, RELEASE_TYPE } from './release.ts'
 import { decodeRoot, firstRoot } from './root.ts'
 
@@ -27,8 +29,12 @@ t.setTimeout(0)
 
 const mirror = new Mirror(await mkdtemp(join(tmpdir(), 'orlop-fuzz-')))
 t.teardown(() => rm(mirror.folder, { recursive: true }))
-const root = blocksOf([...Array(400).keys()])
-await mirror.channel([await mirror.release({ version: '1.1.0', root, extensions: { nfs: blocksOf([1]) } })])
+const rootOf = word => Buffer.concat([packedImage([word.repeat(99)]), blocksOf(Array(400).keys())])
+const root = rootOf('new')
+const before = { root: rootOf('old'), rootHash: 'a'.repeat(64) }
+await mirror.channel([
+  await mirror.release({ version: '1.1.0', root, before, extensions: { nfs: blocksOf([1]) } }),
+])
 const read = path => readFile(join(mirror.folder, path))
 const payloadOf = bytes => Buffer.from(decodeEnvelope(bytes, 'file').payload)
 const envelope = await read('release/amd64/1.1.0/release.json')
@@ -98,8 +104,8 @@ fuzz('a channel expires', payloadOf(await read('channel/amd64/stable.json')), da
 )
 
 fuzz('a release names no file outside its folder', release, damageJson, bytes => {
-  const { root, boot, extensions } = decodeRelease(bytes, 'file')
-  const files = [root, boot.vmlinuz, boot.initrd, ...extensions.map(({ image }) => image)]
+  const { root, boot, extensions, patches = [] } = decodeRelease(bytes, 'file')
+  const files = [root, boot.vmlinuz, boot.initrd, ...patches, ...extensions.map(({ image }) => image)]
   for (const { name } of files.flatMap(file => [file, file.index ?? file.sums ?? file]))
     assert.doesNotMatch(name, /\/|^\.{0,2}$/)
 })
@@ -118,6 +124,14 @@ fuzz(
     assert.equal(sum(chunks, 'blocks'), page.blocks)
   },
 )
+
+const patch = await read(`release/amd64/1.1.0/${decodeRelease(release, 'file').patches[0].name}`)
+fuzz('a patch reads within the slot, and stays within its memory', patch, damageBytes, bytes => {
+  const decoded = decodePatch(bytes, before.root.length, 'file')
+  const old = decoded.old.map(({ offset, length }) => before.root.subarray(offset, offset + length))
+  assert.equal(sum(old, 'length'), sum(decoded.old, 'length'))
+  assert((applyPatch(decoded, old)?.length ?? 0) <= PLAIN_BYTES_MAX)
+})
 
 const slots = { order: ['a', 'b'], a: { tries: 3, good: true }, b: { tries: 0, good: false } }
 fuzz(

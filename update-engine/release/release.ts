@@ -24,6 +24,7 @@ const ROOT_BYTES_MAX = 64 * 1024 ** 3
 const BOOT_FILE_BYTES_MAX = 1024 ** 3
 const INDEX_BYTES_MAX = 8 * 1024 * 1024
 const EXTENSIONS_MAX = 256
+const PATCHES_MAX = 64
 
 /** `ReleaseFile` describes the kernel or the initrd. */
 export interface ReleaseFile {
@@ -32,6 +33,12 @@ export interface ReleaseFile {
   sha256: string
   /** This file lists the hashes of its pieces. Older releases have none. */
   sums?: { name: string; sha256: string }
+}
+
+/** `ReleasePatch` describes a shortcut for machines that run the root hash `from`. */
+export interface ReleasePatch extends Omit<ReleaseFile, 'sums'> {
+  format: number
+  from: string
 }
 
 /** A file system: its bytes, their hash tree, which the machine computes, and the index of its chunks. */
@@ -68,6 +75,7 @@ export interface Release {
   /** Kernel parameters beside those of the slot. */
   words: string[]
   root: ReleaseRoot
+  patches?: ReleasePatch[]
   boot: { vmlinuz: ReleaseFile; initrd: ReleaseFile }
   /** GRUB requires a signature beside each file on machines that boot only files signed by their owner. */
   signatures: ReleaseSignatures | undefined
@@ -92,11 +100,18 @@ export function decodeRelease(payload: Uint8Array, what: string): Release {
     bootInterface: fields.integer('bootInterface', 1),
     words: fields.texts('words', WORDS_MAX, BOOT_WORD, 'a kernel parameter without blanks and quotes'),
     root: readRoot(fields.object('root'), what),
+    ...(fields.has('patches') ? { patches: fields.list('patches', PATCHES_MAX, readPatch) } : {}),
     boot: { vmlinuz: readFile(boot.object('vmlinuz')), initrd: readFile(boot.object('initrd')) },
     signatures: fields.has('signatures') ? readSignatures(fields.object('signatures')) : undefined,
     extensions: fields.has('extensions') ? readExtensions(fields, version, what) : [],
     notes: fields.has('notes') ? fields.text('notes', /^.{0,65536}$/s, 'a text') : '',
   }
+}
+
+function readPatch(item: unknown, where: string): ReleasePatch {
+  const fields = new Fields(item, where)
+  const from = fields.text('from', SHA256, 'a hash, 64 hex digits')
+  return { format: fields.integer('format', 1), from, ...readFile(fields) }
 }
 
 function readSignatures(fields: Fields): ReleaseSignatures {

@@ -8,6 +8,7 @@ import { RELEASE_FILE, releaseFolder } from '../../../update-engine/release/plac
 import { decodeRelease, type Release } from '../../../update-engine/release/release.ts'
 import type { Cache } from '../../cache/cache.ts'
 import { findRootImage } from '../../fs/erofs.ts'
+import type { ChunkedImage } from '../diff.ts'
 import { namesIn, readIfThere } from './files.ts'
 
 const READ_BYTES = 4 << 20
@@ -29,11 +30,23 @@ export async function* readPieces(path: string, size: number): AsyncGenerator<Bu
 }
 
 /** The chunks of a release's root, by its index. */
-export async function chunksOfRelease(folder: string, { root }: Release): Promise<Chunk[]> {
+export async function chunksOfRelease(folder: string, { root }: Pick<Release, 'root'>): Promise<Chunk[]> {
   const path = join(folder, root.index.name)
   const file = await readFile(path)
   const { pages } = decodeHead(file.subarray(0, root.index.headBytes), file.length, path)
   return pages.flatMap(page => decodePage(file.subarray(page.offset, page.offset + page.size), page, path))
+}
+
+/** `imageOfRelease` opens the root of a release for a comparison. */
+export async function imageOfRelease(folder: string, release: Pick<Release, 'root'>): Promise<ChunkedImage> {
+  const path = join(folder, release.root.name)
+  const read = async (offset: number, length: number): Promise<Buffer> => {
+    await using file = await open(path, 'r')
+    const bytes = Buffer.alloc(length)
+    await readFully(file, bytes, offset, path)
+    return bytes
+  }
+  return { chunks: await chunksOfRelease(folder, release), read }
 }
 
 /** Reads a release document without verifying its signatures. */

@@ -73,6 +73,8 @@ async function load(
   const spared = Object.values(boot).filter(({ sha256 }) => known?.boot.has(sha256))
   const left = spared
     .flatMap(file => (file.sums ? [file, file.sums] : [file]))
+    // The chunks are copied in any case, since a patch may fail.
+    .concat(release.patches ?? [])
     .map(({ name }) => join(folder, name))
   const cargo: Cargo[] = []
   for (const above of folders) {

@@ -200,3 +200,25 @@ t.test('a document that was tampered with', async t => {
     message: /not signed by any of your channel keys/,
   })
 })
+
+t.test('a release has patches from the last three whose images are still there', async t => {
+  const own = { ...publisher, out: join(folder, 'patched') }
+  // Blocks that change places make new chunks of known bytes.
+  const make = minor =>
+    release(
+      { version: `1.${minor}.0` },
+      blocks.map(block => (block * (10 * minor + 1)) % 100),
+      own,
+    )
+  const made = []
+  for (let minor = 0; minor < 5; minor++) made.push(await make(minor))
+  const hashes = made.map(({ root }) => root.verity.rootHash)
+  const sources = ({ patches = [] }) => patches.map(({ from }) => hashes.indexOf(from))
+  t.same(made.map(sources), [[], [0], [0, 1], [0, 1, 2], [1, 2, 3]])
+  await rm(join(own.out, 'release/amd64/1.2.0/root.img'))
+  await writeFile(join(own.out, 'release/amd64/1.3.0/root.img'), 'cut short')
+  const last = await make(5)
+  t.same(sources(last), [4])
+  const bytes = await readFile(join(own.out, 'release/amd64/1.5.0', last.patches[0].name))
+  t.equal(createHash('sha256').update(bytes).digest('hex'), last.patches[0].sha256)
+})

@@ -25,6 +25,8 @@ export interface PlannedRelease {
   rollbackIndex: number
   notes: string
   existing: StoredRelease | undefined
+  /** The releases below this one, by rising version. */
+  earlier: StoredRelease[]
   signers: Signer[]
 }
 
@@ -56,7 +58,7 @@ export async function planRelease(publisher: Publisher, wish: ReleaseWish): Prom
       `give --rollback-index ${lowest} or more`,
     )
   const signers = await keyring.signers(keyring.root.roles.release, `release ${version}`, passphrases)
-  return { publisher, version, rollbackIndex, notes, existing, signers }
+  return { publisher, version, rollbackIndex, notes, existing, earlier: below, signers }
 }
 
 /** Puts what was built into the folder; the same system again changes nothing. @throws UserError */
@@ -65,10 +67,10 @@ export async function makeRelease(
   parts: SlotParts,
   context: { progress: Progress; signal?: AbortSignal | undefined },
 ): Promise<Release> {
-  const { existing, version, rollbackIndex, notes, signers, publisher } = planned
+  const { existing, earlier, version, rollbackIndex, notes, signers, publisher } = planned
   if (parts.version !== version) throw new Error(`${parts.version} was built for ${version}`)
   if (existing === undefined) {
-    const facts = { rollbackIndex, notes, created: timeText(Date.now()) }
+    const facts = { rollbackIndex, notes, earlier, created: timeText(Date.now()) }
     return await writeRelease(publisher.out, parts, facts, signers, context)
   }
   if (holdsSame(existing.release, parts)) return existing.release

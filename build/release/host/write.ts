@@ -18,6 +18,7 @@ import {
   RELEASE_TYPE,
   type Release,
   type ReleaseExtension,
+  type ReleasePatch,
   type ReleaseRoot,
 } from '../../../update-engine/release/release.ts'
 import { describeBootFile } from '../../../update-engine/release/sums.ts'
@@ -25,8 +26,11 @@ import { VERITY_BLOCK, type VerityParameters } from '../../../update-engine/slot
 import { hashOf, readContent } from '../../rootfs/content.ts'
 import type { Content } from '../../rootfs/entry.ts'
 import type { BootSignatures } from '../../secure-boot/slot.ts'
+import { describePatch } from '../diff.ts'
 import { documentBytes, type Signer, signEnvelope } from '../signing.ts'
-import { readPieces } from './chunks.ts'
+import { imageOfRelease, readPieces } from './chunks.ts'
+import type { StoredRelease } from './folder.ts'
+import { makePatches } from './patches.ts'
 
 /** The build output for a slot. */
 export interface SlotParts {
@@ -48,6 +52,8 @@ export interface ReleaseFacts {
   rollbackIndex: number
   created: string
   notes: string
+  /** The releases below this one, by rising version. The last ones get patches. */
+  earlier?: readonly StoredRelease[]
 }
 
 /** `holdsSame` tells whether a release has the same system in it. */
@@ -103,7 +109,7 @@ async function writeParts(
   facts: ReleaseFacts,
   context: { progress: Progress; signal?: AbortSignal | undefined },
 ): Promise<Release> {
-  const { version, root, words } = parts
+  const { version, words } = parts
   const extensions: ReleaseExtension[] = []
   for (const { extension, path } of parts.extensions ?? []) {
     const { verity } = extension
@@ -120,6 +126,14 @@ async function writeParts(
     await writeFile(join(folder, file.sums.name), sums)
     return file
   }
+  const root = await writeImage(folder, 'root', parts.root, context)
+  const patches: ReleasePatch[] = []
+  const image = await imageOfRelease(folder, { root })
+  for (const [from, bytes] of await makePatches(image, facts.earlier ?? [], context)) {
+    const patch = describePatch(from, bytes)
+    await writeFile(join(folder, patch.name), bytes)
+    patches.push(patch)
+  }
   const document = {
     type: 'release',
     product: PRODUCT,
@@ -129,7 +143,8 @@ async function writeParts(
     created: facts.created,
     bootInterface: BOOT_INTERFACE,
     words,
-    root: await writeImage(folder, 'root', root, context),
+    root,
+    ...(patches.length === 0 ? {} : { patches }),
     boot: { vmlinuz: await boot('vmlinuz'), initrd: await boot('initrd') },
     ...(parts.signatures === undefined ? {} : { signatures: encodeSignatures(parts.signatures) }),
     ...(extensions.length === 0 ? {} : { extensions }),

@@ -6,6 +6,8 @@ export interface UpdateCase extends Taken {
   id: string
   what: string
   goal: string
+  /** What a machine fetches for which the release has no patch. */
+  chunkBytes: number
   /** What casync would have fetched for the root; undefined for an empty slot. */
   casyncBytes: number | undefined
   /** Of root, kernel and initrd as they are in the release. */
@@ -34,10 +36,10 @@ export function formatUpdates({ cases, compressSeconds, resumed, twice, machine 
   const lines = [
     `Measured on ${machine.cores} cores of ${machine.cpu}, Node ${machine.node}; load before the measurement ${machine.loadBefore}.`,
     '',
-    '| change | fetched, MB | casync, MB | all files, MB | goal | to "needs reboot", s | `sha256sum` of both slots, s | memory, MiB | compressing the root, s |',
-    '|---|---:|---:|---:|---|---:|---:|---:|---:|',
+    '| change | fetched, MB | without a patch, MB | casync, MB | all files, MB | goal | to "needs reboot", s | `sha256sum` of both slots, s | memory, MiB | compressing the root, s |',
+    '|---|---:|---:|---:|---:|---|---:|---:|---:|---:|',
     ...cases.map(one => {
-      const sizes = [one.bytes, one.casyncBytes, one.fullBytes].map(mega)
+      const sizes = [one.bytes, one.chunkBytes, one.casyncBytes, one.fullBytes].map(mega)
       const costs = [one.seconds, one.hashSeconds, one.memoryMiB, one.compressSeconds].map(whole)
       return `| ${[one.what, ...sizes, one.goal, ...costs].join(' | ')} |`
     }),

@@ -52,19 +52,21 @@ async function bytesOf(content: SlotParts['vmlinuz']): Promise<Buffer> {
  *
  * @param old what runs; undefined when it has nothing of the new version
  * @param options.binary the programs as they are in an image
+ * @param options.lacksPatch the machine is too far behind for a patch
  * @param options.killAt bytes after which the agent is killed once, and goes on as a new process
  */
 export async function tryUpdate(
   old: Files | undefined,
   fresh: Files,
-  options: { binary: string; work: string; slotBytes: number; killAt?: number },
+  options: { binary: string; work: string; slotBytes: number; killAt?: number; lacksPatch?: boolean },
 ): Promise<Taken> {
   const mirror = new Mirror(await mkdtemp(join(options.work, 'mirror-')))
-  await mirror.channel([await mirror.release({ version: '1.0.1', ...fresh })])
   const machine = await TestMachine.make(old?.root ?? NOTHING, {
     slotBytes: options.slotBytes,
     trusted: mirror.rootDocument(),
   })
+  const before = old && !options.lacksPatch ? { root: old.root, rootHash: machine.firstRootHash } : undefined
+  await mirror.channel([await mirror.release({ version: '1.0.1', ...fresh, before })])
   let bytes = 0
   let kill = (): void => {}
   const server = await serveFolder(mirror.folder, {

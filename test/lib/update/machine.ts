@@ -25,16 +25,20 @@ export class TestMachine {
   readonly folder: string
   readonly lines: string[] = []
 
-  private constructor(folder: string) {
+  /** The root hash of version 1.0.0. */
+  readonly firstRootHash: string
+
+  private constructor(folder: string, firstRootHash: string) {
     this.folder = folder
+    this.firstRootHash = firstRootHash
   }
 
   /** A machine that runs `root` as version 1.0.0 from slot a. */
   static async make(root: Buffer, options: { slotBytes: number; trusted: Buffer }): Promise<TestMachine> {
-    const machine = new TestMachine(await mkdtemp(join(tmpdir(), 'orlop-update-')))
     const hasher = new VerityHasher(SALT)
     hasher.update(root)
     const { tree, rootHash, dataBlocks } = hasher.finish()
+    const machine = new TestMachine(await mkdtemp(join(tmpdir(), 'orlop-update-')), rootHash)
     const slot = Buffer.alloc(options.slotBytes)
     Buffer.concat([root, tree]).copy(slot)
     await machine.write('run/orlop/dev/root-a', slot)

@@ -1,6 +1,7 @@
 import { createHash, generateKeyPairSync, type KeyObject, sign } from 'node:crypto'
 import { mkdir, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
+import { type ChunkedImage, describePatch, diffImages } from '../../../build/release/diff.ts'
 import { ARCH, CHANNEL_TYPE, type Channel, type Offered } from '../../../update-engine/release/channel.ts'
 import { type Chunk, CUT_RULE, Cutter } from '../../../update-engine/release/chunks.ts'
 import { encodeEnvelope, keyIdOf, signedBytes } from '../../../update-engine/release/envelope.ts'
@@ -11,6 +12,7 @@ import {
   RELEASE_TYPE,
   type Release,
   type ReleaseExtension,
+  type ReleasePatch,
   type ReleaseRoot,
 } from '../../../update-engine/release/release.ts'
 import { ROLE_NAMES, ROOT_TYPE } from '../../../update-engine/release/root.ts'
@@ -48,6 +50,8 @@ export interface Content {
   root: Buffer
   vmlinuz?: Buffer
   initrd?: Buffer
+  /** The release gets a patch for this system, if one is worth it. */
+  before?: { root: Buffer; rootHash: string } | undefined
   /** File systems of extensions, by name. */
   extensions?: Record<string, Buffer>
 }
@@ -101,6 +105,7 @@ export class Mirror {
       await this.write(`${folder}/${file.sums.name}`, sums)
       return file
     }
+    const patches = content.before && (await this.#patches(folder, content.before, root))
     const release: Release = {
       type: 'release',
       product: PRODUCT,
@@ -112,6 +117,7 @@ export class Mirror {
       words: ['console=ttyS0'],
       root: await this.#image(folder, 'root', root),
       boot: { vmlinuz: await bootFile('vmlinuz', vmlinuz), initrd: await bootFile('initrd', initrd) },
+      ...(patches && { patches }),
       signatures: undefined,
       extensions,
       notes: '',
@@ -125,13 +131,21 @@ export class Mirror {
     }
   }
 
+  async #patches(
+    folder: string,
+    before: NonNullable<Content['before']>,
+    root: Buffer,
+  ): Promise<ReleasePatch[]> {
+    const bytes = await diffImages(chunked(before.root), chunked(root))
+    if (bytes === undefined) return []
+    const patch = describePatch(before.rootHash, bytes)
+    await this.write(`${folder}/${patch.name}`, bytes)
+    return [patch]
+  }
+
   /** Writes a file system with its index. */
   async #image(folder: string, name: string, bytes: Buffer): Promise<ReleaseRoot> {
-    const chunks: Chunk[] = []
-    const cutter = new Cutter(CUT_RULE, chunk => chunks.push(chunk))
-    cutter.update(bytes)
-    cutter.finish()
-    const { head, file } = encodeIndex(chunks)
+    const { head, file } = encodeIndex(chunked(bytes).chunks)
     const hasher = new VerityHasher(SALT)
     hasher.update(bytes)
     const { rootHash, dataBlocks } = hasher.finish()
@@ -168,6 +182,15 @@ export class Mirror {
     await mkdir(dirname(file), { recursive: true })
     await writeFile(file, bytes)
   }
+}
+
+/** `chunked` cuts an image that is in memory. */
+export function chunked(bytes: Buffer): ChunkedImage {
+  const chunks: Chunk[] = []
+  const cutter = new Cutter(CUT_RULE, chunk => chunks.push(chunk))
+  cutter.update(bytes)
+  cutter.finish()
+  return { chunks, read: async (offset, length) => bytes.subarray(offset, offset + length) }
 }
 
 function sha256(bytes: Buffer): string {

@@ -13,6 +13,7 @@ import { checkBootFiles, writeBootFiles } from './bootfiles.ts'
 import { BootSupply } from './bootsupply.ts'
 import { forgetBuffers, sizeOf } from './device.ts'
 import type { Machine, Running } from './machine.ts'
+import { takePatch } from './patching.ts'
 import { ChunkStream } from './stream.ts'
 import { findWritten, listWanted, missingOf, readSeed, rootOf } from './wanted.ts'
 
@@ -106,10 +107,11 @@ async function planDownload(
   const image = rootOf(release)
   const wanted = await listWanted(source, image, await readSeed(own, running.dataBlocks))
   await findWritten(target, wanted)
+  const patchBytes = await takePatch(installation, own, wanted)
   const missing = missingOf(wanted)
   const stream = new ChunkStream(source, `${image.folder}/${image.root.name}`, missing, rangeBytesOf(rate))
   await supply.plan(machine, running.slot, rangeBytesOf(rate))
-  const bytes = stream.bytesAhead + supply.bytesAhead
+  const bytes = patchBytes + stream.bytesAhead + supply.bytesAhead
   if (downloadMax > 0 && bytes > downloadMax)
     throw new UpdateError(
       'downloadMax',

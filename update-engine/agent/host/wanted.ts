@@ -20,6 +20,8 @@ export interface Wanted extends Chunk {
   seedOffset: number | undefined
   /** An earlier attempt has already written the chunk. Only chunks that the running slot lacks get this flag. */
   isThere: boolean
+  /** A patch has made these bytes, and their hash is right. */
+  patched?: Buffer
 }
 
 /** A file system of a release, and the folder in which it is. */
@@ -103,5 +105,5 @@ export async function findWritten(target: FileHandle, wanted: readonly Wanted[])
 
 /** `missingOf` returns the chunks that must be fetched. */
 export function missingOf(wanted: readonly Wanted[]): Wanted[] {
-  return wanted.filter(({ seedOffset, isThere }) => seedOffset === undefined && !isThere)
+  return wanted.filter(({ seedOffset, isThere, patched }) => seedOffset === undefined && !isThere && !patched)
 }
