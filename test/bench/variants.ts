@@ -10,7 +10,7 @@ import { BOOT_TIMEOUT_MS, measureIdleMemory } from './boots.ts'
 import type { VariantResults } from './report.ts'
 import { median } from './timing.ts'
 
-const BOOTS = 3
+const BOOTS = 5
 /** The image without a variant has this name. */
 const DEFAULT = 'default'
 /** The first release is the yardstick for time and memory, which depend on the host and on the day's packages. */
