@@ -7,19 +7,23 @@ import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 import t from 'tap'
+import { copyCheckout } from '../cli/lib/checkout.ts'
 import { typed } from '../lib/manual.ts'
 import { FILE_TIMEOUT_MS } from '../vm/lib/guest.ts'
 
 t.setTimeout(FILE_TIMEOUT_MS)
 
-const ROOT = resolve(import.meta.dirname, '../..')
 const run = promisify(execFile)
 // The keys of whoever runs this stay as they are; packages are taken from his cache.
 const HOME = await mkdtemp(join(tmpdir(), 'orlop-pages-'))
 t.teardown(() => rm(HOME, { recursive: true, force: true }))
+// The commands write to out/, where other tests have their image and the user has releases.
+const ROOT = join(HOME, 'orlop')
+await copyCheckout(resolve(import.meta.dirname, '../..'), ROOT)
 const env = {
   ...process.env,
   ...{ HOME, ORLOP_PASSPHRASE: 'correct horse battery', ORLOP_KEYS: undefined, XDG_CONFIG_HOME: undefined },
+  ORLOP_OUT: undefined,
   XDG_CACHE_HOME: process.env.XDG_CACHE_HOME || join(homedir(), '.cache'),
 }
 /** Types a line in the checkout. */
