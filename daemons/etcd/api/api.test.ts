@@ -475,3 +475,13 @@ async function until(isSo: () => boolean): Promise<void> {
     await new Promise(done => setTimeout(done, 1))
   }
 }
+
+t.test('the headers of reads follow term and commit index while no key changes', async t => {
+  const { ask, service } = await serve(t)
+  const read = async () => (await ask('GET', '/v2/keys/')).headers
+  t.match(await read(), { 'x-raft-index': '4', 'x-raft-term': '2' })
+  service.term = 3
+  t.match(await read(), { 'x-raft-index': '4', 'x-raft-term': '3' })
+  service.committedIndex = 5
+  t.match(await read(), { 'x-raft-index': '5', 'x-raft-term': '3' })
+})

@@ -38,6 +38,8 @@ export class Keys {
   readonly #traffic: Traffic
   /** The `Content-Type` and `X-Etcd-Cluster-Id` headers. */
   readonly #head: string
+  /** The headers of the last successful answer. All reads between two writes share them. */
+  readonly #last = { index: -1, committedIndex: -1, term: -1, text: '' }
 
   constructor({ service, now, clock, traffic }: ApiContext, watches: Watches, guard: Guard) {
     this.#guard = guard
@@ -127,8 +129,23 @@ export class Keys {
   }
 
   #send(response: Response, cors: string, { status, index, isError, body }: Answer): void {
-    const head = `${cors + this.#head}X-Etcd-Index: ${index}\r\n`
-    response.end(status, isError ? head : head + raftHeaders(this.#service), body)
+    response.end(status, cors + (isError ? this.#storeHeaders(index) : this.#allHeaders(index)), body)
+  }
+
+  #storeHeaders(index: number): string {
+    return `${this.#head}X-Etcd-Index: ${index}\r\n`
+  }
+
+  #allHeaders(index: number): string {
+    const last = this.#last
+    const { committedIndex, term } = this.#service
+    if (last.index !== index || last.committedIndex !== committedIndex || last.term !== term) {
+      last.index = index
+      last.committedIndex = committedIndex
+      last.term = term
+      last.text = this.#storeHeaders(index) + raftHeaders(this.#service)
+    }
+    return last.text
   }
 }
 
