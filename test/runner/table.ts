@@ -52,6 +52,13 @@ export const LISTED: readonly Listed[] = [
     seconds: 5,
     of: ['build/release'],
   },
+  {
+    path: 'test/release/client.test.ts',
+    needs: 'processes',
+    tier: 'quick',
+    seconds: 5,
+    of: ['update-engine'],
+  },
   { path: 'test/server/', needs: 'processes', tier: 'quick', seconds: 15, of: ['update-engine'] },
   { path: 'test/vm/demonstration.test.ts', needs: 'machines', tier: 'quick', seconds: 240, of: HOST },
 

@@ -222,7 +222,7 @@ async function emptyRoot(): Promise<SlotParts['root']> {
 
 t.test('a good one', async t => {
   await offer('92.0.0')
-  t.match(await update(), { isInstalled: true })
+  t.same(await update(), { isInstalled: true, reason: '' })
   const boots = machine.boots.length
   await machine.ssh.exec('sudo systemctl reboot')
   await machine.waitBoot({ count: boots + 1, timeoutMs: patience(BOOT_MS) })

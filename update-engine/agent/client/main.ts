@@ -35,6 +35,8 @@ flags:
 `
 const SHOW_MS = 5_000
 const LOOK_MS = 250
+/** A call is lost when it reaches an idle agent as it exits. Each method can safely be called again. */
+const CALLS_MAX = 3
 
 /**
  * The program `update_engine_client`.
@@ -84,7 +86,12 @@ class Client {
     this.#bus = bus
   }
 
-  async call(member: string, signature = '', body: readonly DBusValue[] = []): Promise<readonly DBusValue[]> {
+  async call(
+    member: string,
+    signature = '',
+    body: readonly DBusValue[] = [],
+    attempt = 1,
+  ): Promise<readonly DBusValue[]> {
     try {
       return await this.#bus.call({
         destination: BUS_NAME,
@@ -96,6 +103,8 @@ class Client {
       })
     } catch (error) {
       if (!(error instanceof DBusError)) throw error
+      if (error.errorName.endsWith('.NoReply') && attempt < CALLS_MAX)
+        return await this.call(member, signature, body, attempt + 1)
       const isDenied = error.errorName.endsWith('.AccessDenied')
       throw new UserError(
         isDenied ? 'this is for root only' : error.message,
@@ -104,7 +113,7 @@ class Client {
     }
   }
 
-  async status(): Promise<Status> {
+  async status(): Promise<Status & { isBusy: boolean }> {
     const [text] = await this.call('GetDetails')
     return JSON.parse(String(text))
   }
@@ -117,6 +126,9 @@ class Client {
     for (;;) {
       const status = await this.status()
       const isOver = status.operation === 'IDLE' || status.operation === 'UPDATED_NEED_REBOOT'
+      // The bus has started a new agent, which shows the status that the last one left.
+      if (!isOver && !status.isBusy)
+        throw new UserError('update_engine ended during the update', 'run this again to resume it')
       if (isOver || performance.now() - shown >= SHOW_MS) {
         shown = performance.now()
         process.stdout.write(describeStatus(status))

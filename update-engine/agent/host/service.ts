@@ -59,6 +59,8 @@ export class UpdateService {
     let told = performance.now()
     while (!signal.aborted && !this.#bus.isClosed) {
       await new Promise(resolve => setTimeout(resolve, 200))
+      // Timers run before sockets are read, and a call may have waited while others had the processor.
+      await new Promise(resolve => setImmediate(resolve))
       const now = performance.now()
       if (this.#engine.isBusy) this.#lastCall = now
       if (this.#engine.isBusy && now - told > REPEAT_MS) {
@@ -94,7 +96,8 @@ export class UpdateService {
         body: [text],
       })
     if (member === 'GetStatus') reply(STATUS_SIGNATURE, encodeStatus(this.#engine.status))
-    else if (member === 'GetDetails') reply('s', [JSON.stringify(this.#engine.status)])
+    else if (member === 'GetDetails')
+      reply('s', [JSON.stringify({ ...this.#engine.status, isBusy: this.#engine.isBusy })])
     else if (member === 'AttemptUpdate') {
       this.#begin({ isOnDemand: true })
       reply()

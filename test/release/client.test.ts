@@ -1,0 +1,40 @@
+// update_engine_client against an agent that ends at the wrong moment.
+import { execFile } from 'node:child_process'
+import { join } from 'node:path'
+import t from 'tap'
+import { FIRST_STATUS } from '../../update-engine/agent/status.ts'
+import { ownFolder } from '../etcd/lib/program.ts'
+import { patience } from '../lib/pace.ts'
+import { FakeBus } from '../locksmith/lib.ts'
+
+t.setTimeout(patience(60_000))
+
+const CLIENT = join(import.meta.dirname, '../../update-engine/agent/client/main.ts')
+const LOST = 'org.freedesktop.DBus.Error.NoReply'
+const details = (operation, isBusy) => ['s', JSON.stringify({ ...FIRST_STATUS, operation, isBusy })]
+
+/** Runs `-update` on a bus that gives each method's answers in turn. */
+async function update(t, answers) {
+  const bus = await FakeBus.open(t, await ownFolder(t))
+  bus.answers.get = name => answers[name]?.shift()
+  return await new Promise(resolve =>
+    execFile(process.execPath, [CLIENT, '-update'], { env: bus.env }, (error, stdout, stderr) =>
+      resolve({ code: error?.code ?? 0, stdout, stderr, calls: bus.heard.length }),
+    ),
+  )
+}
+
+t.test('a call that an exiting agent lost is made again', async t => {
+  const GetDetails = [details('DOWNLOADING', true), details('UPDATED_NEED_REBOOT', false)]
+  t.match(await update(t, { AttemptUpdate: [LOST], GetDetails }), {
+    code: 0,
+    stdout: /NEED_REBOOT/,
+    calls: 4,
+  })
+  t.match(await update(t, { AttemptUpdate: Array(9).fill(LOST) }), { code: 1, calls: 3 }, 'but not for ever')
+})
+
+t.test('the client does not wait for an update whose agent has died', async t => {
+  const GetDetails = [details('DOWNLOADING', true), LOST, details('DOWNLOADING', false)]
+  t.match(await update(t, { GetDetails }), { code: 1, stderr: /ended during the update; run this again/ })
+})
