@@ -6,7 +6,7 @@ export interface UpdateCase extends Taken {
   id: string
   what: string
   goal: string
-  /** What a machine fetches for which the release has no patch. */
+  /** `chunkBytes` counts the bytes that a machine fetches without a patch. */
   chunkBytes: number
   /** What casync would have fetched for the root; undefined for an empty slot. */
   casyncBytes: number | undefined
