@@ -26,6 +26,8 @@ export class Event {
   readonly refresh: boolean
   /** The JSON bytes, cached on first use and shared by all watchers. Owned by render.ts. */
   bytes: Buffer | undefined
+  /** The same as text, for a short event. Owned by render.ts. */
+  text: string | undefined
 
   constructor(
     action: Action,
@@ -42,6 +44,7 @@ export class Event {
     this.prevNode = prevNode
     this.refresh = refresh
     this.bytes = undefined
+    this.text = undefined
   }
 }
 

@@ -4,7 +4,7 @@ import { Event } from './event.ts'
 import { Due } from './expiry.ts'
 import { newDirectory, newFile } from './node.ts'
 import { escaped, isPlain, quote } from './quote.ts'
-import { bytesOfEvent, renderEvent, renderGet, renderTime } from './render.ts'
+import { bytesOfEvent, pieceOfEvent, renderEvent, renderGet, renderTime } from './render.ts'
 import { renderStats, Stats } from './stats.ts'
 
 t.test('strings are escaped as Go does', t => {
@@ -60,6 +60,16 @@ t.test('an event has its fields in order, and its bytes once', t => {
   const bytes = bytesOfEvent(event, at - 1)
   t.equal(bytes.toString(), wanted('"ttl":1,'))
   t.equal(bytesOfEvent(event, at), bytes)
+  t.end()
+})
+
+t.test('watchers get a short event as text, and share the bytes of a long one', t => {
+  const eventOf = (value: string) =>
+    new Event('set', '/1/k', 7, newFile(value, 7, 7, undefined), undefined, false)
+  const short = eventOf('grün 🙂')
+  t.equal(pieceOfEvent(short, 0), renderEvent(short, 0))
+  const long = eventOf('ü'.repeat(600))
+  t.equal(pieceOfEvent(long, 0), bytesOfEvent(long, 0))
   t.end()
 })
 

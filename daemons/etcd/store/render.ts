@@ -22,6 +22,20 @@ export function bytesOfEvent(event: Event, nowMs: number): Buffer {
   return event.bytes
 }
 
+/** The longest event that each watcher gets as text. Longer ones share their bytes, so that slow clients hold no copy. */
+const SHORT_EVENT_BYTES_MAX = 1024
+
+/**
+ * `pieceOfEvent` is `bytesOfEvent` in the form that is cheapest to send. Text joins its framing in one write, while
+ * bytes need a buffer on either side.
+ */
+export function pieceOfEvent(event: Event, nowMs: number): string | Buffer {
+  const bytes = bytesOfEvent(event, nowMs)
+  if (bytes.length > SHORT_EVENT_BYTES_MAX) return bytes
+  event.text ??= bytes.toString()
+  return event.text
+}
+
 /** The answer to a change whose client asked for `noValueOnSuccess`. */
 export function renderAction(event: Event): string {
   return `{"action":"${event.action}"}\n`

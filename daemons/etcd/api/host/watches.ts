@@ -1,7 +1,7 @@
 import type { Response } from '#lib/http/response.ts'
 import type { MemberService } from '../../member/service.ts'
 import { StoreError } from '../../store/errors.ts'
-import { bytesOfEvent } from '../../store/render.ts'
+import { pieceOfEvent } from '../../store/render.ts'
 import type { WatchRequest } from '../../store/request.ts'
 import type { Watcher, WatchSink } from '../../store/watcher.ts'
 import type { Watchers } from '../../store/watchers.ts'
@@ -77,17 +77,19 @@ class Watch implements WatchSink {
   wake(watcher: Watcher): void {
     const several = this.#several
     if (several === undefined) this.#send(watcher)
-    else if (watcher.waiting > 0 && !this.#isGathering) {
-      this.#isGathering = true
-      // Sending is deferred because the store may be partway through a batch of changes.
-      queueMicrotask(() => {
-        this.#isGathering = false
-        this.#send(watcher)
-        if (watcher.waiting > 0) return
-        several.remove(watcher)
-        this.end()
-      })
-    }
+    else if (watcher.waiting > 0 && !this.#isGathering) this.#gather(watcher, several)
+  }
+
+  /** `#gather` defers sending, because the store may be partway through a batch of changes. */
+  #gather(watcher: Watcher, several: Watchers): void {
+    this.#isGathering = true
+    queueMicrotask(() => {
+      this.#isGathering = false
+      this.#send(watcher)
+      if (watcher.waiting > 0) return
+      several.remove(watcher)
+      this.end()
+    })
   }
 
   /** `#send` writes pending events while the client keeps up. The rest stay in the watcher's bounded queue. */
@@ -97,7 +99,7 @@ class Watch implements WatchSink {
     while (!response.needsDrain) {
       const event = watcher.take()
       if (event === undefined) break
-      response.write(bytesOfEvent(event, this.#now()))
+      response.write(pieceOfEvent(event, this.#now()))
     }
     if (watcher.closed && watcher.waiting === 0) this.end()
   }
