@@ -77,6 +77,7 @@ const IN_BUILDER: readonly string[] = [
   'build/vm/machine/credentials.ts',
   'build/vm/machine/plan.ts',
   'build/vm/qmp/protocol.ts',
+  'build/vm/machine/slices.ts',
   'build/vm/machine/ssh-arguments.ts',
   'build/vm/switch/address.ts',
   'build/vm/switch/control.ts',

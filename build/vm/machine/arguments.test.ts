@@ -25,7 +25,7 @@ function values(args: string[], option: string): string[] {
 
 t.test('a plain machine', async t => {
   const args = qemuArguments(PLAN)
-  t.same(values(args, '-machine'), ['q35'])
+  t.match(values(args, '-machine'), [/^q35,sata=off/])
   t.match(values(args, '-accel')[0], /^tcg,thread=multi/)
   t.same(values(args, '-m'), ['1024'])
   t.match(values(args, '-blockdev')[0], 'filename=/a,,b/disk.qcow2,')
@@ -44,6 +44,8 @@ t.test('buses, cards, firmware', async t => {
   t.match(device({ diskBus: 'nvme' })[0], /^nvme,/)
   t.match(device({ networkCard: 'e1000e' })[1], /^e1000e,netdev=net/)
   t.same(values(qemuArguments({ ...PLAN, diskBus: 'ide' }), '-machine'), ['pc'])
+  for (const change of [{ diskBus: 'ahci' }, { extra: ['-device', 'ide-cd'] }] as const)
+    t.same(values(qemuArguments({ ...PLAN, ...change }), '-machine'), ['q35'], 'SATA stays where it is used')
   const uefi = qemuArguments({ ...PLAN, firmware: 'uefi', ovmf: { code: '/o/code', variables: 'vars' } })
   t.equal(values(uefi, '-drive').length, 2)
   t.match(values(uefi, '-drive')[0], /readonly=on/)

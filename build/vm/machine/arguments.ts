@@ -1,4 +1,5 @@
 import type { Accelerator } from './accelerator.ts'
+import { longSliceArguments } from './slices.ts'
 
 /** Image formats that QEMU is started with. */
 export type DiskFormat = 'raw' | 'qcow2' | 'vmdk'
@@ -110,13 +111,21 @@ export function qemuArguments(plan: QemuPlan): string[] {
   ]
 }
 
-function machineArguments(plan: QemuPlan): string[] {
+/** `boardOf` leaves out controllers that have nothing attached, because an emulated guest takes seconds to probe them. */
+function boardOf({ diskBus, accelerator, extra }: QemuPlan): string {
   // Only the older board has an IDE controller.
-  const board = plan.diskBus === 'ide' ? 'pc' : 'q35'
+  if (diskBus === 'ide') return 'pc'
+  // Extra arguments may attach anything.
+  if (accelerator === 'kvm' || diskBus === 'ahci' || extra.length > 0) return 'q35'
+  return 'q35,sata=off,smbus=off,i8042=off,vmport=off'
+}
+
+function machineArguments(plan: QemuPlan): string[] {
   const accelerator = plan.accelerator === 'kvm' ? 'kvm' : `tcg,thread=multi,tb-size=${TRANSLATION_CACHE_MIB}`
   return [
-    ...['-machine', board, '-accel', accelerator, '-cpu', cpuModel(plan.accelerator)],
+    ...['-machine', boardOf(plan), '-accel', accelerator, '-cpu', cpuModel(plan.accelerator)],
     ...['-smp', String(plan.cpus), '-m', String(plan.memoryMiB)],
+    ...(plan.accelerator === 'tcg' ? longSliceArguments() : []),
     ...(plan.ovmf
       ? [
           ...['-drive', `if=pflash,unit=0,format=raw,readonly=on,file=${comma(plan.ovmf.code)}`],

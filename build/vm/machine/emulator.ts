@@ -11,6 +11,11 @@ const LOG = 'qemu.log'
 const LOG_LINES = 5
 /** The interval for polling whether a process that is not our child has exited. */
 const LOOK_INTERVAL_MS = 100
+/**
+ * `GLIBC_TUNABLES` puts QEMU's heap on huge pages. An emulator spends a fifth of its time looking up translated code in
+ * tables there. A C library that does not know these settings ignores them.
+ */
+const GLIBC_TUNABLES = 'glibc.malloc.hugetlb=1:glibc.malloc.top_pad=16777216:glibc.malloc.arena_max=1'
 
 /** `Ended` says how QEMU ended. */
 export interface Ended {
@@ -43,7 +48,7 @@ export class Emulator {
     try {
       child = spawn(command.file, command.args, {
         cwd: folder,
-        env: command.env,
+        env: { GLIBC_TUNABLES, ...command.env },
         stdio: ['ignore', log, log],
         detached: true,
       })
