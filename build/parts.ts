@@ -5,6 +5,7 @@ import type { Cache } from './cache/cache.ts'
 import { fetchPackages } from './deb/fetch.ts'
 import type { findMirrors } from './deb/host/apt.ts'
 import { type Lock, packagesOf } from './deb/lock.ts'
+import { XZ_ARGUMENTS } from './deb/native-xz.ts'
 import { type PackageContents, unpackPackages } from './deb/unpack.ts'
 import type { Inputs } from './inputs.ts'
 import { selectModules } from './kernel/modules.ts'
@@ -47,18 +48,20 @@ export async function prepareParts(
   // The tools' packages are included, so that everything is fetched, or reported missing, in one go.
   const debs = await fetchPackages([...wanted.values(), ...packagesOf(lock, 'tools')], without)
   const context = { ...without, tools: await Tools.open(lock, without) }
+  const xz = context.tools.command('xz', XZ_ARGUMENTS)
+  const unpack = (group: string, title: string, signal: AbortSignal): Promise<PackageContents[]> =>
+    unpackPackages(packagesOf(lock, group), debs, { ...context, xz, title, signal })
   const { binary, rest } = await together(without.signal, {
     binary: signal => buildBinary({ root, ...context, signal }),
     rest: async signal => {
-      const unpacked = await unpackPackages([...wanted.values()], debs, { ...context, signal })
-      const bySha = new Map(unpacked.map(contents => [contents.package.sha256, contents]))
-      const of = (group: string) => packagesOf(lock, group).map(({ sha256 }) => bySha.get(sha256)!)
-      const busybox = fileOf(of('initrd'), 'usr/bin/busybox', 'bin/busybox')
-      return {
-        packages: of('root'),
-        busybox,
-        ...(await prepareKernel(of('kernel'), inputs, { ...context, signal })),
-      }
+      // The kernel goes first, because indexing its modules is the longest step and uses only one processor.
+      const kernel = await unpack('kernel', 'the kernel', signal)
+      const busybox = fileOf(await unpack('initrd', 'busybox', signal), 'usr/bin/busybox', 'bin/busybox')
+      const { prepared, packages } = await together(signal, {
+        prepared: signal => prepareKernel(kernel, inputs, { ...context, signal }),
+        packages: signal => unpack('root', 'packages', signal),
+      })
+      return { packages, busybox, ...prepared }
     },
   })
   return { binary, ...rest, context }
@@ -90,7 +93,10 @@ async function prepareKernel(
       },
       context,
     )
-  return { kernel, modules: { image: await select('image'), initrd: await select('initrd') } }
+  const task = context.progress.begin('Choosing kernel modules')
+  const modules = { image: await select('image'), initrd: await select('initrd') }
+  task.end()
+  return { kernel, modules }
 }
 
 function fileOf(packages: PackageContents[], ...paths: string[]): Content {

@@ -4,6 +4,7 @@ import { pipeline } from 'node:stream/promises'
 import { extract, type Header } from 'tar-stream'
 import { AR_HEADER_BYTES, AR_MAGIC, type ArMember, parseArHeader } from './ar.ts'
 import { type Compression, decompress } from './compression.ts'
+import { unxzNatively, type XzCommand } from './native-xz.ts'
 
 /** The parts of a .deb (deb(5)). */
 export interface DebMembers {
@@ -12,6 +13,8 @@ export interface DebMembers {
 }
 
 const MEMBERS_MAX = 16
+/** Below this size, starting a process costs more than it saves. */
+const NATIVE_BYTES_MIN = 512 * 1024
 
 /**
  * Finds the parts of a .deb.
@@ -44,12 +47,14 @@ export async function openDeb(path: string): Promise<DebMembers> {
 /**
  * Reads a tar archive within a .deb and hands each entry to `visit` with its content.
  *
+ * @param xz a faster way to decompress, once the tools are there
  * @throws whatever reading, decompressing or `visit` throws
  */
 export async function walkTar(
   path: string,
   member: ArMember & { compression: Compression },
   visit: (header: Header, content: Buffer) => void,
+  xz?: XzCommand,
 ): Promise<void> {
   const source = createReadStream(path, {
     start: member.offset,
@@ -67,7 +72,8 @@ export async function walkTar(
       next(error as Error)
     }
   })
-  await pipeline(decompress(source, member.compression), tar)
+  const isNative = xz !== undefined && member.compression === 'xz' && member.size >= NATIVE_BYTES_MIN
+  await pipeline(isNative ? unxzNatively(source, xz) : decompress(source, member.compression), tar)
 }
 
 function tarMember(members: ArMember[], stem: string): ArMember & { compression: Compression } {

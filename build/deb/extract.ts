@@ -1,6 +1,7 @@
 import type { Header } from 'tar-stream'
 import type { DirectoryEntry, TreeEntry } from '../rootfs/entry.ts'
 import { openDeb, walkTar } from './archive.ts'
+import type { XzCommand } from './native-xz.ts'
 
 /** The contents of a .deb. The data of its files is stored elsewhere. */
 export interface Extracted {
@@ -24,14 +25,20 @@ const PAX_XATTR = 'SCHILY.xattr.'
  * @param origin the package's name, for `TreeEntry.origin`
  * @throws SyntaxError or Error telling what is wrong with the archive; system errors of reading and keeping
  */
-export async function extractDeb(path: string, origin: string, keep: KeepContent): Promise<Extracted> {
+export async function extractDeb(
+  path: string,
+  origin: string,
+  keep: KeepContent,
+  xz?: XzCommand,
+): Promise<Extracted> {
   const members = await openDeb(path)
   const control = await extractControl(path, members.control)
   const entries = new Map<string, TreeEntry>()
-  await walkTar(path, members.data, (header, bytes) => {
+  const visit = (header: Header, bytes: Buffer): void => {
     const entry = toEntry(header, bytes, origin, entries, keep)
     if (entry !== undefined) entries.set(entry.path, entry)
-  })
+  }
+  await walkTar(path, members.data, visit, xz)
   return { ...control, entries: [...entries.values()] }
 }
 

@@ -5,6 +5,7 @@ import { parentPort } from 'node:worker_threads'
 import { errorCode } from '#lib/errors.ts'
 import { keepBlob } from './blobs.ts'
 import { type Extracted, extractDeb } from './extract.ts'
+import type { XzCommand } from './native-xz.ts'
 
 /** A request to a worker to unpack one .deb. */
 export interface UnpackOrder {
@@ -12,6 +13,7 @@ export interface UnpackOrder {
   name: string
   sha256: string
   cacheRoot: string
+  xz?: XzCommand | undefined
 }
 
 /** A worker's reply. */
@@ -32,7 +34,14 @@ async function answer(order: UnpackOrder): Promise<UnpackAnswer> {
     await pipeline(createReadStream(order.path, { highWaterMark: 1 << 20 }), hash)
     const found = hash.digest('hex')
     if (found !== order.sha256) return { damaged: `its SHA-256 is ${found}, the lock says ${order.sha256}` }
-    return { extracted: await extractDeb(order.path, order.name, bytes => keepBlob(order.cacheRoot, bytes)) }
+    return {
+      extracted: await extractDeb(
+        order.path,
+        order.name,
+        bytes => keepBlob(order.cacheRoot, bytes),
+        order.xz,
+      ),
+    }
   } catch (error) {
     const code = errorCode(error)
     const message = error instanceof Error ? error.message : String(error)

@@ -10,6 +10,7 @@ import type { TreeEntry } from '../rootfs/entry.ts'
 import { blobPath, hasBlob, removePartialBlobs } from './blobs.ts'
 import type { Extracted } from './extract.ts'
 import type { LockedPackage } from './lock.ts'
+import type { XzCommand } from './native-xz.ts'
 import type { UnpackAnswer, UnpackOrder } from './unpack-worker.ts'
 
 /** The contents of an unpacked package. */
@@ -22,6 +23,10 @@ export interface UnpackContext {
   cache: Cache
   progress: Progress
   signal?: AbortSignal | undefined
+  /** The xz of the tools. The tools themselves are unpacked without it. */
+  xz?: XzCommand
+  /** What progress calls the packages. */
+  title?: string
 }
 
 /** Kind of cache entries that tell what a .deb holds, by its SHA-256 and the version of this format. */
@@ -118,7 +123,7 @@ class UnpackPool {
     this.#debs = debs
     this.#context = context
     const total = this.#queue.reduce((sum, item) => sum + item.size, 0)
-    this.#task = context.progress.begin('Unpacking packages', { total, unit: 'bytes' })
+    this.#task = context.progress.begin(`Unpacking ${context.title ?? 'packages'}`, { total, unit: 'bytes' })
   }
 
   async run(): Promise<Map<string, Extracted>> {
@@ -159,6 +164,7 @@ class UnpackPool {
         name: item.name,
         sha256: item.sha256,
         cacheRoot: this.#context.cache.root,
+        xz: this.#context.xz,
       })
       const extracted = await this.#accept(item, path, answer)
       await this.#store(item, extracted)

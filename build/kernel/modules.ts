@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto'
+import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { mkdir, readdir, readFile, rename, rm, symlink, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import type { Cache } from '../cache/cache.ts'
@@ -100,7 +101,7 @@ async function indexOf(
     async path => {
       const work = context.cache.partialPath()
       try {
-        await linkFiles(work, [...parts.lists, ...parts.modules])
+        linkFiles(work, [...parts.lists, ...parts.modules])
         await depmod(work, parts.version, context)
         await rename(join(work, 'usr/lib/modules', parts.version), path)
         await rm(join(path, 'kernel'), { recursive: true })
@@ -128,7 +129,7 @@ async function assemble(
 ): Promise<void> {
   const base = `usr/lib/modules/${parts.version}/`
   const modules = parts.modules.filter(file => chosen.has(file.path.slice(base.length)))
-  await copyFiles(path, [...parts.lists, ...modules])
+  copyFiles(path, [...parts.lists, ...modules])
   const compressed =
     form === 'image'
       ? []
@@ -152,20 +153,21 @@ function signalOf(context: ModuleContext): { signal?: AbortSignal } {
   return context.signal ? { signal: context.signal } : {}
 }
 
-async function linkFiles(base: string, files: FileEntry[]): Promise<void> {
+/** `linkFiles` and `copyFiles` are synchronous, because thousands of turns through the thread pool take seconds. */
+function linkFiles(base: string, files: FileEntry[]): void {
   for (const file of files) {
     const path = join(base, file.path)
-    await mkdir(dirname(path), { recursive: true })
-    if (file.content.kind === 'blob') await symlink(file.content.path, path)
-    else await writeFile(path, file.content.bytes)
+    mkdirSync(dirname(path), { recursive: true })
+    if (file.content.kind === 'blob') symlinkSync(file.content.path, path)
+    else writeFileSync(path, file.content.bytes)
   }
 }
 
-async function copyFiles(base: string, files: FileEntry[]): Promise<void> {
+function copyFiles(base: string, files: FileEntry[]): void {
   for (const file of files) {
     const path = join(base, file.path)
-    await mkdir(dirname(path), { recursive: true })
-    await writeFile(path, readContent(file.content))
+    mkdirSync(dirname(path), { recursive: true })
+    writeFileSync(path, readContent(file.content))
   }
 }
 

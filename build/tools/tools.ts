@@ -59,7 +59,7 @@ export class Tools {
     for (const item of packages) hash.update(`${item.sha256}\n`)
     const folder = await context.cache.entry('tools', hash.digest('hex'), async path => {
       const debs = await fetchPackages(packages, context)
-      const contents = await unpackPackages(packages, debs, context)
+      const contents = await unpackPackages(packages, debs, { ...context, title: 'the tools' })
       await makeTree(contents, path, context.signal)
     })
     return new Tools(folder)
