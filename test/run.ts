@@ -1,12 +1,12 @@
 import { mkdtemp, rm } from 'node:fs/promises'
-import { availableParallelism, tmpdir } from 'node:os'
+import { availableParallelism, tmpdir, totalmem } from 'node:os'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import t from 'tap'
 import { measurePace } from './lib/pace.ts'
 import { Budget } from './runner/budget.ts'
 import { type Check, runCheck, sourceChecks } from './runner/checks.ts'
-import { fitting, orderByNeed } from './runner/choose.ts'
+import { fitting, orderByNeed, sideBySide } from './runner/choose.ts'
 import { findTests, selectTests, type TestFile } from './runner/discover.ts'
 import { runFile } from './runner/file.ts'
 import { endAll } from './runner/group.ts'
@@ -41,12 +41,15 @@ const BUILD_TIMEOUT_MS = 20 * 60_000
 const EXIT_INTERRUPTED = 130
 /** Tests of machines that may be run again: more of them are no accident. */
 const AGAIN_MAX = 3
+/** The memory that a test needs for its machine and its builds. */
+const LANE_BYTES = 4 * 1024 ** 3
 
 // This program only borrows tap's reader: it is no test itself, and tap must not end it as one that takes too long.
 t.setTimeout(0)
 
 const root = resolve(import.meta.dirname, '..')
 const cores = availableParallelism()
+const lanes = Math.max(1, Math.min(cores, Math.floor(totalmem() / LANE_BYTES)))
 const paceAtStart = measurePace()
 
 /** What a command line asks for. */
@@ -139,8 +142,14 @@ async function runAll({ files, notReached, budget, checks }: Wanted, home: strin
   if (image.length > 0 && outcomes.find(({ name }) => name === IMAGE)?.failed !== 0) {
     print('The image does not build: the tests that need it are not run.')
   } else {
-    // A machine under emulation takes more than one core, and what it leaves is for those that only calculate.
-    await Promise.all([run(jobsOf('machine'), 1), run(jobsOf('processor'), 1)])
+    const shared = budget.isBounded ? [] : sideBySide(files, lanes)
+    if (shared.length > 0)
+      await run(
+        shared.map(file => fileJob(file, home, budget, true)),
+        lanes,
+      )
+    // A machine with two processors takes more than one core, and what it leaves is for those that only calculate.
+    else await Promise.all([run(jobsOf('machine'), 1), run(jobsOf('processor'), 1)])
     await run(jobsOf('machines'), 1)
     await runAgain(outcomes, { files, budget }, home)
   }
@@ -190,7 +199,7 @@ function report(outcomes: readonly Outcome[], notReached: readonly TestFile[], s
   return totals.failed > 0 || outcomes.length === 0 ? 1 : 0
 }
 
-function fileJob({ path, listed }: TestFile, home: string, budget: Budget): Job {
+function fileJob({ path, listed }: TestFile, home: string, budget: Budget, hasOneCore = false): Job {
   return async () => {
     // Some hundred unit tests take a second each: the pace of the beginning will do for them.
     const pace = listed === undefined ? paceAtStart : measurePace()
@@ -203,6 +212,7 @@ function fileJob({ path, listed }: TestFile, home: string, budget: Budget): Job 
       env: {
         ...process.env,
         ORLOP_TEST_PACE: String(pace),
+        ORLOP_TEST_CORES: String(hasOneCore ? 1 : cores),
         ORLOP_HOME: join(home, 'machines'),
         NODE_OPTIONS: undefined,
         // Some thousand processes load the same modules.
@@ -210,7 +220,7 @@ function fileJob({ path, listed }: TestFile, home: string, budget: Budget): Job 
       },
       timeoutMs,
       leftMs: budget.leftMs,
-      yields: listed?.needs === 'processor',
+      yields: !hasOneCore && listed?.needs === 'processor',
     })
   }
 }

@@ -2,6 +2,7 @@ import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { Machine, type MachineHost } from '../../build/vm/machine/machine.ts'
 import { Random } from '../lib/random.ts'
+import { GUEST_CPUS } from '../vm/lib/guest.ts'
 import type { Cut } from './cuts.ts'
 import type { Tried } from './proof.ts'
 import { openLog, Replay } from './replay.ts'
@@ -75,7 +76,7 @@ export async function bootCuts(
 /** Starts a machine from this disk in a folder of its own, and asks it how it is. */
 export async function bootOnce(cut: Cut, folder: string, disk: string, host: MachineHost): Promise<Booted> {
   const machine = await Machine.start(
-    { name: 'powercut-boot', folder, disk: { file: disk, format: 'raw' } },
+    { name: 'powercut-boot', cpus: GUEST_CPUS, folder, disk: { file: disk, format: 'raw' } },
     host,
   )
   try {

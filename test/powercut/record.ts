@@ -2,6 +2,7 @@ import { mkdir, open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { qemuImg } from '../../build/vm/machine/disk.ts'
 import { Machine, type MachineHost } from '../../build/vm/machine/machine.ts'
+import { GUEST_CPUS } from '../vm/lib/guest.ts'
 import { countEntries } from './replay.ts'
 
 /** `Recording` describes a machine's disk writes and their phases. */
@@ -84,6 +85,7 @@ export async function recordWrites({ image, folder, host, note }: Place, story: 
   const machine = await Machine.start(
     {
       name: 'powercut',
+      cpus: GUEST_CPUS,
       folder,
       disk: {
         blockdevs: [

@@ -17,6 +17,11 @@ export class Budget {
     this.#started = now()
   }
 
+  /** Whether the run has a time limit. */
+  get isBounded(): boolean {
+    return Number.isFinite(this.#totalMs)
+  }
+
   /** Until everything has to end. */
   get leftMs(): number {
     return this.#started + this.#totalMs - this.#now()
@@ -29,7 +34,7 @@ export class Budget {
    * @param isAgain it has failed before: the time that was kept is for it
    */
   allows(file: TestFile, pace: number, isAgain = false): boolean {
-    const keptMs = isAgain || this.#totalMs === Number.POSITIVE_INFINITY ? 0 : this.#totalMs * AGAIN_PART
+    const keptMs = isAgain || !this.isBounded ? 0 : this.#totalMs * AGAIN_PART
     return costOf(file) * pace * 1000 <= this.leftMs - keptMs
   }
 }

@@ -49,3 +49,13 @@ export function costOf({ listed }: TestFile): number {
   if (listed === undefined) return 1
   return listed.needs === 'machine' || listed.needs === 'machines' ? listed.seconds : listed.seconds / 2
 }
+
+/**
+ * `sideBySide` returns the tests that get one core each, longest first, or none when they cannot fill the lanes twice. A
+ * boot with one emulated processor costs a quarter less than one with two, and leaves no core idle.
+ */
+export function sideBySide(files: readonly TestFile[], lanes: number): TestFile[] {
+  const single = files.filter(({ listed }) => listed?.needs === 'machine' || listed?.needs === 'processor')
+  if (lanes < 2 || single.length < 2 * lanes) return []
+  return single.sort((a, b) => b.listed!.seconds - a.listed!.seconds)
+}

@@ -7,7 +7,7 @@ import t from 'tap'
 import { patience } from '../lib/pace.ts'
 import { Budget } from './budget.ts'
 import { runCheck } from './checks.ts'
-import { type Changes, fitting, orderByNeed } from './choose.ts'
+import { type Changes, fitting, orderByNeed, sideBySide } from './choose.ts'
 import { describe, findTests, selectTests } from './discover.ts'
 import { runFile } from './file.ts'
 import { recentChanges } from './history.ts'
@@ -221,6 +221,16 @@ t.test('what fits into a time is begun, in order', t => {
   t.same(paths(200, 1), ['a', 'c'], 'two processes share the cores')
   t.same(paths(200, 2), ['a'])
   t.same(paths(10, 1), [])
+  t.end()
+})
+
+t.test('tests of one machine go side by side, longest first, when there are enough of them', t => {
+  const needs: Needs[] = ['machine', 'machines', 'processor', 'machine', 'processes', 'machine']
+  const files = needs.map((needs, at) => ({ path: String(at), listed: { ...listed(), seconds: at, needs } }))
+  const paths = (lanes: number) => sideBySide(files, lanes).map(({ path }) => path)
+  t.same(paths(2), ['5', '3', '2', '0'])
+  t.same(paths(3), [])
+  t.same(paths(1), [])
   t.end()
 })
 

@@ -15,7 +15,7 @@ import { recordUpdate } from '../powercut/record.ts'
 import { openLog, Replay, type WriteLog } from '../powercut/replay.ts'
 import { partitionOf } from '../powercut/tables.ts'
 import { type LoggedUpdate, MISTAKES, slotProblems } from '../powercut/update.ts'
-import { FILE_TIMEOUT_MS } from './lib/guest.ts'
+import { FILE_TIMEOUT_MS, GUEST_CPUS } from './lib/guest.ts'
 import { openLaboratory, ROOT } from './lib/image.ts'
 import { Releases } from './lib/releases.ts'
 
@@ -137,7 +137,10 @@ t.test('machines go on from such disks', async t => {
   for (const cut of chosen.toSorted((a, b) => a.durable - b.durable)) {
     await replay.make(cut, join(work, 'boot.raw'))
     const disk = { file: join(work, 'boot.raw'), format: 'raw' } as const
-    const machine = await Machine.start({ name: 'powercut', folder: join(work, 'boot'), disk }, host)
+    const machine = await Machine.start(
+      { name: 'powercut', cpus: GUEST_CPUS, folder: join(work, 'boot'), disk },
+      host,
+    )
     try {
       const first = await machine.waitBoot({ timeoutMs: BOOT_MS_MAX })
       if (first.version !== VERSION) {

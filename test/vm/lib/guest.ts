@@ -11,6 +11,8 @@ import type { Laboratory } from './image.ts'
 export const FILE_TIMEOUT_MS = patience(1_400_000)
 /** The timeout of a guest command allows for the first `docker run`, which starts dockerd, pulls, and runs. */
 export const SLOW_COMMAND_MS = patience(200_000)
+/** A guest with more processors than the runner gives it spends its time waiting for itself. */
+export const GUEST_CPUS = Math.min(CPUS, Number(process.env.ORLOP_TEST_CORES ?? availableParallelism()))
 
 /** A folder for a machine, removed after the test. */
 export async function machineFolder(t: Test): Promise<string> {
@@ -26,10 +28,8 @@ export async function startMachine(
   options: Omit<MachineOptions, 'name' | 'folder'> & { folder?: string },
 ): Promise<Machine> {
   const folder = options.folder ?? (await machineFolder(t))
-  // A guest with more processors than the host gives it spends its time waiting for itself.
-  const cpus = Math.min(CPUS, availableParallelism())
   const machine = await Machine.start(
-    { name: 'test', cpus, registry: laboratory.registry, ...options, folder },
+    { name: 'test', cpus: GUEST_CPUS, registry: laboratory.registry, ...options, folder },
     laboratory.host,
   )
   t.teardown(() => machine.close())
