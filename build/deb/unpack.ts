@@ -135,7 +135,7 @@ class UnpackPool {
     await Promise.all(workers.map(worker => this.#stop(worker)))
     const failed = ends.find(end => end.status === 'rejected')
     if (failed !== undefined) throw failed.reason
-    this.#task.end(`${packages} packages`)
+    this.#task.end(packages === 1 ? '1 package' : `${packages} packages`)
     return this.#results
   }
 
