@@ -1,6 +1,6 @@
 import type { Test } from 'tap'
 import { hashUnit, parseUnit } from '#lib/fleet/unit/file.ts'
-import { type Fleet, type FleetTest, type Member, TTL_SECONDS } from './lab.ts'
+import { DEFAULT_TTL_SECONDS, type Fleet, type FleetTest, type Member } from './lab.ts'
 import { sleeper } from './units.ts'
 
 /** The groups `install` and `systemd` of the original's tests. */
@@ -16,8 +16,8 @@ export const UPSET_TESTS: readonly FleetTest[] = [
 ]
 
 const SECONDS_OF_HOUR = 3600
-/** `CALM_SECONDS` exceeds `TTL_SECONDS` and spans several rounds of the engine. */
-const CALM_SECONDS = TTL_SECONDS + 3
+/** `CALM_SECONDS` exceeds the heartbeat TTL of these tests and spans several rounds of the engine. */
+const CALM_SECONDS = DEFAULT_TTL_SECONDS + 3
 
 async function install(t: Test, fleet: Fleet): Promise<void> {
   const paths = await fleet.writeAll({
