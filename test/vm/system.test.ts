@@ -77,6 +77,13 @@ t.test('a machine, and what it stands on', async t => {
 
   await t.test('opens what the documentation says', t => checkPorts(t, machine, /every machine/, ['22/tcp']))
 
+  await t.test('has long time slices under emulation, and only there', async t => {
+    const read = 'mount -t debugfs debugfs /tmp && cat /tmp/sched/base_slice_ns /tmp/sched/features'
+    const scheduler = await said(machine, `sudo systemd-run -qP -p PrivateMounts=yes sh -c '${read}'`)
+    t.equal(/^30000000\n.*NO_WAKEUP_PREEMPTION/.test(scheduler), machine.accelerator === 'tcg', scheduler)
+    t.notMatch(await said(machine, 'cat /proc/mounts'), 'debugfs')
+  })
+
   await t.test('serves updates as a user of its own, when somebody wants it', async t => {
     t.equal(await said(machine, 'systemctl is-enabled update-server || true'), 'disabled')
     // As the manual has it, while the server runs.
