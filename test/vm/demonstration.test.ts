@@ -84,7 +84,8 @@ t.test('a unit runs somewhere, and elsewhere when its machine is lost', async t 
   let second = first
   await orlop.until('the unit on another machine', async () => {
     const { text } = await orlop.run('ssh', other, '--', 'fleetctl list-units')
-    second = /active\trunning/.test(text) ? machineOf(text) : first
+    // The lost machine's state outlives its heartbeat for a moment, and is listed without an address then.
+    second = /\/172\S+\tactive\trunning/.test(text) ? machineOf(text) : first
     return second !== first
   })
   await orlop.until('its container there', () => speaks(second))
@@ -106,5 +107,7 @@ t.test('all of it goes', async t => {
 
 /** The machine that a list of one unit names by its address. */
 function machineOf(list: string): string {
-  return `core-0${/172\.17\.8\.10(\d)/.exec(list)?.[1]}`
+  const number = /172\.17\.8\.10(\d)/.exec(list)?.[1]
+  if (number === undefined) throw new Error(`the list names no machine:\n${list}`)
+  return `core-0${number}`
 }

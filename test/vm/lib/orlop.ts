@@ -18,6 +18,8 @@ export interface Shown {
 export class Orlop {
   /** Its ORLOP_HOME. */
   readonly home: string
+  /** The last command that ended, with its output, to explain a wait that fails. */
+  #last = ''
 
   constructor(home: string) {
     this.home = home
@@ -33,6 +35,7 @@ export class Orlop {
   async run(...words: string[]): Promise<Shown> {
     const terminal = this.open(...words)
     const status = await terminal.ended
+    this.#last = `\nlast: orlop ${words.join(' ')}\n${terminal.text}`
     return { text: terminal.text, status }
   }
 
@@ -56,7 +59,8 @@ export class Orlop {
     const waitMs = patience(SOON_MS)
     const endMs = performance.now() + waitMs
     while (!(await holds())) {
-      if (performance.now() > endMs) throw new Error(`${what}: not within ${Math.round(waitMs / 1000)} s`)
+      if (performance.now() > endMs)
+        throw new Error(`${what}: not within ${Math.round(waitMs / 1000)} s${this.#last}`)
       await new Promise(resolve => setTimeout(resolve, LOOK_MS))
     }
   }
