@@ -22,6 +22,9 @@ const SPACE = '1 GB'
 export function install(root, tests) {
   // The npm package has no lock: npm has installed everything beside it.
   if (!existsSync(join(root, LOCK)) || missing(root, tests).length === 0) return undefined
+  // npm prepares a git URL with a second npm. With -g that one replaces the folder that the first is writing to.
+  if (process.env._PACOTE_NO_PREPARE_ && process.env.npm_config_global === 'true')
+    return 'npm cannot build a git URL with -g; run `npm pack URL`, then `npm install -g ./orlop-*.tgz`'
   // The kernel holds this lock for as long as this process or its npm has the folder open, and not a moment longer.
   const folder = openSync(root, 'r')
   try {
@@ -77,7 +80,10 @@ function runNpm(root, tests, folder) {
   // No install scripts: every native part we use comes prebuilt inside its package. NODE_ENV must not decide.
   const flags = ['--ignore-scripts', '--no-audit', '--no-fund', '--no-update-notifier', '--loglevel=error']
   const retries = [`--fetch-retry-mintimeout=${RETRY_MS_MIN}`, `--fetch-retry-maxtimeout=${RETRY_MS_MAX}`]
-  const result = spawnSync('npm', [...how, tests ? '--include=dev' : '--omit=dev', ...flags, ...retries], {
+  // `npm install -g` hands its own settings down to the scripts it runs, and so to this npm.
+  const here = ['--global=false', '--location=project', '--install-links=false']
+  const which = tests ? '--include=dev' : '--omit=dev'
+  const result = spawnSync('npm', [...how, which, ...flags, ...here, ...retries], {
     cwd: root,
     stdio: ['ignore', 'ignore', 'pipe', folder],
     encoding: 'utf8',

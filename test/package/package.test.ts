@@ -1,7 +1,7 @@
 // The npm package as people get it: packed, installed in an empty folder elsewhere, and called there.
 
 import { execFile } from 'node:child_process'
-import { mkdir, mkdtemp, readdir, readFile, rm } from 'node:fs/promises'
+import { cp, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import t from 'tap'
@@ -79,4 +79,36 @@ t.test('the packed package, where it is installed', async t => {
     const wrong = await run(command, ['frobnicate'], place)
     t.match(wrong, { status: 2, stdout: '', stderr: /^orlop: orlop has no command 'frobnicate'; .*\n$/ })
   })
+})
+
+t.test('our installer, run by `npm install -g`', async t => {
+  const checkout = join(folder, 'checkout')
+  await cp(join(ROOT, 'build/cli/install.mjs'), join(checkout, 'install.mjs'))
+  const { version } = JSON.parse(await readFile(join(ROOT, 'node_modules/ms/package.json'), 'utf8'))
+  const manifest = {
+    name: 'small',
+    version: '1.0.0',
+    scripts: { prepare: 'node prepare.mjs' },
+    devDependencies: { ms: version },
+  }
+  await writeFile(join(checkout, 'package.json'), JSON.stringify(manifest))
+  await writeFile(
+    join(checkout, 'prepare.mjs'),
+    `import { install } from './install.mjs'
+    const problem = install(process.cwd(), true)
+    if (problem) throw problem`,
+  )
+  const steps = [
+    'npm install --package-lock-only --ignore-scripts --prefer-offline --no-audit',
+    'git init -q && git add . && git -c user.name=test -c user.email=test@example.com commit -qm small',
+  ]
+  t.match(await run('sh', ['-c', steps.join(' && ')], checkout), { status: 0 })
+  const words = ['install', '-g', '--prefix', join(folder, 'global'), ...NPM_FLAGS]
+
+  const fromGit = await run('npm', [...words, `git+file://${checkout}`], folder)
+  // An npm that has learnt to build a git URL with -g needs no advice.
+  t.ok(fromGit.status === 0 || fromGit.stderr.includes('run `npm pack URL`'), fromGit.stderr)
+
+  t.match(await run('npm', [...words, checkout], folder), { status: 0 })
+  t.ok((await readdir(join(checkout, 'node_modules'))).includes('ms'), 'the packages go into the checkout')
 })
