@@ -24,6 +24,7 @@ export async function* unxzNatively(
 ): AsyncGenerator<Buffer> {
   const child = spawn(file, args, { env })
   const ended = Promise.all([once(child, 'close'), text(child.stderr)])
+  // `ended` is awaited below, and must not count as unhandled if it fails before then.
   ended.catch(() => undefined)
   // xz stops reading at damaged data, and its status reports that.
   child.stdin.on('error', () => undefined)

@@ -25,7 +25,7 @@ export interface UnpackContext {
   signal?: AbortSignal | undefined
   /** The xz of the tools. The tools themselves are unpacked without it. */
   xz?: XzCommand
-  /** What progress calls the packages. */
+  /** `title` names the packages in the progress line. */
   title?: string
 }
 

@@ -17,7 +17,7 @@ export class Budget {
     this.#started = now()
   }
 
-  /** Whether the run has a time limit. */
+  /** `isBounded` is true when the run has a time limit. */
   get isBounded(): boolean {
     return Number.isFinite(this.#totalMs)
   }

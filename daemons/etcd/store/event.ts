@@ -26,7 +26,7 @@ export class Event {
   readonly refresh: boolean
   /** The JSON bytes, cached on first use and shared by all watchers. Owned by render.ts. */
   bytes: Buffer | undefined
-  /** The same as text, for a short event. Owned by render.ts. */
+  /** `text` caches the JSON of a short event as a string. Owned by render.ts. */
   text: string | undefined
 
   constructor(
