@@ -13,6 +13,7 @@ import { Cluster } from './lib/cluster.ts'
 import { FAULTS, Nemesis } from './lib/nemesis.ts'
 import { numberOf } from './lib/options.ts'
 import { findServer } from './lib/programs.ts'
+import { countStaleReads } from './lib/stale.ts'
 import { until } from './lib/until.ts'
 
 const SECONDS = numberOf(process.env, 'ORLOP_CLUSTER_SECONDS', 55)
@@ -26,10 +27,10 @@ const SNAPSHOT_COUNT = 500
 const ALL_FAULTS_SECONDS = 50
 /** `UNDECIDED_PART_MAX` is the share of keys that may stay undecided, because many operations were open at once. */
 const UNDECIDED_PART_MAX = 0.05
-/** Members get changes `LATE_MS` late. `LATE_ANSWERS` answers are enough to show that reliably. */
+/** Members get changes `LATE_MS` late, until clients have made `STALE_READS` stale reads. */
 const LATE_MS = 100
-const LATE_ANSWERS = 400
-const LATE_ANSWERS_TIMEOUT_MS = 60_000
+const STALE_READS = 5
+const STALE_READS_TIMEOUT_MS = patience(60_000)
 
 t.setTimeout(patience((SECONDS + 180) * 1000))
 
@@ -87,12 +88,18 @@ t.test('reads that are late are noticed', async t => {
     random,
     clients: CLIENTS,
     keys: 1,
-    thinkMsMean: 1,
+    // Clients that do not think fall into step with the commits, and read only when their member has just caught up.
+    thinkMsMean: LATE_MS / 2,
     hasLocalReads: true,
   })
-  await until('some answers', LATE_ANSWERS_TIMEOUT_MS, () => clients.answered >= LATE_ANSWERS)
-  cluster.links.heal({ reset: false })
-  await clients.finish()
+  const staleReads = () =>
+    [...clients.histories.files.values()].reduce((sum, history) => sum + countStaleReads(history), 0)
+  try {
+    await until(`${STALE_READS} stale reads`, STALE_READS_TIMEOUT_MS, () => staleReads() >= STALE_READS)
+  } finally {
+    cluster.links.heal({ reset: false })
+    await clients.finish()
+  }
   t.match(explain(clients), /no order of the operations on \/files/, 'the checker is no rubber stamp')
 })
 
