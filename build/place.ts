@@ -6,13 +6,13 @@ import { dirname, join } from 'node:path'
  */
 export const PROGRAMS = {
   orlop: 'build/cli/main.ts',
-  console: 'build/vm/machine/console-relay.ts',
+  console: 'build/vm/machine/host/console-relay.ts',
   discovery: 'daemons/discovery/main.ts',
   etcd: 'daemons/etcd/main.ts',
-  packer: 'build/bundle/packer.ts',
+  packer: 'build/bundle/host/packer.ts',
   registry: 'build/vm/registry/main.ts',
   switch: 'build/vm/switch/host/main.ts',
-  unpack: 'build/deb/unpack-worker.ts',
+  unpack: 'build/deb/host/unpack-worker.ts',
 } as const
 
 /** Folder of the bundles in the package. It takes the place of a checkout's `build` and has no subfolders. */

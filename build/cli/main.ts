@@ -5,7 +5,7 @@ import { silent } from '#lib/progress.ts'
 import { isPackage, root } from '../place.ts'
 import { asCalled, IN_CHECKOUT } from './calling.ts'
 import { type CliContext, type Command, commandHelp, parseCommandLine, UsageError } from './command.ts'
-import { COMMANDS } from './commands.ts'
+import { COMMANDS } from './host/commands.ts'
 import { terminalProgress } from './terminal.ts'
 
 const EXIT_FAILED = 1

@@ -1,12 +1,12 @@
 import t from 'tap'
 import { parseRecord } from '../vm/machine/record.ts'
-import { describeMarker } from './boot.ts'
 import { type Command, parseCommandLine } from './command.ts'
-import { isHealthy, startsEtcd } from './health.ts'
-import { configPath, machineCalled, machinesFolder } from './machines.ts'
-import { remoteCommand, sshCommand } from './ssh.ts'
-import { stateOf, table } from './status.ts'
-import { machineShape, upCommand } from './up.ts'
+import { describeMarker } from './host/boot.ts'
+import { isHealthy, startsEtcd } from './host/health.ts'
+import { configPath, machineCalled, machinesFolder } from './host/machines.ts'
+import { remoteCommand, sshCommand } from './host/ssh.ts'
+import { stateOf, table } from './host/status.ts'
+import { machineShape, upCommand } from './host/up.ts'
 
 const parse = (command: Command, ...words: string[]) => parseCommandLine(command, words)
 

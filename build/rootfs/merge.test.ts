@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { PackageContents } from '../deb/unpack.ts'
+import type { PackageContents } from '../deb/host/unpack.ts'
 import type { TreeEntry } from './entry.ts'
 import { directory, file, link } from './fixtures.ts'
 import { mergePackages } from './merge.ts'

@@ -1,5 +1,5 @@
 import { UserError } from '#lib/errors.ts'
-import type { PackageContents } from '../deb/unpack.ts'
+import type { PackageContents } from '../deb/host/unpack.ts'
 import { hashOf } from './content.ts'
 import type { TreeEntry } from './entry.ts'
 import { Tree } from './tree.ts'

@@ -1,7 +1,7 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { Machine, type MachineHost } from '../../build/vm/machine/machine.ts'
+import { Machine, type MachineHost } from '../../build/vm/machine/host/machine.ts'
 import { median } from './timing.ts'
 
 /** Seconds from starting QEMU. */

@@ -3,7 +3,7 @@
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import t from 'tap'
-import { COMMANDS } from '../../build/cli/commands.ts'
+import { COMMANDS } from '../../build/cli/host/commands.ts'
 import { FILE_TIMEOUT_MS } from '../vm/lib/guest.ts'
 import { ROOT } from '../vm/lib/image.ts'
 import { saysOneLine } from './lib/answer.ts'

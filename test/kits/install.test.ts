@@ -3,7 +3,7 @@
 import { readFile } from 'node:fs/promises'
 import t from 'tap'
 import { decodePrimary } from '../../build/disk/gpt.ts'
-import { sha256File } from '../../build/image.ts'
+import { sha256File } from '../../build/host/image.ts'
 import { decodeInstallList } from '../../update-engine/install/pieces.ts'
 import { unpackPieces } from '../../update-engine/install/unpack.ts'
 import { FILE_TIMEOUT_MS } from '../vm/lib/guest.ts'

@@ -3,7 +3,7 @@
 import { readFile, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
-import { sha256File } from '../../build/image.ts'
+import { sha256File } from '../../build/host/image.ts'
 import { FILE_TIMEOUT_MS } from '../vm/lib/guest.ts'
 import { openArchive } from './lib/archive.ts'
 import { smallDisk } from './lib/disk.ts'

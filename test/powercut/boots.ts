@@ -1,6 +1,6 @@
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { Machine, type MachineHost } from '../../build/vm/machine/machine.ts'
+import { Machine, type MachineHost } from '../../build/vm/machine/host/machine.ts'
 import { Random } from '../lib/random.ts'
 import { GUEST_CPUS } from '../vm/lib/guest.ts'
 import type { Cut } from './cuts.ts'

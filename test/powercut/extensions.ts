@@ -1,6 +1,6 @@
 import { mkdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import type { Tools } from '../../build/tools/tools.ts'
+import type { Tools } from '../../build/tools/host/tools.ts'
 import { faultOf } from '../../update-engine/extensions/host/open.ts'
 import { EXTENSIONS, ExtensionStore } from '../../update-engine/extensions/host/store.ts'
 import { repairState } from './examine.ts'

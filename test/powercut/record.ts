@@ -1,7 +1,7 @@
 import { mkdir, open } from 'node:fs/promises'
 import { join } from 'node:path'
-import { qemuImg } from '../../build/vm/machine/disk.ts'
-import { Machine, type MachineHost } from '../../build/vm/machine/machine.ts'
+import { qemuImg } from '../../build/vm/machine/host/disk.ts'
+import { Machine, type MachineHost } from '../../build/vm/machine/host/machine.ts'
 import { GUEST_CPUS } from '../vm/lib/guest.ts'
 import { countEntries } from './replay.ts'
 

@@ -1,6 +1,6 @@
 import { type FileHandle, open } from 'node:fs/promises'
 import { UserError } from '#lib/errors.ts'
-import { readExactly, writeFully } from '../../build/fs/sparse.ts'
+import { readExactly, writeFully } from '../../build/fs/host/sparse.ts'
 import { decodeEntry, decodeHead, ENTRY_BYTES, type LogEntry } from './blklog.ts'
 import type { Cut, Piece } from './cuts.ts'
 

@@ -6,7 +6,7 @@ import {
   SECTOR,
   SECTORS_BEHIND,
 } from '../../build/disk/gpt.ts'
-import { extent } from '../../build/disk/read.ts'
+import { extent } from '../../build/disk/host/read.ts'
 import type { Stretch } from './replay.ts'
 
 /** Partitions that may never move or change their size; STATE may grow. */

@@ -1,5 +1,5 @@
 import { open, rm, writeFile } from 'node:fs/promises'
-import type { Tools } from '../../build/tools/tools.ts'
+import type { Tools } from '../../build/tools/host/tools.ts'
 
 /** These constants describe an ext4 superblock (kernel: Documentation/filesystems/ext4/super.rst). */
 const SUPERBLOCK_OFFSET = 1024

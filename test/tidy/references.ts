@@ -11,22 +11,26 @@ const CODE_FILE = /\.m?[jt]s$/
 const DATA_FILE = /\.(json|md)$/
 const LINK = /\]\(<?([^)\s>]*)>?\)/g
 const SCHEME = /^[a-z][a-z0-9+.-]*:/i
-/** A source that a page names, such as `member/clock.ts`: the end of its path will do. */
+/** A source that a page or a comment names, such as `member/clock.ts`: the end of its path will do. */
 const NAMED_SOURCE = /`((?:[\w#.-]+\/)+[\w.-]+\.ts)`/g
 
 /**
- * References that lead nowhere: of comments to pages below docs/ and their headings, and of Markdown pages to files,
- * headings and sources.
+ * `checkReferences` reports references that lead nowhere: from comments to sources, pages below docs/ and headings, and
+ * from Markdown pages to files, headings and sources.
  */
 export function checkReferences(sources: readonly Source[]): string[] {
   const pages = new Map(sources.filter(isPage).map(({ path, text }) => [path, headingsOf(text)]))
   const paths = new Set(sources.flatMap(({ path }) => withFolders(path)))
   return sources.flatMap(source =>
-    isPage(source) ? checkLinks(source, pages, paths) : checkComments(source, pages),
+    isPage(source) ? checkLinks(source, pages, paths) : checkComments(source, pages, paths),
   )
 }
 
-function checkComments({ path, text }: Source, pages: ReadonlyMap<string, readonly string[]>): string[] {
+function checkComments(
+  { path, text }: Source,
+  pages: ReadonlyMap<string, readonly string[]>,
+  paths: ReadonlySet<string>,
+): string[] {
   if (DATA_FILE.test(path)) return []
   const problems: string[] = []
   const comments = commentsOf(path, text)
@@ -42,7 +46,7 @@ function checkComments({ path, text }: Source, pages: ReadonlyMap<string, readon
         problems.push(`${place(index)} names "${heading}", which is no heading of ${page}`)
     }
   }
-  return problems
+  return [...problems, ...checkNames(path, comments, paths)]
 }
 
 function checkLinks(

@@ -19,7 +19,7 @@ const sources = await listSources()
 const file = (path: string, text: string): Source => ({ path, text })
 
 t.test('there is something to check', t => {
-  t.ok(sources.some(({ path }) => path === 'build/image.ts'))
+  t.ok(sources.some(({ path }) => path === 'build/host/image.ts'))
   t.ok(sources.length > 100)
   t.end()
 })
@@ -79,19 +79,22 @@ t.test('image/ and kernel-config/ hold no code', t => {
 t.test('pure files are pure', t => {
   const planted: [text: string, problem: RegExp][] = [
     ["import { readFile } from 'node:fs/promises'", /node:fs\/promises is not/],
-    ["import { a } from './impure.ts'", /impure\.ts is not/],
+    ["import { a } from './host/b.ts'", /host\/b\.ts is not/],
     ['const a = Date.now()', /a\.ts:1 .* Date\.now/],
     ['const a = 1\nconst b = new Date()', /a\.ts:2/],
     ['const a = Math.random()', /Math\.random/],
     ['setTimeout(() => 1, 2)', /setTimeout/],
     ["const a = process.env['HOME']", /process/],
   ]
-  for (const [text, problem] of planted)
-    t.match(checkPurity([file('build/a.ts', text)], ['build/a.ts']).join('\n'), problem, text)
+  for (const [text, problem] of planted) {
+    for (const path of ['build/a.ts', 'build/page/a.ts', 'daemons/new/a.ts', 'update-engine/a.ts'])
+      t.match(checkPurity([file(path, text)]).join('\n'), problem, `${path}: ${text}`)
+    for (const path of ['build/host/a.ts', 'build/cli/main.ts', 'build/a.test.ts'])
+      t.same(checkPurity([file(path, text)]), [], `${path}: ${text}`)
+  }
   const innocent =
-    "// process.env\nimport type { A } from './impure.ts'\nconst a = record.process.pid + 'Date.now'"
-  t.same(checkPurity([file('build/a.ts', innocent)], ['build/a.ts']), [])
-  t.match(checkPurity([], ['build/a.ts']), [/gone/])
+    "// process.env\nimport type { A } from './host/b.ts'\nconst a = record.process.pid + 'Date.now'"
+  t.same(checkPurity([file('build/a.ts', innocent)]), [])
   t.same(checkPurity(sources), [])
   t.end()
 })
@@ -152,6 +155,8 @@ t.test('references lead somewhere', t => {
     ['build/x.ts', `// (specification ${'§'}2)`, /name a page below docs/],
     ['build/x.ts', `// (specification ${'f'}.7)`, /name a page below docs/],
     ['build/x.ts', '// RFC 9110 §5, and what the specification allows.', undefined],
+    ['build/x.ts', '// `y/x.ts` reads it.', /x\.ts:1 names y\/x\.ts/],
+    ['build/x.ts', '// `build/x.ts` reads it.', undefined],
     ['image/x.service', '# docs/gone.md', /x\.service:1/],
     ['docs/x.md', '[a](a.md) [b](../image/x) [c](../image) [d](https://example.org/x#y)', undefined],
     ['docs/x.md', '[a](a.md#orders--limits) [b](a.md#twice-1)', undefined],

@@ -1,7 +1,7 @@
 // etcd and the discovery service as units of the image.
 
 import t, { type Test } from 'tap'
-import type { Machine } from '../../build/vm/machine/machine.ts'
+import type { Machine } from '../../build/vm/machine/host/machine.ts'
 import { checkHealthy } from './lib/checks.ts'
 import { FILE_TIMEOUT_MS, said } from './lib/guest.ts'
 import { keptMachine } from './lib/kept.ts'

@@ -3,7 +3,7 @@
 import { stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
-import { qemuImg } from '../../build/vm/machine/disk.ts'
+import { qemuImg } from '../../build/vm/machine/host/disk.ts'
 import { patience } from '../lib/pace.ts'
 import { FILE_TIMEOUT_MS, machineFolder, said, startMachine } from './lib/guest.ts'
 import { openLaboratory, testImage } from './lib/image.ts'

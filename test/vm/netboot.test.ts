@@ -3,7 +3,7 @@
 import { truncate, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import type { Machine } from '../../build/vm/machine/machine.ts'
+import type { Machine } from '../../build/vm/machine/host/machine.ts'
 import { patience } from '../lib/pace.ts'
 import { checkRoot } from './lib/checks.ts'
 import { FILE_TIMEOUT_MS, machineFolder, said, startMachine } from './lib/guest.ts'

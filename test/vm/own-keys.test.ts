@@ -4,7 +4,7 @@
 import { join } from 'node:path'
 import t from 'tap'
 import { silent } from '#lib/progress.ts'
-import { buildImage } from '../../build/image.ts'
+import { buildImage } from '../../build/host/image.ts'
 import { Passphrases } from '../../build/release/host/passphrase.ts'
 import { makeOwner, readOwner } from '../../build/secure-boot/host/keys.ts'
 import { typed } from '../lib/manual.ts'

@@ -4,7 +4,7 @@
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import t from 'tap'
-import type { Machine } from '../../build/vm/machine/machine.ts'
+import type { Machine } from '../../build/vm/machine/host/machine.ts'
 import type { MachineOptions } from '../../build/vm/machine/plan.ts'
 import { patience } from '../lib/pace.ts'
 import { FILE_TIMEOUT_MS, machineFolder, restart, said, startMachine } from './lib/guest.ts'

@@ -2,7 +2,7 @@
 
 import t from 'tap'
 import { silent } from '#lib/progress.ts'
-import { buildImage } from '../../build/image.ts'
+import { buildImage } from '../../build/host/image.ts'
 import { REGISTRY_ADDRESS } from '../../build/vm/machine/plan.ts'
 import { checkHealthy, checkRoot } from './lib/checks.ts'
 import { FILE_TIMEOUT_MS, machineFolder, said, startMachine } from './lib/guest.ts'

@@ -1,4 +1,4 @@
-import type { Accelerator } from './accelerator.ts'
+import type { Accelerator } from './host/accelerator.ts'
 import { longSliceArguments } from './slices.ts'
 
 /** Image formats that QEMU is started with. */

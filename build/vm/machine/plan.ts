@@ -48,7 +48,7 @@ export interface MachineOptions {
   guestFiles?: readonly GuestFile[]
   /** Ports of the guest to be reached from this host beside SSH. */
   forwards?: readonly { guest: number; host?: number }[]
-  /** Folder of a container registry that the guest's Docker asks first (registry/folder.ts). */
+  /** Folder of a container registry that the guest's Docker asks first (`registry/host/folder.ts`). */
   registry?: string
   /** Boots this kernel instead of what is on the disk. */
   kernel?: { image: string; initrd?: string; commandLine: string }

@@ -7,7 +7,7 @@ import {
   NETWORK_CARDS,
   type NetworkCard,
 } from './arguments.ts'
-import type { ProcessIdentity } from './identity.ts'
+import type { ProcessIdentity } from './host/identity.ts'
 
 /** The machine state that persists between commands, in `machine.json` in its folder. */
 export interface MachineRecord {

@@ -4,7 +4,7 @@
 //   node build/vm/registry/main.ts FOLDER
 
 import { Socket } from 'node:net'
-import { registryServer } from './folder.ts'
+import { registryServer } from './host/folder.ts'
 
 const [folder] = process.argv.slice(2)
 if (folder === undefined) {

@@ -6,7 +6,7 @@ import { gunzipSync } from 'node:zlib'
 import t, { type Test } from 'tap'
 import { extract } from 'tar-stream'
 import { answer, parseRange } from './answer.ts'
-import { folderContents, registryServer, writeRegistry } from './folder.ts'
+import { folderContents, registryServer, writeRegistry } from './host/folder.ts'
 import { busyboxImage, digestOf } from './image.ts'
 
 const BUSYBOX = Buffer.from('not really busybox')

@@ -17,7 +17,7 @@ const NOBODY: readonly string[] = []
 export class Roster {
   members: readonly ClusterMember[] = []
   removed: ReadonlySet<MemberId> = new Set()
-  /** Members that no longer vote and are to be removed (`ChangeKind` in `../raft/membership.ts`). */
+  /** Members that no longer vote and are to be removed (`ChangeKind` in `raft/membership.ts`). */
   leaving: ReadonlySet<MemberId> = new Set()
   version: string | undefined
 

@@ -1,6 +1,6 @@
 import { mkdir, readdir, rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import type { Tools } from '../../../build/tools/tools.ts'
+import type { Tools } from '../../../build/tools/host/tools.ts'
 
 const CHUNK_KIB = [16, 32, 64]
 

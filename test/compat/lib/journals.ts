@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import type { Tools } from '../../../build/tools/tools.ts'
+import type { Tools } from '../../../build/tools/host/tools.ts'
 import { type PlainField, serializeFields } from '../../../daemons/journald/codec/export.ts'
 import type { Random } from '../../sim/world/random.ts'
 

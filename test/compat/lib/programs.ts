@@ -1,10 +1,10 @@
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { silent } from '#lib/progress.ts'
-import { Cache } from '../../../build/cache/cache.ts'
+import { Cache } from '../../../build/cache/host/cache.ts'
 import { findMirrors } from '../../../build/deb/host/apt.ts'
 import { readLock } from '../../../build/deb/host/repository.ts'
-import { Tools } from '../../../build/tools/tools.ts'
+import { Tools } from '../../../build/tools/host/tools.ts'
 
 /** Programs of the original to compare with, by their paths. */
 export interface Originals {

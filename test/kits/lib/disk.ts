@@ -5,9 +5,9 @@ import { join } from 'node:path'
 import type { Test } from 'tap'
 import { silent } from '#lib/progress.ts'
 import { findMirrors } from '../../../build/deb/host/apt.ts'
-import { composeDisk, type SlotContent } from '../../../build/disk/disk.ts'
-import type { Kit } from '../../../build/formats/formats.ts'
-import { type KitParts, makeKits } from '../../../build/kits/kits.ts'
+import { composeDisk, type SlotContent } from '../../../build/disk/host/disk.ts'
+import type { Kit } from '../../../build/formats/host/formats.ts'
+import { type KitParts, makeKits } from '../../../build/kits/host/kits.ts'
 import { openLaboratory, ROOT } from '../../vm/lib/image.ts'
 
 const MIB = 1 << 20

@@ -1,6 +1,6 @@
 import type { FileHandle } from 'node:fs/promises'
 import { inflateSync } from 'node:zlib'
-import { readExactly } from '../../../build/fs/sparse.ts'
+import { readExactly } from '../../../build/fs/host/sparse.ts'
 
 /**
  * Reads a streamOptimized VMDK as VirtualBox does when it imports an appliance: from the first grain on, marker after marker

@@ -1,8 +1,8 @@
 import { once } from 'node:events'
 import type { Socket } from 'node:net'
 import { join } from 'node:path'
-import { within } from '../../../build/vm/machine/deadline.ts'
-import { connectUnix } from '../../../build/vm/machine/sockets.ts'
+import { within } from '../../../build/vm/machine/host/deadline.ts'
+import { connectUnix } from '../../../build/vm/machine/host/sockets.ts'
 import { encodeFrame, FrameReader } from '../../../build/vm/switch/frame.ts'
 import { textOf } from './frames.ts'
 

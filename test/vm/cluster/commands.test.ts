@@ -1,7 +1,7 @@
 // These tests check the configuration of a cluster's machines, and the commands, shells and console that reach them.
 
 import t from 'tap'
-import { DETACH_KEY } from '../../../build/vm/machine/attach.ts'
+import { DETACH_KEY } from '../../../build/vm/machine/host/attach.ts'
 import { patience } from '../../lib/pace.ts'
 import { testImage } from '../lib/image.ts'
 import { keptCluster } from '../lib/kept.ts'

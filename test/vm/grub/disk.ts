@@ -1,10 +1,10 @@
 import { open } from 'node:fs/promises'
-import { makeGrub, placeBiosGrub } from '../../../build/bootloader/grub.ts'
+import { makeGrub, placeBiosGrub } from '../../../build/bootloader/host/grub.ts'
 import { BOOT_CODE_BYTES, encodeGpt, SECTOR } from '../../../build/disk/gpt.ts'
 import { type Layout, planLayout } from '../../../build/disk/layout.ts'
-import { makeFat, readFatFile } from '../../../build/fs/fat.ts'
-import { writeFully } from '../../../build/fs/sparse.ts'
-import type { Tools } from '../../../build/tools/tools.ts'
+import { makeFat, readFatFile } from '../../../build/fs/host/fat.ts'
+import { writeFully } from '../../../build/fs/host/sparse.ts'
+import type { Tools } from '../../../build/tools/host/tools.ts'
 
 const MIB = 1 << 20
 

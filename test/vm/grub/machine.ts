@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process'
-import type { Tools } from '../../../build/tools/tools.ts'
-import { choosePrograms } from '../../../build/vm/machine/programs.ts'
+import type { Tools } from '../../../build/tools/host/tools.ts'
+import { choosePrograms } from '../../../build/vm/machine/host/programs.ts'
 import { Transcript } from '../../../build/vm/machine/transcript.ts'
 
 /** For a boot loader that does its work within a second or two, on a host busy with other tests. */

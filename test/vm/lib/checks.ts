@@ -1,5 +1,5 @@
 import type { Test } from 'tap'
-import type { Machine } from '../../../build/vm/machine/machine.ts'
+import type { Machine } from '../../../build/vm/machine/host/machine.ts'
 import { SLOW_COMMAND_MS, said } from './guest.ts'
 
 /** `checkHealthy` asserts the conditions that every guest must meet, whatever its firmware and hardware. */

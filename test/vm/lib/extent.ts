@@ -1,5 +1,5 @@
-import { inspectDisk } from '../../../build/disk/inspect.ts'
-import type { Tools } from '../../../build/tools/tools.ts'
+import { inspectDisk } from '../../../build/disk/host/inspect.ts'
+import type { Tools } from '../../../build/tools/host/tools.ts'
 
 /** Bytes from the beginning of an image to the first block of a file in slot a. */
 export async function offsetInSlotA(path: string, image: string, tools: Tools): Promise<number> {

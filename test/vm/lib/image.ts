@@ -1,14 +1,14 @@
 import { resolve } from 'node:path'
 import { silent } from '#lib/progress.ts'
-import { Cache } from '../../../build/cache/cache.ts'
+import { Cache } from '../../../build/cache/host/cache.ts'
 import { findMirrors } from '../../../build/deb/host/apt.ts'
 import { readLock } from '../../../build/deb/host/repository.ts'
-import type { Kit } from '../../../build/formats/formats.ts'
-import { type BuildResult, buildImage } from '../../../build/image.ts'
-import { Tools } from '../../../build/tools/tools.ts'
-import type { MachineHost } from '../../../build/vm/machine/machine.ts'
-import { choosePrograms } from '../../../build/vm/machine/programs.ts'
-import { busyboxRegistry } from '../../../build/vm/registry/busybox.ts'
+import type { Kit } from '../../../build/formats/host/formats.ts'
+import { type BuildResult, buildImage } from '../../../build/host/image.ts'
+import { Tools } from '../../../build/tools/host/tools.ts'
+import type { MachineHost } from '../../../build/vm/machine/host/machine.ts'
+import { choosePrograms } from '../../../build/vm/machine/host/programs.ts'
+import { busyboxRegistry } from '../../../build/vm/registry/host/busybox.ts'
 
 /** The repository. */
 export const ROOT = resolve(import.meta.dirname, '../../..')

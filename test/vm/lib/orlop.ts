@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { Terminal } from '../../../build/vm/machine/terminal.ts'
+import { Terminal } from '../../../build/vm/machine/host/terminal.ts'
 import { patience } from '../../lib/pace.ts'
 import { ROOT } from './image.ts'
 

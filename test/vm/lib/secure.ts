@@ -1,4 +1,4 @@
-import type { Machine } from '../../../build/vm/machine/machine.ts'
+import type { Machine } from '../../../build/vm/machine/host/machine.ts'
 import { said } from './guest.ts'
 import type { Laboratory } from './image.ts'
 

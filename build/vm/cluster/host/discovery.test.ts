@@ -2,8 +2,8 @@ import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { request } from '#lib/http/host/client.ts'
-import { isRunning } from '../../machine/identity.ts'
-import { readJson, type Service, startService, stopService } from '../../machine/service.ts'
+import { isRunning } from '../../machine/host/identity.ts'
+import { readJson, type Service, startService, stopService } from '../../machine/host/service.ts'
 import { Discovery } from './discovery.ts'
 
 t.test('tokens are there after the service was stopped and started', async t => {

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { UserError } from '#lib/errors.ts'
 import { request as fetch } from '#lib/http/host/client.ts'
 import { programFile } from '../../../place.ts'
-import { isRunning } from '../../machine/identity.ts'
+import { isRunning } from '../../machine/host/identity.ts'
 import {
   readJson,
   type Service,
@@ -12,7 +12,7 @@ import {
   stopService,
   waitFor,
   writeJson,
-} from '../../machine/service.ts'
+} from '../../machine/host/service.ts'
 
 /** `HOST_FROM_GUEST` is where a guest of QEMU's user network finds the loopback of this host. */
 export const HOST_FROM_GUEST = '10.0.2.2'

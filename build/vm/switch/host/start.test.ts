@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { BROADCAST, frameOf, macOf, textOf } from '../../../../test/lib/switch/frames.ts'
 import { Machine } from '../../../../test/lib/switch/machine.ts'
-import { isRunning } from '../../machine/identity.ts'
+import { isRunning } from '../../machine/host/identity.ts'
 import { SwitchClient } from './client.ts'
 import { startSwitch, stopSwitch } from './start.ts'
 

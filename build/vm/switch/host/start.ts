@@ -2,9 +2,9 @@ import { chmod, mkdir, rm } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { replaceFile } from '#lib/host/durable.ts'
 import { programFile } from '../../../place.ts'
-import { isRunning, type ProcessIdentity } from '../../machine/identity.ts'
-import { withFolderLock } from '../../machine/lock.ts'
-import { readJson, startService, stopService, waitFor, writeJson } from '../../machine/service.ts'
+import { isRunning, type ProcessIdentity } from '../../machine/host/identity.ts'
+import { withFolderLock } from '../../machine/host/lock.ts'
+import { readJson, startService, stopService, waitFor, writeJson } from '../../machine/host/service.ts'
 import {
   formatSettings,
   type PortSettings,

@@ -22,7 +22,7 @@ const TYPES: Record<string, string> = {
 
 /**
  * Makes the page from its sources; the same sources give the same bytes. Where programs are packed,
- * `build/bundle/page.ts` puts its result in place of this file.
+ * `build/bundle/host/page.ts` puts its result in place of this file.
  *
  * @throws esbuild's BuildFailure, which has file and line, when a source does not compile
  */

@@ -1,0 +1,73 @@
+// This script builds the npm package's JavaScript in dist/. npm runs it on every pack: see `prepare` in package.json.
+
+import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
+import { join, relative } from 'node:path'
+import { build } from 'esbuild'
+import { UserError } from '#lib/errors.ts'
+import { BUNDLES, DAEMONS, PROGRAMS, root } from '../../place.ts'
+import { parsePrograms } from '../programs.ts'
+import { threadInside } from '../thread.ts'
+import { bundleWithInputs } from './binary.ts'
+import { noticesFor } from './notices.ts'
+import { pageInside } from './page.ts'
+
+/** The bundled CommonJS packages expect these variables. */
+const COMMONJS = `import { createRequire as requireFrom } from 'node:module'
+const { filename: __filename, dirname: __dirname } = import.meta
+const require = requireFrom(__filename)`
+/** Dependencies load these packages only for features that we do not use, so they are not installed. */
+const ABSENT = ['@aws-sdk/client-s3']
+
+for (const folder of ['image', 'kernel-config']) await refuseLinks(folder)
+const out = join(root, BUNDLES)
+const work = `${out}.${process.pid}`
+try {
+  await mkdir(work)
+  const list = 'image/programs.json'
+  const programs = parsePrograms(await readFile(join(root, list), 'utf8'), list)
+  const daemons = await bundleWithInputs(root, programs)
+  await writeFile(join(work, DAEMONS), daemons.bundle)
+  const inputs = await bundleHost(work)
+  await writeFile(join(work, 'LICENSES.txt'), await noticesFor([...daemons.inputs, ...inputs], root))
+  await rm(out, { recursive: true, force: true })
+  await rename(work, out)
+} finally {
+  await rm(work, { recursive: true, force: true })
+}
+
+/**
+ * `bundleHost` bundles the host's programs with all their packages, except those that npm installs beside ours.
+ *
+ * @returns the paths of the bundle's source files
+ */
+async function bundleHost(folder: string): Promise<string[]> {
+  const manifest: { dependencies: Record<string, string> } = JSON.parse(
+    await readFile(join(root, 'package.json'), 'utf8'),
+  )
+  const pageInputs: string[] = []
+  const { metafile } = await build({
+    absWorkingDir: root,
+    entryPoints: PROGRAMS,
+    outdir: folder,
+    bundle: true,
+    splitting: true,
+    platform: 'node',
+    format: 'esm',
+    target: 'node24',
+    external: [...Object.keys(manifest.dependencies), ...ABSENT],
+    banner: { js: COMMONJS },
+    metafile: true,
+    logLevel: 'warning',
+    plugins: [pageInside(pageInputs), threadInside()],
+  })
+  return [...Object.keys(metafile.inputs), ...pageInputs]
+}
+
+/** npm packs no links: an image made from the package would lack them. */
+async function refuseLinks(folder: string): Promise<void> {
+  const entries = await readdir(join(root, folder), { recursive: true, withFileTypes: true })
+  const link = entries.find(entry => entry.isSymbolicLink())
+  if (link === undefined) return
+  const path = relative(root, join(link.parentPath, link.name))
+  throw new UserError(`${path} is a link, which npm would leave out`, 'name it in image/layout.json')
+}

@@ -1,0 +1,43 @@
+// Packs WORK/orlop.cjs onto WORK/node as WORK/orlop with pkg. Started by binary.ts with TMPDIR=WORK.
+
+import { execFile } from 'node:child_process'
+import { createRequire } from 'node:module'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import type { SeaConfig } from '../../../node_modules/@yao-pkg/pkg/lib-es5/sea.js'
+
+interface Order {
+  work: string
+  seaConfig: SeaConfig
+}
+
+/**
+ * V8 orders the contents of a code cache by hashes with a random seed. With a fixed seed, the same program gives the
+ * same cache. V8 ignores this flag when it checks a cache against the current flags, so the binary accepts the cache
+ * although it runs with random hashes.
+ */
+const GENERATOR_FLAG = '--random-seed=1'
+
+const order: Order = JSON.parse(process.argv[2] ?? '')
+const require = createRequire(import.meta.url)
+seedGenerator()
+// The command line of pkg can pass neither the base binary nor execArgvExtension; its module for this can. It is not
+// among the package's exports, hence the path.
+const { default: sea } = await import('../../../node_modules/@yao-pkg/pkg/lib-es5/sea.js')
+
+// pkg works in a new folder under TMPDIR. The path of the main file ends up in the binary and must be the same on every
+// host, so it is given relative to that folder.
+const seaConfig = { ...order.seaConfig, main: '../orlop.cjs' }
+await sea.default(join(order.work, 'orlop.cjs'), {
+  targets: [{ nodeRange: 'node24', platform: 'linux', arch: 'x64', output: join(order.work, 'orlop') }],
+  nodePath: join(order.work, 'node'),
+  seaConfig,
+})
+
+/** pkg starts Node to compile the program but cannot pass it a flag, so `seedGenerator` patches `execFile`. */
+function seedGenerator(): void {
+  const childProcess: { execFile: unknown } = require('node:child_process')
+  const execute = promisify(execFile)
+  const seeded = (file: string, args: readonly string[]) => execute(file, [GENERATOR_FLAG, ...args])
+  childProcess.execFile = Object.assign(() => undefined, { [promisify.custom]: seeded })
+}

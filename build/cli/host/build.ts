@@ -1,0 +1,136 @@
+import { resolve } from 'node:path'
+import { Cache } from '../../cache/host/cache.ts'
+import { FORMATS, type Format, KITS, type Kit, parseFormat } from '../../formats/host/formats.ts'
+import { type BuildResult, buildImage } from '../../host/image.ts'
+import { readOwner } from '../../secure-boot/host/keys.ts'
+import type { Owner } from '../../secure-boot/owner.ts'
+import { type Arguments, type CliContext, type Command, type Flag, UsageError } from '../command.ts'
+import { formatBytes } from '../terminal.ts'
+import { findPassphrases, KEY_FLAGS } from './operator.ts'
+
+/** The flag of all commands that build an image. */
+export const VERSION_FLAG = {
+  type: 'string',
+  value: 'X.Y.Z',
+  help: 'of the image (default that of package.json)',
+} as const
+
+/** The flag of commands that build one of several images. */
+export const VARIANT_FLAG = {
+  type: 'string',
+  value: 'NAME',
+  help: 'of image/variants/NAME.json (default the whole image)',
+} as const
+
+/** The flags of commands that build bootable files. */
+export const OWNER_FLAGS: Record<string, Flag> = {
+  'secure-boot': {
+    type: 'string',
+    value: 'DIR',
+    help: 'your keys for Secure Boot: machines that trust them start nothing else',
+  },
+  'passphrase-file': KEY_FLAGS['passphrase-file']!,
+}
+
+/** Kits whose boot files are signed by third parties. */
+const FOREIGN: readonly Kit[] = ['pxe', 'iso']
+
+/** Reads the owner whose keys sign the boot files. Returns undefined if none is given. @throws UserError */
+export async function ownerOf(parsed: Arguments): Promise<Owner | undefined> {
+  const folder = parsed.text('secure-boot')
+  return folder === undefined ? undefined : await readOwner(resolve(folder), await findPassphrases(parsed))
+}
+
+/** `orlop build`. */
+export const buildCommand: Command = {
+  name: 'build',
+  summary: 'build the image',
+  usage: `[--version X.Y.Z] [--variant NAME] [--format ${[...FORMATS, ...KITS].join('|')}]... [--both-slots] [--json]`,
+  flags: {
+    version: VERSION_FLAG,
+    variant: VARIANT_FLAG,
+    format: {
+      type: 'string',
+      short: 'f',
+      value: 'LIST',
+      help: 'formats beside raw, separated by commas',
+      default: 'raw',
+    },
+    url: {
+      type: 'string',
+      value: 'BASE',
+      help: 'folder of a server that Vagrant will fetch the boxes from (default the local one)',
+    },
+    ...OWNER_FLAGS,
+    'both-slots': { type: 'boolean', help: 'fill slot B too (for trying how a machine falls back)' },
+    json: { type: 'boolean', help: 'paths, sizes and hashes as JSON' },
+  },
+  operands: { min: 0, max: 0 },
+  examples: [
+    ['npm run build', 'builds out/orlop-VERSION.raw, a sparse raw disk image'],
+    ['npm run orlop -- build --format qcow2,vmdk', 'also for QEMU and for VirtualBox or VMware'],
+    ['npm run orlop -- build --format ova', 'a machine that VirtualBox and VMware import'],
+    ['npm run orlop -- build --format vagrant', 'boxes, and a folder for `vagrant up`'],
+    ['npm run orlop -- build --variant minimal', 'a smaller image: containerd without Docker'],
+    [
+      'npm run orlop -- build --secure-boot ~/.config/orlop/keys/secure-boot',
+      'for machines that trust your keys alone',
+    ],
+    ['npm run orlop -- build --format pxe', 'kernel and initrd for machines without a disk'],
+    ['npm run orlop -- build --format iso', 'a disc or stick, to start from and to install'],
+  ],
+  async run(parsed, context) {
+    const formats = parsed.text('format')!.split(',').map(parseFormat)
+    const result = await build(parsed, context, formats)
+    if (parsed.set('json')) context.print(JSON.stringify(result))
+    else printResult(result, context)
+    return 0
+  },
+}
+
+async function build(
+  parsed: Arguments,
+  context: CliContext,
+  formats: readonly (Format | Kit)[],
+): Promise<BuildResult> {
+  const foreign = FOREIGN.find(kit => formats.includes(kit))
+  if (foreign !== undefined && parsed.text('secure-boot') !== undefined)
+    throw new UsageError(
+      `build: --format ${foreign} starts by what Microsoft and Debian have signed`,
+      'leave --secure-boot out, and install from it with Secure Boot off',
+    )
+  return await buildImage({
+    root: context.root,
+    owner: await ownerOf(parsed),
+    cache: await Cache.open(),
+    out: context.out,
+    progress: context.progress,
+    signal: context.signal,
+    formats: FORMATS.filter(format => format !== 'raw').filter(format => formats.includes(format)),
+    kits: KITS.filter(kit => formats.includes(kit)),
+    bothSlots: parsed.set('both-slots'),
+    version: parsed.text('version'),
+    variant: parsed.text('variant'),
+    boxUrl: boxUrl(parsed.text('url'), formats.includes('vagrant')),
+  })
+}
+
+/** @throws UsageError when Vagrant could not fetch from the URL, or there will be no boxes */
+function boxUrl(text: string | undefined, hasBoxes: boolean): string | undefined {
+  if (text === undefined) return undefined
+  if (!hasBoxes) throw new UsageError('build: --url is for boxes', 'add --format vagrant')
+  if (/^(https?|file):\/\//.test(text) && URL.canParse(text)) return text
+  throw new UsageError(
+    `build: --url ${text} is no address`,
+    'write it whole, such as https://boxes.example.org/orlop',
+  )
+}
+
+function printResult(result: BuildResult, context: CliContext): void {
+  for (const path of [...Object.values(result.images), ...Object.values(result.kits).flat()])
+    context.print(path)
+  context.print(result.sbom)
+  const { root, kernel, initrd } = result.sizes
+  const parts = `root ${formatBytes(root)}, kernel ${formatBytes(kernel)}, initrd ${formatBytes(initrd)}`
+  context.print(`version ${result.version}, ${parts}, root hash ${result.rootHash}`)
+}

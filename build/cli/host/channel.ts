@@ -1,0 +1,114 @@
+import type { Channel } from '../../../update-engine/release/channel.ts'
+import { checkVersion } from '../../../update-engine/release/version.ts'
+import { readChannel } from '../../release/host/folder.ts'
+import { type Publisher, publishChannel } from '../../release/host/publish.ts'
+import { CHANNEL_DAYS_MAX, type ChannelEdit } from '../../release/next-channel.ts'
+import { describeWaves, parseWaves } from '../../release/waves.ts'
+import type { Arguments, CliContext, Command, Flag } from '../command.ts'
+import { KEY_FLAGS, OUT_FLAG, openPublisher } from './operator.ts'
+
+/** `OFFER_FLAGS` says which machines of a channel may take a release, and when. */
+export const OFFER_FLAGS: Record<string, Flag> = {
+  waves: { type: 'string', value: 'LIST', help: 'such as 1%,10%+4h,100%+2d; none: everybody at once' },
+  critical: { type: 'boolean', help: 'machines pass over the waves: for holes that are being used' },
+  from: { type: 'string', value: 'VERSION', help: 'older machines take another release first' },
+  days: {
+    type: 'string',
+    value: 'N',
+    help: 'how long the channel is good without being signed anew',
+    default: String(CHANNEL_DAYS_MAX),
+  },
+}
+
+/** `orlop channel`. */
+export const channelCommand: Command = {
+  name: 'channel',
+  summary: 'sign a channel anew, and say which machines may take what',
+  usage: '[NAME] [--add VERSION] [--waves LIST] [--revoke VERSION] [--show]',
+  flags: {
+    out: OUT_FLAG,
+    add: { type: 'string', value: 'VERSIONS', help: 'offer these releases of the folder too' },
+    remove: { type: 'string', value: 'VERSIONS', help: 'offer these no more' },
+    revoke: { type: 'string', value: 'VERSIONS', help: 'no machine may take these, whoever offers them' },
+    version: {
+      type: 'string',
+      value: 'VERSION',
+      help: 'what --waves, --critical and --from are about (default the highest)',
+    },
+    ...OFFER_FLAGS,
+    'min-rollback-index': {
+      type: 'string',
+      value: 'N',
+      help: 'machines never go back below this index of releases',
+    },
+    show: { type: 'boolean', help: 'only show the channel as it is' },
+    ...KEY_FLAGS,
+    json: { type: 'boolean', help: 'the document as JSON' },
+  },
+  operands: { min: 0, max: 1 },
+  examples: [
+    ['npm run orlop -- channel beta', 'signs it anew, for seven days: have a timer do that each day'],
+    [
+      'npm run orlop -- channel stable --add 1.5.0 --waves 1%,10%+4h,100%+2d',
+      'what was good in beta, in three waves',
+    ],
+    ['npm run orlop -- channel stable --revoke 1.4.1', 'nobody takes that version any more'],
+    [
+      'npm run orlop -- channel stable --version 1.6.0 --from 1.5.0',
+      'machines before 1.5.0 take that one first',
+    ],
+  ],
+  async run(parsed, context) {
+    const name = parsed.operands[0] ?? 'stable'
+    const publisher = await openPublisher(parsed, context)
+    const channel = parsed.set('show')
+      ? await readChannel(publisher.out, name, publisher.keyring)
+      : await publishChannel(publisher, name, {
+          ...offerOf(parsed),
+          ...(parsed.text('version') === undefined ? {} : { version: parsed.text('version') }),
+          add: versionsIn(parsed, 'add'),
+          remove: versionsIn(parsed, 'remove'),
+          revoke: versionsIn(parsed, 'revoke'),
+          minRollbackIndex: parsed.count('min-rollback-index', { min: 0, max: 1_000_000 }),
+        })
+    if (channel === undefined) context.print(`no channel ${name} in ${publisher.out}`)
+    else showChannel(channel, publisher, parsed, context)
+    return 0
+  },
+}
+
+/** Converts the flags for a release in a channel to a `ChannelEdit`. */
+export function offerOf(parsed: Arguments): ChannelEdit {
+  const [waves, from] = [parsed.text('waves'), parsed.text('from')]
+  return {
+    days: parsed.count('days', { min: 1, max: CHANNEL_DAYS_MAX })!,
+    ...(waves === undefined ? {} : { waves: parseWaves(waves, Date.now()) }),
+    ...(from === undefined ? {} : { from: checkVersion(from, '--from') }),
+    ...(parsed.set('critical') ? { critical: true } : {}),
+  }
+}
+
+function versionsIn(parsed: Arguments, flag: string): string[] {
+  return (parsed.text(flag)?.split(',') ?? []).map(version => checkVersion(version.trim(), `--${flag}`))
+}
+
+/** Prints a channel, for people or as JSON. */
+export function showChannel(
+  channel: Channel,
+  { out }: Pick<Publisher, 'out'>,
+  parsed: Arguments,
+  context: CliContext,
+): void {
+  if (parsed.set('json')) {
+    context.print(JSON.stringify(channel))
+    return
+  }
+  context.print(`channel ${channel.channel} in ${out}, good until ${channel.expires.slice(0, 10)}`)
+  for (const { version, waves, critical, from, rollbackIndex } of channel.releases.toReversed()) {
+    const facts = [critical ? 'everybody, now: critical' : describeWaves(waves, Date.now())]
+    if (from !== undefined) facts.push(`from ${from} on`)
+    if (rollbackIndex > 0) facts.push(`rollback index ${rollbackIndex}`)
+    context.print(`  ${version.padEnd(12)} ${facts.join('; ')}`)
+  }
+  if (channel.revoked.length > 0) context.print(`  revoked: ${channel.revoked.join(', ')}`)
+}

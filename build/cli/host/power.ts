@@ -1,0 +1,167 @@
+import { UserError } from '#lib/errors.ts'
+import type { Cluster } from '../../vm/cluster/host/cluster.ts'
+import { TimeoutError } from '../../vm/machine/host/deadline.ts'
+import { forgetMemory, Machine } from '../../vm/machine/host/machine.ts'
+import type { Arguments, CliContext, Command } from '../command.ts'
+import {
+  CONFIG_FLAG,
+  lookUp,
+  type NamedMachine,
+  namedMachines,
+  notRunning,
+  openCluster,
+  openMachine,
+  openTools,
+  stopShared,
+} from './machines.ts'
+
+/** The maximum number of machines in a cluster. */
+export const NAMES_MAX = 50
+
+/** Presses the power button; a guest that does not react in time is cut off. */
+export async function shutDown(machine: Machine, context: CliContext): Promise<void> {
+  const task = context.progress.begin(`Shutting ${machine.name} down`)
+  try {
+    // A paused machine cannot react.
+    await machine.cont()
+    await machine.powerdown()
+    task.end()
+  } catch (error) {
+    if (!(error instanceof TimeoutError)) throw error
+    await machine.quit()
+    task.end('it did not react and was cut off')
+  }
+}
+
+async function withMachine(
+  named: NamedMachine,
+  context: CliContext,
+  act: (machine: Machine) => Promise<void>,
+): Promise<void> {
+  const machine = await openMachine(named, context)
+  try {
+    await act(machine)
+  } finally {
+    await machine.close()
+  }
+}
+
+/** Does something with each machine that is named, at the same time, or with all. */
+async function withEach(parsed: Arguments, act: (named: NamedMachine) => Promise<void>): Promise<number> {
+  const results = await Promise.allSettled((await namedMachines(parsed)).map(act))
+  const failed = results.find(result => result.status === 'rejected')
+  if (failed !== undefined) throw failed.reason
+  return 0
+}
+
+async function halt(named: NamedMachine, force: boolean, context: CliContext): Promise<void> {
+  const found = await lookUp(named.folder)
+  if (found === undefined) throw notRunning(named.name, false)
+  if (!found.running) {
+    if (force) await forgetMemory(named.folder)
+    context.print(`Machine ${named.name} does not run.`)
+    return
+  }
+  await withMachine(named, context, async machine => {
+    if (force) await machine.quit()
+    else await shutDown(machine, context)
+    context.print(`Machine ${named.name} is down.`)
+  })
+}
+
+/** `orlop halt`. */
+export const haltCommand: Command = {
+  name: 'halt',
+  summary: 'shut machines down and keep their disks',
+  usage: '[NAME]... [--force]',
+  flags: { force: { type: 'boolean', help: 'cut the power instead' } },
+  operands: { min: 0, max: NAMES_MAX },
+  examples: [
+    ['npm run orlop -- halt && npm run orlop -- up', 'stops all machines, and starts them again'],
+    ['npm run orlop -- halt core-02', 'one of them'],
+  ],
+  async run(parsed, context) {
+    const status = await withEach(parsed, named => halt(named, parsed.set('force'), context))
+    await stopShared()
+    return status
+  },
+}
+
+/** `orlop suspend`. */
+export const suspendCommand: Command = {
+  name: 'suspend',
+  summary: 'hold machines; they keep their memory',
+  usage: '[NAME]... [--to-disk]',
+  flags: {
+    'to-disk': {
+      type: 'boolean',
+      help: 'put their memory on the disk: they take none, and outlive a restart of this host',
+    },
+  },
+  operands: { min: 0, max: NAMES_MAX },
+  examples: [
+    ['npm run orlop -- suspend core-01', 'resume lets it go on'],
+    ['npm run orlop -- suspend --to-disk', 'all of them, until tomorrow'],
+  ],
+  async run(parsed, context) {
+    const status = await withEach(parsed, named =>
+      withMachine(named, context, async machine => {
+        if (parsed.set('to-disk')) await machine.save()
+        else await machine.stop()
+        context.print(`Machine ${machine.name} is suspended.`)
+      }),
+    )
+    if (parsed.set('to-disk')) await stopShared()
+    return status
+  },
+}
+
+/** `orlop resume`. */
+export const resumeCommand: Command = {
+  name: 'resume',
+  summary: 'let suspended machines go on',
+  usage: '[NAME]...',
+  flags: { config: CONFIG_FLAG },
+  operands: { min: 0, max: NAMES_MAX },
+  examples: [['npm run orlop -- resume core-01', 'the machine goes on where it was held']],
+  async run(parsed, context) {
+    await shareForSaved(await namedMachines(parsed), await openCluster(parsed, context))
+    return await withEach(parsed, async named => {
+      await wake(named, context)
+      context.print(`Machine ${named.name} runs.`)
+    })
+  },
+}
+
+/** Resumes a machine, however it was suspended. */
+async function wake(named: NamedMachine, context: CliContext): Promise<void> {
+  const found = await lookUp(named.folder)
+  if (found?.record.isSaved && !found.running) return await wakeSaved(named, context)
+  await withMachine(named, context, async machine => {
+    const status = await machine.status()
+    if (status !== 'paused' && status !== 'running')
+      throw new UserError(`machine ${machine.name} cannot go on: QEMU calls it ${status}`)
+    await machine.cont()
+  })
+}
+
+/** Starts the cluster's shared services if one of these machines was suspended to disk: no other may be running. */
+export async function shareForSaved(machines: readonly NamedMachine[], cluster: Cluster): Promise<void> {
+  const found = await Promise.all(machines.map(({ folder }) => lookUp(folder)))
+  const saved = machines.filter((_, at) => found[at]?.record.isSaved && !found[at].running)
+  const members = saved.map(({ name }) => cluster.member(name)).filter(member => member !== undefined)
+  if (members.length > 0) await cluster.share(members)
+}
+
+/** Resumes a machine that was suspended to disk. The shared services must be running. */
+export async function wakeSaved({ name, folder }: NamedMachine, context: CliContext): Promise<void> {
+  const { host } = await openTools(context)
+  const machine = await Machine.resume(folder, host, 'detached').catch((error: unknown) => {
+    if (!(error instanceof UserError)) throw error
+    const way = `\`npm run orlop -- halt --force ${name}\` gives its memory up, and \`up\` boots it`
+    throw new UserError(`machine ${name} cannot go on: ${error.message}`, way)
+  })
+  // The guest's clock stopped while it was suspended, and would next be synchronised with the host in half an hour.
+  await machine.ssh.exec('sudo systemctl try-restart systemd-timesyncd').catch(() => undefined)
+  await machine.close()
+}

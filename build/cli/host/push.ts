@@ -1,0 +1,175 @@
+import { join } from 'node:path'
+import { Writable } from 'node:stream'
+import { UserError } from '#lib/errors.ts'
+import type { Progress } from '#lib/progress.ts'
+import { CHANNEL_TYPE, decodeChannel } from '../../../update-engine/release/channel.ts'
+import { decodeEnvelope } from '../../../update-engine/release/envelope.ts'
+import { channelPath } from '../../../update-engine/release/places.ts'
+import { compareVersions } from '../../../update-engine/release/version.ts'
+import { Cache } from '../../cache/host/cache.ts'
+import { bringAgent } from '../../release/host/bring.ts'
+import { deliver } from '../../release/host/deliver.ts'
+import { readIfThere } from '../../release/host/files.ts'
+import { checkChannelName } from '../../release/host/folder.ts'
+import { describeOperation, StatusReader, type UpdateStatus } from '../../release/status.ts'
+import type { Ssh } from '../../vm/machine/host/ssh.ts'
+import type { Arguments, CliContext, Command } from '../command.ts'
+import { machineCalled, openMachine } from './machines.ts'
+import { releasesFolder } from './operator.ts'
+
+/** `PLACE` holds the release on the machine during installation. The agent cannot see the temporary folders. */
+const PLACE = '/home/core/.orlop-release'
+const INSTALL_MS_MAX = 3_600_000
+
+/** `orlop push`. */
+export const pushCommand: Command = {
+  name: 'push',
+  summary: 'copy a release to a machine and have it installed there',
+  usage: 'NAME [--release DIR] [--channel NAME] [--version X.Y.Z]',
+  flags: {
+    release: { type: 'string', value: 'DIR', help: 'the release folder (default out/releases)' },
+    channel: {
+      type: 'string',
+      value: 'NAME',
+      help: 'the channel that the machine follows',
+      default: 'stable',
+    },
+    version: { type: 'string', value: 'X.Y.Z', help: 'the release (default the highest of the channel)' },
+    whole: { type: 'boolean', help: 'copy all of it, not only what the machine lacks' },
+    json: { type: 'boolean', help: 'how it ended as JSON' },
+  },
+  operands: { min: 1, max: 1 },
+  examples: [
+    [
+      'npm run orlop -- release && npm run orlop -- push core-01',
+      'what is in this checkout now, on that machine',
+    ],
+    [
+      'npm run orlop -- push core-01 --release /media/usb/releases',
+      'a folder from elsewhere, for hosts without a network',
+    ],
+  ],
+  async run(parsed, context) {
+    const name = parsed.operands[0]!
+    const source = releasesFolder(parsed, context, 'release')
+    const version = await chooseVersion(source, parsed)
+    const machine = await openMachine(machineCalled(name), context)
+    try {
+      const ssh = machine.ssh
+      const running = await askRunning(ssh)
+      if (running.version === version) {
+        const answer = { machine: name, isInstalled: false, operation: 'IDLE', progress: 0, version }
+        context.print(parsed.set('json') ? JSON.stringify(answer) : `${name} runs ${version} already.`)
+        return 0
+      }
+      const { progress, signal } = context
+      const delivery = {
+        source,
+        version,
+        place: PLACE,
+        running: parsed.set('whole') ? undefined : running.rootHash,
+      }
+      const means = { root: context.root, cache: await Cache.open(), progress, signal }
+      await deliver(delivery, ssh, means)
+      const agent = running.hasAgent ? undefined : await bringAgent(ssh, PLACE, means)
+      const status = await install(ssh, { name, version, agent }, progress)
+      report(status, { name, version }, parsed, context)
+      return 0
+    } finally {
+      await machine.close()
+    }
+  },
+}
+
+/** The release to push, of those that the channel offers. */
+async function chooseVersion(source: string, parsed: Arguments): Promise<string> {
+  const name = checkChannelName(parsed.text('channel')!)
+  const file = join(source, channelPath(name))
+  const bytes = await readIfThere(file)
+  if (bytes === undefined)
+    throw new UserError(`there is no channel ${name} in ${source}`, 'make it with `npm run orlop -- release`')
+  const envelope = decodeEnvelope(bytes, file)
+  if (envelope.payloadType !== CHANNEL_TYPE) throw new UserError(`${file} is no channel`)
+  const versions = decodeChannel(envelope.payload, file).releases.map(({ version }) => version)
+  const given = parsed.text('version')
+  const highest = versions.sort(compareVersions).at(-1)
+  const found = given === undefined ? highest : versions.find(version => version === given)
+  if (found !== undefined) return found
+  throw new UserError(
+    `channel ${name} in ${source} does not offer ${given ?? 'anything'}`,
+    `it has ${versions.join(', ') || 'no release'}; see \`npm run orlop -- channel --help\``,
+  )
+}
+
+/** The system that a machine runs. */
+interface Running {
+  version: string | undefined
+  rootHash: string | undefined
+  /** Images from before there were updates have no `update_engine`. */
+  hasAgent: boolean
+}
+
+async function askRunning(ssh: Ssh): Promise<Running> {
+  const text = await ssh.output(
+    'cat /proc/cmdline /etc/os-release; [ ! -e /usr/bin/update_engine ] || echo HAS_AGENT',
+  )
+  return {
+    hasAgent: /^HAS_AGENT$/m.test(text),
+    version: /^VERSION_ID="?([^"\n]+)/m.exec(text)?.[1],
+    rootHash: /\borlop\.roothash=([0-9a-f]{64})\b/.exec(text)?.[1],
+  }
+}
+
+/**
+ * Has the machine install what was copied, and shows how far it is.
+ *
+ * @param agent program that was copied along; undefined when the machine has its own
+ * @throws UserError with its reason
+ */
+async function install(
+  ssh: Ssh,
+  { name, version, agent }: { name: string; version: string; agent: string | undefined },
+  progress: Progress,
+): Promise<UpdateStatus> {
+  const reader = new StatusReader()
+  let task = progress.begin(`${name}: asking for the update`)
+  let operation = ''
+  const output = new Writable({
+    write(piece: Buffer, _encoding, done) {
+      if (reader.update(piece.toString('utf8')) && reader.status.operation !== operation) {
+        operation = reader.status.operation
+        task.end()
+        task = progress.begin(`${name}: ${describeOperation(operation)}`)
+      }
+      done()
+    },
+  })
+  const words = `-from=${PLACE} -target=${version}`
+  const command =
+    agent === undefined ? `sudo update_engine_client -update ${words}` : `sudo ${agent} -now ${words}`
+  try {
+    const { code, stderr } = await ssh.exec(command, { output, timeoutMs: INSTALL_MS_MAX })
+    if (code === 0) return reader.status
+    const reason = stderr.trim().split('\n').at(-1) || reader.others.at(-1) || `status ${code}`
+    throw new UserError(`${name} did not take the release: ${reason}`)
+  } finally {
+    task.end()
+    await ssh.exec(`rm -rf ${PLACE}`)
+  }
+}
+
+function report(
+  status: UpdateStatus,
+  { name, version }: { name: string; version: string },
+  parsed: Arguments,
+  context: CliContext,
+): void {
+  const isInstalled = status.operation === 'UPDATED_NEED_REBOOT'
+  if (parsed.set('json')) context.print(JSON.stringify({ machine: name, isInstalled, ...status, version }))
+  else if (!isInstalled)
+    context.print(`${name} has nothing to take from release ${version}: it runs it, or a later one.`)
+  else {
+    context.print(`${name} has installed ${version} and starts it with its next boot:`)
+    context.print(`  npm run orlop -- ssh ${name} -- sudo systemctl reboot`)
+  }
+}

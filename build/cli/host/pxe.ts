@@ -1,0 +1,134 @@
+import { once } from 'node:events'
+import { access } from 'node:fs/promises'
+import { networkInterfaces } from 'node:os'
+import { join } from 'node:path'
+import { errorCode, UserError } from '#lib/errors.ts'
+import { readAddress } from '../../../update-engine/server/options.ts'
+import { Cache } from '../../cache/host/cache.ts'
+import { buildImage } from '../../host/image.ts'
+import { dnsmasqConfig } from '../../pxe/dnsmasq.ts'
+import { Installed } from '../../pxe/host/installed.ts'
+import { NO_FILE, readMachines } from '../../pxe/host/read.ts'
+import { startBootServer } from '../../pxe/host/server.ts'
+import { type Arguments, type CliContext, type Command, UsageError } from '../command.ts'
+import { homeFolder } from './machines.ts'
+
+const VERSION = /^\d+\.\d+\.\d+[0-9A-Za-z.+-]*$/
+const KERNEL = '.vmlinuz'
+
+/** `orlop pxe`. */
+export const pxeCommand: Command = {
+  name: 'pxe',
+  summary: 'start machines from the network: a boot server for iPXE',
+  usage: '--listen ADDRESS:PORT [--machines FILE] [--image VERSION] [--dnsmasq]',
+  flags: {
+    listen: {
+      type: 'string',
+      value: 'ADDRESS:PORT',
+      help: 'where machines reach it',
+      default: '127.0.0.1:8080',
+    },
+    machines: {
+      type: 'string',
+      value: 'FILE',
+      help: 'what each machine does (default: all run from memory)',
+    },
+    image: {
+      type: 'string',
+      value: 'VERSION',
+      help: 'one that was built with --format pxe (default: that of now)',
+    },
+    dnsmasq: {
+      type: 'boolean',
+      help: 'print the configuration of dnsmasq that sends machines here, and end',
+    },
+  },
+  operands: { min: 0, max: 0 },
+  examples: [
+    ['npm run orlop -- pxe --listen 10.0.0.2:8080 --machines machines.yml', 'serves until it is interrupted'],
+    [
+      'npm run orlop -- pxe --listen 10.0.0.2:8080 --dnsmasq > /etc/dnsmasq.d/orlop.conf',
+      'TFTP and DHCP are for dnsmasq',
+    ],
+  ],
+  async run(parsed, context) {
+    const { host, port } = addressOf(parsed.text('listen')!)
+    if (parsed.set('dnsmasq')) context.print(dnsmasqConfig(cardOf(host), port))
+    else await serve(parsed, { host, port }, context)
+    return 0
+  },
+}
+
+function addressOf(text: string): { host: string; port: number } {
+  try {
+    return readAddress(text)
+  } catch (error) {
+    throw error instanceof UserError ? new UsageError(`pxe: ${error.message}`) : error
+  }
+}
+
+async function serve(
+  parsed: Arguments,
+  address: { host: string; port: number },
+  context: CliContext,
+): Promise<void> {
+  const log = (line: string): void => void process.stderr.write(`${line}\n`)
+  const path = parsed.text('machines')
+  const machines = path === undefined ? NO_FILE : await readMachines(path, log)
+  const files = await filesOf(parsed.text('image'), context)
+  const kernel = files.find(file => file.endsWith(KERNEL))!
+  const installed = await Installed.open(join(homeFolder(), 'pxe', 'installed'))
+  const image = kernel.slice(kernel.lastIndexOf('/') + 1, -KERNEL.length)
+  const server = await startBootServer({ ...address, image, files, machines, installed, log }).catch(
+    (error: unknown) => {
+      const code = errorCode(error)
+      if (code === undefined) throw error
+      throw new UserError(
+        `${parsed.text('listen')} cannot be listened at (${code})`,
+        'choose another by --listen',
+      )
+    },
+  )
+  if (path === undefined) log('no --machines: every machine starts without a configuration')
+  log(`${image} is served at ${server.url}/boot.ipxe; --dnsmasq prints how machines are sent there`)
+  if (!context.signal.aborted) await once(context.signal, 'abort')
+  await server.close()
+}
+
+/** The files that machines fetch: of a version that is there, or of this checkout, made when they are not. */
+async function filesOf(version: string | undefined, context: CliContext): Promise<string[]> {
+  const { root, out, progress, signal } = context
+  if (version === undefined) {
+    const built = await buildImage({ root, out, cache: await Cache.open(), progress, signal, kits: ['pxe'] })
+    return built.kits.pxe!
+  }
+  if (!VERSION.test(version))
+    throw new UsageError(`pxe: --image must be a version such as 0.1.0, not '${version}'`)
+  const files = [KERNEL, '.initrd', '.install.zst', '.install.json'].map(end =>
+    join(out, `orlop-${version}${end}`),
+  )
+  const there = await Promise.all(
+    files.map(file =>
+      access(file).then(
+        () => true,
+        () => false,
+      ),
+    ),
+  )
+  const missing = files.find((_, index) => index < 2 && !there[index])
+  if (missing === undefined) return files.filter((_, index) => there[index])
+  throw new UserError(`${missing} is not there`, `make it: orlop build --format pxe --version ${version}`)
+}
+
+/** Finds the network interface of this host that has the given address. */
+function cardOf(host: string): { name: string; address: string; netmask: string } {
+  const hint = 'name one that machines reach: --listen 10.0.0.2:8080 --dnsmasq'
+  if (host.startsWith('127.')) throw new UsageError('pxe: no machine reaches an address of loopback', hint)
+  for (const [name, addresses] of Object.entries(networkInterfaces()))
+    for (const { address, netmask, family } of addresses ?? [])
+      if (family === 'IPv4' && address === host) return { name, address, netmask }
+  throw new UserError(
+    `no card of this host has the address ${host}`,
+    'name it: --listen 10.0.0.2:8080 --dnsmasq',
+  )
+}

@@ -1,0 +1,168 @@
+import { readFile, rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { releaseFolder } from '../../../update-engine/release/places.ts'
+import { checkVersion } from '../../../update-engine/release/version.ts'
+import { Cache } from '../../cache/host/cache.ts'
+import { readRecipes } from '../../deb/host/repository.ts'
+import { makeExtensions } from '../../extensions/host/build.ts'
+import { buildSlot } from '../../host/image.ts'
+import { channelNames, checkChannelName, readChannel, readReleases } from '../../release/host/folder.ts'
+import { type Publisher, publishChannel } from '../../release/host/publish.ts'
+import { makeRelease, planRelease } from '../../release/host/release.ts'
+import { oldTrials, trialBase, trialVersion } from '../../release/trial.ts'
+import { type Arguments, type CliContext, type Command, UsageError } from '../command.ts'
+import { formatBytes } from '../terminal.ts'
+import { OWNER_FLAGS, ownerOf, VARIANT_FLAG } from './build.ts'
+import { OFFER_FLAGS, offerOf, showChannel } from './channel.ts'
+import { KEY_FLAGS, keyFolders, OUT_FLAG, openPublisher } from './operator.ts'
+
+/** The number of trial releases to keep. Each is as large as an image. */
+const TRIALS_KEPT = 3
+const INDEX_MAX = 1_000_000
+
+/** `orlop release`. */
+export const releaseCommand: Command = {
+  name: 'release',
+  summary: 'build a release that machines can update to, and offer it in a channel',
+  usage:
+    '[--version X.Y.Z] [--variant NAME] [--extension NAME]... [--channel NAME] [--out DIR] [--waves LIST]',
+  flags: {
+    version: { type: 'string', value: 'X.Y.Z', help: 'of the release (default that of package.json)' },
+    variant: VARIANT_FLAG,
+    extension: {
+      type: 'string',
+      value: 'NAME',
+      help: 'of image/extensions, that goes along; again for each (default all of them)',
+      multiple: true,
+    },
+    'no-extensions': { type: 'boolean', help: 'none goes along' },
+    channel: { type: 'string', value: 'NAME', help: 'the channel that offers it', default: 'stable' },
+    'no-channel': { type: 'boolean', help: 'offer it nowhere yet: `orlop channel --add` does' },
+    out: OUT_FLAG,
+    notes: { type: 'string', value: 'TEXT', help: 'what is new in it, for people' },
+    ...OFFER_FLAGS,
+    'rollback-index': {
+      type: 'string',
+      value: 'N',
+      help: 'one more than before when older versions have a hole',
+    },
+    'allow-older': { type: 'boolean', help: 'a version below the newest one: for an older line' },
+    ...KEY_FLAGS,
+    ...OWNER_FLAGS,
+    json: { type: 'boolean', help: 'the document of the release as JSON' },
+  },
+  operands: { min: 0, max: 0 },
+  examples: [
+    ['npm run orlop -- release', 'for trying: with keys for development each one gets a version of its own'],
+    ['npm run orlop -- push core-01', 'and a machine takes it'],
+    [
+      'npm run orlop -- release --version 1.5.0 --channel beta',
+      'adds 1.5.0 to out/releases and to channel beta',
+    ],
+    ['rsync -a out/releases/ web:/srv/orlop/', 'any web server will do; machines have its address as MIRROR'],
+  ],
+  async run(parsed, context) {
+    const publisher = await openPublisher(parsed, context)
+    const isTrial = publisher.keyring.root.isForDevelopment && parsed.text('version') === undefined
+    const own = await ownVersion(context.root)
+    const version = isTrial
+      ? trialVersion(trialBase(own, await versionsIn(publisher)), Date.now())
+      : checkVersion(parsed.text('version') ?? own, '--version')
+    const offer = offerOf(parsed)
+    const planned = await planRelease(publisher, {
+      version,
+      notes: parsed.text('notes'),
+      rollbackIndex: parsed.count('rollback-index', { min: 0, max: INDEX_MAX }),
+      allowsOlder: parsed.set('allow-older'),
+    })
+    // Nobody should be asked for a passphrase after minutes of work.
+    if (!parsed.set('no-channel')) await openChannelKeys(publisher, parsed.text('channel')!)
+    const { root, progress, signal } = context
+    const owner = await ownerOf(parsed)
+    const parts = await buildSlot({
+      owner,
+      ...{
+        root,
+        version,
+        variant: parsed.text('variant'),
+        progress,
+        signal,
+        quick: publisher.keyring.root.isForDevelopment,
+        cache: await Cache.open(),
+      },
+      keys: keyFolders(parsed).folder,
+    })
+    const extensions = await makeExtensions(await extensionsFor(parsed, root), {
+      ...{ root, version, progress, signal },
+      ...{ cache: await Cache.open(), keys: keyFolders(parsed).folder },
+    })
+    const release = await makeRelease(planned, { ...parts, extensions }, context)
+    if (parsed.set('json')) context.print(JSON.stringify(release))
+    else {
+      const size = release.root.size + release.boot.vmlinuz.size + release.boot.initrd.size
+      context.print(
+        `release ${version}, ${formatBytes(size)}: ${join(publisher.out, releaseFolder(version))}`,
+      )
+    }
+    if (parsed.set('no-channel')) return 0
+    await offerRelease(publisher, version, { offer, isTrial }, parsed, context)
+    return 0
+  },
+}
+
+/**
+ * Lists the extensions to ship with the release, so that an update finds them. A variant gets none, because they are
+ * built for other packages.
+ */
+async function extensionsFor(parsed: Arguments, root: string): Promise<string[]> {
+  const named = parsed.all('extension')
+  const isVariant = parsed.text('variant') !== undefined
+  if (named.length > 0 && (isVariant || parsed.set('no-extensions')))
+    throw new UsageError('release: --extension goes neither with --variant nor with --no-extensions')
+  if (isVariant || parsed.set('no-extensions')) return []
+  return named.length > 0 ? named : [...(await readRecipes(root)).keys()]
+}
+
+async function offerRelease(
+  publisher: Publisher,
+  version: string,
+  { offer, isTrial }: { offer: ReturnType<typeof offerOf>; isTrial: boolean },
+  parsed: Arguments,
+  context: CliContext,
+): Promise<void> {
+  const { out, keyring } = publisher
+  const versions = await versionsIn(publisher)
+  const name = parsed.text('channel')!
+  const elsewhere = new Set<string>()
+  for (const other of await channelNames(out)) {
+    if (other === name) continue
+    for (const offered of (await readChannel(out, other, keyring))?.releases ?? [])
+      elsewhere.add(offered.version)
+  }
+  const old = isTrial ? oldTrials(versions, TRIALS_KEPT).filter(one => !elsewhere.has(one)) : []
+  const channel = await publishChannel(publisher, name, {
+    ...offer,
+    version,
+    add: [version],
+    remove: old,
+  })
+  for (const gone of old) await rm(join(out, releaseFolder(gone)), { recursive: true })
+  if (parsed.set('json')) return
+  showChannel(channel, publisher, parsed, context)
+  if (keyring.root.isForDevelopment) context.print('  npm run orlop -- push core-01')
+  else context.print('Copy that folder to a web server; machines have its address as MIRROR.')
+}
+
+async function openChannelKeys({ keyring, passphrases }: Publisher, name: string): Promise<void> {
+  checkChannelName(name)
+  await keyring.signers(keyring.root.roles.channel, `channel ${name}`, passphrases)
+}
+
+async function versionsIn({ out, keyring }: Publisher): Promise<string[]> {
+  return (await readReleases(out, keyring)).map(({ release }) => release.version)
+}
+
+async function ownVersion(root: string): Promise<string> {
+  const manifest: { version: string } = JSON.parse(await readFile(join(root, 'package.json'), 'utf8'))
+  return manifest.version
+}

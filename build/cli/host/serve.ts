@@ -1,0 +1,29 @@
+import { runServe } from '../../../update-engine/server/host/run.ts'
+import { SERVE_FLAGS } from '../../../update-engine/server/options.ts'
+import type { Command } from '../command.ts'
+
+/** `orlop serve`. */
+export const serveCommand: Command = {
+  name: 'serve',
+  summary: 'run an update server: who gets which version when, and a page that shows it',
+  usage: '[token NAME | export | import FILE | fake] [--data DIR] [--release DIR]...',
+  flags: SERVE_FLAGS,
+  operands: { min: 0, max: 2 },
+  examples: [
+    ['npm run orlop -- serve --data updates --release out/releases', 'http://127.0.0.1:8000 shows the fleet'],
+    ['npm run orlop -- serve token alice --role admin --data updates', 'who has it may steer roll-outs'],
+    [
+      'npm run orlop -- serve fake --machines 10000 --failing 0.03',
+      'plays a fleet, to try what a roll-out does',
+    ],
+    [
+      'npm run orlop -- serve export --data updates > updates.json',
+      'groups and machines, while the server runs',
+    ],
+  ],
+  async run(parsed, context) {
+    const log = (line: string): void => void process.stderr.write(`${line}\n`)
+    await runServe(parsed, { print: context.print, log, signal: context.signal })
+    return 0
+  },
+}

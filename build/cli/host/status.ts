@@ -1,0 +1,131 @@
+import { join } from 'node:path'
+import { errorCode } from '#lib/errors.ts'
+import { FILES } from '../../vm/machine/arguments.ts'
+import { Console } from '../../vm/machine/host/console.ts'
+import type { Boot } from '../../vm/machine/transcript.ts'
+import { QmpClient } from '../../vm/qmp/host/client.ts'
+import type { Command } from '../command.ts'
+import { lookUp, machineCalled, machineNames, type NamedMachine, notRunning } from './machines.ts'
+import { NAMES_MAX } from './power.ts'
+
+/** The status that is reported for a machine. */
+export interface MachineStatus {
+  name: string
+  /** `failed` means that its health checks failed. */
+  state: 'stopped' | 'booting' | 'up' | 'failed' | 'suspended'
+  firmware: string
+  memoryMiB: number
+  cpus: number
+  folder: string
+  /** Present while it runs. */
+  sshPort?: number
+  /** The address in the cluster's network. */
+  address?: string
+  pid?: number
+  /** The slot of the last boot, according to the console. */
+  slot?: string
+  version?: string
+}
+
+/** A machine that runs answers at once. */
+const ANSWER_TIMEOUT_MS = 2000
+
+/** `orlop status`. */
+export const statusCommand: Command = {
+  name: 'status',
+  summary: 'the machines of this user',
+  usage: '[NAME]... [--json]',
+  flags: { json: { type: 'boolean', help: 'an array of machines as JSON' } },
+  operands: { min: 0, max: NAMES_MAX },
+  examples: [['npm run orlop -- status --json', 'for scripts: name, state, sshPort, slot, …']],
+  async run(parsed, context) {
+    const machines = (parsed.operands.length > 0 ? parsed.operands : await machineNames()).map(machineCalled)
+    const found = await Promise.all(machines.map(machineStatus))
+    const all = found.filter(status => status !== undefined)
+    const missing = found.indexOf(undefined)
+    if (parsed.operands.length > 0 && missing >= 0) throw notRunning(machines[missing]!.name, false)
+    if (parsed.set('json')) context.print(JSON.stringify(all))
+    else if (all.length === 0) context.print('No machines. `npm start` makes one.')
+    else for (const line of table(all)) context.print(line)
+    return 0
+  },
+}
+
+async function machineStatus({ name, folder }: NamedMachine): Promise<MachineStatus | undefined> {
+  const found = await lookUp(folder)
+  if (found === undefined) return undefined
+  const { record, running } = found
+  const boot = await lastBoot(folder, record.consoleStart ?? 0)
+  const atRest = record.isSaved ? 'suspended' : 'stopped'
+  const state = running ? stateOf(await runState(folder), boot) : atRest
+  return {
+    name,
+    state,
+    firmware: record.firmware,
+    memoryMiB: record.memoryMiB,
+    cpus: record.cpus,
+    folder,
+    ...(record.address === undefined ? {} : { address: record.address }),
+    ...(running && record.sshPort !== undefined ? { sshPort: record.sshPort } : {}),
+    ...(running && record.process ? { pid: record.process.pid } : {}),
+    ...(boot ? { slot: boot.slot } : {}),
+    ...(boot?.version === undefined ? {} : { version: boot.version }),
+  }
+}
+
+/** The state of a machine whose QEMU runs. */
+export function stateOf(runState: string, boot: Boot | undefined): MachineStatus['state'] {
+  if (runState === 'paused' || runState === 'suspended') return 'suspended'
+  if (boot?.failure !== undefined) return 'failed'
+  return boot?.version === undefined ? 'booting' : 'up'
+}
+
+async function lastBoot(folder: string, fromByte: number): Promise<Boot | undefined> {
+  try {
+    const console = await Console.follow(folder, fromByte)
+    await console.end(new Error('read'))
+    return console.boots.at(-1)
+  } catch (error) {
+    if (errorCode(error) === 'ENOENT') return undefined
+    throw error
+  }
+}
+
+/** Returns QEMU's run state. A busy control socket counts as `running`, because somebody is using the machine. */
+async function runState(folder: string): Promise<string> {
+  try {
+    const qmp = await QmpClient.connect(join(folder, FILES.visitors), ANSWER_TIMEOUT_MS)
+    const answer = await qmp.execute('query-status', undefined, { timeoutMs: ANSWER_TIMEOUT_MS })
+    qmp.close()
+    return typeof answer === 'object' && answer !== null && 'status' in answer
+      ? String(answer.status)
+      : 'running'
+  } catch {
+    return 'running'
+  }
+}
+
+/** Lines of a table with a head. */
+export function table(all: readonly MachineStatus[]): string[] {
+  const rows = [
+    ['NAME', 'STATE', 'ADDRESS', 'SLOT', 'VERSION', 'FIRMWARE', 'MEMORY', 'CPUS', 'SSH'],
+    ...all.map(one => [
+      one.name,
+      one.state,
+      one.address ?? '-',
+      one.slot ?? '-',
+      one.version ?? '-',
+      one.firmware,
+      `${one.memoryMiB} MiB`,
+      String(one.cpus),
+      one.sshPort === undefined ? '-' : `127.0.0.1:${one.sshPort}`,
+    ]),
+  ]
+  const widths = rows[0]!.map((_, column) => Math.max(...rows.map(row => row[column]!.length)))
+  return rows.map(row =>
+    row
+      .map((cell, column) => cell.padEnd(widths[column]!))
+      .join('  ')
+      .trimEnd(),
+  )
+}

@@ -1,0 +1,107 @@
+import { createHash } from 'node:crypto'
+import { existsSync } from 'node:fs'
+import { mkdir, rm, stat } from 'node:fs/promises'
+import { basename, join } from 'node:path'
+import { replaceFile } from '#lib/host/durable.ts'
+import { convert, type Format } from '../../formats/host/formats.ts'
+import { isUntouched, type Mark, markOf, readNote } from '../../fs/host/mark.ts'
+import { hashOf } from '../../rootfs/content.ts'
+import { composeDisk, type DiskContext, type DiskRequest } from './disk.ts'
+
+/** Images as files: paths by format; `raw` is sparse. */
+export type ImageFiles = { raw: string } & Partial<Record<Format, string>>
+
+/** The images to write. */
+export interface ImagesRequest {
+  /** Folder of the finished images. */
+  out: string
+  /** The name of the image, without a file extension. */
+  name: string
+  disk: Omit<DiskRequest, 'out'>
+  /** Formats to write in addition to raw. */
+  formats: Exclude<Format, 'raw'>[]
+  /** Identifies the system in the image, regardless of its compression. */
+  identity: string
+}
+
+/** Raise it when the same parts give another disk. */
+const DISK_FORMAT = 3
+
+/**
+ * Writes the raw image and the formats asked for, unless they are there from a build of the same parts.
+ *
+ * @returns the files, and a key of all that decides their bytes
+ */
+export async function writeImages(
+  request: ImagesRequest,
+  context: DiskContext,
+): Promise<{ images: ImageFiles; key: string }> {
+  const { out, name, identity } = request
+  await mkdir(out, { recursive: true })
+  const base = join(out, name)
+  const key = imageKey(request, context)
+  const stamp = await readStamp(out, name)
+  const images: ImageFiles = { raw: `${base}.raw` }
+  if (stamp?.key !== key || !(await isUntouched(images.raw, stamp))) {
+    await rm(stampPath(out, name), { force: true })
+    await composeDisk({ ...request.disk, out: images.raw }, context)
+    for (const format of ['qcow2', 'vmdk']) await rm(`${base}.${format}`, { force: true })
+    const written: Stamp = { key, identity, ...(await markOf(images.raw)) }
+    await replaceFile(stampPath(out, name), `${JSON.stringify(written)}\n`)
+  }
+  for (const format of request.formats) {
+    const path = `${base}.${format}`
+    images[format] = path
+    if (existsSync(path)) continue
+    const task = context.progress.begin(`Converting to ${format}`)
+    await convert(images.raw, format, path, context)
+    task.end(`${((await stat(path)).size / 1e6).toFixed(1)} MB`)
+  }
+  return { images, key }
+}
+
+/** The raw images of these names that are there as a build left them and hold this system. */
+export async function imagesOf(identity: string, out: string, names: readonly string[]): Promise<string[]> {
+  const found: string[] = []
+  for (const name of names) {
+    const stamp = await readStamp(out, name)
+    const path = join(out, `${name}.raw`)
+    if (stamp?.identity === identity && (await isUntouched(path, stamp))) found.push(path)
+  }
+  return found
+}
+
+function imageKey({ disk }: ImagesRequest, context: DiskContext): string {
+  const { slots, sizes, words, time, grubConfig } = disk
+  const contents = [slots.a, ...(slots.b ? [slots.b] : [])].map(slot => [
+    slot.version,
+    slot.root.sha256,
+    hashOf(slot.vmlinuz),
+    hashOf(slot.initrd),
+  ])
+  const parts = [
+    DISK_FORMAT,
+    basename(context.tools.folder),
+    contents,
+    sizes,
+    words,
+    time,
+    hashOf(grubConfig),
+  ]
+  return createHash('sha256').update(JSON.stringify(parts)).digest('hex')
+}
+
+/** The record that a build writes next to an image. */
+interface Stamp extends Mark {
+  /** A hash of all inputs that determine the image's bytes. */
+  key: string
+  identity?: string
+}
+
+function stampPath(out: string, name: string): string {
+  return join(out, `${name}.json`)
+}
+
+async function readStamp(out: string, name: string): Promise<Stamp | undefined> {
+  return await readNote<Stamp>(stampPath(out, name))
+}

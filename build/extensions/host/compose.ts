@@ -1,0 +1,94 @@
+import { UserError } from '#lib/errors.ts'
+import type { PackageContents } from '../../deb/host/unpack.ts'
+import type { TreeEntry } from '../../rootfs/entry.ts'
+import { presetLinks } from '../../rootfs/host/presets.ts'
+import type { AccountsFile } from '../../rootfs/host/users.ts'
+import { keepLicences } from '../../rootfs/licences.ts'
+import { mergePackages } from '../../rootfs/merge.ts'
+import { type PruneRule, pruneTree } from '../../rootfs/prune.ts'
+import { Maker } from '../../rootfs/put.ts'
+import { nameOf, type Tree } from '../../rootfs/tree.ts'
+import type { ExtensionRecipe } from '../recipe.ts'
+import { putUsers } from './accounts.ts'
+import { checkBeside, leaveImage } from './beside.ts'
+import { moveOutside } from './outside.ts'
+
+/** All inputs of an extension. */
+export interface ExtensionInput {
+  name: string
+  /** The name of the recipe in messages. */
+  file: string
+  recipe: ExtensionRecipe
+  /** The version of the system that the extension is built for. */
+  version: string
+  /** ID in os-release. */
+  id: string
+  packages: PackageContents[]
+  /** The extension's own files, which override those of the packages. */
+  own: TreeEntry[]
+  /** The image that is extended, and the packages it was built from. */
+  image: { tree: Tree; packages: PackageContents[]; outside: string[]; accounts: AccountsFile }
+  /** The prune rules that also apply to extensions. */
+  rules: PruneRule[]
+  /** Seconds since the epoch. */
+  time: number
+}
+
+const PRESET = 'usr/lib/systemd/system-preset/50-extension.preset'
+const UNITS = 'usr/lib/systemd/system'
+
+/** Returns the path of the file in which systemd checks whether an extension fits the system. */
+export function releasePath(name: string): string {
+  return `usr/lib/extension-release.d/extension-release.${name}`
+}
+
+/**
+ * Makes the tree of an extension: only a usr, which is overlaid on the image's. Its tmpfiles.d creates the entries in
+ * /etc and /var, and its sysusers.d creates its users, with the image's IDs.
+ *
+ * @throws UserError when it would replace a file of the image, or is not whole beside it
+ */
+export function composeExtension(input: ExtensionInput): Tree {
+  const { name, file, recipe, packages, image, time } = input
+  const tree = mergePackages(packages, time)
+  const maker = new Maker(tree, time)
+  keepLicences(
+    maker,
+    packages.map(contents => contents.package.name),
+  )
+  pruneTree(tree, input.rules, 'image/prune.json')
+  pruneTree(tree, [{ remove: recipe.remove, keep: [], reason: '"remove"', optional: false }], file)
+  for (const path of recipe.restore) tree.put(leftOut(path, input))
+  for (const entry of input.own) tree.put(entry)
+  putUsers(maker, name, image)
+  enableUnits(maker, recipe.enable)
+  moveOutside(maker, name, image.tree)
+  leaveImage(tree, image.tree, file)
+  maker.file(
+    releasePath(name),
+    `ID=${input.id}\nVERSION_ID=${input.version}\nARCHITECTURE=x86-64\nEXTENSION_RELOAD_MANAGER=1\n`,
+  )
+  checkBeside(tree, image, file)
+  return tree
+}
+
+/** A file that the image's packages have, and the image has not. */
+function leftOut(path: string, { image, file, time }: ExtensionInput): TreeEntry {
+  const entry = image.packages.flatMap(contents => contents.entries).find(one => one.path === path)
+  if (entry === undefined) throw new UserError(`${file}: "restore": no package of the image has ${path}`)
+  return { ...entry, mtime: Math.min(entry.mtime, time) }
+}
+
+/** Enables units through links in /usr, so that the links come and go with the extension. */
+function enableUnits(maker: Maker, units: readonly string[]): void {
+  const { tree } = maker
+  if (units.length > 0) {
+    maker.file(PRESET, `${units.map(unit => `enable ${unit}\n`).join('')}disable *\n`)
+    for (const { path, unit } of presetLinks(tree)) {
+      const place = path.replace(/^etc\/systemd\/system/, UNITS)
+      const isAlias = !place.slice(UNITS.length + 1).includes('/')
+      maker.link(place, isAlias ? nameOf(unit) : `../${nameOf(unit)}`)
+    }
+  }
+  tree.remove('usr/lib/systemd/system-preset')
+}

@@ -1,0 +1,49 @@
+import { UserError } from '#lib/errors.ts'
+import type { TreeEntry } from '../../rootfs/entry.ts'
+import type { Maker } from '../../rootfs/put.ts'
+import type { Tree } from '../../rootfs/tree.ts'
+import { accountsOf } from './accounts.ts'
+
+/** Returns the folder that holds an extension's files for /etc. */
+export function etcFolder(name: string): string {
+  return `usr/share/extensions/${name}/etc`
+}
+
+/**
+ * Has tmpfiles.d make what an extension needs outside of /usr: folders in /var and /etc, and in /etc links to its
+ * files, so that they change with it. An administrator may put a file of his own in place of a link.
+ *
+ * @throws UserError when a package has a file in /var, or anything elsewhere
+ */
+export function moveOutside(maker: Maker, name: string, image: Tree): void {
+  const { tree } = maker
+  const lines: string[] = []
+  for (const entry of tree.list()) {
+    const [top = ''] = entry.path.split('/')
+    // At the top there are folders, and the links by which old paths lead into /usr.
+    if (['', 'usr'].includes(top) || (entry.path === top && entry.type !== 'file')) continue
+    const isThere = image.resolve(top === 'var' ? `usr/share/factory/${entry.path}` : entry.path).entry
+    if (entry.type === 'directory' && ['etc', 'var'].includes(top)) {
+      if (isThere === undefined) lines.push(folderLine(entry, image))
+    } else if (top === 'etc' && (entry.type === 'file' || entry.type === 'symlink')) {
+      if (isThere !== undefined)
+        throw new UserError(`extension ${name}: ${entry.origin} would replace /${entry.path} of the image`)
+      const place = `${etcFolder(name)}${entry.path.slice('etc'.length)}`
+      if (entry.type === 'file') tree.put({ ...entry, path: place })
+      lines.push(`L /${entry.path} - - - - ${entry.type === 'file' ? `/${place}` : entry.target}`)
+    } else
+      throw new UserError(
+        `extension ${name}: ${entry.origin} brings /${entry.path}, and an extension has files in /usr and /etc alone`,
+        'name it in "remove" of the recipe',
+      )
+  }
+  for (const child of tree.children('')) if (child.path !== 'usr') tree.remove(child.path)
+  if (lines.length > 0) maker.file(`usr/lib/tmpfiles.d/extension-${name}.conf`, `${lines.join('\n')}\n`)
+}
+
+function folderLine(entry: TreeEntry, image: Tree): string {
+  const { users, groups } = accountsOf(image)
+  const user = [...users.values()].find(({ uid }) => uid === entry.uid)?.name ?? entry.uid
+  const group = [...groups.values()].find(({ gid }) => gid === entry.gid)?.name ?? entry.gid
+  return `d /${entry.path} ${entry.mode.toString(8).padStart(4, '0')} ${user} ${group} -`
+}

@@ -1,0 +1,54 @@
+import { readFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { errorCode, UserError } from '#lib/errors.ts'
+import { checkVersion } from '../../update-engine/release/version.ts'
+import { parseCommandLineWords } from '../kernel/cmdline.ts'
+import { parseOptionRules } from '../kernel/options.ts'
+import { parseModuleRules } from '../kernel/rules.ts'
+import type { Content } from '../rootfs/entry.ts'
+import { parseRecipe, type Recipe } from '../rootfs/recipe.ts'
+import { readVariant } from '../variants/host/read.ts'
+import { variantModules, variantRecipe } from '../variants/inputs.ts'
+
+/** The repository's configuration of an image, apart from the files of its root. */
+export type Inputs = Awaited<ReturnType<typeof readInputs>>
+
+/**
+ * Reads and validates all inputs before any slow step begins.
+ *
+ * @param version of the image; by default that of package.json
+ * @param variantId of a file in image/variants; absent: the default image
+ * @throws UserError that names the file
+ */
+export async function readInputs(root: string, version?: string, variantId?: string) {
+  const read = async <T>(name: string, parse: (text: string, file: string) => T): Promise<T> =>
+    parse(await readInput(root, name), name)
+  const recipe = await read('image/recipe.json', parseRecipe)
+  const variant = variantId === undefined ? undefined : await readVariant(root, variantId)
+  const modules = await read('kernel-config/modules.json', parseModuleRules)
+  const own = recipe.version ?? (await read('package.json', text => JSON.parse(text).version as string))
+  const whole: Recipe = { ...recipe, version: checkVersion(version ?? own, 'the version of an image') }
+  return {
+    variant,
+    recipe: variant ? variantRecipe(whole, variant) : whole,
+    modules: variant ? variantModules(modules, variant) : modules,
+    options: await read('kernel-config/options.json', parseOptionRules),
+    words: await read('kernel-config/cmdline.json', parseCommandLineWords),
+    sysctl: await read('kernel-config/sysctl.conf', text => text),
+    init: await read('image/initrd/init', bytesOf),
+    grubConfig: await read('image/boot/grub.cfg', bytesOf),
+  }
+}
+
+async function readInput(root: string, path: string): Promise<string> {
+  try {
+    return await readFile(join(root, path), 'utf8')
+  } catch (error) {
+    if (errorCode(error) !== 'ENOENT') throw error
+    throw new UserError(`${path} is missing`, 'restore it from the repository')
+  }
+}
+
+function bytesOf(text: string): Content {
+  return { kind: 'bytes', bytes: Buffer.from(text) }
+}
