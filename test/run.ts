@@ -33,7 +33,7 @@ The last line is \`N passed, N failed\`; the exit status is 0 only when somethin
 
 /** A unit test that needs longer is broken. */
 const UNIT_LIMIT_MS = 120_000
-/** What the table says of a file is what it takes; this many times as long is a file that hangs. */
+/** A file hangs when it takes `LIMIT_TIMES` as long as the table says. */
 const LIMIT_TIMES = 5
 const LIMIT_MIN_MS = 300_000
 /** With an empty cache, on a slow host. */
@@ -52,7 +52,7 @@ const cores = availableParallelism()
 const lanes = Math.max(1, Math.min(cores, Math.floor(totalmem() / LANE_BYTES)))
 const paceAtStart = measurePace()
 
-/** What a command line asks for. */
+/** `Wanted` holds the files and limits that a command line asks for. */
 interface Wanted {
   files: TestFile[]
   /** Left out for want of time. */
@@ -157,7 +157,7 @@ async function runAll({ files, notReached, budget, checks }: Wanted, home: strin
 }
 
 /**
- * A test of machines that has failed is run once more, alone. What passes then counts as passed, and is told: it is a
+ * A test of machines that has failed is run once more, alone. If it passes then, it counts and is listed: it is a
  * debt, not a habit.
  */
 async function runAgain(

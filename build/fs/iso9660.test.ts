@@ -12,7 +12,7 @@ const boot = { bios: 'boot/grub/bios.img', uefi: 'boot/grub/uefi.img' }
 const { head, sectors, end } = planDisc({ label: 'ORLOP', time: 1_700_000_000, files, boot })
 const at = (sector: number) => head.subarray((sector - 16) * DISC_SECTOR, (sector - 15) * DISC_SECTOR)
 
-/** What a reader finds from a folder on: path → [sector, bytes]. */
+/** `walk` lists the files below a folder as a reader finds them: path → [sector, bytes]. */
 function walk(sector: number, above = ''): [string, number[]][] {
   const folder = at(sector)
   const found: [string, number[]][] = []

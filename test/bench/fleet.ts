@@ -35,7 +35,7 @@ const root = resolve(import.meta.dirname, '../..')
 const resultsFile = join(root, 'bench-results/fleet.json')
 const page = join(root, 'docs/numbers.md')
 
-/** What a size is measured by, each in a process of its own, so that none warms or fills the memory of another. */
+/** `PARTS` lists the measurements of a size. Each has its own process, so that none warms or fills another's memory. */
 const PARTS = {
   decisions: async (machines: number) => timeDecisions(machines, UNITS),
   idle: async (machines: number) => {

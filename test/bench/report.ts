@@ -1,7 +1,7 @@
 import type { HostFacts } from './host.ts'
 import type { Phase } from './timing.ts'
 
-/** What `npm run bench:image` found; the text of bench-results/image.json. Absent: not measured this time. */
+/** `ImageResults` is bench-results/image.json, from `npm run bench:image`. An absent field was not measured. */
 export interface ImageResults {
   imageBytesRaw: number
   /** Bytes that the sparse file takes on disk. */

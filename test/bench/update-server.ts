@@ -118,7 +118,7 @@ async function main(machines: number, seconds: number): Promise<void> {
   }
 }
 
-/** What a process has used of processors, in steps of a hundredth of a second. */
+/** `cpuMicros` returns the processor time of a process, in steps of a hundredth of a second. */
 async function cpuMicros(pid: number): Promise<number> {
   const fields = (await readFile(`/proc/${pid}/stat`, 'utf8')).replace(/^.*\) /s, '').split(' ')
   return (Number(fields[11]) + Number(fields[12])) * 10_000

@@ -34,7 +34,7 @@ const root = resolve(import.meta.dirname, '../..')
 const results = join(root, 'bench-results/update.json')
 const page = join(root, 'docs/numbers.md')
 const progress = terminalProgress(process.stderr, () => performance.now())
-/** What a build reads. */
+/** `SOURCES` lists the paths that a build reads. */
 const SOURCES = [
   ...['image', 'kernel-config', 'build', 'daemons', 'update-engine'],
   ...['package.json', 'package-lock.json', 'tsconfig.json'],

@@ -1,4 +1,4 @@
-// What the pages about the ways in have people build, typed as it stands there.
+// These tests type the build commands of the pages about the ways in, exactly as they stand there.
 
 import { execFile } from 'node:child_process'
 import { access, mkdtemp, rm } from 'node:fs/promises'

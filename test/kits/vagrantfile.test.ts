@@ -11,7 +11,7 @@ import { type Call, lacksRuby, loadVagrantfile, projectFolder } from './lib/vagr
 t.setTimeout(FILE_TIMEOUT_MS)
 const skip = await lacksRuby()
 
-/** What a user-data has that was written for CoreOS: the place of the token is a comment. */
+/** `OLD_USER_DATA` is written as for CoreOS: the line of the token is a comment. */
 const OLD_USER_DATA = `#cloud-config
 
 ---
@@ -39,7 +39,7 @@ $vb_memory = 2048
 const called = (calls: Call[], path: string): unknown[][] =>
   calls.filter(([name]) => name === path).map(([, ...words]) => words)
 
-/** What goes into a machine. */
+/** `given` reads the user-data that a machine gets. */
 const given = (folder: string, name: string): Promise<string> =>
   readFile(join(folder, '.vagrant', `user-data-${name}`), 'utf8')
 

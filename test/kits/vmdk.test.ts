@@ -15,7 +15,7 @@ const MIB = 1 << 20
 const SECTOR = 512
 const GRAIN = 1 << 16
 
-/** What cannot be compressed: behind such a grain qemu-img leaves no zeros that could pass for an end. */
+/** `noise` cannot be compressed: behind such a grain qemu-img leaves no zeros that could pass for an end. */
 const noise = createCipheriv('aes-128-ctr', Buffer.alloc(16), Buffer.alloc(16)).update(Buffer.alloc(GRAIN))
 
 t.test('a disk with holes that ends in zeros is read to its last sector', async t => {

@@ -3,7 +3,7 @@
  * file; a file that is run by itself measures it when it is loaded.
  */
 const PACE = Number(process.env.ORLOP_TEST_PACE ?? Number.NaN)
-/** What the yardstick takes on such a host. */
+/** `YARDSTICK_MS` is the time of the yardstick on such a host. */
 const YARDSTICK_MS = 250
 const YARDSTICK_ROUNDS = 120_000_000
 const PACE_MAX = 12

@@ -26,7 +26,7 @@ export function sourceChecks(root: string): Check[] {
   ]
   return [
     { name: 'types (tsc)', command: types('.') },
-    // What runs in a browser knows other names than Node does.
+    // The page has a check of its own, because a browser has other globals than Node.
     { name: 'types of the page (tsc)', command: types('update-engine/server/page') },
     {
       name: 'style (biome)',

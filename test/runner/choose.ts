@@ -1,6 +1,6 @@
 import type { TestFile } from './discover.ts'
 
-/** What the last commits changed, the newest one first: the paths of each. */
+/** `Changes` lists the paths that each of the last commits changed, the newest commit first. */
 export type Changes = readonly (readonly string[])[]
 
 /** The longer ago a commit, the less it counts. */

@@ -6,7 +6,7 @@ import { type Listed, lookUp } from './table.ts'
 export interface TestFile {
   /** In the repository. */
   path: string
-  /** What the table says of it; undefined for a unit test, which needs nothing but this checkout. */
+  /** `listed` is the file's line in the table. It is undefined for a unit test, which needs nothing but this checkout. */
   listed: Listed | undefined
 }
 

@@ -2,7 +2,7 @@ import { TapFile } from 'tap'
 import { type End, pause, type Start, startProgram, waitForEnd } from './group.ts'
 import { type Failure, failureText, type Outcome, type Part } from './outcome.ts'
 
-/** What this needs to know of an assertion in tap's lists. */
+/** `Result` has the fields of tap's assertions that the runner reads. */
 interface Result {
   fullname: string
   diag: Record<string, unknown> | null
@@ -13,7 +13,7 @@ type Counts = Pick<TapFile['counts'], 'pass' | 'fail' | 'skip'>
 
 /** How a test file is run. */
 export interface FileRun extends Start {
-  /** What it is called in the report: its path in the repository. */
+  /** `name` is the file's path in the repository, which the report shows. */
   name: string
   /** After this the file is ended and has failed. */
   timeoutMs: number
@@ -21,7 +21,7 @@ export interface FileRun extends Start {
   leftMs?: number
 }
 
-/** What is kept of a file's output that is no TAP, for its failure report. */
+/** `OUTPUT_BYTES_MAX` limits the output other than TAP that a failure report keeps. */
 const OUTPUT_BYTES_MAX = 16_384
 /** For the output of a process that has exited to arrive; a leftover grandchild may hold the pipe for ever. */
 const DRAIN_MS = 2_000
@@ -69,7 +69,7 @@ export async function runFile(run: FileRun): Promise<Outcome> {
   }
 }
 
-/** What a file had shown when it was stopped; what it says of being stopped is not counted. */
+/** `cutOutcome` counts a file's results up to its stop, and ignores the failures that the stop causes. */
 function cutOutcome(name: string, { pass, fail, skip }: Counts, started: number): Outcome {
   const seconds = (performance.now() - started) / 1000
   const details = fail > 0 ? ['✗ it had failed when it was stopped: run it alone to see where'] : []

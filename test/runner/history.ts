@@ -7,7 +7,7 @@ const OUTPUT_BYTES_MAX = 16 * 1024 * 1024
 /** No path has it. */
 const MARK = '\u0001'
 
-/** What the last commits of a checkout changed, and how many there are; nothing where git knows none. */
+/** `recentChanges` returns the paths of the last commits and the count of all. Both are empty without a history. */
 export async function recentChanges(root: string): Promise<{ changes: Changes; count: number }> {
   const git = async (...words: string[]): Promise<string> => {
     const { stdout } = await promisify(execFile)('git', ['-C', root, ...words], {

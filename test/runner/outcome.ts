@@ -1,4 +1,4 @@
-/** What came of one test file, or of one check that counts as a test. */
+/** `Outcome` holds the result of one test file, or of one check that counts as a test. */
 export interface Outcome {
   name: string
   /** Assertions. A file that fails as a whole (no plan, crash, time-out) counts as one failure more. */
@@ -6,7 +6,7 @@ export interface Outcome {
   failed: number
   skipped: number
   seconds: number
-  /** What to show of the failures; empty when nothing failed. */
+  /** `details` describes the failures. It is empty when nothing failed. */
   details: string[]
   /** The tests in it that hold no others, in the order in which they ended. */
   parts?: Part[]

@@ -1,4 +1,4 @@
-/** What a test takes for itself while it runs. */
+/** `Needs` names the share of the host that a test takes while it runs. */
 export type Needs =
   /** Processes of its own, which wait for one another most of the time. */
   | 'processes'
@@ -16,9 +16,9 @@ export interface Listed {
   needs: Needs
   /** `quick`: each `npm test` runs it. `long`: `npm run test:full`. */
   tier: 'quick' | 'long'
-  /** What it takes on an idle host with two cores and no KVM. */
+  /** `seconds` is the test's time on an idle host with two cores and no KVM. */
   seconds: number
-  /** What it proves something of: folders of the repository, beside its own. */
+  /** `of` lists the folders whose code the test exercises, beside its own. */
   of: readonly string[]
 }
 
@@ -170,7 +170,7 @@ export const LISTED: readonly Listed[] = [
   { path: 'test/vm/', needs: 'machine', tier: 'long', seconds: 100, of: [...IMAGE, ...HOST] },
 ]
 
-/** What the table says of a test file; undefined for a unit test. The first line that fits counts. */
+/** `lookUp` returns a test file's line in the table, or undefined for a unit test. The first line that fits counts. */
 export function lookUp(path: string): Listed | undefined {
   return LISTED.find(({ path: place }) => (place.endsWith('/') ? path.startsWith(place) : path === place))
 }

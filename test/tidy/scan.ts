@@ -4,7 +4,7 @@ const REGEX_MAY_FOLLOW = /(^|=>|[=(,:;!&|?{}[+\-*%<>~^]|\b(return|typeof|case|in
 
 /**
  * The program alone: types, comments and the insides of strings and regular expressions are blanks, every other
- * character and every line stays where it was. What is between `${` and `}` of a template counts as inside.
+ * character and every line stays where it was. Code between `${` and `}` of a template counts as inside.
  *
  * @throws SyntaxError when it is no TypeScript that Node can strip
  */

@@ -1,5 +1,5 @@
-// Packs the binary of this checkout with the real tools, as it goes into images. What it does with its name, its
-// arguments and its environment is tested beside the packer, with small programs.
+// Packs the binary of this checkout with the real tools, as it goes into images. The tests beside the packer use
+// small programs to try its name, its arguments and its environment.
 
 import { spawnSync } from 'node:child_process'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'

@@ -1,4 +1,4 @@
-// What the README promises, typed as people type it: three machines find one another, agree, run containers, and go on
+// These tests type the README's commands as people do: three machines find one another, agree, run containers, and go on
 // without one of them.
 
 import { mkdtemp } from 'node:fs/promises'

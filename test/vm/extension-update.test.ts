@@ -45,7 +45,7 @@ await said(
   machine,
   `sudo mkdir -p /etc/coreos; echo MIRROR=${releases.mirror} | sudo tee /etc/coreos/update.conf`,
 )
-/** What a command says and how it ends, also when it fails. */
+/** `tried` returns a command's output and exit status, also when it fails. */
 const tried = async (command: string): Promise<string> => {
   const { code, stdout } = await machine.ssh.exec(`${command} 2>&1`, { timeoutMs: BOOT_MS })
   return `${stdout}status ${code}`
@@ -71,7 +71,7 @@ t.test('the next version brings both along', async t => {
 })
 
 t.test('one without an extension waits until that is let go', async t => {
-  // What is written in Go ends at once.
+  // A wrong GOMEMLIMIT makes every Go program exit at once.
   const words = ['systemd.setenv=GOMEMLIMIT=wrong']
   await offer('95.0.0', ['nfs'], parts => ({ ...parts, words: [...parts.words, ...words] }))
   t.match(await update(), /95\.0\.0 waits: there is no extension tree/)

@@ -28,7 +28,7 @@ interface Shown {
 }
 const list = async (): Promise<Shown[]> => JSON.parse(await said(machine, 'extensionctl list --json'))
 const states = async () => (await list()).map(({ extension, state }) => `${extension.name} ${state}`)
-/** What a command says and how it ends, also when it fails. */
+/** `tried` returns a command's output and exit status, also when it fails. */
 const tried = async (command: string) => await said(machine, `(${command}) 2>&1; echo "status $?"`)
 
 t.test('what does not fit or is damaged is refused', async t => {

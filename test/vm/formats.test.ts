@@ -14,7 +14,7 @@ import { openLaboratory, ROOT, testImage } from './lib/image.ts'
 
 t.setTimeout(FILE_TIMEOUT_MS)
 
-/** What VirtualBox gives a machine by the OVF of the image. */
+/** `HARDWARE` names the devices that VirtualBox takes from the image's OVF. */
 const HARDWARE = { diskBus: 'ahci', networkCard: 'e1000' } as const
 const SSH_PORT = 22
 const laboratory = await openLaboratory()

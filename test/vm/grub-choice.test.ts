@@ -80,7 +80,7 @@ const slotFiles = (slot: 'a' | 'b') => ({
 })
 const whole = { 'grub/grub.cfg': config, ...slotFiles('a'), ...slotFiles('b') }
 
-/** What a boot came to: what GRUB announced, and what the kernel was told; in the order seen. */
+/** `story` lists GRUB's announcements and the kernel's arguments of a boot, in the order seen. */
 function story(lines: readonly string[]): string[] {
   return lines.flatMap(line => {
     const chosen = /ORLOP: grub (slot=.*|can not .*)/.exec(line)

@@ -23,7 +23,7 @@ const GIB = 1 << 30
 /** Of what an installation may fetch. */
 const FETCHED_MAX = 25_000_000
 const SECTOR = 512
-/** What stands before the first partition. */
+/** `HEAD_SECTORS` counts the sectors before the first partition. */
 const HEAD_SECTORS = 2048
 /** There were so many: the log is that of an installation. */
 const WRITES_MIN = 50

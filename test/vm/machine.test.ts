@@ -1,4 +1,4 @@
-// What is around a guest, with one that is up at once: control, console, life and death of QEMU.
+// These tests use a guest that is up at once to try its surroundings: control, console, life and death of QEMU.
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'

@@ -22,7 +22,7 @@ import { openLaboratory, testImage } from './lib/image.ts'
 /** Few on purpose: every flush point is examined, and a boot takes half a minute and more. */
 const BOOTS = 1
 const FLUSHES_MIN = 60
-/** What a machine that was cut off must be after its next boot. */
+/** `healthy` is the state that a machine must reach in the boot after a power cut. */
 const healthy = { slot: 'a', system: 'running', failedUnits: '', stateLost: false }
 
 t.setTimeout(FILE_TIMEOUT_MS)

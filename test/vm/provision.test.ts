@@ -245,7 +245,7 @@ t.test('Ignition, with a file behind an address', async t => {
   t.equal(await said(machine, 'sudo cat /etc/fetched; sudo stat -c %a /etc/fetched'), 'from the network\n600')
   t.equal(await said(machine, 'systemctl is-active lit.service; ls /run/lit'), 'active\n/run/lit')
   t.match(await said(machine, 'cat ~core/.ssh/authorized_keys.d/ignition'), ' ign')
-  // What each boot runs, without the rest of a boot: what has been applied is kept on the disk.
+  // The unit runs as in every boot, without the rest of one. The disk records the steps that were applied.
   await said(machine, 'sudo rm /etc/fetched && sudo systemctl restart coreos-cloudinit')
   t.match(await said(machine, journal), 'was applied at an earlier start')
   t.equal(

@@ -54,7 +54,7 @@ async function startFromServer(
   return await startMachine(t, laboratory, { folder, disk: { file, format: 'raw' }, netboot, ...options })
 }
 
-/** What a TFTP server beside `orlop pxe` has for firmware without iPXE. */
+/** `loaderFor` returns the files of a TFTP server beside `orlop pxe`, for firmware without iPXE. */
 async function loaderFor(t: Test, script: string): Promise<Netboot['tftp']> {
   const folder = join(await machineFolder(t), 'tftp')
   await mkdir(folder, { recursive: true })

@@ -1,4 +1,4 @@
-// What `orlop up` starts from until there is an image to release: the same system, compressed in seconds.
+// `orlop up` starts from a quick image until there is one to release: the same system, compressed in seconds.
 
 import { mkdir, stat } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

@@ -69,7 +69,7 @@ async function offer(version: string, change?: (parts: SlotParts) => SlotParts):
   }
 }
 
-/** What the page of the update server says of the last failure of this machine. */
+/** `shown` returns the text that the update server's page shows for this machine's last failure. */
 async function shown(version: string): Promise<string> {
   const { history } = await server.machine('')
   const failure = history.find(one => /failed|interrupted/.test(one.kind) && one.version === version)
@@ -189,7 +189,7 @@ t.test('releases that are given up after their start', async t => {
   await offer('91.0.0', parts => ({ ...parts, root: empty }))
   await fellBack('91.0.0', 'an empty but valid file system', /it did not reach userspace/)
 
-  // What is written in Go ends at once, with a word on it.
+  // A wrong GOMEMLIMIT makes every Go program exit at once, with a message.
   const words = ['systemd.setenv=GOMEMLIMIT=wrong']
   await offer('91.0.1', parts => ({ ...parts, words: [...parts.words, ...words] }))
   await fellBack('91.0.1', 'boots but is not healthy', /containerd\.service/)

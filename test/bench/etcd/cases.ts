@@ -1,6 +1,6 @@
 import { UserError } from '#lib/errors.ts'
 
-/** What is asked: a write, a read of the member alone, a read that a quorum confirms. */
+/** `Operation` is a write, a read of the member alone, or a read that a quorum confirms. */
 export type Operation = 'put' | 'get' | 'qget'
 
 /** Requests without a pause over a number of connections. */
@@ -46,7 +46,7 @@ export const WATCH_CASES: readonly WatchCase[] = [1_000, 10_000].map(watchers =>
   watchers,
 }))
 
-/** What is chosen with `--only`: loads, fan-outs, and these three. */
+/** `CASE_IDS` lists the names for `--only`: loads, fan-outs, and these three. */
 export const CASE_IDS: readonly string[] = [
   ...LOAD_CASES.map(({ id }) => id),
   ...WATCH_CASES.map(({ id }) => id),
@@ -92,7 +92,7 @@ export function selectCases(words: readonly string[]): Set<string> {
   return chosen
 }
 
-/** What a result is to reach, or undefined. */
+/** `goalOf` returns the goal of a result, or undefined. */
 export function goalOf(resultId: string): Goal | undefined {
   const isLatency = resultId.endsWith('-p99')
   const load = LOAD_CASES.find(({ id }) => resultId === id || resultId === `${id}-p99`)

@@ -25,7 +25,7 @@ export interface CaseResult {
   samples: Pair<number[]>
 }
 
-/** What `npm run bench:etcd` found; the text of bench-results/etcd.json. */
+/** `EtcdResults` holds the results of `npm run bench:etcd`, as written to bench-results/etcd.json. */
 export interface EtcdResults {
   cases: CaseResult[]
   /** A write of 512 bytes and its fdatasync on the disk that the servers write to. */
@@ -33,7 +33,7 @@ export interface EtcdResults {
   rounds: number
   /** Of each turn of a load. */
   seconds: number
-  /** What was compared, by their own words. */
+  /** `versions` holds the version that each server reports. */
   versions: Pair<string>
   /** Turns that were taken again since requests had failed in them. */
   repeated: Pair<number>

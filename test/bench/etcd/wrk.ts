@@ -1,4 +1,4 @@
-/** What one run of wrk found. */
+/** `Load` holds the results of one run of wrk. */
 export interface Load {
   requestsPerSecond: number
   p50Ms: number

@@ -18,7 +18,7 @@ const WINDOW_MS = 10 * Math.max(MACHINE_RENEWAL_MS, UNIT_RENEWAL_MS) * 3
 const SETTLE_MS = 120_000
 const START_MS = 20 * 60_000
 
-/** What a machine asks of the store while nothing changes: requests a minute. */
+/** `IdleCounts` counts a machine's requests to the store per minute while nothing changes. */
 export interface IdleCounts {
   /** One that does not lead, with its share of the units. */
   follower: number
@@ -60,7 +60,7 @@ export async function countIdle(machines: number, units: number): Promise<IdleCo
   return { follower: after.follower - before.follower, leader: after.leader - before.leader }
 }
 
-/** What the heartbeats of the original alone would be, with as many units on the machine: requests a minute. */
+/** `originalHeartbeats` returns the heartbeats per minute that the original sends for a machine with as many units. */
 export function originalHeartbeats(machines: number, units: number): number {
   const perUnit = (KEYS_PER_UNIT * MINUTE_MS) / UNIT_RENEWAL_MS
   return MINUTE_MS / MACHINE_RENEWAL_MS + perUnit * shareOf(1, machines, units)

@@ -10,7 +10,7 @@ import { FleetNode } from '../../../daemons/fleet/node.ts'
 import { FakeSystemd } from '../../fleet/lib/systemd.ts'
 import { machineOf, nameOf, UNIT_TEXT } from './synthetic.ts'
 
-/** What one daemon that leads takes over a real etcd in a process of its own. */
+/** `LiveResult` holds the costs of one leading daemon over a real etcd, which has its own process. */
 export interface LiveResult {
   /** From the daemon's start until every unit has a machine in etcd. */
   placeThroughEtcdSeconds: number
@@ -24,7 +24,7 @@ const TTL_MS = 3_000
 const WRITERS = 64
 const POLL_MS = 10
 const WAIT_MS_MAX = 300_000
-/** What was read once is let go of before memory is looked at. */
+/** `REST_MS` lets the daemon free the data that it read once, before its memory is measured. */
 const REST_MS = 3_000
 
 /**

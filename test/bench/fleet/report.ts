@@ -1,6 +1,6 @@
 import type { HostFacts } from '../host.ts'
 
-/** What was measured of one size; an entry of `cases` in bench-results/fleet.json. */
+/** `FleetCase` holds the results of one size. It is an entry of `cases` in bench-results/fleet.json. */
 export interface FleetCase {
   machines: number
   units: number
@@ -40,7 +40,7 @@ export interface FleetResults {
   machine: HostFacts
 }
 
-/** What a large fleet has to keep to. */
+/** `GOALS` sets the limits for a large fleet. */
 export const GOALS = { machines: 1_000, units: 10_000, scheduleSeconds: 10, idleOps: 100 }
 /** A look at a watch more or less in ten minutes is no growth. */
 const IDLE_OPS_NOISE = 1

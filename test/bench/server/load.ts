@@ -1,6 +1,6 @@
 import { connect, type Socket } from 'node:net'
 
-/** What a load did. Times are milliseconds from when a request was due to its whole answer, ascending. */
+/** `LoadResult` describes one load. Times are milliseconds from when a request was due to its whole answer, ascending. */
 export interface LoadResult {
   count: number
   seconds: number

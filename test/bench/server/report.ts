@@ -1,6 +1,6 @@
 import type { HostFacts } from '../host.ts'
 
-/** What `npm run bench:update-server` found; the text of bench-results/update-server.json. */
+/** `ServerResults` holds the results of `npm run bench:update-server`, as written to bench-results/update-server.json. */
 export interface ServerResults {
   machines: number
   /** As fast as it answers. */
@@ -16,7 +16,7 @@ export interface ServerResults {
   machine: HostFacts
 }
 
-/** What the server is built to. */
+/** `GOALS` sets the rate and the latencies that the server must reach. */
 const GOALS = { checksPerSecond: 5000, p99Ms: 20, listMs: 100 }
 
 /** The table for docs/numbers.md. */

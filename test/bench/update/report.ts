@@ -8,7 +8,7 @@ export interface UpdateCase extends Taken {
   goal: string
   /** `chunkBytes` counts the bytes that a machine fetches without a patch. */
   chunkBytes: number
-  /** What casync would have fetched for the root; undefined for an empty slot. */
+  /** `casyncBytes` counts the bytes that casync would fetch for the root. It is undefined for an empty slot. */
   casyncBytes: number | undefined
   /** Of root, kernel and initrd as they are in the release. */
   fullBytes: number

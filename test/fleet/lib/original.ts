@@ -5,7 +5,7 @@ import type { Clock } from '../../../daemons/fleet/clock.ts'
 import type { ApiReply, ApiStream, ApiTransport } from '../../../daemons/fleetctl/io.ts'
 
 /*
- * What the original's daemons do not know, taken from ours: as far as the registry and the API show it, a node over such a
+ * This module hides the features that the original's daemons lack. To the registry and the API, a node over such a
  * store is one of them.
  */
 

@@ -34,7 +34,7 @@ async function isEmpty(disk: FileHandle, from: number, to: number): Promise<bool
   return true
 }
 
-/** What stands there, with zeros behind the end of the file. */
+/** `readPadded` reads a range, with zeros behind the end of the file. */
 async function readPadded(disk: FileHandle, offset: number, length: number): Promise<Buffer> {
   const buffer = Buffer.alloc(length)
   await disk.read(buffer, 0, length, offset)

@@ -30,7 +30,7 @@ load File.join(Dir.pwd, 'Vagrantfile')
 /** A call of the Vagrantfile: what was called, with what, and its options. */
 export type Call = [path: string, ...words: unknown[]]
 
-/** What Ruby said of a Vagrantfile. */
+/** `Loaded` holds Ruby's result for a Vagrantfile. */
 export interface Loaded {
   code: number
   stderr: string

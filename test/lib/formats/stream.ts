@@ -4,7 +4,7 @@ import { readExactly } from '../../../build/fs/host/sparse.ts'
 
 /**
  * Reads a streamOptimized VMDK as VirtualBox does when it imports an appliance: from the first grain on, marker after marker
- * and never back, until the grain of the disk's last sector or the end of the stream. What is left out is zeros.
+ * and never back, until the grain of the disk's last sector or the end of the stream. Missing grains are zeros.
  */
 
 const SECTOR = 512

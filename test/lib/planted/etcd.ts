@@ -149,7 +149,7 @@ export const LOG_BUGS: readonly PlantedBug[] = [
     ],
   },
   {
-    // What is left of a torn frame is taken for records.
+    // The log takes the remains of a torn frame for records.
     name: 'acceptTorn',
     edits: edits(`${WAL}/scan.ts`, [
       'contents = this.#history.contents()',

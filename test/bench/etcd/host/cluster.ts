@@ -48,7 +48,7 @@ export class BenchCluster {
     return cluster
   }
 
-  /** Who leads, when all who run say the same. */
+  /** `leader` returns the leader once all running members name the same one. */
   async leader(): Promise<Member> {
     return await until('a leader whom all know', LEADER_TIMEOUT_MS, async () => {
       const running = this.members.filter(({ isRunning }) => isRunning)

@@ -3,7 +3,7 @@ import type { ServerProgram } from '../../../cluster/lib/programs.ts'
 import type { Pair, Side } from '../results.ts'
 import { BenchCluster } from './cluster.ts'
 
-/** What every measurement needs. */
+/** `BenchContext` holds the programs and settings that every measurement needs. */
 export interface BenchContext {
   programs: Pair<ServerProgram>
   /** The load generator. */

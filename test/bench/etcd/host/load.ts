@@ -12,7 +12,7 @@ import { spawnHelper } from './stage.ts'
 /** Distinct keys, in turn. */
 const KEYS = 10_000
 const WARM_CONNECTIONS = 64
-/** What the turn before has left to do must not cost the next. */
+/** `SETTLE_MS` is a pause, so that a turn does not pay for work left from the one before. */
 const SETTLE_MS = 300
 /** A turn in which requests failed is taken again, this often. */
 const REPEATS_MAX = 2
