@@ -8,6 +8,7 @@ import { findServer, type ServerProgram } from '../cluster/lib/programs.ts'
 import { findOriginals } from '../compat/lib/programs.ts'
 import { layReleased } from '../lib/released.ts'
 import { CASE_IDS, QUICK_IDS, selectCases } from './etcd/cases.ts'
+import { formatCosts } from './etcd/cost.ts'
 import { measureContents } from './etcd/host/contents.ts'
 import { type BenchContext, withClusters } from './etcd/host/context.ts'
 import { measureFailover } from './etcd/host/failover.ts'
@@ -27,7 +28,8 @@ usage: npm run bench:etcd [-- --only CASE] [-- --rounds N] [-- --seconds N] [-- 
   --only CASE   a case, or how cases begin (put, put-1, watch); again for more. Others keep their last values
   --rounds N    turns of each, of which the median counts (3)
   --seconds N   of each turn of a load (3)
-  --against REV our own etcd of that commit takes the place of Debian's; nothing is written
+  --against REV our own etcd of that commit takes the place of Debian's; a last table gives each case's cost with
+                its 95 % interval; nothing is written
   --quick       a first look in less than 3 minutes: the loads that decide, once; nothing is written
   --json        prints the results as JSON
 
@@ -101,6 +103,7 @@ async function main(): Promise<void> {
   const table = formatResults(results)
   if (isWritten) await writeResults(results, table)
   process.stdout.write(values.json ? `${JSON.stringify(results, undefined, 2)}\n` : `${table}\n`)
+  if (theirs.isOurs && !values.json) process.stdout.write(`\n${formatCosts(results.cases)}\n`)
   if (!theirs.isOurs) for (const line of missedGoals(results)) process.stderr.write(`missed: ${line}\n`)
   if (isWritten) process.stderr.write('bench-results/etcd.json and docs/numbers.md are written\n')
 }
