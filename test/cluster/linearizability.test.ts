@@ -23,8 +23,6 @@ const CLIENTS = 12
 const KEYS = 5
 const THINK_MS_MEAN = 25
 const SNAPSHOT_COUNT = 500
-/** Each fault with its recovery takes at most some seconds; shorter runs cannot have all of them. */
-const ALL_FAULTS_SECONDS = 50
 /** `UNDECIDED_PART_MAX` is the share of keys that may stay undecided, because many operations were open at once. */
 const UNDECIDED_PART_MAX = 0.05
 /** Members get changes `LATE_MS` late, until clients have made `STALE_READS` stale reads. */
@@ -70,7 +68,6 @@ t.test(`${SECONDS} s of faults with seed ${SEED}`, async t => {
     [],
     'every fault was felt',
   )
-  if (SECONDS < ALL_FAULTS_SECONDS) return
   const missing = FAULTS.filter(fault => nemesis.strikes.every(strike => strike.fault !== fault))
   t.same(missing, [], 'every kind of fault happened')
   t.ok(cluster.reigns >= 2, 'the leader changed')

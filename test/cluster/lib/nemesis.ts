@@ -51,12 +51,16 @@ export class Nemesis {
     this.#random = random
   }
 
-  /** Rejects when the cluster does not recover. */
+  /**
+   * `rage` injects every kind of fault once, however slow the host is, and goes on until `durationMs` have passed. It
+   * rejects when the cluster does not recover.
+   */
   async rage(durationMs: number): Promise<void> {
     const end = performance.now() + durationMs
-    while (performance.now() < end) {
+    const isDone = () => this.strikes.length >= FAULTS.length && performance.now() >= end
+    while (!isDone()) {
       for (const fault of this.#random.shuffle(FAULTS)) {
-        if (performance.now() >= end) break
+        if (isDone()) break
         await this.#strike(fault)
         await pause(this.#random.between(CALM_MS.low, CALM_MS.high))
       }
