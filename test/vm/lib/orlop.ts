@@ -4,8 +4,8 @@ import { patience } from '../../lib/pace.ts'
 import { ROOT } from './image.ts'
 
 const MAIN = join(ROOT, 'build/cli/main.ts')
-/** On an idle host, awaited conditions hold within a few seconds. */
-const SOON_MS = 120_000
+/** `SOON_MS` bounds a wait. The longest is a unit's move: 30 s until a heartbeat expires, then Docker's first start. */
+const SOON_MS = 180_000
 const LOOK_MS = 1000
 
 /** `Shown` holds a command's terminal output and exit status. */
