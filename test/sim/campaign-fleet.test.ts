@@ -9,7 +9,7 @@ import { patience } from '../lib/pace.ts'
 /** Minutes of seeds. */
 const MINUTES = Number(process.env.ORLOP_SIM_MINUTES ?? 0.5)
 /** `PLANTED_MINUTES_MAX` limits the search for one planted bug. Most are found in a second. */
-const PLANTED_MINUTES_MAX = 2
+const PLANTED_MINUTES_MAX = patience(120_000) / 60_000
 const PLANTED_MIN = 20
 /** `SEEDS_FOR_ALL` seeds are enough to inject every kind of fault. */
 const SEEDS_FOR_ALL = 60
