@@ -2,6 +2,7 @@ import t from 'tap'
 import { type Node, set, WALL_MS, World } from '../../../test/lib/etcd/member/world.ts'
 import { hashState } from '../store/hash.ts'
 import type { Operation } from '../store/operation.ts'
+import { encodeContext } from './change.ts'
 import type { RunningMember } from './running.ts'
 import { Failure } from './service.ts'
 
@@ -390,4 +391,27 @@ t.test('large values in one turn go into the log in pieces', async t => {
   const again = world.start('a1', [])
   world.leader()
   t.equal(again.member!.store.state.tree.find('/1/key-4')?.value, value)
+})
+
+// The simulator found this with seed 795727138: a promotion overtook a removal, which then met a voter.
+t.test('a removal that meets a voter removes nobody', async t => {
+  for (const via of ['leader', 'follower']) {
+    const { world, leader } = founded()
+    const [follower, voter] = others(world, leader)
+    const results: unknown[] = []
+    const removal = (session: number, sequence: number) =>
+      ({
+        kind: 'remove',
+        member: voter!.id,
+        context: encodeContext({ session, sequence, peerUrls: [] }),
+      }) as const
+    const asked = via === 'leader' ? leader : follower!
+    asked.member!.enter().proposer.proposeChange(removal, result => void results.push(result))
+    world.run(10_000)
+    t.same(leader.member!.raft.configuration.voters.toSorted(), THREE, `proposed on the ${via}`)
+    t.ok(results[0] instanceof Failure, 'its proposer is told')
+    leader.member!.removeMember(voter!.id, () => {})
+    world.run(3000)
+    t.ok(leader.member!.wasRemoved(voter!.id), 'two steps still remove it')
+  }
 })

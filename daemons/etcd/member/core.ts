@@ -84,7 +84,7 @@ export class MemberCore {
       id: this.id,
       configuration: meta?.configuration ?? { voters: [], learners: [] },
       ...{ hardState, entries, random, snapshot: meta },
-      settings: { electionTicks, heartbeatTicks, ...settings },
+      settings: { electionTicks, heartbeatTicks, ...settings, demoteFirst: true },
     })
     if (meta !== undefined) this.raft.snapshotTaken({ meta, data: NOTHING })
     options.probe?.opened(hardState, meta, entries)

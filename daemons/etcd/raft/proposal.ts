@@ -1,5 +1,7 @@
+import { FormatError } from './bytes.ts'
 import type { Core } from './core.ts'
 import { ENTRY_OVERHEAD_BYTES, entryBytes } from './log.ts'
+import { decodeChange } from './membership.ts'
 import type { Message } from './message.ts'
 import { appendEntry } from './replication.ts'
 import type { Entry } from './types.ts'
@@ -14,8 +16,16 @@ import type { Entry } from './types.ts'
  * - `busy`: too much is not committed yet.
  * - `transferring`: leadership is being handed over.
  * - `changePending`: a change of members is not applied yet, or the leader has yet to commit in its term.
+ * - `isVoter`: the change would remove a voter, and `demoteFirst` is set.
  */
-export type Proposed = 'appended' | 'forwarded' | 'noLeader' | 'busy' | 'transferring' | 'changePending'
+export type Proposed =
+  | 'appended'
+  | 'forwarded'
+  | 'noLeader'
+  | 'busy'
+  | 'transferring'
+  | 'changePending'
+  | 'isVoter'
 
 /** Takes a proposal into the leader's log, or on the way to the leader. */
 export function propose(core: Core, type: Entry['type'], data: Uint8Array): Proposed {
@@ -32,6 +42,7 @@ export function propose(core: Core, type: Entry['type'], data: Uint8Array): Prop
 function admit(core: Core, type: Entry['type'], data: Uint8Array): Proposed {
   if (core.transferee !== '') return 'transferring'
   if (type === 'config' && !mayChange(core)) return 'changePending'
+  if (type === 'config' && core.settings.demoteFirst && removesVoter(core, data)) return 'isVoter'
   // One entry is always admitted, or a large one never would be.
   const bytes = core.uncommittedBytes + data.length + ENTRY_OVERHEAD_BYTES
   if (core.uncommittedBytes > 0 && bytes > core.settings.uncommittedBytesMax) return 'busy'
@@ -48,6 +59,21 @@ function admit(core: Core, type: Entry['type'], data: Uint8Array): Proposed {
  */
 function mayChange(core: Core): boolean {
   return core.changeIndex <= core.log.applied && core.hasCommittedInTerm
+}
+
+/**
+ * `removesVoter` runs on the leader, because only it knows the configuration that a change will meet. The proposer saw a
+ * learner, but a promotion may have overtaken its proposal.
+ */
+function removesVoter(core: Core, data: Uint8Array): boolean {
+  try {
+    const { kind, member } = decodeChange(data)
+    return kind === 'remove' && core.configuration.voters.includes(member)
+  } catch (error) {
+    // The host reports a change that it cannot read when it applies it.
+    if (error instanceof FormatError) return false
+    throw error
+  }
 }
 
 /** Leader: takes proposals that a follower forwards. A refused one is dropped: its host asks again. */

@@ -11,6 +11,8 @@ export interface Settings {
    * 6.2).
    */
   checkQuorum: boolean
+  /** `demoteFirst` makes a leader refuse `remove` of a voter, which enforces duty 16 of `raft.ts`. */
+  demoteFirst: boolean
   /** Data of entries in one append message; one entry is always allowed, however long. */
   appendBytesMax: number
   /** Append messages under way to one follower. */
@@ -33,6 +35,7 @@ export const DEFAULTS: Readonly<Settings> = {
   electionTicks: 10,
   preVote: true,
   checkQuorum: true,
+  demoteFirst: false,
   appendBytesMax: 512 * 1024,
   inflightMessagesMax: 256,
   inflightBytesMax: 16 * 1024 * 1024,

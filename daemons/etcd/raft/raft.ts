@@ -62,7 +62,8 @@
  * 15. `campaign()` spares a fresh single member the first timeout.
  * 16. To remove a voter, propose `demote` of it, and when that is applied, `remove`: the current leader does that, as
  *     the requester may be gone. The member may end when the second is applied. (`ChangeKind` in `membership.ts` tells
- *     why. `remove` of a voter at once is for a cluster whose other members are lost.)
+ *     why. `remove` of a voter at once is for a cluster whose other members are lost.) Set `demoteFirst` if a
+ *     promotion can race with a removal.
  *
  * Several writes may be in flight because an acknowledgement describes the moment at which it was made. Holding it back
  * until its write is durable is the same as a slow delivery. It must never be released by a write that only resembles

@@ -207,7 +207,10 @@ export const MEMBER_BUGS: readonly PlantedBug[] = [
   {
     // A voter is removed in one step, and gone when others may still need its vote.
     name: 'removeAtOnce',
-    edits: edits(`${MEMBER}/changes.ts`, ['roster.find(id)?.isLearner === true', 'true']),
+    edits: [
+      ...edits(`${MEMBER}/changes.ts`, ['roster.find(id)?.isLearner === true', 'true']),
+      ...edits(`${MEMBER}/core.ts`, ['demoteFirst: true', 'demoteFirst: false']),
+    ],
   },
   {
     // The roster is refreshed when an entry is applied, but not after a snapshot alone.
