@@ -30,7 +30,7 @@ export class Room {
   }
 
   /** Returns whether to report that the room is full: once, and not again until half of it has been free. */
-  takeNews(): boolean {
+  shouldReportFull(): boolean {
     if (this.#isTold) return false
     this.#isTold = true
     return true

@@ -82,7 +82,7 @@ export class MemberServer {
       onError: error => log('warn', 'embed', error.message),
     })
     this.#clientPort = new Listeners({ urls: config.listenClientUrls, tls: options.clientTls, make })
-    const metricsDoor = httpServer({
+    const metricsServer = httpServer({
       room,
       onRequest: (request, response) => {
         if (/^\/(metrics|health)$/.test(request.decodedPath)) this.#gate.answer(request, response)
@@ -92,7 +92,7 @@ export class MemberServer {
     this.#metricsPort = new Listeners({
       urls: config.listenMetricsUrls,
       tls: options.clientTls,
-      make: metricsDoor,
+      make: metricsServer,
     })
   }
 

@@ -106,9 +106,9 @@ t.test('a room knows what files may be open', t => {
   const room = new Room(2)
   const guest = () => ({ isIdle: false, wasUsed: false, dismiss: () => t.fail('it is busy') })
   const [a, b] = [guest(), guest()]
-  t.ok(room.enter(a) && room.enter(b) && room.takeNews())
-  t.notOk(room.enter(guest()) || room.takeNews())
+  t.ok(room.enter(a) && room.enter(b) && room.shouldReportFull())
+  t.notOk(room.enter(guest()) || room.shouldReportFull())
   room.leave(a)
-  t.ok(room.takeNews(), 'told anew after it was half empty')
+  t.ok(room.shouldReportFull(), 'told anew after it was half empty')
   t.end()
 })

@@ -31,13 +31,13 @@ export interface SecureEvents {
 }
 
 /**
- * `SecureDoor` runs a server's TLS handshakes and decides which clients to accept.
+ * `TlsAcceptor` runs a server's TLS handshakes and decides which clients to accept.
  *
  * Node can require certificates itself, but then hangs up on a client without a valid one, and neither side learns why.
- * So `SecureDoor` completes the handshake, and answers whatever such a client sends with the reason alone. None of the
+ * So `TlsAcceptor` completes the handshake, and answers whatever such a client sends with the reason alone. None of the
  * client's bytes are parsed as a request.
  */
-export class SecureDoor {
+export class TlsAcceptor {
   readonly #server: TlsServer
   readonly #events: SecureEvents
   /** Sockets in their handshake, by address, because Node does not link a TLS socket to its raw socket. */

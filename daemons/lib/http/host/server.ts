@@ -11,7 +11,7 @@ import { Room } from '../room.ts'
 import { Wheel } from '../wheel.ts'
 import { Connection, type ConnectionOwner } from './connection.ts'
 import { type Address, listen } from './listen.ts'
-import { SecureDoor } from './secure.ts'
+import { TlsAcceptor } from './secure.ts'
 import { Visit } from './visit.ts'
 
 /** First byte of a TLS handshake; no method begins with it. */
@@ -48,7 +48,7 @@ export class HttpServer implements ConnectionOwner {
   readonly #now: () => number
   readonly #date = new DateLine()
   readonly #listeners: NetServer[] = []
-  readonly #tls: SecureDoor | undefined
+  readonly #tls: TlsAcceptor | undefined
   readonly #room: Room
   readonly #visits = new Map<Socket, Visit>()
   /** The connections that have begun to speak HTTP. */
@@ -71,7 +71,7 @@ export class HttpServer implements ConnectionOwner {
     assert(options.tls !== undefined || !options.plainToo, 'plainToo goes with tls')
     const { tls, stranger } = options
     if (tls === undefined) return
-    this.#tls = new SecureDoor(tls, {
+    this.#tls = new TlsAcceptor(tls, {
       onSecure: (socket, raw) => this.#speak(socket, this.#visits.get(raw ?? socket)),
       onRejected: error => options.onError?.(error),
       stranger,
@@ -194,7 +194,7 @@ export class HttpServer implements ConnectionOwner {
   }
 
   #tellFull(): void {
-    if (!this.#room.takeNews()) return
+    if (!this.#room.shouldReportFull()) return
     const { guestsMax } = this.#room
     this.#options.onError?.(
       new Error(
@@ -211,7 +211,7 @@ export class HttpServer implements ConnectionOwner {
     return connection
   }
 
-  #sniff(visit: Visit, tls: SecureDoor): void {
+  #sniff(visit: Visit, tls: TlsAcceptor): void {
     const { socket } = visit
     visit.isSilent = true
     const onEnd = () => socket.destroy()
