@@ -43,6 +43,9 @@ const index = await read('release/amd64/1.1.0/root.idx')
 const head = index.subarray(0, decodeRelease(release, 'file').root.index.headBytes)
 const [page] = decodeHead(head, index.length, 'file').pages
 const { roles } = firstRoot(mirror.rootDocument(), 'file')
+// All files are read before the first test: tap ends the file when its queue runs empty during an await.
+const channel = payloadOf(await read('channel/amd64/stable.json'))
+const patch = await read(`release/amd64/1.1.0/${decodeRelease(release, 'file').patches[0].name}`)
 const sum = (list, key) => list.reduce((total, item) => total + item[key], 0)
 
 function damageBytes(whole, random) {
@@ -99,7 +102,7 @@ fuzz('a root has no role that nobody must sign', payloadOf(mirror.rootDocument()
   for (const { threshold } of Object.values(decodeRoot(bytes, 'file').roles)) assert(threshold >= 1)
 })
 
-fuzz('a channel expires', payloadOf(await read('channel/amd64/stable.json')), damageJson, bytes =>
+fuzz('a channel expires', channel, damageJson, bytes =>
   assert(Number.isFinite(Date.parse(decodeChannel(bytes, 'file').expires))),
 )
 
@@ -125,7 +128,6 @@ fuzz(
   },
 )
 
-const patch = await read(`release/amd64/1.1.0/${decodeRelease(release, 'file').patches[0].name}`)
 fuzz('a patch reads within the slot, and stays within its memory', patch, damageBytes, bytes => {
   const decoded = decodePatch(bytes, before.root.length, 'file')
   const old = decoded.old.map(({ offset, length }) => before.root.subarray(offset, offset + length))
