@@ -1,3 +1,4 @@
+import { wordsOfHalves, wordsOfId } from './ids.ts'
 import type { MemberId } from './types.ts'
 
 /** `FormatError` reports malformed bytes. The message names what was being read. */
@@ -65,9 +66,9 @@ export class ByteWriter {
 
   /** Eight bytes, most significant first; the empty id is written as 0. */
   id(id: MemberId | ''): void {
-    const split = Math.max(0, id.length - 8)
-    this.#word(split === 0 ? 0 : Number.parseInt(id.slice(0, split), 16))
-    this.#word(id === '' ? 0 : Number.parseInt(id.slice(split), 16))
+    const { high, low } = wordsOfId(id)
+    this.#word(high)
+    this.#word(low)
   }
 
   #word(value: number): void {
@@ -140,9 +141,7 @@ export class ByteReader {
 
   id(): MemberId | '' {
     const high = this.#word()
-    const low = this.#word()
-    if (high === 0) return low === 0 ? '' : low.toString(16)
-    return high.toString(16) + low.toString(16).padStart(8, '0')
+    return wordsOfHalves(high, this.#word()).id
   }
 
   /** `member` reads an id that must not be empty. */
