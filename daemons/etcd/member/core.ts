@@ -262,6 +262,11 @@ export class MemberCore {
     return true
   }
 
+  /** `hasCommitted` tells whether the last step found entries to apply. */
+  get hasCommitted(): boolean {
+    return this.#ready!.committed.length > 0
+  }
+
   /** `apply` applies the entries that the last step found committed, while the disk is still writing. */
   apply(): void {
     const { committed, snapshot, readStates } = this.#ready!

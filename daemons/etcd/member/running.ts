@@ -228,9 +228,8 @@ export class RunningMember implements Member {
     core.beginTurn()
     while (core.step()) {
       this.#sendAndSave()
-      const startedMs = this.#env.now()
-      core.apply()
-      if (this.#env.now() - startedMs > SLOW_APPLY_MS) core.counters.slowApplies += 1
+      if (core.hasCommitted) this.#applyTimed()
+      else core.apply()
     }
     if (core.endTurn()) this.enter()
     this.#sendAndSave()
@@ -238,6 +237,13 @@ export class RunningMember implements Member {
     const { end } = core.effects
     core.effects.end = undefined
     if (end !== undefined) this.#end(end)
+  }
+
+  /** `#applyTimed` counts slow batches. Steps without entries skip it, because a quorum read is made of such steps. */
+  #applyTimed(): void {
+    const startedMs = this.#env.now()
+    this.#core.apply()
+    if (this.#env.now() - startedMs > SLOW_APPLY_MS) this.#core.counters.slowApplies += 1
   }
 
   /** Messages are sent first, so that a leader's appends travel while its own disk writes. */

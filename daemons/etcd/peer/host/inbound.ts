@@ -8,7 +8,9 @@ import { FrameReader } from '../reader.ts'
 import type { ConnectionOwner } from './owner.ts'
 
 /** A peer pings every second, so one that is silent for this long is gone. */
-const SILENCE_MS_MAX = 15_000
+export const SILENCE_MS_MAX = 15_000
+/** `SILENCE_CHECKS` checks share that time. A socket's own timeout would read the clock for every message. */
+const SILENCE_CHECKS = 15
 /** The limit on answers that the peer has not read. */
 const UNSENT_BYTES_MAX = 64 * 1024
 
@@ -21,6 +23,8 @@ export class Inbound {
   readonly #owner: ConnectionOwner
   readonly #reader = new FrameReader()
   #pong: Buffer | undefined = undefined
+  #silentChecks = 0
+  #cancelCheck: () => void
 
   /** @param onClose called once, when the connection is gone */
   constructor(from: MemberId, socket: Socket, rest: Buffer, owner: ConnectionOwner, onClose: () => void) {
@@ -29,10 +33,13 @@ export class Inbound {
     this.address = socket.remoteAddress ?? ''
     this.#owner = owner
     socket.setNoDelay(true)
-    socket.setTimeout(SILENCE_MS_MAX, () => this.close())
+    this.#cancelCheck = this.#checkLater()
     socket.on('data', bytes => this.#read(bytes))
     socket.on('end', () => this.close())
-    socket.on('close', onClose)
+    socket.on('close', () => {
+      this.#cancelCheck()
+      onClose()
+    })
     if (rest.length > 0) this.#read(rest)
   }
 
@@ -47,7 +54,16 @@ export class Inbound {
     this.#socket.destroy()
   }
 
+  #checkLater(): () => void {
+    return this.#owner.env.setTimer(SILENCE_MS_MAX / SILENCE_CHECKS, () => {
+      this.#silentChecks += 1
+      if (this.#silentChecks > SILENCE_CHECKS) this.close()
+      else this.#cancelCheck = this.#checkLater()
+    })
+  }
+
   #read(bytes: Buffer): void {
+    this.#silentChecks = 0
     this.#owner.receivedBytes(this.from, bytes.length)
     this.#reader.push(bytes)
     for (;;) {
