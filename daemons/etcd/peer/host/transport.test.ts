@@ -6,14 +6,22 @@ import { createServer, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { FAST, TestMember, until, Way } from '../../../../test/lib/etcd/peer/member.ts'
+import { FAST, TestMember, until, Way, worldAt } from '../../../../test/lib/etcd/peer/member.ts'
 import { type MessageType, newMessage } from '../../raft/message.ts'
+import type { PeerEnv } from './owner.ts'
 
 /** Longer than the interval between latency samples, on the tests' clock. */
 const SAMPLE_MS = 10
 
-async function member(t: Test, id: string, options: { clusterId?: string } = {}): Promise<TestMember> {
-  const made = await new TestMember(id, options).listen()
+/** `REAL` is the default clock here, because `FAST` turns a host's pause of 130 ms into a peer's silence. */
+const REAL = worldAt(1)
+
+async function member(
+  t: Test,
+  id: string,
+  options: { clusterId?: string; env?: PeerEnv } = {},
+): Promise<TestMember> {
+  const made = await new TestMember(id, { env: REAL, ...options }).listen()
   t.teardown(() => made.close())
   return made
 }
@@ -146,7 +154,7 @@ t.test('a peer that does not read: a bound, drops, one word about it, and then i
 })
 
 t.test('a peer that neither answers nor reads is given up', async t => {
-  const a = await member(t, 'a')
+  const a = await member(t, 'a', { env: FAST })
   const { url, sockets } = await deafPeer(t)
   a.transport.setPeers(new Map([['b', [url]]]))
   await until('connected', () => a.transport.activeCount === 1)
@@ -158,8 +166,8 @@ t.test('a peer that neither answers nor reads is given up', async t => {
   await until('tried again', () => sockets.length > 1)
 })
 
-t.test('who has stood still himself gives up nobody', async t => {
-  const [a, b] = [await member(t, 'a'), await member(t, 'b')]
+t.test('a member that was paused itself gives up no peer', async t => {
+  const [a, b] = [await member(t, 'a', { env: FAST }), await member(t, 'b', { env: FAST })]
   await joinAll([a, b])
   let index = 0
   await until('measured', () => {
@@ -225,7 +233,7 @@ t.test('a member is looked for at all its URLs, and found where it has moved', a
 })
 
 t.test('a peer that comes is looked for at once', async t => {
-  const [a, b] = [await member(t, 'a'), new TestMember('b', { env: { ...FAST, setTimer: () => () => {} } })]
+  const [a, b] = [await member(t, 'a'), new TestMember('b', { env: { ...REAL, setTimer: () => () => {} } })]
   t.teardown(() => b.close())
   await b.listen()
   a.hasStarted = false
@@ -339,7 +347,7 @@ t.test('after closing nothing is told', async t => {
 
 t.test('the difference of clocks', async t => {
   const a = await member(t, 'a')
-  const late = new TestMember('b', { env: { ...FAST, wallClock: () => Date.now() + 90_000 } })
+  const late = new TestMember('b', { env: { ...REAL, wallClock: () => Date.now() + 90_000 } })
   t.teardown(() => late.close())
   await late.listen()
   t.equal(a.transport.clockDifferenceMs('b'), undefined)
@@ -347,7 +355,7 @@ t.test('the difference of clocks', async t => {
   await until('measured', () => Math.abs((a.transport.clockDifferenceMs('b') ?? 0) - 90_000) < 1000)
   const [{ clockAheadMs } = {}] = a.transport.statistics()
   t.ok(
-    Math.abs(clockAheadMs! + FAST.now() - Date.now() - 90_000) < 1000,
+    Math.abs(clockAheadMs! + REAL.now() - Date.now() - 90_000) < 1000,
     'as seen from the clock that never goes back',
   )
   t.match(a.log.join('\n'), /the clock of member b at .* differs by (89|90)\d\d\d ms/)
