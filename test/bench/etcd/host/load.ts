@@ -16,6 +16,11 @@ const WARM_CONNECTIONS = 64
 const SETTLE_MS = 300
 /** A turn in which requests failed is taken again, this often. */
 const REPEATS_MAX = 2
+/**
+ * Clusters are started anew after `ROUNDS_PER_CLUSTER` rounds. One set of processes can be several percent slower than the
+ * next, and more rounds on the same set would only make that look certain.
+ */
+const ROUNDS_PER_CLUSTER = 5
 const SCRIPT = join(import.meta.dirname, '../load.lua')
 
 /** Measures all loads that are chosen, on one node and on three. */
@@ -27,14 +32,19 @@ export async function measureLoads(
   for (const nodes of [1, 3] as const) {
     const loads = LOAD_CASES.filter(load => load.nodes === nodes && chosen.has(load.id))
     if (loads.length === 0) continue
-    results.push(
-      ...(await withClusters(context, nodes, async clusters => {
-        for (const side of ['ours', 'theirs'] as const) await warm(context, clusters[side], loads)
-        const found: CaseResult[] = []
-        for (const load of loads) found.push(...(await measureLoad(context, clusters, load)))
-        return found
-      })),
-    )
+    const measured = loads.map(load => ({ load, found: { ours: [], theirs: [] } as Pair<Load[]> }))
+    const turns = turnsOf(context.rounds)
+    for (let first = 0; first < context.rounds; first += ROUNDS_PER_CLUSTER) {
+      const part = turns.filter(({ round }) => round >= first && round < first + ROUNDS_PER_CLUSTER)
+      await withClusters(context, nodes, async clusters => {
+        for (const { side } of part.slice(0, 2)) await warm(context, clusters[side], loads)
+        for (const { load, found } of measured) {
+          for (const { side } of part) found[side].push(await takeTurn(context, clusters[side], load, side))
+          context.note(describe(load, found, context.rounds))
+        }
+      })
+    }
+    results.push(...measured.flatMap(({ load, found }) => resultsOf(load, found)))
   }
   return results
 }
@@ -50,14 +60,10 @@ async function warm(context: BenchContext, cluster: BenchCluster, loads: readonl
     await runWrk(context.wrk, clientUrl, operation, WARM_CONNECTIONS, context.seconds)
 }
 
-async function measureLoad(
-  context: BenchContext,
-  clusters: Pair<BenchCluster>,
+function resultsOf(
   load: LoadCase,
-): Promise<CaseResult[]> {
-  const found: Pair<Load[]> = { ours: [], theirs: [] }
-  for (const { side } of turnsOf(context.rounds))
-    found[side].push(await takeTurn(context, clusters[side], load, side))
+  found: Pair<Load[]>,
+): [rate: CaseResult, p50: CaseResult, p99: CaseResult] {
   const pick = (get: (load: Load) => number): Pair<number[]> => ({
     ours: found.ours.map(get),
     theirs: found.theirs.map(get),
@@ -77,11 +83,16 @@ async function measureLoad(
     'ms',
     pick(one => one.p99Ms),
   )
-  context.note(
-    `${load.id}: ours ${rate.ours.toFixed(0)} req/s, p99 ${p99.ours.toFixed(2)} ms; ` +
-      `theirs ${rate.theirs.toFixed(0)} req/s, p99 ${p99.theirs.toFixed(2)} ms; ratio ${rate.ratio.toFixed(2)}`,
-  )
   return [rate, p50, p99]
+}
+
+function describe(load: LoadCase, found: Pair<Load[]>, rounds: number): string {
+  const [rate, , p99] = resultsOf(load, found)
+  return (
+    `${load.id}, ${found.ours.length} of ${rounds} rounds: ` +
+    `ours ${rate.ours.toFixed(0)} req/s, p99 ${p99.ours.toFixed(2)} ms; ` +
+    `theirs ${rate.theirs.toFixed(0)} req/s, p99 ${p99.theirs.toFixed(2)} ms; ratio ${rate.ratio.toFixed(2)}`
+  )
 }
 
 async function takeTurn(
