@@ -23,7 +23,7 @@ export interface Command {
   /** The text after `orlop NAME` in the usage line, such as `[NAME] [--json]`. */
   usage: string
   flags: Record<string, Flag>
-  /** How many operands are taken. */
+  /** `operands` bounds the number of operands. */
   operands: { min: number; max: number }
   /** Command lines that can be pasted, each with what it does. */
   examples: [line: string, meaning: string][]
@@ -38,7 +38,7 @@ export interface Arguments {
   text(flag: string): string | undefined
   /** The values of a flag that may be repeated. */
   all(flag: string): string[]
-  /** Whether the command has such a flag at all. */
+  /** `has` tells whether the command has such a flag at all. */
   has(flag: string): boolean
   set(flag: string): boolean
   /** A whole number within bounds, or undefined when the flag is not given. */
@@ -49,7 +49,10 @@ export interface Arguments {
 export interface CliContext {
   /** The repository this command belongs to, or the npm package, which holds its image/ and kernel-config/. */
   root: string
-  /** Where finished images go: `ORLOP_OUT`, else `out/` in the repository, or where an installed `orlop` is called. */
+  /**
+   * `out` says where finished images go: `ORLOP_OUT`, else `out/` in the repository, or where an installed `orlop` is
+   * called.
+   */
   out: string
   /** Answers, for people and pipes. Everything else (progress, notes) goes to stderr. */
   print(line: string): void

@@ -45,7 +45,7 @@ export function launch(program, args, options = {}) {
   child.on('exit', (code, signal) => process.exit(signal ? 128 + constants.signals[signal] : code))
 }
 
-/** Why this host cannot run Orlop; undefined when it can. */
+/** `unfit` tells why this host cannot run Orlop; undefined when it can. */
 function unfit() {
   if (process.platform !== 'linux' || process.arch !== 'x64') return 'builds run on Linux x86-64 only'
   const [needed] = /\d+/.exec(JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')).engines.node)

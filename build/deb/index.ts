@@ -87,7 +87,7 @@ export class PackageIndex {
       .filter(candidate => candidate.provides.some(provided => provided.name === name))
   }
 
-  /** How many packages there are. */
+  /** `size` counts the packages. */
   get size(): number {
     return this.#stanzas.size
   }

@@ -11,7 +11,7 @@ export interface LockedPackage {
   sha256: string
   /** The suite that had it, such as `trixie-security`. */
   suite: string
-  /** Where the .deb is below the archive's base. */
+  /** `path` is the .deb's path below the archive's base. */
   path: string
 }
 
@@ -20,7 +20,7 @@ export interface Lock {
   version: 1
   /** Date of the newest index, seconds since the epoch; also the SOURCE_DATE_EPOCH of what is built. */
   date: number
-  /** Which request was resolved, see `requestHash`. */
+  /** `request` identifies the request that was resolved; see `requestHash`. */
   request: string
   /** The indexes it was resolved from, each with its date. */
   suites: { name: string; archive: 'main' | 'security'; date: number }[]

@@ -13,7 +13,7 @@ export interface Request {
 export interface SuiteRequest {
   /** Name below `dists/`, which is also the codename that its Release file must carry. */
   name: string
-  /** Which of the two archives holds it. */
+  /** `archive` names the archive that holds the package. */
   archive: 'main' | 'security'
   components: string[]
   /** Only these come from it, and from no other suite; empty: all that it has. */
@@ -24,7 +24,7 @@ export interface SuiteRequest {
 export interface GroupRequest {
   /** Packages by name. */
   wanted: string[]
-  /** Whether what they depend on comes too. */
+  /** `closure` says whether the packages' dependencies are included. */
   closure: boolean
   /**
    * Only without closure: a wanted package that depends on one of these (by name, or by the start of the name as in

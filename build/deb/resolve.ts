@@ -135,7 +135,7 @@ class Resolver {
     return undefined
   }
 
-  /** Whether a package of that very name will do. */
+  /** `#fits` tells whether a package of that very name will do. */
   #fits(candidate: Candidate, { qualifier, version }: Alternative): boolean {
     // `:any` and `:native` mean ours as well as any; another machine's packages are never here.
     if (qualifier !== undefined && !['any', 'native', 'all', this.#architecture].includes(qualifier))

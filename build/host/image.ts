@@ -51,7 +51,7 @@ export interface BuildOptions {
   formats?: Exclude<Format, 'raw'>[]
   /** Kits to make out of the image, for other ways to start it. */
   kits?: readonly Kit[]
-  /** Where Vagrant will fetch the boxes; by default from the folder they are made in. */
+  /** `boxUrl` says where Vagrant will fetch the boxes; by default from the folder they are made in. */
   boxUrl?: string | undefined
   /** Fills slot b with the same system too: for tests of falling back. */
   bothSlots?: boolean

@@ -5,7 +5,7 @@ import { nearest } from './nearest.ts'
 
 /** One line of reasoning and the modules it asks for. */
 export interface ModuleRule {
-  /** Why these are wanted; never empty. */
+  /** `why` says why these are wanted; never empty. */
   why: string
   /**
    * Names (`e1000e`, `xt_*`) or, with a slash, paths under `kernel/` without suffix (`drivers/ata/*`, `net/**`).
@@ -14,7 +14,7 @@ export interface ModuleRule {
   modules: string[]
   /** Patterns of the same form that this rule leaves out again, unless something else needs them. */
   except: string[]
-  /** Where the rule is defined, if not in the list of the kernel's configuration. */
+  /** `place` says where the rule is defined, if not in the list of the kernel's configuration. */
   place?: string
 }
 

@@ -14,7 +14,7 @@ export interface Profile {
   uuid: string | undefined
   hostname: string | undefined
   boot: Boot
-  /** Where `install` goes: a path below /dev, or `smallest`. */
+  /** `disk` says where `install` goes: a path below /dev, or `smallest`. */
   disk: string | undefined
   /** Relative to the file. */
   userData: string | undefined

@@ -2,7 +2,7 @@ import type { Caller, Profile } from './machines.ts'
 
 /** The inputs of a script apart from the machine's profile. */
 export interface Place {
-  /** Where the machine reaches this server, without a slash at its end. */
+  /** `base` says where the machine reaches this server, without a slash at its end. */
   base: string
   /** The name of the image, such as `orlop-0.1.0`. */
   image: string

@@ -18,7 +18,7 @@ export interface RootChange {
   add?: readonly NamedKey[]
   /** Names or ids of keys. */
   remove?: readonly string[]
-  /** How many root keys have to sign a new root. */
+  /** `threshold` says how many root keys have to sign a new root. */
   threshold?: number
   expires: string
 }

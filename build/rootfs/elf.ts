@@ -5,7 +5,7 @@ export interface Elf {
   /** 64 or 32. */
   bits: 64 | 32
   machine: number
-  /** Whether it asks for a loader, i.e. is a dynamically linked program. */
+  /** `interpreter` names the loader of a dynamically linked program. */
   interpreter: string | undefined
   soname: string | undefined
   needed: string[]

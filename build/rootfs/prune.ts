@@ -10,9 +10,9 @@ export interface PruneRule {
   /** Patterns of paths to keep nevertheless. A folder is kept with its contents. */
   keep: string[]
   reason: string
-  /** Whether the rule may find nothing. */
+  /** `optional` says whether the rule may find nothing. */
   optional: boolean
-  /** Whether it holds for extensions too. */
+  /** `extensions` says whether the rule holds for extensions too. */
   extensions?: boolean
 }
 

@@ -11,7 +11,7 @@ export interface Settings {
   mode: Mode
   /** The places that flags name. If empty, the program searches the machine's sources. */
   explicit: Explicit[]
-  /** Whether it is read from the standard input. */
+  /** `input` says whether it is read from the standard input. */
   input: boolean
   /** The boot stage: before the network is up, or after. Undefined when run by hand. */
   boot: 'local' | 'network' | undefined
@@ -23,7 +23,7 @@ export interface Settings {
   workspace: string
   /** The name of the set of keys of user data. */
   sshKeyName: string
-  /** Whether a failure does not show in the status. */
+  /** `ignoreFailure` says whether a failure does not show in the status. */
   ignoreFailure: boolean
   json: boolean
 }

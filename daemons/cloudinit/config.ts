@@ -13,7 +13,7 @@ export interface Compiled {
   format: Format
   plan: Plan
   findings: Finding[]
-  /** Whether it is for the first start only. */
+  /** `once` limits the configuration to the first start. */
   once: boolean
   /** Further configurations that it consists of (Ignition's merge and replace). */
   references: Reference[]

@@ -13,7 +13,7 @@ export class Quota {
     this.#callersMax = callersMax
   }
 
-  /** Whether the caller may have one more. */
+  /** `take` tells whether the caller is within its limit. */
   take(caller: string, nowMs: number): boolean {
     if (nowMs >= this.#windowEndMs) {
       this.#taken.clear()

@@ -109,7 +109,10 @@ export class FleetNode {
       : new Engine({ ...options, registry, jobs, metrics, isMember, intervalMs, patienceMs })
   }
 
-  /** Whether a machine's states last as long as its sign of life. If so, readers must ignore a lost machine's. */
+  /**
+   * `areStatesKept` says whether a machine's states last as long as its sign of life. If so, readers must ignore a lost
+   * machine's.
+   */
   get areStatesKept(): boolean {
     return keepingOf(this.#leases.tree) !== undefined
   }

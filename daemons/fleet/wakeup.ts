@@ -11,7 +11,7 @@ export class Wakeup {
     this.#wake?.()
   }
 
-  /** Whether a wakeup was requested since the loop last waited. */
+  /** `isRequested` says whether a wakeup was requested since the loop last waited. */
   get isRequested(): boolean {
     return this.#isRequested
   }

@@ -23,7 +23,7 @@ export interface Command {
   /** Some lines, with examples. */
   description: string
   flags?: readonly FlagSpec[]
-  /** Whether the arguments after `--`, or after the first operand, belong to a remote command. */
+  /** `passesOn` says whether the arguments after `--`, or after the first operand, belong to a remote command. */
   passesOn?: boolean
   hidden?: boolean
   run(context: Context): Promise<number>

@@ -17,7 +17,7 @@ type CreationIo = Pick<Io, 'out' | 'err' | 'readFile'>
 export interface Creation {
   io: CreationIo
   client: Pick<Client, 'unit'>
-  /** Whether the local text replaces a different one in the registry. */
+  /** `replace` says whether the local text replaces a different one in the registry. */
   replace: boolean
   /** States of units that the command may replace. */
   replaceable: readonly TargetState[]

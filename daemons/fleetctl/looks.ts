@@ -19,13 +19,13 @@ export interface Expected {
   hash?: string | undefined
   /** The restart demand that is to be fulfilled. */
   restart?: string | undefined
-  /** Whether to ignore states from before the agent started the unit. */
+  /** `isLaunched` says whether to ignore states from before the agent started the unit. */
   isLaunched?: boolean
-  /** Whether the unit had failed before, so that a failed state may be old. */
+  /** `hadFailed` says whether the unit had failed before, so that a failed state may be old. */
   hadFailed?: boolean
-  /** Whether the unit is global. Its failures then name the machine. */
+  /** `isGlobal` says whether the unit is global. Its failures then name the machine. */
   isGlobal?: boolean
-  /** How long it has been waited for. */
+  /** `waitedMs` is the time waited so far. */
   waitedMs?: number
   /** Collects the machines on which the unit was seen running. If it no longer runs on one, it was stopped there. */
   ranOn?: Set<string>

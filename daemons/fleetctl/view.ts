@@ -49,7 +49,7 @@ export class View {
     return unit === undefined ? undefined : hashUnit(unit.options ?? [])
   }
 
-  /** Which machines can run a unit; undefined when there is no such unit. */
+  /** `why` tells which machines can run a unit; undefined when there is no such unit. */
   async why(name: string): Promise<WhyBody | undefined> {
     const why = this.#whys.get(name) ?? this.#client.why(name)
     this.#whys.set(name, why)

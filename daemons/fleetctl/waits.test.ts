@@ -12,7 +12,7 @@ interface Played {
   out: string
   err: string
   seconds: number
-  /** How often it was asked for anything. */
+  /** `asked` counts the requests. */
   asked: number
 }
 

@@ -25,7 +25,7 @@ export interface VariantsContext {
   progress: Progress
   /** Compresses an image; absent: sizes are left out. */
   sizeOf?: (raw: string) => Promise<number>
-  /** Whether machines are started. */
+  /** `boots` says whether machines are started. */
   boots: boolean
 }
 

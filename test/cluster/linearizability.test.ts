@@ -100,7 +100,7 @@ t.test('reads that are late are noticed', async t => {
   t.match(explain(clients), /no order of the operations on \/files/, 'the checker is no rubber stamp')
 })
 
-/** Why the histories cannot be right, or undefined. */
+/** `explain` tells why the histories cannot be right, or undefined. */
 function explain({ histories }: Clients): string | undefined {
   const keys = histories.files.size + histories.queues.size
   try {

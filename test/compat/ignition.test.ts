@@ -138,7 +138,7 @@ if (!existsSync(validator)) throw new Error(`${validator}, a program to compare 
 const folder = await mkdtemp(join(tmpdir(), 'orlop-ignition-'))
 t.teardown(() => rm(folder, { recursive: true }))
 
-/** Whether the original accepts a configuration, and what it says. */
+/** `ask` tells whether the original accepts a configuration, and what it says. */
 async function ask(text: string): Promise<{ accepted: boolean; said: string }> {
   const path = join(folder, 'config.ign')
   await writeFile(path, text)

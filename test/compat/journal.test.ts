@@ -41,7 +41,7 @@ const FORMS: Form[] = [
 const nameOf = ({ compression, isKeyed, isCompact }: Form): string =>
   `${compression}${isKeyed ? ' keyed' : ''}${isCompact ? ' compact' : ''}`
 
-/** Which journal, for ours and for theirs. */
+/** `Where` selects a journal, for our reader and for the original. */
 interface Where {
   files?: string[]
   directory?: string

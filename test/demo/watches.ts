@@ -21,7 +21,7 @@ export class Prober {
     this.#urls = urls
   }
 
-  /** Whether one of them answers. */
+  /** `answers` tells whether one of them answers. */
   async answers(): Promise<boolean> {
     const all = this.#urls.map(async url => {
       const { status } = await request({ url, timeoutMs: ANSWER_MS_MAX })

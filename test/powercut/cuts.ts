@@ -68,7 +68,7 @@ export function flushCuts(entries: readonly LogEntry[]): Cut[] {
   return cuts
 }
 
-/** How the sectors that land are chosen. */
+/** `STYLES` says how the sectors that land are chosen. */
 export const STYLES = ['sectors', 'writes', 'latest', 'all but one', 'prefix'] as const
 export type Style = (typeof STYLES)[number]
 

@@ -24,7 +24,7 @@ export interface Original {
 /** `Seen` holds the findings on a disk after a cut. */
 export interface Seen {
   problems: string[]
-  /** Which copy of the partition table was used. */
+  /** `table` says which copy of the partition table was used. */
   table?: 'primary' | 'backup'
   slots?: SlotState
   /** The slot that the next boot takes. */

@@ -10,7 +10,7 @@ export interface TestFile {
   listed: Listed | undefined
 }
 
-/** Where tests are looked for. */
+/** `FOLDERS` says where tests are looked for. */
 const FOLDERS = ['build', 'daemons', 'update-engine', 'test']
 
 /** Every `*.test.ts` of the repository, sorted by its path. */

@@ -11,7 +11,7 @@ interface Result {
 type Parser = TapFile['parser']
 type Counts = Pick<TapFile['counts'], 'pass' | 'fail' | 'skip'>
 
-/** How a test file is run. */
+/** `FileRun` says how a test file is run. */
 export interface FileRun extends Start {
   /** `name` is the file's path in the repository, which the report shows. */
   name: string
@@ -88,7 +88,7 @@ function collectParts(parser: Parser, name: string, parts: Part[]): void {
   })
 }
 
-/** Why the file failed as a whole; undefined when its assertions say all. */
+/** `fileProblem` tells why the file failed as a whole; undefined when its assertions say all. */
 function fileProblem(
   end: End,
   counts: { pass: number; fail: number; skip: number },

@@ -7,7 +7,7 @@ import { endMarked, marked } from './leftovers.ts'
 /** A program under way, in a process group of its own. */
 export type Program = ChildProcessByStdio<null, Readable, Readable>
 
-/** How a program is started. */
+/** `Start` says how a program is started. */
 export interface Start {
   /** A program and its arguments. */
   command: [string, ...string[]]
@@ -17,7 +17,7 @@ export interface Start {
   yields?: boolean
 }
 
-/** How a program ended. */
+/** `End` says how a program ended. */
 export interface End {
   code: number | null
   signal: string | null

@@ -28,7 +28,7 @@ function run(name: string, timeoutMs = 20_000, yields = false): Promise<Outcome>
   })
 }
 
-/** Whether a process ends within a short time; a killed orphan waits for process 1 to collect it. */
+/** `isGone` tells whether a process ends within a short time; a killed orphan waits for process 1 to collect it. */
 async function isGone(pid: number): Promise<boolean> {
   for (let round = 0; round < 100; round++) {
     const state = await readFile(`/proc/${pid}/stat`, 'utf8').catch(() => undefined)

@@ -24,7 +24,7 @@ export class MockServer {
   refusal: string | undefined
   /** `url` is the page's address. It stays the same across a restart. */
   url = ''
-  /** How many requests there were to each path. */
+  /** `asked` counts the requests to each path. */
   readonly asked = new Map<string, number>()
   /** Answers this path with an error. */
   broken: string | undefined
@@ -44,7 +44,7 @@ export class MockServer {
     return server
   }
 
-  /** How many read the stream. */
+  /** `readers` counts the stream's readers. */
   get readers(): number {
     return this.#streams.size
   }

@@ -29,7 +29,7 @@ export interface Simulated {
   verbose?: ((line: string) => void) | undefined
 }
 
-/** How many runs, and of what. */
+/** `CampaignRequest` describes the runs of a campaign. */
 export interface CampaignRequest extends Simulated {
   firstSeed: number
   /** Called after each run; false ends the campaign. */

@@ -6,7 +6,7 @@ import type { Network } from './world/network.ts'
 import type { Random } from './world/random.ts'
 import { type Schedule, US_PER_MS } from './world/schedule.ts'
 
-/** How far the wall clock jumps at most, either way. */
+/** `WALL_JUMP_MS_MAX` says how far the wall clock jumps at most, either way. */
 const WALL_JUMP_MS_MAX = 3_600_000
 /** `TIDY_MS_MEAN` is the mean time between the operator's checks for members to remove or replace. */
 const TIDY_MS_MEAN = 500
@@ -201,7 +201,10 @@ export class Nemesis {
     this.#parts.faults.fired('wall-clock-jumped')
   }
 
-  /** Whether the cluster can bear the loss of this member's log: no other is lost, flipped or to be replaced. */
+  /**
+   * `#mayLose` tells whether the cluster can bear the loss of this member's log: no other is lost, flipped or to be
+   * replaced.
+   */
   #mayLose(node: Node): boolean {
     const { cluster } = this.#parts
     const { voters } = cluster.configuration()

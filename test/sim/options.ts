@@ -26,14 +26,14 @@ export interface RunOptions {
   diskLossMsMean: number
   membershipMsMean: number
   transferMsMean: number
-  /** How likely a new leader is struck down at once, and how soon on average. */
+  /** `strikeProbability` says how likely a new leader is struck down at once, and how soon on average. */
   strikeProbability: number
   strikeMsMean: number
   /** These say how often one kind of message is dropped between any members, and for how long. */
   filterMsMean: number
   filterLastsMsMean: number
   compactMsMean: number
-  /** How long a machine stays down, or stands still. */
+  /** `downMsMean` says how long a machine stays down, or stands still. */
   downMsMean: number
   pausedMsMean: number
   subject: SubjectOptions

@@ -105,7 +105,10 @@ export interface Member {
 /** `Subject` is the implementation under test. It creates members. */
 export interface Subject {
   readonly name: string
-  /** Whether it refuses to start when a bit of what it has saved is wrong. Without that none is flipped. */
+  /**
+   * `detectsFlips` says whether it refuses to start when a bit of what it has saved is wrong. Without that none is
+   * flipped.
+   */
   readonly detectsFlips: boolean
   /** `kindOf` classifies a message, so that the nemesis can drop one kind. */
   kindOf(bytes: Uint8Array): string

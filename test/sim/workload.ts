@@ -10,7 +10,7 @@ import { type Schedule, US_PER_MS } from './world/schedule.ts'
 const PATIENCE_MS = 3000
 /** Milliseconds on average that a request or an answer travels between client and member. */
 const TRAVEL_MS_MEAN = 1
-/** How often a client's connection breaks, either way. */
+/** `BROKEN_PROBABILITY` says how often a client's connection breaks, either way. */
 const BROKEN_PROBABILITY = 0.01
 /** Keys made in one directory before the next is taken: lists stay short. */
 const QUEUE_ENTRIES_MAX = 30

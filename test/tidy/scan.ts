@@ -25,7 +25,10 @@ export function programOf(text: string): string {
   return out
 }
 
-/** Where the comment, string or regular expression that begins here ends; `at` itself when none begins. */
+/**
+ * `endOfQuiet` tells where the comment, string or regular expression that begins here ends; `at` itself when none
+ * begins.
+ */
 function endOfQuiet(code: string, at: number, before: string): number {
   const char = code[at]!
   if (code.startsWith('//', at)) return indexOr(code, '\n', at, code.length)
@@ -107,7 +110,10 @@ export function functionsOf(program: string): FunctionSpan[] {
   return spans.toSorted((a, b) => a.first - b.first)
 }
 
-/** Where the parameters of the function begin whose body opens at this brace; undefined when it is no body. */
+/**
+ * `headOfFunction` tells where the parameters of the function begin whose body opens at this brace; undefined when it
+ * is no body.
+ */
 function headOfFunction(program: string, brace: number): number | undefined {
   const before = program.slice(0, brace).trimEnd()
   if (before.endsWith('=>')) return before.length

@@ -27,14 +27,14 @@ const cache = await Cache.open()
 const tools = await Tools.open(await readLock(root), { cache, mirrors: findMirrors, progress: silent })
 const binary = await buildBinary({ root, cache, tools, progress: silent })
 
-/** How a program is brought to ask the server, and what it says when it has an answer. */
+/** `Case` says how a program is brought to ask the server, and what it says when it has an answer. */
 interface Case {
   name: string
   command: (url: string, folder: string) => string[]
   served: RegExp
   /** It goes on, and is to be ended by who started it. */
   goesOn?: boolean
-  /** How many connections it makes at once. */
+  /** `asks` says how many connections it makes at once. */
   asks?: number
 }
 

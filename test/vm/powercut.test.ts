@@ -187,7 +187,9 @@ async function copyInto(from: string, to: string, offset: number, length: number
 
 type Bytes = (at: number, bytes: Uint8Array) => Promise<unknown>
 
-/** Where things are in the image: of the environment block and of the kernel, the sectors on the ESP. */
+/**
+ * `findOnEsp` tells where things are in the image: of the environment block and of the kernel, the sectors on the ESP.
+ */
 async function findOnEsp(esp: { offset: number; size: number }) {
   const file = await open(image)
   try {

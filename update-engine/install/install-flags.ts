@@ -16,17 +16,17 @@ export interface Settings {
   file: string | undefined
   /** The version to install; undefined means the running one. */
   version: string | undefined
-  /** Whether the files for networkd that this system has made go along. */
+  /** `copiesNetwork` says whether the files for networkd that this system has made go along. */
   copiesNetwork: boolean
-  /** Whether a disk that holds data may be overwritten. */
+  /** `overwrites` says whether a disk that holds data may be overwritten. */
   overwrites: boolean
-  /** Whether to stop after the checks. */
+  /** `isPlanOnly` says whether to stop after the checks. */
   isPlanOnly: boolean
   json: boolean
   verbose: boolean
   /** The URL to notify once the system is on the disk. */
   report: string | undefined
-  /** Whether the machine restarts then. */
+  /** `restarts` says whether the machine restarts then. */
   restarts: boolean
 }
 

@@ -26,7 +26,7 @@ export interface AppAnswer {
   appId: string
   /** `ok`, or an error of the protocol. */
   status: string
-  /** How many events were taken. */
+  /** `events` counts the events that were taken. */
   events: number
   hasPing: boolean
   check?: CheckAnswer

@@ -51,7 +51,9 @@ export interface Rollout {
   /** Index of the stage that runs. */
   stage: number
   startedAt: string
-  /** When the next stage begins if nothing fails; absent while machines of this one are still updating. */
+  /**
+   * `nextAt` says when the next stage begins if nothing fails; absent while machines of this one are still updating.
+   */
   nextAt?: string
   /** Machines that were found good with the version, and those that failed with it. */
   good: number
@@ -97,7 +99,7 @@ export interface Group {
   name: string
   channel: string
   machines: number
-  /** How many machines are in each state, and have each version. */
+  /** `states` counts the machines in each state, and with each version. */
   states: Partial<Record<MachineState, number>>
   versions: Record<string, number>
   rollout?: Rollout

@@ -29,7 +29,7 @@ export class Cache {
     return cache
   }
 
-  /** Where the entry is, or would be. */
+  /** `path` returns the entry's path, whether or not it exists. */
   path(kind: string, key: string): string {
     return join(this.root, kind, key)
   }

@@ -5,10 +5,12 @@ import { parseStanzas } from '../control.ts'
 /** The verified table of contents of a suite. */
 export interface Release {
   codename: string
-  /** When the archive signed it, seconds since the epoch. */
+  /** `date` is the time at which the archive signed the release, in seconds since the epoch. */
   date: number
   components: string[]
-  /** Whether files can be fetched under the name of their hash, safe from a mirror that changes meanwhile. */
+  /**
+   * `byHash` says whether files can be fetched under the name of their hash, safe from a mirror that changes meanwhile.
+   */
   byHash: boolean
   /** Path below the suite → what it must be. */
   files: Map<string, { size: number; sha256: string }>

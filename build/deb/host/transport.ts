@@ -35,7 +35,7 @@ export class TransientError extends Error {
 export interface TransportOptions {
   /** HTTP proxy, beyond what the environment says. */
   proxy?: string | undefined
-  /** Where `http_proxy`, `https_proxy` and `no_proxy` are looked up. */
+  /** `environment` says where `http_proxy`, `https_proxy` and `no_proxy` are looked up. */
   environment?: Record<string, string | undefined>
   retries?: Retries
   stallMs?: number

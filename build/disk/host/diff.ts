@@ -30,7 +30,7 @@ export interface DiskDiff {
 export interface RootDiff {
   slot: 'a' | 'b'
   files: FileChange[]
-  /** Why the files could not be compared: one of the roots is damaged. */
+  /** `problem` says why the files could not be compared: one of the roots is damaged. */
   problem?: string
 }
 

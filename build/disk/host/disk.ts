@@ -35,7 +35,7 @@ export interface SlotContent {
 
 /** Everything that decides the bytes of a disk, beside the tools. */
 export interface DiskRequest {
-  /** Where the raw image goes. */
+  /** `out` is the path of the raw image. */
   out: string
   sizes: Recipe['sizes']
   /** An empty slot b is what is shipped; tests fill both. */

@@ -28,7 +28,7 @@ export interface KitParts {
   slot: SlotContent
   /** The timestamp of all files, in seconds since the epoch. */
   time: number
-  /** Where Vagrant will fetch the boxes; by default from the folder they are made in. */
+  /** `boxUrl` says where Vagrant will fetch the boxes; by default from the folder they are made in. */
   boxUrl: string | undefined
 }
 

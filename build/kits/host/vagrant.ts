@@ -20,7 +20,7 @@ export interface VagrantParts {
   version: string
   raw: string
   time: number
-  /** Where the boxes will be fetched from; by default that folder. */
+  /** `url` says where the boxes will be fetched from; by default that folder. */
   url: string | undefined
 }
 

@@ -10,7 +10,7 @@ export interface RunOptions {
   env?: Record<string, string>
   /** The tool's stdin; empty when absent. */
   input?: Uint8Array | Readable
-  /** Where its stdout goes: kept (the default), shown, or to a new file at this path. */
+  /** `stdout` says where its stdout goes: kept (the default), shown, or to a new file at this path. */
   stdout?: 'capture' | 'inherit' | { path: string }
   signal?: AbortSignal | undefined
 }

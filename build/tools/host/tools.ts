@@ -65,7 +65,7 @@ export class Tools {
     return new Tools(folder)
   }
 
-  /** Where a file of the tools is, such as `usr/share/OVMF/OVMF_CODE_4M.fd`. */
+  /** `path` tells where a file of the tools is, such as `usr/share/OVMF/OVMF_CODE_4M.fd`. */
   path(relative: string): string {
     return join(this.folder, relative)
   }

@@ -9,7 +9,7 @@ import { Expression, notPlain, parseRuby, TOKEN_BLOCK } from './ruby.ts'
  * `$`.
  */
 export interface ClusterConfig {
-  /** How many machines there are. */
+  /** `numInstances` is the number of machines. */
   numInstances: number
   /** They are called PREFIX-01, PREFIX-02, … */
   instanceNamePrefix: string

@@ -24,7 +24,7 @@ export type DiskOptions =
 /** A virtual machine to be started. Only name, folder and disk have to be given. */
 export interface MachineOptions {
   name: string
-  /** Where its disk, sockets, keys and logs are; made when missing. One folder, one machine. */
+  /** `folder` says where its disk, sockets, keys and logs are; made when missing. One folder, one machine. */
   folder: string
   disk: DiskOptions
   firmware?: Firmware
@@ -54,7 +54,10 @@ export interface MachineOptions {
   kernel?: { image: string; initrd?: string; commandLine: string }
   /** Further arguments of QEMU. */
   extra?: readonly string[]
-  /** Whether a crash of this host may cost what the guest has flushed (default: true for attached machines only). */
+  /**
+   * `unsafeFlush` says whether a crash of this host may cost what the guest has flushed (default: true for attached
+   * machines only).
+   */
   unsafeFlush?: boolean
   /**
    * `attached` (default): ends with this process, however that ends. `detached`: goes on until somebody stops it.

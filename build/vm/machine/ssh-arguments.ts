@@ -5,9 +5,9 @@
 export interface SshTarget {
   user: string
   port: number
-  /** Whether the guest may use the caller's SSH agent. */
+  /** `forwardAgent` says whether the guest may use the caller's SSH agent. */
   forwardAgent?: boolean
-  /** Whether commands share one connection, which is kept for a while after the last one. */
+  /** `isShared` says whether commands share one connection, which is kept for a while after the last one. */
   isShared?: boolean
   /** Arguments for ssh that go before ours, because ssh uses the first value of a repeated option. */
   options?: readonly string[]

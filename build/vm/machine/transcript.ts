@@ -18,7 +18,7 @@ export interface Boot {
   login?: true
   /** Version that boot-complete reported. */
   version?: string
-  /** Why the health checks failed. */
+  /** `failure` says why the health checks failed. */
   failure?: string
 }
 

@@ -18,9 +18,9 @@ export type Request =
 /** A port, and who is connected to it. */
 export interface PortStatus extends Counters {
   connected: boolean
-  /** How often somebody connected. */
+  /** `connections` counts the connections so far. */
   connections: number
-  /** Why the last connection ended. */
+  /** `lastEnd` says why the last connection ended. */
   lastEnd?: string
   /** The data waiting to be written to the machine. */
   queued: { frames: number; bytes: number }
@@ -32,7 +32,7 @@ export interface SwitchStatus {
   /** The process ID of the switch. */
   pid: number
   upMs: number
-  /** Where the host answers. */
+  /** `address` says where the host answers. */
   address: string
   domain: string
   /** Names and addresses that the host knows. */
@@ -40,7 +40,7 @@ export interface SwitchStatus {
   /** By name; `@host` is the host itself. */
   ports: Record<string, PortStatus>
   faults: FaultState
-  /** Which card was seen behind which port, and how long ago. */
+  /** `addresses` says which card was seen behind which port, and how long ago. */
   addresses: { mac: string; port: string; ageMs: number }[]
 }
 

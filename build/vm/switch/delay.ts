@@ -32,7 +32,7 @@ export class DelayLines {
   readonly #lines = new Map<string, Line>()
   #bytes = 0
 
-  /** When the next frame arrives; undefined when none is on its way. */
+  /** `nextMs` says when the next frame arrives; undefined when none is on its way. */
   get nextMs(): number | undefined {
     let next: number | undefined
     for (const line of this.#lines.values()) {
@@ -42,7 +42,7 @@ export class DelayLines {
     return next
   }
 
-  /** Whether a frame is on its way there, which others have to follow. */
+  /** `isBusy` tells whether a frame is on its way there, which others have to follow. */
   isBusy(from: string, to: string): boolean {
     return this.#lines.size > 0 && this.#lines.has(keyOf(from, to))
   }

@@ -77,7 +77,7 @@ export class Fabric {
     this.#forwarding.forget(name)
   }
 
-  /** Whether there is such a port. */
+  /** `has` tells whether there is such a port. */
   has(name: string): boolean {
     return this.#ports.has(name)
   }
@@ -104,7 +104,7 @@ export class Fabric {
     }
   }
 
-  /** When `advance` has something to do; undefined when nothing is on its way. */
+  /** `nextMs` says when `advance` has something to do; undefined when nothing is on its way. */
   get nextMs(): number | undefined {
     return this.#delays.nextMs
   }

@@ -3,7 +3,7 @@ import { type FaultState, Faults, noFaults } from './faults.ts'
 
 const PORTS = ['a', 'b', 'c']
 
-/** Which ways pass, as `ab`. */
+/** `open` tells which ways pass, as `ab`. */
 function open(faults: Faults): string {
   const ways = PORTS.flatMap(from => PORTS.filter(to => to !== from).map(to => [from, to] as const))
   return ways

@@ -9,7 +9,7 @@ export interface LinkRule {
   delayMs: number
   /** The uniform random variation of the delay, in either direction. Frames stay in order. */
   jitterMs: number
-  /** How many frames are lost, from 0 (none) to 1 (all). */
+  /** `dropRatio` is the share of frames that are lost, from 0 (none) to 1 (all). */
   dropRatio: number
 }
 

@@ -36,7 +36,7 @@ export class FrameReader {
   #partial: Buffer | undefined
   #filled = 0
 
-  /** How many bytes of an unfinished frame it holds. */
+  /** `held` counts the held bytes of an unfinished frame. */
   get held(): number {
     return this.#filled
   }

@@ -21,7 +21,7 @@ export interface PortSettings {
 /** The initial settings of a switch. */
 export interface SwitchSettings {
   version: 1
-  /** Where the host answers: the network is that of its first three numbers. */
+  /** `address` says where the host answers: the network is that of its first three numbers. */
   address: string
   /** The domain of the machines, such as `orlop.internal`. */
   domain: string

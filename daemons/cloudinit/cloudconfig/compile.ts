@@ -16,7 +16,7 @@ import { View } from './view.ts'
 /** `CloudConfigOptions` holds the inputs for compiling a cloud-config, other than its text. */
 export interface CloudConfigOptions {
   substitutes: Substitutes
-  /** Whether to warn when an address or the name of this machine is unknown. */
+  /** `tellMissing` says whether to warn when an address or the name of this machine is unknown. */
   tellMissing?: boolean
   /** Name of the set of keys. */
   sshKeyName?: string
@@ -31,7 +31,7 @@ export interface CompiledCloudConfig {
   /** Not to be applied when there is an error among the findings. */
   plan: Plan
   findings: Finding[]
-  /** Whether it is for the first start only. */
+  /** `once` limits the configuration to the first start. */
   once: boolean
 }
 

@@ -20,7 +20,7 @@ import { type Finding, findingOf, type Severity } from '../plan/report.ts'
 export interface Text {
   kind: 'text'
   text: string
-  /** Whether the scalar is quoted or a block, and so is text whatever it looks like. */
+  /** `quoted` says whether the scalar is quoted or a block, and so is text whatever it looks like. */
   quoted: boolean
   /** The position of the first line of a literal block (`|`), so that findings can point into the block. */
   block?: { line: number; column: number }

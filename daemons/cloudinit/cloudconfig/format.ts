@@ -27,7 +27,7 @@ export interface Sniffed {
   text: string
   /** Set if `text` has one character for each byte, which happens only for a script that is not UTF-8. */
   isLatin1?: true
-  /** Why the format was not recognized. Set only with the format `unknown`. */
+  /** `problem` says why the format was not recognized. Set only with the format `unknown`. */
   problem?: Cause
   /** Mistakes in the first lines that still leave the format clear. */
   findings: Finding[]

@@ -3,9 +3,9 @@ import { ETCD, ETCD2, FLANNEL, FLEET, LOCKSMITH } from './sections.ts'
 
 /** `Schema` describes the values that a key accepts. */
 export type Schema = (TextSchema | BoolSchema | NumberSchema | ListSchema | MapSchema) & {
-  /** Why it should not be used any more. */
+  /** `deprecated` says why it should not be used any more. */
   deprecated?: string
-  /** Why the key is not supported. Using it is an error. */
+  /** `refused` says why the key is not supported. Using it is an error. */
   refused?: string
 }
 
@@ -16,14 +16,14 @@ export interface TextSchema {
   pattern?: Pick<RegExp, 'test'>
   /** The allowed values. */
   words?: readonly string[]
-  /** Whether it may have more than one line. */
+  /** `lines` allows more than one line. */
   lines?: true
 }
 
 /** Yes or no. */
 export interface BoolSchema {
   kind: 'bool'
-  /** Whether `false` is passed on, because it differs from the program's default. */
+  /** `keepFalse` says whether `false` is passed on, because it differs from the program's default. */
   keepFalse?: true
 }
 

@@ -20,7 +20,7 @@ export class View {
     return this.#entry(key)?.origin ?? this.origin
   }
 
-  /** Whether it has the key, with anything in it. */
+  /** `has` tells whether the key is present and not empty. */
   has(key: string): boolean {
     return this.value(key) !== undefined
   }

@@ -109,7 +109,7 @@ export interface DirectoryStep extends Common, Ownership {
   path: string
   /** Permission bits, 0 to 0o7777; absent: 0755 for a new one, an existing one keeps its own. */
   mode?: number
-  /** Whether something else at this path is replaced, a directory with all that is in it. */
+  /** `overwrite` says whether something else at this path is replaced, a directory with all that is in it. */
   overwrite: boolean
 }
 
@@ -123,7 +123,7 @@ export interface FileStep extends Common, Ownership {
   append: Content[]
   /** Permission bits, 0 to 0o7777; absent: 0644 for a new one, an existing one keeps its own. */
   mode?: number
-  /** Whether to replace an existing entry at this path. If not, different content is an error. */
+  /** `overwrite` says whether to replace an existing entry at this path. If not, different content is an error. */
   overwrite: boolean
 }
 
@@ -143,7 +143,7 @@ export interface FilesystemStep extends Common {
   format: 'ext4' | 'vfat' | 'swap'
   label?: string
   uuid?: string
-  /** Whether it is made anew in any case; if not, another one on the device is an error. */
+  /** `wipe` recreates the file system in any case. Without it, a different one on the device is an error. */
   wipe: boolean
   /** Further arguments of mkfs. */
   options: string[]

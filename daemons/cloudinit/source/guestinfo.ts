@@ -8,7 +8,7 @@ import { shown } from './shown.ts'
 /** `Guestinfo` holds the values read from VMware's guestinfo. */
 export interface Guestinfo {
   data?: Uint8Array
-  /** Where the user data is fetched, when there is no data. */
+  /** `url` says where the user data is fetched, when there is no data. */
   url?: string
   hostname?: string
   substitutes: Substitutes

@@ -25,7 +25,7 @@ export interface Interface {
   vlans: string[]
   /** The name of the bond that it is a part of. */
   bond?: string
-  /** Whether it takes its addresses from routers (IPv6); absent: as systemd decides. */
+  /** `acceptRouters` says whether it takes its addresses from routers (IPv6); absent: as systemd decides. */
   acceptRouters?: boolean
   /** Set for a virtual device that must be created. */
   device?: Device

@@ -5,7 +5,7 @@ import type { NetworkFile } from './networkd.ts'
 /** `Found` holds the configuration that a source provided. */
 export interface Found {
   source: SourceName
-  /** Where it was, for messages, such as a path or a URL. */
+  /** `place` names the source for messages, such as a path or a URL. */
   place: string
   /** Absent when it has none, or an empty one. */
   userData: Uint8Array | undefined
@@ -35,7 +35,7 @@ export interface Facts {
   vendor: string
   product: string
   productVersion: string
-  /** Whether the processor says that there is a hypervisor. */
+  /** `isVirtual` says whether the processor says that there is a hypervisor. */
   isVirtual: boolean
   /** Tags of 9p shares that the hypervisor offers. */
   shares: readonly string[]

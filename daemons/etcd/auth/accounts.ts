@@ -24,7 +24,9 @@ export class Accounts {
     this.#service = service
   }
 
-  /** Whether authentication is on. Looked up for every request, as another member may have changed it. */
+  /**
+   * `isEnabled` says whether authentication is on. Looked up for every request, as another member may have changed it.
+   */
   get isEnabled(): boolean {
     return this.#find(ENABLED)?.value === 'true'
   }

@@ -19,12 +19,12 @@ export class Guard {
     this.#certificates = certificates
   }
 
-  /** Whether everybody may do everything. */
+  /** `isOpen` says whether everybody may do everything. */
   get isOpen(): boolean {
     return !this.#accounts.isEnabled
   }
 
-  /** Whether a request may read or write a key, given as the path after `/v2/keys`. */
+  /** `mayUse` tells whether a request may read or write a key, given as the path after `/v2/keys`. */
   mayUse(
     request: Request,
     key: string,
@@ -45,7 +45,7 @@ export class Guard {
     else this.#whoIs(request, user => done(keys.every(key => this.#mayUser(user, key, true, false))))
   }
 
-  /** Whether a request comes from somebody with the role root. */
+  /** `mayManage` tells whether a request comes from somebody with the role root. */
   mayManage(request: Request, done: (may: boolean) => void): void {
     if (this.isOpen) {
       done(true)

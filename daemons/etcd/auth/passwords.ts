@@ -37,7 +37,7 @@ export class Passwords {
     this.#run(password, this.#env.randomBytes(SALT_BYTES), this.#cost, done)
   }
 
-  /** Whether a password is the one that a hash was made of. */
+  /** `check` tells whether a password is the one that a hash was made of. */
   check(password: string, hash: string, done: (isRight: boolean) => void): void {
     // A changed password has a new hash, so the cache entry of the old one never matches again.
     const key = createHash('sha256').update(`${hash}\0${password}`).digest('base64')

@@ -15,7 +15,7 @@ export interface Lock {
 /** `Holder` identifies the process that holds a lock. A pid alone is not enough, because pids are reused. */
 interface Holder {
   pid: number
-  /** When it started, in ticks since boot. */
+  /** `start` is the process's start time, in ticks since boot. */
   start: string
   boot: string
   /** The lock file's device and inode, so that a copied data directory is not locked. Older lock files lack it. */

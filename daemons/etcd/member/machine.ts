@@ -100,7 +100,7 @@ export class StateMachine {
     return applied
   }
 
-  /** Whether a command was applied. */
+  /** `wasApplied` tells whether a command was applied. */
   wasApplied(session: number, sequence: number): boolean {
     return this.#sessions.has(session, sequence)
   }

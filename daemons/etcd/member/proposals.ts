@@ -23,7 +23,7 @@ export interface Proposal {
   startedMs: number
   /** Term in which it was handed to the core last; 0: not yet. */
   term: number
-  /** When it is to be handed over again in that same term. */
+  /** `retryAtMs` is the time at which the proposal is resubmitted within the same term. */
   retryAtMs: number
   /** The last retry delay; 0 before the first retry. */
   waitedMs: number
@@ -44,7 +44,7 @@ export class Proposals {
     return this.#sequence + 1
   }
 
-  /** Whether further proposals are refused. */
+  /** `isFull` says whether further proposals are refused. */
   get isFull(): boolean {
     if (this.#waiting.size >= PROPOSALS_MAX || this.#bytes >= PROPOSALS_BYTES_MAX) return true
     // A command that fell out of the session's window would count as applied.

@@ -42,9 +42,12 @@ export interface ProposerNeeds {
   /** A uniform random number in [0, 1). */
   random: () => number
   electionMs: number
-  /** Whether new proposals are refused. At shutdown, membership changes stop before the member's own work. */
+  /**
+   * `isEnded` says whether new proposals are refused. At shutdown, membership changes stop before the member's own
+   * work.
+   */
   isEnded: (kind: 'work' | 'change') => boolean
-  /** Whether a command is part of the state. */
+  /** `wasApplied` says whether a command is part of the state. */
   wasApplied: (session: number, sequence: number) => boolean
   counters: Pick<Counters, 'proposalsFailed'>
 }

@@ -4,7 +4,10 @@ import type { ClusterMember } from './service.ts'
 /** Other members must have been connected for this long without a break. */
 export const CONNECTED_MS_MIN = 5000
 
-/** When each member's connection began, in milliseconds since 1970; 0 or missing if it is not connected. */
+/**
+ * `ConnectedSince` says when each member's connection began, in milliseconds since 1970; 0 or missing if it is not
+ * connected.
+ */
 export type ConnectedSince = ReadonlyMap<MemberId, number>
 
 /**

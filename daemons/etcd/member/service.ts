@@ -27,7 +27,7 @@ export interface MemberService {
   readonly vote: MemberId | ''
   /** The known leader, or ''. */
   readonly leader: MemberId | ''
-  /** When the current leader took over, in milliseconds since 1970; 0 without a leader. */
+  /** `leaderSinceMs` says when the current leader took over, in milliseconds since 1970; 0 without a leader. */
   readonly leaderSinceMs: number
   readonly committedIndex: number
   readonly appliedIndex: number
@@ -42,12 +42,12 @@ export interface MemberService {
   write(operation: Operation, done: (result: Event | StoreError | undefined | Failure) => void): void
   /** `readBarrier` calls `done` when a read of `store` inside that callback is linearizable. */
   readBarrier(done: (failure: Failure | undefined) => void): void
-  /** Whether the cluster agrees within so many milliseconds; for /health. */
+  /** `checkHealth` tells whether the cluster agrees within so many milliseconds; for /health. */
   checkHealth(timeoutMs: number, done: (isHealthy: boolean) => void): void
 
   /** All members as applied here, sorted numerically by id. */
   members(): readonly ClusterMember[]
-  /** Whether a member of that id was removed; ids are never reused. */
+  /** `wasRemoved` tells whether a member of that id was removed; ids are never reused. */
   wasRemoved(id: MemberId): boolean
   /** `MAJOR.MINOR.0` on which the cluster agreed, or undefined. */
   readonly clusterVersion: string | undefined
@@ -133,7 +133,7 @@ export interface ChangeRefusal {
 export interface PeerStatistics {
   id: MemberId
   isActive: boolean
-  /** When the current connection began, in milliseconds since 1970; 0 if there is none. */
+  /** `activeSinceMs` says when the current connection began, in milliseconds since 1970; 0 if there is none. */
   activeSinceMs: number
   /** The last measured offset of the peer's wall clock from this member's monotonic clock, in milliseconds. */
   clockAheadMs: number | undefined

@@ -45,7 +45,7 @@ export class Sessions {
     return insert(session, sequence)
   }
 
-  /** Whether a command was counted. */
+  /** `has` tells whether a command was counted. */
   has(id: number, sequence: number): boolean {
     const session = this.#sessions.get(id)
     return session !== undefined && (sequence <= session.floor || session.above.has(sequence))

@@ -22,7 +22,7 @@ export class Director {
     return this.#endpoints.map(({ url }) => url)
   }
 
-  /** Whether the endpoint is still in the list. */
+  /** `has` tells whether the endpoint is still in the list. */
   has(endpoint: Endpoint): boolean {
     return this.#endpoints.includes(endpoint)
   }

@@ -16,7 +16,7 @@ export function invariant(holds: boolean, message: string): asserts holds {
  * copies of it. The cause is not a bug, and the operator can fix it.
  */
 export class ForgottenError extends InvariantError {
-  /** Whether it is this member, as far as one can tell. */
+  /** `isOwn` says whether this member is the one that forgot, as far as one can tell. */
   readonly isOwn: boolean
 
   constructor(message: string, isOwn: boolean) {

@@ -112,7 +112,7 @@ t.test('bytes too few, too many or changed are refused or mean something else', 
   }
 })
 
-/** Whether it throws a `FormatError`; anything else that is thrown is passed on. */
+/** `refuses` tells whether it throws a `FormatError`; anything else that is thrown is passed on. */
 function refuses(read: () => unknown): boolean {
   try {
     read()

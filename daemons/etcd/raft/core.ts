@@ -16,7 +16,7 @@ export interface RaftOptions {
   /** The members as of `applied`: the snapshot's; without one, usually nobody (`foundingLog`). */
   configuration: Configuration
   hardState?: HardState | undefined
-  /** Where the log starts when it does not start at 1. */
+  /** `snapshot` says where the log starts when it does not start at 1. */
   snapshot?: SnapshotMeta | undefined
   /** The entries after the snapshot, without a gap. */
   entries?: readonly Entry[] | undefined
@@ -130,12 +130,15 @@ export class Core {
     this.timeoutTicks = ticks + Math.floor(this.random() * ticks)
   }
 
-  /** Whether this member may campaign: it votes itself and has no snapshot that is not durable. */
+  /** `promotable` says whether this member may campaign: it votes itself and has no snapshot that is not durable. */
   get promotable(): boolean {
     return this.progress.get(this.id)?.voter === true && !this.log.installing
   }
 
-  /** Whether the log has a committed entry of this term: only then the leader knows what is committed. */
+  /**
+   * `hasCommittedInTerm` says whether the log has a committed entry of this term: only then the leader knows what is
+   * committed.
+   */
   get hasCommittedInTerm(): boolean {
     return this.log.termOf(this.log.committed) === this.term
   }

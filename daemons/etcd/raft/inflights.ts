@@ -27,7 +27,10 @@ export class Inflights {
     return this.#count
   }
 
-  /** Whether the window is full. One message may exceed the byte limit, or a large entry could never be sent. */
+  /**
+   * `full` says whether the window is full. One message may exceed the byte limit, or a large entry could never be
+   * sent.
+   */
   get full(): boolean {
     return this.#count === this.#countMax || this.#bytes >= this.#bytesMax
   }

@@ -89,12 +89,12 @@ export class Log {
     return this.termOf(this.last)
   }
 
-  /** Whether an installed snapshot is not durable yet. */
+  /** `installing` says whether an installed snapshot is not durable yet. */
   get installing(): boolean {
     return this.stable < this.#offset
   }
 
-  /** How many writes are under way. */
+  /** `writing` counts the writes that are under way. */
   get writing(): number {
     return this.#writes.count
   }
@@ -115,7 +115,10 @@ export class Log {
     return this.termOf(index) === term
   }
 
-  /** Whether a log that ends at `index` and `term` holds all that this one may have committed (paper, 5.4.1). */
+  /**
+   * `isUpToDate` tells whether a log that ends at `index` and `term` holds all that this one may have committed (paper,
+   * 5.4.1).
+   */
   isUpToDate(index: number, term: number): boolean {
     const own = this.lastTerm
     return term > own || (term === own && index >= this.last)
@@ -227,7 +230,7 @@ export class Log {
     return entries
   }
 
-  /** Whether `nextToApply` has something. */
+  /** `hasToApply` says whether `nextToApply` has something. */
   get hasToApply(): boolean {
     return this.handed < this.committed && this.handed < this.stable
   }
@@ -237,7 +240,7 @@ export class Log {
     this.applied = Math.max(this.applied, index)
   }
 
-  /** Whether entries or a snapshot wait to be made durable. */
+  /** `hasToWrite` says whether entries or a snapshot wait to be made durable. */
   get hasToWrite(): boolean {
     return this.taken < this.last || this.#snapshot !== undefined
   }

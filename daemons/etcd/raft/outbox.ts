@@ -24,12 +24,12 @@ export class Outbox {
     push(this.#next, message)
   }
 
-  /** Whether something may go. */
+  /** `hasMessages` tells whether a message may be sent. */
   get hasMessages(): boolean {
     return this.#now.length > 0
   }
 
-  /** Whether promises wait for a write to be taken. */
+  /** `hasPromises` says whether promises wait for a write to be taken. */
   get hasPromises(): boolean {
     return this.#next.length > 0
   }

@@ -30,9 +30,9 @@ export class Progress {
   next: number
   /** The commit index last sent to the member. */
   commitTold = 0
-  /** Where the snapshot on its way ends; 0 in the other states. */
+  /** `snapshotIndex` says where the snapshot on its way ends; 0 in the other states. */
   snapshotIndex = 0
-  /** Whether the member has answered since the leader's last quorum check. */
+  /** `active` says whether the member has answered since the leader's last quorum check. */
   active = false
   /** A probe is unanswered. */
   probing = false
@@ -73,7 +73,7 @@ export class Progress {
     this.inflights.clear()
   }
 
-  /** Whether no append may go now. */
+  /** `paused` says whether no append may go now. */
   get paused(): boolean {
     if (this.state === 'probe') return this.probing
     return this.state === 'snapshot'

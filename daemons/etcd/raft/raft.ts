@@ -91,7 +91,7 @@ export interface MemberProgress {
   state: ProgressState
   match: number
   next: number
-  /** Whether the member has answered recently. */
+  /** `active` says whether the member has answered recently. */
   active: boolean
 }
 
@@ -156,7 +156,7 @@ export class Raft {
     return readIndex(this.#core, context)
   }
 
-  /** Whether there is something to be done. */
+  /** `hasReady` tells whether `ready` has work to return. */
   hasReady(): boolean {
     return hasReady(this.#core, this.#given)
   }

@@ -56,7 +56,7 @@ export class Reads {
     this.#question = Math.floor(random() * QUESTION_START_MAX)
   }
 
-  /** Whether no further read is taken. */
+  /** `full` says whether no further read is taken. */
   get full(): boolean {
     const { length } = this.#early
     return (

@@ -23,7 +23,7 @@ export interface Ready {
   committed: readonly Entry[]
   /** Reads that got their index. */
   readStates: readonly ReadState[]
-  /** Whether what is to be saved must be synced. When only the commit has changed it need not be. */
+  /** `mustSync` says whether what is to be saved must be synced. When only the commit has changed it need not be. */
   mustSync: boolean
 }
 

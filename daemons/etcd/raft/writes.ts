@@ -17,7 +17,7 @@ export class Writes {
   #lasts: number[] = []
   #latest = 0
 
-  /** How many are under way. */
+  /** `count` is the number of writes that are under way. */
   get count(): number {
     return this.#numbers.length
   }

@@ -1,6 +1,6 @@
 import assert from 'node:assert'
 
-/** When a node expires. Belongs to one node at a time. */
+/** `Due` holds a node's time of expiry. It belongs to one node at a time. */
 export class Due {
   /** The node's path. */
   readonly path: string

@@ -26,7 +26,7 @@ export class Node {
   readonly children: Map<string, Node> | undefined
   readonly createdIndex: number
   readonly modifiedIndex: number
-  /** When it expires; undefined when it is permanent. */
+  /** `due` holds the node's expiry; undefined for a permanent node. */
   due: Due | undefined
   /** UNKNOWN, PLAIN or SPECIAL. */
   spelling: number

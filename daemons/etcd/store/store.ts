@@ -74,7 +74,7 @@ export class Store {
     return this.#tree.expiries.size
   }
 
-  /** When the first of them expires, milliseconds since 1970; until then the leader need not sync. */
+  /** `dueMs` is the earliest expiry, in milliseconds since 1970. Until then the leader need not sync. */
   get dueMs(): number | undefined {
     return this.#tree.expiries.first()?.atMs
   }

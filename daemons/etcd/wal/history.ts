@@ -54,7 +54,7 @@ export class History implements RecordVisitor {
     return this.#hardState
   }
 
-  /** How many heads there were: one at the start of each segment. */
+  /** `heads` counts the heads: each segment starts with one. */
   get heads(): number {
     return this.#heads
   }

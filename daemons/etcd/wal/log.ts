@@ -111,7 +111,7 @@ export class Log {
     return this.#isLow
   }
 
-  /** Why the log is dead, or undefined. */
+  /** `failure` says why the log is dead, or undefined. */
   get failure(): DiskError | undefined {
     return this.#failure
   }

@@ -17,7 +17,7 @@ export interface Scan {
   file: File
   /** The size of the last segment in bytes. */
   size: number
-  /** Where the next frame goes, and what it continues. */
+  /** `offset` says where the next frame goes, and what it continues. */
   offset: number
   chain: Chain
   lastIndex: number

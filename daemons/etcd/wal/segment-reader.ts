@@ -82,7 +82,10 @@ class SegmentReader {
     return header.number === chain.number + 1 && header.previous === chain.check
   }
 
-  /** Whether so many bytes from here are in the window. If not, it has ended or will run again with a new window. */
+  /**
+   * `#has` tells whether so many bytes from here are in the window. If not, it has ended or will run again with a new
+   * window.
+   */
   #has(length: number): boolean {
     if (this.#offset + length <= this.#windowOffset + this.#window.length) return true
     const { file, size } = this.#reading

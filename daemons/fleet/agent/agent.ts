@@ -22,7 +22,10 @@ export interface AgentOptions {
   machineId: string
   /** This machine as the registry has it; undefined while that is not known. */
   machine: () => Machine | undefined
-  /** Whether this machine is a member of the cluster now: the store has accepted its sign of life, not another's. */
+  /**
+   * `isMember` says whether this machine is a member of the cluster now: the store has accepted its sign of life, not
+   * another's.
+   */
   isMember: () => boolean
   /** Called after the agent has changed units. */
   onHeld: () => void
@@ -32,7 +35,7 @@ export interface AgentOptions {
 interface Stale {
   sinceMs: number
   changedMs: number
-  /** Whether systemd would run a unit from outdated files unless it reloads first. */
+  /** `isUrgent` says whether systemd would run a unit from outdated files unless it reloads first. */
   isUrgent: boolean
 }
 
@@ -40,7 +43,7 @@ interface Stale {
 interface Rules {
   /** Called before each step but the first. Returns whether the state behind the steps is still valid. */
   mayGoOn: () => boolean
-  /** Whether the desired state of a unit may have changed since the steps were planned. */
+  /** `isNew` says whether the desired state of a unit may have changed since the steps were planned. */
   isNew: (name: string) => boolean
   /** Returns the hash of a unit's desired text, or `''` if the unit is to be unloaded. */
   hashOf: (name: string) => string
@@ -93,7 +96,7 @@ export class Agent {
     return this.#held
   }
 
-  /** Whether the agent has adopted the units of an earlier daemon. Until then, `held` is meaningless. */
+  /** `isReady` says whether the agent has adopted the units of an earlier daemon. Until then, `held` is meaningless. */
   get isReady(): boolean {
     return this.#isAdopted
   }
@@ -279,7 +282,10 @@ export class Agent {
     if (held !== undefined) this.#held.set(name, { ...held, hash: '' })
   }
 
-  /** Whether systemd would keep using outdated data: this unit's text, or the dependencies of other units on it. */
+  /**
+   * `#isReadBefore` tells whether systemd would keep using outdated data: this unit's text, or the dependencies of
+   * other units on it.
+   */
   async #isReadBefore(step: Extract<Step, { type: 'load' | 'unload' }>): Promise<boolean> {
     const { name } = step
     if (step.type === 'unload') return this.#held.get(name)?.hasInstall === true

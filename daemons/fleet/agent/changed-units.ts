@@ -9,7 +9,7 @@ export class ChangedUnits {
     else if (this.#names !== undefined) for (const name of names) this.#names.add(name)
   }
 
-  /** Whether any unit may have changed. */
+  /** `hasAll` says whether any unit may have changed. */
   get hasAll(): boolean {
     return this.#names === undefined
   }

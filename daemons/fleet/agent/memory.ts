@@ -8,7 +8,7 @@ const RUNNING = new Set(['active', 'activating', 'reloading'])
 
 /** `Remembered` holds the saved state of a unit. */
 export interface Remembered extends Held {
-  /** Whether the agent was about to start, stop or unload the unit, so that the outcome is unknown. */
+  /** `isUnsure` says whether the agent was about to start, stop or unload the unit, so that the outcome is unknown. */
   isUnsure: boolean
 }
 

@@ -19,12 +19,14 @@ export interface ReporterOptions {
   machineId: string
   ttlMs: number
   held: () => ReadonlyMap<string, Held>
-  /** Whether a unit is placed here. If not, another machine may have written its heartbeat by now. */
+  /** `isPlaced` says whether a unit is placed here. If not, another machine may have written its heartbeat by now. */
   isPlaced: (name: string) => boolean
   /** Returns the units whose heartbeat in the registry names this machine. */
   heartbeats: () => string[]
   troubles: () => Troubles
-  /** Whether the store answers and the other callbacks have current data. Until then the reporter waits. */
+  /**
+   * `isOnline` says whether the store answers and the other callbacks have current data. Until then the reporter waits.
+   */
   isOnline: () => boolean
   /**
    * Returns the ID under which the leader keeps this machine's states alive, or undefined while the machine must renew
@@ -62,9 +64,9 @@ export function renewalMs(ttlMs: number): number {
 interface Published {
   readonly name: string
   readonly value: string
-  /** Whether all of it was written. */
+  /** `isWhole` says whether all of it was written. */
   isWhole: boolean
-  /** Whether the legacy key may hold the state too. */
+  /** `hasLegacy` says whether the legacy key may hold the state too. */
   hasLegacy: boolean
   hasHeartbeat: boolean
   renewAt: number
@@ -84,7 +86,7 @@ export class Reporter {
   readonly #options: ReporterOptions
   readonly #wakeup = new Wakeup()
   readonly #published = new Map<string, Published>()
-  /** When the reporter last read this machine's states from the registry. */
+  /** `#askedAt` says when the reporter last read this machine's states from the registry. */
   #askedAt = Number.NEGATIVE_INFINITY
 
   constructor(options: ReporterOptions) {

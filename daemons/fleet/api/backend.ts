@@ -12,7 +12,7 @@ export interface Part {
 export interface Trouble {
   /** A sentence without a full stop; `''` if the cause is unknown. */
   why: string
-  /** Whether the store is only slow, so that the trouble may pass. */
+  /** `isLate` says whether the store is only slow, so that the trouble may pass. */
   isLate: boolean
 }
 
@@ -20,7 +20,7 @@ export interface Trouble {
 export interface Backend {
   /** ID of the machine it runs on. */
   readonly machineId: string
-  /** Why nothing can be answered now, such as no cluster store; undefined when all is well. */
+  /** `unavailable` tells why nothing can be answered now, such as no cluster store; undefined when all is well. */
   unavailable(): Trouble | undefined
   /** Returns a range of the units, sorted by name. The current state of a global unit is inactive. */
   listUnits(part: Part): Promise<UnitBody[]>

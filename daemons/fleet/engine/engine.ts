@@ -24,7 +24,7 @@ export interface EngineOptions {
   log: Log
   metrics: FleetMetrics
   machineId: string
-  /** Whether this machine is a member of the cluster now; of two with one ID, one is. */
+  /** `isMember` says whether this machine is a member of the cluster now; of two with one ID, one is. */
   isMember: () => boolean
   /** The TTL of a sign of life. */
   agentTtlMs: number
@@ -77,7 +77,7 @@ export class Engine {
     this.#leaseMirror.onChange(() => this.#wakeup.request())
   }
 
-  /** Whether this machine leads. */
+  /** `isLeader` says whether this machine leads. */
   get isLeader(): boolean {
     return this.#lease.isHeld
   }

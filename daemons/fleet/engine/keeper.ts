@@ -21,7 +21,10 @@ export interface KeeperOptions {
   confirm: () => Promise<boolean>
   /** Kept states expire this long after the last renewal. */
   lifeMs: number
-  /** How long all daemons must have supported kept states. A missing original daemon may only be restarting. */
+  /**
+   * `calmMs` says how long all daemons must have supported kept states. A missing original daemon may only be
+   * restarting.
+   */
   calmMs: number
 }
 
@@ -42,7 +45,7 @@ export class Keeper {
   #calmSince: number | undefined
   #isKeeping = false
   #dueAt = Number.NEGATIVE_INFINITY
-  /** Whether the directory may have a TTL. */
+  /** `#isMortal` says whether the directory may have a TTL. */
   #isMortal = true
 
   constructor(options: KeeperOptions) {

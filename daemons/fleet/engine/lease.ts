@@ -33,7 +33,9 @@ export class LeaderLease {
     this.#ttlSeconds = ttlSeconds
   }
 
-  /** Whether this machine leads, by its own clock and counted from before the last renewal was asked for. */
+  /**
+   * `isHeld` says whether this machine leads, by its own clock and counted from before the last renewal was asked for.
+   */
   get isHeld(): boolean {
     return this.#clock.now() < this.#heldUntil
   }

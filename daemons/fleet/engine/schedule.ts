@@ -20,7 +20,7 @@ export interface Cluster {
   machines: readonly Machine[]
   /** Machines that are not there and may come back: nothing is taken from them, and nothing given to them. */
   awaited: ReadonlySet<string>
-  /** How many units may be moved only to even out the load; 0 for none. */
+  /** `rebalanceMax` says how many units may be moved only to even out the load; 0 for none. */
   rebalanceMax: number
 }
 
@@ -34,7 +34,7 @@ export interface Plan {
   decisions: Decision[]
   /** Unit → one sentence. */
   problems: Map<string, string>
-  /** How units are spread when all of it is done. */
+  /** `board` says how units are spread when all of it is done. */
   board: Board
 }
 

@@ -90,18 +90,18 @@ export class Presence {
     this.#options = options
   }
 
-  /** Why this machine is not a member of the cluster just now; undefined when it is. */
+  /** `trouble` says why this machine is not a member of the cluster just now; undefined when it is. */
   get trouble(): string | undefined {
     const isPresent = this.#options.clock.now() - this.#lastBeatAt < this.#options.ttlMs
     return isPresent && this.#value !== undefined ? undefined : this.#trouble
   }
 
-  /** Whether the trouble may pass by itself: the store is reachable, but has not answered. */
+  /** `isLate` says whether the trouble may pass by itself: the store is reachable, but has not answered. */
   get isLate(): boolean {
     return this.trouble !== undefined && this.#isLate
   }
 
-  /** How long a leader that starts now should wait for live machines to report. */
+  /** `patienceMs` says how long a leader that starts now should wait for live machines to report. */
   get patienceMs(): number {
     const { clock, ttlMs } = this.#options
     return patienceMs(ttlMs, this.#steadySince === undefined ? 0 : clock.now() - this.#steadySince)

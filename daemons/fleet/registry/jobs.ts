@@ -58,7 +58,7 @@ export class Jobs {
     return () => void this.#deciders.delete(listener)
   }
 
-  /** Whether the copy is current. */
+  /** `isFresh` says whether the copy is current. */
   get isFresh(): boolean {
     return this.mirror.isFresh
   }
@@ -72,12 +72,12 @@ export class Jobs {
     return this.#isWiped
   }
 
-  /** Whether a unit is in the registry now. */
+  /** `has` tells whether a unit is in the registry now. */
   has(name: string): boolean {
     return this.mirror.tree.group(name).has('object')
   }
 
-  /** Whether the registry has a unit now, and has it on this machine. */
+  /** `isPlacedOn` tells whether the registry has a unit now, and has it on this machine. */
   isPlacedOn(name: string, machineId: string): boolean {
     return this.has(name) && this.mirror.tree.group(name).get('target') === machineId
   }

@@ -54,7 +54,7 @@ export class Mirror {
     return this.#isFresh
   }
 
-  /** Whether the directory was there when it was listed, with nothing in it, not even an empty one. */
+  /** `isBare` says whether the directory was there when it was listed, with nothing in it, not even an empty one. */
   get isBare(): boolean {
     return this.#isBare
   }

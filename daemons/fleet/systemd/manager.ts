@@ -8,7 +8,7 @@ export interface UnitStatus {
   load: string
   active: string
   sub: string
-  /** Why the last start failed, if the states do not show it. */
+  /** `problem` says why the last start failed, if the states do not show it. */
   problem?: string
 }
 
@@ -18,7 +18,7 @@ export interface UnitManager {
   link(path: string, hasInstall: boolean): Promise<void>
   /** DisableUnitFiles([name], runtime). Succeeds if the unit does not exist. */
   disable(name: string): Promise<void>
-  /** Whether systemd has this unit in memory. If so, it uses the cached text until it reloads. */
+  /** `knows` tells whether systemd has this unit in memory. If so, it uses the cached text until it reloads. */
   knows(name: string): Promise<boolean>
   /** Makes systemd reload its unit files. */
   reload(): Promise<void>

@@ -120,9 +120,9 @@ interface Raised {
   isGlobal: boolean
   /** It ran, or was to run, before. */
   wasLaunched: boolean
-  /** Whether its desired state or its text has changed. */
+  /** `isChanged` says whether its desired state or its text has changed. */
   isChanged: boolean
-  /** Whether its machine had reported a failure before. */
+  /** `hadFailed` says whether its machine had reported a failure before. */
   hadFailed: boolean
 }
 

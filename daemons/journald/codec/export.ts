@@ -70,7 +70,7 @@ export class ExportParser {
     return entries
   }
 
-  /** Whether nothing is left over, as it must be at the end. */
+  /** `isComplete` says whether nothing is left over, as it must be at the end. */
   get isComplete(): boolean {
     return this.#rest.length === 0 && this.#fields.length === 0
   }

@@ -46,7 +46,7 @@ export class Formatter {
     this.#options = { utc: options.utc ?? false, all: options.all ?? false }
   }
 
-  /** Whether the format is human-readable. */
+  /** `isForPeople` says whether the format is human-readable. */
   get isForPeople(): boolean {
     return this.#output === 'verbose' || isShort(this.#output)
   }

@@ -91,7 +91,7 @@ function timeOf(entry: JournalEntry, style: ShortStyle, utc: boolean): string {
   }
 }
 
-/** When it was sent, if its sender says so; else when it was received. */
+/** `sourceTime` returns the sender's time of an entry, or else the time at which it was received. */
 export function sourceTime(entry: JournalEntry, name: string, otherwise: bigint, min: bigint): bigint {
   const text = entry.fields.get(name)?.at(-1)?.toString('latin1') ?? ''
   if (!/^\d{1,19}$/.test(text)) return otherwise

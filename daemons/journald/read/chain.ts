@@ -23,7 +23,7 @@ export class EntryChain {
   readonly #links: Link[] = []
   #next: number
   #length: number
-  /** Where the last search ended: the next one mostly ends beside it. */
+  /** `#hint` says where the last search ended: the next one mostly ends beside it. */
   #hint = 0
 
   private constructor(file: JournalFile, length: number, inline: number, next: number) {
@@ -45,7 +45,7 @@ export class EntryChain {
     return new EntryChain(file, entryOffset === 0 ? 0 : entries, entryOffset, entryArrayOffset)
   }
 
-  /** How many there are, as far as is known: a damaged chain turns out to be shorter. */
+  /** `length` counts the items as far as is known: a damaged chain turns out to be shorter. */
   get length(): number {
     return this.#length
   }

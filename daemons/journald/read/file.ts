@@ -88,7 +88,7 @@ export class JournalFile {
     return this.#generation
   }
 
-  /** Whether the file ends before its header says. The rest of it can be read. */
+  /** `isTruncated` says whether the file ends before its header says. The rest of it can be read. */
   get isTruncated(): boolean {
     return this.#source.size < this.#header.headerSize + this.#header.arenaSize
   }
@@ -185,7 +185,7 @@ export class JournalFile {
     return undefined
   }
 
-  /** How many items an ENTRY_ARRAY has room for, and where the next one is (0 for none). */
+  /** `entryArray` returns the capacity of an ENTRY_ARRAY and the offset of the next one (0 for none). */
   async entryArray(offset: number): Promise<{ capacity: number; next: number }> {
     const { size } = await this.#head(offset, ObjectType.entryArray)
     const capacity = Math.floor((size - ARRAY_HEAD_BYTES) / this.#itemBytes)

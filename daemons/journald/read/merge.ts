@@ -19,7 +19,7 @@ export type Start = 'head' | 'tail' | Location
 export interface Step {
   file: JournalFile
   place: Place
-  /** Where its fields are. */
+  /** `items` holds the offsets of the entry's fields. */
   items: readonly number[]
 }
 
@@ -48,7 +48,7 @@ interface Reader {
   offset: number | undefined
   candidate: { place: Place; items: number[] } | undefined
   isAtEnd: boolean
-  /** Whether the file was read to its end before, so that further entries are newly written. */
+  /** `isLive` says whether the file was read to its end before, so that further entries are newly written. */
   isLive: boolean
   tail: Tail | undefined
 }
@@ -119,7 +119,7 @@ export class Merge {
       if (tail !== undefined && tail.realtime > this.#newest) this.#newest = tail.realtime
   }
 
-  /** Whether a file has nothing more, for now. */
+  /** `isAtEnd` tells whether a file has nothing more, for now. */
   isAtEnd(file: JournalFile): boolean {
     return this.#readers.get(file)?.isAtEnd ?? true
   }
@@ -215,7 +215,10 @@ export class Merge {
     return await reader.finder.next(from, direction)
   }
 
-  /** Whether a file's candidate comes after the last entry returned, and is not a duplicate from another file. */
+  /**
+   * `#isNew` tells whether a file's candidate comes after the last entry returned, and is not a duplicate from another
+   * file.
+   */
   async #isNew(reader: Reader): Promise<boolean> {
     const { place } = reader.candidate!
     const order =

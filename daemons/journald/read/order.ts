@@ -22,7 +22,7 @@ export class Boots {
     }
   }
 
-  /** Which of two boots was first; 0 when that is not known. */
+  /** `compare` tells which of two boots was first; 0 when that is not known. */
   compare(a: string, b: string): number {
     const x = this.#newest.get(a)
     const y = this.#newest.get(b)

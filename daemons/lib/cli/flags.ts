@@ -20,7 +20,7 @@ export interface FlagSpec {
   placeholder?: string
   /** In the syntax of the flag; default is '', 0 or false. */
   default?: string
-  /** Whether the flag is accepted but left out of the help. */
+  /** `hidden` says whether the flag is accepted but left out of the help. */
   hidden?: boolean
 }
 
@@ -44,7 +44,7 @@ export class Flags {
     this.#specs = new Map(specs.flatMap(spec => spec.names.map(name => [name, spec] as const)))
   }
 
-  /** Whether the flag was given, under any of its names. */
+  /** `given` tells whether the flag was given, under any of its names. */
   given(name: string): boolean {
     return this.#spec(name).names.some(alias => this.#given.has(alias))
   }

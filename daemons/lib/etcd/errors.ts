@@ -62,7 +62,7 @@ export class ProtocolError extends Error {
 
 /** One endpoint did not serve a request. */
 export class EndpointError extends Error {
-  /** Whether connecting failed, so that the request was certainly not executed. */
+  /** `unreachable` says whether connecting failed, so that the request was certainly not executed. */
   readonly unreachable: boolean
 
   constructor(message: string, unreachable: boolean, options?: ErrorOptions) {

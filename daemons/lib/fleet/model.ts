@@ -66,7 +66,10 @@ export interface UnitState {
    * yet to start if it is loaded. `''` from an agent that does not report it.
    */
   agentState: '' | 'loaded' | 'launched'
-  /** Why it could not be loaded or started, in systemd's words; `''` when it could, and from an agent that does not say. */
+  /**
+   * `reason` says why it could not be loaded or started, in systemd's words; `''` when it could, and from an agent that
+   * does not say.
+   */
   reason: string
 }
 

@@ -73,7 +73,7 @@ export interface RestartBody {
 export interface EventBody {
   type: 'unit' | 'state' | 'machine'
   name: string
-  /** Whether the unit or machine is gone. */
+  /** `removed` says whether the unit or machine is gone. */
   removed?: boolean
   unit?: UnitBody
   state?: UnitStateBody

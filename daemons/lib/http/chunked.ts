@@ -18,9 +18,9 @@ type State = 'size' | 'extension' | 'sizeLf' | 'data' | 'dataCr' | 'dataLf' | 't
  * blanks around sizes are refused: where readers differ in these, requests are smuggled.
  */
 export class ChunkedBody {
-  /** Whether the body is complete. */
+  /** `done` says whether the body is complete. */
   done = false
-  /** Whether the body exceeds its limit. */
+  /** `tooLarge` says whether the body exceeds its limit. */
   tooLarge = false
   #state: State = 'size'
   #left = 0

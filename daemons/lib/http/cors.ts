@@ -11,7 +11,10 @@ export class CrossOrigin {
     this.#all = this.#origins.has('*') ? blockFor('*') : ''
   }
 
-  /** Whether `headers` needs to know the origin; when not, there is no need to look for that header. */
+  /**
+   * `dependsOnOrigin` says whether `headers` needs to know the origin; when not, there is no need to look for that
+   * header.
+   */
   get dependsOnOrigin(): boolean {
     return this.#all === '' && this.#origins.size > 0
   }

@@ -22,9 +22,9 @@ export interface Limits {
   headTimeoutMs: number
   /** The time between two bytes of a body. */
   bodyTimeoutMs: number
-  /** How long a connection may stay idle; 0 is for ever, as the original has it. */
+  /** `idleTimeoutMs` says how long a connection may stay idle; 0 is for ever, as the original has it. */
   idleTimeoutMs: number
-  /** How long bytes are thrown away after a refusal, so that the client reads why (RFC 9112 §9.6). */
+  /** `lingerMs` says how long bytes are thrown away after a refusal, so that the client reads why (RFC 9112 §9.6). */
   lingerMs: number
 }
 

@@ -32,7 +32,7 @@ export class Request {
   query: string
   /** 0 for HTTP/1.0, 1 for HTTP/1.1. */
   minor: number
-  /** Whether the client would send another request after this one. */
+  /** `keepAlive` says whether the client would send another request after this one. */
   keepAlive: boolean
   /** The client waits for `100 Continue` before it sends the body. */
   expectsContinue: boolean

@@ -13,7 +13,7 @@ export interface Upgraded {
 export interface ResponseOwner {
   /** The line `Date: …`. */
   dateLine(): string
-  /** Whether the connection ends after this response, which is the last one asked for. */
+  /** `isLast` tells whether the connection ends after this response, which is the last one asked for. */
   isLast(response: Response): boolean
   /** Something was added to the outbox of `response`, or it has ended. */
   touched(response: Response): void
@@ -43,7 +43,7 @@ export class Response {
   outbox: Outbox
   /** The response to the next request. The connection manages it. */
   next: Response | undefined = undefined
-  /** Whether a `write` returned false. The connection manages it. */
+  /** `needsDrain` says whether a `write` returned false. The connection manages it. */
   needsDrain = false
 
   readonly #owner: ResponseOwner
@@ -64,17 +64,19 @@ export class Response {
     this.#keepAlive = keepAlive
   }
 
-  /** Whether the response is complete. */
+  /** `isEnded` says whether the response is complete. */
   get isEnded(): boolean {
     return this.#state === 'ended'
   }
 
-  /** Whether the client has gone away. */
+  /** `isGone` says whether the client has gone away. */
   get isGone(): boolean {
     return this.#isGone
   }
 
-  /** Whether the connection must close after this response, as announced in a header or to end the body. */
+  /**
+   * `closes` says whether the connection must close after this response, as announced in a header or to end the body.
+   */
   get closes(): boolean {
     return this.#closes
   }

@@ -1,8 +1,8 @@
 /** `Guest` is a connected client. */
 export interface Guest {
-  /** Whether no request is in progress. */
+  /** `isIdle` says whether no request is in progress. */
   readonly isIdle: boolean
-  /** Whether the client has sent a request since the room last checked. */
+  /** `wasUsed` says whether the client has sent a request since the room last checked. */
   wasUsed: boolean
   /** Ends the connection, now. */
   dismiss(): void

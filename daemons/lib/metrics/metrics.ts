@@ -43,7 +43,7 @@ export class Metrics {
     this.#add(new Gauge(name, help, 'gauge', read))
   }
 
-  /** How often values fell below each of the bounds, which ascend. */
+  /** `histogram` counts the values below each of the bounds, which ascend. */
   histogram(name: string, help: string, bounds: readonly number[]): Histogram {
     return this.#add(new Histogram(name, help, bounds))
   }

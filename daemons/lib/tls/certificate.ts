@@ -17,7 +17,7 @@ export interface CertificateRequest {
   /** Milliseconds since 1970. */
   notBeforeMs: number
   notAfterMs: number
-  /** Whether it may sign others. */
+  /** `isAuthority` says whether the certificate may sign others. */
   isAuthority?: boolean
 }
 

@@ -9,7 +9,9 @@ export interface RevocationRequest {
   serials: readonly Uint8Array[]
   /** Greater than that of each list before; up to 20 bytes. */
   number: Uint8Array
-  /** When the list takes effect, and when the next is due at the latest, in milliseconds since 1970. */
+  /**
+   * `thisUpdateMs` says when the list takes effect, and when the next is due at the latest, in milliseconds since 1970.
+   */
   thisUpdateMs: number
   nextUpdateMs: number
 }

@@ -46,7 +46,7 @@ export class Daemon {
   #tries = 0
   /** The state written to coordinator.conf. */
   #state: CoordinatorState = 'starting'
-  /** Whether the daemon has requested a restart. */
+  /** `#isRestarting` says whether the daemon has requested a restart. */
   #isRestarting = false
   readonly #stopping = new AbortController()
 

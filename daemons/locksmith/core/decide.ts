@@ -15,7 +15,7 @@ import type { WindowLook } from './window.ts'
  * The caller must run one step, discard the snapshot if that step took time or changed the lock, and call again.
  */
 
-/** When machines restart. */
+/** `Strategy` says when machines restart. */
 export type Strategy = 'reboot' | 'etcd-lock' | 'off'
 
 /** `LockLook` is a snapshot of the reboot lock. */
@@ -29,7 +29,7 @@ export interface LockLook {
 
 /** `Health` describes the machine's condition after a restart. */
 export interface Health {
-  /** Why it is not good yet; undefined when it is. */
+  /** `trouble` says why the machine is not good yet; undefined when it is. */
   trouble: string | undefined
   /** System slot that runs: `a` or `b`. */
   slot: string
@@ -55,7 +55,7 @@ export interface Facts {
   window: WindowLook | undefined
   /** The number of terminals with a logged-in user. */
   logins: number
-  /** When the users were warned; undefined if they were not. */
+  /** `warnedAtMs` says when the users were warned; undefined if they were not. */
   warnedAtMs: number | undefined
   /** After a refused restart, the earliest time for the next request. */
   refusedUntilMs: number | undefined
@@ -63,7 +63,7 @@ export interface Facts {
   lock: LockLook | undefined
   /** Set if `holding` dates from an earlier boot. */
   health: Health | undefined
-  /** Whether the version's fallback has been recorded. */
+  /** `isNoted` says whether the version's fallback has been recorded. */
   isNoted: boolean
 }
 
@@ -71,7 +71,7 @@ export interface Facts {
 export interface Wait {
   do: 'wait'
   ms: number
-  /** Whether to retry with backoff. `ms` is then the longest pause. */
+  /** `isTrying` says whether to retry with backoff. `ms` is then the longest pause. */
   isTrying: boolean
   why: string
 }

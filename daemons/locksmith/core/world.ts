@@ -11,7 +11,7 @@ export interface World {
   date(): Date
   /** Resolves after the time, when the signal is aborted, or as soon as the pending update changes. */
   pause(ms: number, signal: AbortSignal): Promise<void>
-  /** Whether the machine is being restarted or switched off. */
+  /** `isGoingDown` tells whether the machine is being restarted or switched off. */
   isGoingDown(): Promise<boolean>
   /**
    * Checks whether this machine's services are back after a restart.
@@ -19,7 +19,7 @@ export interface World {
    * @param store of the cluster that the machine is a part of
    */
   health(store: StoreSettings): Promise<{ trouble: string | undefined; slot: string; uptimeMs: number }>
-  /** How many terminals people are logged in on. */
+  /** `logins` tells how many terminals people are logged in on. */
   logins(): Promise<number>
   /** Writes a line to their terminals. */
   warn(line: string): Promise<void>

@@ -56,7 +56,7 @@ export interface Session {
   uid: number
   /** Unit of systemd, such as `session-3.scope`. */
   scope: string
-  /** When it began, in milliseconds since 1970. */
+  /** `sinceMs` is the start time, in milliseconds since 1970. */
   sinceMs: number
 }
 
@@ -97,7 +97,7 @@ export async function sendNeedReboot(env: Environment): Promise<void> {
 export interface UnitLook {
   /** `active`, `inactive`, `activating`, … */
   state: string
-  /** Whether systemd has a job to start or stop the unit. */
+  /** `hasJob` says whether systemd has a job to start or stop the unit. */
   hasJob: boolean
 }
 

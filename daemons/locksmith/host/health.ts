@@ -52,7 +52,7 @@ export class MachineHealth {
     return uptime() * 1000
   }
 
-  /** Why the machine is not good yet; undefined when it is. */
+  /** `trouble` tells why the machine is not good yet; undefined when it is. */
   async trouble(machine: string, client: EtcdClient): Promise<string | undefined> {
     if (!(await isThere(this.#places.bootComplete))) return 'this start of the machine is not confirmed yet'
     const { isStarting, units } = await this.#look(this.#env, [ETCD, FLEET])

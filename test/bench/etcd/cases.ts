@@ -22,7 +22,7 @@ export interface WatchCase {
 /** A bound on a ratio (ours by theirs) or on our own value. */
 export interface Goal {
   of: 'ratio' | 'value'
-  /** Whether the bound is the least or the most. */
+  /** `bound` says whether the bound is the least or the most. */
   bound: 'min' | 'max'
   limit: number
   unit: string

@@ -2,7 +2,7 @@ import type { HostFacts } from '../host.ts'
 import { median } from '../timing.ts'
 import { goalOf, RESULT_IDS } from './cases.ts'
 
-/** Which of both servers. */
+/** `Side` names one of the two servers. */
 export type Side = 'ours' | 'theirs'
 
 /** One of something for each server. */
@@ -19,7 +19,7 @@ export interface CaseResult {
   theirs: number
   /** Ours by theirs. */
   ratio: number
-  /** Whether the goal is reached; absent where none is set. */
+  /** `reached` says whether the goal is reached; absent where none is set. */
   reached?: boolean
   /** Of the single rounds, of which the above are the medians. */
   samples: Pair<number[]>

@@ -9,7 +9,7 @@ import { processIo } from '../../../daemons/fleetctl/host/process.ts'
 import type { ApiTransport } from '../../../daemons/fleetctl/io.ts'
 import { fleetctl } from '../../vm/fleet/fleetctl.ts'
 
-/** How long units took, from the start of the command on, seconds. */
+/** `LaunchTimes` says how long units took, from the start of the command on, seconds. */
 export interface LaunchTimes {
   units: number
   /** Until fleetctl had handed all of them in. */
@@ -20,7 +20,7 @@ export interface LaunchTimes {
   activeSeconds: number
 }
 
-/** How units are started. */
+/** `LaunchOptions` says how units are started. */
 export interface LaunchOptions {
   units?: number
   timeoutMs?: number

@@ -66,7 +66,7 @@ export function originalHeartbeats(machines: number, units: number): number {
   return MINUTE_MS / MACHINE_RENEWAL_MS + perUnit * shareOf(1, machines, units)
 }
 
-/** How many of the units the n-th machine has when they are dealt out in turn. */
+/** `shareOf` tells how many of the units the n-th machine has when they are dealt out in turn. */
 function shareOf(n: number, machines: number, units: number): number {
   return Math.floor(units / machines) + (n < units % machines ? 1 : 0)
 }

@@ -4,7 +4,7 @@ import type { Machine } from '#lib/fleet/model.ts'
 export const UNITS = 10_000
 /** The text of each. */
 export const UNIT_TEXT = '[Service]\nExecStart=/bin/sleep 1\n'
-/** How long signs of life and states live, as by default. */
+/** `TTL_MS` says how long signs of life and states live, as by default. */
 export const TTL_MS = 30_000
 
 /** The n-th machine. */

@@ -42,7 +42,7 @@ export async function shareDownloads(fromCache: string, toCache: string): Promis
   }
 }
 
-/** How `orlop` is run. */
+/** `OrlopRun` says how `orlop` is run. */
 export interface OrlopRun {
   checkout: string
   words: readonly string[]
@@ -57,7 +57,7 @@ export interface OrlopRun {
 
 const PRIVATE_MOUNTS = ['unshare', '--user', '--map-root-user', '--mount'] as const
 
-/** Whether this user can have mounts of his own, for `smallDisk`. */
+/** `canMount` tells whether this user may mount privately, which `smallDisk` needs. */
 export async function canMount(): Promise<boolean> {
   const [file, ...words] = PRIVATE_MOUNTS
   return await promisify(execFile)(file, [...words, 'mount', '-t', 'tmpfs', 'none', '/mnt']).then(

@@ -58,7 +58,7 @@ export async function ask(
   return { status, headers, text: bytes.toString('utf8') }
 }
 
-/** Whether a write counts as acknowledged. */
+/** `isAcknowledged` tells whether a write counts as acknowledged. */
 export function isAcknowledged({ status }: Told): boolean {
   return status === 200 || status === 201
 }

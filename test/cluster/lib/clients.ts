@@ -11,7 +11,7 @@ import { ask, type JsonAnswer, type JsonNode, type Question, type Told } from '.
 const KEY_OPERATIONS_MAX = 250
 /** Keys made in one directory before the next is taken: lists stay short. */
 const QUEUE_ENTRIES_MAX = 40
-/** How long a client waits: some give up early, some longer than the server itself. */
+/** `PATIENCE_MS` says how long a client waits: some give up early, some longer than the server itself. */
 const PATIENCE_MS = { low: 500, high: 9_000 } as const
 /** A client waits this long after a failed request before it asks another member. */
 const RETRY_MS = 100

@@ -19,7 +19,7 @@ const CLUSTERS_MAX = 12
 const LEADER_TIMEOUT_MS = 20_000
 const EXIT_INTERRUPTED = 130
 
-/** How a cluster is made. */
+/** `ClusterOptions` says how a cluster is made. */
 export interface ClusterOptions {
   size: number
   program: ServerProgram

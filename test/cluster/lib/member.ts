@@ -12,7 +12,7 @@ const LOG_SHOWN = 4_000
 /** `STATUS_TIMEOUT_MS` limits the wait for a member's status. */
 const STATUS_TIMEOUT_MS = 1_000
 
-/** Where a member is and what it is started with. */
+/** `MemberSetup` says where a member is and what it is started with. */
 export interface MemberSetup {
   name: string
   /** Its folder; everything of it is in there. */

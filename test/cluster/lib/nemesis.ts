@@ -19,7 +19,7 @@ export const FAULTS = [
 /** `Fault` is the name of a fault. */
 export type Fault = (typeof FAULTS)[number]
 
-/** How long a fault lasts, and how long nothing is wrong between two. */
+/** `FAULT_MS` says how long a fault lasts, and how long nothing is wrong between two. */
 const FAULT_MS = { low: 500, high: 3_000 } as const
 const CALM_MS = { low: 200, high: 900 } as const
 /** `SLOW_MS` applies in both directions. Heartbeats come every 100 ms, and elections begin after a second. */

@@ -5,7 +5,7 @@ import type { ServerProgram } from './programs.ts'
 /** `LOG_CHARACTERS_MAX` limits how much of a server's log is kept for messages. */
 const LOG_CHARACTERS_MAX = 64 * 1024
 
-/** How a process ended. */
+/** `Exit` says how a process ended. */
 export interface Exit {
   code: number | null
   signal: NodeJS.Signals | null
@@ -71,7 +71,7 @@ export class ServerProcess {
     return await this.ended
   }
 
-  /** Whether the kernel has stopped it: proc_pid_stat(5), after the name in parentheses. */
+  /** `isStopped` tells whether the kernel has stopped it: proc_pid_stat(5), after the name in parentheses. */
   async isStopped(): Promise<boolean> {
     const text = await readFile(`/proc/${this.pid}/stat`, 'latin1')
     return text.slice(text.lastIndexOf(')') + 2, text.lastIndexOf(')') + 3) === 'T'

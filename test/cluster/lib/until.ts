@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
 
-/** How often a condition is looked at. */
+/** `POLL_MS` says how often a condition is looked at. */
 const POLL_MS = 20
 
 /**

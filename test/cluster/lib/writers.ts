@@ -24,7 +24,7 @@ export class Writers {
   readonly unknown = new Set<string>()
   readonly folders = new Set<string>()
   refused = 0
-  /** Where requests have failed. */
+  /** `failedAt` says where requests have failed. */
   readonly failedAt = new Set<string>()
   /** `longestGapMs` is the longest time between two acknowledged writes of any writers. Tests may reset it to 0. */
   longestGapMs = 0
@@ -34,7 +34,7 @@ export class Writers {
   readonly #running: Promise<void>[] = []
   #isOn = true
   #lastMs = performance.now()
-  /** When the first write that was sent after a moment was acknowledged. */
+  /** `#firstFrom` says when the first write that was sent after a moment was acknowledged. */
   #firstFrom: { fromMs: number; atMs: number | undefined } = { fromMs: 0, atMs: undefined }
 
   /** @param padding is behind every value, to make it long */

@@ -4,7 +4,7 @@ import type { Tools } from '../../../build/tools/host/tools.ts'
 import { type PlainField, serializeFields } from '../../../daemons/journald/codec/export.ts'
 import type { Random } from '../../sim/world/random.ts'
 
-/** How Debian's writer makes a file. */
+/** `Form` says how Debian's writer makes a file. */
 export interface Form {
   compression: 'zstd' | 'lz4' | 'xz' | 'none'
   isKeyed: boolean

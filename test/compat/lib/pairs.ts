@@ -26,7 +26,7 @@ export interface Pair {
   headers: readonly string[]
   /** Lines as recorded. */
   theirs: readonly string[]
-  /** Why ours answers otherwise; '' when it does not. */
+  /** `reason` says why ours answers otherwise; '' when it does not. */
   reason: string
   ours: readonly string[]
 }

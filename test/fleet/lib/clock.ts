@@ -81,7 +81,7 @@ export class VirtualClock implements Clock {
 /** `MachineClock` is one machine's clock, which can be paused. Timers that fall due meanwhile fire when it resumes. */
 export class MachineClock implements Clock {
   readonly #base: VirtualClock
-  /** How much later it is in the world than here. */
+  /** `#behindMs` says how much later it is in the world than here. */
   #behindMs = 0
   #stoppedAt: number | undefined
   #isStopped = false
@@ -96,7 +96,7 @@ export class MachineClock implements Clock {
     return this.#stoppedAt ?? this.#base.now() - this.#behindMs
   }
 
-  /** Whether the machine stands still. */
+  /** `isStopped` says whether the machine stands still. */
   get isStopped(): boolean {
     return this.#isStopped
   }

@@ -166,7 +166,7 @@ export class TestFleet {
     return await this.pass(reading)
   }
 
-  /** Where a unit runs. */
+  /** `whereRuns` tells where a unit runs. */
   whereRuns(name: string): string[] {
     return [...this.machines.values()]
       .filter(({ systemd }) => systemd.running.includes(name))

@@ -36,7 +36,7 @@ export interface Result {
   ran: string[]
 }
 
-/** How fleetctl is run. */
+/** `CommandOptions` says how fleetctl is run. */
 export interface CommandOptions {
   /** On its disk, by path. */
   files?: Record<string, string | Uint8Array>

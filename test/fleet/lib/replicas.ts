@@ -14,7 +14,7 @@ export interface Replica {
   store: Store
   /** Operations it has applied. */
   applied: number
-  /** How long after the others it applies. */
+  /** `lagMs` says how long after the others it applies. */
   lagMs: number
   /** An isolated member gets no updates, and answers only local reads. */
   isIsolated: boolean

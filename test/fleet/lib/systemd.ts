@@ -18,18 +18,18 @@ export class FakeSystemd implements UnitManager, UnitFiles {
   readonly calls: string[] = []
   /** Calls that fail: `start a.service`. */
   readonly failing = new Set<string>()
-  /** How often a unit began to run. */
+  /** `starts` says how often a unit began to run. */
   readonly starts = new Map<string, number>()
   memory: string | undefined
   /** Without a `clock`, every operation is instant. */
   clock: Clock | undefined
   /** The bus does not connect: whatever is asked fails, and units go on. */
   isAway = false
-  /** How long a call takes. */
+  /** `callMs` says how long a call takes. */
   callMs = 0
   /** `answerMs` delays an answer about states. The answer shows the states from before the delay. */
   answerMs = 0
-  /** How long it takes until a unit has started or stopped, after the call. */
+  /** `jobMs` says how long it takes until a unit has started or stopped, after the call. */
   jobMs = 0
   /** `onAsk` is called when a call is made. */
   onAsk: ((verb: SystemdVerb, name: string) => void) | undefined

@@ -35,9 +35,9 @@ interface Ear {
   /** Views of the units that it was given: each holds from its time on. */
   views: { at: number; moment: number }[]
   answeredAt: number
-  /** When its sign of life was last in the registry. */
+  /** `memberAt` says when its sign of life was last in the registry. */
   memberAt: number
-  /** When each unit was started here, and not stopped since. */
+  /** `launched` says when each unit was started here, and not stopped since. */
   launched: Map<string, { at: number; hash: string }>
   /** Units that ended by themselves since. */
   ended: Set<string>

@@ -7,7 +7,7 @@ export interface OracleParts {
   fleet: TestFleet
   truth: Truth
   wishes: Wishes
-  /** Whether a unit has ended by itself on a machine since it was started. */
+  /** `hasEnded` says whether a unit has ended by itself on a machine since it was started. */
   hasEnded: (machine: TestMachine, name: string) => boolean
 }
 
@@ -96,7 +96,9 @@ export class Oracle {
     return free === undefined ? told(true) : [`${name} has no machine, and ${free.id} could run it`]
   }
 
-  /** Whether a machine could have the unit beside what it would have then: global units give way to it. */
+  /**
+   * `#could` tells whether a machine could have the unit beside what it would have then: global units give way to it.
+   */
   #could(unit: Unit, machine: TestMachine, units: readonly Unit[]): boolean {
     const { wish } = unit
     const moved = units.map(other => (other === unit ? { ...unit, target: machine.id } : other))

@@ -18,7 +18,7 @@ export interface FleetCampaign {
   violation: FleetOutcome | undefined
 }
 
-/** How many runs, and of what. */
+/** `FleetCampaignRequest` describes the runs of a campaign. */
 export interface FleetCampaignRequest {
   firstSeed: number
   acts?: number | undefined

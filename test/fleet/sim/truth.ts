@@ -27,7 +27,7 @@ export class Truth {
   #moment = 0
   /** Units in the registry now. */
   #count = 0
-  /** When the registry came to have a unit after it had none. */
+  /** `#inhabitedAt` says when the registry came to have a unit after it had none. */
   readonly #inhabitedAt: number[] = []
 
   /** The moment of a change in a life of the store. */
@@ -35,7 +35,10 @@ export class Truth {
     return (this.#lifeBegan[life] ?? 0) + index
   }
 
-  /** When the registry came to have units after a moment at which it was lost; Infinity when it has none since. */
+  /**
+   * `inhabitedAfter` tells when the registry came to have units after a moment at which it was lost; Infinity when it
+   * has none since.
+   */
   inhabitedAfter(moment: number): number {
     return this.#inhabitedAt.find(at => at >= moment) ?? Number.POSITIVE_INFINITY
   }

@@ -110,7 +110,7 @@ export function hashOfText(text: string): string {
   return hashUnit(parseUnit(text))
 }
 
-/** Whether one of the patterns names a unit. */
+/** `names` tells whether one of the patterns names a unit. */
 export function names(patterns: readonly string[], name: string): boolean {
   return patterns.some(pattern =>
     pattern.endsWith('*') ? name.startsWith(pattern.slice(0, -1)) : pattern === name,

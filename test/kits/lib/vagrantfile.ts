@@ -64,7 +64,7 @@ export async function loadVagrantfile(
   })
 }
 
-/** Whether this host has Ruby; else the reason to skip a test. */
+/** `lacksRuby` returns the reason to skip a test if this host has no Ruby. */
 export async function lacksRuby(): Promise<string | false> {
   return await new Promise(resolve =>
     execFile('ruby', ['--version'], error => resolve(error === null ? false : 'this host has no Ruby')),

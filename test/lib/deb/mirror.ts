@@ -75,7 +75,7 @@ export async function makeKey(): Promise<{ secret: PrivateKey; armored: string; 
   }
 }
 
-/** When test keys come into being, seconds since the epoch. */
+/** `KEY_DATE` is the creation time of test keys, in seconds since the epoch. */
 export const KEY_DATE = 1_700_000_000
 
 /** Signs the text of a Release file as `InRelease`. */

@@ -6,7 +6,7 @@ import { connectUnix } from '../../../build/vm/machine/host/sockets.ts'
 import { encodeFrame, FrameReader } from '../../../build/vm/switch/frame.ts'
 import { textOf } from './frames.ts'
 
-/** How long a frame may take on a busy host. */
+/** `PATIENCE_MS` says how long a frame may take on a busy host. */
 const PATIENCE_MS = 20_000
 
 /** `Machine` stands in for QEMU on a switch: a connection that sends and receives frames. */

@@ -36,7 +36,7 @@ export interface Played {
 
 interface Actor {
   machine: FakeMachine
-  /** When it was offered the version, and how that ended. */
+  /** `offeredAt` says when it was offered the version, and how that ended. */
   offeredAt?: number
   endedAt?: number
   outcome?: Fate

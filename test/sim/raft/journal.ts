@@ -17,13 +17,13 @@ export interface Save {
   mustSync: boolean
 }
 
-/** Why a journal cannot go on. */
+/** `JournalFailure` says why a journal cannot go on. */
 export interface JournalFailure {
   reason: 'disk' | 'corrupt'
   message: string
 }
 
-/** Where a member keeps what must survive. */
+/** `Journal` says where a member keeps what must survive. */
 export interface Journal {
   /** Queued; answers in the order of the calls, when all up to this one is durable. */
   save(step: Save, done: () => void): void

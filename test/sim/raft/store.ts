@@ -16,7 +16,10 @@ export class Store {
   /** The numbers of all nodes and entries, combined so that one can be taken out again. */
   #content = 0
 
-  /** Whether a proposal counts: the network may bring it twice. The mark is its origin, a dot, its number. */
+  /**
+   * `counts` tells whether a proposal counts: the network may bring it twice. The mark is its origin, a dot, its
+   * number.
+   */
   counts(mark: string): boolean {
     const dot = mark.lastIndexOf('.')
     const origin = mark.slice(0, dot)

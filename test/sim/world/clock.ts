@@ -9,7 +9,7 @@ export const EPOCH_MS = 1_800_000_000_000
  */
 export class Clock {
   readonly #schedule: Schedule
-  /** How much faster than the world's, e.g. 1.01. */
+  /** `#rate` is the clock's speed relative to the world's, e.g. 1.01. */
   #rate: number
   #sinceUs = 0
   #baseMs = 0

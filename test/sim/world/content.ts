@@ -51,7 +51,7 @@ export class Content {
     return used
   }
 
-  /** Whether that sector takes room. */
+  /** `hasSector` tells whether that sector takes room. */
   hasSector(sector: number): boolean {
     return this.#sectors[sector] !== undefined
   }

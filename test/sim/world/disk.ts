@@ -5,13 +5,13 @@ import { Folder, type Node, partsOf } from './names.ts'
 import type { Random } from './random.ts'
 import { type Owner, type Schedule, US_PER_MS } from './schedule.ts'
 
-/** How a disk behaves. Times in milliseconds. */
+/** `DiskOptions` says how a disk behaves. Times in milliseconds. */
 export interface DiskOptions {
   latencyMsMin: number
   /** `latencyMsMean` is the mean of the extra latency, which is exponentially distributed. */
   latencyMsMean: number
   syncMsMean: number
-  /** How often an operation takes very long, and how long on average. */
+  /** `stallProbability` says how often an operation takes very long, and how long on average. */
   stallProbability: number
   stallMsMean: number
   syncFailProbability: number

@@ -16,7 +16,7 @@ export class Machine {
   readonly name: string
   readonly disk: SimulatedDisk
   readonly clock: Clock
-  /** How often a process was started. */
+  /** `lives` counts the starts of a process. */
   lives = 0
   /** The process that runs or stands still. */
   process: Process | undefined

@@ -35,7 +35,9 @@ export class Folder {
     this.#changes.push({ added: [to, node], removed: from })
   }
 
-  /** How many changes there have been since the last sync; give it to `sync` to make just those durable. */
+  /**
+   * `changes` says how many changes there have been since the last sync; give it to `sync` to make just those durable.
+   */
   get changes(): number {
     return this.#changes.length
   }

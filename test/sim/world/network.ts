@@ -2,7 +2,10 @@ import type { Fault, FaultCounts } from './faults.ts'
 import { hashBytes, type Random } from './random.ts'
 import { type Schedule, US_PER_MS } from './schedule.ts'
 
-/** How the network treats what is sent over it. All times in milliseconds, all probabilities from 0 to 1. */
+/**
+ * `NetworkOptions` says how the network treats what is sent over it. All times in milliseconds, all probabilities from
+ * 0 to 1.
+ */
 export interface NetworkOptions {
   delayMsMin: number
   /** `delayMsMean` is the mean of the exponentially distributed extra delay, which reorders messages. */
@@ -14,9 +17,9 @@ export interface NetworkOptions {
   /** A path stops for a while with that probability at each message. */
   clogProbability: number
   clogMsMean: number
-  /** How the members may be divided; empty for never. */
+  /** `partitions` says how the members may be divided; empty for never. */
   partitions: readonly PartitionMode[]
-  /** How long the network stays whole, and how long divided, at least and beyond that on average. */
+  /** `wholeMsMin` says how long the network stays whole, and how long divided, at least and beyond that on average. */
   wholeMsMin: number
   wholeMsMean: number
   dividedMsMin: number

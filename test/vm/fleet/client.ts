@@ -25,7 +25,7 @@ const BATCH = 10
 interface Typed {
   text: string
   status: number
-  /** Whether fleetctl prompted to confirm an unknown host key. */
+  /** `isAsked` says whether fleetctl prompted to confirm an unknown host key. */
   isAsked: boolean
 }
 

@@ -10,7 +10,7 @@ interface Batch {
   count: number
   /** Number of rounds. A second round exposes leftovers of the first. */
   rounds: number
-  /** How many units there are now, as the command counts them. */
+  /** `counted` says how many units there are now, as the command counts them. */
   counted: (fleet: Fleet) => Promise<number>
 }
 

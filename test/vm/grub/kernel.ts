@@ -12,7 +12,7 @@ const CODE =
   '66a1280289c383e30f66c1e8048ec0' + // the command line
   '268a0f84c97411bafd03eca82074fbbaf80388c8ee43ebe8' + // its bytes
   'baf803b00aeeb0fee664faf4ebfd' // done
-/** Where the code begins: behind the parameters; the processor comes to 0x200, where the jump is. */
+/** `CODE_AT` says where the code begins: behind the parameters; the processor comes to 0x200, where the jump is. */
 const CODE_AT = 0x280
 const JUMP_AT = 0x200
 

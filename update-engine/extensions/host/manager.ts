@@ -17,7 +17,7 @@ import { settle, startUnits, stopUnits } from './units.ts'
 export interface ExtensionState {
   extension: Extension
   state: 'used' | 'left-out' | 'damaged' | 'missing'
-  /** Why it is not used; empty when it is. */
+  /** `reason` says why the extension is not used; empty when it is. */
   reason: string
 }
 

@@ -17,7 +17,7 @@ export interface OmahaDesk {
   store: Store
   catalog: Catalog
   now: number
-  /** Where this server is reached, without a slash at its end. */
+  /** `base` says where this server is reached, without a slash at its end. */
   base: string
   /** Called for each update check, for the metrics. */
   checked(answer: string): void

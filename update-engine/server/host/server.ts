@@ -25,7 +25,7 @@ export interface ServerSettings extends StateSettings {
   tls?: TlsOptions
   /** Folders of releases. */
   releases: readonly string[]
-  /** Where machines reach the files of releases; by default, by the name under which they asked. */
+  /** `url` says where machines reach the files of releases; by default, by the name under which they asked. */
   url?: string
   /** A secret suffix of the update path. Without one, any machine may ask. */
   secret?: string

@@ -60,7 +60,7 @@ export class TokenGate {
     this.#database = database
   }
 
-  /** Whether no token exists. */
+  /** `isOpen` says whether no token exists. */
   get isOpen(): boolean {
     return this.#database.prepare('SELECT 1 FROM tokens LIMIT 1').get() === undefined
   }

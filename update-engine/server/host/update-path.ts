@@ -14,7 +14,7 @@ export class UpdatePath {
     this.#hash = secret === undefined ? undefined : hashOf(secret)
   }
 
-  /** Whether a machine may ask at this path. Undefined when it is another one. */
+  /** `admits` tells whether a machine may ask at this path. Undefined when it is another one. */
   admits(path: string): boolean | undefined {
     const found = UPDATE.exec(path)
     if (found === null) return undefined

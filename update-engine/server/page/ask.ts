@@ -11,7 +11,7 @@ export class Refusal extends Error {
   }
 }
 
-/** How far the server's clock is ahead of the browser's. The page shows server time. */
+/** `aheadMs` says how far the server's clock is ahead of the browser's. The page shows server time. */
 let aheadMs = 0
 
 /** Now, by the clock of the server. */

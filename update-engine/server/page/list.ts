@@ -18,7 +18,7 @@ export const ALL: Filter = { group: '', state: '', version: '', reason: '', sear
 export interface Loaded {
   rows: readonly MachineRow[]
   total: number
-  /** Where the rest begins; undefined at the end, and before anything came. */
+  /** `after` says where the rest begins; undefined at the end, and before anything came. */
   after: string | undefined
   /** A machine has come or gone since it was fetched. */
   isStale: boolean

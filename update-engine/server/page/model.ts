@@ -21,7 +21,7 @@ export interface Question {
 export interface Model {
   role: Session['role'] | undefined
   link: 'opening' | 'live' | 'lost'
-  /** When the server was last heard. */
+  /** `heardAt` says when the server was last heard. */
   heardAt: number
   groups: readonly Group[]
   /** The first answer has come. */
@@ -30,7 +30,7 @@ export interface Model {
   list: Loaded
   listError: string | undefined
   activity: readonly Happening[]
-  /** Where older activity begins. */
+  /** `earlier` says where older activity begins. */
   earlier: string | undefined
   /** The machine whose details are shown. */
   chosen: string | undefined

@@ -18,7 +18,7 @@ export interface Lines {
 /** One series of machine counts. */
 export interface Line {
   name: string
-  /** Which of the page's colours it has: `--line-1` and so on. */
+  /** `color` selects one of the page's colours: `--line-1` and so on. */
   color: number
   counts: number[]
 }

@@ -152,7 +152,7 @@ export function limitWords({ limit }: Rollout): string {
   return limit.ratio === 0 ? many : `${many}, if that is ${percent(limit.ratio)}`
 }
 
-/** When a roll-out goes on, in two lines: the answer, and more about it. */
+/** `nextWords` tells when a roll-out goes on, in two lines: the answer, and more about it. */
 export function nextWords(rollout: Rollout, now: number): [string, string] {
   if (rollout.state === 'done') return ['Done', `began ${when(rollout.startedAt, now)}`]
   if (rollout.state === 'halted') return ['Not by itself', 'somebody has to resume it']

@@ -10,7 +10,7 @@ export class GroupCount {
   readonly machines = new Set<string>()
   readonly states = new Map<MachineState, number>()
   readonly versions = new Map<string, number>()
-  /** When machines were offered something, ascending. */
+  /** `#begun` holds the times at which machines got an offer, in ascending order. */
   #begun: number[] = []
   #placesOf = ''
   readonly #places = new Map<string, number>()

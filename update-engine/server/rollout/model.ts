@@ -17,9 +17,9 @@ export interface Rollout {
   stages: Stage[]
   stage: number
   startedAt: number
-  /** When the stage began. */
+  /** `stageAt` says when the stage began. */
   stageAt: number
-  /** When a machine was last found good. */
+  /** `goodAt` says when a machine was last found good. */
   goodAt: number
   /** Failures that a person knew of when they resumed it: only further ones halt it again. */
   excused: number
@@ -45,7 +45,7 @@ export interface Machine {
   /** The version as reported. `orderable` makes it comparable. */
   version: string
   state: MachineState
-  /** Why it gets nothing. */
+  /** `reason` says why the machine gets no update. */
   reason: Reason | undefined
   grant: Grant | undefined
   /** Versions that failed on it. */

@@ -25,12 +25,12 @@ const MOUNT_TIMEOUT_MS = 30_000
 
 /** An opened EFI system partition: a mounted one, or a folder in tests. */
 export interface Esp {
-  /** Where its files are. */
+  /** `folder` says where its files are. */
   readonly folder: string
   /** The environment block as it is; empty when there is none. */
   readEnvironment(): Promise<Uint8Array>
   writeEnvironment(block: Uint8Array): Promise<void>
-  /** Whether the slot has all that GRUB needs to start it. */
+  /** `holdsSystem` tells whether the slot has all that GRUB needs to start it. */
   holdsSystem(slot: SlotName): Promise<boolean>
 }
 

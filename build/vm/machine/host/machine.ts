@@ -36,7 +36,7 @@ const SSH_PORT = 22
 /** The host resources that machines need. */
 export interface MachineHost {
   programs: Programs
-  /** Where the answer to "does KVM work" is kept. */
+  /** `cacheFolder` says where the answer to "does KVM work" is kept. */
   cacheFolder: string
 }
 

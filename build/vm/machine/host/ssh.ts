@@ -31,7 +31,7 @@ export interface ExecOptions {
   timeoutMs?: number
   /** The command's stdin; empty when absent. */
   input?: Readable
-  /** Where its stdout goes instead of the result. */
+  /** `output` says where its stdout goes instead of the result. */
   output?: Writable
   user?: string
 }

@@ -10,7 +10,7 @@ const FRAME_BYTES_MIN = 60
 /** A frame of Ethernet (II). */
 export interface EthernetFrame {
   destination: number
-  /** Whether it goes to more than one receiver. */
+  /** `isToGroup` says whether the frame goes to more than one receiver. */
   isToGroup: boolean
   source: number
   type: number

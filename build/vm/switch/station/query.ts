@@ -4,7 +4,7 @@ export interface Query {
   labels: string[]
   type: number
   class: number
-  /** Where the question ends. */
+  /** `end` says where the question ends. */
   end: number
   /** The EDNS options (RFC 6891). */
   options: { version: number; flags: number } | undefined

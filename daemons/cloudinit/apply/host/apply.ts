@@ -28,9 +28,12 @@ export interface Outcome {
 
 /** `ApplyOptions` says how a plan is applied. */
 export interface ApplyOptions {
-  /** Whether units that are enabled for the first time start in this very boot, as if they had been before it. */
+  /**
+   * `startEnabled` says whether units that are enabled for the first time start in this very boot, as if they had been
+   * before it.
+   */
   startEnabled: boolean
-  /** Where scripts are kept. */
+  /** `workspace` says where scripts are kept. */
   workspace: string
 }
 

@@ -35,7 +35,7 @@ export interface Target {
   /** `/`, or a folder that replaces it in tests and images. Paths and links of plans lie below it. */
   root: string
   run: Runner
-  /** Whether files can be given to others (only root can). */
+  /** `chown` says whether files can be given to others (only root can). */
   chown: boolean
   /** Days since 1970. */
   today: number

@@ -19,7 +19,10 @@ const UNIT_NAME = /^[A-Za-z0-9:_.\\-]+(@[A-Za-z0-9:_.\\-]*)?\.[a-z]+$/
 /** `Units` writes the unit files of a plan, and then runs the units' commands. */
 export class Units {
   readonly #target: Target
-  /** Whether files of systemd or of systemd-networkd have changed, so that they must be read again. */
+  /**
+   * `#systemChanged` says whether files of systemd or of systemd-networkd have changed, so that they must be read
+   * again.
+   */
   #systemChanged = false
   #networkChanged = false
   readonly #enabled: string[] = []

@@ -5,16 +5,16 @@ import { shown } from '../shown.ts'
 
 /** `Reading` holds the data read from one place. */
 export interface Reading {
-  /** Where it was, for messages. */
+  /** `place` names the source, for messages. */
   place: string
   userData?: Uint8Array
-  /** Where the user data is, when the place only says that. */
+  /** `userDataUrl` says where the user data is, when the place only says that. */
   userDataUrl?: string
   metadata: Metadata
   networkFiles: NetworkFile[]
   /** One line for each part that cannot be used. */
   problems: string[]
-  /** Whether there is user data, and it can not be read. */
+  /** `isBroken` says whether there is user data, and it can not be read. */
   isBroken: boolean
 }
 

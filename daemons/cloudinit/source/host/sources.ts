@@ -29,7 +29,7 @@ import { OVF_FILE, readGuestinfoByProgram, readOvfFile } from './vmware.ts'
 export interface SearchOptions {
   /** `/`, or a folder that replaces it in tests. Paths that a flag names are not below it. */
   root?: string
-  /** Whether the network is up; without it, the search ends at the first place that needs it. */
+  /** `network` says whether the network is up; without it, the search ends at the first place that needs it. */
   network: boolean
   /** Only these places, if any are named; and no OEM. */
   explicit?: readonly Explicit[]

@@ -25,7 +25,7 @@ export class Watches {
     this.#head = JSON_TYPE + clusterHeader(service)
   }
 
-  /** How many clients watch. */
+  /** `size` counts the clients that watch. */
   get size(): number {
     return this.#open.size
   }

@@ -83,7 +83,7 @@ export class DataFolder {
     await this.unmarkDiscovery()
   }
 
-  /** Whether this directory was about to register an id under a token. */
+  /** `isDiscovering` tells whether this directory was about to register an id under a token. */
   async isDiscovering(url: string, id: string): Promise<boolean> {
     const text = await readOr(join(this.path, 'discovery.json'))
     return text === JSON.stringify({ url, id })

@@ -68,7 +68,7 @@ export class PeerTransport implements Network, ConnectionOwner {
     this.tls = options.tls
   }
 
-  /** Whether peers are accepted, which needs a member to receive their messages. */
+  /** `isReady` says whether peers are accepted, which needs a member to receive their messages. */
   get isReady(): boolean {
     return this.#events !== undefined && !this.#isClosed
   }
@@ -147,7 +147,7 @@ export class PeerTransport implements Network, ConnectionOwner {
     return reached === undefined ? inbound?.address : channel?.url
   }
 
-  /** Whether a member that was let in can be served; false: too many are here. */
+  /** `hasRoom` tells whether a member that was let in can be served; false: too many are here. */
   hasRoom(from: MemberId): boolean {
     return this.#inbound.has(from) || this.#inbound.size < INBOUND_MAX
   }

@@ -7,7 +7,7 @@ const PATIENCE_MS = 1_000
 export interface PulseOptions {
   /** `ask` sends a request that the member can answer alone. It rejects if no answer comes in time. */
   ask(url: string): Promise<void>
-  /** Whether requests may still go there. */
+  /** `isKnown` tells whether requests may still go there. */
   isKnown(endpoint: Endpoint): boolean
   /** A member does not answer, or still does not. */
   failed(endpoint: Endpoint): void

@@ -72,7 +72,7 @@ export class Crowd {
     return undefined
   }
 
-  /** Whether a unit here would drive this one away at once. */
+  /** `drivesAway` tells whether a unit here would drive this one away at once. */
   drivesAway(unit: Candidate): boolean {
     for (const other of this.#picky.values())
       if (speaks(other, unit, REPLACES) && !speaks(unit, other, REPLACES)) return true

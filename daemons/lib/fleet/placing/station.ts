@@ -65,7 +65,7 @@ export class Station {
     return undefined
   }
 
-  /** Whether a global unit has to end here if this one is placed. */
+  /** `givesWay` tells whether a global unit has to end here if this one is placed. */
   givesWay(unit: Candidate): boolean {
     return this.#joined.conflictsWith(unit).next().done !== true
   }
@@ -83,7 +83,7 @@ export class Station {
     return this.#placed.replacementOf(unit)
   }
 
-  /** Whether a unit here would drive this one away at once. */
+  /** `drivesAway` tells whether a unit here would drive this one away at once. */
   drivesAway(unit: Candidate): boolean {
     return this.#placed.drivesAway(unit)
   }

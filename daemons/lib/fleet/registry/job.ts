@@ -18,7 +18,7 @@ export interface Job {
   /** Machine whose agent says that it has launched it. */
   heartbeat: string | undefined
   restart: RestartDemand | undefined
-  /** Why the engine could not place it; `''` when it could, or has not tried. */
+  /** `problem` says why the engine could not place it; `''` when it could, or has not tried. */
   problem: string
 }
 

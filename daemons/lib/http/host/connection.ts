@@ -96,7 +96,7 @@ export class Connection implements ResponseOwner, Peer {
     return this.#certificate
   }
 
-  /** Whether no request or response is in progress. */
+  /** `isIdle` says whether no request or response is in progress. */
   get isIdle(): boolean {
     return this.#count === 0 && !this.#isOver && !this.#parser.isWithin
   }

@@ -27,7 +27,7 @@ export interface ServerOptions {
   limits?: Partial<Limits>
   /** Counts the connections of servers that share a limit. By default each server has its own. */
   room?: Room
-  /** How long the body of this request may be, in bytes; asked before it is read. */
+  /** `bodyBytesMax` says how long the body of this request may be, in bytes; asked before it is read. */
   bodyBytesMax?: (request: Request) => number
   /** Certificates, and with `requestCert` those of clients, as of node:tls; without `ca`, the machine's authorities count. */
   tls?: TlsOptions

@@ -7,7 +7,7 @@ export class Visit implements Guest {
   readonly socket: Socket
   /** Set as soon as the client speaks HTTP. */
   connection: Connection | undefined
-  /** Whether the client may use TLS or plain HTTP, and has not sent a byte yet. */
+  /** `isSilent` says whether the client may use TLS or plain HTTP, and has not sent a byte yet. */
   isSilent = false
 
   constructor(socket: Socket) {

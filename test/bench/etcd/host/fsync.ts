@@ -5,7 +5,10 @@ import { type EtcdResults, quantile } from '../results.ts'
 const WRITES = 1_000
 const WRITE_BYTES = 512
 
-/** How long an append and its fdatasync take, within a file that has its blocks: the floor below every write. */
+/**
+ * `measureFsync` tells how long an append and its fdatasync take, within a file that has its blocks: the floor below
+ * every write.
+ */
 export function measureFsync(folder: string): EtcdResults['fsync'] {
   const path = join(folder, 'fsync')
   const file = openSync(path, 'w')

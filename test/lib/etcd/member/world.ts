@@ -25,7 +25,7 @@ export interface Node {
   error: DiskError | undefined
   exit: string | undefined
   isAlive: boolean
-  /** How far its wall clock is ahead of the world's, in milliseconds; below 0 it is behind. */
+  /** `aheadMs` says how far its wall clock is ahead of the world's, in milliseconds; below 0 it is behind. */
   aheadMs: number
   lines: string[]
 }
@@ -42,7 +42,7 @@ export class World {
   readonly random = seeded(7)
   nowMs = 0
   #timers: Timer[] = []
-  /** Whether a message is lost. */
+  /** `loses` says whether a message is lost. */
   loses: (message: Message) => boolean = () => false
 
   /** Starts a member, on the disk that one of that id has left. */

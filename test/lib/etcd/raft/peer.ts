@@ -25,7 +25,7 @@ export interface PeerEvents {
 /** `PeerDisk` holds the state that survives a crash. */
 export interface PeerDisk {
   hardState: HardState
-  /** Where the log starts, or undefined for its very start. */
+  /** `snapshot` says where the log starts, or undefined for its very start. */
   snapshot: SnapshotMeta | undefined
   /** The configuration that it started with, for as long as there is no snapshot. */
   configuration: Configuration
@@ -41,7 +41,7 @@ export class Peer {
   readonly #options: PeerOptions
   readonly #events: PeerEvents
   raft: Raft | undefined
-  /** Whether writes wait for `write`. */
+  /** `slow` says whether writes wait for `write`. */
   slow = false
   #unsaved: Ready[] = []
   #seen = ''
@@ -53,7 +53,7 @@ export class Peer {
     this.#events = events
   }
 
-  /** How many writes wait. */
+  /** `unsaved` says how many writes wait. */
   get unsaved(): number {
     return this.#unsaved.length
   }

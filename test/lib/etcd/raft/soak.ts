@@ -20,7 +20,7 @@ const IDS: readonly MemberId[] = ['1', '2', '3', '4', '5', '6', '7', '8']
 export interface SoakOptions {
   seed: number
   steps: number
-  /** Whether members come and go. */
+  /** `changes` says whether members come and go. */
   changes: boolean
 }
 

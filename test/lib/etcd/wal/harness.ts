@@ -6,7 +6,7 @@ import { createLog, NO_MARK, type Opened, openLog } from '../../../../daemons/et
 import type { Mark } from '../../../../daemons/etcd/wal/record.ts'
 import { MemoryDisk } from './memory-disk.ts'
 
-/** Where tests keep their log. */
+/** `FOLDER` says where tests keep their log. */
 export const FOLDER = 'data/member/wal'
 /** `IDENTITY` is the owner of the log in tests. */
 export const IDENTITY = { member: 'deadbeefcafe0001', cluster: 'f' }
