@@ -204,8 +204,14 @@ const ENGINE_BUGS: readonly PlantedFleetBug[] = [
     name: 'placesUnconditionally',
     build: options =>
       changed(options, ({ registry }) => {
-        registry.schedule = async (name, machineId) =>
-          (await registry.store.set(registry.keys.jobKey(name, 'target'), machineId)).index
+        registry.scheduleAll = async placed => {
+          const answers = await Promise.all(
+            placed.map(({ unit, machine }) =>
+              registry.store.set(registry.keys.jobKey(unit, 'target'), machine),
+            ),
+          )
+          return Math.max(0, ...answers.map(({ index }) => index))
+        }
       }),
   },
   {
