@@ -5,9 +5,10 @@ import { cp, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/pr
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import t from 'tap'
+import { patience } from '../lib/pace.ts'
 
 /** Packing and installing write some 300 MB, on a host busy with other tests. */
-t.setTimeout(600_000)
+t.setTimeout(patience(600_000))
 
 const ROOT = resolve(import.meta.dirname, '../..')
 const OUTPUT_BYTES_MAX = 16 * 1024 * 1024

@@ -4,6 +4,7 @@ import { mkdtemp, open, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
+import { patience } from '../lib/pace.ts'
 import { blocksOf, TestMachine } from '../lib/update/machine.ts'
 import { Mirror } from '../lib/update/mirror.ts'
 
@@ -11,7 +12,7 @@ const range = (from, to) => Array.from({ length: to - from }, (_, index) => from
 const SLOT_BYTES = 4 << 20
 const WRITES_MAX = 500
 
-t.setTimeout(300_000)
+t.setTimeout(patience(300_000))
 
 const probe = await open(import.meta.filename)
 const handles = Object.getPrototypeOf(probe)

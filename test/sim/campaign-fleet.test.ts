@@ -13,10 +13,10 @@ const PLANTED_MINUTES_MAX = patience(120_000) / 60_000
 const PLANTED_MIN = 20
 /** `SEEDS_FOR_ALL` seeds are enough to inject every kind of fault. */
 const SEEDS_FOR_ALL = 60
-const SLACK_MS = 120_000
 const isAny = process.env.ORLOP_SIM_SEED === 'any'
 
-t.setTimeout(patience(MINUTES * 60_000 + SLACK_MS))
+// The simulator bounds each search and the runner bounds this file, so tap needs no bound of its own.
+t.setTimeout(0)
 
 /** Runs the simulator in a process of its own. */
 async function simulate(words: string[]): Promise<{ status: number | null; stdout: string; stderr: string }> {

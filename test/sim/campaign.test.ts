@@ -25,9 +25,9 @@ const SHARES = ROUNDS.flat().length
 const isAny = process.env.ORLOP_SIM_SEED === 'any'
 /** `PLANTED_MINUTES_MAX` limits the search for one planted bug. Most are found in one or two seconds. */
 const PLANTED_MINUTES_MAX = patience(60_000) / 60_000
-const SLACK_MS = 600_000
 
-t.setTimeout(patience(MINUTES * 60_000 + SLACK_MS))
+// The simulator bounds each search and the runner bounds this file, so tap needs no bound of its own.
+t.setTimeout(0)
 
 interface Report {
   firstSeed?: number

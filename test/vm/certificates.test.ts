@@ -14,10 +14,11 @@ import { findMirrors } from '../../build/deb/host/apt.ts'
 import { readLock } from '../../build/deb/host/repository.ts'
 import { Tools } from '../../build/tools/host/tools.ts'
 import { ownAddress, Place } from '../etcd/lib/program.ts'
+import { patience } from '../lib/pace.ts'
 import { testCertificate } from '../lib/tls/certificates.ts'
 
 /** Packing writes some hundred megabytes, on a host busy with other tests. */
-t.setTimeout(240_000)
+t.setTimeout(patience(240_000))
 
 /** For one program to start and to say what it has to. */
 const PATIENCE_MS = 30_000

@@ -25,7 +25,8 @@ const LOOK_MS = 1000
 const LOOKS_MAX = 300
 const CHANNEL = channelPath('stable')
 
-t.setTimeout(FILE_TIMEOUT_MS)
+// Beside another machine, this test takes most of the usual bound.
+t.setTimeout(2 * FILE_TIMEOUT_MS)
 const laboratory = await openLaboratory()
 const work = await mkdtemp(join(tmpdir(), 'orlop-update-'))
 t.teardown(() => rm(work, { recursive: true, force: true }))
