@@ -45,6 +45,8 @@ export interface Inspection {
   readonly lastIndex: number
   /** Up to here the member would promise to others that its log is durable. */
   readonly durableIndex: number
+  /** `configuredAt` is the index of the configuration, where a snapshot puts it ahead of `applied`. */
+  readonly configuredAt?: number
   /** `voters` lists the voters in the configuration that this member has applied. */
   readonly voters: readonly string[]
   readonly learners: readonly string[]

@@ -221,15 +221,16 @@ export class Safety {
 
   /** `#checkConfiguration` checks that members with the same applied entries have the same configuration. */
   #checkConfiguration(id: string, now: Inspection): void {
+    const at = now.configuredAt ?? now.applied
     // A member that waits to be added has no configuration.
-    if (now.applied === 0) return
+    if (at === 0) return
     const text = `voters ${[...now.voters].toSorted().join()} learners ${[...now.learners].toSorted().join()}`
-    const other = this.#configurations.get(now.applied)
-    if (other === undefined) this.#configurations.set(now.applied, { text, by: id })
+    const other = this.#configurations.get(at)
+    if (other === undefined) this.#configurations.set(at, { text, by: id })
     else if (other.text !== text)
       throw new Violation(
         'equal-configurations',
-        `${id} has ${text} after entry ${now.applied}, ${other.by} had ${other.text}`,
+        `${id} has ${text} after entry ${at}, ${other.by} had ${other.text}`,
       )
   }
 

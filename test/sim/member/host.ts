@@ -149,6 +149,7 @@ export class MemberHost implements Member {
       snapshotTerm: mirror.snapshotTerm,
       lastIndex: mirror.lastIndex,
       durableIndex: mirror.durableIndex,
+      configuredAt: raft.appliedIndex,
       voters: raft.configuration.voters,
       learners: raft.configuration.learners,
       termAt: index => this.#mirror.termAt(index),

@@ -106,6 +106,7 @@ export class RaftHost implements Member {
       snapshotTerm: mirror.snapshotTerm,
       lastIndex: mirror.lastIndex,
       durableIndex: mirror.durableIndex,
+      configuredAt: raft.appliedIndex,
       voters: raft.configuration.voters,
       learners: raft.configuration.learners,
       termAt: index => mirror.termAt(index),

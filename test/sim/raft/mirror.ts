@@ -1,3 +1,4 @@
+import { NO_TERM } from '../../../daemons/etcd/raft/log.ts'
 import type { Entry, SnapshotMeta } from '../../../daemons/etcd/raft/types.ts'
 import { hashBytes, mix } from '../world/random.ts'
 
@@ -29,6 +30,7 @@ export class Mirror {
    * durable.
    */
   #snapshotUnderWay = 0
+  #comparedCommit = 0
 
   constructor(start: SnapshotMeta | undefined, entries: readonly Entry[]) {
     this.snapshotIndex = start?.index ?? 0
@@ -77,7 +79,12 @@ export class Mirror {
    */
   commitAt(commit: number, termOf: (index: number) => number): number {
     let index = Math.min(commit, this.lastIndex)
-    while (index > this.snapshotIndex && this.termAt(index) !== termOf(index)) index -= 1
+    for (; index > this.snapshotIndex; index -= 1) {
+      const term = termOf(index)
+      // A snapshot that the core has not given out yet hides its entries. Those that were compared before still hold.
+      if (term === NO_TERM ? index <= this.#comparedCommit : term === this.termAt(index)) break
+    }
+    this.#comparedCommit = index
     return index
   }
 
