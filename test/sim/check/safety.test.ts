@@ -145,6 +145,20 @@ t.test('configurations', t => {
   t.end()
 })
 
+t.test('the configuration of a snapshot that waits is held against the index of that snapshot', t => {
+  const log = [1, 1]
+  const before: [string, Fake][] = [
+    ['a', { leads: true, log }],
+    ['b', { log }],
+    ['a', { leads: true, log, commit: 1, applied: 1 }],
+    ['a', { leads: true, log, commit: 2, applied: 2, learners: ['d'] }],
+  ]
+  const waiting = { log, commit: 2, applied: 1, configuredAt: 2 }
+  t.equal(objection(...before, ['b', { ...waiting, learners: ['d'] }]), undefined)
+  t.equal(objection(...before, ['b', waiting]), 'equal-configurations')
+  t.end()
+})
+
 t.test('states', t => {
   const safety = new Safety()
   safety.applied('a', 1, 7)
