@@ -115,7 +115,10 @@ export class Registry {
     return indexOf(await this.store.set(this.keys.jobKey(name, 'restart'), encodeRestart(demand)))
   }
 
-  /** Places a unit; undefined when it was placed meanwhile. */
+  /**
+   * `schedule` places one unit, and returns undefined when it was placed meanwhile. The engine uses `scheduleAll`; this
+   * method stays because the first release had it.
+   */
   async schedule(name: string, machineId: string): Promise<number | undefined> {
     const done = this.store.create(this.keys.jobKey(name, 'target'), machineId)
     const answer = await ignore(ErrorCode.alreadyExists, done)
