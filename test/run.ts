@@ -6,7 +6,7 @@ import t from 'tap'
 import { measurePace } from './lib/pace.ts'
 import { Budget } from './runner/budget.ts'
 import { type Check, runCheck, sourceChecks } from './runner/checks.ts'
-import { fitting, orderByNeed, sideBySide } from './runner/choose.ts'
+import { fitting, type ImageKind, imageFor, orderByNeed, sideBySide } from './runner/choose.ts'
 import { findTests, selectTests, type TestFile } from './runner/discover.ts'
 import { runFile } from './runner/file.ts'
 import { endAll } from './runner/group.ts'
@@ -136,7 +136,8 @@ async function runAll({ files, notReached, budget, checks }: Wanted, home: strin
   const jobsOf = (...needs: (Needs | undefined)[]): Job[] =>
     files.filter(({ listed }) => needs.includes(listed?.needs)).map(jobOf)
   // The build begins at once: it takes longest, and what calculates beside it has no other use for the second core.
-  const image = files.some(({ path, listed }) => listed !== undefined && needsImage(path)) ? [imageJob()] : []
+  const kind = imageFor(files)
+  const image = kind === undefined ? [] : [imageJob(kind)]
   const sources = checks ? sourceChecks(root).map(check => () => runCheck(check, root)) : []
   await run([...image, ...sources, ...jobsOf(undefined, 'processes')], cores)
   if (image.length > 0 && outcomes.find(({ name }) => name === IMAGE)?.failed !== 0) {
@@ -228,13 +229,12 @@ function fileJob({ path, listed }: TestFile, home: string, budget: Budget, hasOn
 const IMAGE = 'the image builds'
 
 /** Tests that start machines take the image of this checkout from the cache. */
-function imageJob(): Job {
+function imageJob(kind: ImageKind): Job {
   const program = join(root, 'build/cli/main.ts')
-  const command: Check['command'] = [process.execPath, program, 'build']
+  const flags = kind === 'quick' ? ['--quick'] : []
+  const command: Check['command'] = [process.execPath, program, 'build', ...flags]
   return () => runCheck({ name: IMAGE, command, timeoutMs: BUILD_TIMEOUT_MS }, root)
 }
-
-const needsImage = (path: string): boolean => path.startsWith('test/vm/')
 
 function isSuperseded(outcome: Outcome): boolean {
   return outcome.details.some(detail => detail.includes('run orlop -- lock'))

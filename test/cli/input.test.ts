@@ -14,7 +14,7 @@ import { temporaryFolder } from './lib/folder.ts'
 t.setTimeout(FILE_TIMEOUT_MS)
 
 // The valid inputs come from this user's cache, so that a build reaches the faulty one within seconds.
-await testImage()
+await testImage({ quick: true })
 const checkout = await temporaryFolder(t, tmpdir(), 'orlop-input-')
 await copyCheckout(ROOT, checkout)
 const out = join(checkout, 'out')
@@ -97,7 +97,7 @@ for (const [name, wrong, pattern] of cases) {
     await breakIt(path, right.toString(), wrong)
     const said = await runOrlop({
       checkout,
-      words: ['build', '--quiet'],
+      words: ['build', '--quick', '--quiet'],
       env: { ORLOP_OUT: out, ORLOP_DEBIAN_MIRROR: NO_MIRROR, ORLOP_DEBIAN_SECURITY_MIRROR: NO_MIRROR },
     })
     saysOneLine(t, said, pattern)
@@ -106,7 +106,7 @@ for (const [name, wrong, pattern] of cases) {
 }
 
 t.test('with nothing wrong it builds', async t => {
-  const said = await runOrlop({ checkout, words: ['build', '--quiet'], env: { ORLOP_OUT: out } })
+  const said = await runOrlop({ checkout, words: ['build', '--quick', '--quiet'], env: { ORLOP_OUT: out } })
   t.match(said, { code: 0, stderr: '' })
   t.ok((await readdir(out)).some(name => name.endsWith('.raw')))
 })

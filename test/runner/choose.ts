@@ -59,3 +59,16 @@ export function sideBySide(files: readonly TestFile[], lanes: number): TestFile[
   if (lanes < 2 || single.length < 2 * lanes) return []
   return single.sort((a, b) => b.listed!.seconds - a.listed!.seconds)
 }
+
+/** `ImageKind` names one of the two images of a system (docs/image.md#two-images-of-one-system). */
+export type ImageKind = 'quick' | 'released'
+
+/**
+ * `imageFor` says which image is built before the machines of these files start, if any. The quick tier boots what
+ * `npm start` boots, because compressing the released image takes minutes. The long proofs are about what is released.
+ */
+export function imageFor(files: readonly TestFile[]): ImageKind | undefined {
+  const tiers = files.filter(({ path }) => path.startsWith('test/vm/')).map(({ listed }) => listed?.tier)
+  if (tiers.includes('long')) return 'released'
+  return tiers.includes('quick') ? 'quick' : undefined
+}

@@ -7,13 +7,13 @@ import t from 'tap'
 import { patience } from '../lib/pace.ts'
 import { Budget } from './budget.ts'
 import { runCheck } from './checks.ts'
-import { type Changes, fitting, orderByNeed, sideBySide } from './choose.ts'
+import { type Changes, fitting, imageFor, orderByNeed, sideBySide } from './choose.ts'
 import { describe, findTests, selectTests } from './discover.ts'
 import { runFile } from './file.ts'
 import { recentChanges } from './history.ts'
 import { closingLine, failureText, type Outcome, outcomeLine, slowParts, totalsOf } from './outcome.ts'
 import { runJobs } from './schedule.ts'
-import { LISTED, type Listed, type Needs } from './table.ts'
+import { LISTED, type Listed, lookUp, type Needs } from './table.ts'
 
 const fixtures = join(import.meta.dirname, '../fixtures/runner')
 
@@ -231,6 +231,14 @@ t.test('tests of one machine go side by side, longest first, when there are enou
   t.same(paths(2), ['5', '3', '2', '0'])
   t.same(paths(3), [])
   t.same(paths(1), [])
+  t.end()
+})
+
+t.test('only long tests of machines wait for the released image', t => {
+  const image = (...paths: string[]) => imageFor(paths.map(path => ({ path, listed: lookUp(path) })))
+  t.equal(image('test/etcd/tls.test.ts', 'build/together.test.ts'), undefined)
+  t.equal(image('test/etcd/tls.test.ts', 'test/vm/demonstration.test.ts'), 'quick')
+  t.equal(image('test/vm/demonstration.test.ts', 'test/vm/bios.test.ts'), 'released')
   t.end()
 })
 

@@ -19,7 +19,7 @@ const home = await mkdtemp(join(tmpdir(), 'orlop-home-'))
 const orlop = new Orlop(home)
 const keeper = keepMachines(home)
 t.teardown(() => keeper.end())
-const { images } = await testImage()
+const { images } = await testImage({ quick: true })
 
 t.test('before there is a machine', async t => {
   t.match(await orlop.shown('status'), 'No machines')

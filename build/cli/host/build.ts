@@ -45,7 +45,7 @@ export async function ownerOf(parsed: Arguments): Promise<Owner | undefined> {
 export const buildCommand: Command = {
   name: 'build',
   summary: 'build the image',
-  usage: `[--version X.Y.Z] [--variant NAME] [--format ${[...FORMATS, ...KITS].join('|')}]... [--both-slots] [--json]`,
+  usage: `[--version X.Y.Z] [--variant NAME] [--format ${[...FORMATS, ...KITS].join('|')}]... [--quick] [--both-slots] [--json]`,
   flags: {
     version: VERSION_FLAG,
     variant: VARIANT_FLAG,
@@ -62,12 +62,14 @@ export const buildCommand: Command = {
       help: 'folder of a server that Vagrant will fetch the boxes from (default the local one)',
     },
     ...OWNER_FLAGS,
+    quick: { type: 'boolean', help: 'compress in seconds, as `up` does: larger, and not for release' },
     'both-slots': { type: 'boolean', help: 'fill slot B too (for trying how a machine falls back)' },
     json: { type: 'boolean', help: 'paths, sizes and hashes as JSON' },
   },
   operands: { min: 0, max: 0 },
   examples: [
     ['npm run build', 'builds out/orlop-VERSION.raw, a sparse raw disk image'],
+    ['npm run orlop -- build --quick', 'the image that `up` would make, without starting a machine'],
     ['npm run orlop -- build --format qcow2,vmdk', 'also for QEMU and for VirtualBox or VMware'],
     ['npm run orlop -- build --format ova', 'a machine that VirtualBox and VMware import'],
     ['npm run orlop -- build --format vagrant', 'boxes, and a folder for `vagrant up`'],
@@ -108,6 +110,7 @@ async function build(
     signal: context.signal,
     formats: FORMATS.filter(format => format !== 'raw').filter(format => formats.includes(format)),
     kits: KITS.filter(kit => formats.includes(kit)),
+    quick: parsed.set('quick'),
     bothSlots: parsed.set('both-slots'),
     version: parsed.text('version'),
     variant: parsed.text('variant'),

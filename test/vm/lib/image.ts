@@ -32,11 +32,11 @@ export async function openLaboratory(): Promise<Laboratory> {
 }
 
 /**
- * The image of this checkout, built when it is not there yet; `bothSlots` gives one whose slot b holds the same
- * system, so that there is something to fall back to.
+ * `testImage` returns the image of this checkout, and builds it when it is not there yet. `bothSlots` puts the same
+ * system into slot b, so that there is something to fall back to. `quick` asks for the image that `npm start` boots.
  */
 export async function testImage(
-  options: { bothSlots?: boolean; formats?: ('qcow2' | 'vmdk')[]; kits?: Kit[] } = {},
+  options: { bothSlots?: boolean; quick?: boolean; formats?: ('qcow2' | 'vmdk')[]; kits?: Kit[] } = {},
 ): Promise<BuildResult> {
   return await buildImage({
     root: ROOT,
