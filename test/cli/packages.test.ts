@@ -22,8 +22,8 @@ const folder = await temporaryFolder(t, tmpdir(), 'orlop-packages-')
 const cache = join(folder, 'cache')
 const out = join(folder, 'out')
 await shareDownloads(laboratory.cache.root, cache)
-// Small, so that its transfer is quick.
-const victim = packagesOf(lock, 'root').toSorted((a, b) => a.size - b.size)[0]!
+// The victim is small, so that its transfer is quick, and a tool, because a build unpacks those first.
+const victim = packagesOf(lock, 'tools').toSorted((a, b) => a.size - b.size)[0]!
 const cached = join(cache, 'debs', victim.sha256)
 const right = await readFile(cached)
 const mirror = await FakeMirror.start()
