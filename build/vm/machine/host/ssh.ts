@@ -34,6 +34,8 @@ export interface ExecOptions {
   /** `output` says where its stdout goes instead of the result. */
   output?: Writable
   user?: string
+  /** `signal` ends ssh and rejects the call. The command may go on in the guest. */
+  signal?: AbortSignal
 }
 
 /** Makes the machine's key pair unless it has one, and gives the public key's line. */
@@ -140,7 +142,7 @@ export class Ssh {
 
 async function runProgram(program: ProgramCommand, cwd: string, options: ExecOptions): Promise<Executed> {
   const timeoutMs = options.timeoutMs ?? EXEC_TIMEOUT_MS
-  const child = spawn(program.file, program.args, { cwd, env: program.env, stdio: 'pipe' })
+  const child = spawn(program.file, program.args, { cwd, env: program.env, signal: options.signal })
   const collected: { stdout: Buffer[]; stderr: Buffer[] } = { stdout: [], stderr: [] }
   let bytes = 0
   let late = false
