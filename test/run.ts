@@ -6,7 +6,7 @@ import t from 'tap'
 import { measurePace } from './lib/pace.ts'
 import { Budget } from './runner/budget.ts'
 import { type Check, runCheck, sourceChecks } from './runner/checks.ts'
-import { fitting, type ImageKind, imageFor, orderByNeed, sideBySide } from './runner/choose.ts'
+import { fitting, type ImageKind, imageFor, orderByNeed, sideBySide, widthFor } from './runner/choose.ts'
 import { findTests, selectTests, type TestFile } from './runner/discover.ts'
 import { runFile } from './runner/file.ts'
 import { endAll } from './runner/group.ts'
@@ -139,7 +139,7 @@ async function runAll({ files, notReached, budget, checks }: Wanted, home: strin
   const kind = imageFor(files)
   const image = kind === undefined ? [] : [imageJob(kind)]
   const sources = checks ? sourceChecks(root).map(check => () => runCheck(check, root)) : []
-  await run([...image, ...sources, ...jobsOf(undefined, 'processes')], cores)
+  await run([...image, ...sources, ...jobsOf(undefined, 'processes')], widthFor(files, cores))
   if (image.length > 0 && outcomes.find(({ name }) => name === IMAGE)?.failed !== 0) {
     print('The image does not build: the tests that need it are not run.')
   } else {

@@ -72,3 +72,11 @@ export function imageFor(files: readonly TestFile[]): ImageKind | undefined {
   if (tiers.includes('long')) return 'released'
   return tiers.includes('quick') ? 'quick' : undefined
 }
+
+/**
+ * `widthFor` says how many checks and tests without a machine run at a time. Quick tests often wait for a process or a
+ * timer, and one more of them fills the cores meanwhile. The long proofs fill them by themselves.
+ */
+export function widthFor(files: readonly TestFile[], cores: number): number {
+  return files.some(({ listed }) => listed?.tier === 'long') ? cores : cores + 1
+}

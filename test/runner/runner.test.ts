@@ -7,7 +7,7 @@ import t from 'tap'
 import { patience } from '../lib/pace.ts'
 import { Budget } from './budget.ts'
 import { runCheck } from './checks.ts'
-import { type Changes, fitting, imageFor, orderByNeed, sideBySide } from './choose.ts'
+import { type Changes, fitting, imageFor, orderByNeed, sideBySide, widthFor } from './choose.ts'
 import { describe, findTests, selectTests } from './discover.ts'
 import { runFile } from './file.ts'
 import { recentChanges } from './history.ts'
@@ -239,6 +239,17 @@ t.test('only long tests of machines wait for the released image', t => {
   t.equal(image('test/etcd/tls.test.ts', 'build/together.test.ts'), undefined)
   t.equal(image('test/etcd/tls.test.ts', 'test/vm/demonstration.test.ts'), 'quick')
   t.equal(image('test/vm/demonstration.test.ts', 'test/vm/bios.test.ts'), 'released')
+  t.end()
+})
+
+t.test('quick tests get one lane more than there are cores', t => {
+  const width = (...paths: string[]) =>
+    widthFor(
+      paths.map(path => ({ path, listed: lookUp(path) })),
+      2,
+    )
+  t.equal(width('build/together.test.ts', 'test/etcd/single.test.ts'), 3)
+  t.equal(width('build/together.test.ts', 'test/etcd/tls.test.ts'), 2)
   t.end()
 })
 
