@@ -144,6 +144,7 @@ class Start {
       disk,
       twins,
       lifetime: 'detached',
+      isLean: true,
       registry: await busyboxRegistry(tools, cache),
       // Autologin is safe: anyone who can reach this machine's console owns its disk file anyway.
       credentials: { 'agetty.autologin': 'core', 'login.noauth': 'yes' },

@@ -38,6 +38,14 @@ t.test('a plain machine', async t => {
   t.notOk(args.includes('-kernel'))
 })
 
+t.test('only an emulated machine that asks for it gets a lean boot', async t => {
+  const isLean = (change: Partial<QemuPlan>) =>
+    values(qemuArguments({ ...PLAN, ...change }), '-smbios').some(value => value.includes('udev-trigger'))
+  t.ok(isLean({ isLean: true }))
+  t.notOk(isLean({}))
+  t.notOk(isLean({ isLean: true, accelerator: 'kvm' }))
+})
+
 t.test('buses, cards, firmware', async t => {
   const device = (change: Partial<QemuPlan>) => values(qemuArguments({ ...PLAN, ...change }), '-device')
   t.match(device({ diskBus: 'ahci' })[0], /^ide-hd,.*bus=ide\.0/)

@@ -1,4 +1,5 @@
 import type { Accelerator } from './host/accelerator.ts'
+import { leanArguments } from './lean.ts'
 import { longSliceArguments } from './slices.ts'
 
 /** Image formats that QEMU is started with. */
@@ -60,6 +61,8 @@ export interface QemuPlan {
   netboot?: Netboot
   /** The machine gets no network card, and so is reached by its console alone. */
   isOffline?: boolean
+  /** The machine has no screen and no devices but ours, so an emulated guest need not look for any (lean.ts). */
+  isLean?: boolean
   /** A second card, of the same kind, in the network that machines share. */
   switchPort?: SwitchPort
   forwards: readonly Forward[]
@@ -126,6 +129,7 @@ function machineArguments(plan: QemuPlan): string[] {
     ...['-machine', boardOf(plan), '-accel', accelerator, '-cpu', cpuModel(plan.accelerator)],
     ...['-smp', String(plan.cpus), '-m', String(plan.memoryMiB)],
     ...(plan.accelerator === 'tcg' ? longSliceArguments() : []),
+    ...(plan.accelerator === 'tcg' && plan.isLean ? leanArguments() : []),
     ...(plan.ovmf
       ? [
           ...['-drive', `if=pflash,unit=0,format=raw,readonly=on,file=${comma(plan.ovmf.code)}`],

@@ -42,6 +42,14 @@ function checkName(name: string): void {
     )
 }
 
+/** `smbiosArguments` makes QEMU hand over credentials in SMBIOS, which takes names that are too long for fw_cfg. */
+export function smbiosArguments(credentials: Record<string, string>): string[] {
+  return Object.entries(credentials).flatMap(([name, text]) => [
+    '-smbios',
+    `type=11,value=io.systemd.credential.binary:${name}=${Buffer.from(text).toString('base64')}`,
+  ])
+}
+
 /** A file that systemd-tmpfiles writes at boot. */
 export interface GuestFile {
   /** Absolute path without white space. */

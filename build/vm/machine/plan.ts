@@ -36,6 +36,8 @@ export interface MachineOptions {
   netboot?: Netboot
   /** The machine gets no network card, and so is reached by its console alone. */
   isOffline?: boolean
+  /** The machine has no screen and no devices but ours, so an emulated guest need not look for any (lean.ts). */
+  isLean?: boolean
   /** Plugs a second card into the network of a cluster. */
   switchPort?: SwitchPort
   /** The address that it is to have there, for those who ask about the machine. */
@@ -110,6 +112,7 @@ export function planMachine(options: MachineOptions, host: PlanHost): QemuPlan {
     durable: !(options.unsafeFlush ?? options.lifetime !== 'detached'),
     networkCard: options.networkCard ?? 'virtio',
     ...(options.isOffline ? { isOffline: true } : {}),
+    ...(options.isLean ? { isLean: true } : {}),
     ...(options.netboot === undefined ? {} : { netboot: options.netboot }),
     ...(options.switchPort === undefined ? {} : { switchPort: options.switchPort }),
     forwards: [{ guest: SSH_PORT, host: 0 }, ...(options.forwards ?? []).map(one => ({ host: 0, ...one }))],

@@ -1,3 +1,5 @@
+import { smbiosArguments } from './credentials.ts'
+
 /**
  * `SLICE_NS` is how long a process of an emulated guest runs before the next one may. QEMU empties its caches of
  * addresses at each switch, and the kernel's usual slice ends before they have filled again.
@@ -27,13 +29,7 @@ ExecStart=-/bin/sh -c "${STEPS.join('; ')}"
   'systemd.unit-dropin.sysinit.target': `[Unit]\nWants=${UNIT}\n`,
 }
 
-/**
- * `longSliceArguments` makes QEMU hand the guest a unit that lengthens its time slices. The unit travels as credentials
- * in SMBIOS, because the names are too long for fw_cfg.
- */
+/** `longSliceArguments` makes QEMU hand the guest a unit that lengthens its time slices. */
 export function longSliceArguments(): string[] {
-  return Object.entries(CREDENTIALS).flatMap(([name, text]) => [
-    '-smbios',
-    `type=11,value=io.systemd.credential.binary:${name}=${Buffer.from(text).toString('base64')}`,
-  ])
+  return smbiosArguments(CREDENTIALS)
 }
