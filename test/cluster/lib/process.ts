@@ -78,9 +78,11 @@ export class ServerProcess {
   }
 }
 
-/** The environment without what a server or Node would take for a setting. */
+/** The environment without what a server or Node would take for a setting, except the cache of compiled modules. */
 function bare(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   return Object.fromEntries(
-    Object.entries(env).filter(([name]) => !/^(ETCD_|ORLOP_|NODE_|TAP|NOTIFY_SOCKET)/.test(name)),
+    Object.entries(env).filter(
+      ([name]) => !/^(ETCD_|ORLOP_|NODE_(?!COMPILE_CACHE)|TAP|NOTIFY_SOCKET)/.test(name),
+    ),
   )
 }

@@ -59,7 +59,10 @@ export class Program {
   ) {
     const words = ['--disable-warning=ExperimentalWarning', join(ROOT, module), ...args]
     const [file, ...rest] = [...wrapper, process.execPath, ...words]
-    const bare = Object.entries(process.env).filter(([name]) => !/^(ETCD_|DISC_|NODE_|TAP)/.test(name))
+    // The runner's cache of compiled modules stays, because it halves the time of a start.
+    const bare = Object.entries(process.env).filter(
+      ([name]) => !/^(ETCD_|DISC_|NODE_(?!COMPILE_CACHE)|TAP)/.test(name),
+    )
     this.#child = spawn(file!, rest, {
       env: { ...Object.fromEntries(bare), ...env },
       stdio: ['ignore', 'pipe', 'pipe'],
