@@ -13,6 +13,7 @@ import { Orlop } from './lib/orlop.ts'
 import { HELLO } from './lib/units.ts'
 
 const UP_MS = 400_000
+const NAMES = ['core-01', 'core-02', 'core-03']
 
 t.setTimeout(0)
 const home = await mkdtemp(join(tmpdir(), 'orlop-home-'))
@@ -48,13 +49,13 @@ t.test('three machines find one another', async t => {
     [1, 2, 3].map(number => [`core-0${number}`, 'up', `172.17.8.10${number}`]),
   )
   t.match(await orlop.said('core-01', 'etcdctl set /message hello'), 'hello')
-  for (const name of ['core-02', 'core-03'])
-    t.match(await orlop.said(name, 'etcdctl get /message'), 'hello', name)
+  for (const text of await onEach('etcdctl get /message')) t.match(text, 'hello')
   t.match(
     await orlop.said('core-01', 'systemctl is-system-running; systemctl --failed --no-legend'),
     'running',
   )
-  t.match(await orlop.said('core-03', 'docker run busybox /bin/echo hello world'), 'hello world')
+  // Docker starts on first use, and fleet may choose any machine. Starts one after another would leave a core idle.
+  for (const text of await onEach('docker run busybox /bin/echo hello world')) t.match(text, 'hello world')
 })
 
 t.test('a unit runs somewhere, and elsewhere when its machine is lost', async t => {
@@ -70,7 +71,7 @@ t.test('a unit runs somewhere, and elsewhere when its machine is lost', async t 
   const list = await orlop.said('core-01', 'fleetctl list-units')
   t.match(list, /UNIT\t\tMACHINE\t\t\t\tACTIVE\tSUB\r?\nhello\.service\t\S+\tactive\trunning/)
   const first = machineOf(list)
-  const other = ['core-01', 'core-02', 'core-03'].find(name => name !== first)!
+  const other = NAMES.find(name => name !== first)!
   t.match(
     await orlop.said(other, 'fleetctl status hello.service'),
     /Hello World[\s\S]*Active: active \(running\)/,
@@ -104,6 +105,11 @@ t.test('all of it goes', async t => {
   t.match(await orlop.shown('destroy', '--force'), /core-03 is gone/)
   t.match(await orlop.shown('status'), 'No machines')
 })
+
+/** `onEach` types a command on all machines at once, as in three terminals. */
+function onEach(command: string): Promise<string[]> {
+  return Promise.all(NAMES.map(name => orlop.said(name, command)))
+}
 
 /** The machine that a list of one unit names by its address. */
 function machineOf(list: string): string {
