@@ -6,9 +6,18 @@ import t from 'tap'
 import { measurePace } from './lib/pace.ts'
 import { Budget } from './runner/budget.ts'
 import { type Check, runCheck, sourceChecks } from './runner/checks.ts'
-import { fitting, type ImageKind, imageFor, orderByNeed, sideBySide, widthFor } from './runner/choose.ts'
+import {
+  fillersOf,
+  fitting,
+  type ImageKind,
+  imageFor,
+  orderByNeed,
+  sideBySide,
+  widthFor,
+} from './runner/choose.ts'
 import { findTests, selectTests, type TestFile } from './runner/discover.ts'
 import { runFile } from './runner/file.ts'
+import { fillGaps } from './runner/gaps.ts'
 import { endAll } from './runner/group.ts'
 import { recentChanges } from './runner/history.ts'
 import { closingLine, type Outcome, outcomeLine, slowParts, totalsOf } from './runner/outcome.ts'
@@ -133,8 +142,9 @@ async function runAll({ files, notReached, budget, checks }: Wanted, home: strin
       return undefined
     }
   }
+  const fillers = fillersOf(files)
   const jobsOf = (...needs: (Needs | undefined)[]): Job[] =>
-    files.filter(({ listed }) => needs.includes(listed?.needs)).map(jobOf)
+    files.filter(file => needs.includes(file.listed?.needs) && !fillers.includes(file)).map(jobOf)
   // The build begins at once: it takes longest, and what calculates beside it has no other use for the second core.
   const kind = imageFor(files)
   const image = kind === undefined ? [] : [imageJob(kind)]
@@ -142,6 +152,7 @@ async function runAll({ files, notReached, budget, checks }: Wanted, home: strin
   await run([...image, ...sources, ...jobsOf(undefined, 'processes')], widthFor(files, cores))
   if (image.length > 0 && outcomes.find(({ name }) => name === IMAGE)?.failed !== 0) {
     print('The image does not build: the tests that need it are not run.')
+    await run(fillers.map(jobOf), cores)
   } else {
     const shared = budget.isBounded ? [] : sideBySide(files, lanes)
     if (shared.length > 0)
@@ -151,7 +162,9 @@ async function runAll({ files, notReached, budget, checks }: Wanted, home: strin
       )
     // A machine with two processors takes more than one core, and what it leaves is for those that only calculate.
     else await Promise.all([run(jobsOf('machine'), 1), run(jobsOf('processor'), 1)])
-    await run(jobsOf('machines'), 1)
+    const machines = run(jobsOf('machines'), 1)
+    const [left] = await Promise.all([fillGaps(fillers.map(jobOf), machines, job => run([job], 1)), machines])
+    await run(left, cores)
     await runAgain(outcomes, { files, budget }, home)
   }
   return report(outcomes, notReached, started)

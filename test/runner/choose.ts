@@ -1,4 +1,5 @@
 import type { TestFile } from './discover.ts'
+import { FILLERS } from './table.ts'
 
 /** `Changes` lists the paths that each of the last commits changed, the newest commit first. */
 export type Changes = readonly (readonly string[])[]
@@ -79,4 +80,10 @@ export function imageFor(files: readonly TestFile[]): ImageKind | undefined {
  */
 export function widthFor(files: readonly TestFile[], cores: number): number {
   return files.some(({ listed }) => listed?.tier === 'long') ? cores : cores + 1
+}
+
+/** `fillersOf` returns the tests that are held back for the time when the quick tier's machines wait. */
+export function fillersOf(files: readonly TestFile[]): TestFile[] {
+  if (imageFor(files) !== 'quick') return []
+  return FILLERS.flatMap(filler => files.filter(({ path }) => path === filler))
 }

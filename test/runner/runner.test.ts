@@ -7,13 +7,14 @@ import t from 'tap'
 import { patience } from '../lib/pace.ts'
 import { Budget } from './budget.ts'
 import { runCheck } from './checks.ts'
-import { type Changes, fitting, imageFor, orderByNeed, sideBySide, widthFor } from './choose.ts'
+import { type Changes, fillersOf, fitting, imageFor, orderByNeed, sideBySide, widthFor } from './choose.ts'
 import { describe, findTests, selectTests } from './discover.ts'
 import { runFile } from './file.ts'
+import { fillGaps } from './gaps.ts'
 import { recentChanges } from './history.ts'
 import { closingLine, failureText, type Outcome, outcomeLine, slowParts, totalsOf } from './outcome.ts'
 import { runJobs } from './schedule.ts'
-import { LISTED, type Listed, lookUp, type Needs } from './table.ts'
+import { FILLERS, LISTED, type Listed, lookUp, type Needs } from './table.ts'
 
 const fixtures = join(import.meta.dirname, '../fixtures/runner')
 
@@ -168,6 +169,20 @@ t.test('jobs run in order, within the width, and every outcome is told', async t
   t.equal(most, 2)
 })
 
+t.test('jobs fill the gaps beside other work, and those that find none are left', async t => {
+  const main = Promise.withResolvers()
+  const gaps = [false, true, false, false, true, false]
+  const seen = []
+  const hasGap = async () => {
+    if (gaps.length === 0) await main.resolve()
+    seen.push('look')
+    return gaps.shift() ?? true
+  }
+  const left = await fillGaps(['a', 'b', 'c', 'd'], main.promise, async job => void seen.push(job), hasGap)
+  t.equal(seen.join(' '), 'look look a look look look b look look')
+  t.same(left, ['c', 'd'])
+})
+
 t.test('what the report says', async t => {
   const outcome = { name: 'x.test.ts', passed: 3, failed: 1, skipped: 2, seconds: 1.26, details: [] }
   t.equal(outcomeLine(outcome), 'FAIL x.test.ts  3 passed, 1 FAILED, 2 skipped  1.3 s')
@@ -190,6 +205,12 @@ t.test('every line of the table speaks of a test that is there', async t => {
       files.some(({ listed }) => listed === line),
       line.path,
     )
+  const quick = files.filter(({ listed }) => listed?.tier !== 'long')
+  t.same(
+    fillersOf(quick).map(({ path }) => path),
+    FILLERS,
+  )
+  t.same(fillersOf(quick.filter(({ listed }) => listed === undefined)), [], 'no machines, no gaps')
   t.equal(describe('build/vm/machine/plan.test.ts').listed, undefined, 'a unit test')
   t.equal(describe('test/vm/new.test.ts').listed?.needs, 'machine')
   const chosen = [describe('build/a.test.ts'), describe('build/b.test.ts')]

@@ -170,6 +170,21 @@ export const LISTED: readonly Listed[] = [
   { path: 'test/vm/', needs: 'machine', tier: 'long', seconds: 100, of: [...IMAGE, ...HOST] },
 ]
 
+/**
+ * `FILLERS` lists the longer tests that only calculate. They run while the machines of `npm test` wait, in this order: a
+ * short one suits the moment before the boots.
+ */
+export const FILLERS: readonly string[] = [
+  'update-engine/release/fuzz.test.ts',
+  'test/sim/sim.test.ts',
+  'test/fleet/sim.test.ts',
+  'daemons/etcd/raft/soak.test.ts',
+  'test/locksmith/sim.test.ts',
+  'daemons/etcd/member/cluster.test.ts',
+  'update-engine/server/rollout/simulation.test.ts',
+  'daemons/etcd/wal/crash.test.ts',
+]
+
 /** `lookUp` returns a test file's line in the table, or undefined for a unit test. The first line that fits counts. */
 export function lookUp(path: string): Listed | undefined {
   return LISTED.find(({ path: place }) => (place.endsWith('/') ? path.startsWith(place) : path === place))
