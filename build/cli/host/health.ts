@@ -1,10 +1,16 @@
+import { EtcdClient } from '#lib/etcd/host/client.ts'
+import { checkMember, verdictLine } from '#lib/etcd/host/health.ts'
 import { Ssh } from '../../vm/machine/host/ssh.ts'
+import { type Connect, TunnelTransport } from '../../vm/machine/host/tunnel.ts'
 import type { CliContext } from '../command.ts'
 import { lookUp, type NamedMachine, openTools } from './machines.ts'
 
 /** Members of a new cluster wait for one another, the last of which may just have booted. */
 const HEALTHY_MS = 180_000
 const PAUSE_MS = 1000
+/** A member that hangs holds up one round for `MEMBER_MS`. */
+const MEMBER_MS = 10_000
+const LOCAL_ETCD = 'http://127.0.0.1:2379'
 
 /** `startsEtcd` tells whether user-data starts an etcd on each machine. */
 export function startsEtcd(userData: string): boolean {
@@ -33,9 +39,10 @@ export async function waitHealthy(
   const [first] = machines
   const port = (await lookUp(first!.folder))?.record.sshPort
   if (port === undefined) return
-  const ssh = new Ssh(first!.folder, host.programs, { user: 'core', port })
+  const ssh = new Ssh(first!.folder, host.programs, { user: 'core', port, isShared: true })
   const task = context.progress.begin('Waiting for the etcd cluster')
   const output = await askHealth(ssh, machines.length, { timeoutMs: HEALTHY_MS, signal: context.signal })
+  await ssh.hangUp()
   if (isHealthy(output, machines.length)) {
     task.end()
     for (const line of output.trim().split('\n')) context.print(line)
@@ -48,23 +55,43 @@ export async function waitHealthy(
 }
 
 /**
- * `askHealth` runs `etcdctl cluster-health` until the cluster is healthy or the time is over, and returns the last
- * answer. One question may take all the time that is left: an abandoned etcdctl goes on in the guest, and slows the
- * next one down.
+ * `askHealth` asks for the report of `etcdctl cluster-health` until the cluster is healthy or the time is over, and
+ * returns the last one. The host makes the report where it can, because an emulated guest takes seconds to start etcdctl.
+ * One question may take all the time that is left: an abandoned etcdctl goes on in the guest, and slows the next one.
  */
 export async function askHealth(
-  ssh: Pick<Ssh, 'exec'>,
+  ssh: Pick<Ssh, 'exec' | 'connect'>,
   count: number,
   { timeoutMs, signal }: { timeoutMs: number; signal: AbortSignal },
 ): Promise<string> {
   const endMs = performance.now() + timeoutMs
-  let output = ''
-  while (performance.now() < endMs && !signal.aborted) {
-    const options = { timeoutMs: endMs - performance.now(), signal }
+  const over = AbortSignal.any([signal, AbortSignal.timeout(timeoutMs)])
+  const fromGuest = async (): Promise<string | undefined> => {
+    const options = { timeoutMs: Math.max(endMs - performance.now(), 1), signal: over }
     const answer = await ssh.exec('etcdctl cluster-health', options).catch(() => undefined)
-    if (answer !== undefined) output = answer.stdout + answer.stderr
+    return answer && answer.stdout + answer.stderr
+  }
+  let output = ''
+  while (!over.aborted) {
+    const report = (await fromHost(address => ssh.connect(address), over)) ?? (await fromGuest())
+    if (over.aborted) break
+    output = report ?? output
     if (isHealthy(output, count)) break
     await new Promise(resolve => setTimeout(resolve, PAUSE_MS))
   }
   return output
+}
+
+/**
+ * `fromHost` returns undefined where only the guest's etcdctl can tell: etcd listens elsewhere or not yet, it wants
+ * certificates, or sshd forwards nothing.
+ */
+async function fromHost(connect: Connect, signal: AbortSignal): Promise<string | undefined> {
+  const client = new EtcdClient({ endpoints: [LOCAL_ETCD], transport: new TunnelTransport(connect) })
+  const members = await client.members.list(signal).catch(() => undefined)
+  if (!members?.every(({ clientURLs }) => clientURLs.every(url => url.startsWith('http://'))))
+    return undefined
+  const checks = await Promise.all(members.map(member => checkMember(client, member, MEMBER_MS, signal)))
+  const healthy = checks.filter(({ well }) => well).length
+  return checks.map(({ lines }) => lines).join('') + verdictLine(healthy, members.length)
 }

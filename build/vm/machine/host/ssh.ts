@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process'
 import { createReadStream, createWriteStream, existsSync } from 'node:fs'
 import { chmod, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { Readable, type Writable } from 'node:stream'
+import { Duplex, Readable, type Writable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { UserError } from '#lib/errors.ts'
 import { shellQuote } from '../arguments.ts'
@@ -91,6 +91,27 @@ export class Ssh {
     throw new Error(
       `\`${command}\` in the guest ended with status ${code}: ${stderr.trim() || stdout.trim()}`,
     )
+  }
+
+  /**
+   * `connect` opens a TCP connection from the guest to `HOST:PORT`. It starts no process in the guest if the target is
+   * shared. A connection that is refused ends without data.
+   */
+  connect(address: string): Duplex {
+    const { file, args, env } = this.#withOptions('-W', address)
+    const child = spawn(file, args, { cwd: this.#folder, env, stdio: ['pipe', 'pipe', 'ignore'] })
+    const connection = Duplex.from({ readable: child.stdout, writable: child.stdin })
+    child.on('error', error => connection.destroy(error))
+    return connection.on('close', () => child.kill('SIGKILL'))
+  }
+
+  /** `hangUp` ends the shared connection, if there is one, as soon as nobody uses it. */
+  async hangUp(): Promise<void> {
+    await runProgram(this.#withOptions('-O', 'stop'), this.#folder, {})
+  }
+
+  #withOptions(...options: string[]): ProgramCommand {
+    return this.#programs.command('ssh', sshArguments({ ...this.#target, options }, undefined, false))
   }
 
   /** Copies a file into the guest; with sudo if the user may not write there. */
