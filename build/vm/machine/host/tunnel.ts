@@ -20,7 +20,8 @@ export class TunnelTransport implements Transport {
     this.#connect = connect
   }
 
-  async send(endpoint: string, { path }: EtcdRequest, { signal }: SendOptions): Promise<Reply> {
+  async send(endpoint: string, { method, path }: EtcdRequest, { signal }: SendOptions): Promise<Reply> {
+    if (method !== 'GET') throw new Error(`TunnelTransport only reads, and cannot send ${method} ${path}`)
     const url = new URL(path, endpoint)
     const connection = this.#connect(`${url.hostname}:${url.port || 80}`)
     try {
