@@ -1,4 +1,6 @@
 import { UserError } from '#lib/errors.ts'
+import { parseJson } from '#lib/text/json.ts'
+import { nearest } from '#lib/text/nearest.ts'
 
 /**
  * Reads one JSON object strictly: each key is asked for with its check, then `end` refuses what nobody asked for.
@@ -85,10 +87,10 @@ export class StrictObject {
   end(): void {
     for (const key of this.#values.keys()) {
       if (this.#known.has(key)) continue
-      const nearest = nearestOf(key, [...this.#known])
+      const meant = nearest(key, [...this.#known])
       throw new UserError(
         `${this.#file}: unknown key "${this.#prefix}${key}"`,
-        nearest ? `did you mean "${this.#prefix}${nearest}"?` : `known are: ${[...this.#known].join(', ')}`,
+        meant ? `did you mean "${this.#prefix}${meant}"?` : `known are: ${[...this.#known].join(', ')}`,
       )
     }
   }
@@ -106,32 +108,10 @@ export class StrictObject {
 
 /** Parses JSON text into a strict object. */
 export function parseStrict(text: string, file: string): StrictObject {
-  let value: unknown
-  try {
-    value = JSON.parse(text)
-  } catch (error) {
-    throw new UserError(`${file} is not valid JSON: ${error instanceof Error ? error.message : error}`)
-  }
-  return new StrictObject(value, file)
+  return new StrictObject(parseJson(text, file), file)
 }
 
 /** The known word that the user most likely meant, or undefined when none is near. */
 export function nearestOf(word: string, known: string[]): string | undefined {
-  const ranked = known
-    .map(candidate => ({ candidate, distance: editDistance(word.toLowerCase(), candidate.toLowerCase()) }))
-    .sort((a, b) => a.distance - b.distance)
-  const best = ranked[0]
-  return best && best.distance <= Math.max(1, Math.floor(word.length / 3)) ? best.candidate : undefined
-}
-
-/** Levenshtein's distance, one row at a time. */
-function editDistance(a: string, b: string): number {
-  let row = Array.from({ length: b.length + 1 }, (_, index) => index)
-  for (let i = 1; i <= a.length; i += 1) {
-    const next = [i]
-    for (let j = 1; j <= b.length; j += 1)
-      next.push(Math.min(next[j - 1]! + 1, row[j]! + 1, row[j - 1]! + (a[i - 1] === b[j - 1] ? 0 : 1)))
-    row = next
-  }
-  return row[b.length]!
+  return nearest(word, known)
 }
