@@ -158,7 +158,7 @@ t.test('rubbish ends in a finding, and in time', t => {
   const { findings } = compileCloudConfig(`#cloud-config\n${bomb.join('\n')}\n`, { substitutes: {} })
   t.match(
     renderFindings(findings).join('\n'),
-    /error: the document is too deep, or its aliases stand for too much/,
+    /error: the document is too large: .* with its aliases expanded/,
   )
   t.end()
 })

@@ -4,15 +4,14 @@ import {
   isMap,
   isScalar,
   isSeq,
-  LineCounter,
+  type LineCounter,
   type Node,
   type Pair,
-  parseDocument,
   Scalar,
   type YAMLMap,
 } from 'yaml'
-import { describeMistake } from '#lib/text/mistake.ts'
 import { hasTypographicQuotes } from '#lib/text/oddity.ts'
+import { parseYaml, type YamlLimits } from '#lib/text/yaml.ts'
 import type { Origin } from '../plan/plan.ts'
 import { type Finding, findingOf, type Severity } from '../plan/report.ts'
 
@@ -42,13 +41,6 @@ export interface Entry {
   value: Value
 }
 
-/** The size limit of a document, in characters. Values may be long; the cost lies mostly in the number of nodes. */
-const LENGTH_MAX = 8 * 1024 * 1024
-/** The limit on nodes after aliases are expanded, since a few lines could otherwise exhaust memory. */
-const NODES_MAX = 100_000
-const DEPTH_MAX = 64
-/** The most YAML errors reported. Further ones mostly follow from the first. */
-const MISTAKES_MAX = 3
 const STANDARD_TAG = /^tag:yaml\.org,2002:(str|int|float|bool|null|map|seq|timestamp|merge)$/
 const BINARY_TAG = 'tag:yaml.org,2002:binary'
 
@@ -60,93 +52,45 @@ const BINARY_TAG = 'tag:yaml.org,2002:binary'
 export function readDocument(
   text: string,
   sourceColumn: (line: number, column: number) => number = (_, column) => column,
+  limits: Partial<YamlLimits> = {},
 ): { value: Value | undefined; findings: Finding[] } {
-  const whole = { path: '', line: 1, column: 1 }
-  if (text.length > LENGTH_MAX) {
-    const message = `more than ${LENGTH_MAX / 1024 / 1024} million characters`
-    return { value: undefined, findings: [{ severity: 'error', message, ...whole }] }
-  }
-  const lines = new LineCounter()
-  const document = parseDocument(text, {
-    lineCounter: lines,
-    schema: 'failsafe',
-    uniqueKeys: false,
-    prettyErrors: false,
-    strict: true,
-  })
-  const mistakes: Finding[] = document.errors
-    .toSorted((a, b) => a.pos[0] - b.pos[0])
-    .slice(0, MISTAKES_MAX)
-    .map(error => {
-      const { message, offset } = describeMistake(error, text)
-      const { line, col } = lines.linePos(offset)
-      return { severity: 'error', message, path: '', line, column: sourceColumn(line, col) }
-    })
-  // The parser may report the same error twice for one line.
-  const findings = mistakes.filter(
-    ({ line, message }, index) =>
-      index === mistakes.findIndex(other => other.line === line && other.message === message),
+  const { contents, mistakes, lines, targets } = parseYaml(text, limits)
+  const findings = mistakes.map(({ message, line, column }) =>
+    findingOf('error', message, { path: '', line, column: sourceColumn(line, column) }),
   )
-  if (findings.length > 0 || document.contents === null) return { value: undefined, findings }
-  const reader = new Reader({ text, lines, sourceColumn, findings })
-  const value = reader.read(document.contents as Node, '', 0)
-  return { value, findings }
+  if (contents === null) return { value: undefined, findings }
+  return { value: new Reader({ text, lines, targets, sourceColumn, findings }).read(contents, ''), findings }
 }
 
 interface Source {
   text: string
   lines: LineCounter
+  targets: ReadonlyMap<Alias, Node>
   sourceColumn: (line: number, column: number) => number
   findings: Finding[]
 }
 
+/** `Reader` expands aliases. `parseYaml` has checked that the result is within the limits. */
 class Reader {
   readonly #source: Source
-  readonly #anchors = new Map<string, Node>()
-  /** The target of each alias. It is fixed on first use, even if the anchor is redefined later. */
-  readonly #targets = new Map<Node, Node>()
-  #nodes = 0
-  /** The depth of alias expansion. Anchors met there were seen before, and may have been redefined since. */
-  #unfolding = 0
-  #full = false
 
   constructor(source: Source) {
     this.#source = source
   }
 
-  read(node: Node | null | undefined, path: string, depth: number): Value {
+  read(node: Node | null | undefined, path: string): Value {
     const origin = this.#origin(node, path)
     const nothing: Text = { kind: 'text', text: '', quoted: false, origin }
-    if (++this.#nodes > NODES_MAX || depth > DEPTH_MAX) {
-      if (!this.#full)
-        this.#add('error', origin, 'the document is too deep, or its aliases stand for too much')
-      this.#full = true
+    if (isAlias(node)) {
+      const target = this.#source.targets.get(node)
+      if (target !== undefined) return this.read(target, path)
+      this.#add('error', origin, `*${node.source} stands for nothing: there is no &${node.source} before it`)
       return nothing
     }
-    if (isAlias(node)) {
-      const target = this.#target(node)
-      if (target === undefined) {
-        this.#add(
-          'error',
-          origin,
-          `*${node.source} stands for nothing: there is no &${node.source} before it`,
-        )
-        return nothing
-      }
-      this.#unfolding++
-      const value = this.read(target, path, depth + 1)
-      this.#unfolding--
-      return value
-    }
-    if (node?.anchor !== undefined && this.#unfolding === 0) this.#anchors.set(node.anchor, node)
     this.#checkTag(node, origin)
-    if (isMap(node)) return { kind: 'map', entries: this.#entries(node, path, depth), origin }
+    if (isMap(node)) return { kind: 'map', entries: this.#entries(node, path), origin }
     if (isSeq(node)) {
-      const items: Value[] = []
-      for (const [index, item] of node.items.entries()) {
-        if (this.#full) break
-        items.push(this.read(item as Node, `${path}[${index}]`, depth + 1))
-      }
+      const items = node.items.map((item, index) => this.read(item as Node, `${path}[${index}]`))
       return { kind: 'list', items, origin }
     }
     return isScalar(node) && node.value !== null ? this.#scalar(node, origin) : nothing
@@ -173,12 +117,11 @@ class Reader {
     return Math.max(1, source.length - first.length + 1)
   }
 
-  #entries(map: YAMLMap, path: string, depth: number): Entry[] {
+  #entries(map: YAMLMap, path: string): Entry[] {
     const entries = new Map<string, Entry>()
     const merged: Value[] = []
     for (const { key: node, value } of map.items as Pair<Node, Node | null>[]) {
-      if (this.#full) break
-      const source = isAlias(node) ? this.#target(node) : node
+      const source = isAlias(node) ? this.#source.targets.get(node) : node
       const name = isScalar(source) && source.value !== null ? String(source.value) : ''
       const key = name.replaceAll('-', '_')
       const inner = path === '' ? key : `${path}.${key}`
@@ -187,9 +130,7 @@ class Reader {
         this.#add('error', origin, 'a key can be no list and no map')
         continue
       }
-      if (isScalar(node) && node.anchor !== undefined && this.#unfolding === 0)
-        this.#anchors.set(node.anchor, node)
-      const read = this.read(value, inner, depth + 1)
+      const read = this.read(value, inner)
       if (isScalar(node) && name === '<<' && node.type === Scalar.PLAIN) {
         merged.push(read)
         continue
@@ -209,12 +150,6 @@ class Reader {
       if (map.kind !== 'map') this.#add('error', map.origin, '<< takes an alias of a map, or a list of them')
       else for (const entry of map.entries) if (!entries.has(entry.key)) entries.set(entry.key, entry)
     }
-  }
-
-  #target(alias: Alias): Node | undefined {
-    const target = this.#targets.get(alias) ?? this.#anchors.get(alias.source)
-    if (target !== undefined) this.#targets.set(alias, target)
-    return target
   }
 
   #checkTag(node: Node | null | undefined, origin: Origin): void {
