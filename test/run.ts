@@ -56,6 +56,9 @@ const LANE_BYTES = 4 * 1024 ** 3
 // This program only borrows tap's reader: it is no test itself, and tap must not end it as one that takes too long.
 t.setTimeout(0)
 
+// No test may depend on Debian's snapshot service, or load it.
+process.env.ORLOP_DEBIAN_SNAPSHOT ||= 'off'
+
 const root = resolve(import.meta.dirname, '..')
 const cores = availableParallelism()
 const lanes = Math.max(1, Math.min(cores, Math.floor(totalmem() / LANE_BYTES)))

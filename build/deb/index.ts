@@ -33,6 +33,12 @@ export class PackageIndex {
   readonly #stanzas = new Map<string, { suite: string; version: string; text: string }>()
   readonly #parsed = new Map<string, Candidate>()
   readonly #providers = new Map<string, Set<string>>()
+  readonly #avoided: readonly Pick<Candidate, 'version' | 'path'>[]
+
+  /** @param avoided packages to leave out, together with those of the same source and version, which depend on them */
+  constructor(avoided: readonly Pick<Candidate, 'version' | 'path'>[] = []) {
+    this.#avoided = avoided
+  }
 
   /**
    * Adds the packages of a suite, in the text of its `Packages` file.
@@ -47,6 +53,10 @@ export class PackageIndex {
       const own = field(stanza, 'Architecture')
       if (own !== architecture && own !== 'all') continue
       if (takes !== undefined && !takes(name)) continue
+      const isAvoided = this.#avoided.some(
+        item => item.version === version && folderOf(item.path) === folderOf(field(stanza, 'Filename') ?? ''),
+      )
+      if (isAvoided) continue
       const known = this.#stanzas.get(name)
       if (known !== undefined && compareVersions(known.version, version) >= 0) continue
       this.#stanzas.set(name, { suite, version, text: stanza })
@@ -91,6 +101,11 @@ export class PackageIndex {
   get size(): number {
     return this.#stanzas.size
   }
+}
+
+/** The pool has one folder for each source package. */
+function folderOf(path: string): string {
+  return path.slice(0, path.lastIndexOf('/'))
 }
 
 /** One single-line field, found without parsing the stanza. */

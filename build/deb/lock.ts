@@ -1,4 +1,5 @@
 import { UserError } from '#lib/errors.ts'
+import { parseJson } from '#lib/text/json.ts'
 import { type Request, requestHash } from './request.ts'
 
 /** A package as the lock pins it. */
@@ -13,6 +14,8 @@ export interface LockedPackage {
   suite: string
   /** `path` is the .deb's path below the archive's base. */
   path: string
+  /** Date of the index that had it, if that is not the suite's: an extension may be locked later than the image. */
+  date?: number
 }
 
 /** The content of `image/packages.lock.json`: exactly which packages the image and its tools are made of. */
@@ -30,10 +33,15 @@ export interface Lock {
   packages: LockedPackage[]
   /** Extension → what its recipe asked for, see `extensionHash`. Absent: there was none. */
   extensions?: Record<string, string>
+  /** Only when variants add packages: the hash of the request without them, and of what each one adds. */
+  base?: string
+  variants?: Record<string, string>
 }
 
 const HINT = 'run `npm run orlop -- lock` to make it anew'
-const PACKAGE_FIELDS: Record<keyof LockedPackage, RegExp> = {
+/** The year 10000, where the snapshot service's form of a date ends. */
+const DATE_MAX = 253_402_300_800
+const PACKAGE_FIELDS: Record<Exclude<keyof LockedPackage, 'date'>, RegExp> = {
   name: /^[a-z0-9][a-z0-9+.-]+$/,
   version: /^[A-Za-z0-9.+:~-]+$/,
   architecture: /^(all|[a-z0-9-]+)$/,
@@ -52,14 +60,22 @@ export function parseLock(text: string, fileName: string): Lock {
   const bad = (problem: string): UserError => new UserError(`${fileName}: ${problem}`, HINT)
   let lock: Lock
   try {
-    lock = JSON.parse(text)
+    lock = parseJson(text, fileName) as Lock
   } catch (error) {
-    throw bad((error as Error).message)
+    if (!(error instanceof UserError)) throw error
+    throw bad(error.message.slice(fileName.length).replace(/^:? /, ''))
   }
   if (typeof lock !== 'object' || lock === null || lock.version !== 1) throw bad('is no lock of version 1')
-  if (!Number.isSafeInteger(lock.date) || lock.date <= 0) throw bad('date must be a number of seconds')
+  if (!isDate(lock.date)) throw bad('date must be a number of seconds')
   if (typeof lock.request !== 'string') throw bad('request must be a string')
   if (!Array.isArray(lock.suites)) throw bad('suites must be a list')
+  for (const [index, suite] of lock.suites.entries())
+    if (
+      typeof suite?.name !== 'string' ||
+      !['main', 'security'].includes(suite.archive) ||
+      !isDate(suite.date)
+    )
+      throw bad(`suites[${index}] must have a name, an archive ("main" or "security") and a date`)
   if (!Array.isArray(lock.packages)) throw bad('packages must be a list')
   const names = new Set<string>()
   for (const [index, item] of lock.packages.entries()) {
@@ -72,6 +88,7 @@ export function parseLock(text: string, fileName: string): Lock {
     }
     if (!lock.suites.some(suite => suite.name === item.suite))
       throw bad(`package ${item.name}: no suite ${item.suite}`)
+    if (item.date !== undefined && !isDate(item.date)) throw bad(`package ${item.name}: invalid date`)
     if (names.has(item.name)) throw bad(`package ${item.name} is there twice`)
     names.add(item.name)
   }
@@ -81,15 +98,40 @@ export function parseLock(text: string, fileName: string): Lock {
     const missing = members.find(name => !names.has(name))
     if (missing !== undefined) throw bad(`group ${group} has ${missing}, which is not among the packages`)
   }
-  if (lock.extensions !== undefined && (typeof lock.extensions !== 'object' || lock.extensions === null))
-    throw bad('extensions must be an object')
+  for (const key of ['extensions', 'variants'] as const)
+    if (lock[key] !== undefined && (typeof lock[key] !== 'object' || lock[key] === null))
+      throw bad(`${key} must be an object`)
   return lock
+}
+
+function isDate(seconds: number): boolean {
+  return Number.isSafeInteger(seconds) && seconds > 0 && seconds < DATE_MAX
+}
+
+/** The keys of a parsed lock that mean nothing, such as `packages[3].sha265`. */
+export function unknownKeys(lock: Lock): string[] {
+  const others = (object: object, known: string[], prefix: string): string[] =>
+    Object.keys(object)
+      .filter(key => !known.includes(key))
+      .map(key => `${prefix}${key}`)
+  return [
+    ...others(
+      lock,
+      ['version', 'date', 'request', 'suites', 'groups', 'packages', 'extensions', 'base', 'variants'],
+      '',
+    ),
+    ...lock.suites.flatMap((suite, at) => others(suite, ['name', 'archive', 'date'], `suites[${at}].`)),
+    ...lock.packages.flatMap((item, at) =>
+      others(item, [...Object.keys(PACKAGE_FIELDS), 'date'], `packages[${at}].`),
+    ),
+  ]
 }
 
 /** Makes the lock's entry of a package that an archive offers. */
 export function lockedOf(offered: LockedPackage): LockedPackage {
-  const { name, version, architecture, size, sha256, suite, path } = offered
-  return { name, version, architecture, size, sha256, suite, path }
+  const { name, version, architecture, size, sha256, suite, path, date } = offered
+  const item = { name, version, architecture, size, sha256, suite, path }
+  return date === undefined ? item : { ...item, date }
 }
 
 /** The text of a lock file: one package a line and everything sorted, so that a change reads well in a diff. */
@@ -101,9 +143,12 @@ export function formatLock(lock: Lock): string {
     .map(name => `    ${JSON.stringify(name)}: [\n${lines([...lock.groups[name]!].sort(), '      ')}\n    ]`)
   const packages = [...lock.packages].sort((a, b) => (a.name < b.name ? -1 : 1)).map(lockedOf)
   const suites = lock.suites.map(({ name, archive, date }) => ({ name, archive, date }))
-  const extensions = Object.entries(lock.extensions ?? {})
-    .sort(([a], [b]) => (a < b ? -1 : 1))
-    .map(([name, hash]) => `    ${JSON.stringify(name)}: ${JSON.stringify(hash)}`)
+  const hashes = (key: 'extensions' | 'variants'): string[] => {
+    const entries = Object.entries(lock[key] ?? {})
+      .sort(([a], [b]) => (a < b ? -1 : 1))
+      .map(([name, hash]) => `    ${JSON.stringify(name)}: ${JSON.stringify(hash)}`)
+    return entries.length > 0 ? [`  "${key}": {\n${entries.join(',\n')}\n  },`] : []
+  }
   return [
     '{',
     '  "version": 1,',
@@ -111,7 +156,9 @@ export function formatLock(lock: Lock): string {
     `  "request": ${JSON.stringify(lock.request)},`,
     `  "suites": [\n${lines(suites, '    ')}\n  ],`,
     `  "groups": {\n${groups.join(',\n')}\n  },`,
-    ...(extensions.length > 0 ? [`  "extensions": {\n${extensions.join(',\n')}\n  },`] : []),
+    ...hashes('extensions'),
+    ...(lock.base === undefined ? [] : [`  "base": ${JSON.stringify(lock.base)},`]),
+    ...hashes('variants'),
     `  "packages": [\n${lines(packages, '    ')}\n  ]`,
     '}',
     '',

@@ -8,6 +8,25 @@ export interface Mirrors {
   security: string
   /** The HTTP proxy that apt is configured to use. */
   proxy?: string
+  /** apt's proxy settings, when it has more than one for all servers. */
+  aptProxies?: Record<string, string>
+}
+
+/** One of Debian's two archives. */
+export type Archive = 'main' | 'security'
+
+/** Debian's own servers, for hosts whose apt names none. Like apt they use HTTP: signatures and hashes guard the content. */
+export const DEFAULT_MIRRORS: Readonly<Record<Archive, string>> = {
+  main: 'http://ftp.debian.org/debian',
+  security: 'http://security.debian.org/debian-security',
+}
+
+/** A source of apt that may be an archive of Debian. */
+export interface Candidate {
+  uri: string
+  signedBy: string
+  /** apt is told to check it with Debian's keyring. */
+  isDeclared: boolean
 }
 
 /** One line or stanza of apt's sources, as far as it concerns us. */
@@ -68,7 +87,7 @@ export function parseSourcesList(text: string): Source[] {
 }
 
 /**
- * Chooses the archives from apt's sources, unless the environment names them.
+ * Guesses the archives from apt's sources without asking any server, unless the environment names them.
  *
  * @throws UserError when neither tells
  */
@@ -77,7 +96,7 @@ export function chooseMirrors(
   environment: Record<string, string | undefined>,
   proxy?: string,
 ): Mirrors {
-  const main = fromEnvironment(environment, MIRROR_VARIABLES.main) ?? bestUri(sources, DEBIAN_SUITES)
+  const main = namedMirror(environment, 'main') ?? likeliest(sources, 'main')
   if (main === undefined) {
     throw new UserError(
       "cannot tell where Debian's archive is: apt's sources on this host name none",
@@ -86,10 +105,7 @@ export function chooseMirrors(
     )
   }
   const security =
-    fromEnvironment(environment, MIRROR_VARIABLES.security) ??
-    bestUri(sources, DEBIAN_SECURITY_SUITES) ??
-    // Mirrors keep the two side by side; a wrong guess ends in "not found", and signatures guard the rest.
-    (/\/debian$/.test(main) ? `${main}-security` : undefined)
+    namedMirror(environment, 'security') ?? likeliest(sources, 'security') ?? siblingOf(main, 'security')
   if (security === undefined) {
     throw new UserError(
       "cannot tell where Debian's security archive is: apt's sources on this host name none",
@@ -106,33 +122,67 @@ export function parseAptProxy(configuration: string, host?: string): string | un
   return proxy === undefined || proxy === '' || proxy === 'DIRECT' ? undefined : proxy
 }
 
-function fromEnvironment(
+/** The archive that the environment names. @throws UserError when the value is not a URL */
+export function namedMirror(
   environment: Record<string, string | undefined>,
-  variable: string,
+  archive: Archive,
 ): string | undefined {
-  const value = environment[variable]
+  const variable = MIRROR_VARIABLES[archive]
+  const value = environment[variable]?.trim()
   if (!value) return undefined
-  if (!isHttp(value))
-    throw new UserError(`${variable} is '${value}'`, 'it must be a URL that starts with http:// or https://')
-  return value.replace(/\/+$/, '')
+  const url = baseUrl(value)
+  if (url !== undefined) return url
+  throw new UserError(
+    `${variable} is '${withoutPassword(value)}'`,
+    `it must be a URL that starts with http:// or https://, such as ${variable}=${DEFAULT_MIRRORS[archive]}`,
+  )
 }
 
-/** The first URI of the source that looks most like Debian's own. */
-function bestUri(sources: Source[], suites: RegExp): string | undefined {
-  let best: { uri: string; score: number } | undefined
-  for (const source of sources) {
-    if (!source.components.includes('main') || !source.suites.some(suite => suites.test(suite))) continue
-    const uri = source.uris.find(isHttp)?.replace(/\/+$/, '')
-    if (uri === undefined) continue
-    // Third parties use Debian's suite names too, but not its keys.
-    const ownKey = source.signedBy === '' ? 1 : source.signedBy.includes('debian-archive') ? 2 : 0
-    const ownFolder = /\/debian(-security)?$/.test(uri) ? 2 : 0
-    const score = ownKey + ownFolder
-    if (score > 0 && score > (best?.score ?? 0)) best = { uri, score }
+/** Where an archive is if the other one is at `uri`: many mirrors keep the two side by side. */
+export function siblingOf(uri: string, archive: Archive): string | undefined {
+  if (archive === 'security') return uri.endsWith('/debian') ? `${uri}-security` : undefined
+  return uri.endsWith('/debian-security') ? uri.slice(0, -'-security'.length) : undefined
+}
+
+/** The sources that may be this archive, the likeliest first. Vendors use Debian's suite names too, but not its keys. */
+export function candidatesOf(sources: readonly Source[], archive: Archive): Candidate[] {
+  const pattern = archive === 'main' ? DEBIAN_SUITES : DEBIAN_SECURITY_SUITES
+  const found: (Candidate & { score: number })[] = []
+  for (const { uris, suites, components, signedBy } of sources) {
+    const own = suites.filter(suite => pattern.test(suite))
+    if (own.length === 0 || !components.some(name => name === 'main' || name === 'updates/main')) continue
+    const isDeclared = /\/debian-archive[^/]*$/.test(signedBy)
+    for (const uri of uris.map(baseUrl).filter(uri => uri !== undefined)) {
+      const signs = [
+        isDeclared,
+        signedBy === '',
+        own.some(suite => suite !== 'stable'),
+        /\/debian(-security)?$/.test(uri),
+      ]
+      found.push({ uri, signedBy, isDeclared, score: signs.reduce((sum, sign) => 2 * sum + Number(sign), 0) })
+    }
   }
-  return best?.uri
+  const best = new Map<string, Candidate>()
+  for (const { score: _, ...candidate } of found.sort((a, b) => b.score - a.score))
+    if (!best.has(candidate.uri)) best.set(candidate.uri, candidate)
+  return [...best.values()]
 }
 
-function isHttp(uri: string): boolean {
-  return /^https?:\/\/[^/]/.test(uri)
+function likeliest(sources: readonly Source[], archive: Archive): string | undefined {
+  return candidatesOf(sources, archive).find(({ isDeclared, signedBy }) => isDeclared || signedBy === '')?.uri
+}
+
+/** A URL of HTTP or HTTPS without its trailing slashes, or undefined for any other text. */
+export function baseUrl(text: string): string | undefined {
+  return /^https?:\/\/[^/\s]\S*$/.test(text) && URL.canParse(text) ? text.replace(/\/+$/, '') : undefined
+}
+
+/** A text with the user names and passwords of its URLs left out, for messages. */
+export function withoutPassword(text: string): string {
+  return text.replace(/(:\/\/)[^/\s]*@/g, '$1')
+}
+
+/** Versions in pool paths hold `+` and `~`, which are fine in a URL; a `%` would not be. */
+export function escapePath(path: string): string {
+  return path.split('/').map(encodeURIComponent).join('/').replaceAll('%2B', '+')
 }

@@ -7,8 +7,9 @@ import { replaceFile } from '#lib/host/durable.ts'
 import type { Progress } from '#lib/progress.ts'
 import type { Binary } from '../bundle/host/binary.ts'
 import type { Cache } from '../cache/host/cache.ts'
-import { findMirrors } from '../deb/host/apt.ts'
-import { readLock } from '../deb/host/repository.ts'
+import { fetchImageOrRefresh } from '../deb/host/fallback.ts'
+import { ignoredFiles, readLock } from '../deb/host/repository.ts'
+import { type Supply, supplyOf } from '../deb/host/supply.ts'
 import type { Lock } from '../deb/lock.ts'
 import { type ImageFiles, imagesOf, writeImages } from '../disk/host/images.ts'
 import type { Format, Kit } from '../formats/host/formats.ts'
@@ -28,7 +29,9 @@ import { signSlot } from '../secure-boot/host/slot.ts'
 import type { Owner } from '../secure-boot/owner.ts'
 import { signProgram } from '../secure-boot/program.ts'
 import { together } from '../together.ts'
+import { VARIANTS } from '../variants/host/read.ts'
 import { variantLock } from '../variants/lock.ts'
+import { holderOf } from './data.ts'
 import { type Inputs, readInputs } from './inputs.ts'
 import { type BuildContext, type Parts, prepareParts } from './parts.ts'
 
@@ -68,6 +71,11 @@ export interface BuildOptions {
    * an image of the same system that compresses in seconds and has another name.
    */
   quick?: boolean
+  /**
+   * Goes on with a refreshed lock from the cache when locked packages are gone for good. By default only `buildImage`
+   * does, and only with `quick`.
+   */
+  mayRefresh?: boolean
 }
 
 /** The output of a build. */
@@ -105,7 +113,7 @@ export interface BuildResult {
  * @throws UserError for anything the user can put right
  */
 export async function buildImage(options: BuildOptions): Promise<BuildResult> {
-  const { system, binary, context } = await prepareSystem(options)
+  const { system, binary, context } = await prepareSystem({ mayRefresh: options.quick === true, ...options })
   return await writeSystem(system, binary, options, context)
 }
 
@@ -118,19 +126,36 @@ export async function buildSlot(options: Omit<BuildOptions, 'out'>): Promise<Slo
   return options.owner === undefined ? slot : { ...slot, signatures: signSlot(slot, options.owner) }
 }
 
+/** The result of `prepareSystem`. */
+export interface Prepared {
+  system: System
+  binary: Binary
+  context: BuildContext
+  /** The lock that was used, and whether it is a refreshed one from the cache. */
+  lock: Lock
+  isRefreshed: boolean
+  supply: Supply
+}
+
 /** Collects the parts of an image, before anything is compressed. @throws UserError as `buildImage` */
-export async function prepareSystem(
-  options: Omit<BuildOptions, 'out'>,
-): Promise<{ system: System; binary: Binary; context: BuildContext }> {
+export async function prepareSystem(options: Omit<BuildOptions, 'out'>): Promise<Prepared> {
   const { root, cache, progress, signal } = options
   const keyring = await openKeys(options.keys ?? keysFolder())
   const inputs = await readInputs(root, options.version, options.variant)
   if (keyring.root.isForDevelopment) inputs.recipe.variant = 'development keys'
-  const all = await readLock(root)
-  const lock = inputs.variant ? variantLock(all, inputs.variant) : all
+  const { variant } = inputs
+  const { mayRefresh = false } = options
+  const note = (line: string): void => progress.note(line)
+  for (const line of await ignoredFiles(root)) note(line)
+  const tracked = await readLock(root, { variant, maySubstitute: mayRefresh, note })
+  const supply = supplyOf(root, options)
+  const all = mayRefresh
+    ? await fetchImageOrRefresh(tracked, variant, { root, cache, progress, signal, supply })
+    : tracked
+  const lock = variant ? variantLock(all, variant) : all
   const { context, ...parts } = await prepareParts(
     { root, lock, inputs },
-    { cache, mirrors: findMirrors, progress, signal },
+    { cache, mirrors: supply(lock), progress, signal },
   )
   const composed = await composeSystem(root, lock, inputs, parts)
   composed.tree.put({
@@ -147,7 +172,7 @@ export async function prepareSystem(
   }
   const vmlinuz = signedKernel(parts.kernel.vmlinuz.content, options.owner)
   const system = { inputs, composed, initrd, vmlinuz, time: lock.date }
-  return { system, binary: parts.binary, context }
+  return { system, binary: parts.binary, context, lock: all, isRefreshed: all !== tracked, supply }
 }
 
 function signedKernel(kernel: Content, owner: Owner | undefined): Content {
@@ -176,6 +201,7 @@ async function composeSystem(root: string, lock: Lock, inputs: Inputs, parts: Pa
     recipe: inputs.recipe,
     lock,
     variant: inputs.variant,
+    variantsFolder: join(holderOf(root, `${VARIANTS}/${inputs.variant?.add.files ?? ''}`), VARIANTS),
   })
 }
 

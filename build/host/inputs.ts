@@ -1,6 +1,3 @@
-import { readFile } from 'node:fs/promises'
-import { join } from 'node:path'
-import { errorCode, UserError } from '#lib/errors.ts'
 import { checkVersion } from '../../update-engine/release/version.ts'
 import { parseCommandLineWords } from '../kernel/cmdline.ts'
 import { parseOptionRules } from '../kernel/options.ts'
@@ -9,6 +6,7 @@ import type { Content } from '../rootfs/entry.ts'
 import { parseRecipe, type Recipe } from '../rootfs/recipe.ts'
 import { readVariant } from '../variants/host/read.ts'
 import { variantModules, variantRecipe } from '../variants/inputs.ts'
+import { readData } from './data.ts'
 
 /** The repository's configuration of an image, apart from the files of its root. */
 export type Inputs = Awaited<ReturnType<typeof readInputs>>
@@ -22,7 +20,7 @@ export type Inputs = Awaited<ReturnType<typeof readInputs>>
  */
 export async function readInputs(root: string, version?: string, variantId?: string) {
   const read = async <T>(name: string, parse: (text: string, file: string) => T): Promise<T> =>
-    parse(await readInput(root, name), name)
+    parse(await readData(root, name), name)
   const recipe = await read('image/recipe.json', parseRecipe)
   const variant = variantId === undefined ? undefined : await readVariant(root, variantId)
   const modules = await read('kernel-config/modules.json', parseModuleRules)
@@ -37,15 +35,6 @@ export async function readInputs(root: string, version?: string, variantId?: str
     sysctl: await read('kernel-config/sysctl.conf', text => text),
     init: await read('image/initrd/init', bytesOf),
     grubConfig: await read('image/boot/grub.cfg', bytesOf),
-  }
-}
-
-async function readInput(root: string, path: string): Promise<string> {
-  try {
-    return await readFile(join(root, path), 'utf8')
-  } catch (error) {
-    if (errorCode(error) !== 'ENOENT') throw error
-    throw new UserError(`${path} is missing`, 'restore it from the repository')
   }
 }
 

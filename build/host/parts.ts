@@ -2,8 +2,7 @@ import { UserError } from '#lib/errors.ts'
 import type { Progress } from '#lib/progress.ts'
 import { type Binary, buildBinary } from '../bundle/host/binary.ts'
 import type { Cache } from '../cache/host/cache.ts'
-import type { findMirrors } from '../deb/host/apt.ts'
-import { fetchPackages } from '../deb/host/fetch.ts'
+import { fetchPackages, type Servers } from '../deb/host/fetch.ts'
 import { XZ_ARGUMENTS } from '../deb/host/native-xz.ts'
 import { type PackageContents, unpackPackages } from '../deb/host/unpack.ts'
 import { type Lock, packagesOf } from '../deb/lock.ts'
@@ -19,7 +18,7 @@ import type { Inputs } from './inputs.ts'
 /** The context that all build steps share. */
 export interface BuildContext {
   cache: Cache
-  mirrors: typeof findMirrors
+  mirrors: () => Promise<Servers>
   progress: Progress
   signal: AbortSignal | undefined
   tools: Tools

@@ -1,6 +1,6 @@
 import { UserError } from '#lib/errors.ts'
 import type { Lock } from '../deb/lock.ts'
-import type { Request } from '../deb/request.ts'
+import { type Request, requestHash } from '../deb/request.ts'
 import { nearestOf } from '../rootfs/strict.ts'
 import type { Variant } from './variant.ts'
 
@@ -18,6 +18,40 @@ export function withVariants(request: Request, variants: readonly Variant[]): Re
       groups[groupOf(variant)] = { ...request.groups.root!, wanted: [...new Set(wanted)].sort() }
   }
   return { ...request, groups }
+}
+
+/** Identifies the packages that a variant adds; undefined when it adds none. */
+function hashOf(request: Request, variant: Variant): string | undefined {
+  const whole = withVariants(request, [variant])
+  return groupOf(variant) in whole.groups ? requestHash(whole) : undefined
+}
+
+/** Records in a lock what each variant asked for, so that a change in one leaves the lock valid for the other images. */
+export function withVariantHashes(lock: Lock, request: Request, variants: readonly Variant[]): Lock {
+  const hashes = variants
+    .map(variant => [variant.id, hashOf(request, variant)])
+    .filter(([, hash]) => hash !== undefined)
+  return hashes.length === 0
+    ? lock
+    : { ...lock, base: requestHash(request), variants: Object.fromEntries(hashes) }
+}
+
+/**
+ * Whether a lock was made for the default image of a request, and for `variant` if that is given.
+ *
+ * @param variants all that there are: a lock without `base` has one hash for them and the request together
+ */
+export function fitsRequest(
+  lock: Lock,
+  request: Request,
+  variants: readonly Variant[],
+  variant?: Variant,
+): boolean {
+  if (lock.request === requestHash(withVariants(request, variants))) return true
+  if ((lock.base ?? lock.request) !== requestHash(request)) return false
+  if (variant === undefined) return true
+  const locked = Object.entries(lock.variants ?? {}).find(([id]) => id === variant.id)
+  return locked?.[1] === hashOf(request, variant)
 }
 
 /**

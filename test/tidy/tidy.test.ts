@@ -5,7 +5,8 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import t from 'tap'
-import { findMirrors } from '../../build/deb/host/apt.ts'
+import { readApt } from '../../build/deb/host/apt.ts'
+import { candidatesOf, DEFAULT_MIRRORS, namedMirror, parseAptProxy } from '../../build/deb/mirrors.ts'
 import { checkArrows, checkDataFolders, checkPrograms } from './arrows.ts'
 import { checkManifest } from './manifest.ts'
 import { checkPurity } from './purity.ts'
@@ -213,9 +214,16 @@ t.test('dependencies are exact, used and declared', async t => {
 
 /** `packageHosts` lists the hosts that this machine gets Debian and npm packages from, except its own names. */
 async function packageHosts(): Promise<string[]> {
-  const mirrors = await findMirrors()
+  const { sources, configuration } = await readApt()
+  const mirrors = (['main', 'security'] as const).flatMap(archive =>
+    [namedMirror(process.env, archive), candidatesOf(sources, archive)[0]?.uri]
+      // Many hosts use Debian's own servers.
+      .filter(
+        url => url === undefined || new URL(url).hostname !== new URL(DEFAULT_MIRRORS[archive]).hostname,
+      ),
+  )
   const npm = await promisify(execFile)('npm', ['config', 'get', 'registry'], { cwd: ROOT })
-  const urls = [mirrors.main, mirrors.security, mirrors.proxy, npm.stdout.trim()]
+  const urls = [...mirrors, process.env.http_proxy || parseAptProxy(configuration), npm.stdout.trim()]
   const hosts = urls.filter(url => typeof url === 'string').map(url => new URL(url).hostname)
   return [...new Set(hosts)].filter(host => host !== 'localhost' && !/^127\.|^\[?::1/.test(host))
 }

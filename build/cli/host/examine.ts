@@ -1,10 +1,9 @@
 import { Cache } from '../../cache/host/cache.ts'
-import { findMirrors } from '../../deb/host/apt.ts'
-import { readLock } from '../../deb/host/repository.ts'
+import { openLockedTools } from '../../deb/host/fallback.ts'
 import { type DiskDiff, diffDisks } from '../../disk/host/diff.ts'
 import { type DiskInfo, inspectDisk } from '../../disk/host/inspect.ts'
 import { verifyDisk } from '../../disk/host/verify.ts'
-import { Tools } from '../../tools/host/tools.ts'
+import type { Tools } from '../../tools/host/tools.ts'
 import type { CliContext, Command, Flag } from '../command.ts'
 import { formatBytes } from '../terminal.ts'
 
@@ -13,12 +12,7 @@ const JSON_FLAG: Record<string, Flag> = { json: { type: 'boolean', help: 'the an
 /** The tools that look into images are those that make them. */
 async function openTools(context: CliContext): Promise<Tools> {
   const { progress, signal } = context
-  return await Tools.open(await readLock(context.root), {
-    cache: await Cache.open(),
-    mirrors: findMirrors,
-    progress,
-    signal,
-  })
+  return await openLockedTools(context.root, { cache: await Cache.open(), progress, signal })
 }
 
 /** `orlop inspect`. */

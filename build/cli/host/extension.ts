@@ -1,12 +1,13 @@
-import { access, constants, rm } from 'node:fs/promises'
-import { join } from 'node:path'
+import { mkdir, rm } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
 import { UserError } from '#lib/errors.ts'
 import { replaceFile } from '#lib/host/durable.ts'
 import { Cache } from '../../cache/host/cache.ts'
 import { recipePath } from '../../deb/extensions.ts'
-import { readRecipes } from '../../deb/host/repository.ts'
+import { readRecipe } from '../../deb/host/repository.ts'
 import { type BuiltExtension, buildExtension } from '../../extensions/host/build.ts'
 import { checkExtensionName, formatExtensionRecipe } from '../../extensions/recipe.ts'
+import { ownFolder } from '../../host/data.ts'
 import { openKeys } from '../../release/host/keeper.ts'
 import { type Arguments, type CliContext, type Command, UsageError } from '../command.ts'
 import { findPassphrases, KEY_FLAGS, keyFolders } from './operator.ts'
@@ -52,7 +53,13 @@ export const extensionCommand: Command = {
     const { root, progress, signal } = context
     const build = async () =>
       await buildExtension(name, {
-        ...{ root, progress, signal, signers, keys: folder },
+        root,
+        progress,
+        signal,
+        signers,
+        keys: folder,
+        // Machines that trust other keys run a release, which is built from the lock itself.
+        mayRefresh: keyring.root.isForDevelopment,
         cache: await Cache.open(),
         out: parsed.text('out') ?? join(context.out, 'extensions'),
         version: parsed.text('version'),
@@ -75,7 +82,7 @@ async function withRecipe<T>(
   build: () => Promise<T>,
 ): Promise<T> {
   const path = recipePath(name)
-  const known = (await readRecipes(root)).get(name)
+  const known = await readRecipe(root, name)
   if (known !== undefined) {
     if (known.wanted.toSorted().join() === packages.toSorted().join()) return await build()
     throw new UserError(
@@ -83,14 +90,13 @@ async function withRecipe<T>(
       'change that file, or take another name',
     )
   }
-  await access(join(root, 'image/extensions'), constants.W_OK).catch(cause => {
-    throw new UserError(`${join(root, 'image/extensions')} is not yours to write`, undefined, { cause })
-  })
-  await replaceFile(join(root, path), formatExtensionRecipe(packages))
+  const file = join(ownFolder(root), path)
+  await mkdir(dirname(file), { recursive: true })
+  await replaceFile(file, formatExtensionRecipe(packages))
   try {
     return await build()
   } catch (error) {
-    await rm(join(root, path), { force: true })
+    await rm(file, { force: true })
     throw error
   }
 }

@@ -1,8 +1,10 @@
+import { existsSync } from 'node:fs'
 import { access, constants } from 'node:fs/promises'
 import { join } from 'node:path'
 import { UserError } from '#lib/errors.ts'
 import { Cache } from '../../cache/host/cache.ts'
-import { refreshLock } from '../../deb/host/repository.ts'
+import { ignoredFiles, LOCK, refreshLock } from '../../deb/host/repository.ts'
+import { ownFolder } from '../../host/data.ts'
 import type { Command } from '../command.ts'
 
 /** `orlop lock`. */
@@ -19,16 +21,20 @@ export const lockCommand: Command = {
     ],
   ],
   async run(parsed, context) {
-    const folder = join(context.root, 'image')
+    const own = ownFolder(context.root)
+    const folder = existsSync(join(own, 'image')) ? join(own, 'image') : own
     await access(folder, constants.W_OK).catch(cause => {
-      const hint = 'run this as whoever owns it: root, if Orlop was installed for all users'
-      throw new UserError(`the lock in ${folder} is not yours to write`, hint, { cause })
+      const hint = own === context.root ? 'run this as its owner' : 'run this in a folder of your own'
+      throw new UserError(`cannot write the lock in ${folder}`, hint, { cause })
     })
     const { lock, changes } = await refreshLock(context.root, {
       cache: await Cache.open(),
       progress: context.progress,
       signal: context.signal,
     })
+    for (const line of await ignoredFiles(context.root)) context.progress.note(line)
+    if (own !== context.root && existsSync(join(own, LOCK)))
+      context.progress.note(`${join(own, LOCK)} applies to commands that are typed in ${own}`)
     if (parsed.set('json')) {
       context.print(JSON.stringify({ date: lock.date, packages: lock.packages.length, changes }))
       return 0

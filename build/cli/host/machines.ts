@@ -4,9 +4,8 @@ import { homedir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { errorCode, UserError } from '#lib/errors.ts'
 import { Cache } from '../../cache/host/cache.ts'
-import { findMirrors } from '../../deb/host/apt.ts'
-import { readLock } from '../../deb/host/repository.ts'
-import { Tools } from '../../tools/host/tools.ts'
+import { openLockedTools } from '../../deb/host/fallback.ts'
+import type { Tools } from '../../tools/host/tools.ts'
 import { Cluster } from '../../vm/cluster/host/cluster.ts'
 import { isRunning } from '../../vm/machine/host/identity.ts'
 import { Machine, type MachineHost, readRecord } from '../../vm/machine/host/machine.ts'
@@ -113,8 +112,7 @@ export async function openTools(
 ): Promise<{ cache: Cache; tools: Tools; host: MachineHost }> {
   const { progress, signal } = context
   const cache = await Cache.open()
-  const lock = await readLock(context.root)
-  const tools = await Tools.open(lock, { cache, mirrors: findMirrors, progress, signal })
+  const tools = await openLockedTools(context.root, { cache, progress, signal })
   return { cache, tools, host: { programs: choosePrograms(tools, process.env), cacheFolder: cache.root } }
 }
 

@@ -51,6 +51,7 @@ export class Download {
       throw new UserError(
         `no space left for package ${this.#item.name} (${this.#item.size} bytes) in ${this.#cache.root} (${code})`,
         'free some space, or set ORLOP_CACHE to a folder with more',
+        { cause: error },
       )
     } finally {
       if (existsSync(partial)) await rename(partial, kept).catch(() => undefined)

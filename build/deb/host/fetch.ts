@@ -1,18 +1,37 @@
 import { statSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
-import { UserError } from '#lib/errors.ts'
-import type { Progress } from '#lib/progress.ts'
+import { errorCode, UserError } from '#lib/errors.ts'
+import type { Progress, Task } from '#lib/progress.ts'
 import type { Cache } from '../../cache/host/cache.ts'
 import type { LockedPackage } from '../lock.ts'
-import type { Mirrors } from '../mirrors.ts'
+import { type Archive, escapePath, type Mirrors, withoutPassword } from '../mirrors.ts'
+import { type Snapshot, snapshotUrls } from '../snapshot.ts'
 import { Download } from './download.ts'
 import { PARALLEL_MAX, Transport } from './transport.ts'
+
+/** A point release replaces dozens of packages, and a message is one line. */
+const NAMED_MAX = 3
+/** The snapshot service limits the rate of requests. */
+const SNAPSHOT_PARALLEL_MAX = 2
+/** A service that hangs costs a minute, once: the first failure ends all requests to it. */
+const SNAPSHOT_TRANSPORT = { retries: { attempts: 3, backoffMs: 1000 }, stallMs: 20_000 }
+/** A package may take this long, and the time of its bytes at the lowest rate. So a trickle ends too. */
+const SNAPSHOT_MS_MAX = 180_000
+const SNAPSHOT_BYTES_PER_MS_MIN = 50
+
+/** The places that packages come from. */
+export interface Servers extends Mirrors {
+  /** Has the packages that have left the mirrors. */
+  snapshot?: Snapshot | undefined
+  /** Asked when an archive had none of the packages. @throws UserError when it is not a mirror at all */
+  check?(archive: Archive, suite: string, transport: Transport): Promise<void>
+}
 
 /** The context of `fetchPackages`. */
 export interface FetchContext {
   cache: Cache
   /** A function is asked only when something must be fetched: a full cache needs no mirror. */
-  mirrors: Mirrors | (() => Promise<Mirrors>)
+  mirrors: Servers | (() => Promise<Servers>)
   progress: Progress
   signal?: AbortSignal | undefined
   /** Tests set this to avoid waiting. */
@@ -25,11 +44,11 @@ export class SupersededError extends UserError {
   /** All packages that are missing. */
   readonly packages: LockedPackage[]
 
-  constructor(packages: LockedPackage[]) {
-    const names = packages.map(item => `${item.name} ${item.version}`).join(', ')
+  /** @param reason why the snapshot service did not supply them */
+  constructor(packages: LockedPackage[], reason?: string) {
     const has = packages.length === 1 ? 'has' : 'have'
     super(
-      `${names} ${has} left the mirror (superseded)`,
+      `${listPackages(packages)} ${has} left the mirror (superseded)${reason === undefined ? '' : `, and ${reason}`}`,
       'run `npm run orlop -- lock` to refresh image/packages.lock.json',
     )
     this.name = 'SupersededError'
@@ -37,12 +56,23 @@ export class SupersededError extends UserError {
   }
 }
 
+/** Names the first few packages with their versions, and counts the others. */
+export function listPackages(packages: readonly LockedPackage[]): string {
+  const names = packages.slice(0, NAMED_MAX).map(item => `${item.name} ${item.version}`)
+  return `${names.join(', ')}${packages.length > NAMED_MAX ? ` and ${packages.length - NAMED_MAX} more` : ''}`
+}
+
+/** Whether the cache has a package in full. */
+export function isCached(item: LockedPackage, cache: Cache): boolean {
+  return statSync(cache.path('debs', item.sha256), { throwIfNoEntry: false })?.size === item.size
+}
+
 /**
  * Makes sure that every package is in the cache (kind `debs`, key SHA-256), downloading what is missing, several at
  * a time. A broken transfer is continued where it stopped, also by a later call.
  *
  * @returns SHA-256 → path of the verified .deb
- * @throws SupersededError when the mirror lacks some, after all others were fetched; UserError for anything else
+ * @throws SupersededError when mirror and snapshot service lack some, after all others were fetched; else UserError
  */
 export async function fetchPackages(
   packages: LockedPackage[],
@@ -55,9 +85,8 @@ export async function fetchPackages(
     if (paths.has(item.sha256)) continue
     const path = cache.path('debs', item.sha256)
     paths.set(item.sha256, path)
-    const info = statSync(path, { throwIfNoEntry: false })
-    if (info?.size === item.size) continue
-    if (info !== undefined) await rm(path, { force: true }) // cut short by a power cut
+    if (isCached(item, cache)) continue
+    await rm(path, { force: true }) // a power cut may have left it short
     missing.push(item)
   }
   if (missing.length > 0) await fetchMissing(missing, context)
@@ -65,52 +94,103 @@ export async function fetchPackages(
 }
 
 async function fetchMissing(missing: LockedPackage[], context: FetchContext): Promise<void> {
-  const mirrors = typeof context.mirrors === 'function' ? await context.mirrors() : context.mirrors
-  const transport = context.transport ?? new Transport({ proxy: mirrors.proxy })
-  const total = missing.reduce((sum, item) => sum + item.size, 0)
-  const task = context.progress.begin('Downloading packages', { total, unit: 'bytes' })
-  // One failure stops the others, so that no work continues after the error is reported.
-  const stop = new AbortController()
-  const signal = context.signal === undefined ? stop.signal : AbortSignal.any([context.signal, stop.signal])
+  const { cache } = context
+  const servers = typeof context.mirrors === 'function' ? await context.mirrors() : context.mirrors
+  const transport = context.transport ?? new Transport(servers)
+  const task = beginDownload('Downloading packages', missing, context.progress)
   const gone: LockedPackage[] = []
-  let failure: unknown
-  // The biggest packages go first, so that one long download does not run alone at the end.
-  const queue = [...missing].sort((a, b) => b.size - a.size || (a.name < b.name ? -1 : 1))
-  const worker = async (): Promise<void> => {
-    for (let item = queue.shift(); item !== undefined; item = queue.shift()) {
-      try {
-        signal.throwIfAborted()
-        const download = new Download(item, transport, context.cache, signal, task)
-        if (!(await download.run(urlsOf(item, mirrors)))) gone.push(item)
-      } catch (error) {
-        failure ??= error
-        stop.abort(error)
-        return
-      }
-    }
-  }
   try {
-    await Promise.all(Array.from({ length: PARALLEL_MAX }, worker))
-    if (failure !== undefined) throw failure
-    if (gone.length > 0) throw new SupersededError(gone.sort((a, b) => (a.name < b.name ? -1 : 1)))
-    task.end(`${missing.length} packages`)
+    await forEachPackage(missing, PARALLEL_MAX, context.signal, async (item, signal) => {
+      if (!(await new Download(item, transport, cache, signal, task).run(urlsOf(item, servers))))
+        gone.push(item)
+    })
+    for (const archive of ['main', 'security'] as const) {
+      const asked = missing.filter(item => archiveOf(item) === archive)
+      if (asked.length > 0 && asked.every(item => gone.includes(item)))
+        await servers.check?.(archive, asked[0]!.suite, transport)
+    }
+  } finally {
+    if (context.transport === undefined) transport.close()
+  }
+  task.end(`${missing.length - gone.length} packages`)
+  if (gone.length === 0) return
+  const reason = servers.snapshot && (await fetchOld(gone, servers, servers.snapshot, context))
+  const lost = gone.filter(item => !isCached(item, cache)).sort((a, b) => (a.name < b.name ? -1 : 1))
+  if (lost.length > 0) throw new SupersededError(lost, reason)
+}
+
+/** Fetches from the snapshot service. @returns why it did not supply all, if so */
+async function fetchOld(
+  packages: LockedPackage[],
+  mirrors: Mirrors,
+  snapshot: Snapshot,
+  context: FetchContext,
+): Promise<string | undefined> {
+  const transport = context.transport ?? new Transport({ ...mirrors, ...SNAPSHOT_TRANSPORT })
+  const task = beginDownload(
+    'Downloading superseded packages from the snapshot service',
+    packages,
+    context.progress,
+  )
+  try {
+    await forEachPackage(packages, SNAPSHOT_PARALLEL_MAX, context.signal, async (item, signal) => {
+      const late = AbortSignal.timeout(SNAPSHOT_MS_MAX + Math.ceil(item.size / SNAPSHOT_BYTES_PER_MS_MIN))
+      const download = new Download(item, transport, context.cache, AbortSignal.any([signal, late]), task)
+      const isThere = await download.run(snapshotUrls(item, snapshot)).catch((error: unknown) => {
+        throw late.aborted ? new UserError(`${item.name} takes too long`) : error
+      })
+      if (!isThere) throw new UserError(`${item.name} is not there`)
+    })
+    task.end(`${packages.length} packages`)
+    return undefined
+  } catch (error) {
+    context.signal?.throwIfAborted()
+    // A full disk is not the service's fault.
+    if (!(error instanceof UserError) || errorCode(error.cause) !== undefined) throw error
+    task.end('failed')
+    const problem = error.message.replace(/(cannot fetch )?https?:\S+: /, '')
+    return withoutPassword(`the snapshot service ${snapshot.url} failed (${problem})`)
   } finally {
     if (context.transport === undefined) transport.close()
   }
 }
 
+function beginDownload(title: string, packages: readonly LockedPackage[], progress: Progress): Task {
+  return progress.begin(title, { total: packages.reduce((sum, item) => sum + item.size, 0), unit: 'bytes' })
+}
+
+/** Works on several packages at a time. One failure stops the others, so that no work continues after it is reported. */
+async function forEachPackage(
+  packages: readonly LockedPackage[],
+  width: number,
+  outer: AbortSignal | undefined,
+  work: (item: LockedPackage, signal: AbortSignal) => Promise<void>,
+): Promise<void> {
+  const stop = new AbortController()
+  const signal = outer === undefined ? stop.signal : AbortSignal.any([outer, stop.signal])
+  // The biggest packages go first, so that one long download does not run alone at the end.
+  const queue = [...packages].sort((a, b) => b.size - a.size || (a.name < b.name ? -1 : 1))
+  const worker = async (): Promise<void> => {
+    for (let item = queue.shift(); item !== undefined; item = queue.shift()) {
+      signal.throwIfAborted()
+      await work(item, signal)
+    }
+  }
+  await Promise.all(
+    Array.from({ length: width }, () => worker().catch((error: unknown) => stop.abort(error))),
+  )
+  stop.signal.throwIfAborted()
+}
+
+function archiveOf(item: LockedPackage): Archive {
+  return item.suite.endsWith('-security') ? 'security' : 'main'
+}
+
 /** `urlsOf` says where a package may be: a point release moves what the security archive had into the main one. */
 function urlsOf(item: LockedPackage, mirrors: Mirrors): string[] {
-  const urls = [
-    `${item.suite.endsWith('-security') ? mirrors.security : mirrors.main}/${escapePath(item.path)}`,
-  ]
+  const urls = [`${mirrors[archiveOf(item)]}/${escapePath(item.path)}`]
   if (item.path.startsWith('pool/updates/')) {
     urls.push(`${mirrors.main}/${escapePath(item.path.replace('pool/updates/', 'pool/'))}`)
   }
   return urls
-}
-
-/** Versions in pool paths hold `+` and `~`, which are fine in a URL; a `%` would not be. */
-function escapePath(path: string): string {
-  return path.split('/').map(encodeURIComponent).join('/').replaceAll('%2B', '+')
 }

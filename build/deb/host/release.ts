@@ -77,6 +77,18 @@ export async function openRelease(inRelease: string, name: string, trust: Releas
   }
 }
 
+/** Whether one of the keys has signed this `InRelease` file of a suite. Neither its age nor the host's clock matters. */
+export async function isSignedFor(inRelease: string, codename: string, keys: Key[]): Promise<boolean> {
+  try {
+    const message = await readCleartextMessage({ cleartextMessage: inRelease })
+    const { signatures, data } = await verify({ message, verificationKeys: keys, date: null })
+    await Promise.any(signatures.map(signature => signature.verified))
+    return parseStanzas(data)[0]?.get('codename') === codename
+  } catch {
+    return false
+  }
+}
+
 async function verifiedText(inRelease: string, name: string, trust: ReleaseTrust): Promise<string> {
   let problem = 'it is not signed by any key in image/keys'
   try {

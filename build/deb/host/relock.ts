@@ -36,6 +36,8 @@ export interface RelockContext {
   previous?: Lock | undefined
   /** Packages of extensions beyond the group `root`, by the extensions' names. */
   extensions?: ReadonlyMap<string, ExtensionRequest>
+  /** Packages that the indexes list and the mirror lacks. */
+  avoided?: readonly LockedPackage[]
 }
 
 /**
@@ -45,10 +47,10 @@ export interface RelockContext {
  */
 export async function makeLock(context: RelockContext): Promise<Lock> {
   const { request } = context
-  const transport = context.transport ?? new Transport({ proxy: context.mirrors.proxy })
+  const transport = context.transport ?? new Transport(context.mirrors)
   const task = context.progress.begin('Reading package indexes')
   try {
-    const index = new PackageIndex()
+    const index = new PackageIndex(context.avoided)
     const suites: Lock['suites'] = []
     // Not `Promise.all`: no work may continue after an error is reported.
     const loaded = await Promise.allSettled(request.suites.map(suite => loadSuite(suite, transport, context)))
@@ -105,20 +107,30 @@ export async function makeLock(context: RelockContext): Promise<Lock> {
  */
 export async function extendLock(lock: Lock, context: RelockContext): Promise<Lock> {
   const { request, mirrors, progress } = context
-  const transport = context.transport ?? new Transport({ proxy: mirrors.proxy })
+  const transport = context.transport ?? new Transport(mirrors)
   const task = progress.begin('Reading package indexes')
   try {
-    const index = new PackageIndex()
+    const index = new PackageIndex(context.avoided)
+    const dates = new Map<string, number>()
     for (const suite of request.suites) {
       // Such a suite serves a few packages that no extension is made of.
       if (suite.packages.length > 0) continue
-      const { texts } = await loadSuite(suite, transport, context)
+      const { texts, release } = await loadSuite(suite, transport, context)
+      if (lock.suites.some(({ name, date }) => name === suite.name && date !== release.date))
+        dates.set(suite.name, release.date)
       const takes = takenFrom(suite, request.suites)
       for (const text of texts) index.add(suite.name, text, request.architecture, takes)
     }
     for (const item of lock.packages) index.pin(item)
     task.end(`${index.size} packages`)
-    return lockExtensions(lock, index, context.extensions ?? new Map(), request)
+    const extended = lockExtensions(lock, index, context.extensions ?? new Map(), request)
+    const known = new Set(lock.packages.map(item => item.sha256))
+    // The snapshot service finds a package by the date of an index that listed it.
+    const packages = extended.packages.map(item => {
+      const date = dates.get(item.suite)
+      return date === undefined || known.has(item.sha256) ? item : { ...item, date }
+    })
+    return { ...extended, packages }
   } finally {
     if (context.transport === undefined) transport.close()
   }

@@ -1,30 +1,49 @@
-import { readdir, readFile } from 'node:fs/promises'
+import { existsSync } from 'node:fs'
+import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
-import type { Key } from 'openpgp'
-import { errorCode, UserError } from '#lib/errors.ts'
+import { UserError } from '#lib/errors.ts'
 import { replaceFile } from '#lib/host/durable.ts'
 import type { Progress } from '#lib/progress.ts'
+import { EXTENSION_NAME } from '../../../update-engine/extensions/document.ts'
 import type { Cache } from '../../cache/host/cache.ts'
-import { checkExtensionName, type ExtensionRecipe, parseExtensionRecipe } from '../../extensions/recipe.ts'
-import { readVariants } from '../../variants/host/read.ts'
-import { withVariants } from '../../variants/lock.ts'
+import { type ExtensionRecipe, parseExtensionRecipe } from '../../extensions/recipe.ts'
+import { holderOf, listData, namesIn, ownFolder, readData } from '../../host/data.ts'
+import { readValidVariants, readVariants } from '../../variants/host/read.ts'
+import { fitsRequest, withVariantHashes, withVariants } from '../../variants/lock.ts'
+import type { Variant } from '../../variants/variant.ts'
 import { recipePath } from '../extensions.ts'
-import { checkLock, describeLockChange, formatLock, type Lock, parseLock } from '../lock.ts'
+import { describeLockChange, formatLock, type Lock, parseLock, unknownKeys } from '../lock.ts'
 import type { Mirrors } from '../mirrors.ts'
 import { parseRequest, type Request } from '../request.ts'
 import { findMirrors } from './apt.ts'
-import { readTrustedKeys } from './release.ts'
+import { REQUEST, readKeyFolder } from './keys.ts'
 import { extendLock, makeLock, type RelockContext } from './relock.ts'
 
-const REQUEST = 'image/packages.json'
-const LOCK = 'image/packages.lock.json'
-const KEYS = 'image/keys'
+export { readKeyFolder }
+
+/** The path of the lock, in a checkout or in the user's own folder. */
+export const LOCK = 'image/packages.lock.json'
 const EXTENSIONS = 'image/extensions'
+/** The names in image/ that an installed Orlop reads from the user's own folder. */
+const OWN_NAMES = ['packages.lock.json', 'variants', 'extensions']
+const RELOCK = 'run `npm run orlop -- lock`'
 
 /** Reads `image/packages.json` of the repository at `root`, and what the variants of the image add to it. */
 export async function readRequest(root: string): Promise<Request> {
-  const request = parseRequest(await readFile(join(root, REQUEST), 'utf8'), REQUEST)
-  return withVariants(request, await readVariants(root))
+  return withVariants(await readBaseRequest(root), await readVariants(root))
+}
+
+async function readBaseRequest(root: string): Promise<Request> {
+  return parseRequest(await readData(root, REQUEST), REQUEST)
+}
+
+/** How `readLock` reads. */
+export interface LockOptions {
+  /** The lock must cover this variant too. Other variants do not matter. */
+  variant?: Variant | undefined
+  /** Takes the package's lock when the user's own was made for another version of Orlop. */
+  maySubstitute?: boolean
+  note?: ((line: string) => void) | undefined
 }
 
 /**
@@ -32,48 +51,76 @@ export async function readRequest(root: string): Promise<Request> {
  *
  * @throws UserError when it is missing, broken or outdated
  */
-export async function readLock(root: string): Promise<Lock> {
-  const text = await readOptional(join(root, LOCK))
-  if (text === undefined) throw new UserError(`${LOCK} is missing`, 'run `npm run orlop -- lock` to make it')
-  const lock = parseLock(text, LOCK)
-  checkLock(lock, await readRequest(root), LOCK)
+export async function readLock(root: string, options: LockOptions = {}): Promise<Lock> {
+  const holder = holderOf(root, LOCK)
+  if (!existsSync(join(holder, LOCK))) throw new UserError(`${LOCK} is missing`, `${RELOCK} to make it`)
+  let lock = parseLock(await readData(holder, LOCK), LOCK)
+  const [unknown, ...more] = unknownKeys(lock)
+  if (unknown !== undefined)
+    options.note?.(
+      `${LOCK}: ignored the unknown key ${JSON.stringify(unknown)}${more.length > 0 ? ` and ${more.length} more` : ''}`,
+    )
+  const request = await readBaseRequest(root)
+  const { variants } = await readValidVariants(root)
+  if (holder !== root) {
+    const shipped = parseLock(await readData(root, LOCK), join(root, LOCK))
+    const cure = `${RELOCK}, or delete it`
+    if (!fitsRequest(lock, request, variants)) {
+      const problem = `${join(holder, LOCK)} was made for another version of Orlop`
+      if (!options.maySubstitute) throw new UserError(problem, cure)
+      options.note?.(`${problem}: using the lock that came with this one; ${cure}`)
+      lock = shipped
+    } else if (lock.date < shipped.date)
+      options.note?.(`${join(holder, LOCK)} has older packages than this version of Orlop came with; ${cure}`)
+  }
+  if (!fitsRequest(lock, request, variants))
+    throw new UserError(`${LOCK}: was made for another list of wanted packages`, `${RELOCK} to make it anew`)
+  const { variant } = options
+  if (variant !== undefined && !fitsRequest(lock, request, variants, variant))
+    throw new UserError(`${LOCK} does not match the packages that variant ${variant.id} adds`, RELOCK)
   return lock
 }
 
-/** Reads the keys that may sign package indexes. */
-export async function readKeyFolder(root: string): Promise<Key[]> {
-  const names = (await readdir(join(root, KEYS))).filter(name => name.endsWith('.asc')).sort()
-  if (names.length === 0)
-    throw new UserError(`${KEYS} holds no keys (*.asc)`, 'restore it from the repository')
-  const files = names.map(async name => ({
-    name: `${KEYS}/${name}`,
-    text: await readFile(join(root, KEYS, name), 'utf8'),
-  }))
-  return await readTrustedKeys(await Promise.all(files))
+/** One line for each file of the user's that a build does not read. */
+export async function ignoredFiles(root: string): Promise<string[]> {
+  const lines = [...(await readValidVariants(root)).ignored, ...(await listRecipes(root)).ignored]
+  const own = ownFolder(root)
+  if (own === root) return lines
+  const unread: string[] = []
+  for (const folder of ['image', 'kernel-config']) {
+    const shipped = await namesIn(join(root, folder))
+    for (const name of await namesIn(join(own, folder)))
+      if (shipped.includes(name) && !OWN_NAMES.includes(name)) unread.push(`${folder}/${name}`)
+  }
+  if (unread.length === 0) return lines
+  const read = OWN_NAMES.map(name => `image/${name}`).join(', ')
+  return [...lines, `ignored in ${own}: ${unread.join(', ')}; an installed Orlop reads only ${read} there`]
 }
 
 /** The recipes of extensions, by their names. @throws UserError naming the file */
 export async function readRecipes(root: string): Promise<Map<string, ExtensionRecipe>> {
-  const names = await readdir(join(root, EXTENSIONS)).catch(error => {
-    if (errorCode(error) === 'ENOENT') return []
-    throw error
-  })
   const recipes = new Map<string, ExtensionRecipe>()
-  for (const file of names.filter(name => name.endsWith('.json')).sort()) {
-    const name = checkExtensionName(file.slice(0, -'.json'.length))
-    recipes.set(
-      name,
-      parseExtensionRecipe(await readFile(join(root, EXTENSIONS, file), 'utf8'), recipePath(name)),
-    )
-  }
+  for (const name of (await listRecipes(root)).names) recipes.set(name, (await readRecipe(root, name))!)
   return recipes
+}
+
+/** The recipe of one extension, or undefined when there is none. @throws UserError naming the file */
+export async function readRecipe(root: string, name: string): Promise<ExtensionRecipe | undefined> {
+  if (!(await listRecipes(root)).names.includes(name)) return undefined
+  const path = recipePath(name)
+  return parseExtensionRecipe(await readData(holderOf(root, path), path), path)
+}
+
+function listRecipes(root: string): ReturnType<typeof listData> {
+  return listData(root, EXTENSIONS, EXTENSION_NAME, 'small letters, digits and "-", 32 at most')
 }
 
 /** Adds to the lock what the recipes of extensions ask for, and leaves all else as it is. */
 export async function lockRecipes(root: string, context: RefreshContext): Promise<Lock> {
   const before = await readLock(root)
-  const lock = await extendLock(before, await relockContext(root, context))
-  await replaceFile(join(root, LOCK), formatLock(lock))
+  const extensions = await readRecipes(root)
+  const lock = await extendLock(before, { ...(await relockContext(root, context)), extensions })
+  await writeLock(root, formatLock(lock))
   return lock
 }
 
@@ -95,41 +142,49 @@ export async function refreshLock(
   root: string,
   context: RefreshContext,
 ): Promise<{ lock: Lock; changes: string[] }> {
-  const old = await readOptional(join(root, LOCK))
-  const lock = await makeLock({ ...(await relockContext(root, context)), previous: parseOld(old) })
+  // A broken lock must not keep anybody from making a new one.
+  const old = await readData(holderOf(root, LOCK), LOCK).catch(() => undefined)
+  const previous = parseOld(old)
+  const variants = await readVariants(root)
+  const extensions = await readRecipes(root)
+  const lock = await lockVariants({ ...(await relockContext(root, context)), extensions, previous }, variants)
   const text = formatLock(lock)
-  if (text !== old) await replaceFile(join(root, LOCK), text)
-  return { lock, changes: describeLockChange(parseOld(old), lock) }
+  if (text !== old) await writeLock(root, text)
+  return { lock, changes: describeLockChange(previous, lock) }
 }
 
-async function relockContext(root: string, context: RefreshContext): Promise<RelockContext> {
+/** Makes a lock for the request of the context and for these variants. */
+export async function lockVariants(context: RelockContext, variants: readonly Variant[]): Promise<Lock> {
+  const lock = await makeLock({ ...context, request: withVariants(context.request, variants) })
+  return withVariantHashes(lock, context.request, variants)
+}
+
+/** The context for locking `image/packages.json`, without variants and extensions. */
+export async function relockContext(root: string, context: RefreshContext): Promise<RelockContext> {
+  const { cache, progress, signal } = context
+  const note = (line: string): void => progress.note(line)
   return {
-    request: await readRequest(root),
+    request: await readBaseRequest(root),
     requestName: REQUEST,
     keys: await readKeyFolder(root),
-    mirrors: context.mirrors ?? (await findMirrors()),
-    cache: context.cache,
-    progress: context.progress,
-    signal: context.signal,
+    mirrors:
+      context.mirrors ?? (await findMirrors(process.env, undefined, { root, signal, note, warn: note })),
+    cache,
+    progress,
+    signal,
     acceptExpired: process.env.ORLOP_DEBIAN_ACCEPT_EXPIRED === '1',
-    extensions: await readRecipes(root),
   }
 }
 
-/** A broken lock must not keep anybody from making a new one. */
+async function writeLock(root: string, text: string): Promise<void> {
+  await mkdir(join(ownFolder(root), 'image'), { recursive: true })
+  await replaceFile(join(ownFolder(root), LOCK), text)
+}
+
 function parseOld(text: string | undefined): Lock | undefined {
   try {
     return text === undefined ? undefined : parseLock(text, LOCK)
   } catch {
     return undefined
-  }
-}
-
-async function readOptional(path: string): Promise<string | undefined> {
-  try {
-    return await readFile(path, 'utf8')
-  } catch (error) {
-    if (errorCode(error) === 'ENOENT') return undefined
-    throw error
   }
 }

@@ -3,10 +3,14 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { UserError } from '#lib/errors.ts'
 import { CERTIFICATE_HINT, certificateFault } from '#lib/tls/fault.ts'
 import { Agent as HttpsAgent, request as httpsRequest } from '#lib/tls/host/https.ts'
+import { DEFAULT_MIRRORS, withoutPassword } from '../mirrors.ts'
+import { proxySetting, proxyUrl } from '../proxy.ts'
 
 /** `STALL_MS_MAX` bounds how long a server may keep silent, in milliseconds, before the attempt counts as failed. */
 const STALL_MS_MAX = 30_000
 const REDIRECTS_MAX = 5
+/** The longest wait that a server can ask for with Retry-After. */
+const RETRY_AFTER_MS_MAX = 60_000
 /** Connections to one server. */
 export const PARALLEL_MAX = 6
 /** The size limit for a file that is kept in memory. */
@@ -29,12 +33,16 @@ export class NotFoundError extends Error {
 /** A failure that may pass: worth another attempt. */
 export class TransientError extends Error {
   override readonly name = 'TransientError'
+  /** The wait that the server asks for. */
+  waitMs = 0
 }
 
 /** `TransportOptions` says how to reach servers; the defaults are for real ones. */
 export interface TransportOptions {
   /** HTTP proxy, beyond what the environment says. */
   proxy?: string | undefined
+  /** apt's proxy settings, which take the place of `proxy`. */
+  aptProxies?: Record<string, string> | undefined
   /** `environment` says where `http_proxy`, `https_proxy` and `no_proxy` are looked up. */
   environment?: Record<string, string | undefined>
   retries?: Retries
@@ -44,26 +52,33 @@ export interface TransportOptions {
 /** Fetches from HTTP and HTTPS servers, over few connections that are kept. */
 export class Transport {
   readonly retries: Retries
-  readonly #http: HttpAgent
-  readonly #https: HttpsAgent
+  /** By scheme and proxy. */
+  readonly #agents = new Map<string, HttpAgent>()
+  readonly #environment: Record<string, string | undefined>
+  readonly #aptProxies: Record<string, string>
   readonly #stallMs: number
 
   constructor(options: TransportOptions = {}) {
     this.retries = options.retries ?? RETRIES
     this.#stallMs = options.stallMs ?? STALL_MS_MAX
-    const proxyEnv: Record<string, string | undefined> = { ...(options.environment ?? process.env) }
-    if (options.proxy !== undefined) {
-      proxyEnv.http_proxy = options.proxy
-      proxyEnv.https_proxy ??= options.proxy
-    }
-    const settings = { keepAlive: true, maxSockets: PARALLEL_MAX, proxyEnv }
-    this.#http = new HttpAgent(settings)
-    this.#https = new HttpsAgent(settings)
+    this.#environment = options.environment ?? process.env
+    this.#aptProxies = options.aptProxies ?? { 'acquire::http::proxy': options.proxy ?? '' }
   }
 
   close(): void {
-    this.#http.destroy()
-    this.#https.destroy()
+    for (const agent of this.#agents.values()) agent.destroy()
+  }
+
+  #agentFor(url: URL): HttpAgent {
+    const setting = proxySetting(url, this.#environment, this.#aptProxies)
+    const proxy = setting === undefined ? undefined : proxyUrl(setting.value)
+    const key = `${url.protocol} ${proxy}`
+    const { no_proxy, NO_PROXY } = this.#environment
+    const proxyEnv = { http_proxy: proxy, https_proxy: proxy, no_proxy, NO_PROXY }
+    const Agent = url.protocol === 'https:' ? HttpsAgent : HttpAgent
+    const agent = this.#agents.get(key) ?? new Agent({ keepAlive: true, maxSockets: PARALLEL_MAX, proxyEnv })
+    this.#agents.set(key, agent)
+    return agent
   }
 
   /**
@@ -84,12 +99,14 @@ export class Transport {
       response.resume()
       const location = response.headers.location
       if ([301, 302, 303, 307, 308].includes(status) && location !== undefined) {
-        target = new URL(location, target).href
+        target = URL.parse(location, target)?.href ?? ''
+        if (!/^https?:/.test(target)) throw new UserError(`${url}: invalid redirect`, 'check the mirror')
         continue
       }
       if (status === 404 || status === 410) throw new NotFoundError(`${url}: not found`)
       const problem = `${url}: the server answers ${status} ${response.statusMessage ?? ''}`.trim()
-      if (status >= 500 || status === 408 || status === 429) throw new TransientError(problem)
+      if (status >= 500 || status === 408 || status === 429)
+        throw Object.assign(new TransientError(problem), { waitMs: retryAfterMs(response) })
       throw new UserError(problem, 'check the mirror')
     }
     throw new UserError(`${url}: more than ${REDIRECTS_MAX} redirects`, 'check the mirror')
@@ -122,6 +139,7 @@ export class Transport {
   async withRetries<T>(signal: AbortSignal | undefined, attempt: () => Promise<T>): Promise<T> {
     for (let tries = 1; ; tries += 1) {
       signal?.throwIfAborted()
+      let waitMs = this.retries.backoffMs * 2 ** (tries - 1)
       try {
         return await attempt()
       } catch (error) {
@@ -129,16 +147,17 @@ export class Transport {
         if (!(error instanceof TransientError)) throw error
         if (tries >= this.retries.attempts) {
           throw new UserError(
-            `cannot fetch ${error.message} (tried ${tries} times)`,
-            'check the network, or name another mirror with ORLOP_DEBIAN_MIRROR and ORLOP_DEBIAN_SECURITY_MIRROR',
+            `cannot fetch ${withoutPassword(error.message)} (tried ${tries} times)`,
+            `check the network, or name another mirror, such as ORLOP_DEBIAN_MIRROR=${DEFAULT_MIRRORS.main} ` +
+              `ORLOP_DEBIAN_SECURITY_MIRROR=${DEFAULT_MIRRORS.security}`,
+            { cause: error },
           )
         }
+        waitMs = Math.max(waitMs, error.waitMs)
       }
-      await delay(
-        this.retries.backoffMs * 2 ** (tries - 1),
-        undefined,
-        signal === undefined ? {} : { signal },
-      ).catch(() => signal?.throwIfAborted())
+      await delay(waitMs, undefined, signal === undefined ? {} : { signal }).catch(() =>
+        signal?.throwIfAborted(),
+      )
     }
   }
 
@@ -153,7 +172,7 @@ export class Transport {
       let response: IncomingMessage | undefined
       const request = (secure ? httpsRequest : httpRequest)(url, {
         headers,
-        agent: secure ? this.#https : this.#http,
+        agent: this.#agentFor(new URL(url)),
         timeout: this.#stallMs,
         ...(options.signal === undefined ? {} : { signal: options.signal }),
       })
@@ -171,6 +190,13 @@ export class Transport {
       request.end()
     })
   }
+}
+
+/** Retry-After holds seconds or a date (RFC 9110, 10.2.3). */
+function retryAfterMs({ headers }: IncomingMessage): number {
+  const value = headers['retry-after'] ?? ''
+  const wanted = /^\d+$/.test(value) ? Number(value) * 1000 : Date.parse(value) - Date.now()
+  return wanted > 0 ? Math.min(wanted, RETRY_AFTER_MS_MAX) : 0
 }
 
 /**

@@ -1,5 +1,5 @@
 import { createReadStream, existsSync } from 'node:fs'
-import { mkdir, readFile } from 'node:fs/promises'
+import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { UserError } from '#lib/errors.ts'
 import { replaceFile } from '#lib/host/durable.ts'
@@ -16,12 +16,14 @@ import { encodeEnvelope } from '../../../update-engine/release/envelope.ts'
 import type { Cache } from '../../cache/host/cache.ts'
 import { checkExtensionLock, groupOfExtension, recipePath } from '../../deb/extensions.ts'
 import { openDeb, walkTar } from '../../deb/host/archive.ts'
+import { fetchExtensionOrRefresh } from '../../deb/host/fallback.ts'
 import { fetchPackages } from '../../deb/host/fetch.ts'
-import { lockRecipes, readLock, readRecipes } from '../../deb/host/repository.ts'
+import { lockRecipes, readLock, readRecipe } from '../../deb/host/repository.ts'
 import { type PackageContents, unpackPackages } from '../../deb/host/unpack.ts'
 import { type Lock, packagesOf } from '../../deb/lock.ts'
 import { makeRootImage } from '../../fs/host/erofs.ts'
-import { prepareSystem } from '../../host/image.ts'
+import { holderOf, readData } from '../../host/data.ts'
+import { type Prepared, prepareSystem } from '../../host/image.ts'
 import { documentBytes, type Signer, signEnvelope } from '../../release/signing.ts'
 import { readOverlay } from '../../rootfs/host/overlay.ts'
 import { parseAccountsFile } from '../../rootfs/host/users.ts'
@@ -42,6 +44,8 @@ export interface ExtensionSources {
   keys: string
   progress: Progress
   signal?: AbortSignal | undefined
+  /** Goes on with a refreshed lock from the cache, as a quick build does. Not for what is released. */
+  mayRefresh?: boolean
 }
 
 /** The inputs for building an extension as a standalone file. */
@@ -67,7 +71,6 @@ export interface BuiltExtension {
   undone: string[]
 }
 
-type Prepared = Awaited<ReturnType<typeof prepareSystem>>
 type Context = Prepared['context']
 
 /** Builds one extension by its recipe. @throws UserError for anything the user can put right */
@@ -92,16 +95,14 @@ export async function makeExtensions(
   return made
 }
 
-async function make(
-  name: string,
-  options: ExtensionSources,
-  { system, context }: Prepared,
-): Promise<MadeExtension> {
+async function make(name: string, options: ExtensionSources, prepared: Prepared): Promise<MadeExtension> {
   const { root, cache, progress, signal } = options
-  const recipe = (await readRecipes(root)).get(name)
+  const recipe = await readRecipe(root, name)
   if (recipe === undefined)
     throw new UserError(`there is no ${recipePath(name)}`, 'name packages by --package, which makes it')
-  const lock = await lockFor(name, recipe, options)
+  const { system, supply } = prepared
+  const lock = await lockFor(name, recipe, options, prepared)
+  const context = { ...prepared.context, mirrors: supply(lock) }
   const packages = await contentsOf(lock, groupOfExtension(name), context)
   const tree = await compose({ name, recipe, packages, lock, system }, options, context)
   const image = await makeRootImage(
@@ -128,9 +129,22 @@ async function make(
   return { extension, path: image.path, packages }
 }
 
+/** The lock that has the packages of the prepared system and of the recipe. */
+async function lockFor(
+  name: string,
+  recipe: ExtensionRecipe,
+  options: ExtensionSources,
+  prepared: Prepared,
+): Promise<Lock> {
+  // The user's lock cannot be extended while the system is made of other packages.
+  const lock = prepared.isRefreshed ? prepared.lock : await extendedLock(name, recipe, options)
+  if (!options.mayRefresh) return lock
+  return await fetchExtensionOrRefresh(lock, name, recipe, { ...options, supply: prepared.supply })
+}
+
 /** Returns the lock, after adding the recipe if the lock does not cover it yet. */
-async function lockFor(name: string, recipe: ExtensionRecipe, options: ExtensionSources): Promise<Lock> {
-  const lock = await readLock(options.root)
+async function extendedLock(name: string, recipe: ExtensionRecipe, options: ExtensionSources): Promise<Lock> {
+  const lock = await readLock(options.root, { maySubstitute: options.mayRefresh === true })
   try {
     checkExtensionLock(lock, name, recipe)
     return lock
@@ -158,8 +172,8 @@ async function compose(
 ): Promise<Tree> {
   const { name, recipe, packages, lock, system } = parts
   const read = async <T>(file: string, parse: (text: string, file: string) => T) =>
-    parse(await readFile(join(root, file), 'utf8'), file)
-  const own = join(root, 'image/extensions', name)
+    parse(await readData(root, file), file)
+  const own = join(holderOf(root, `image/extensions/${name}`), 'image/extensions', name)
   return composeExtension({
     ...{ name, recipe, packages, file: recipePath(name), time: lock.date },
     version: system.inputs.recipe.version,

@@ -2,9 +2,7 @@ import { join } from 'node:path'
 import type { Progress } from '#lib/progress.ts'
 import { buildBinary } from '../../bundle/host/binary.ts'
 import type { Cache } from '../../cache/host/cache.ts'
-import { findMirrors } from '../../deb/host/apt.ts'
-import { readLock } from '../../deb/host/repository.ts'
-import { Tools } from '../../tools/host/tools.ts'
+import { openLockedTools } from '../../deb/host/fallback.ts'
 import { shellQuote } from '../../vm/machine/arguments.ts'
 import type { Ssh } from '../../vm/machine/host/ssh.ts'
 import { openKeys } from './keeper.ts'
@@ -35,7 +33,7 @@ export async function bringAgent(
   place: string,
   { root, cache, progress, signal }: BringContext,
 ): Promise<string> {
-  const tools = await Tools.open(await readLock(root), { cache, mirrors: findMirrors, progress })
+  const tools = await openLockedTools(root, { cache, progress, signal })
   const binary = await buildBinary({ root, cache, tools, progress, signal })
   const keyring = await openKeys(keysFolder())
   const agent = join(place, AGENT)

@@ -1,5 +1,5 @@
-import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { readText } from '#lib/host/text.ts'
 import type { PackageContents } from '../../deb/host/unpack.ts'
 import type { Lock } from '../../deb/lock.ts'
 import { changeTree } from '../../variants/host/tree.ts'
@@ -48,6 +48,8 @@ export interface RootInput {
   lock: Lock
   /** Absent: the default image. */
   variant?: Variant | undefined
+  /** Holds the folder that the variant lays over the root; by default variants/ in `imageFolder`. */
+  variantsFolder?: string
 }
 
 /** A composed root file system. */
@@ -71,7 +73,7 @@ export async function composeRoot(input: RootInput): Promise<Root> {
   const { lock, recipe, imageFolder } = input
   const named = (name: string) => ({
     name: `image/${name}`,
-    text: () => readFile(join(imageFolder, name), 'utf8'),
+    text: () => readText(join(imageFolder, name), { place: `image/${name}` }),
   })
   const files = {
     prune: named('prune.json'),
@@ -101,7 +103,8 @@ export async function composeRoot(input: RootInput): Promise<Root> {
   maker.file(CERTIFICATES_PATH, certificates)
   putAccounts(tree, accounts, lock.date)
   applyLayout(maker, layout, accounts, files.layout.name)
-  if (input.variant) await changeTree(maker, input.variant, join(imageFolder, 'variants'))
+  if (input.variant)
+    await changeTree(maker, input.variant, input.variantsFolder ?? join(imageFolder, 'variants'))
   moveVar(maker, accounts)
   putPresets(tree, lock.date)
 

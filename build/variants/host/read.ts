@@ -1,6 +1,5 @@
-import { readdir, readFile } from 'node:fs/promises'
-import { join } from 'node:path'
-import { errorCode, UserError } from '#lib/errors.ts'
+import { describeFailure, UserError } from '#lib/errors.ts'
+import { holderOf, listData, readData } from '../../host/data.ts'
 import { nearestOf } from '../../rootfs/strict.ts'
 import { parseVariant, VARIANT_ID, type Variant } from '../variant.ts'
 
@@ -9,29 +8,45 @@ export const VARIANTS = 'image/variants'
 
 /** @throws UserError for a name that no file has, or a file that is wrong */
 export async function readVariant(root: string, id: string): Promise<Variant> {
-  const known = await variantIds(root)
-  if (!known.includes(id)) {
-    const nearest = nearestOf(id, known)
-    const there = known.length === 0 ? `${VARIANTS} is empty` : `there is ${known.join(', ')}`
-    throw new UserError(`no variant is called "${id}"`, nearest ? `did you mean ${nearest}?` : there)
+  const { names, ignored } = await listVariants(root)
+  if (!names.includes(id)) {
+    const misnamed = ignored.find(line => line.toLowerCase().startsWith(`${VARIANTS}/${id.toLowerCase()}`))
+    const nearest = nearestOf(id, names)
+    const there = names.length === 0 ? `${VARIANTS} is empty` : `there is ${names.join(', ')}`
+    throw new UserError(
+      `no variant is called "${id}"`,
+      misnamed ?? (nearest ? `did you mean ${nearest}?` : there),
+    )
   }
-  const file = `${VARIANTS}/${id}.json`
-  return parseVariant(await readFile(join(root, file), 'utf8'), file, id)
+  return await readListed(root, id)
 }
 
-/** Reads all variants, ordered by name. */
+/** Reads all variants, ordered by name. @throws UserError for a file that is wrong */
 export async function readVariants(root: string): Promise<Variant[]> {
-  return await Promise.all((await variantIds(root)).map(id => readVariant(root, id)))
+  return await Promise.all((await listVariants(root)).names.map(id => readListed(root, id)))
 }
 
-async function variantIds(root: string): Promise<string[]> {
-  const names = await readdir(join(root, VARIANTS)).catch(error => {
-    if (errorCode(error) === 'ENOENT') return []
-    throw error
-  })
-  return names
-    .filter(name => name.endsWith('.json'))
-    .map(name => name.slice(0, -'.json'.length))
-    .filter(id => VARIANT_ID.test(id))
-    .sort()
+/** Reads the variants that are valid, for work that needs none of the others. `ignored` has a line for each other file. */
+export async function readValidVariants(root: string): Promise<{ variants: Variant[]; ignored: string[] }> {
+  const { names, ignored } = await listVariants(root)
+  const variants: Variant[] = []
+  for (const id of names) {
+    try {
+      variants.push(await readListed(root, id))
+    } catch (error) {
+      const problem = describeFailure(error)
+      if (problem === undefined) throw error
+      ignored.push(`variant ${id} is ignored: ${problem}`)
+    }
+  }
+  return { variants, ignored }
+}
+
+async function readListed(root: string, id: string): Promise<Variant> {
+  const file = `${VARIANTS}/${id}.json`
+  return parseVariant(await readData(holderOf(root, file), file), file, id)
+}
+
+function listVariants(root: string): ReturnType<typeof listData> {
+  return listData(root, VARIANTS, VARIANT_ID, 'small letters, digits and "-", and begins with a letter')
 }

@@ -1,0 +1,38 @@
+import { readdir } from 'node:fs/promises'
+import { join } from 'node:path'
+import type { Key } from 'openpgp'
+import { UserError } from '#lib/errors.ts'
+import { readData } from '../../host/data.ts'
+import type { Archive } from '../mirrors.ts'
+import { parseRequest } from '../request.ts'
+import { readTrustedKeys } from './release.ts'
+
+/** The list of wanted packages. */
+export const REQUEST = 'image/packages.json'
+const KEYS = 'image/keys'
+
+/** Reads the keys that may sign package indexes. */
+export async function readKeyFolder(root: string): Promise<Key[]> {
+  const names = (await readdir(join(root, KEYS))).filter(name => name.endsWith('.asc')).sort()
+  if (names.length === 0)
+    throw new UserError(`${KEYS} holds no keys (*.asc)`, 'restore it from the repository')
+  const files = names.map(async name => ({
+    name: `${KEYS}/${name}`,
+    text: await readData(root, `${KEYS}/${name}`),
+  }))
+  return await readTrustedKeys(await Promise.all(files))
+}
+
+/** The keys, and the suite by which each archive is recognised: its first one in the list of packages. */
+export async function readArchiveTrust(
+  root: string,
+): Promise<{ keys: Key[]; suites: Record<Archive, string> }> {
+  const { suites } = parseRequest(await readData(root, REQUEST), REQUEST)
+  const first = (archive: Archive): string | undefined =>
+    suites.find(suite => suite.archive === archive)?.name
+  const main = first('main') ?? suites[0]!.name
+  return {
+    keys: await readKeyFolder(root),
+    suites: { main, security: first('security') ?? `${main}-security` },
+  }
+}
