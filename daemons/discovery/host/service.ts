@@ -59,7 +59,7 @@ export class DiscoveryService {
     this.#client = new EtcdClient({ endpoints: settings.endpoints })
     this.#newQuota = new Quota(settings.newPerHourMax, HOUR_MS, CALLERS_MAX)
     this.#server = createServer({
-      onRequest: (request, response) => void this.#answer(request, response),
+      onRequest: (request, response) => this.#answer(request, response),
       limits: { bodyBytesMax: BODY_BYTES_MAX, connectionsMax: CONNECTIONS_MAX, ...PASSED_ON_EACH },
       onError: error => log(error.message),
     })

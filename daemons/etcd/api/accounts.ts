@@ -72,12 +72,12 @@ export class AccountsPart {
     const go = (may: boolean): void => {
       if (!may) send(response, cors, INSUFFICIENT)
       else
-        void this.#reply(request, kind, name).then(reply =>
-          send(response, cors, reply, reply.status === 405 ? '' : this.#head),
-        )
+        this.#reply(request, kind, name)
+          .then(reply => send(response, cors, reply, reply.status === 405 ? '' : this.#head))
+          .catch(error => response.fail(error))
     }
     if (isFree) go(true)
-    else this.#guard.mayManage(request, go)
+    else this.#guard.mayManage(request, response.guard(go))
   }
 
   async #reply(request: Request, kind: string, name: string | undefined): Promise<Reply> {

@@ -485,3 +485,18 @@ t.test('the headers of reads follow term and commit index while no key changes',
   service.committedIndex = 5
   t.match(await read(), { 'x-raft-index': '5', 'x-raft-term': '3' })
 })
+
+t.test('an exception while an answer is made is a 500', async t => {
+  t.capture(process.stderr, 'write')
+  const { ask, service } = await serve(t)
+  await ask('PUT', '/v2/keys/a', { form: 'value=1' })
+  const broken = t.intercept(service, 'store', {
+    get: () => {
+      throw new Error('a bug')
+    },
+  })
+  for (const path of ['/v2/keys/a', '/v2/keys/a?quorum=true', '/v2/auth/users'])
+    t.equal((await ask('GET', path)).status, 500, path)
+  broken.restore()
+  t.equal((await ask('GET', '/v2/keys/a')).status, 200)
+})

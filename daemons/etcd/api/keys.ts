@@ -77,11 +77,17 @@ export class Keys {
     const kind = kindOf(wanted, method)
     if (this.#guard.isOpen) this.#do(wanted, response, cors, kind)
     else
-      this.#guard.mayUse(request, key, method !== 'GET' && method !== 'HEAD', isRecursive(wanted), may => {
-        if (response.isGone) return
-        if (may) this.#do(wanted, response, cors, kind)
-        else this.#refuse(response, cors, new StoreError(UNAUTHORIZED, 'Insufficient credentials', 0))
-      })
+      this.#guard.mayUse(
+        request,
+        key,
+        method !== 'GET' && method !== 'HEAD',
+        isRecursive(wanted),
+        response.guard(may => {
+          if (response.isGone) return
+          if (may) this.#do(wanted, response, cors, kind)
+          else this.#refuse(response, cors, new StoreError(UNAUTHORIZED, 'Insufficient credentials', 0))
+        }),
+      )
   }
 
   #do(wanted: KeysRequest, response: Response, cors: string, kind: Kind): void {
@@ -97,11 +103,14 @@ export class Keys {
 
   #write({ operation, noValueOnSuccess }: WriteRequest, response: Response, cors: string, kind: Kind): void {
     const beganMs = this.#clock()
-    this.#service.write(operation, result => {
-      if (result instanceof Failure) this.#finish(response, cors, answerFailure(result), kind, beganMs)
-      else if (result !== undefined)
-        this.#finish(response, cors, answerWrite(result, noValueOnSuccess, this.#now()), kind, beganMs)
-    })
+    this.#service.write(
+      operation,
+      response.guard(result => {
+        if (result instanceof Failure) this.#finish(response, cors, answerFailure(result), kind, beganMs)
+        else if (result !== undefined)
+          this.#finish(response, cors, answerWrite(result, noValueOnSuccess, this.#now()), kind, beganMs)
+      }),
+    )
   }
 
   #read(wanted: ReadRequest, response: Response, cors: string, kind: Kind): void {
@@ -111,10 +120,12 @@ export class Keys {
       this.#finish(response, cors, answerRead(service.store, wanted, this.#now()), kind, beganMs)
       return
     }
-    service.readBarrier(failure => {
-      if (failure !== undefined) this.#finish(response, cors, answerFailure(failure), kind, beganMs)
-      else this.#finish(response, cors, answerRead(service.store, wanted, this.#now()), kind, beganMs)
-    })
+    service.readBarrier(
+      response.guard(failure => {
+        if (failure !== undefined) this.#finish(response, cors, answerFailure(failure), kind, beganMs)
+        else this.#finish(response, cors, answerRead(service.store, wanted, this.#now()), kind, beganMs)
+      }),
+    )
   }
 
   /** Counts and sends. */

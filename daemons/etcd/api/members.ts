@@ -29,16 +29,19 @@ export class Members {
 
   /** @param path percent-decoded */
   answer(request: Request, path: string, response: Response, cors: string): void {
-    const reply = (reply: Reply): void => send(response, cors, reply, this.#head)
+    const reply = response.guard((reply: Reply) => send(response, cors, reply, this.#head))
     const rest = path.slice(MEMBERS.length).replace(/^\//, '')
     if (!METHODS.includes(request.method)) send(response, cors, methodNotAllowed(METHODS))
     else if (request.method === 'GET') reply(this.#shown(rest))
     else
-      this.#guard.mayManage(request, may => {
-        if (!may) send(response, cors, INSUFFICIENT)
-        else if (request.method === 'POST') this.#add(request, reply)
-        else this.#change(request, rest, reply)
-      })
+      this.#guard.mayManage(
+        request,
+        response.guard(may => {
+          if (!may) send(response, cors, INSUFFICIENT)
+          else if (request.method === 'POST') this.#add(request, reply)
+          else this.#change(request, rest, reply)
+        }),
+      )
   }
 
   #shown(rest: string): Reply {

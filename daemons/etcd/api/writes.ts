@@ -59,11 +59,15 @@ export class Writes {
       return
     }
     const keys = writes.map(({ key }) => key)
-    this.#guard.mayWriteAll(request, keys, may => {
-      if (response.isGone) return
-      if (may) this.#do(writes, response, cors)
-      else send(response, cors, jsonMessage(401, 'Insufficient credentials'))
-    })
+    this.#guard.mayWriteAll(
+      request,
+      keys,
+      response.guard(may => {
+        if (response.isGone) return
+        if (may) this.#do(writes, response, cors)
+        else send(response, cors, jsonMessage(401, 'Insufficient credentials'))
+      }),
+    )
   }
 
   /** `#do` proposes all writes in one turn, so that the cluster commits them together. */
@@ -82,13 +86,16 @@ export class Writes {
         continue
       }
       this.#traffic.received('PUT')
-      this.#service.write(wanted.operation, result => {
-        const answer =
-          result instanceof Failure ? answerFailure(result) : answerWrite(result!, false, this.#now())
-        if (answer.isError) this.#traffic.failed('PUT', answer.status)
-        else this.#traffic.succeeded('PUT', this.#clock() - beganMs)
-        finish(at, answer.body)
-      })
+      this.#service.write(
+        wanted.operation,
+        response.guard(result => {
+          const answer =
+            result instanceof Failure ? answerFailure(result) : answerWrite(result!, false, this.#now())
+          if (answer.isError) this.#traffic.failed('PUT', answer.status)
+          else this.#traffic.succeeded('PUT', this.#clock() - beganMs)
+          finish(at, answer.body)
+        }),
+      )
     }
   }
 }

@@ -38,6 +38,8 @@ export class RunningMember implements Member {
   readonly #stored: SnapshotStore
   #network: Network | undefined
   #isWoken = false
+  /** The exception that interrupted an input; see `#input`. */
+  #broken: { error: unknown } | undefined
   /** The callback of `stop`. */
   #stopped: (() => void) | undefined
 
@@ -79,6 +81,19 @@ export class RunningMember implements Member {
       this.#env.setTimer(0, this.#onTurn)
     }
     return this.#core
+  }
+
+  /**
+   * Gives the core an input that comes from a request. The HTTP server survives an exception, but a core that stopped
+   * halfway must not: the next turn throws it again, before anything is saved or sent.
+   */
+  #input(core: MemberCore, give: (core: MemberCore) => void): void {
+    try {
+      give(core)
+    } catch (error) {
+      this.#broken ??= { error }
+      throw error
+    }
   }
 
   // State.
@@ -150,11 +165,11 @@ export class RunningMember implements Member {
   // Requests.
 
   write(operation: Operation, done: (result: WriteResult) => void): void {
-    this.enter().write(operation, done)
+    this.#input(this.enter(), core => core.write(operation, done))
   }
 
   readBarrier(done: (failure: Failure | undefined) => void): void {
-    this.enter().readBarrier(done)
+    this.#input(this.enter(), core => core.readBarrier(done))
   }
 
   checkHealth(timeoutMs: number, done: (isHealthy: boolean) => void): void {
@@ -164,12 +179,14 @@ export class RunningMember implements Member {
     checkHealth({ leader: this.leader, readBarrier: done => this.readBarrier(done), later }, timeoutMs, done)
   }
 
-  readonly addMember: Member['addMember'] = (peerUrls, done) => this.#enterSeeing().addMember(peerUrls, done)
+  readonly addMember: Member['addMember'] = (peerUrls, done) =>
+    this.#input(this.#enterSeeing(), core => core.addMember(peerUrls, done))
 
-  readonly removeMember: Member['removeMember'] = (id, done) => this.#enterSeeing().removeMember(id, done)
+  readonly removeMember: Member['removeMember'] = (id, done) =>
+    this.#input(this.#enterSeeing(), core => core.removeMember(id, done))
 
   readonly updateMember: Member['updateMember'] = (id, urls, done) =>
-    this.enter().updateMember(id, urls, done)
+    this.#input(this.enter(), core => core.updateMember(id, urls, done))
 
   transferLeadership(to: MemberId, done: (failure: Failure | undefined) => void): void {
     this.enter().transferLeadership(to, done)
@@ -197,7 +214,7 @@ export class RunningMember implements Member {
   // Network events.
 
   received(message: Message): void {
-    this.enter().received(message)
+    this.#input(this.enter(), core => core.received(message))
   }
 
   unreachable(id: MemberId): void {
@@ -224,6 +241,7 @@ export class RunningMember implements Member {
   }
 
   #turn(): void {
+    if (this.#broken !== undefined) throw this.#broken.error
     const core = this.#core
     core.beginTurn()
     while (core.step()) {

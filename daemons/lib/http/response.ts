@@ -1,6 +1,7 @@
 import assert from 'node:assert'
 import type { Socket } from 'node:net'
 import type { Outbox } from './outbox.ts'
+import { textError } from './reply.ts'
 import { isBodiless, statusLine } from './status.ts'
 
 /** A connection that speaks another protocol from now on. `rest` came with the request and is not part of it. */
@@ -22,6 +23,8 @@ export interface ResponseOwner {
   destroy(): void
   /** Releases the connection after the output of `response`. Returns undefined if others wait or it is closed. */
   detach(response: Response): Upgraded | undefined
+  /** Logs the exception of a handler. */
+  report?(error: unknown): void
 }
 
 type State = 'open' | 'streaming' | 'ended'
@@ -67,6 +70,11 @@ export class Response {
   /** `isEnded` says whether the response is complete. */
   get isEnded(): boolean {
     return this.#state === 'ended'
+  }
+
+  /** `isStarted` says whether the status has been sent. */
+  get isStarted(): boolean {
+    return this.#state !== 'open'
   }
 
   /** `isGone` says whether the client has gone away. */
@@ -166,6 +174,29 @@ export class Response {
     if (!this.#isGone) this.#owner.destroy()
   }
 
+  /**
+   * Ends a request whose handler has thrown, and logs the exception. The client gets a 500 without details, or a cut
+   * connection if the body has begun.
+   */
+  fail(error: unknown): void {
+    this.#owner.report?.(error)
+    if (this.#state === 'streaming') this.abort()
+    if (this.#state !== 'open') return
+    const { status, headers, body } = textError(500, 'internal error; see the log of the server')
+    this.end(status, headers, body)
+  }
+
+  /** Wraps a callback that continues a handler in a later turn, so that its exception fails only this request. */
+  guard<T>(callback: (value: T) => void): (value: T) => void {
+    return value => {
+      try {
+        callback(value)
+      } catch (error) {
+        this.fail(error)
+      }
+    }
+  }
+
   /** The connection calls this when the client is gone. */
   leave(): void {
     if (this.#isGone || this.#state === 'ended') return
@@ -173,7 +204,7 @@ export class Response {
     const { onClose } = this
     this.onClose = undefined
     this.onDrain = undefined
-    onClose?.()
+    if (onClose !== undefined) this.guard(onClose)(undefined)
   }
 
   #head(status: number, headers: string): string {

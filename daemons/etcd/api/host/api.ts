@@ -163,11 +163,14 @@ export class Api {
       send(response, cors, textError(503, '{"health":"false"}'))
       return
     }
-    service.checkHealth(HEALTH_TIMEOUT_MS, isHealthy => {
-      traffic.health(isHealthy)
-      if (isHealthy) response.end(200, cors + TEXT_TYPE, '{"health":"true"}')
-      else send(response, cors, textError(503, '{"health":"false"}'))
-    })
+    service.checkHealth(
+      HEALTH_TIMEOUT_MS,
+      response.guard(isHealthy => {
+        traffic.health(isHealthy)
+        if (isHealthy) response.end(200, cors + TEXT_TYPE, '{"health":"true"}')
+        else send(response, cors, textError(503, '{"health":"false"}'))
+      }),
+    )
   }
 
   #logLevel(request: Request, response: Response, cors: string): void {

@@ -26,6 +26,7 @@ export class RequestGate {
   /** `open` sets the handler and passes it the queued requests. */
   open(handler: Handler): void {
     this.#handler = handler
-    for (const [request, response] of this.#waiting.splice(0)) handler(request, response)
+    for (const [request, response] of this.#waiting.splice(0))
+      response.guard(() => handler(request, response))(undefined)
   }
 }

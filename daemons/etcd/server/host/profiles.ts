@@ -21,7 +21,9 @@ export class Profiles {
 
   /** Answers when the profile is there. */
   answer(request: Request, response: Response): void {
-    void this.#reply(request).then(({ status, headers, body }) => response.end(status, headers, body))
+    this.#reply(request)
+      .then(({ status, headers, body }) => response.end(status, headers, body))
+      .catch(error => response.fail(error))
   }
 
   async #reply(request: Request): Promise<Reply> {

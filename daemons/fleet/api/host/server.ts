@@ -50,7 +50,7 @@ export class ApiServer {
   constructor(options: ApiOptions) {
     this.#options = options
     this.#server = createServer({
-      onRequest: (request, response) => void this.#serve(request, response),
+      onRequest: (request, response) => this.#serve(request, response),
       limits: { bodyBytesMax: BODY_BYTES_MAX, connectionsMax: CONNECTIONS_MAX },
       onError: error => options.log.warn(error.message),
     })
@@ -83,6 +83,8 @@ export class ApiServer {
           `${request.method} ${request.path}: ${error instanceof Error ? error.message : error}`,
         )
       if (response.isEnded) return
+      // Too late for a status.
+      if (response.isStarted) return response.abort()
       send(
         response,
         error instanceof ApiRefusal

@@ -140,9 +140,25 @@ export class BusConnection {
     this.#onSignal.add(listener)
   }
 
-  /** Registers a listener for incoming method calls. The listener answers with `send`. */
-  onCall(listener: (message: Message) => void): void {
-    this.#onCall.add(listener)
+  /**
+   * Registers a listener for incoming method calls. The listener answers with `send`. If it throws or rejects, the
+   * caller gets the error `Failed`, and `onError` the exception.
+   */
+  onCall(listener: (message: Message) => unknown, onError: (error: unknown) => void = console.error): void {
+    this.#onCall.add(async message => {
+      try {
+        await listener(message)
+      } catch (error) {
+        onError(error)
+        this.send(MessageType.error, {
+          destination: message.sender,
+          replySerial: message.serial,
+          errorName: 'org.freedesktop.DBus.Error.Failed',
+          signature: 's',
+          body: ['internal error; see the log of the service'],
+        })
+      }
+    })
   }
 
   onClose(listener: () => void): void {

@@ -28,6 +28,8 @@ export interface ConnectionOwner {
   /** Schedules `expire` after `delayMs`; 0 cancels it. */
   setDeadline(connection: Connection, delayMs: number): void
   closed(connection: Connection): void
+  /** Logs the exception of a handler. */
+  report?(error: unknown): void
 }
 
 type Waiting = 'nothing' | 'head' | 'body' | 'request' | 'linger'
@@ -155,6 +157,10 @@ export class Connection implements ResponseOwner, Peer {
 
   dateLine(): string {
     return this.#server.dateLine()
+  }
+
+  report(error: unknown): void {
+    this.#server.report?.(error)
   }
 
   isLast(response: Response): boolean {
@@ -314,7 +320,7 @@ export class Connection implements ResponseOwner, Peer {
     const response = this.#first
     if (response?.needsDrain) {
       response.needsDrain = false
-      response.onDrain?.()
+      if (response.onDrain !== undefined) response.guard(response.onDrain)(undefined)
     }
     if (this.#isStalled) this.#goOn()
   }

@@ -513,3 +513,40 @@ t.test('TLS, client certificates, and plain HTTP on the same port', async t => {
   await Promise.all(ended)
   t.equal(server.connectionCount, 0)
 })
+
+t.test('an exception in a handler fails its request, and no other', async t => {
+  const logged = []
+  const fail = () => {
+    throw new RangeError('a bug')
+  }
+  const handlers = {
+    '/now': fail,
+    '/promise': async () => fail(),
+    '/callback': response => void setImmediate(response.guard(fail)),
+    '/answered': response => {
+      response.end(200, TEXT, 'first')
+      fail()
+    },
+    '/begun': response => {
+      response.start(200, TEXT)
+      fail()
+    },
+    '/good': response => response.end(200, TEXT, 'good'),
+  }
+  const { port } = await serve(t, {
+    onRequest: ({ path }, response) => handlers[path](response),
+    onError: ({ message }) => logged.push(message),
+  })
+  const socket = connect(port, '127.0.0.1')
+  for (const path of ['/now', '/promise', '/callback', '/answered'])
+    socket.write(`GET ${path} HTTP/1.1\r\nHost: x\r\n\r\n`)
+  socket.write('GET /good HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n')
+  const text = await readToEnd(socket)
+  t.strictSame(text.match(/(?<=HTTP\/1\.1 )\d+/g), ['500', '500', '500', '200', '200'])
+  t.notMatch(text, /a bug/, 'details stay in the log')
+  await t.rejects(fetch(`http://127.0.0.1:${port}/begun`).then(answer => answer.text()))
+  t.equal(
+    logged.filter(line => /^internal error in a request: RangeError: a bug\n +at /.test(line)).length,
+    5,
+  )
+})

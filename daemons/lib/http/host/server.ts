@@ -22,8 +22,8 @@ const KEEP_ALIVE_MS = 30_000
 
 /** `ServerOptions` says how a server is made. */
 export interface ServerOptions {
-  /** Called for each complete request; what it throws is a bug and is not caught. */
-  onRequest(request: Request, response: Response): void
+  /** Called for each complete request. If it throws, or returns a promise that rejects, the answer is a 500. */
+  onRequest(request: Request, response: Response): unknown
   limits?: Partial<Limits>
   /** Counts the connections of servers that share a limit. By default each server has its own. */
   room?: Room
@@ -35,7 +35,10 @@ export interface ServerOptions {
   plainToo?: boolean
   /** Builds the response to a client without the certificate that `tls` requires; by default 403 with the reason. */
   stranger?: (why: string) => Reply
-  /** Called for connections that could not be accepted (`EMFILE`, a handshake that failed); serving goes on. */
+  /**
+   * Called for connections that could not be accepted (`EMFILE`, a handshake that failed), and for the exception of a
+   * handler, which without it goes to stderr. Serving goes on.
+   */
   onError?: (error: Error) => void
   /** Milliseconds since 1970, for the Date header. */
   now?: () => number
@@ -127,7 +130,20 @@ export class HttpServer implements ConnectionOwner {
   }
 
   onRequest(request: Request, response: Response): void {
-    this.#options.onRequest(request, response)
+    try {
+      const pending = this.#options.onRequest(request, response)
+      if (pending instanceof Promise) pending.catch(error => response.fail(error))
+    } catch (error) {
+      response.fail(error)
+    }
+  }
+
+  report(cause: unknown): void {
+    // The path is left out, because it may contain a secret.
+    const message = `internal error in a request: ${(cause instanceof Error && cause.stack) || String(cause)}`
+    const { onError } = this.#options
+    if (onError === undefined) process.stderr.write(`${message}\n`)
+    else onError(new Error(message, { cause }))
   }
 
   bodyBytesMax(request: Request): number {
