@@ -16,6 +16,7 @@ import { Coordinator } from '../../daemons/locksmith/host/coordinator.ts'
 import { MachineHealth } from '../../daemons/locksmith/host/health.ts'
 import { connectStore } from '../../daemons/locksmith/host/store.ts'
 import { findTerminals, writeToTerminals } from '../../daemons/locksmith/host/terminals.ts'
+import { withUpdateConf } from '../../daemons/locksmith/host/update-conf.ts'
 import { pauseBeside } from '../../daemons/locksmith/host/world.ts'
 import { ownAddress, ownFolder } from '../etcd/lib/program.ts'
 import { FakeBus, machineIn } from './lib.ts'
@@ -215,4 +216,17 @@ t.test('one at a time changes the lock of a machine', async t => {
     told.map(line => line.slice(2)),
     ['begins', 'ends', 'begins', 'ends'],
   )
+})
+
+t.test('update.conf is read as the agent reads it', async t => {
+  const path = join(await ownFolder(t), 'update.conf')
+  const strategy = async (content, fromSystemd) => {
+    await writeFile(path, content)
+    return (await withUpdateConf({ REBOOT_STRATEGY: fromSystemd }, [path, `${path}.none`], () => {}))
+      .REBOOT_STRATEGY
+  }
+  t.equal(await strategy('REBOOT_STRATEGY=etcd-lock # note', 'etcd-lock # note'), 'etcd-lock')
+  t.equal(await strategy('export REBOOT_STRATEGY=off', undefined), 'off')
+  t.equal(await strategy(Buffer.from('\ufeffREBOOT_STRATEGY=off\r\n', 'utf16le'), 'reboot'), 'off')
+  t.equal(await strategy('REBOOT_STRATEGY="reboot"\n', 'off'), 'off', 'the file of a drop-in still wins')
 })

@@ -74,7 +74,7 @@ export async function main(args: string[]): Promise<number> {
   service = await UpdateService.start(engine, log, process.env)
   if (service === undefined) return 0
   // systemd names the unit that triggered the agent. The timer starts a check, but a status query must not.
-  if (process.env.TRIGGER_UNIT?.endsWith('.timer')) void engine.check({ isOnDemand: false })
+  if (process.env.TRIGGER_UNIT?.endsWith('.timer')) service.begin({ isOnDemand: false })
   await service.untilIdle(ended.signal)
   return 0
 }

@@ -1,6 +1,7 @@
 import { UserError } from '#lib/errors.ts'
+import { AGENT_KEYS, bytesIn, isDisabled, mirrorsIn } from '#lib/update-conf/keys.ts'
+import { readConf } from '#lib/update-conf/read.ts'
 import { ORLOP_APP } from '../omaha/request.ts'
-import { CHANNEL_NAME } from '../release/channel.ts'
 
 /** `Settings` merges the two `update.conf` files: the operator's in /etc/coreos, and the image's. */
 export interface Settings {
@@ -25,29 +26,7 @@ export interface Settings {
   isDisabled: boolean
 }
 
-const KEYS = [
-  'GROUP',
-  'SERVER',
-  'APPID',
-  'MACHINE_ALIAS',
-  'MIRROR',
-  'DOWNLOAD_USER',
-  'DOWNLOAD_PASSWORD',
-  'DOWNLOAD_RATE',
-  'DOWNLOAD_MAX',
-  'TARGET',
-] as const
-const UNITS: Readonly<Record<string, number>> = {
-  '': 1,
-  k: 1e3,
-  m: 1e6,
-  g: 1e9,
-  ki: 2 ** 10,
-  mi: 2 ** 20,
-  gi: 2 ** 30,
-}
 const DEFAULT_GROUP = 'stable'
-const DISABLED = 'disabled'
 const UPDATE_PATH = '/v1/update/'
 
 /** A file of settings: where it is, and what is in it. */
@@ -62,41 +41,27 @@ export interface SettingsFile {
  * @throws UserError that names file and key
  */
 export function readSettings(files: readonly SettingsFile[]): Settings {
-  const found = new Map<string, { value: string; path: string }>()
-  for (const { path, text } of files.toReversed()) {
-    for (const [key, value] of pairsOf(text)) found.set(key, { value, path })
+  const { entries } = readConf(files)
+  for (const key of AGENT_KEYS) {
+    const entry = entries.get(key)
+    // An invalid TARGET matches no version, so it holds the machine where it is. The status names it.
+    if (entry?.problem !== undefined && key !== 'TARGET')
+      throw new UserError(`${entry.path}: ${entry.problem}`)
   }
-  const get = (key: (typeof KEYS)[number]): string => found.get(key)?.value ?? ''
-  const wrong = (key: (typeof KEYS)[number], what: string): UserError =>
-    new UserError(`${found.get(key)!.path}: ${key} must be ${what}, not '${get(key)}'`)
-  const amount = (key: 'DOWNLOAD_RATE' | 'DOWNLOAD_MAX'): number => {
-    if (get(key) === '') return 0
-    const [, digits, unit] = /^(\d{1,15})\s*([kmg]i?|)b?$/i.exec(get(key)) ?? []
-    if (digits === undefined) throw wrong(key, 'a number of bytes, as 500000 or 500k')
-    return Number(digits) * UNITS[unit!.toLowerCase()]!
-  }
-  const group = get('GROUP') || DEFAULT_GROUP
-  if (!CHANNEL_NAME.test(group)) throw wrong('GROUP', 'the name of a channel')
-  const mirrors = get('MIRROR')
-    .split(/[\s,]+/)
-    .filter(Boolean)
-  for (const mirror of mirrors)
-    if (!isWebAddress(mirror)) throw wrong('MIRROR', 'an address that begins with https:// or http://')
-  const server = get('SERVER') === DISABLED ? '' : get('SERVER')
-  if (server !== '' && !isWebAddress(server))
-    throw wrong('SERVER', `the address of an update server, or "${DISABLED}"`)
+  const get = (key: (typeof AGENT_KEYS)[number]): string => entries.get(key)?.value ?? ''
+  const server = isDisabled(get('SERVER')) ? '' : get('SERVER')
   const user = get('DOWNLOAD_USER')
   return {
-    group,
-    mirrors: mirrors.map(mirror => mirror.replace(/\/+$/, '')),
-    rate: amount('DOWNLOAD_RATE'),
-    downloadMax: amount('DOWNLOAD_MAX'),
+    group: get('GROUP') || DEFAULT_GROUP,
+    mirrors: mirrorsIn(get('MIRROR')).map(mirror => mirror.replace(/\/+$/, '')),
+    rate: bytesIn(get('DOWNLOAD_RATE')) ?? 0,
+    downloadMax: bytesIn(get('DOWNLOAD_MAX')) ?? 0,
     target: get('TARGET') || undefined,
     login: user === '' ? undefined : { user, password: get('DOWNLOAD_PASSWORD') },
     server: server === '' ? undefined : updateAddress(server),
     appId: get('APPID') || ORLOP_APP,
     alias: get('MACHINE_ALIAS') || undefined,
-    isDisabled: get('SERVER') === DISABLED,
+    isDisabled: isDisabled(get('SERVER')),
   }
 }
 
@@ -104,16 +69,4 @@ export function readSettings(files: readonly SettingsFile[]): Settings {
 function updateAddress(server: string): string {
   const url = new URL(server)
   return url.pathname === '/' ? `${url.origin}${UPDATE_PATH}` : server
-}
-
-function isWebAddress(text: string): boolean {
-  return /^https?:\/\/[^/]/i.test(text) && URL.canParse(text)
-}
-
-/** `KEY=VALUE` as a shell reads it: shells source the file too. */
-function* pairsOf(text: string): Generator<[string, string]> {
-  for (const line of text.split('\n')) {
-    const [, key, value] = /^\s*(?:export\s+)?([A-Z_]+)=(.*?)\s*$/.exec(line) ?? []
-    if (key !== undefined) yield [key, value!.replace(/^(["'])(.*)\1$/, '$2')]
-  }
 }

@@ -1,11 +1,11 @@
+import { CHANNEL_NAME } from '#lib/update-conf/keys.ts'
 import { Fields, SHA256 } from './fields.ts'
 import { parseStrict } from './json.ts'
 import { VERSION } from './version.ts'
 
 /** `CHANNEL_TYPE` names the payload type of a channel's envelope. */
 export const CHANNEL_TYPE = 'application/vnd.orlop.channel+json'
-/** Names of channels (`GROUP`) are parts of paths. */
-export const CHANNEL_NAME = /^[a-z0-9][a-z0-9._-]{0,63}$/i
+export { CHANNEL_NAME }
 /** The architecture in paths and documents. */
 export const ARCH = 'amd64'
 

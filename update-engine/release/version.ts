@@ -1,12 +1,7 @@
 import { UserError } from '#lib/errors.ts'
+import { VERSION } from '#lib/update-conf/keys.ts'
 
-const NUMBER = '(0|[1-9]\\d{0,8})'
-const WORD = '(?:0|[1-9]\\d{0,8}|\\d*[A-Za-z-][0-9A-Za-z-]*)'
-
-/** `VERSION` matches X.Y.Z with an optional suffix like `-beta.1`. A `+` part would let two names sort as equal. */
-export const VERSION = new RegExp(
-  `^(?=.{1,64}$)${NUMBER}\\.${NUMBER}\\.${NUMBER}(?:-(${WORD}(?:\\.${WORD})*))?$`,
-)
+export { VERSION }
 
 /** `checkVersion` throws unless `text` is a version. @param where names the value in the message */
 export function checkVersion(text: string, where: string): string {

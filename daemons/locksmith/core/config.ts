@@ -17,7 +17,7 @@ export interface Config {
  * @throws UserError that names the variable
  */
 export function readConfig(env: Environment): Config {
-  const strategy = (env.REBOOT_STRATEGY ?? '').trim() || 'reboot'
+  const strategy = (env.REBOOT_STRATEGY ?? '').trim().toLowerCase() || 'reboot'
   if (!isStrategy(strategy))
     throw new UserError(
       `unknown strategy: ${strategy}`,

@@ -4,13 +4,23 @@ import { describeFailure } from '#lib/errors.ts'
 import { type Config, readConfig } from '../core/config.ts'
 import { Daemon } from '../core/daemon.ts'
 import type { Strategy } from '../core/decide.ts'
-import { FLAGS, readStore } from '../core/locksmith-flags.ts'
+import { type Environment, FLAGS, readStore } from '../core/locksmith-flags.ts'
 import { VERSION } from '../ctl/program.ts'
 import { lookAtUnits } from './bus.ts'
 import { Coordinator } from './coordinator.ts'
+import { withUpdateConf } from './update-conf.ts'
 import { LocalWorld } from './world.ts'
 
-const ALL_FLAGS: readonly FlagSpec[] = [...FLAGS, { names: ['help', 'h'], type: 'bool', usage: 'this text' }]
+const ALL_FLAGS: readonly FlagSpec[] = [
+  ...FLAGS,
+  {
+    names: ['update-conf'],
+    type: 'string',
+    placeholder: 'files',
+    usage: 'read settings from these files too; commas between, the first wins',
+  },
+  { names: ['help', 'h'], type: 'bool', usage: 'this text' },
+]
 const HELP = `locksmithd: restarts this machine for an update when the others of the cluster can spare it
 
 usage: locksmithd [flags]
@@ -40,8 +50,8 @@ export async function main(args: string[]): Promise<number> {
       process.stdout.write(`locksmithd version ${VERSION}\n`)
       return 0
     }
-    const store = readStore(flags, args.slice(0, args.length - rest.length), process.env, 'LOCKSMITHD')
-    const { config, problem } = read()
+    const { env, config, problem } = await read(flags.text('update-conf').split(',').filter(Boolean))
+    const store = readStore(flags, args.slice(0, args.length - rest.length), env, 'LOCKSMITHD')
     const strategy = await strategyOf(config)
     const coordinator = await Coordinator.open(strategy)
     const world = new LocalWorld({ env: process.env, coordinator })
@@ -61,11 +71,15 @@ export async function main(args: string[]): Promise<number> {
 }
 
 /** `read` turns restarts off if the settings are invalid, so that a lock from before is still released. */
-function read(): { config: Config; problem?: unknown } {
+async function read(
+  files: readonly string[],
+): Promise<{ env: Environment; config: Config; problem?: unknown }> {
+  let env: Environment = process.env
   try {
-    return { config: readConfig(process.env) }
+    env = await withUpdateConf(env, files, line => process.stderr.write(`locksmithd: ${line}\n`))
+    return { env, config: readConfig(env) }
   } catch (problem) {
-    return { config: { strategy: 'off', window: undefined }, problem }
+    return { env, config: { strategy: 'off', window: undefined }, problem }
   }
 }
 

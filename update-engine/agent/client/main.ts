@@ -1,4 +1,4 @@
-import { FlagError, type FlagSpec, parseFlags } from '#lib/cli/flags.ts'
+import { FlagError, type FlagSpec, type Flags, parseFlags } from '#lib/cli/flags.ts'
 import { describeFlags } from '#lib/cli/help.ts'
 import { busPlaces } from '#lib/dbus/address.ts'
 import { type BusConnection, connectBus } from '#lib/dbus/host/connection.ts'
@@ -33,6 +33,14 @@ usage: update_engine_client -status
 
 flags:
 `
+/** The actions in their order of precedence, each with the flags that apply to it. */
+const ACTIONS: Readonly<Record<string, readonly string[]>> = {
+  reset_status: [],
+  check_for_update: [],
+  watch_for_updates: [],
+  update: ['from', 'target', 'allow-downgrade', 'retry'],
+  status: ['json'],
+}
 const SHOW_MS = 5_000
 const LOOK_MS = 250
 /** A call is lost when it reaches an idle agent as it exits. Each method can safely be called again. */
@@ -51,6 +59,7 @@ export async function main(args: string[]): Promise<number> {
     return 0
   }
   if (rest.length > 0) throw new UserError(`'${rest[0]}' is no flag`, 'see update_engine_client -help')
+  noteIgnored(flags)
   const places = busPlaces(process.env, process.getuid!(), false).filter(({ isPeer }) => !isPeer)
   const bus = await connectBus(places)
   const client = new Client(bus)
@@ -67,7 +76,7 @@ export async function main(args: string[]): Promise<number> {
     } else if (flags.on('status')) {
       const status = await client.status()
       process.stdout.write(flags.on('json') ? `${JSON.stringify(status)}\n` : describeStatus(status))
-      if (status.reason !== '' && !flags.on('json')) note(status.reason)
+      if (!flags.on('json')) noteWhy(status)
     } else {
       process.stderr.write(`${HELP}${describeFlags(FLAGS).join('\n')}\n`)
       return 2
@@ -77,6 +86,9 @@ export async function main(args: string[]): Promise<number> {
     bus.close()
   }
 }
+
+/** The answer to `GetDetails`. Older agents send no warnings. */
+type Details = Status & { isBusy: boolean; warnings?: string[] }
 
 /** `Client` calls the agent's methods. The bus starts the agent if it is not running. */
 class Client {
@@ -113,7 +125,7 @@ class Client {
     }
   }
 
-  async status(): Promise<Status & { isBusy: boolean }> {
+  async status(): Promise<Details> {
     const [text] = await this.call('GetDetails')
     return JSON.parse(String(text))
   }
@@ -134,7 +146,7 @@ class Client {
         process.stdout.write(describeStatus(status))
       }
       if (isOver) {
-        if (status.reason !== '') note(status.reason)
+        noteWhy(status)
         return status.hasFailed ? 1 : 0
       }
       await new Promise(resolve => setTimeout(resolve, LOOK_MS))
@@ -151,6 +163,19 @@ class Client {
     await new Promise<void>(resolve => this.#bus.onClose(resolve))
     throw new UserError('the system bus has gone')
   }
+}
+
+function noteIgnored(flags: Flags): void {
+  const action = Object.keys(ACTIONS).find(name => flags.on(name))
+  if (action === undefined) return
+  for (const name of FLAGS.map(({ names }) => names[0]!))
+    if (name !== action && flags.given(name) && !ACTIONS[action]!.includes(name))
+      note(`warning: -${name} is ignored with -${action}`)
+}
+
+function noteWhy({ reason, warnings = [] }: Details): void {
+  for (const warning of warnings) note(`warning: ${warning}`)
+  if (reason !== '') note(reason)
 }
 
 function note(line: string): void {

@@ -19,7 +19,7 @@ import { FolderSource } from './folder.ts'
 import { changeState, install } from './install.ts'
 import { judgeBoot } from './judge.ts'
 import type { Machine, Running } from './machine.ts'
-import { mirrorsOf, settingsOf } from './read-update-conf.ts'
+import { mirrorsOf, settingsOf, warningsOf } from './read-update-conf.ts'
 import { Reporter } from './reporter.ts'
 import type { Store } from './store.ts'
 import { WebSource } from './web.ts'
@@ -72,6 +72,11 @@ export class Engine {
 
   get isBusy(): boolean {
     return this.#work !== undefined
+  }
+
+  /** `warnings` reads update.conf anew, so that a status shows the effect of an edit at once. */
+  warnings(): Promise<string[]> {
+    return warningsOf(this.#machine)
   }
 
   /** `check` runs a check, or joins the one under way. While an update awaits its reboot, the timer only sends a ping. */
@@ -138,6 +143,7 @@ export class Engine {
     const verdict = await judgeBoot(this.#machine, this.#store, this.#log)
     if (verdict === 'being-judged' || (!running.isComplete && !running.isLastResort))
       return await this.#idle('this boot has not been found healthy yet')
+    for (const warning of await this.warnings()) this.#log(warning)
     const settings = await settingsOf(this.#machine)
     if (settings.isDisabled && !request.isOnDemand)
       return await this.#idle('updates are off (SERVER=disabled)')

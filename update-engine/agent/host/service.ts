@@ -5,6 +5,7 @@ import { describeFailure } from '#lib/errors.ts'
 import { BUS_NAME, encodeStatus, INTERFACE, OBJECT, STATUS_SIGNATURE } from '../bus.ts'
 import type { Status } from '../status.ts'
 import type { Engine, Request } from './engine.ts'
+import { readRequest } from './request.ts'
 
 const BUS = 'org.freedesktop.DBus'
 const BUS_PATH = '/org/freedesktop/DBus'
@@ -27,10 +28,13 @@ export class UpdateService {
     this.#bus = bus
     this.#engine = engine
     this.#log = log
-    bus.onCall(message => {
-      this.#lastCall = performance.now()
-      this.#answer(message)
-    })
+    bus.onCall(
+      message => {
+        this.#lastCall = performance.now()
+        return this.#answer(message)
+      },
+      error => this.#logError(error),
+    )
   }
 
   /** `start` acquires the bus name. It returns undefined if another agent owns it, since only one may run. */
@@ -83,7 +87,7 @@ export class UpdateService {
     })
   }
 
-  #answer(message: Message): void {
+  async #answer(message: Message): Promise<void> {
     const { member, sender, serial } = message
     const reply = (signature = '', body = [] as Message['body']): void =>
       this.#bus.send(MessageType.reply, { destination: sender, replySerial: serial, signature, body })
@@ -96,16 +100,17 @@ export class UpdateService {
         body: [text],
       })
     if (member === 'GetStatus') reply(STATUS_SIGNATURE, encodeStatus(this.#engine.status))
-    else if (member === 'GetDetails')
-      reply('s', [JSON.stringify({ ...this.#engine.status, isBusy: this.#engine.isBusy })])
-    else if (member === 'AttemptUpdate') {
-      this.#begin({ isOnDemand: true })
+    else if (member === 'GetDetails') {
+      const warnings = await this.#engine.warnings()
+      reply('s', [JSON.stringify({ ...this.#engine.status, isBusy: this.#engine.isBusy, warnings })])
+    } else if (member === 'AttemptUpdate') {
+      this.begin({ isOnDemand: true })
       reply()
     } else if (member === 'AttemptUpdateWith') {
-      const request = readRequest(message.body)
-      if (request === undefined) refuse(`${BUS}.Error.InvalidArgs`, 'a dictionary of texts is wanted')
+      const request = readRequest(message)
+      if (typeof request === 'string') refuse(`${BUS}.Error.InvalidArgs`, request)
       else {
-        this.#begin(request)
+        this.begin(request)
         reply()
       }
     } else if (member === 'ResetStatus') {
@@ -119,26 +124,13 @@ export class UpdateService {
     else refuse(`${BUS}.Error.UnknownMethod`, `there is no method ${member}`)
   }
 
-  #begin(request: Request): void {
-    this.#engine
-      .check(request)
-      .catch(error => this.#log(error instanceof Error ? error.stack! : String(error)))
+  /** `begin` starts a check without waiting for it. Its exception is logged. */
+  begin(request: Request): void {
+    this.#engine.check(request).catch(error => this.#logError(error))
   }
-}
 
-/** `readRequest` parses the options of `AttemptUpdateWith`, which only root may call. */
-function readRequest(body: Message['body']): Request | undefined {
-  const pairs = body[0]
-  if (!Array.isArray(pairs)) return undefined
-  const words = new Map(pairs as [string, string][])
-  const from = words.get('from')
-  const target = words.get('target')
-  return {
-    isOnDemand: true,
-    allowsDowngrade: words.get('allow-downgrade') === 'true',
-    retries: words.get('retry') === 'true',
-    ...(from === undefined ? {} : { from }),
-    ...(target === undefined ? {} : { target }),
+  #logError(error: unknown): void {
+    this.#log(describeFailure(error) ?? (error instanceof Error ? error.stack! : String(error)))
   }
 }
 

@@ -1,0 +1,31 @@
+import type { Message } from '#lib/dbus/types.ts'
+import { requirementOf } from '#lib/update-conf/keys.ts'
+import type { Request } from './engine.ts'
+
+const SWITCHES = ['allow-downgrade', 'retry']
+const OPTIONS = ['from', 'target', ...SWITCHES]
+
+/** `readRequest` parses the options of `AttemptUpdateWith`, which only root may call, or says why they are invalid. */
+export function readRequest({ signature, body }: Message): Request | string {
+  if (signature !== 'a{ss}') return 'a dictionary of texts is wanted'
+  const words = new Map<string, string>()
+  for (const [name, value] of body[0] as [string, string][]) {
+    if (!OPTIONS.includes(name)) return `unknown option "${name}": there are ${OPTIONS.join(', ')}`
+    if (words.has(name)) return `${name} is given twice`
+    if (value === '') return `${name} is empty`
+    if (SWITCHES.includes(name) && value !== 'true' && value !== 'false')
+      return `${name} must be true or false`
+    words.set(name, value)
+  }
+  const from = words.get('from')
+  const target = words.get('target')
+  const requirement = requirementOf('TARGET', target ?? '')
+  if (requirement !== undefined) return `target must be ${requirement}, not '${target}'`
+  return {
+    isOnDemand: true,
+    allowsDowngrade: words.get('allow-downgrade') === 'true',
+    retries: words.get('retry') === 'true',
+    ...(from === undefined ? {} : { from }),
+    ...(target === undefined ? {} : { target }),
+  }
+}
