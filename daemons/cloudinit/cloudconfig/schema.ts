@@ -117,6 +117,8 @@ const UPDATE: Fields = {
   mirror: text,
   download_rate: text,
   download_max: text,
+  download_user: text,
+  download_password: text,
   target: text,
   // A program that rewrites YAML turns `off` into `false`.
   reboot_strategy: { kind: 'text', words: ['etcd-lock', 'reboot', 'off', 'best-effort', 'false'] },

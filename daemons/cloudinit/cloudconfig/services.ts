@@ -1,4 +1,5 @@
 import { quote } from '#lib/cli/quote.ts'
+import { UPDATE_CONF, UPDATE_DEFAULTS } from '#lib/update-conf/keys.ts'
 import type { CommandStep, FileStep, Origin, SettingsStep, UnitStep, Verb } from '../plan/plan.ts'
 import { environmentLine } from './environment.ts'
 import { checkEtcd, translateEtcd } from './etcd.ts'
@@ -8,6 +9,7 @@ import { whyGone } from './retired-units.ts'
 import { EXTENSION } from './schema.ts'
 import { type Setting, settingsOf } from './section-variables.ts'
 import { ETCD2, FLANNEL, FLEET, LOCKSMITH } from './sections.ts'
+import { agentSettings, checkLocksmith } from './update.ts'
 import type { View } from './view.ts'
 
 /** Steps of the sections of `coreos` that set programs up. */
@@ -20,10 +22,6 @@ export interface ServiceSteps {
 }
 
 const DROP_IN = '20-cloudinit.conf'
-const UPDATE_CONF = '/etc/coreos/update.conf'
-/** `UPDATE_KEYS` lists the settings that update_engine reads from update.conf. The last four are ours. */
-const UPDATE_KEYS = ['group', 'server', 'mirror', 'download_rate', 'download_max', 'target'] as const
-const UPDATE_TEMPLATE = '/usr/share/coreos/update.conf'
 const FLANNEL_ENVIRONMENT = '/run/flannel/options.env'
 const OEM_RELEASE = '/etc/oem-release'
 const FLANNELD = 'flanneld.service'
@@ -48,7 +46,10 @@ export function compileServices(coreos: View, findings: Findings): ServiceSteps 
   add('etcd', 'etcd.service', 'ETCD', translateEtcd(coreos.map('etcd'), findings))
   add('etcd2', 'etcd2.service', 'ETCD', settingsOf(coreos.map('etcd2'), ETCD2))
   add('fleet', 'fleet.service', 'FLEET', settingsOf(coreos.map('fleet'), FLEET))
-  add('locksmith', LOCKSMITHD, 'LOCKSMITHD', settingsOf(coreos.map('locksmith'), LOCKSMITH))
+  const locksmith = settingsOf(coreos.map('locksmith'), LOCKSMITH)
+  add('locksmith', LOCKSMITHD, 'LOCKSMITHD', locksmith)
+  const variables = locksmith.map(({ key, value }) => [variable('LOCKSMITHD', key), value])
+  checkLocksmith(coreos, Object.fromEntries(variables), findings)
   update(coreos.map('update'), steps, findings)
   for (const { text, origin } of coreos.texts('extensions'))
     if (EXTENSION.test(text)) command(steps, `orlop-extension@${text}.service`, 'start', origin)
@@ -102,17 +103,14 @@ function oem(section: View): FileStep[] {
 
 function update(section: View, steps: ServiceSteps, findings: Findings): void {
   const strategy = section.word('reboot_strategy')
-  const agent = UPDATE_KEYS.flatMap(key => {
-    const value = section.line(key)
-    return value === undefined ? [] : [{ name: key.toUpperCase(), value }]
-  })
+  const agent = agentSettings(section, findings)
   const { origin } = section
   // A YAML that was written by a program has `false` where somebody wrote `off`.
   const isOff = strategy === 'off' || strategy === 'false'
   const own = strategy === undefined ? [] : [{ name: 'REBOOT_STRATEGY', value: isOff ? 'off' : strategy }]
   const values = [...agent, ...own].toSorted((a, b) => (a.name < b.name ? -1 : 1))
   if (values.length === 0) return
-  steps.update.push({ kind: 'settings', path: UPDATE_CONF, template: UPDATE_TEMPLATE, values, origin })
+  steps.update.push({ kind: 'settings', path: UPDATE_CONF, template: UPDATE_DEFAULTS, values, origin })
   if (strategy === 'best-effort')
     findings.warning(section.at('reboot_strategy'), 'best-effort is gone: use etcd-lock or reboot')
   if (strategy !== undefined) {

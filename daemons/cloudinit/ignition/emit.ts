@@ -1,5 +1,7 @@
 import { normalize } from 'node:path/posix'
 import { Document, isScalar, visit } from 'yaml'
+import { isSecret, UPDATE_CONF } from '#lib/update-conf/keys.ts'
+import { lineOf } from '#lib/update-conf/lines.ts'
 import { hasInstall } from '../cloudconfig/unitfile.ts'
 import type { Content, Ownership, Plan, Step, Verb } from '../plan/plan.ts'
 import { compileIgnition } from './compile.ts'
@@ -42,6 +44,8 @@ class Emitter {
   readonly #users = new Map<string, Json>()
   readonly #groups: Json[] = []
   readonly #files = new Map<string, Json>()
+  /** Files whose settings include a password. */
+  readonly #secrets = new Set<string>()
   /** The lines to append to files that keep their other lines, by path. */
   readonly #lines = new Map<string, string[]>()
   readonly #directories: Json[] = []
@@ -204,7 +208,11 @@ class Emitter {
 
   #settings({ path, values }: StepOf<'settings'>): void {
     const lines = this.#lines.get(normalize(path)) ?? []
-    this.#lines.set(normalize(path), [...lines, ...values.map(({ name, value }) => `${name}=${value}\n`)])
+    const added = values.map(({ name, value }) =>
+      path === UPDATE_CONF ? lineOf(name, value) : `${name}=${value}`,
+    )
+    this.#lines.set(normalize(path), [...lines, ...added.map(line => `${line}\n`)])
+    if (values.some(({ name }) => isSecret(name))) this.#secrets.add(normalize(path))
   }
 
   /** Returns all files. Settings are appended, because readers of such files take the last value of a name. */
@@ -213,7 +221,7 @@ class Emitter {
     for (const [path, lines] of this.#lines) {
       const file = files.get(path) ?? { path }
       const append = [...((file.append ?? []) as Json[]), this.#resource(inline(lines.join('')))]
-      files.set(path, { ...file, append })
+      files.set(path, this.#secrets.has(path) ? { ...file, mode: 0o600, append } : { ...file, append })
     }
     return [...files.values()]
   }

@@ -1,3 +1,4 @@
+import { isSecret } from '#lib/update-conf/keys.ts'
 import type { Content, Step } from './plan.ts'
 
 /** `describeStep` describes a step in one line, for dry runs and logs. */
@@ -22,7 +23,7 @@ export function describeStep(step: Step): string {
     case 'link':
       return `${step.hard ? 'hard link' : 'link'} ${step.path} to ${step.target}`
     case 'settings':
-      return `in ${step.path}: ${step.values.map(({ name, value }) => `${name}=${value}`).join(' ')}`
+      return `in ${step.path}: ${step.values.map(({ name, value }) => `${name}=${isSecret(name) ? '(hidden)' : value}`).join(' ')}`
     case 'unit':
       return describeUnit(step)
     case 'command':

@@ -2,6 +2,8 @@ import { mkdir, writeFile } from 'node:fs/promises'
 import { posix } from 'node:path'
 import { describeFailure, UserError } from '#lib/errors.ts'
 import { replaceFile } from '#lib/host/durable.ts'
+import { saveConf } from '#lib/update-conf/host/file.ts'
+import { UPDATE_CONF } from '#lib/update-conf/keys.ts'
 import { describeStep } from '../../plan/describe.ts'
 import {
   type CommandStep,
@@ -141,6 +143,10 @@ async function setHostname(name: string, target: Target): Promise<boolean> {
 
 async function applySettings(step: SettingsStep, target: Target): Promise<boolean> {
   const path = locate(target, step.path)
+  if (step.path === UPDATE_CONF) {
+    await makeParents(step.path, target)
+    return await saveConf(path, step.values, step.template && locate(target, step.template))
+  }
   const own = await readText(path)
   const before =
     own ?? (step.template === undefined ? undefined : await readText(locate(target, step.template))) ?? ''

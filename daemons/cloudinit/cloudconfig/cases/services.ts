@@ -135,8 +135,16 @@ export const SERVICES: Case[] = [
   },
   {
     name: 'a window without a day',
-    config: section('locksmith', '    window-start: "4:00"\n'),
+    config: section('locksmith', '    window-start: "4:00"\n    window-length: 1h\n'),
     plan: [`unit locksmithd.service: ${UNTIL}`],
+  },
+  {
+    name: 'a window that never closes',
+    config: section('locksmith', '    window-start: "4:00"\n    window-length: 24h\n'),
+    plan: [`unit locksmithd.service: ${UNTIL}`],
+    findings: [
+      'line 3:3: warning: locksmithd will refuse these settings: reboot window: a length of 24h leaves no time outside; it must be less than a day',
+    ],
   },
   {
     name: 'a window that begins never',
@@ -201,6 +209,27 @@ export const SERVICES: Case[] = [
     config: section('update', '    mirror: https://u\n    download-rate: 500k\n'),
     plan: [
       'in /etc/coreos/update.conf: DOWNLOAD_RATE=500k MIRROR=https://u',
+      'restart update-engine.service',
+    ],
+  },
+  {
+    name: 'values that the agent refuses',
+    config: section('update', '    mirror: u.example\n    download-max: lots\n    target: 1.4\n'),
+    plan: [
+      'in /etc/coreos/update.conf: DOWNLOAD_MAX=lots MIRROR=u.example TARGET=1.4',
+      'restart update-engine.service',
+    ],
+    findings: [
+      'line 4:13: warning: invalid value u.example: mirror must be an address that begins with https:// or http://',
+      'line 5:19: warning: invalid value lots: download-max must be a number of bytes, as 500000 or 500k',
+      'line 6:13: warning: invalid value 1.4: target must be a version or a prefix that ends with a dot (did you mean "1.4."?)',
+    ],
+  },
+  {
+    name: 'the login of the mirror',
+    config: section('update', '    download-user: bob\n    download-password: "a $b #c"\n'),
+    plan: [
+      'in /etc/coreos/update.conf: DOWNLOAD_PASSWORD=(hidden) DOWNLOAD_USER=bob',
       'restart update-engine.service',
     ],
   },
