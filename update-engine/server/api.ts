@@ -1,4 +1,7 @@
-/** The types that the update server returns under `/api/v1` and that its page shows. Times are ISO 8601 in UTC. */
+/**
+ * The types that the update server returns under `/api/v1` and that its page shows. Times are ISO 8601 in UTC. An
+ * answer also has `warnings`, a list of sentences, if an empty parameter of the query was ignored.
+ */
 
 /** `MachineState` says where a machine is on its way to the version of its group. */
 export type MachineState =
@@ -179,7 +182,7 @@ export interface StreamEvents {
 /** `POST /api/v1/groups/{id}/rollout`. An error is `{ error: sentence, field? }`. */
 export type RolloutCommand =
   | { action: 'pause' | 'resume' | 'halt'; why?: string }
-  | { action: 'target'; version: string }
+  | { action: 'target'; version: string; why?: string }
 
 /**
  * A version that a group can be pointed at. `GET /api/v1/releases?group=` gives `{ releases: Release[] }`, the newest

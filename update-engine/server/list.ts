@@ -1,6 +1,6 @@
 import { UserError } from '#lib/errors.ts'
 import { compareVersions } from '../release/version.ts'
-import type { MachineList, MachineRow, MachineState } from './api.ts'
+import type { MachineList, MachineRow, MachineState, ReasonCode } from './api.ts'
 import { type Machine, orderable } from './rollout/model.ts'
 
 /** A query for the list of machines. */
@@ -35,6 +35,20 @@ export const STATES: readonly MachineState[] = [
   'current',
 ]
 
+/** Every reason why a machine may be offered nothing. */
+export const REASON_CODES = Object.keys({
+  paused: true,
+  halted: true,
+  current: true,
+  'failed-before': true,
+  floor: true,
+  window: true,
+  stage: true,
+  'period-limit': true,
+  'concurrent-limit': true,
+  interrupted: true,
+} satisfies Record<ReasonCode, true>) as readonly ReasonCode[]
+
 /** Reads the query of a list. @throws UserError */
 export function readWanted(query: URLSearchParams): Wanted {
   const text = (name: string) => query.get(name) || undefined
@@ -42,12 +56,17 @@ export function readWanted(query: URLSearchParams): Wanted {
   const by = SORTS.find(name => name === sort.replace(/^-/, ''))
   if (by === undefined)
     throw new UserError(`sort must be one of ${SORTS.join(', ')}, perhaps with - before it`)
+  const word = (name: string, words: readonly string[]): string | undefined => {
+    const value = text(name)
+    if (value === undefined || words.includes(value)) return value
+    throw new UserError(`${name} must be one of ${words.join(', ')}`)
+  }
   const after = text('after')
   const filters = {
     group: text('group'),
-    state: text('state'),
+    state: word('state', STATES),
     version: text('version'),
-    reason: text('reason'),
+    reason: word('reason', REASON_CODES),
   }
   const search = text('search')?.toLowerCase()
   const given = Object.entries({ ...filters, search }).filter(([, value]) => value !== undefined)

@@ -1,5 +1,8 @@
 import { UserError } from '#lib/errors.ts'
 
+/** The command line is wrong, as opposed to the work that it asks for: exit status 2. */
+export class ServeUsageError extends UserError {}
+
 /** A flag, for parsing and for the help. */
 export interface ServeFlag {
   type: 'boolean' | 'string'
@@ -27,7 +30,8 @@ export const SERVE_FLAGS: Record<string, ServeFlag> = {
   hook: { type: 'string', value: 'URL', help: 'told what becomes of roll-outs, by POST' },
   role: { type: 'string', value: 'ROLE', help: 'token: admin or viewer', default: 'viewer' },
   list: { type: 'boolean', help: 'token: show names and roles' },
-  remove: { type: 'boolean', help: 'token: take it back' },
+  json: { type: 'boolean', help: 'token --list: print JSON' },
+  remove: { type: 'boolean', help: 'token: revoke it' },
   server: { type: 'string', value: 'URL', help: 'fake: whom to ask', default: 'http://127.0.0.1:8000' },
   machines: { type: 'string', value: 'N', help: 'fake: how many', default: '1000' },
   failing: {
@@ -50,23 +54,25 @@ export interface Given {
 /** The server's subcommands other than serving. */
 export const SERVE_TASKS = ['token', 'export', 'import', 'fake'] as const
 
-/** Reads `HOST:PORT`. @throws UserError */
+/** Reads `HOST:PORT`. @throws ServeUsageError */
 export function readAddress(text: string): { host: string; port: number } {
   const [, inner, plain, port] = /^(?:\[([0-9a-f:.]+)\]|([^:[\]]*)):(\d{1,5})$/i.exec(text) ?? []
   if (port === undefined || Number(port) > 65_535)
-    throw new UserError(`--listen must be HOST:PORT, as 127.0.0.1:8000 or [::]:8000, not '${text}'`)
+    throw new ServeUsageError(`--listen must be HOST:PORT, as 127.0.0.1:8000 or [::]:8000, not '${text}'`)
   return { host: inner ?? (plain || '0.0.0.0'), port: Number(port) }
 }
 
-/** Parses an HTTP or HTTPS URL and strips trailing slashes. @throws UserError */
+/** Parses an HTTP or HTTPS URL and strips trailing slashes. @throws ServeUsageError */
 export function readUrl(flag: string, text: string): string {
   if (/^https?:\/\/[^/]/i.test(text) && URL.canParse(text)) return text.replace(/\/+$/, '')
-  throw new UserError(`--${flag} must be an address that begins with https:// or http://, not '${text}'`)
+  throw new ServeUsageError(
+    `--${flag} must be an address that begins with https:// or http://, not '${text}'`,
+  )
 }
 
-/** Reads a number within bounds. @throws UserError */
+/** Reads a number within bounds. @throws ServeUsageError */
 export function readNumber(flag: string, text: string, { min, max }: { min: number; max: number }): number {
   const number = Number(text)
   if (text.trim() !== '' && number >= min && number <= max) return number
-  throw new UserError(`--${flag} must be a number from ${min} to ${max}, not '${text}'`)
+  throw new ServeUsageError(`--${flag} must be a number from ${min} to ${max}, not '${text}'`)
 }

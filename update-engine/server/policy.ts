@@ -10,23 +10,24 @@ const MACHINES_MAX = 1_000_000
 const SILENT_MINUTES_MIN = 55
 const TIME = /^([01]\d|2[0-3]):[0-5]\d$/
 
+/** The rules of a policy. */
+export const POLICY_KEYS: readonly string[] = [
+  'stages',
+  'limit',
+  'silentMinutes',
+  'window',
+  'periodLimit',
+  'concurrentMax',
+]
+
 /** Parses a group's policy. @throws UserError that names the field */
-export function readPolicy(value: unknown): Policy {
-  const fields = new Fields(value, 'the policy')
-  const stages = fields.list('stages', STAGES_MAX, (item, where): Stage => {
-    const stage = new Fields(item, where)
-    return {
-      permyriad: stage.integer('permyriad', 1, 10_000),
-      soakMinutes: stage.integer('soakMinutes', 0, MINUTES_MAX),
-    }
-  })
-  const isRising = stages.every(({ permyriad }, at) => at === 0 || permyriad > stages[at - 1]!.permyriad)
-  if (!isRising || stages.at(-1)?.permyriad !== 10_000)
-    throw new UserError('the policy: stages must grow, and the last one have a permyriad of 10000')
-  const limit = fields.object('limit')
+export function readPolicy(value: unknown, where = 'the policy'): Policy {
+  const fields = new Fields(value, where).only(POLICY_KEYS)
+  const stages = readStages(fields)
+  const limit = fields.object('limit').only(['failures', 'ratio'])
   return {
     stages,
-    limit: { failures: limit.integer('failures', 1, MACHINES_MAX), ratio: readRatio(value) },
+    limit: { failures: limit.integer('failures', 1, MACHINES_MAX), ratio: limit.number('ratio', 0, 1) },
     silentMinutes: fields.integer('silentMinutes', SILENT_MINUTES_MIN, MINUTES_MAX),
     ...(fields.has('window') ? { window: readWindow(fields.object('window')) } : {}),
     ...(fields.has('periodLimit') ? { periodLimit: readPeriod(fields.object('periodLimit')) } : {}),
@@ -36,13 +37,23 @@ export function readPolicy(value: unknown): Policy {
   }
 }
 
-function readRatio(value: unknown): number {
-  const { ratio } = (value as { limit: { ratio: unknown } }).limit
-  if (typeof ratio === 'number' && ratio >= 0 && ratio <= 1) return ratio
-  throw new UserError('the policy: limit: ratio must be a number from 0 to 1')
+/** Parses the `stages` of a policy or a roll-out. @throws UserError */
+export function readStages(fields: Fields): Stage[] {
+  const stages = fields.list('stages', STAGES_MAX, (item, where): Stage => {
+    const stage = new Fields(item, where).only(['permyriad', 'soakMinutes'])
+    return {
+      permyriad: stage.integer('permyriad', 1, 10_000),
+      soakMinutes: stage.integer('soakMinutes', 0, MINUTES_MAX),
+    }
+  })
+  const isRising = stages.every(({ permyriad }, at) => at === 0 || permyriad > stages[at - 1]!.permyriad)
+  if (!isRising || stages.at(-1)?.permyriad !== 10_000)
+    throw fields.error('stages must grow, and the last one have a permyriad of 10000')
+  return stages
 }
 
 function readPeriod(fields: Fields): { machines: number; minutes: number } {
+  fields.only(['machines', 'minutes'])
   return {
     machines: fields.integer('machines', 1, MACHINES_MAX),
     minutes: fields.integer('minutes', 1, MINUTES_MAX),
@@ -50,17 +61,18 @@ function readPeriod(fields: Fields): { machines: number; minutes: number } {
 }
 
 function readWindow(fields: Fields): UpdateWindow {
+  fields.only(['days', 'from', 'to', 'timeZone'])
   const timeZone = fields.text('timeZone', /^[\w/+-]{1,64}$/, 'a time zone, as Europe/Berlin')
-  if (!isTimeZone(timeZone)) throw new UserError(`the policy: window: there is no time zone ${timeZone}`)
+  if (!isTimeZone(timeZone)) throw fields.error(`there is no time zone ${timeZone}`)
   const days = fields.list('days', 7, (day, where) => {
     if (Number.isInteger(day) && Number(day) >= 0 && Number(day) <= 6) return Number(day)
     throw new UserError(`${where} must be a day from 0, Sunday, to 6`)
   })
-  if (days.length === 0) throw new UserError('the policy: window: days must have a day')
+  if (days.length === 0) throw fields.error('days must have a day')
   const [from, to] = [
     fields.text('from', TIME, 'a time, as 09:00'),
     fields.text('to', TIME, 'a time, as 17:00'),
   ]
-  if (from === to) throw new UserError('the policy: window: from and to must differ')
+  if (from === to) throw fields.error('from and to must differ')
   return { days: [...new Set(days)].sort(), from, to, timeZone }
 }

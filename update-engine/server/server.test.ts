@@ -197,6 +197,7 @@ t.test('a version that falls back is halted, and the hook hears of it', async t 
     heard.map(({ kind }) => kind),
     ['began', 'halted', 'resumed'],
   )
+  t.equal(heard[0].text, 'group stable: alice began the roll-out of 1.1.0')
 })
 
 t.test('why a machine takes no update stands with it, in full', async t => {
@@ -242,6 +243,8 @@ t.test('with a secret, machines ask at a path that only they know', async t => {
     'good',
   )
   t.equal(await readSecret(file), secret)
+  await writeFile(file, Buffer.from(`\ufeff${secret} \r\n`, 'utf16le'))
+  t.equal(await readSecret(file), secret, 'as PowerShell writes it, with a blank after it')
   for (const name of ['short', 'path'])
     await t.rejects(readSecret(file.replace(/good$/, name)), { name: 'UserError', message: /its first line/ })
 })
@@ -353,6 +356,115 @@ t.test('bad requests get one line', async t => {
   t.match((await api('groups/stable/policy')).body, { concurrentMax: 7 })
 })
 
+t.test('nothing in a request is dropped without a word', async t => {
+  const { api, ask } = await setUp(t)
+  await ask('m1')
+  const policy = (await api('groups/stable/policy')).body
+  const put = body => ['groups/stable/policy', { method: 'PUT', body }]
+  const window = { days: [1], from: '09:00', to: '16:00', timeZone: 'UTC' }
+  const target = { action: 'target', version: '1.1.0' }
+  for (const [[path, options], error] of [
+    [
+      put({ ...policy, concurentMax: 1, Window: window }),
+      /mean "concurrentMax"\?\), "Window" \(did you mean "window"/,
+    ],
+    [put({ ...policy, window: { ...window, zone: 'x' } }), /window: unknown key "zone"; expected days/],
+    [put({ ...policy, limit: { ...policy.limit, x: 1 } }), /limit: unknown key "x"/],
+    [put({ ...policy, periodLimit: { machines: 1, minutes: 1, x: 1 } }), /periodLimit: unknown key/],
+    [put({ ...policy, stages: [{ permyriad: 10_000, soakMinutes: 0, x: 1 }] }), /stages\[0\]: unknown key/],
+    [put({ ...policy, window: null }), /window must be an object/],
+    [put(JSON.stringify(policy).replace('{', '{"silentMinutes":99,')), /"silentMinutes" is there twice/],
+    [['groups/stable/rollout', { body: { ...target, stages: [] } }], /unknown key "stages"/],
+    [['groups/stable/rollout', { body: { ...target, action: 'halt' } }], /version applies to target/],
+    [['groups/stable/rollout?dryRun=1', { body: target }], /unknown parameter "dryRun"/],
+    [['machines?grup=a'], /did you mean "group"/],
+    [['machines?state=failed&state=silent'], /state is given twice/],
+    [['machines?state=Failed'], /state must be one of failed/],
+    [['machines?reason=x'], /reason must be one of/],
+    [['activity?group=stable'], /expected after, limit/],
+    [['stream?group=stable'], /no parameters/],
+  ])
+    t.match(await api(path, options), { status: 400, body: { error } }, String(error))
+  t.strictSame((await api('groups/stable/policy')).body, policy)
+  t.equal((await api('groups/stable')).body.rollout, undefined)
+  t.strictSame((await api('machines?group=&search=')).body.warnings, ['group is empty, and was ignored'])
+  const marked = `\ufeff${JSON.stringify({ ...target, why: 'CVE' })}\r\n`
+  t.equal((await api('groups/stable/rollout', { body: marked })).status, 200)
+  t.equal((await api('activity')).body.events[0].text, 'alice began the roll-out of 1.1.0: CVE')
+})
+
+t.test('an exception is a 500, and the server goes on', async t => {
+  const { api, ask, server, lines, admin } = await setUp(t)
+  await ask('m1')
+  const { fleet } = server().state
+  fleet.machines.get('m1').firstSeen = Number.NaN
+  const headers = { authorization: `Bearer ${admin}` }
+  t.equal((await fetch(`${server().url}/api/v1/machines/m1`, { headers })).status, 500)
+  fleet.machines.get('m1').grant = { version: 'none' }
+  t.equal((await ask('m1')).http, 500)
+  t.equal(lines.filter(line => line.startsWith('internal error in a request')).length, 2)
+  t.equal((await api('groups')).status, 200)
+})
+
+t.test('a database with an invalid import opens, and says what it replaced', async t => {
+  const { api, ask, server, restart, lines, pass } = await setUp(t)
+  await ask('m1')
+  await api('groups/stable/rollout', { body: { action: 'target', version: '1.1.0' } })
+  const { database } = server().state.store
+  database.exec(
+    `UPDATE groups SET data = json_set(data, '$.policy.limit.ratio', 'n/a', '$.policy.concurrentMax', 7)`,
+  )
+  const insert = database.prepare('INSERT INTO machines (number, id, data) VALUES (?, ?, ?)')
+  const machine = { version: '1.0.0', state: 'Current', failed: [], lastSeen: 5 }
+  for (let at = 0; at < 101; at++)
+    insert.run(at + 10, `x${at}`, JSON.stringify({ ...machine, id: `x${at}`, group: `g${at}`, grant: 'yes' }))
+  await restart()
+  pass(2)
+  t.match(
+    lines.join('\n'),
+    /group stable: policy: limit: ratio must be a number from 0 to 1; the valid rules hold/,
+  )
+  t.match(lines.join('\n'), /machine x0: state must be one of .*and 182 more invalid fields/s)
+  t.match((await api('machines/x100')).body, { state: 'waiting', firstSeen: new Date(5).toISOString() })
+  t.equal((await api('machines?search=x1')).body.total, 12)
+  t.match((await api('groups/stable/policy')).body, { limit: { ratio: 0.05 }, concurrentMax: 7 })
+  t.match((await api('groups/stable')).body.rollout, { state: 'paused', why: /rules .* were invalid/ })
+})
+
+t.test('a version may have the name of a property of objects', async t => {
+  const { api, ask, pass } = await setUp(t)
+  await ask('m0')
+  pass(1)
+  for (const version of ['__proto__', 'constructor']) await ask(version, { version })
+  let series = []
+  // The sample reaches the disk in the background.
+  while (series[0]?.counts.length !== 2) series = (await api('timeline')).body.series
+  t.strictSame(series.slice(1), [
+    { name: '__proto__', counts: [0, 1] },
+    { name: 'constructor', counts: [0, 1] },
+  ])
+})
+
+t.test('a stream ends with the right to read it', async t => {
+  const { server, ask, pass } = await setUp(t)
+  const { database } = server().state.store
+  const open = token =>
+    fetch(`${server().url}/api/v1/stream`, { headers: token ? { authorization: `Bearer ${token}` } : {} })
+  const bob = await open(await makeToken(database, 'bob', 'viewer'))
+  await ask('before')
+  removeToken(database, 'bob')
+  await makeToken(database, 'bob', 'viewer')
+  await ask('after')
+  const text = await bob.text()
+  t.match(text, 'name-of-before')
+  t.notMatch(text, 'name-of-after')
+  for (const name of ['alice', 'bob']) removeToken(database, name)
+  const local = await open()
+  await makeToken(database, 'carol', 'admin')
+  pass(1)
+  t.equal(await local.text(), 'retry: 2000\n\n', 'the first token shuts out local visitors')
+})
+
 t.test('lists are read page by page', async t => {
   const { api, ask } = await setUp(t)
   for (const [at, version] of ['1.0.0', '1.10.0', '1.9.0', 'none'].entries()) await ask(`m${at}`, { version })
@@ -424,8 +536,16 @@ t.test('an export is taken by a new server, whose roll-outs stand', async t => {
     { message: /has groups already/ },
   )
   for (const [damage, message] of [
-    ['{', /is no JSON/],
+    ['{', /is not valid JSON: line 1/],
     ['{}', /format is missing/],
+    [text.replace('"ratio":0.05', '"ratio":"n/a"'), /groups\[0\]: policy: limit: ratio must be a number/],
+    [text.replace('"running"', '"Running"'), /rollout: state must be one of/],
+    [text.replace('"stage":0', '"stage":3'), /stage must be a whole number from 0 to 2/],
+    [text.replace('"offered"', '"OFFERED"'), /machines\[\d\]: state must be one of/],
+    [text.replace('"rollout":"1.1.0"', '"rollout":"x"'), /grant: rollout must be a version/],
+    [text.replace(/"firstSeen":\d+/, '"firstSeen":9e15'), /firstSeen must be/],
+    [text.replace('"alias"', '"alais"'), /did you mean "alias"/],
+    [text.replace('"id":"m2"', '"id":"m1"'), /machines\[1\]: id m1 is also that of machines\[0\]/],
     [text.replace('"version":1,', '"version":2,'), /version must be/],
     [text.replace('"id":"m1"', '"id":""'), /id must be an id/],
   ]) {

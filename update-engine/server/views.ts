@@ -81,9 +81,12 @@ export function viewTimeline(samples: readonly { at: number; counts: Record<stri
     for (const [name, count] of Object.entries(counts)) most.set(name, Math.max(count, most.get(name) ?? 0))
   const names = [...most].toSorted(([, a], [, b]) => b - a).map(([name]) => name)
   const [shown, rest] = [names.slice(0, SERIES_MAX), names.slice(SERIES_MAX)]
-  const series = shown.map(name => ({ name, counts: chosen.map(({ counts }) => counts[name] ?? 0) }))
+  // A machine may report `__proto__` or `constructor` as its version.
+  const countOf = (counts: Record<string, number>, name: string) =>
+    Object.hasOwn(counts, name) ? counts[name]! : 0
+  const series = shown.map(name => ({ name, counts: chosen.map(({ counts }) => countOf(counts, name)) }))
   if (rest.length > 0) {
-    const sum = (counts: Record<string, number>) => rest.reduce((all, name) => all + (counts[name] ?? 0), 0)
+    const sum = (counts: Record<string, number>) => rest.reduce((all, name) => all + countOf(counts, name), 0)
     series.push({ name: 'others', counts: chosen.map(({ counts }) => sum(counts)) })
   }
   return { times: chosen.map(({ at }) => new Date(at).toISOString()), series }

@@ -1,12 +1,12 @@
 import { runServe } from '../../../update-engine/server/host/run.ts'
-import { SERVE_FLAGS } from '../../../update-engine/server/options.ts'
-import type { Command } from '../command.ts'
+import { SERVE_FLAGS, ServeUsageError } from '../../../update-engine/server/options.ts'
+import { type Command, UsageError } from '../command.ts'
 
 /** `orlop serve`. */
 export const serveCommand: Command = {
   name: 'serve',
   summary: 'run an update server: who gets which version when, and a page that shows it',
-  usage: '[token NAME | export | import FILE | fake] [--data DIR] [--release DIR]...',
+  usage: '[token NAME | export [FILE] | import FILE | fake] [--data DIR] [--release DIR]...',
   flags: SERVE_FLAGS,
   operands: { min: 0, max: 2 },
   examples: [
@@ -17,13 +17,18 @@ export const serveCommand: Command = {
       'plays a fleet, to try what a roll-out does',
     ],
     [
-      'npm run orlop -- serve export --data updates > updates.json',
+      'npm run orlop -- serve export updates.json --data updates',
       'groups and machines, while the server runs',
     ],
   ],
   async run(parsed, context) {
     const log = (line: string): void => void process.stderr.write(`${line}\n`)
-    await runServe(parsed, { print: context.print, log, signal: context.signal })
+    const given = { ...parsed, operands: [...parsed.operands, ...(parsed.rest ?? [])] }
+    try {
+      await runServe(given, { print: context.print, log, signal: context.signal })
+    } catch (error) {
+      throw error instanceof ServeUsageError ? new UsageError(error.message, error.hint) : error
+    }
     return 0
   },
 }

@@ -9,6 +9,8 @@ export interface Visitor {
   name: string
   /** The caller was identified by a cookie, which browsers also send with requests from other sites. */
   hasCookie: boolean
+  /** Identifies the caller's token, if there is one; see `TokenGate.marks`. */
+  mark?: string
 }
 
 const NOBODY: Visitor = { role: 'none', name: '', hasCookie: false }

@@ -2,9 +2,13 @@ import { UserError } from '#lib/errors.ts'
 import { headerBlock } from '#lib/http/header.ts'
 import type { Reply } from '#lib/http/reply.ts'
 import type { Request } from '#lib/http/request.ts'
+import { textOf } from '#lib/text/decode.ts'
+import { parseJson } from '#lib/text/json.ts'
+import { Fields } from '../../release/fields.ts'
 import type { Happening, MachineLife, Release, Session } from '../api.ts'
 import { listMachines, readLimit, readWanted, rowOf } from '../list.ts'
 import { readPolicy } from '../policy.ts'
+import { readQuery } from '../query.ts'
 import { CommandError, command, readCommand } from '../rollout/command.ts'
 import type { Fleet } from '../rollout/fleet.ts'
 import type { Group } from '../rollout/model.ts'
@@ -60,9 +64,11 @@ export async function answerApi(
   try {
     if (path === 'session') return await answerSession(request, visitor, desk)
     if (visitor.role === 'none') throw new ApiError(401, 'a token is needed: orlop serve token makes one')
-    if (request.method === 'GET' || request.method === 'HEAD')
-      return json(200, answerGet(path, request, desk))
-    return json(200, await change(path, request, visitor, desk))
+    const { query, warnings } = readQuery(request.method, decode(path), request.query)
+    if (request.method !== 'GET' && request.method !== 'HEAD')
+      return json(200, await change(path, request, visitor, desk))
+    const answer = answerGet(path, query, desk)
+    return json(200, warnings.length === 0 ? answer : { ...answer, warnings })
   } catch (error) {
     if (error instanceof ApiError) return refusal(error.status, error.message, error.field)
     if (error instanceof CommandError) return refusal(409, error.message, error.field)
@@ -76,10 +82,13 @@ function refusal(status: number, error: string, field?: string): Reply {
 }
 
 async function answerSession(request: Request, visitor: Visitor, desk: ApiDesk): Promise<Reply> {
+  readQuery(request.method, 'session', request.query)
   if (request.method === 'GET') return json(200, { role: visitor.role } satisfies Session)
   if (request.method !== 'POST') throw new ApiError(405, 'a session is asked for by GET and begun by POST')
   if (!isOwnPage(request)) throw new ApiError(403, 'only the page of this server may sign in')
-  const { token } = bodyOf(request) as { token?: unknown }
+  const body = bodyOf(request)
+  new Fields(body, 'the body').only(['token'])
+  const { token } = body as { token?: unknown }
   const known = typeof token === 'string' ? await desk.gate.identify(token) : undefined
   if (known === 'busy') throw new ApiError(429, 'too many tokens are being looked at; try again')
   if (known === undefined) throw new ApiError(401, 'this token is none, or was taken back', 'token')
@@ -87,8 +96,7 @@ async function answerSession(request: Request, visitor: Visitor, desk: ApiDesk):
   return json(200, { role: known.role } satisfies Session, cookie)
 }
 
-function answerGet(path: string, request: Request, { fleet, store, catalog, now }: ApiDesk): unknown {
-  const query = new URLSearchParams(request.query)
+function answerGet(path: string, query: URLSearchParams, { fleet, store, catalog, now }: ApiDesk): object {
   const [kind, id, part, ...more] = path.split('/').map(decode)
   if (more.length > 0) throw unknown(path)
   if (kind === 'groups' && id === undefined)
@@ -135,7 +143,7 @@ function timeline(query: URLSearchParams, fleet: Fleet, store: Store, now: numbe
   if (by !== 'version' && by !== 'state') throw new ApiError(400, 'by must be version or state', 'by')
   const time = (name: string, otherwise: number): number => {
     const text = query.get(name)
-    const at = text === null || text === '' ? otherwise : Date.parse(text)
+    const at = text === null ? otherwise : Date.parse(text)
     if (Number.isNaN(at)) throw new ApiError(400, `${name} must be a time, as 2026-12-18T17:00:00Z`, name)
     return at
   }
@@ -176,13 +184,8 @@ function groupOf(fleet: Fleet, id: string): Group {
 }
 
 function bodyOf(request: Request): unknown {
-  let value: unknown
-  try {
-    value = JSON.parse(request.body.toString('utf8'))
-  } catch {
-    value = undefined // Refused below.
-  }
-  if (typeof value === 'object' && value !== null) return value
+  const value = parseJson(textOf(request.body, 'the body'), 'the body')
+  if (typeof value === 'object' && value !== null && !Array.isArray(value)) return value
   throw new ApiError(400, 'the body must be an object in JSON')
 }
 

@@ -1,4 +1,4 @@
-import { mkdirSync } from 'node:fs'
+import { existsSync, mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { DatabaseSync } from 'node:sqlite'
 import { describeFailure, UserError } from '#lib/errors.ts'
@@ -28,6 +28,12 @@ const SQLITE_BUSY = 5
 /** `databaseFile` says where a data folder has its database. */
 export function databaseFile(folder: string): string {
   return join(folder, 'updates.db')
+}
+
+/** Refuses a data folder without a database, for commands that must not create one. @throws UserError */
+export function needDatabase(folder: string): void {
+  const file = databaseFile(folder)
+  if (!existsSync(file)) throw new UserError(`${file} is not there`, 'name the folder of a server by --data')
 }
 
 /**

@@ -1,6 +1,8 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { ClientAgent, ClientError, request } from '#lib/http/host/client.ts'
 import type { Happening } from '../api.ts'
+import { chatLine } from '../chat.ts'
+import { lineOf } from './database.ts'
 
 const WAITING_MAX = 100
 const TRIES_MAX = 4
@@ -21,7 +23,8 @@ export class Hook {
     this.#log = log
   }
 
-  tell(happening: Happening): void {
+  tell(event: Happening): void {
+    const happening = { ...event, text: chatLine(event) }
     if (this.#waiting.length >= WAITING_MAX) {
       this.#log(`web hook: ${WAITING_MAX} messages wait; left out: ${happening.text}`)
       return
@@ -38,7 +41,7 @@ export class Hook {
   async #send(): Promise<void> {
     this.#isSending = true
     for (let next = this.#waiting.shift(); next !== undefined; next = this.#waiting.shift()) {
-      const problem = await this.#insist(JSON.stringify(next))
+      const problem = await this.#insist(JSON.stringify(next)).catch(lineOf)
       if (this.#ended.signal.aborted) return
       if (problem !== undefined) this.#log(`web hook: ${problem}; left out: ${next.text}`)
     }

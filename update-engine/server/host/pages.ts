@@ -21,7 +21,10 @@ export class Pages {
 
   /** Serves the requested file if it exists, and returns whether it did. */
   async answer(request: Request, response: Response): Promise<boolean> {
-    this.#files ??= readPage()
+    this.#files ??= readPage().catch((error: unknown) => {
+      this.#files = undefined // The next request tries again.
+      throw error
+    })
     const file = (await this.#files).get(request.path)
     if (file === undefined) return false
     const tag = `"${createHash('sha256').update(file.bytes).digest('base64url')}"`

@@ -1,15 +1,17 @@
 import { once } from 'node:events'
+import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
-import { isAbsolute, resolve } from 'node:path'
+import { resolve } from 'node:path'
 import { createSecureContext, type TlsOptions } from 'node:tls'
 import { errorCode, UserError } from '#lib/errors.ts'
 import { keepHeapSmall } from '#lib/host/heap.ts'
 import { playFleet } from '../fake/host/play.ts'
-import { type Given, readAddress, readNumber, readUrl, SERVE_TASKS } from '../options.ts'
-import { exportState, importState } from './backup.ts'
-import { databaseFile, openDatabase } from './database.ts'
+import { type Given, readAddress, readNumber, readUrl, ServeUsageError } from '../options.ts'
+import { checkUsage } from '../usage.ts'
+import { exportState, exportToFile, importState } from './backup.ts'
+import { databaseFile, needDatabase, openDatabase } from './database.ts'
 import { UpdateServer } from './server.ts'
-import { listTokens, makeToken, removeToken } from './tokens.ts'
+import { checkTokenName, listTokens, makeToken, removeToken } from './tokens.ts'
 import { readSecret } from './update-path.ts'
 
 /** The program's output channels and its stop signal. */
@@ -23,25 +25,24 @@ export interface ServeContext {
 
 /** Does what a command line of `orlop serve` says. @throws UserError */
 export async function runServe(given: Given, context: ServeContext): Promise<void> {
-  const [task, ...names] = given.operands
+  checkUsage(given)
+  const [task, name] = given.operands
   if (task === 'fake') return await fake(given, context)
-  const folder = given.text('data')
-  if (folder === undefined)
-    throw new UserError('--data is missing', 'name a folder for the database of the server')
-  const data = isAbsolute(folder) ? folder : resolve(folder)
+  const data = resolve(given.text('data')!)
   if (task === undefined) return await serve(data, given, context)
-  if (task === 'token') return await tokens(data, names[0], given, context)
-  if (task === 'export') return context.print(exportState(data))
-  if (task === 'import') return await importState(data, names[0], context.log)
-  throw new UserError(`serve knows no '${task}'`, `it knows ${SERVE_TASKS.join(', ')}`)
+  if (task === 'token') return await tokens(data, name, given, context)
+  if (task === 'import') return await importState(data, name, context.log)
+  if (name === undefined || name === '-') return context.print(exportState(data, context.log))
+  await exportToFile(data, name, context.log)
 }
 
 async function serve(data: string, given: Given, context: ServeContext): Promise<void> {
   keepHeapSmall()
   const { signal, log } = context
   const [url, hook, secretFile] = [given.text('url'), given.text('hook'), given.text('secret-file')]
-  const tls = await readTls(given.text('tls-cert'), given.text('tls-key'))
   const address = readAddress(given.text('listen')!)
+  const tls = await readTls(given.text('tls-cert'), given.text('tls-key'))
+  const isNew = !existsSync(databaseFile(data))
   const server = await UpdateServer.start({
     data,
     ...address,
@@ -49,12 +50,15 @@ async function serve(data: string, given: Given, context: ServeContext): Promise
     ...(tls === undefined ? {} : { tls }),
     ...(url === undefined ? {} : { url: readUrl('url', url) }),
     ...(hook === undefined ? {} : { hook: readUrl('hook', hook) }),
-    ...(secretFile === undefined ? {} : { secret: await readSecret(secretFile) }),
+    ...(secretFile === undefined ? {} : { secret: await readSecret(secretFile, log) }),
     log,
   }).catch((error: unknown) => {
     throw describeListening(error, given.text('listen')!) ?? error
   })
   log(`answers at ${server.url}`)
+  if (isNew) log(`created a new database, ${databaseFile(data)}`)
+  for (const folder of given.all('release'))
+    if (!existsSync(folder)) log(`--release ${folder} does not exist; it is read as soon as it does`)
   if (tls === undefined && !/^(?:127\.|::1$|localhost$)/.test(address.host))
     log('tokens go over the network as they are: give it a certificate by --tls-cert and --tls-key')
   if (!signal.aborted) await once(signal, 'abort')
@@ -72,7 +76,8 @@ function describeListening(error: unknown, address: string): UserError | undefin
 
 async function readTls(cert: string | undefined, key: string | undefined): Promise<TlsOptions | undefined> {
   if (cert === undefined && key === undefined) return undefined
-  if (cert === undefined || key === undefined) throw new UserError('--tls-cert and --tls-key go together')
+  if (cert === undefined || key === undefined)
+    throw new ServeUsageError('--tls-cert and --tls-key go together')
   const tls = { cert: await readFile(cert), key: await readFile(key) }
   try {
     createSecureContext(tls)
@@ -88,33 +93,31 @@ async function tokens(
   given: Given,
   { print, log }: ServeContext,
 ): Promise<void> {
-  const database = openDatabase(data)
-  try {
-    if (given.set('list')) {
-      for (const { name, role } of listTokens(database)) print(`${name} ${role}`)
-      return
-    }
-    if (name === undefined)
-      throw new UserError('whose token? serve token NAME', '--list shows those that there are')
-    if (given.set('remove')) {
-      removeToken(database, name)
-      return
-    }
-    const role = given.text('role')
-    if (role !== 'admin' && role !== 'viewer')
-      throw new UserError(`--role must be admin or viewer, not '${role}'`)
-    print(await makeToken(database, name, role))
+  const role = given.text('role')
+  if (role !== 'admin' && role !== 'viewer')
+    throw new ServeUsageError(`--role must be admin or viewer, not '${role}'`)
+  if (given.set('list') || given.set('remove')) needDatabase(data)
+  else checkTokenName(name!)
+  const isNew = !existsSync(databaseFile(data))
+  using database = openDatabase(data)
+  if (isNew) log(`created a new database, ${databaseFile(data)}`)
+  if (given.set('json')) print(JSON.stringify(listTokens(database)))
+  else if (given.set('list')) for (const { name, role } of listTokens(database)) print(`${name} ${role}`)
+  else if (given.set('remove')) removeToken(database, name!)
+  else {
+    print(await makeToken(database, name!, role))
     log(`it is shown once: ${databaseFile(data)} has only its hash`)
-  } finally {
-    database.close()
   }
 }
 
 async function fake(given: Given, { log, signal }: ServeContext): Promise<void> {
   const number = (flag: string, min: number, max: number) => readNumber(flag, given.text(flag)!, { min, max })
+  const machines = number('machines', 1, 100_000)
+  if (!Number.isInteger(machines))
+    throw new ServeUsageError(`--machines must be a whole number, not ${machines}`)
   await playFleet({
     url: readUrl('server', given.text('server')!),
-    machines: Math.floor(number('machines', 1, 100_000)),
+    machines,
     failing: number('failing', 0, 1),
     speed: number('speed', 1, 10_000),
     log,

@@ -15,7 +15,7 @@ import { lineOf, lockFolder } from './database.ts'
 import { answerOmaha } from './omaha.ts'
 import { Pages } from './pages.ts'
 import { State, type StateSettings } from './state.ts'
-import { TokenGate } from './tokens.ts'
+import { NO_TOKEN } from './tokens.ts'
 import { UpdatePath } from './update-path.ts'
 
 /** `ServerSettings` says how an update server is run. */
@@ -45,7 +45,6 @@ export class UpdateServer {
   readonly #settings: ServerSettings
   readonly #lock: DatabaseSync
   readonly #http: HttpServer
-  readonly #gate: TokenGate
   readonly #updatePath: UpdatePath
   readonly #now: () => number
   readonly #pages = new Pages()
@@ -65,7 +64,6 @@ export class UpdateServer {
       this.#lock.close()
       throw error
     }
-    this.#gate = new TokenGate(this.state.store.database)
     this.#http = createServer({
       onRequest: (request, response) => this.#answer(request, response),
       limits: { bodyBytesMax: REQUEST_BYTES_MAX, idleTimeoutMs: 120_000 },
@@ -89,7 +87,7 @@ export class UpdateServer {
       throw error
     }
     server.#timers = [
-      setInterval(() => server.state.tick(), TICK_MS),
+      setInterval(() => server.#tick(), TICK_MS),
       setInterval(() => void server.#readCatalog(), CATALOG_MS),
     ]
     return server
@@ -102,6 +100,14 @@ export class UpdateServer {
     await this.#http.close(CLOSE_MS)
     await this.state.close()
     if (this.#lock.isOpen) this.#lock.close()
+  }
+
+  #tick(): void {
+    try {
+      this.state.tick()
+    } catch (error) {
+      this.#warn(`internal error: ${lineOf(error)}`)
+    }
   }
 
   async #readCatalog(): Promise<void> {
@@ -121,7 +127,8 @@ export class UpdateServer {
     this.#settings.log(line)
   }
 
-  #answer(request: Request, response: Response): void {
+  /** The HTTP server turns an exception, or a rejection of the returned promise, into a 500. */
+  #answer(request: Request, response: Response): Promise<void> | undefined {
     const begun = performance.now()
     const end = (what: string, { status, headers, body }: Reply): void => {
       response.end(status, headers, body)
@@ -138,11 +145,11 @@ export class UpdateServer {
     }
     if (isMachine) {
       const reply = this.#answerMachine(request)
-      if (reply instanceof Promise) void reply.then(later => end('check', later))
-      else end('check', reply)
+      if (reply instanceof Promise) return reply.then(later => end('check', later))
+      end('check', reply)
       return
     }
-    void this.#answerOthers(request, response).then(reply => {
+    return this.#answerOthers(request, response).then(reply => {
       if (reply !== undefined) end('look', reply)
     })
   }
@@ -176,7 +183,7 @@ export class UpdateServer {
       if (!isRead) return methodNotAllowed(['GET', 'HEAD'])
       return (await this.#pages.answer(request, response)) ? undefined : notFound()
     }
-    const visitor = await identify(request, this.#gate)
+    const visitor = await identify(request, this.state.gate)
     if (visitor === 'busy') return json(429, { error: 'too many tokens are being looked at; try again' })
     const { fleet, store, numbers, streams } = this.state
     if (path === '/metrics') {
@@ -188,9 +195,12 @@ export class UpdateServer {
       }
     }
     if (path === `${API}stream` && visitor.role !== 'none' && isRead) {
-      return streams.add(response) ? undefined : json(503, { error: 'too many pages are open; close one' })
+      if (request.query !== '') return json(400, { error: 'the stream takes no parameters' })
+      return streams.add(response, visitor.mark ?? NO_TOKEN)
+        ? undefined
+        : json(503, { error: 'too many pages are open; close one' })
     }
-    const desk = { fleet, store, catalog: this.#catalog, gate: this.#gate, now: this.#now() }
+    const desk = { fleet, store, catalog: this.#catalog, gate: this.state.gate, now: this.#now() }
     return await answerApi(path.slice(API.length), request, visitor, {
       ...desk,
       isEncrypted: this.#settings.tls !== undefined,

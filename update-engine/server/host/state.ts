@@ -7,6 +7,7 @@ import { Hook } from './hook.ts'
 import { Numbers } from './numbers.ts'
 import { Store } from './store.ts'
 import { Streams } from './stream.ts'
+import { TokenGate } from './tokens.ts'
 import type { Writing } from './writing.ts'
 
 const SAMPLE_MS = 5 * 60_000
@@ -28,7 +29,8 @@ export interface StateSettings {
 export class State {
   readonly store: Store
   readonly fleet: Fleet
-  readonly streams = new Streams()
+  readonly gate: TokenGate
+  readonly streams = new Streams(() => this.gate.marks())
   readonly numbers: Numbers
   readonly #hook: Hook | undefined
   readonly #log: (line: string) => void
@@ -41,6 +43,7 @@ export class State {
     this.#now = now
     this.#log = log
     this.store = new Store(data, log, write)
+    this.gate = new TokenGate(this.store.database)
     this.#hook = hook === undefined ? undefined : new Hook(hook, log)
     this.fleet = new Fleet({
       machine: (machine, before, isDurable) => this.#tellMachine(machine, before, isDurable),
@@ -57,6 +60,7 @@ export class State {
   /** To be called each second. */
   tick(): void {
     const now = this.#now()
+    this.streams.endRevoked()
     this.fleet.tick(now)
     void this.store.settled()
     for (const id of this.#changed) {

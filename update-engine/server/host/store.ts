@@ -76,15 +76,17 @@ export class Store {
   }
 
   machines(): Machine[] {
-    return readMachines(this.database).map(({ number, machine }) => {
-      this.#numbers.set(machine.id, number)
-      this.#lastNumber = number
-      return machine
-    })
+    return readMachines(this.database, line => this.#log(`${this.file}: ${line}`)).map(
+      ({ number, machine }) => {
+        this.#numbers.set(machine.id, number)
+        this.#lastNumber = number
+        return machine
+      },
+    )
   }
 
   groups(): Group[] {
-    return readGroups(this.database)
+    return readGroups(this.database, line => this.#log(`${this.file}: ${line}`))
   }
 
   /** @param isSeen only the last-seen time has changed */

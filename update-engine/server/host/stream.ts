@@ -14,17 +14,26 @@ const HEADERS = headerBlock([
 
 /** `Streams` sends changes to all connected readers. */
 export class Streams {
-  readonly #readers = new Map<Response, { hasMissed: boolean }>()
+  readonly #readers = new Map<Response, { hasMissed: boolean; mark: string | undefined }>()
+  readonly #validMarks: (() => ReadonlySet<string>) | undefined
   #timer: NodeJS.Timeout | undefined
+  #isChecked = false
+
+  /** @param validMarks returns the marks of the tokens that may still read */
+  constructor(validMarks?: () => ReadonlySet<string>) {
+    this.#validMarks = validMarks
+  }
 
   get isEmpty(): boolean {
     return this.#readers.size === 0
   }
 
-  /** False when there are too many readers. */
-  add(response: Response): boolean {
+  /** False when there are too many readers. @param mark of the reader's token */
+  add(response: Response, mark?: string): boolean {
+    // A client that left while its token was checked would keep its place for ever.
+    if (response.isGone) return true
     if (this.#readers.size >= STREAMS_MAX) return false
-    this.#readers.set(response, { hasMissed: false })
+    this.#readers.set(response, { hasMissed: false, mark })
     response.onClose = () => this.#remove(response)
     response.start(200, HEADERS)
     response.write('retry: 2000\n\n')
@@ -33,6 +42,7 @@ export class Streams {
   }
 
   send<Name extends keyof StreamEvents>(name: Name, data: StreamEvents[Name]): void {
+    this.endRevoked()
     if (this.#readers.size === 0) return
     const text = `event: ${name}\ndata: ${JSON.stringify(data)}\n\n`
     for (const [response, reader] of this.#readers) {
@@ -43,11 +53,30 @@ export class Streams {
       }
       reader.hasMissed = true
       response.onDrain = () => {
+        if (response.isEnded) return
         reader.hasMissed = false
         response.write('event: missed\ndata: {}\n\n')
       }
       // This write makes sure that `onDrain` gets called.
       if (response.write(': slow\n\n')) response.onDrain()
+    }
+  }
+
+  /**
+   * Ends the streams of removed tokens. Another process removes them, so the database must be asked; once is enough for
+   * all the events of one change.
+   */
+  endRevoked(): void {
+    if (this.#isChecked || this.#readers.size === 0 || this.#validMarks === undefined) return
+    const valid = this.#validMarks()
+    this.#isChecked = true
+    queueMicrotask(() => {
+      this.#isChecked = false
+    })
+    for (const [response, { mark }] of this.#readers) {
+      if (mark === undefined || valid.has(mark)) continue
+      this.#remove(response)
+      response.finish()
     }
   }
 

@@ -17,10 +17,18 @@ const NAME = /^[A-Za-z0-9][\w.@-]{0,63}$/
 /** `NAME:SECRET`: the name says which hash to compare, so that one guess costs one hash. */
 const TOKEN = /^([A-Za-z0-9][\w.@-]{0,63}):([\w-]{43})$/
 
+/** The mark of a local visitor without a token. It is valid while no token exists. */
+export const NO_TOKEN = ''
+
+/** @throws UserError unless a token may have this name */
+export function checkTokenName(name: string): void {
+  if (!NAME.test(name))
+    throw new UserError(`invalid token name '${name}'`, 'use letters, digits, dots and dashes')
+}
+
 /** Makes a token, and gives it: only its hash is kept. @throws UserError */
 export async function makeToken(database: DatabaseSync, name: string, role: Role): Promise<string> {
-  if (!NAME.test(name))
-    throw new UserError(`'${name}' is no name of a token`, 'use letters, digits, dots and dashes')
+  checkTokenName(name)
   const names = database
     .prepare('SELECT name FROM tokens')
     .all()
@@ -65,16 +73,25 @@ export class TokenGate {
     return this.#database.prepare('SELECT 1 FROM tokens LIMIT 1').get() === undefined
   }
 
+  /**
+   * The marks of the tokens that exist now, for connections that outlast their check. A token that is made again under
+   * its old name has a new mark.
+   */
+  marks(): Set<string> {
+    const rows = this.#database.prepare('SELECT lower(hex(salt)) AS mark FROM tokens').all()
+    return new Set(rows.length === 0 ? [NO_TOKEN] : rows.map(({ mark }) => String(mark)))
+  }
+
   /** Returns the token's owner, undefined for an invalid token, or 'busy' when too many are being verified. */
-  async identify(token: string): Promise<{ name: string; role: Role } | 'busy' | undefined> {
+  async identify(token: string): Promise<{ name: string; role: Role; mark: string } | 'busy' | undefined> {
     const [, name, secret] = TOKEN.exec(token) ?? []
     if (name === undefined) return undefined
     const row = this.#database.prepare('SELECT role, salt, hash FROM tokens WHERE name = ?').get(name)
     if (row === undefined) return undefined
     const [salt, hash] = [row.salt as Uint8Array, row.hash as Uint8Array]
-    const who = { name, role: row.role === 'admin' ? 'admin' : 'viewer' } as const
     const digest = createHash('sha256').update(token).digest('hex')
     const mark = Buffer.from(salt).toString('hex')
+    const who = { name, role: row.role === 'admin' ? 'admin' : 'viewer', mark } as const
     if (this.#known.get(digest) === mark) return who
     if (this.#guesses >= GUESSES_MAX) return 'busy'
     this.#guesses += 1

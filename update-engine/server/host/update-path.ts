@@ -1,6 +1,6 @@
 import { createHash, timingSafeEqual } from 'node:crypto'
-import { readFile } from 'node:fs/promises'
 import { UserError } from '#lib/errors.ts'
+import { readText } from '#lib/host/text.ts'
 
 const UPDATE = /^\/v1\/update(?:\/(?<secret>[^/]+))?\/?$/
 /** A secret may only contain characters that need no escaping in a URL path. */
@@ -28,9 +28,13 @@ function hashOf(secret: string): Buffer {
   return createHash('sha256').update(secret).digest()
 }
 
-/** Reads the secret of a file, which is its first line. @throws UserError */
-export async function readSecret(file: string): Promise<string> {
-  const [secret = ''] = (await readFile(file, 'utf8')).split(/\r?\n/, 1)
+/** Reads the secret of a file, which is its first line without the blanks around it. @throws UserError */
+export async function readSecret(file: string, warn: (line: string) => void = () => {}): Promise<string> {
+  const [secret = '', ...rest] = (await readText(file))
+    .trim()
+    .split('\n', 2)
+    .map(line => line.trim())
+  if (rest.length > 0) warn(`${file}: only its first line is the secret; the rest is ignored`)
   if (SECRET.test(secret)) return secret
   throw new UserError(
     `${file}: its first line must be a secret of 16 to 128 letters, digits and . _ ~ -`,

@@ -1,3 +1,5 @@
+import { parseVisible } from './visible.ts'
+
 /** A server that takes longer is as good as gone. */
 const ANSWER_MS = 15_000
 
@@ -36,7 +38,10 @@ export async function ask<T>(path: string, body?: unknown, signal?: AbortSignal)
   })
   const date = Date.parse(answer.headers.get('date') ?? '')
   if (!Number.isNaN(date)) setClock(date)
-  const value = await answer.json().catch(() => undefined)
+  const value = await answer
+    .text()
+    .then(parseVisible)
+    .catch(() => undefined)
   if (answer.ok && value !== undefined) return value as T
   const sentence = (value as { error?: unknown } | undefined)?.error
   throw new Refusal(

@@ -1,4 +1,5 @@
 import type { StreamEvents } from '../api.ts'
+import { parseVisible } from './visible.ts'
 
 /** The delay before a retry after the server refused the stream. The browser retries a lost connection itself. */
 const RETRY_MS = 5_000
@@ -32,7 +33,9 @@ export class Live {
       if (source.readyState === EventSource.CLOSED) this.#retry = setTimeout(() => this.open(), RETRY_MS)
     }
     for (const name of ['group', 'machine', 'happening', 'missed'] as const)
-      source.addEventListener(name, event => this.#listener.event(name, JSON.parse(event.data)))
+      source.addEventListener(name, event =>
+        this.#listener.event(name, parseVisible(event.data) as StreamEvents[typeof name]),
+      )
   }
 
   /** Closes the stream. */

@@ -1,4 +1,5 @@
 import { UserError } from '#lib/errors.ts'
+import { describeUnknown } from '../../release/fields.ts'
 import { VERSION } from '../../release/version.ts'
 import type { RolloutCommand } from '../api.ts'
 import type { Fleet } from './fleet.ts'
@@ -18,23 +19,24 @@ export class CommandError extends UserError {
   }
 }
 
-/** Reads a command. @throws CommandError */
+/** Reads a command. @throws CommandError for an invalid value, UserError for a key that it does not have */
 export function readCommand(value: unknown): RolloutCommand {
-  const { action, why, version } = (typeof value === 'object' && value !== null ? value : {}) as Record<
-    string,
-    unknown
-  >
+  const given = (typeof value === 'object' && value !== null ? value : {}) as Record<string, unknown>
+  const unknown = describeUnknown('key', Object.keys(given), ['action', 'version', 'why'])
+  if (unknown !== undefined) throw new UserError(`the command: ${unknown}`)
+  const { action, why, version } = given
+  if (why !== undefined && (typeof why !== 'string' || why.length > WHY_MAX))
+    throw new CommandError(`why must be a text of at most ${WHY_MAX} characters`, 'why')
+  const reason = why === undefined ? {} : { why }
   if (action === 'target') {
     if (typeof version !== 'string' || !VERSION.test(version))
       throw new CommandError('version must be a version like 1.5.0', 'version')
-    return { action, version }
+    return { action, version, ...reason }
   }
   if (action !== 'pause' && action !== 'resume' && action !== 'halt')
     throw new CommandError('action must be pause, resume, halt or target', 'action')
-  if (why === undefined) return { action }
-  if (typeof why !== 'string' || why.length > WHY_MAX)
-    throw new CommandError(`why must be a text of at most ${WHY_MAX} characters`, 'why')
-  return { action, why }
+  if (version !== undefined) throw new UserError(`the command: version applies to target, not to ${action}`)
+  return { action, ...reason }
 }
 
 /**
@@ -51,7 +53,7 @@ export function command(
   { who, now }: { who: string; now: number },
 ): void {
   if (wanted.action === 'target') {
-    target(fleet, group, wanted.version, versions, { who, now })
+    target(fleet, group, wanted, versions, { who, now })
     return
   }
   const { rollout } = group
@@ -82,7 +84,7 @@ export function command(
 function target(
   fleet: Fleet,
   group: Group,
-  version: string,
+  { version, why }: { version: string; why?: string },
   versions: ReadonlyMap<string, unknown> | undefined,
   { who, now }: { who: string; now: number },
 ): void {
@@ -100,6 +102,6 @@ function target(
     goodAt: 0,
     excused: 0,
   }
-  const text = `${who} began the roll-out of ${version}`
+  const text = `${who} began the roll-out of ${version}${why ? `: ${why}` : ''}`
   fleet.change(group, rollout, { kind: 'began', text }, now)
 }

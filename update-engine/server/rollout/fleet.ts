@@ -67,7 +67,9 @@ export class Fleet {
     for (const group of groups) this.groups.set(group.id, group)
     for (const machine of machines) {
       this.machines.set(machine.id, machine)
-      this.group(machine.group)
+      // An import could once exceed the limit of groups, and no machine may be left without one.
+      if (this.group(machine.group) === undefined)
+        this.groups.set(machine.group, { id: machine.group, policy: DEFAULT_POLICY })
     }
     this.#recount()
     this.#survey(now)

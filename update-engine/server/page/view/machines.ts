@@ -2,6 +2,7 @@ import { type ComponentChild, h } from 'preact'
 import type { MachineState, ReasonCode } from '../../api.ts'
 import { RENEWED_ROWS_MAX } from '../app.ts'
 import { ALL, EMPTY, placeOf } from '../list.ts'
+import { visible } from '../visible.ts'
 import { count, many, REASONS, STATES, sumStates } from '../words.ts'
 import { Grid } from './grid.ts'
 import type { View } from './page.ts'
@@ -78,7 +79,7 @@ function Choices({ app, model }: View): ComponentChild {
     choice(
       'Version',
       filter.version,
-      [...versions].sort((a, b) => order.compare(b, a)).map(version => [version, version]),
+      [...versions].sort((a, b) => order.compare(b, a)).map(version => [version, visible(version)]),
       version => app.filter({ version }),
     ),
     choice('Reason', filter.reason, Object.entries(REASONS), reason =>
