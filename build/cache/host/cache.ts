@@ -4,12 +4,17 @@ import { mkdir, open, readdir, rename, rm, stat } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { syncDirectory } from '#lib/host/durable.ts'
+import { markUsed } from './users.ts'
+
+/** The caches to which this process has added an entry. */
+export const grownCaches = new Set<Cache>()
 
 /**
  * The content-addressed cache: everything the builder downloads or makes and may need again.
  *
  *     ROOT/KIND/KEY        a finished file or folder; never changed once it has this name
  *     ROOT/partial/PID-…   work under way; left over only by a process that was killed, removed by the next one
+ *     ROOT/users/…         the entries that processes and machines need: see users.ts
  *
  * KEY must name the content: the hash of the bytes, or of everything that decides them. So a hit needs no check,
  * two builders can share a cache, and an interruption at any instant leaves either the whole entry or none.
@@ -29,8 +34,9 @@ export class Cache {
     return cache
   }
 
-  /** `path` returns the entry's path, whether or not it exists. */
+  /** `path` returns the entry's path, whether or not it exists. No prune removes it while this process runs. */
   path(kind: string, key: string): string {
+    markUsed(this.root, `${kind}/${key}`)
     return join(this.root, kind, key)
   }
 
@@ -85,6 +91,7 @@ export class Cache {
       if (!existsSync(path)) throw error
     }
     await syncDirectory(join(path, '..'))
+    grownCaches.add(this)
     return path
   }
 
@@ -99,7 +106,8 @@ export class Cache {
   }
 }
 
-function defaultCacheFolder(): string {
+/** The folder of this user's cache. */
+export function defaultCacheFolder(): string {
   const chosen = process.env.ORLOP_CACHE
   if (chosen) return chosen
   return join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'orlop')

@@ -12,8 +12,8 @@ export interface Blob {
 }
 
 /** Hashes a file. */
-export async function fileBlob(path: string): Promise<Blob> {
+export async function fileBlob(path: string, signal?: AbortSignal): Promise<Blob> {
   const hash = createHash('sha256')
-  await pipeline(createReadStream(path, { highWaterMark: 1 << 20 }), hash)
+  await pipeline(createReadStream(path, { highWaterMark: 1 << 20 }), hash, { signal })
   return { path, size: (await stat(path)).size, sha256: hash.digest('hex') }
 }

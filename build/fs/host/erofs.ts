@@ -12,7 +12,7 @@ import {
   writeFile,
 } from 'node:fs/promises'
 import { basename, join } from 'node:path'
-import { UserError } from '#lib/errors.ts'
+import { errorCode, UserError } from '#lib/errors.ts'
 import type { Progress } from '#lib/progress.ts'
 import { hashRange } from '../../../update-engine/slots/host/verity.ts'
 import { VERITY_BLOCK, type VerityParameters } from '../../../update-engine/slots/verity.ts'
@@ -82,7 +82,7 @@ export async function makeRootImage(request: RootRequest, context: RootContext):
     await copyFile(base, file, constants.COPYFILE_FICLONE)
     const task = context.progress.begin('Adding our programs to the root file system')
     await runMkfs(file, { ...request, tree: late, hints, isAddition: true }, context)
-    const image = await appendHashTree(file)
+    const image = await appendHashTree(file, context.signal)
     await writeFile(join(path, 'root.json'), JSON.stringify(image))
     task.end(`${(image.dataSize / 1e6).toFixed(1)} MB`)
   })
@@ -97,8 +97,11 @@ async function readRootImage(folder: string): Promise<RootImage> {
 /** The root file system of that root hash, if this host has made it. */
 export async function findRootImage(rootHash: string, cache: Cache): Promise<RootImage | undefined> {
   for (const key of await cache.keys('root-image')) {
-    const image = await readRootImage(cache.path('root-image', key))
-    if (image.verity.rootHash === rootHash) return image
+    // Only the match counts as used. A prune may remove any entry until then.
+    const image = await readRootImage(join(cache.root, 'root-image', key)).catch((error: unknown) => {
+      if (errorCode(error) !== 'ENOENT') throw error
+    })
+    if (image?.verity.rootHash === rootHash && cache.has('root-image', key)) return image
   }
   return undefined
 }
@@ -194,13 +197,16 @@ export function compressHints(tree: Tree, settings: ErofsSettings): string {
 }
 
 /** The salt guards against precomputed collisions. It is derived from the data to keep images reproducible. */
-async function appendHashTree(path: string): Promise<Omit<RootImage, 'path'>> {
+async function appendHashTree(
+  path: string,
+  signal: AbortSignal | undefined,
+): Promise<Omit<RootImage, 'path'>> {
   const { size } = await stat(path)
   const dataSize = Math.ceil(size / VERITY_BLOCK) * VERITY_BLOCK
   if (dataSize !== size) await truncate(path, dataSize)
   const salt = createHash('sha256')
     .update('orlop verity salt\0')
-    .update((await fileBlob(path)).sha256)
+    .update((await fileBlob(path, signal)).sha256)
     .digest('hex')
   const file = await open(path, 'r')
   let hashed: Awaited<ReturnType<typeof hashRange>>
@@ -210,7 +216,7 @@ async function appendHashTree(path: string): Promise<Omit<RootImage, 'path'>> {
     await file.close()
   }
   await appendFile(path, hashed.tree)
-  const { sha256, size: whole } = await fileBlob(path)
+  const { sha256, size: whole } = await fileBlob(path, signal)
   return {
     size: whole,
     sha256,
