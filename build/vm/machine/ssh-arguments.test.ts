@@ -1,5 +1,5 @@
 import t from 'tap'
-import { splitSshWords, sshArguments } from './ssh-arguments.ts'
+import { splitSshWords, sshArguments, sshConfig } from './ssh-arguments.ts'
 
 t.test('nothing of the user is used', async t => {
   const args = sshArguments({ user: 'core', port: 4022 }, 'echo hi', false)
@@ -39,4 +39,10 @@ t.test('words that begin with a dash are for ssh, as far as the command', async 
   const args = sshArguments({ user: 'core', port: 1, options: ['-t', '-p', '2'] }, 'top', false)
   t.same(args.slice(0, 4), ['-t', '-p', '2', '-F'], 'they come first, so that they count')
   t.notOk(args.includes('-T'))
+})
+
+t.test('a path stays a path in the config of ssh', async t => {
+  const target = { user: 'core', port: 4022 }
+  t.match(sshConfig('one', '/a "b"/100%d', target), '\n  IdentityFile "/a \\"b\\"/100%%d/id_ed25519"\n')
+  t.throws(() => sshConfig('one', '/a\nHost *', target), /ssh cannot read the path/)
 })

@@ -1,3 +1,5 @@
+import { UserError } from '#lib/errors.ts'
+
 /**
  * `SshTarget` says how a machine is reached by SSH. File names are in the machine's folder, which is ssh's working
  * directory.
@@ -40,7 +42,18 @@ const PERSIST_S = 60
  * @param command what the guest's shell runs; undefined for a login shell
  */
 export function sshArguments(target: SshTarget, command: string | undefined, terminal: boolean): string[] {
-  const options = {
+  return [
+    ...(target.options ?? []),
+    ...['-F', 'none', '-i', SSH_FILES.key, '-p', String(target.port)],
+    ...Object.entries(sshOptions(target)).flatMap(([name, value]) => ['-o', `${name}=${value}`]),
+    ...(splitSshWords(target.options ?? []).letters.match(/t/i) ? [] : [terminal ? '-t' : '-T']),
+    `${target.user}@127.0.0.1`,
+    ...(command === undefined ? [] : ['--', command]),
+  ]
+}
+
+function sshOptions(target: SshTarget): Record<string, string> {
+  return {
     BatchMode: 'yes',
     IdentitiesOnly: 'yes',
     IdentityAgent: target.forwardAgent === true ? 'SSH_AUTH_SOCK' : 'none',
@@ -59,14 +72,29 @@ export function sshArguments(target: SshTarget, command: string | undefined, ter
       ? { ControlMaster: 'auto', ControlPath: SSH_FILES.control, ControlPersist: String(PERSIST_S) }
       : {}),
   }
-  return [
-    ...(target.options ?? []),
-    ...['-F', 'none', '-i', SSH_FILES.key, '-p', String(target.port)],
-    ...Object.entries(options).flatMap(([name, value]) => ['-o', `${name}=${value}`]),
-    ...(splitSshWords(target.options ?? []).letters.match(/t/i) ? [] : [terminal ? '-t' : '-T']),
-    `${target.user}@127.0.0.1`,
-    ...(command === undefined ? [] : ['--', command]),
-  ]
+}
+
+/**
+ * The block of an ssh_config(5) that reaches a machine as `orlop ssh` does.
+ *
+ * @param folder of the machine, as an absolute path
+ * @throws UserError when the format cannot hold that path
+ */
+export function sshConfig(name: string, folder: string, target: SshTarget): string {
+  if (/\$\{|\p{Cc}/u.test(folder))
+    throw new UserError(`ssh cannot read the path ${JSON.stringify(folder)}`, 'choose another ORLOP_HOME')
+  const path = (file: string) => `"${`${folder}/${file}`.replaceAll(/["\\]/g, '\\$&').replaceAll('%', '%%')}"`
+  // The user's own ssh may ask questions, and `ssh -A` must still find the agent.
+  const { BatchMode: _batch, IdentityAgent: _agent, ForwardAgent: _forward, ...shared } = sshOptions(target)
+  const options = {
+    HostName: '127.0.0.1',
+    Port: target.port,
+    User: target.user,
+    IdentityFile: path(SSH_FILES.key),
+    ...shared,
+    UserKnownHostsFile: path(SSH_FILES.knownHosts),
+  }
+  return [`Host ${name}`, ...Object.entries(options).map(([key, value]) => `  ${key} ${value}`)].join('\n')
 }
 
 /** Options of ssh(1) that take a value: what follows in the word, or else the next one. */

@@ -1,13 +1,22 @@
-import { type ChildProcessByStdio, spawn } from 'node:child_process'
-import { accessSync, constants } from 'node:fs'
+import { spawn } from 'node:child_process'
 import { mkdir, mkdtemp, open, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { Readable } from 'node:stream'
 import { replaceFile } from '#lib/host/durable.ts'
 import { decodePrimary, SECTOR, SECTORS_BEHIND } from '../../../disk/gpt.ts'
 import { comma } from '../arguments.ts'
+import {
+  adviseOnProbe,
+  type KvmProblem,
+  kvmLine,
+  NOT_TRIED,
+  type ProbeFailure,
+  STOPPED,
+  SWITCHED_OFF,
+  settingProblem,
+} from '../kvm.ts'
 import { PROBE_EXIT_STATUS, probeSector } from '../probe-sector.ts'
+import { deviceProblem } from './kvm-device.ts'
 import type { Programs } from './programs.ts'
 
 /**
@@ -27,77 +36,125 @@ const KERNEL_RUNS = 'ORLOP: initrd slot='
 const CONSOLE_BYTES_MAX = 1024 * 1024
 /** A partition that images of ours have. */
 const ROOT_LABEL = 'ROOT-A'
+/** The file in the cache that keeps the result of the probes. */
+const ANSWER = 'accelerator.json'
 
-/**
- * KVM if it really runs guests here, else TCG. KVM is tried by booting, not by looking for its device: a sector first,
- * which fails at once where nothing works, then the kernel of an image, because some hosts run the one and stop at an
- * instruction of the other. The answer is kept in `cacheFolder` until the host boots again; without an image to try
- * there is none to keep, and TCG is safe. `ORLOP_ACCEL` (kvm or tcg) overrides.
- *
- * @param image a raw image; one that is not ours is not tried
- */
+/** The accelerator, and one line for the user when it is not KVM or a setting is ignored. */
+export interface Acceleration {
+  accelerator: Accelerator
+  note?: string
+}
+
+/** The results of this process by question and image, so that machines that start together get the same one. */
+const tried = new Map<string, Promise<KvmProblem | undefined>>()
+
+/** The accelerator that `chooseAcceleration` chooses. */
 export async function chooseAccelerator(
   programs: Programs,
   cacheFolder: string,
   image: string | undefined,
 ): Promise<Accelerator> {
+  return (await chooseAcceleration(programs, cacheFolder, image)).accelerator
+}
+
+/**
+ * KVM if it really runs guests here, else TCG. `ORLOP_ACCEL` (kvm or tcg) overrides.
+ *
+ * @param image a raw image; one that is not ours is not tried
+ */
+export async function chooseAcceleration(
+  programs: Programs,
+  cacheFolder: string,
+  image: string | undefined,
+): Promise<Acceleration> {
   const chosen = process.env.ORLOP_ACCEL
-  if (chosen === 'kvm' || chosen === 'tcg') return chosen
-  if (!canOpenKvm()) return 'tcg'
-  const { file } = programs.command('qemu-system-x86_64', [])
-  const bootId = await readFile('/proc/sys/kernel/random/boot_id', 'utf8').catch(() => '')
-  const question = `kernel ${bootId.trim()} ${file}`
-  const cache = join(cacheFolder, 'accelerator.json')
-  const known = parseAnswer(await readFile(cache, 'utf8').catch(() => ''), question)
-  if (known) return known
-  let accelerator: Accelerator = 'tcg'
-  if (await probe(programs, 'kvm', 'host')) {
-    if (image === undefined || !(await isOurs(image))) return 'tcg'
-    if (await probeKernel(programs, 'kvm', 'host', image)) accelerator = 'kvm'
+  if (chosen === 'kvm') return { accelerator: chosen }
+  const problem =
+    chosen === 'tcg'
+      ? SWITCHED_OFF
+      : ((await deviceProblem()) ?? (await tryOnce(programs, cacheFolder, image)))
+  const notes = [settingProblem(chosen), problem && kvmLine(problem)].filter(note => note !== undefined)
+  const accelerator = problem === undefined ? 'kvm' : 'tcg'
+  return notes.length === 0 ? { accelerator } : { accelerator, note: notes.join('\n') }
+}
+
+function tryOnce(
+  programs: Programs,
+  cacheFolder: string,
+  image: string | undefined,
+): Promise<KvmProblem | undefined> {
+  const key = JSON.stringify([programs.command('qemu-system-x86_64', []).file, cacheFolder, image])
+  if (!tried.has(key)) tried.set(key, tryKvm(programs, cacheFolder, image))
+  return tried.get(key)!
+}
+
+/**
+ * Tries KVM by booting: a sector first, which fails at once where nothing works, then the kernel of an image, because
+ * some hosts run the one and stop at an instruction of the other. The result holds until the host boots again, unless
+ * it is a timeout or a busy device.
+ *
+ * @returns undefined when KVM works
+ */
+export async function tryKvm(
+  programs: Programs,
+  cacheFolder: string,
+  image: string | undefined,
+): Promise<KvmProblem | undefined> {
+  const question = `${await thisBoot()} ${programs.command('qemu-system-x86_64', []).file}`
+  const path = join(cacheFolder, ANSWER)
+  const text = await readFile(path, 'utf8').catch(() => '')
+  const known = parseAnswer(text, question)
+  if (known === 'kvm') return undefined
+  // An older Orlop kept no cause, so its `tcg` may stand for a timeout.
+  const kept = known === 'tcg' ? parseProblem(text) : undefined
+  if (kept !== undefined) return kept
+  let failure = await runSector(programs, 'kvm', 'host')
+  if (failure === undefined) {
+    if (image === undefined || !(await isOurs(image))) return NOT_TRIED
+    failure = await runKernel(programs, 'kvm', 'host', image)
   }
+  const problem = failure && adviseOnProbe(failure)
+  // Without `accelerator` the file decides nothing, but `orlop doctor` still shows the cause.
+  const accelerator = problem === undefined ? 'kvm' : problem.isTemporary ? undefined : 'tcg'
   await mkdir(cacheFolder, { recursive: true })
-  await replaceFile(cache, `${JSON.stringify({ question, accelerator })}\n`)
-  return accelerator
+  await replaceFile(path, `${JSON.stringify({ question, accelerator, ...problem })}\n`)
+  return problem
+}
+
+/** The result of the last probe since the host booted: `kvm`, why it failed, or undefined when there was none. */
+export async function lastProbe(cacheFolder: string): Promise<'kvm' | KvmProblem | undefined> {
+  const text = await readFile(join(cacheFolder, ANSWER), 'utf8').catch(() => '')
+  const { question, accelerator } = fieldsOf(text)
+  if (!String(question).startsWith(`${await thisBoot()} `)) return undefined
+  return accelerator === 'kvm' ? accelerator : parseProblem(text)
+}
+
+async function thisBoot(): Promise<string> {
+  return `kernel ${(await readFile('/proc/sys/kernel/random/boot_id', 'utf8').catch(() => '')).trim()}`
 }
 
 /** Returns the cached accelerator if the text is valid and was stored for this `question`. */
 export function parseAnswer(text: string, question: string): Accelerator | undefined {
-  try {
-    const value: unknown = JSON.parse(text)
-    if (typeof value !== 'object' || value === null) return undefined
-    if (!('question' in value) || value.question !== question || !('accelerator' in value)) return undefined
-    return value.accelerator === 'kvm' || value.accelerator === 'tcg' ? value.accelerator : undefined
-  } catch {
-    return undefined
-  }
+  const { question: asked, accelerator } = fieldsOf(text)
+  return asked === question && (accelerator === 'kvm' || accelerator === 'tcg') ? accelerator : undefined
 }
 
-function canOpenKvm(): boolean {
+function parseProblem(text: string): KvmProblem | undefined {
+  const { cause, cure } = fieldsOf(text)
+  return typeof cause === 'string' && typeof cure === 'string' ? { cause, cure } : undefined
+}
+
+function fieldsOf(text: string): Record<string, unknown> {
   try {
-    accessSync('/dev/kvm', constants.R_OK | constants.W_OK)
-    return true
+    return { ...JSON.parse(text) }
   } catch {
-    return false
+    return {}
   }
 }
 
 /** `probe` tells whether a guest that enters 64-bit mode runs to its end under this accelerator. */
 export async function probe(programs: Programs, accelerator: Accelerator, cpu: string): Promise<boolean> {
-  const folder = await mkdtemp(join(tmpdir(), 'orlop-probe-'))
-  try {
-    const sector = join(folder, 'sector')
-    await writeFile(sector, probeSector())
-    const child = startProbe(programs, { accelerator, cpu, memoryMiB: 64, timeoutMs: PROBE_TIMEOUT_MS }, [
-      ...['-device', 'isa-debug-exit,iobase=0xf4,iosize=4', '-no-reboot'],
-      ...['-drive', `file=${comma(sector)},format=raw,if=ide,snapshot=on`],
-    ])
-    return await new Promise<boolean>(resolve => {
-      child.on('error', () => resolve(false))
-      child.on('exit', status => resolve(status === PROBE_EXIT_STATUS))
-    })
-  } finally {
-    await rm(folder, { recursive: true, force: true })
-  }
+  return (await runSector(programs, accelerator, cpu)) === undefined
 }
 
 /** `probeKernel` tells whether the kernel of an image comes up under this accelerator. The image is not written to. */
@@ -107,22 +164,41 @@ export async function probeKernel(
   cpu: string,
   image: string,
 ): Promise<boolean> {
-  const how = { accelerator, cpu, memoryMiB: KERNEL_MEMORY_MIB, timeoutMs: KERNEL_TIMEOUT_MS }
-  const child = startProbe(programs, how, [
-    ...['-no-reboot', '-serial', 'stdio', '-monitor', 'none'],
-    ...['-drive', `file=${comma(image)},format=raw,if=virtio,snapshot=on`],
-  ])
-  let console = ''
-  return await new Promise<boolean>(resolve => {
-    child.stdout.setEncoding('latin1').on('data', (chunk: string) => {
-      console += chunk
-      const isUp = console.includes(KERNEL_RUNS)
-      if (isUp) resolve(true)
-      if (isUp || console.length > CONSOLE_BYTES_MAX) child.kill('SIGKILL')
-    })
-    child.on('error', () => resolve(false))
-    child.on('close', () => resolve(false))
-  })
+  return (await runKernel(programs, accelerator, cpu, image)) === undefined
+}
+
+async function runSector(
+  programs: Programs,
+  accelerator: Accelerator,
+  cpu: string,
+): Promise<ProbeFailure | undefined> {
+  const folder = await mkdtemp(join(tmpdir(), 'orlop-probe-'))
+  try {
+    const sector = join(folder, 'sector')
+    await writeFile(sector, probeSector())
+    return await runProbe(programs, { accelerator, cpu, memoryMiB: 64, timeoutMs: PROBE_TIMEOUT_MS }, [
+      ...['-device', 'isa-debug-exit,iobase=0xf4,iosize=4', '-no-reboot'],
+      ...['-drive', `file=${comma(sector)},format=raw,if=ide,snapshot=on`],
+    ])
+  } finally {
+    await rm(folder, { recursive: true, force: true })
+  }
+}
+
+function runKernel(
+  programs: Programs,
+  accelerator: Accelerator,
+  cpu: string,
+  image: string,
+): Promise<ProbeFailure | undefined> {
+  return runProbe(
+    programs,
+    { accelerator, cpu, memoryMiB: KERNEL_MEMORY_MIB, timeoutMs: KERNEL_TIMEOUT_MS },
+    [
+      ...['-no-reboot', '-serial', 'stdio', '-monitor', 'none'],
+      ...['-drive', `file=${comma(image)},format=raw,if=virtio,snapshot=on`],
+    ],
+  )
 }
 
 interface ProbeHow {
@@ -132,18 +208,46 @@ interface ProbeHow {
   timeoutMs: number
 }
 
-function startProbe(
+/** Runs a guest until it exits with the probe's status or its initrd speaks. Returns undefined when it does. */
+function runProbe(
   programs: Programs,
   { accelerator, cpu, memoryMiB, timeoutMs }: ProbeHow,
   more: readonly string[],
-): ChildProcessByStdio<null, Readable, null> {
+): Promise<ProbeFailure | undefined> {
   const { file, args, env } = programs.command('qemu-system-x86_64', [
     ...programs.dataFolders.flatMap(data => ['-L', data]),
     ...['-accel', accelerator, '-cpu', cpu, '-machine', 'pc', '-m', String(memoryMiB)],
     ...['-nodefaults', '-display', 'none', ...more],
   ])
-  const stdio: ['ignore', 'pipe', 'ignore'] = ['ignore', 'pipe', 'ignore']
-  return spawn(file, args, { env, stdio, timeout: timeoutMs, killSignal: 'SIGKILL' })
+  const child = spawn(file, args, { env, stdio: ['ignore', 'pipe', 'pipe'] })
+  const kill = () => void child.kill('SIGKILL')
+  const failure: ProbeFailure = { stderr: '' }
+  const timer = setTimeout(() => {
+    failure.timeoutMs = timeoutMs
+    kill()
+  }, timeoutMs)
+  // An interrupted command does not wait for the probe, and must not leave it running.
+  process.once('exit', kill)
+  let console = ''
+  child.stdout.setEncoding('latin1').on('data', (chunk: string) => {
+    console += chunk
+    if (console.includes(KERNEL_RUNS) || console.length > CONSOLE_BYTES_MAX) kill()
+  })
+  child.stderr.setEncoding('utf8').on('data', (chunk: string) => {
+    failure.stderr += chunk
+    if (STOPPED.test(failure.stderr) || failure.stderr.length > CONSOLE_BYTES_MAX) kill()
+  })
+  child.on('error', error => {
+    failure.stderr += error.message
+  })
+  return new Promise(resolve =>
+    child.on('close', (status, signal) => {
+      clearTimeout(timer)
+      process.off('exit', kill)
+      failure.isKilled = signal !== null && signal !== 'SIGABRT' && !child.killed
+      resolve(status === PROBE_EXIT_STATUS || console.includes(KERNEL_RUNS) ? undefined : failure)
+    }),
+  )
 }
 
 /** `isOurs` tells whether an image is one of ours, by its partitions. */

@@ -2,12 +2,13 @@ import { mkdir, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { errorCode, UserError } from '#lib/errors.ts'
 import { replaceFile } from '#lib/host/durable.ts'
+import { holdFor } from '../../../cache/host/users.ts'
 import { QmpClient } from '../../qmp/host/client.ts'
 import { FILES } from '../arguments.ts'
 import { type DiskOptions, type MachineOptions, parseForwards } from '../plan.ts'
 import { formatRecord, type MachineRecord, parseRecord } from '../record.ts'
 import type { Boot } from '../transcript.ts'
-import { type Accelerator, chooseAccelerator } from './accelerator.ts'
+import { type Acceleration, type Accelerator, chooseAcceleration } from './accelerator.ts'
 import { Console } from './console.ts'
 import { TimeoutError, within } from './deadline.ts'
 import { Emulator, type Ended, explain, explainEnd } from './emulator.ts'
@@ -30,13 +31,13 @@ export const POWERDOWN_TIMEOUT_MS = 90_000
 const SSH_READY_TIMEOUT_MS = 60_000
 const RECORD = 'machine.json'
 /** QEMU's arguments from the last start. Saved memory can only be restored into an identical machine. */
-const ARGUMENTS = 'arguments.json'
+export const ARGUMENTS = 'arguments.json'
 const SSH_PORT = 22
 
 /** The host resources that machines need. */
 export interface MachineHost {
   programs: Programs
-  /** `cacheFolder` says where the answer to "does KVM work" is kept. */
+  /** `cacheFolder` keeps the answer to "does KVM work", and which of its entries machines need. */
   cacheFolder: string
 }
 
@@ -98,6 +99,7 @@ export class Machine {
     await rm(join(folder, MEMORY_FILE), { force: true })
     await replaceFile(join(folder, ARGUMENTS), JSON.stringify(args), { mode: 0o600 })
     const attached = options.lifetime !== 'detached'
+    await holdFor(host.cacheFolder, join(folder, ARGUMENTS))
     return await Machine.#launch({ folder, args, record, attached, accelerator }, host)
   }
 
@@ -331,8 +333,13 @@ async function checkIdle(folder: string, name: string): Promise<void> {
 
 /** Chooses the accelerator for a machine with this disk. */
 export async function acceleratorFor(disk: DiskOptions, host: MachineHost): Promise<Accelerator> {
+  return (await accelerationFor(disk, host)).accelerator
+}
+
+/** Chooses the accelerator for a machine with this disk, and says why it is not KVM. */
+export async function accelerationFor(disk: DiskOptions, host: MachineHost): Promise<Acceleration> {
   const image = 'base' in disk && disk.format === 'raw' ? disk.base : undefined
-  return await chooseAccelerator(host.programs, host.cacheFolder, image)
+  return await chooseAcceleration(host.programs, host.cacheFolder, image)
 }
 
 /** The record of the machine in this folder, or undefined when there is none. */
