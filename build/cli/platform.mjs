@@ -1,0 +1,61 @@
+// Says why a host cannot run the pinned Node, and what to do instead. For launch.mjs: see there for the syntax.
+
+import { spawnSync } from 'node:child_process'
+import { existsSync, readFileSync } from 'node:fs'
+
+/** The program that loads every binary which was built for glibc on x86-64. */
+const LOADER = '/lib64/ld-linux-x86-64.so.2'
+const ELSEWHERE = 'use an x86-64 Linux, such as a server or a cloud machine'
+
+/** The refusal for a system or a processor, by Node's names for them; undefined for Linux on x86-64. */
+export function refusePlatform(platform, arch) {
+  if (platform === 'linux' && arch === 'x64') return undefined
+  const names = { darwin: 'macOS', win32: 'Windows', linux: 'Linux' }
+  const refusal = `builds run on Linux x86-64 only, and this is ${names[platform] || platform} on ${arch}`
+  if (arch === 'ia32') return `${refusal}; install a 64-bit Node on a 64-bit Linux`
+  if (arch !== 'x64')
+    return `${refusal}; ${ELSEWHERE}, or an emulated one (QEMU${platform === 'darwin' ? ' or UTM' : ''}, slow)`
+  if (platform === 'win32')
+    return `${refusal}; run \`wsl --install\`, then install Node in WSL 2 and clone Orlop into your home there`
+  return `${refusal}; run Orlop in a Linux virtual machine (VirtualBox, VMware or Lima), or on a Linux server`
+}
+
+/** The refusal for a host without glibc's loader. It comes before anything is downloaded. */
+export function refuseLoader() {
+  return existsSync(LOADER) ? undefined : adviseOnLibraries(`${LOADER} is missing`, systemId())
+}
+
+/** The refusal for a host on which this Node does not start; undefined when it does. */
+export function refuseLibraries(node) {
+  const { status, signal, error, stderr } = spawnSync(node, ['--version'], {
+    encoding: 'utf8',
+    env: withoutOptions(),
+  })
+  // Ctrl-C says nothing about the host.
+  if (status === 0 || signal === 'SIGINT') return undefined
+  if (error && error.code === 'EACCES')
+    return `cannot start ${node} (EACCES); move Orlop to a file system that is not mounted noexec`
+  const said = error ? error.code : stderr.trim().split('\n')[0].replace(`${node}: `, '')
+  return adviseOnLibraries(said || `it ended with ${signal || `status ${status}`}`, systemId())
+}
+
+/** @param id `ID` of /etc/os-release */
+export function adviseOnLibraries(reason, id) {
+  const cures = {
+    alpine: 'Alpine has musl in place of glibc: run Orlop in a Debian container, such as node:24',
+    nixos: 'set `programs.nix-ld.enable = true;` in configuration.nix and run `nixos-rebuild switch`',
+  }
+  const cure =
+    cures[id] || 'it needs glibc 2.28 or newer and libstdc++: install them, or use a Debian container'
+  return `the Node that Orlop pins cannot start here (${reason}); ${cure}`
+}
+
+/** A mistake in NODE_OPTIONS is not the host's, and Node itself explains it. */
+function withoutOptions() {
+  return Object.assign({}, process.env, { NODE_OPTIONS: '' })
+}
+
+function systemId() {
+  const text = existsSync('/etc/os-release') ? readFileSync('/etc/os-release', 'utf8') : ''
+  return (/^ID=["']?([\w.-]+)/m.exec(text) || [])[1]
+}
