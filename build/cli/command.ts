@@ -1,18 +1,31 @@
 import { type ParseArgsOptionDescriptor, parseArgs } from 'node:util'
 import { UserError } from '#lib/errors.ts'
 import type { Progress } from '#lib/progress.ts'
+import { nearest } from '#lib/text/nearest.ts'
+import { checkVersion } from '../../update-engine/release/version.ts'
 
 /** A flag of a command, for parsing and for its help. */
 export interface Flag {
   type: 'boolean' | 'string'
   short?: string
-  /** The placeholder for the value in the help, such as `MIB`. */
+  /**
+   * The placeholder for the value in the help, such as `MIB`. Shells complete a `FILE` and a `DIR`, an `X.Y.Z` is
+   * checked as a version, and only a `TEXT` may be empty.
+   */
   value?: string
   /** One line of help. */
   help: string
   default?: string
   /** The flag may be repeated: see `Arguments.all`. */
   multiple?: boolean
+  /** The value is a list with commas. The lists of a repeated flag add up. */
+  isList?: boolean
+  /** The only values that are allowed. */
+  choices?: readonly string[]
+  /** Checks a value before any work begins. @throws UserError, which counts as wrong usage */
+  check?(value: string, flag: string): unknown
+  /** The actions that use the flag. Other actions warn that they ignore it. */
+  actions?: readonly string[]
 }
 
 /** One command of `orlop`: what the help says and what is run. */
@@ -25,6 +38,14 @@ export interface Command {
   flags: Record<string, Flag>
   /** `operands` bounds the number of operands. */
   operands: { min: number; max: number }
+  /** The words that the first operand may be. */
+  actions?: readonly string[]
+  /** The action that is taken when none is named. */
+  defaultAction?: string
+  /** What shells complete as operands, after the action if there is one. */
+  completes?: 'machines' | 'files'
+  /** The command reads `Arguments.rest`. For other commands, the words after `--` are operands. */
+  takesRest?: boolean
   /** Command lines that can be pasted, each with what it does. */
   examples: [line: string, meaning: string][]
   run(parsed: Arguments, context: CliContext): Promise<number>
@@ -35,6 +56,8 @@ export interface Arguments {
   operands: string[]
   /** The arguments after a bare `--`, untouched; undefined when there was none. */
   rest: string[] | undefined
+  /** A line for each part of the command line that has no effect. */
+  warnings?: string[]
   text(flag: string): string | undefined
   /** The values of a flag that may be repeated. */
   all(flag: string): string[]
@@ -72,29 +95,64 @@ export const COMMON_FLAGS: Record<string, Flag> = {
   quiet: { type: 'boolean', short: 'q', help: 'no progress, only answers and errors' },
 }
 
+/** The advice for a word that is not among the known ones: the nearest, else all of them. */
+export function suggest(word: string, known: readonly string[]): string {
+  const near = nearest(word, known)
+  return near === undefined ? `use one of ${known.join(', ')}` : `did you mean '${near}'?`
+}
+
+/** Runs a function that reads a part of the command line, and reports its `UserError` as wrong usage. */
+export function asUsage<T>(command: string, read: () => T): T {
+  try {
+    return read()
+  } catch (error) {
+    if (!(error instanceof UserError) || error instanceof UsageError) throw error
+    throw new UsageError(`${command}: ${error.message}`, error.hint, { cause: error })
+  }
+}
+
+/** Splits the arguments after the command's name at `--`. */
+function splitWords(command: Command, words: string[]): { before: string[]; after: string[] | undefined } {
+  // pnpm passes on the `--` of `pnpm start -- --instances 1`, which npm removes.
+  const own = words[0] === '--' && !command.takesRest ? words.slice(1) : words
+  const cut = own.indexOf('--')
+  return cut < 0
+    ? { before: own, after: undefined }
+    : { before: own.slice(0, cut), after: own.slice(cut + 1) }
+}
+
+/** `asksForHelp` tells whether the arguments after the command's name have `--help` or `-h`. */
+export function asksForHelp(command: Command, words: string[]): boolean {
+  return splitWords(command, words).before.some(word => word === '--help' || word === '-h')
+}
+
 /** Parses the arguments after the command's name. Errors say which flag and what it must be. */
 export function parseCommandLine(command: Command, words: string[]): Arguments {
   const flags = { ...command.flags, ...COMMON_FLAGS }
-  const cut = words.indexOf('--')
-  const before = cut < 0 ? words : words.slice(0, cut)
-  const { values, positionals } = parseStrict(command, flags, before)
-  if (positionals.length < command.operands.min || positionals.length > command.operands.max) {
-    throw new UsageError(
-      `${command.name}: wrong number of operands`,
-      `usage: orlop ${command.name} ${command.usage}`,
-    )
+  const { before, after } = splitWords(command, words)
+  const { given, positionals } = readWords(command, flags, before)
+  const operands = command.takesRest ? positionals : [...positionals, ...(after ?? [])]
+  checkOperands(command, operands)
+  for (const [name, values] of given) asUsage(command.name, () => checkValues(name, flags[name]!, values))
+  const text = (name: string) => {
+    const [flag, values] = [flags[name], given.get(name)]
+    if (values === undefined) return flag?.default
+    return flag?.multiple || flag?.type === 'boolean' ? undefined : values.join(',')
   }
-  const text = (flag: string) => {
-    const value = values[flag] ?? flags[flag]?.default
-    return typeof value === 'string' ? value : undefined
-  }
+  const action = operands[0] ?? command.defaultAction ?? ''
   return {
-    operands: positionals,
-    rest: cut < 0 ? undefined : words.slice(cut + 1),
+    operands,
+    rest: command.takesRest ? after : undefined,
+    warnings: [...given.keys()]
+      .filter(name => flags[name]!.actions?.includes(action) === false)
+      .map(
+        name =>
+          `${command.name} ${action}: --${name} is ignored; it is for ${flags[name]!.actions!.join(', ')}`,
+      ),
     text,
-    all: flag => [values[flag] ?? []].flat().filter(value => typeof value === 'string'),
+    all: flag => given.get(flag) ?? [],
     has: flag => flag in flags,
-    set: flag => values[flag] === true,
+    set: flag => flags[flag]?.type === 'boolean' && given.has(flag),
     count: (flag, bounds) => {
       const value = text(flag)
       if (value === undefined) return undefined
@@ -107,19 +165,75 @@ export function parseCommandLine(command: Command, words: string[]): Arguments {
   }
 }
 
-function parseStrict(command: Command, flags: Record<string, Flag>, words: string[]) {
+/** Returns the distinct values of each flag that is given, and the operands. */
+function readWords(command: Command, flags: Record<string, Flag>, words: string[]) {
   const options: Record<string, ParseArgsOptionDescriptor> = {}
-  for (const [name, flag] of Object.entries(flags)) {
-    const { type, short, multiple = false } = flag
-    options[name] = { type, multiple, ...(short === undefined ? {} : { short }) }
+  for (const [name, { type, short }] of Object.entries(flags))
+    options[name] = short === undefined ? { type } : { type, short }
+  const { tokens, positionals } = parseArgs({ args: words, options, strict: false, tokens: true })
+  const given = new Map<string, string[]>()
+  const help = `see orlop ${command.name} --help`
+  for (const token of tokens) {
+    if (token.kind !== 'option') continue
+    const { name, rawName, value } = token
+    if (!Object.hasOwn(flags, name)) {
+      // `-quick` arrives letter by letter, so the whole word is compared.
+      const word = words[token.index]!.split('=', 1)[0]!
+      const near = word.length > 2 ? nearest(word.replace(/^-+/, ''), Object.keys(flags)) : undefined
+      const hint = near === undefined ? help : `did you mean '--${near}'?`
+      throw new UsageError(`${command.name}: Unknown option '${word}'`, hint)
+    }
+    const flag = flags[name]!
+    if (flag.type === 'boolean' && value !== undefined)
+      throw new UsageError(`${command.name}: ${rawName} takes no value`, help)
+    if (flag.type === 'string' && (value === undefined || (!token.inlineValue && /^-./.test(value)))) {
+      const hint = value === undefined ? help : `if '${value}' is the value, write --${name}=${value}`
+      throw new UsageError(`${command.name}: ${rawName} needs a value`, hint)
+    }
+    const values = value === undefined ? [] : flag.isList ? value.split(',') : [value]
+    given.set(name, [...new Set([...(given.get(name) ?? []), ...values])])
   }
-  try {
-    return parseArgs({ args: words, options, allowPositionals: true, strict: true })
-  } catch (error) {
-    // parseArgs' first sentence names the flag; the rest talks about positionals that look like flags.
-    const sentence = error instanceof Error ? error.message.split('. ', 1)[0] : String(error)
-    throw new UsageError(`${command.name}: ${sentence}`, `see orlop ${command.name} --help`)
+  return { given, positionals }
+}
+
+function checkValues(name: string, flag: Flag, values: readonly string[]): void {
+  if (values.length > 1 && !flag.multiple && !flag.isList)
+    throw new UserError(`--${name} is given twice, as '${values[0]}' and '${values[1]}'`, 'give it once')
+  for (const value of values) {
+    if (value.trim() === '' && flag.value !== 'TEXT')
+      throw new UserError(`--${name} has an empty value`, 'give one, or leave the flag out')
+    if (flag.choices?.includes(value) === false) {
+      const near = nearest(value, flag.choices)
+      const hint = near === undefined ? undefined : `did you mean '${near}'?`
+      throw new UserError(`--${name} must be one of ${flag.choices.join(', ')}, not '${value}'`, hint)
+    }
+    if (flag.value === 'X.Y.Z') checkVersion(value, `--${name}`)
+    flag.check?.(value, `--${name}`)
   }
+}
+
+function checkOperands({ name, usage, operands: { min, max }, actions }: Command, operands: string[]): void {
+  const hint = `usage: orlop ${name} ${usage}`.trimEnd()
+  const [first] = operands
+  if (first !== undefined && actions?.includes(first) === false)
+    throw new UsageError(
+      `${name}: unknown ${max === 1 ? 'operand' : 'action'} '${first}'`,
+      suggest(first, actions),
+    )
+  if (operands.length < min || operands.length > max)
+    throw new UsageError(`${name}: wrong number of operands`, hint)
+  if (operands.includes('')) throw new UsageError(`${name}: an operand is empty`, hint)
+}
+
+/**
+ * Warns of flags that npm kept for itself. It does so with all that stand before `--`, as in `npm run build --quick`,
+ * and passes them on as variables.
+ */
+export function flagsKeptByNpm(command: Command, environment: Record<string, string | undefined>): string[] {
+  if (!['start', 'build', 'orlop'].includes(environment.npm_lifecycle_event ?? '')) return []
+  return Object.keys(command.flags)
+    .filter(name => environment[`npm_config_${name.replaceAll('-', '_')}`] !== undefined)
+    .map(name => `npm took --${name} for itself; to pass flags on, write -- before the first one`)
 }
 
 /** The help of one command. */

@@ -1,61 +1,100 @@
-import { readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { describeFailure, UserError } from '#lib/errors.ts'
-import { silent } from '#lib/progress.ts'
+import { printable } from '#lib/printable.ts'
+import { type Progress, silent } from '#lib/progress.ts'
+import { nearest } from '#lib/text/nearest.ts'
 import { isPackage, root } from '../place.ts'
+import { checkMachineName } from '../vm/machine/record.ts'
 import { asCalled, IN_CHECKOUT } from './calling.ts'
-import { type CliContext, type Command, commandHelp, parseCommandLine, UsageError } from './command.ts'
+import {
+  asksForHelp,
+  asUsage,
+  type CliContext,
+  type Command,
+  commandHelp,
+  flagsKeptByNpm,
+  parseCommandLine,
+  UsageError,
+} from './command.ts'
+import { keepCacheBound } from './host/cache.ts'
 import { COMMANDS } from './host/commands.ts'
+import { TickingScreen } from './host/ticker.ts'
 import { terminalProgress } from './terminal.ts'
 
 const EXIT_FAILED = 1
 const EXIT_USAGE = 2
 const EXIT_INTERRUPTED = 130
 
+/** The names that other tools have for our commands. */
+const SYNONYMS = new Map(
+  Object.entries({
+    start: 'up',
+    stop: 'halt',
+    down: 'halt',
+    restart: 'reload',
+    rm: 'destroy',
+    ls: 'status',
+    ps: 'status',
+  }),
+)
+
+const screen = new TickingScreen()
+
 /** `call` is how this command is called, as the launcher found it. */
 const call = process.env.ORLOP_COMMAND || IN_CHECKOUT
 
 /** Runs one `orlop` command line and gives its exit status. */
 async function main(words: string[]): Promise<number> {
-  const [name, ...rest] = words
-  if (name === undefined || name === '--help' || name === '-h') return answer(overview())
-  if (name === '--version') return answer(version())
-  if (name === 'help') {
-    const topic = rest[0]
-    return answer(topic === undefined ? overview() : commandHelp(findCommand(topic)))
-  }
-  const command = findCommand(name)
-  if (
-    rest
-      .slice(0, rest.indexOf('--') < 0 ? undefined : rest.indexOf('--'))
-      .some(word => word === '--help' || word === '-h')
-  ) {
-    return answer(commandHelp(command))
-  }
+  // pnpm passes on the `--` of `pnpm run orlop -- status`, which npm removes.
+  const [name, ...rest] = words[0] === '--' ? words.slice(1) : words
+  if (name === undefined || name === '--help' || name === '-h' || name === 'help') return answer(help(rest))
+  const command = findCommand(name === '--version' || name === '-v' ? 'version' : name)
+  if (asksForHelp(command, rest)) return answer(commandHelp(command))
+  for (const line of flagsKeptByNpm(command, process.env)) warn(line)
   const parsed = parseCommandLine(command, rest)
-  return await command.run(parsed, makeContext(parsed.set('quiet')))
+  if (command.completes === 'machines' && command.actions === undefined)
+    for (const operand of parsed.operands) asUsage(command.name, () => checkMachineName(operand))
+  for (const line of parsed.warnings ?? []) warn(line)
+  const context = makeContext(parsed.set('quiet'))
+  const status = await command.run(parsed, context)
+  await keepCacheBound(context.progress)
+  return status
+}
+
+function help(words: string[]): string {
+  const [topic, ...more] = words.filter(word => word !== 'help' && word !== '--help' && word !== '-h')
+  if (topic === undefined) return overview()
+  const command = findCommand(topic)
+  // `help keys init` is a fair question, and the command's help answers it.
+  if (more.every(word => command.actions?.includes(word))) return commandHelp(command)
+  throw new UsageError('help: name one command', 'usage: orlop help [COMMAND]')
+}
+
+function warn(line: string): void {
+  screen.write(`orlop: ${line}\n`)
 }
 
 function makeContext(quiet: boolean): CliContext {
-  const progress = terminalProgress(process.stderr, () => performance.now())
+  const progress = terminalProgress(screen, () => performance.now())
   return {
     root,
     // An installed package's folder may belong to another user, and the next version replaces it.
     out: process.env.ORLOP_OUT || (isPackage ? resolve('out') : join(root, 'out')),
-    print: line => process.stdout.write(`${asCalled(call, line)}\n`),
+    print: line => screen.print(`${asCalled(call, line)}\n`),
     progress: quiet ? silent : { ...progress, note: line => progress.note(asCalled(call, line)) },
-    signal: abortOnSignals(),
+    signal: abortOnSignals(progress),
     interactive: process.stdin.isTTY === true && process.stdout.isTTY === true,
   }
 }
 
 /** The first signal asks everything to stop and clean up; a second one does not wait for that. */
-function abortOnSignals(): AbortSignal {
+function abortOnSignals(progress: Progress): AbortSignal {
   const controller = new AbortController()
   let asked = 0
   const onSignal = () => {
     asked += 1
     if (asked > 1) process.exit(EXIT_INTERRUPTED)
+    if (screen.isTTY) progress.note('Stopping; a second Ctrl-C does not wait for that.')
     controller.abort(new UserError('interrupted', 'run the same command again: finished parts are kept'))
   }
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, onSignal)
@@ -65,10 +104,11 @@ function abortOnSignals(): AbortSignal {
 function findCommand(name: string): Command {
   const found = COMMANDS.find(command => command.name === name)
   if (found) return found
-  throw new UsageError(
-    `orlop has no command '${name}'`,
-    `it has ${COMMANDS.map(command => command.name).join(', ')}`,
-  )
+  const names = COMMANDS.map(command => command.name)
+  const near = SYNONYMS.get(name) ?? nearest(name, [...names, 'help'])
+  const advice = near === undefined ? `it has ${names.join(', ')}` : `did you mean '${near}'?`
+  const hint = name.startsWith('-') && near === undefined ? 'flags come after the command' : advice
+  throw new UsageError(`orlop has no command '${name}'`, hint)
 }
 
 function overview(): string {
@@ -78,24 +118,23 @@ function overview(): string {
     `usage: orlop COMMAND [OPTION]...${call === 'orlop' ? '' : ` (here: ${call} COMMAND …)`}`,
     '',
     'commands:',
-    ...COMMANDS.map(command => `  ${command.name.padEnd(10)} ${command.summary}`),
+    ...COMMANDS.map(command => `  ${command.name.padEnd(11)} ${command.summary}`),
     '',
     'orlop COMMAND --help explains a command and shows examples.',
     'Results go to stdout, progress and errors to stderr. Exit status: 0 done, 1 failed, 2 wrong usage.',
     '',
     'environment:',
-    '  ORLOP_CACHE   downloads and intermediate results (default ~/.cache/orlop)',
-    `  ORLOP_OUT     finished images (default out/ ${isPackage ? 'where the command is typed' : 'in the checkout'})`,
-    '  ORLOP_HOME    virtual machines of this user (default ~/.local/state/orlop)',
-    '  ORLOP_KEYS    keys that sign releases (default ~/.config/orlop/keys)',
+    '  ORLOP_CACHE      downloads and intermediate results (default ~/.cache/orlop)',
+    '  ORLOP_CACHE_MAX  the size to which builds prune the cache, or off (default 5G)',
+    `  ORLOP_OUT        finished images (default out/ ${isPackage ? 'where the command is typed' : 'in the checkout'})`,
+    '  ORLOP_HOME       virtual machines of this user (default ~/.local/state/orlop)',
+    '  ORLOP_KEYS       keys that sign releases (default ~/.config/orlop/keys)',
+    '  ORLOP_ACCEL      kvm or tcg (default kvm if a test guest runs with it)',
     '  ORLOP_DEBIAN_MIRROR, ORLOP_DEBIAN_SECURITY_MIRROR',
-    "                Debian archives to use instead of those in apt's sources",
+    "                   Debian's archives (default those in apt's sources; without any of Debian, a public mirror)",
+    '  ORLOP_DEBIAN_SNAPSHOT',
+    "                   URL of Debian's snapshot service, which has packages that left the mirrors, or off",
   ].join('\n')
-}
-
-function version(): string {
-  const manifest: { version: string } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
-  return `orlop ${manifest.version}`
 }
 
 function answer(text: string): number {
@@ -112,10 +151,17 @@ process.stdout.on('error', error => {
 try {
   process.exitCode = await main(process.argv.slice(2))
 } catch (error) {
-  const line = describeFailure(error)
+  screen.repeat(undefined)
+  // Node's own functions answer an aborted signal with an error that wraps the reason.
+  const line = describeFailure(error instanceof Error && error.name === 'AbortError' ? error.cause : error)
   if (line === undefined) console.error(error)
-  else process.stderr.write(`${process.stderr.isTTY ? '\r\x1b[K' : ''}orlop: ${asCalled(call, line)}\n`)
+  else
+    process.stderr.write(
+      `${process.stderr.isTTY ? '\r\x1b[K' : ''}orlop: ${asCalled(call, error instanceof UsageError ? printable(line) : line)}\n`,
+    )
   process.exitCode = error instanceof UsageError ? EXIT_USAGE : EXIT_FAILED
 }
+// A pipe may not have taken a long answer yet.
+await new Promise(resolve => process.stdout.write('', resolve))
 // Sockets and timers of abandoned work must not keep a finished command alive.
 process.exit(process.exitCode)

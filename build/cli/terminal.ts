@@ -5,31 +5,67 @@ export interface Screen {
   write(text: string): void
   isTTY?: boolean | undefined
   columns?: number | undefined
+  /** Writes a frame whenever nothing was written for its interval, until the next call. Undefined ends that. */
+  repeat?(frame: Frame | undefined): void
+}
+
+/** A text with a running clock between its two parts. */
+export interface Frame {
+  before: string
+  after: string
+  /** The reading of the clock now. */
+  elapsedMs: number
+  everyMs: number
 }
 
 const REDRAW_INTERVAL_MS = 100
+/** A log gets a line after this much silence, so that its reader sees that the work goes on. */
+const SILENCE_MS_MAX = 15_000
 const BAR_WIDTH = 24
+/** The columns that are kept for the clock: ` 1234.5 s`, and one to keep the terminal from wrapping. */
+const CLOCK_COLUMNS = 10
+const ERASE = '\r\x1b[K'
 
 /**
- * Progress for people: on a terminal a bar that is redrawn in place, in a log one line when a task ends.
- * `clock` gives milliseconds.
+ * Progress for people: on a terminal a bar that is redrawn in place, in a log one line when a task ends and one after
+ * a long silence. The latest running task is shown; finished ones stay above it. `clock` gives milliseconds.
  */
 export function terminalProgress(screen: Screen, clock: () => number): Progress {
-  return screen.isTTY ? barProgress(screen, clock) : lineProgress(screen, clock)
-}
-
-function lineProgress(screen: Screen, clock: () => number): Progress {
+  const bars: Bar[] = []
+  let drawnAt = 0
+  const draw = () => {
+    drawnAt = clock()
+    const bar = bars.at(-1)
+    const frame = bar && frameOf(bar, screen, drawnAt - bar.started)
+    screen.repeat?.(frame)
+    if (screen.isTTY) screen.write(frame ? `${frame.before}${seconds(frame.elapsedMs)}` : ERASE)
+  }
+  const keep = (line: string) => {
+    screen.write(`${screen.isTTY ? ERASE : ''}${line}\n`)
+    draw()
+  }
   return {
-    note: line => screen.write(`${line}\n`),
-    begin: title => {
-      const started = clock()
-      let ended = false
+    note: keep,
+    begin: (title, options = {}): Task => {
+      const bar: Bar = {
+        title,
+        total: options.total,
+        unit: options.unit ?? 'items',
+        done: 0,
+        started: clock(),
+      }
+      bars.push(bar)
+      draw()
       return {
-        advance: () => undefined,
+        advance: amount => {
+          bar.done += amount
+          if (clock() - drawnAt >= REDRAW_INTERVAL_MS) draw()
+        },
         end: summary => {
-          if (ended) return
-          ended = true
-          screen.write(`${finishedLine(title, summary, clock() - started)}\n`)
+          const at = bars.indexOf(bar)
+          if (at < 0) return
+          bars.splice(at, 1)
+          keep(finishedLine(title, summary, clock() - bar.started))
         },
       }
     },
@@ -44,57 +80,24 @@ interface Bar {
   started: number
 }
 
-/** Running tasks are drawn on one line, the latest one; finished ones stay above it. */
-function barProgress(screen: Screen, clock: () => number): Progress {
-  const bars: Bar[] = []
-  let drawnAt = 0
-  const draw = (force: boolean) => {
-    const now = clock()
-    if (!force && now - drawnAt < REDRAW_INTERVAL_MS) return
-    drawnAt = now
-    const bar = bars.at(-1)
-    screen.write(`\r\x1b[K${bar ? barLine(bar, now - bar.started).slice(0, (screen.columns ?? 80) - 1) : ''}`)
+function frameOf(bar: Bar, screen: Screen, elapsedMs: number): Frame {
+  const format = bar.unit === 'bytes' ? formatBytes : String
+  const amount = bar.total
+    ? `${format(bar.done)} of ${format(bar.total)}`
+    : bar.done > 0
+      ? format(bar.done)
+      : ''
+  if (!screen.isTTY) {
+    const before = `  ${bar.title}: ${amount ? `${amount} so far` : 'still running'} (`
+    return { before, after: ')\n', elapsedMs, everyMs: SILENCE_MS_MAX }
   }
-  const keep = (line: string) => {
-    screen.write(`\r\x1b[K${line}\n`)
-    draw(true)
-  }
-  return {
-    note: keep,
-    begin: (title, options = {}): Task => {
-      const bar: Bar = {
-        title,
-        total: options.total,
-        unit: options.unit ?? 'items',
-        done: 0,
-        started: clock(),
-      }
-      bars.push(bar)
-      draw(true)
-      return {
-        advance: amount => {
-          bar.done += amount
-          draw(false)
-        },
-        end: summary => {
-          const at = bars.indexOf(bar)
-          if (at < 0) return
-          bars.splice(at, 1)
-          keep(finishedLine(title, summary, clock() - bar.started))
-        },
-      }
-    },
-  }
-}
-
-function barLine(bar: Bar, elapsed: number): string {
-  const amount = bar.unit === 'bytes' ? formatBytes(bar.done) : String(bar.done)
-  if (bar.total === undefined || bar.total === 0)
-    return `  ${bar.title} ${bar.done > 0 ? amount : ''} ${seconds(elapsed)}`
-  const share = Math.min(1, bar.done / bar.total)
-  const filled = Math.round(share * BAR_WIDTH)
-  const total = bar.unit === 'bytes' ? formatBytes(bar.total) : String(bar.total)
-  return `  ${bar.title} [${'#'.repeat(filled)}${'.'.repeat(BAR_WIDTH - filled)}] ${amount} of ${total}`
+  // A terminal that was never given a size reports 0 columns.
+  const room = Math.max(0, (screen.columns || 80) - CLOCK_COLUMNS)
+  const width = Math.min(BAR_WIDTH, room - `  ${bar.title} [] ${amount}`.length)
+  const filled = Math.round(Math.min(1, bar.done / (bar.total || 1)) * width)
+  const gauge = bar.total && width > 0 ? `[${'#'.repeat(filled)}${'.'.repeat(width - filled)}]` : ''
+  const line = `  ${[bar.title, gauge, amount].filter(part => part !== '').join(' ')}`
+  return { before: `${ERASE}${line.slice(0, room)} `, after: '', elapsedMs, everyMs: REDRAW_INTERVAL_MS }
 }
 
 function finishedLine(title: string, summary: string | undefined, elapsed: number): string {

@@ -1,8 +1,10 @@
 // These tests cover the command line itself: help, and the messages for unknown arguments.
 
 import { execFile } from 'node:child_process'
+import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
+import { commandHelp } from '../../build/cli/command.ts'
 import { COMMANDS } from '../../build/cli/host/commands.ts'
 import { FILE_TIMEOUT_MS } from '../vm/lib/guest.ts'
 import { ROOT } from '../vm/lib/image.ts'
@@ -18,7 +20,7 @@ t.test('help, version, and the launcher', async t => {
   t.match(overview, { code: 0, stderr: '' })
   for (const { name } of COMMANDS) t.match(overview.stdout, new RegExp(`^  ${name} `, 'm'))
   t.same(await orlop(), overview, 'without words')
-  t.match(await orlop('--version'), { code: 0, stdout: /^orlop \d+\.\d+\.\d+\n$/ })
+  t.match(await orlop('-v'), { code: 0, stdout: /^orlop \d+\.\d+\.\d+ \(commit \w+(, modified)?\)\n$/ })
   const launched = await new Promise<string>(resolve =>
     execFile(process.execPath, [join(ROOT, 'build/cli/orlop.mjs'), '--help'], (_error, stdout) =>
       resolve(stdout),
@@ -28,12 +30,16 @@ t.test('help, version, and the launcher', async t => {
 })
 
 t.test('every command explains itself, with examples', async t => {
-  for (const { name, examples } of COMMANDS) {
-    const { code, stdout, stderr } = await orlop(name, '--help')
-    t.same({ code, stderr }, { code: 0, stderr: '' }, name)
-    t.match(stdout, `usage: orlop ${name}`)
-    t.ok(examples.length > 0 && stdout.includes(examples[0]![0]), `${name} has examples`)
+  const page = await readFile(join(ROOT, 'docs/commands.md'), 'utf8')
+  for (const command of COMMANDS) {
+    const { name, examples } = command
+    t.match(commandHelp(command), `usage: orlop ${name}`)
+    t.ok(examples.length > 0 && commandHelp(command).includes(examples[0]![0]), `${name} has examples`)
+    t.match(page, new RegExp(`^\\| \`${name}[ \`]`, 'm'), `docs/commands.md lists ${name}`)
   }
+  const expected = { code: 0, stdout: `${commandHelp(COMMANDS[0]!)}\n`, stderr: '' }
+  t.strictSame(await orlop('build', '--help'), expected)
+  t.strictSame(await orlop('help', 'build'), expected)
 })
 
 t.test('wrong words get one line and status 2', async t => {
@@ -47,6 +53,10 @@ t.test('wrong words get one line and status 2', async t => {
     [['build', '--format', 'vagrant', '--url', 'there'], /build: --url there is no address; write it whole/],
     [['inspect'], /inspect: wrong number of operands; usage: orlop inspect IMAGE/],
     [['diff', 'one'], /diff: wrong number of operands/],
+    [['--', 'biuld'], /no command 'biuld'; did you mean 'build'\?$/],
+    [['destroy', '../one'], /destroy: '..\/one' cannot be a machine's name/],
+    [['network', 'slow', 'a', 'b', '--drop', '2'], /--drop must be a number from 0 to 1/],
+    [['reload', '--memory', 'much'], /--memory must be a whole number/],
   ]
   for (const [words, pattern] of cases)
     await t.test(words.join(' '), async t => saysOneLine(t, await orlop(...words), pattern, 2))
@@ -55,7 +65,6 @@ t.test('wrong words get one line and status 2', async t => {
 t.test('right words for things that are not there get one line and status 1', async t => {
   const folder = t.testdir({ 'no.raw': 'this is no disk image', 'empty.raw': '' })
   const cases: [words: string[], pattern: RegExp][] = [
-    [['build', '--format', 'tape'], /tape.*raw.*qcow2.*vmdk/],
     [['inspect', '/nonexistent.raw'], /\/nonexistent\.raw: no such file/],
     [['inspect', `${folder}/no.raw`], /no\.raw/],
     [['verify', `${folder}/empty.raw`], /empty\.raw/],
@@ -64,7 +73,7 @@ t.test('right words for things that are not there get one line and status 1', as
   for (const [words, pattern] of cases) {
     await t.test(words.join(' '), async t => {
       const said = await orlop(...words, '--quiet')
-      saysOneLine(t, said, pattern, said.code === 2 ? 2 : 1)
+      saysOneLine(t, said, pattern)
     })
   }
 })

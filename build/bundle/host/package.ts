@@ -4,6 +4,7 @@ import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promise
 import { join, relative } from 'node:path'
 import { build } from 'esbuild'
 import { UserError } from '#lib/errors.ts'
+import { findCommit, PACKED_COMMIT } from '../../cli/host/version.ts'
 import { BUNDLES, DAEMONS, PROGRAMS, root } from '../../place.ts'
 import { parsePrograms } from '../programs.ts'
 import { threadInside } from '../thread.ts'
@@ -29,6 +30,7 @@ try {
   await writeFile(join(work, DAEMONS), daemons.bundle)
   const inputs = await bundleHost(work)
   await writeFile(join(work, 'LICENSES.txt'), await noticesFor([...daemons.inputs, ...inputs], root))
+  await writeFile(join(work, PACKED_COMMIT), `${findCommit(root) ?? ''}\n`)
   await rm(out, { recursive: true, force: true })
   await rename(work, out)
 } finally {

@@ -1,4 +1,5 @@
 import { UserError } from '#lib/errors.ts'
+import { unlessAborted } from '../../vm/machine/host/deadline.ts'
 import { BOOT_TIMEOUT_MS, type Machine } from '../../vm/machine/host/machine.ts'
 import type { Boot, Marker } from '../../vm/machine/transcript.ts'
 import type { CliContext } from '../command.ts'
@@ -21,16 +22,11 @@ export async function watchBoot(machine: Machine, beside: number, context: CliCo
     const line = describeMarker(marker)
     if (line) context.progress.note(`  ${name}: ${line}`)
   })
-  const interrupted = new Promise<never>((_, reject) => {
-    context.signal.addEventListener('abort', () => reject(leftBooting(name, 'stopped waiting')), {
-      once: true,
-    })
-  })
-  interrupted.catch(() => undefined)
   try {
     const timeoutMs = PATIENCE_MS + beside * PATIENCE_OF_ONE_MORE_MS
-    return await Promise.race([machine.waitBoot({ timeoutMs }), interrupted])
+    return await unlessAborted(machine.waitBoot({ timeoutMs }), context.signal)
   } catch (error) {
+    if (context.signal.aborted) throw leftBooting(name, 'stopped waiting')
     if (error instanceof UserError) throw error
     throw leftBooting(name, error instanceof Error ? error.message : String(error))
   } finally {

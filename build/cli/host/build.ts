@@ -53,7 +53,9 @@ export const buildCommand: Command = {
       type: 'string',
       short: 'f',
       value: 'LIST',
-      help: 'formats beside raw, separated by commas',
+      help: 'formats beside raw; repeat it, or separate them by commas',
+      isList: true,
+      choices: [...FORMATS, ...KITS],
       default: 'raw',
     },
     url: {

@@ -4,14 +4,24 @@ import { readChannel } from '../../release/host/folder.ts'
 import { type Publisher, publishChannel } from '../../release/host/publish.ts'
 import { CHANNEL_DAYS_MAX, type ChannelEdit } from '../../release/next-channel.ts'
 import { describeWaves, parseWaves } from '../../release/waves.ts'
-import type { Arguments, CliContext, Command, Flag } from '../command.ts'
+import { type Arguments, type CliContext, type Command, type Flag, UsageError } from '../command.ts'
 import { KEY_FLAGS, OUT_FLAG, openPublisher } from './operator.ts'
 
 /** `OFFER_FLAGS` says which machines of a channel may take a release, and when. */
 export const OFFER_FLAGS: Record<string, Flag> = {
-  waves: { type: 'string', value: 'LIST', help: 'such as 1%,10%+4h,100%+2d; none: everybody at once' },
+  waves: {
+    type: 'string',
+    value: 'LIST',
+    help: 'such as 1%,10%+4h,100%+2d; none: everybody at once',
+    check: text => parseWaves(text, Date.now()),
+  },
   critical: { type: 'boolean', help: 'machines pass over the waves: for holes that are being used' },
-  from: { type: 'string', value: 'VERSION', help: 'older machines take another release first' },
+  from: {
+    type: 'string',
+    value: 'VERSION',
+    help: 'older machines take another release first',
+    check: checkVersion,
+  },
   days: {
     type: 'string',
     value: 'N',
@@ -20,6 +30,15 @@ export const OFFER_FLAGS: Record<string, Flag> = {
   },
 }
 
+const VERSIONS_FLAG: Omit<Flag, 'help'> = {
+  type: 'string',
+  value: 'VERSIONS',
+  isList: true,
+  check: (version, flag) => checkVersion(version.trim(), flag),
+}
+/** The flags that change a channel. */
+const EDITS = ['add', 'remove', 'revoke', 'version', 'min-rollback-index', ...Object.keys(OFFER_FLAGS)]
+
 /** `orlop channel`. */
 export const channelCommand: Command = {
   name: 'channel',
@@ -27,13 +46,14 @@ export const channelCommand: Command = {
   usage: '[NAME] [--add VERSION] [--waves LIST] [--revoke VERSION] [--show]',
   flags: {
     out: OUT_FLAG,
-    add: { type: 'string', value: 'VERSIONS', help: 'offer these releases of the folder too' },
-    remove: { type: 'string', value: 'VERSIONS', help: 'offer these no more' },
-    revoke: { type: 'string', value: 'VERSIONS', help: 'no machine may take these, whoever offers them' },
+    add: { ...VERSIONS_FLAG, help: 'offer these releases of the folder too' },
+    remove: { ...VERSIONS_FLAG, help: 'offer these no more' },
+    revoke: { ...VERSIONS_FLAG, help: 'no machine may take these, whoever offers them' },
     version: {
       type: 'string',
       value: 'VERSION',
       help: 'what --waves, --critical and --from are about (default the highest)',
+      check: checkVersion,
     },
     ...OFFER_FLAGS,
     'min-rollback-index': {
@@ -60,6 +80,9 @@ export const channelCommand: Command = {
   ],
   async run(parsed, context) {
     const name = parsed.operands[0] ?? 'stable'
+    const edit = EDITS.find(flag => parsed.set(flag) || parsed.all(flag).length > 0)
+    if (parsed.set('show') && edit !== undefined)
+      throw new UsageError(`channel: --show changes nothing, so --${edit} has no effect`, 'give one of them')
     const publisher = await openPublisher(parsed, context)
     const channel = parsed.set('show')
       ? await readChannel(publisher.out, name, publisher.keyring)

@@ -1,8 +1,12 @@
+import { SERVE_TASKS } from '../../../update-engine/server/options.ts'
 import type { Command } from '../command.ts'
+import { completionScript, SHELLS, type Shell } from '../completion.ts'
 import { buildCommand } from './build.ts'
+import { cacheCommand } from './cache.ts'
 import { channelCommand } from './channel.ts'
 import { consoleCommand } from './console.ts'
 import { destroyCommand } from './destroy.ts'
+import { doctorCommand } from './doctor.ts'
 import { diffCommand, inspectCommand, verifyCommand } from './examine.ts'
 import { extensionCommand } from './extension.ts'
 import { keysCommand } from './keys.ts'
@@ -15,14 +19,37 @@ import { releaseCommand } from './release.ts'
 import { reloadCommand } from './reload.ts'
 import { serveCommand } from './serve.ts'
 import { sshCommand } from './ssh.ts'
+import { sshConfigCommand } from './ssh-config.ts'
 import { statusCommand } from './status.ts'
 import { upCommand } from './up.ts'
+import { validateCommand } from './validate.ts'
+import { versionCommand } from './version.ts'
+
+/** `orlop completion`. It is here because its scripts are made from the table below. */
+const completionCommand: Command = {
+  name: 'completion',
+  summary: 'print the script by which a shell completes commands, flags and machines',
+  usage: SHELLS.join('|'),
+  flags: {},
+  operands: { min: 1, max: 1 },
+  actions: SHELLS,
+  examples: [
+    ['source <(npm run -s orlop -- completion bash)', 'for this shell, or in ~/.bashrc; zsh likewise'],
+    ['npm run -s orlop -- completion fish > ~/.config/fish/completions/orlop.fish', 'for every fish'],
+  ],
+  async run(parsed) {
+    // Not through `print`, which rewrites advice without regard to the shell's quotes.
+    process.stdout.write(`${completionScript(parsed.operands[0] as Shell, COMMANDS)}\n`)
+    return 0
+  },
+}
 
 /** Every command of `orlop`, in the order of the help. */
 export const COMMANDS: readonly Command[] = [
   buildCommand,
   upCommand,
   sshCommand,
+  sshConfigCommand,
   consoleCommand,
   statusCommand,
   haltCommand,
@@ -31,15 +58,20 @@ export const COMMANDS: readonly Command[] = [
   resumeCommand,
   destroyCommand,
   networkCommand,
+  validateCommand,
   releaseCommand,
-  pushCommand,
-  extensionCommand,
+  { ...pushCommand, completes: 'machines' },
+  { ...extensionCommand, actions: ['build'] },
   channelCommand,
   keysCommand,
-  serveCommand,
+  { ...serveCommand, actions: SERVE_TASKS, completes: 'files' },
   pxeCommand,
-  inspectCommand,
-  verifyCommand,
-  diffCommand,
+  { ...inspectCommand, completes: 'files' },
+  { ...verifyCommand, completes: 'files' },
+  { ...diffCommand, completes: 'files' },
   lockCommand,
+  cacheCommand,
+  doctorCommand,
+  completionCommand,
+  versionCommand,
 ]

@@ -17,6 +17,7 @@ export const consoleCommand: Command = {
     log: { type: 'boolean', help: 'print what the console has said since the machine was made, and end' },
   },
   operands: { min: 0, max: 1 },
+  completes: 'machines',
   examples: [
     ['npm run orlop -- console', 'Ctrl-] leaves it; the machine goes on'],
     ['npm run orlop -- console --log', 'also of a machine that does not run any more'],

@@ -1,36 +1,28 @@
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { UserError } from '#lib/errors.ts'
-import { Machine } from '../../vm/machine/host/machine.ts'
-import type { MachineRecord } from '../../vm/machine/record.ts'
+import { Emulator } from '../../vm/machine/host/emulator.ts'
 import type { CliContext, Command } from '../command.ts'
-import {
-  homeFolder,
-  lookUp,
-  machineNames,
-  type NamedMachine,
-  namedMachines,
-  openTools,
-  stopShared,
-} from './machines.ts'
-import { NAMES_MAX, shutDown } from './power.ts'
+import { homeFolder, lookUp, machineNames, type NamedMachine, stopShared } from './machines.ts'
+import { existingMachines, NAMES_MAX } from './power.ts'
 
 /** `orlop destroy`. */
 export const destroyCommand: Command = {
   name: 'destroy',
-  summary: 'shut machines down and remove them with their disks',
-  usage: '[NAME]... [--force]',
-  flags: { force: { type: 'boolean', help: 'cut the power instead of shutting down' } },
+  summary: 'cut the power of machines and remove them with their disks',
+  usage: '[NAME]...',
+  flags: { force: { type: 'boolean', help: 'accepted for older scripts: the power is always cut' } },
   operands: { min: 0, max: NAMES_MAX },
+  completes: 'machines',
   examples: [
     ['npm run orlop -- destroy core-02', '`up core-02` then begins with a fresh disk, and joins the others'],
     ['npm run orlop -- destroy', 'all machines, and the cluster with them'],
   ],
   async run(parsed, context) {
-    const machines = await namedMachines(parsed)
-    const results = await Promise.allSettled(
-      machines.map(machine => destroy(machine, parsed.set('force'), context)),
-    )
+    if (parsed.operands.length === 0 && (await machineNames()).length === 0)
+      throw new UserError('there are no machines to destroy')
+    const machines = await existingMachines(parsed)
+    const results = await Promise.allSettled(machines.map(machine => destroy(machine, context)))
     const failed = results.find(result => result.status === 'rejected')
     if (failed !== undefined) throw failed.reason
     await stopShared()
@@ -41,32 +33,15 @@ export const destroyCommand: Command = {
   },
 }
 
-async function destroy({ name, folder }: NamedMachine, force: boolean, context: CliContext): Promise<void> {
+async function destroy({ name, folder }: NamedMachine, context: CliContext): Promise<void> {
   // A damaged record must not make a machine impossible to remove.
   const found = await lookUp(folder).catch((error: unknown) => {
     if (!(error instanceof UserError)) throw error
     context.progress.note(error.message)
     return undefined
   })
-  if (found?.running) {
-    const { host } = await openTools(context)
-    const machine = await Machine.open(folder, host).catch(() => undefined)
-    if (machine) {
-      if (force) await machine.quit()
-      else await shutDown(machine, context)
-    } else {
-      killProcess(found.record)
-    }
-  }
+  // The disk is about to be deleted, so a clean shutdown would save nothing.
+  if (found?.record.process) await Emulator.adopt(found.record.process).kill()
   await rm(folder, { recursive: true, force: true })
   context.print(`Machine ${name} is gone.`)
-}
-
-/** The last resort when QEMU does not answer: the process was identified as that machine's. */
-function killProcess({ process: identity }: MachineRecord): void {
-  try {
-    if (identity) process.kill(-identity.pid, 'SIGKILL')
-  } catch {
-    // It ended by itself in between.
-  }
 }

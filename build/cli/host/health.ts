@@ -28,30 +28,34 @@ export function isHealthy(output: string, count: number): boolean {
 /**
  * Waits until the machines have formed a cluster, when their user-data has them do so, and shows what etcd says of it.
  * A timeout is reported but is not a failure, because the machines are up.
+ *
+ * @returns whether etcd is healthy; undefined when the user-data starts none
  */
 export async function waitHealthy(
   machines: readonly NamedMachine[],
   userData: string,
   context: CliContext,
-): Promise<void> {
-  if (!startsEtcd(userData)) return
+): Promise<boolean | undefined> {
+  if (!startsEtcd(userData)) return undefined
   const { host } = await openTools(context)
   const [first] = machines
   const port = (await lookUp(first!.folder))?.record.sshPort
-  if (port === undefined) return
+  if (port === undefined) return false
   const ssh = new Ssh(first!.folder, host.programs, { user: 'core', port, isShared: true })
   const task = context.progress.begin('Waiting for the etcd cluster')
   const output = await askHealth(ssh, machines.length, { timeoutMs: HEALTHY_MS, signal: context.signal })
   await ssh.hangUp()
+  context.signal.throwIfAborted()
   if (isHealthy(output, machines.length)) {
     task.end()
     for (const line of output.trim().split('\n')) context.print(line)
-    return
+    return true
   }
   task.end('not yet')
   context.progress.note(
     `etcd is not healthy yet: ${output.trim().split('\n').at(-1) || 'no answer'}; see \`npm run orlop -- ssh ${first!.name} -- journalctl -u etcd\``,
   )
+  return false
 }
 
 /**

@@ -20,6 +20,8 @@ import { findPassphrases, KEY_FLAGS, keyFolders } from './operator.ts'
 const SECURE_BOOT = 'secure-boot'
 const DAYS = { min: 1, max: 3650 }
 const KEYS = { min: 1, max: 16 }
+/** The actions that write a new root document. */
+const NEW_ROOT = ['init', 'add', 'rotate', 'revoke', 'renew']
 
 /** `orlop keys`. */
 export const keysCommand: Command = {
@@ -29,12 +31,33 @@ export const keysCommand: Command = {
     '[show | init | secure-boot | add ROLE | rotate KEY|ROLE | revoke KEY | renew | sign | passphrase [KEY]...]',
   flags: {
     ...KEY_FLAGS,
-    'root-keys': { type: 'string', value: 'N', help: 'init: keys that say who may sign', default: '3' },
-    threshold: { type: 'string', value: 'N', help: 'so many of them together (default 2, or as it was)' },
-    days: { type: 'string', value: 'N', help: 'how long the new root document is good', default: '730' },
+    'root-keys': {
+      type: 'string',
+      value: 'N',
+      help: 'init: keys that say who may sign',
+      default: '3',
+      actions: ['init'],
+    },
+    threshold: {
+      type: 'string',
+      value: 'N',
+      help: 'so many of them together (default 2, or as it was)',
+      actions: NEW_ROOT,
+    },
+    days: {
+      type: 'string',
+      value: 'N',
+      help: 'how long the new root document is good',
+      default: '730',
+      actions: NEW_ROOT,
+    },
     json: { type: 'boolean', help: 'the answer as JSON' },
   },
   operands: { min: 0, max: 33 },
+  get actions() {
+    return Object.keys(ACTIONS)
+  },
+  defaultAction: 'show',
   examples: [
     [
       'npm run orlop -- keys init',
@@ -59,10 +82,7 @@ export const keysCommand: Command = {
   ],
   async run(parsed, context) {
     const [name = 'show', ...words] = parsed.operands
-    const action = Object.hasOwn(ACTIONS, name) ? ACTIONS[name] : undefined
-    if (action === undefined)
-      throw new UsageError(`orlop keys: no action '${name}'`, `there are ${Object.keys(ACTIONS).join(', ')}`)
-    await action(words, parsed, context)
+    await ACTIONS[name]!(words, parsed, context)
     return 0
   },
 }

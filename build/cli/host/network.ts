@@ -1,8 +1,7 @@
 import { join } from 'node:path'
-import { UserError } from '#lib/errors.ts'
-import type { SwitchStatus } from '../../vm/switch/control.ts'
+import { DELAY_MAX_MS, type SwitchStatus } from '../../vm/switch/control.ts'
 import { SwitchClient } from '../../vm/switch/host/client.ts'
-import { type Arguments, type Command, UsageError } from '../command.ts'
+import { type Arguments, type CliContext, type Command, UsageError } from '../command.ts'
 import { homeFolder } from './machines.ts'
 
 const OPERANDS_MAX = 50
@@ -15,12 +14,31 @@ export const networkCommand: Command = {
   usage:
     '[status [--json] | partition NAME... -- NAME... | cut FROM TO | slow FROM TO [--delay MS] [--jitter MS] [--drop RATIO] | heal]',
   flags: {
-    json: { type: 'boolean', help: 'all that the switch knows, as JSON' },
-    delay: { type: 'string', value: 'MS', help: 'milliseconds that each frame takes longer' },
-    jitter: { type: 'string', value: 'MS', help: 'up to so many more, different for each' },
-    drop: { type: 'string', value: 'RATIO', help: 'share of frames that are lost, from 0 to 1' },
+    json: { type: 'boolean', help: 'all that the switch knows, as JSON', actions: ['status'] },
+    delay: {
+      type: 'string',
+      value: 'MS',
+      help: 'milliseconds that each frame takes longer',
+      actions: ['slow'],
+    },
+    jitter: {
+      type: 'string',
+      value: 'MS',
+      help: 'up to so many more, different for each',
+      actions: ['slow'],
+    },
+    drop: {
+      type: 'string',
+      value: 'RATIO',
+      help: 'share of frames that are lost, from 0 to 1',
+      actions: ['slow'],
+    },
   },
   operands: { min: 0, max: OPERANDS_MAX },
+  actions: ACTIONS,
+  defaultAction: 'status',
+  completes: 'machines',
+  takesRest: true,
   examples: [
     [
       'npm run orlop -- network partition core-01 -- core-02 core-03',
@@ -37,38 +55,51 @@ export const networkCommand: Command = {
     ['npm run orlop -- network heal', 'all is well again'],
   ],
   async run(parsed, context) {
-    const [action = 'status', ...names] = parsed.operands
-    const client = await SwitchClient.open(join(homeFolder(), 'cluster', 'switch'))
-    switch (action) {
-      case 'status':
-        expect(names.length === 0, 'status takes no names')
-        for (const line of describe(await client.status(), parsed.set('json'))) context.print(line)
-        return 0
-      case 'partition': {
-        const groups = groupsOf(names, parsed.rest)
-        await client.partition(groups)
-        context.print(`Parted: ${groups.map(group => group.join(' ')).join(' | ')}`)
-        return 0
-      }
-      case 'cut':
-        await client.cut(...way(names, 'cut'))
-        context.print(`What ${names[0]} sends to ${names[1]} is lost.`)
-        return 0
-      case 'slow': {
-        const [from, to] = way(names, 'slow')
-        await client.link({ from, to, ...linkOf(parsed) })
-        context.print(`The way from ${from} to ${to} is changed.`)
-        return 0
-      }
-      case 'heal':
-        expect(names.length === 0, 'heal takes no names')
-        await client.heal()
-        context.print('The network is whole.')
-        return 0
-      default:
-        throw new UsageError(`network: there is no '${action}'; there are ${ACTIONS.join(', ')}`)
-    }
+    const act = plan(parsed, context)
+    await act(await SwitchClient.open(join(homeFolder(), 'cluster', 'switch')))
+    return 0
   },
+}
+
+/** Reads the command line before the switch is asked, so that wrong usage is reported without a switch too. */
+function plan(parsed: Arguments, { print }: CliContext): (client: SwitchClient) => Promise<void> {
+  const [action = 'status', ...operands] = parsed.operands
+  const names = [...operands, ...(parsed.rest ?? [])]
+  switch (action) {
+    case 'partition': {
+      const groups = groupsOf(operands, parsed.rest)
+      return async client => {
+        await client.partition(groups)
+        print(`Parted: ${groups.map(group => group.join(' ')).join(' | ')}`)
+      }
+    }
+    case 'cut': {
+      const [from, to] = way(names, 'cut')
+      return async client => {
+        await client.cut(from, to)
+        print(`What ${from} sends to ${to} is lost.`)
+      }
+    }
+    case 'slow': {
+      const [from, to] = way(names, 'slow')
+      const link = linkOf(parsed)
+      return async client => {
+        await client.link({ from, to, ...link })
+        print(`The way from ${from} to ${to} is changed.`)
+      }
+    }
+    case 'heal':
+      expect(names.length === 0, 'heal takes no names')
+      return async client => {
+        await client.heal()
+        print('The network is whole.')
+      }
+    default:
+      expect(names.length === 0, 'status takes no names')
+      return async client => {
+        for (const line of describe(await client.status(), parsed.set('json'))) print(line)
+      }
+  }
 }
 
 /** Splits the arguments into the groups of a partition, at each `--`. */
@@ -116,12 +147,16 @@ function way(names: readonly string[], action: string): [string, string] {
 }
 
 function linkOf(parsed: Arguments): { delayMs: number; jitterMs: number; dropRatio: number } {
-  const number = (flag: string) => {
+  const number = (flag: string, max: number) => {
     const text = parsed.text(flag) ?? '0'
-    if (/^\d+(\.\d+)?$/.test(text)) return Number(text)
-    throw new UserError(`network: --${flag} must be a number, not '${text}'`)
+    if (/^\d+(\.\d+)?$/.test(text) && Number(text) <= max) return Number(text)
+    throw new UsageError(`network: --${flag} must be a number from 0 to ${max}, not '${text}'`)
   }
-  return { delayMs: number('delay'), jitterMs: number('jitter'), dropRatio: number('drop') }
+  return {
+    delayMs: number('delay', DELAY_MAX_MS),
+    jitterMs: number('jitter', DELAY_MAX_MS),
+    dropRatio: number('drop', 1),
+  }
 }
 
 function expect(holds: boolean, message: string): void {

@@ -12,7 +12,12 @@ const WARN_DAYS = 90
 /** Flags of all commands that sign. */
 export const KEY_FLAGS: Record<string, Flag> = {
   keys: { type: 'string', value: 'DIR', help: 'your keys (default ORLOP_KEYS, else ~/.config/orlop/keys)' },
-  with: { type: 'string', value: 'DIRS', help: 'private keys elsewhere too, such as on a USB stick' },
+  with: {
+    type: 'string',
+    value: 'DIRS',
+    isList: true,
+    help: 'private keys elsewhere too, such as on a USB stick',
+  },
   'passphrase-file': { type: 'string', value: 'FILE', help: 'instead of ORLOP_PASSPHRASE or of asking' },
 }
 

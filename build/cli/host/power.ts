@@ -1,11 +1,12 @@
 import { UserError } from '#lib/errors.ts'
 import type { Cluster } from '../../vm/cluster/host/cluster.ts'
-import { TimeoutError } from '../../vm/machine/host/deadline.ts'
+import { TimeoutError, unlessAborted } from '../../vm/machine/host/deadline.ts'
 import { forgetMemory, Machine } from '../../vm/machine/host/machine.ts'
 import type { Arguments, CliContext, Command } from '../command.ts'
 import {
   CONFIG_FLAG,
   lookUp,
+  machineNames,
   type NamedMachine,
   namedMachines,
   notRunning,
@@ -18,13 +19,27 @@ import {
 /** The maximum number of machines in a cluster. */
 export const NAMES_MAX = 50
 
+/**
+ * The machines that the command line names, each once, else all.
+ *
+ * @throws UserError that lists the machines when a named one does not exist
+ */
+export async function existingMachines(parsed: Arguments): Promise<NamedMachine[]> {
+  const names = await machineNames()
+  const operands = [...new Set(parsed.operands)]
+  const missing = operands.find(name => !names.includes(name))
+  if (missing === undefined) return await namedMachines({ ...parsed, operands })
+  const hint = names.length === 0 ? undefined : `the machines are ${names.join(', ')}`
+  throw new UserError(`there is no machine ${missing}`, hint)
+}
+
 /** Presses the power button; a guest that does not react in time is cut off. */
 export async function shutDown(machine: Machine, context: CliContext): Promise<void> {
   const task = context.progress.begin(`Shutting ${machine.name} down`)
   try {
     // A paused machine cannot react.
     await machine.cont()
-    await machine.powerdown()
+    await unlessAborted(machine.powerdown(), context.signal)
     task.end()
   } catch (error) {
     if (!(error instanceof TimeoutError)) throw error
@@ -48,7 +63,7 @@ async function withMachine(
 
 /** Does something with each machine that is named, at the same time, or with all. */
 async function withEach(parsed: Arguments, act: (named: NamedMachine) => Promise<void>): Promise<number> {
-  const results = await Promise.allSettled((await namedMachines(parsed)).map(act))
+  const results = await Promise.allSettled((await existingMachines(parsed)).map(act))
   const failed = results.find(result => result.status === 'rejected')
   if (failed !== undefined) throw failed.reason
   return 0
@@ -76,6 +91,7 @@ export const haltCommand: Command = {
   usage: '[NAME]... [--force]',
   flags: { force: { type: 'boolean', help: 'cut the power instead' } },
   operands: { min: 0, max: NAMES_MAX },
+  completes: 'machines',
   examples: [
     ['npm run orlop -- halt && npm run orlop -- up', 'stops all machines, and starts them again'],
     ['npm run orlop -- halt core-02', 'one of them'],
@@ -99,6 +115,7 @@ export const suspendCommand: Command = {
     },
   },
   operands: { min: 0, max: NAMES_MAX },
+  completes: 'machines',
   examples: [
     ['npm run orlop -- suspend core-01', 'resume lets it go on'],
     ['npm run orlop -- suspend --to-disk', 'all of them, until tomorrow'],
@@ -106,8 +123,9 @@ export const suspendCommand: Command = {
   async run(parsed, context) {
     const status = await withEach(parsed, named =>
       withMachine(named, context, async machine => {
-        if (parsed.set('to-disk')) await machine.save()
-        else await machine.stop()
+        const task = parsed.set('to-disk') ? context.progress.begin(`Saving ${machine.name}`) : undefined
+        await (task === undefined ? machine.stop() : machine.save())
+        task?.end()
         context.print(`Machine ${machine.name} is suspended.`)
       }),
     )
@@ -123,9 +141,10 @@ export const resumeCommand: Command = {
   usage: '[NAME]...',
   flags: { config: CONFIG_FLAG },
   operands: { min: 0, max: NAMES_MAX },
+  completes: 'machines',
   examples: [['npm run orlop -- resume core-01', 'the machine goes on where it was held']],
   async run(parsed, context) {
-    await shareForSaved(await namedMachines(parsed), await openCluster(parsed, context))
+    await shareForSaved(await existingMachines(parsed), await openCluster(parsed, context))
     return await withEach(parsed, async named => {
       await wake(named, context)
       context.print(`Machine ${named.name} runs.`)

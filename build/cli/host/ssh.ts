@@ -17,6 +17,8 @@ export const sshCommand: Command = {
     'forward-agent': { type: 'boolean', short: 'A', help: 'lets the machine use the keys of your ssh-agent' },
   },
   operands: { min: 0, max: 1 },
+  completes: 'machines',
+  takesRest: true,
   examples: [
     ['npm run orlop -- ssh', 'a shell as user core on the first machine'],
     ['npm run orlop -- ssh core-02 -A', 'on another one, from where `ssh core@core-03` works with your keys'],

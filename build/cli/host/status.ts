@@ -37,6 +37,7 @@ export const statusCommand: Command = {
   usage: '[NAME]... [--json]',
   flags: { json: { type: 'boolean', help: 'an array of machines as JSON' } },
   operands: { min: 0, max: NAMES_MAX },
+  completes: 'machines',
   examples: [['npm run orlop -- status --json', 'for scripts: name, state, sshPort, slot, …']],
   async run(parsed, context) {
     const machines = (parsed.operands.length > 0 ? parsed.operands : await machineNames()).map(machineCalled)
@@ -51,7 +52,8 @@ export const statusCommand: Command = {
   },
 }
 
-async function machineStatus({ name, folder }: NamedMachine): Promise<MachineStatus | undefined> {
+/** The status of a machine; undefined when there is none of that name. */
+export async function machineStatus({ name, folder }: NamedMachine): Promise<MachineStatus | undefined> {
   const found = await lookUp(folder)
   if (found === undefined) return undefined
   const { record, running } = found

@@ -5,8 +5,9 @@ import { UserError } from '#lib/errors.ts'
 import { INSTANCES_MAX } from '../../vm/cluster/config.ts'
 import type { Cluster } from '../../vm/cluster/host/cluster.ts'
 import { DISK_BUSES, FIRMWARES, NETWORK_CARDS } from '../../vm/machine/arguments.ts'
+import { unlessAborted } from '../../vm/machine/host/deadline.ts'
 import { beganFrom, hasDisk } from '../../vm/machine/host/disk.ts'
-import { acceleratorFor, Machine } from '../../vm/machine/host/machine.ts'
+import { accelerationFor, Machine } from '../../vm/machine/host/machine.ts'
 import type { MachineOptions } from '../../vm/machine/plan.ts'
 import type { MachineRecord } from '../../vm/machine/record.ts'
 import { busyboxRegistry } from '../../vm/registry/host/busybox.ts'
@@ -17,12 +18,16 @@ import { type ChosenImage, chooseImage } from './choose-image.ts'
 import { waitHealthy } from './health.ts'
 import { CONFIG_FLAG, lookUp, machineCalled, type NamedMachine, openCluster, openTools } from './machines.ts'
 import { shareForSaved, wakeSaved } from './power.ts'
+import { machineStatus } from './status.ts'
+
+/** The flags that take effect when a machine starts. */
+const START_FLAGS = ['user-data', 'memory', 'cpus', 'firmware', 'disk', 'nic', 'version', 'image']
 
 /** `orlop up`. */
 export const upCommand: Command = {
   name: 'up',
   summary: 'build the image if needed and start the machines of the cluster, or those named',
-  usage: '[NAME]... [--instances N] [--config FILE] [--user-data FILE] [--memory MIB] [--cpus N]',
+  usage: '[NAME]... [--instances N] [--config FILE] [--user-data FILE] [--memory MIB] [--cpus N] [--json]',
   flags: {
     instances: {
       type: 'string',
@@ -37,21 +42,34 @@ export const upCommand: Command = {
       help: 'memory of each (default 1024, the config, or what it had)',
     },
     cpus: { type: 'string', value: 'N', help: 'processors of each (default 1, the config, or what it had)' },
-    firmware: { type: 'string', value: 'KIND', help: 'bios or uefi (default bios, or what it had)' },
+    firmware: {
+      type: 'string',
+      value: 'KIND',
+      help: 'bios or uefi (default bios, or what it had)',
+      choices: FIRMWARES,
+    },
     disk: {
       type: 'string',
       value: 'BUS',
       help: 'virtio, ahci, nvme or ide (default virtio, or what it had)',
+      choices: DISK_BUSES,
     },
-    nic: { type: 'string', value: 'CARD', help: 'virtio, e1000 or e1000e (default virtio, or what it had)' },
+    nic: {
+      type: 'string',
+      value: 'CARD',
+      help: 'virtio, e1000 or e1000e (default virtio, or what it had)',
+      choices: NETWORK_CARDS,
+    },
     version: VERSION_FLAG,
     image: {
       type: 'string',
       value: 'FILE',
       help: 'start from this .raw, .qcow2 or .vmdk instead of building',
     },
+    json: { type: 'boolean', help: 'the machines as JSON on stdout, and all other lines on stderr' },
   },
   operands: { min: 0, max: INSTANCES_MAX },
+  completes: 'machines',
   examples: [
     ['npm start', 'builds, and starts core-01, core-02 and core-03, which form a cluster'],
     ['npm start -- --instances 1', 'one machine is a cluster too'],
@@ -61,29 +79,63 @@ export const upCommand: Command = {
       'one of any other name is by itself, without user-data',
     ],
   ],
-  async run(parsed, context) {
+  async run(parsed, given) {
+    const context = besideJson(parsed, given)
+    const instances = checkStart(parsed)
     const cluster = await openCluster(parsed, context)
-    const instances = parsed.count('instances', { min: 1, max: INSTANCES_MAX })
     const names =
       parsed.operands.length > 0 ? parsed.operands : cluster.members(instances).map(({ name }) => name)
     const machines = [...new Set(names)].map(machineCalled)
-    const wanted: NamedMachine[] = []
+    if (parsed.text('image') !== undefined && parsed.text('version') !== undefined)
+      context.progress.note('--version is ignored, because --image names the image')
     await shareForSaved(machines, cluster)
-    for (const machine of machines) {
-      const found = await lookUp(machine.folder)
-      if (found?.running) context.print(`Machine ${machine.name} runs already.`)
-      else if (found?.record.isSaved) {
-        await wakeSaved(machine, context)
-        context.print(`Machine ${machine.name} goes on where it was suspended.`)
-      } else wanted.push(machine)
-    }
+    const wanted = await findStopped(machines, parsed, context)
     if (wanted.length > 0) await new Start(parsed, context, cluster, instances).run(wanted)
     const first = machines[0]!.name
-    if (cluster.member(first) !== undefined && parsed.operands.length === 0)
-      await waitHealthy(machines, await cluster.userData(userDataPath(parsed)), context)
-    printWays(first, context)
+    const isWhole = cluster.member(first) !== undefined && parsed.operands.length === 0
+    const isEtcdHealthy = isWhole
+      ? await waitHealthy(machines, await cluster.userData(userDataPath(parsed)), context)
+      : undefined
+    if (parsed.set('json'))
+      given.print(JSON.stringify({ machines: await Promise.all(machines.map(machineStatus)), isEtcdHealthy }))
+    else printWays(first, context)
     return 0
   },
+}
+
+/** With `--json`, stdout is kept for the JSON: the lines for people become notes. */
+export function besideJson(parsed: Arguments, context: CliContext): CliContext {
+  return parsed.set('json') ? { ...context, print: context.progress.note } : context
+}
+
+/** Checks the numbers on the command line before any work, and returns that of `--instances`. @throws UsageError */
+export function checkStart(parsed: Arguments): number | undefined {
+  machineShape(parsed, undefined)
+  return parsed.count('instances', { min: 1, max: INSTANCES_MAX })
+}
+
+/** Returns the machines that have to boot, and resumes those that were suspended to disk. */
+async function findStopped(
+  machines: readonly NamedMachine[],
+  parsed: Arguments,
+  context: CliContext,
+): Promise<NamedMachine[]> {
+  const stopped: NamedMachine[] = []
+  for (const machine of machines) {
+    const found = await lookUp(machine.folder)
+    if (found?.running) context.print(`Machine ${machine.name} runs already.`)
+    else if (found?.record.isSaved) {
+      await wakeSaved(machine, context)
+      context.print(`Machine ${machine.name} goes on where it was suspended.`)
+    } else stopped.push(machine)
+  }
+  const others = machines.filter(machine => !stopped.includes(machine)).map(({ name }) => name)
+  const flags = START_FLAGS.filter(flag => parsed.text(flag) !== undefined).map(flag => `--${flag}`)
+  if (others.length > 0 && flags.length > 0)
+    context.progress.note(
+      `${flags.join(', ')}: ignored for ${others.join(', ')}; \`npm run orlop -- reload\` restarts machines with new settings`,
+    )
+  return stopped
 }
 
 /** One start of several machines. */
@@ -110,7 +162,12 @@ class Start {
     const common = await this.#common()
     const fresh = machines.filter(({ folder }) => !hasDisk(folder)).map(({ name }) => name)
     const count = this.#instances ?? cluster.config.numInstances
-    const isEmulated = (await acceleratorFor(common.disk, common.host)) === 'tcg'
+    const { accelerator, note } = await unlessAborted(
+      accelerationFor(common.disk, common.host),
+      this.#context.signal,
+    )
+    if (note !== undefined) this.#context.progress.note(note)
+    const isEmulated = accelerator === 'tcg'
     const shared =
       members.length === 0
         ? new Map()
@@ -224,11 +281,7 @@ function userDataPath(parsed: Arguments): string | undefined {
 }
 
 function choice<T extends string>(parsed: Arguments, flag: string, of: readonly T[]): T | undefined {
-  const text = parsed.text(flag)
-  if (text === undefined) return undefined
-  const found = of.find(item => item === text)
-  if (found !== undefined) return found
-  throw new UserError(`orlop up: --${flag} must be one of ${of.join(', ')}, not '${text}'`)
+  return of.find(item => item === parsed.text(flag))
 }
 
 function printWays(name: string, context: CliContext): void {

@@ -1,0 +1,103 @@
+import { describeFailure, UserError } from '#lib/errors.ts'
+import { readBounded } from '#lib/host/text.ts'
+import { printable } from '#lib/printable.ts'
+import { sortFindings } from '../../../daemons/cloudinit/cloudconfig/render.ts'
+import { readSettings } from '../../../daemons/cloudinit/cloudinit-flags.ts'
+import { Reader } from '../../../daemons/cloudinit/host/reader.ts'
+import { NO_METADATA } from '../../../daemons/cloudinit/metadata/metadata.ts'
+import type { Finding, Format } from '../../../daemons/cloudinit/plan/report.ts'
+import { USER_DATA_BYTES_MAX } from '../../../daemons/cloudinit/source/host/files.ts'
+import { needsToken } from '../../vm/cluster/userdata.ts'
+import { unlessAborted } from '../../vm/machine/host/deadline.ts'
+import type { Command } from '../command.ts'
+
+const FILES_MAX = 1000
+
+const FORMAT_NAMES: Readonly<Record<Format, string>> = {
+  'cloud-config': 'a valid cloud-config',
+  ignition: 'a valid Ignition config',
+  butane: 'a valid Butane config',
+  'container-linux': 'a valid Container Linux Config',
+  script: 'a script; its commands are not checked',
+  empty: 'empty, and configures nothing',
+  unknown: 'of an unknown format',
+}
+
+/** The verdict on one file. */
+interface Verdict {
+  file: string
+  format: Format
+  findings: Finding[]
+}
+
+/** `orlop validate`. */
+export const validateCommand: Command = {
+  name: 'validate',
+  summary: 'check user-data as a machine does: cloud-config, Ignition, Butane or a script',
+  usage: 'FILE... [--files-dir DIR] [--json]',
+  flags: {
+    'files-dir': { type: 'string', value: 'DIR', help: 'folder of the files that a Butane config names' },
+    json: { type: 'boolean', help: 'format and findings of each file as JSON' },
+  },
+  operands: { min: 1, max: FILES_MAX },
+  completes: 'files',
+  examples: [
+    ['npm run orlop -- validate user-data', 'exit status 1 for any error or warning'],
+    ['npm run orlop -- validate - < config.bu', 'reads the standard input'],
+  ],
+  async run(parsed, context) {
+    const verdicts: Verdict[] = []
+    for (const file of parsed.operands) {
+      const verdict = await unlessAborted(judge(file, parsed.text('files-dir')), context.signal)
+      verdicts.push(verdict)
+      if (!parsed.set('json')) for (const line of describe(verdict)) context.print(printable(line))
+      if (verdict.findings.some(({ message }) => needsToken(message)))
+        context.progress.note('`npm start` fills in that token itself; other ways to start a machine do not.')
+    }
+    if (parsed.set('json')) context.print(JSON.stringify(verdicts))
+    return verdicts.some(({ findings }) => findings.length > 0) ? 1 : 0
+  },
+}
+
+/** Reads a file with the reader of `coreos-cloudinit --validate`, so that host and machine cannot disagree. */
+async function judge(file: string, filesFolder: string | undefined): Promise<Verdict> {
+  const call = readSettings(['--validate', `--files-dir=${filesFolder ?? ''}`])
+  if (call.kind !== 'run') throw new Error(`--validate was read as ${call.kind}`)
+  try {
+    const userData =
+      file === '-' ? await readInput() : await readBounded(file, { bytesMax: USER_DATA_BYTES_MAX })
+    const found = { source: 'flag' as const, place: file, userData, metadata: NO_METADATA, networkFiles: [] }
+    const { format, findings } = await new Reader(call.settings, () => undefined).read(found, NO_METADATA)
+    return { file, format, findings: sortFindings(findings) }
+  } catch (error) {
+    const message = describeFailure(error)?.replace(`${file}: `, '')
+    if (message === undefined) throw error
+    return {
+      file,
+      format: 'unknown',
+      findings: [{ severity: 'error', message, path: '', line: 0, column: 0 }],
+    }
+  }
+}
+
+/** /dev/stdin cannot be opened when it is a socket, as it is for the children of many programs. */
+async function readInput(): Promise<Buffer> {
+  const pieces: Buffer[] = []
+  let bytes = 0
+  for await (const piece of process.stdin as AsyncIterable<Buffer>) {
+    bytes += piece.length
+    if (bytes > USER_DATA_BYTES_MAX)
+      throw new UserError(`the input is larger than the limit of ${USER_DATA_BYTES_MAX} bytes`)
+    pieces.push(piece)
+  }
+  return Buffer.concat(pieces)
+}
+
+/** Lines in the form `FILE:LINE:COLUMN:`, which editors follow. */
+function describe({ file, format, findings }: Verdict): string[] {
+  if (findings.length === 0) return [`${file}: ${FORMAT_NAMES[format]}`]
+  return findings.map(({ line, column, severity, message }) => {
+    const place = [file, line, line && column].filter(part => part !== 0).join(':')
+    return `${place}: ${severity}: ${message}`
+  })
+}
