@@ -3,6 +3,8 @@ import { availableParallelism, tmpdir, totalmem } from 'node:os'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import t from 'tap'
+import { Cache } from '../build/cache/host/cache.ts'
+import { usesRefreshedLock } from '../build/deb/host/fallback.ts'
 import { measurePace } from './lib/pace.ts'
 import { Budget } from './runner/budget.ts'
 import { type Check, runCheck, sourceChecks } from './runner/checks.ts'
@@ -170,6 +172,11 @@ async function runAll({ files, notReached, budget, checks }: Wanted, home: strin
     await run(left, cores)
     await runAgain(outcomes, { files, budget }, home)
   }
+  // The build passes without its output being shown, so its note would be lost. A lock that cannot be read has failed it.
+  if (kind === 'quick' && (await usesRefreshedLock(root, await Cache.open()).catch(() => false)))
+    print(
+      '\nLocked packages have left the mirror (superseded): the image was built from a refreshed lock in the cache.',
+    )
   return report(outcomes, notReached, started)
 }
 
@@ -253,7 +260,7 @@ function imageJob(kind: ImageKind): Job {
 }
 
 function isSuperseded(outcome: Outcome): boolean {
-  return outcome.details.some(detail => detail.includes('run orlop -- lock'))
+  return outcome.details.some(detail => detail.includes('left the mirror (superseded)'))
 }
 
 function show(outcome: Outcome): void {

@@ -1,4 +1,5 @@
 import { UserError } from '#lib/errors.ts'
+import { parseJson } from '#lib/text/json.ts'
 
 /** The programs of the multicall binary: the name a program is called by → its module, from the repository's root. */
 export type Programs = ReadonlyMap<string, string>
@@ -9,12 +10,7 @@ export type Programs = ReadonlyMap<string, string>
  * @throws UserError naming the file and the program for anything that is no `name: module.ts` pair
  */
 export function parsePrograms(text: string, file: string): Programs {
-  let value: unknown
-  try {
-    value = JSON.parse(text)
-  } catch (error) {
-    throw new UserError(`${file}: ${error instanceof Error ? error.message : String(error)}`)
-  }
+  const value = parseJson(text, file)
   if (typeof value !== 'object' || value === null || Array.isArray(value)) {
     throw new UserError(`${file}: must be an object of program names and modules`)
   }

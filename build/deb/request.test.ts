@@ -20,7 +20,10 @@ t.test('defaults', async t => {
 })
 
 t.test('what is wrong is named', async t => {
-  t.throws(() => parseRequest('{', 'packages.json'), { name: 'UserError', message: /^packages.json: / })
+  t.throws(() => parseRequest('{', 'packages.json'), {
+    name: 'UserError',
+    message: /^packages.json is not valid JSON/,
+  })
   t.throws(() => parse([]), /packages.json: the document must be an object/)
   t.throws(
     () => parse({ ...GOOD, mirrors: 1 }),

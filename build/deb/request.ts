@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto'
 import { UserError } from '#lib/errors.ts'
+import { parseJson } from '#lib/text/json.ts'
 
 /** The content of `image/packages.json`: the packages by their purpose, and where they come from. */
 export interface Request {
@@ -45,12 +46,7 @@ const SUITE_NAME = /^[a-z][a-z0-9-]*$/
  * @throws UserError naming the file and the key that is wrong
  */
 export function parseRequest(text: string, fileName: string): Request {
-  let data: unknown
-  try {
-    data = JSON.parse(text)
-  } catch (error) {
-    throw new UserError(`${fileName}: ${(error as Error).message}`)
-  }
+  const data = parseJson(text, fileName)
   const reader = new Reader(fileName)
   const { architecture, suites, groups } = reader.record(data, '', ['architecture', 'suites', 'groups'])
   if (!Array.isArray(suites) || suites.length === 0)
@@ -144,9 +140,11 @@ class Reader {
   record(data: unknown, path: string, keys?: readonly string[]): Record<string, unknown> {
     if (typeof data !== 'object' || data === null || Array.isArray(data))
       throw this.error(path, 'must be an object')
-    for (const key of Object.keys(data)) {
-      if (keys === undefined || keys.includes(key)) continue
-      throw this.error(path, `has an unknown key '${key}'; it may have ${keys.join(', ')}`)
+    for (const [key, value] of Object.entries(data)) {
+      if (keys !== undefined && !keys.includes(key))
+        throw this.error(path, `has an unknown key '${key}'; it may have ${keys.join(', ')}`)
+      if (key === '') throw this.error(path, 'has an empty key')
+      if (value === null) throw this.error(path, `has no value for '${key}'`)
     }
     return data as Record<string, unknown>
   }

@@ -27,13 +27,22 @@ export function parseExtensionRecipe(text: string, file: string): ExtensionRecip
     exclude: Object.fromEntries(
       (excluded?.names() ?? []).map(name => [name, excluded!.text(name, /\S/, 'a reason')]),
     ),
-    enable: top.texts('enable', { optional: true }),
-    remove: top.texts('remove', { optional: true }),
+    enable: top.patterns('enable', { optional: true }),
+    remove: top.patterns('remove', { optional: true }),
     restore: top.texts('restore', { optional: true }),
   }
   top.end()
-  const wrong = recipe.wanted.find(name => !PACKAGE.test(name))
-  if (wrong !== undefined) throw new UserError(`${file}: "packages": "${wrong}" is no name of a package`)
+  for (const [key, names] of [
+    ['packages', recipe.wanted],
+    ['exclude', Object.keys(recipe.exclude)],
+  ] as const) {
+    const wrong = names.find(name => !PACKAGE.test(name))
+    if (wrong !== undefined)
+      throw new UserError(`${file}: "${key}": invalid package name ${JSON.stringify(wrong)}`)
+  }
+  const both = recipe.wanted.find(name => Object.hasOwn(recipe.exclude, name))
+  if (both !== undefined)
+    throw new UserError(`${file}: ${both} is in both "packages" and "exclude"`, 'remove one')
   if (recipe.wanted.length === 0) throw new UserError(`${file}: "packages" names none`)
   return recipe
 }

@@ -198,6 +198,7 @@ async function composeSystem(root: string, lock: Lock, inputs: Inputs, parts: Pa
     ],
     imageFolder: join(root, 'image'),
     sysctl: inputs.sysctl,
+    accounts: inputs.accounts,
     recipe: inputs.recipe,
     lock,
     variant: inputs.variant,

@@ -3,10 +3,12 @@ import { parseCommandLineWords } from '../kernel/cmdline.ts'
 import { parseOptionRules } from '../kernel/options.ts'
 import { parseModuleRules } from '../kernel/rules.ts'
 import type { Content } from '../rootfs/entry.ts'
+import { type AccountsFile, addAccounts, parseAccountsFile } from '../rootfs/host/users.ts'
 import { parseRecipe, type Recipe } from '../rootfs/recipe.ts'
+import { parseStrict } from '../rootfs/strict.ts'
 import { readVariant } from '../variants/host/read.ts'
 import { variantModules, variantRecipe } from '../variants/inputs.ts'
-import { readData } from './data.ts'
+import { holderOf, readData } from './data.ts'
 
 /** The repository's configuration of an image, apart from the files of its root. */
 export type Inputs = Awaited<ReturnType<typeof readInputs>>
@@ -24,7 +26,7 @@ export async function readInputs(root: string, version?: string, variantId?: str
   const recipe = await read('image/recipe.json', parseRecipe)
   const variant = variantId === undefined ? undefined : await readVariant(root, variantId)
   const modules = await read('kernel-config/modules.json', parseModuleRules)
-  const own = recipe.version ?? (await read('package.json', text => JSON.parse(text).version as string))
+  const own = recipe.version ?? (await read('package.json', versionOf))
   const whole: Recipe = { ...recipe, version: checkVersion(version ?? own, 'the version of an image') }
   return {
     variant,
@@ -32,10 +34,25 @@ export async function readInputs(root: string, version?: string, variantId?: str
     modules: variant ? variantModules(modules, variant) : modules,
     options: await read('kernel-config/options.json', parseOptionRules),
     words: await read('kernel-config/cmdline.json', parseCommandLineWords),
+    accounts: await readAccounts(root),
     sysctl: await read('kernel-config/sysctl.conf', text => text),
     init: await read('image/initrd/init', bytesOf),
     grubConfig: await read('image/boot/grub.cfg', bytesOf),
   }
+}
+
+/** Packages of a user's variants and extensions may need numbers for their users. */
+async function readAccounts(root: string): Promise<AccountsFile> {
+  const path = 'image/accounts.json'
+  const shipped = parseAccountsFile(await readData(root, path), path)
+  const holder = holderOf(root, path)
+  return holder === root
+    ? shipped
+    : addAccounts(shipped, parseAccountsFile(await readData(holder, path), path), path)
+}
+
+function versionOf(text: string, file: string): string {
+  return parseStrict(text, file).text('version')
 }
 
 function bytesOf(text: string): Content {

@@ -1,16 +1,12 @@
 import { UserError } from '#lib/errors.ts'
+import { parseJson } from '#lib/text/json.ts'
 
 /** The longest command line that an x86 kernel accepts: COMMAND_LINE_SIZE minus the terminator. */
 export const COMMAND_LINE_BYTES = 2047
 
 /** Reads `kernel-config/cmdline.json` into the words of the command line, in order. */
 export function parseCommandLineWords(text: string, file: string): string[] {
-  let data: unknown
-  try {
-    data = JSON.parse(text)
-  } catch (error) {
-    throw new UserError(`${file}: not JSON: ${error instanceof Error ? error.message : String(error)}`)
-  }
+  const data = parseJson(text, file)
   if (!Array.isArray(data)) throw new UserError(`${file}: must be a list`)
   return data.map((item: unknown, index) => {
     const { word, why, ...rest } = (item ?? {}) as Record<string, unknown>

@@ -30,7 +30,7 @@ t.test('each broken rule is named with its reason', async t => {
 
 t.test('rules are read strictly', async t => {
   const parse = (value: unknown) => () => parseOptionRules(JSON.stringify(value), 'options.json')
-  t.throws(() => parseOptionRules('nonsense', 'options.json'), /not JSON/)
+  t.throws(() => parseOptionRules('nonsense', 'options.json'), /^options\.json is not valid JSON: line 1/)
   t.throws(parse({ wanted: [] }), /unknown key 'wanted'/)
   t.throws(parse({ required: [{ options: ['A'] }] }), /required\[0\]\.why/)
   t.throws(parse({ required: [{ why: 'x', options: ['CONFIG_a'] }] }), /without CONFIG_/)

@@ -1,4 +1,5 @@
 import { UserError } from '#lib/errors.ts'
+import { parseJson } from '#lib/text/json.ts'
 import { nearest } from './nearest.ts'
 
 /** Options with the reason for them, without the prefix `CONFIG_`. */
@@ -21,20 +22,16 @@ const SECTIONS = ['required', 'builtin', 'forbidden'] as const
 
 /** Reads the rules; `file` is named in errors. */
 export function parseOptionRules(text: string, file: string): OptionRules {
-  let data: unknown
-  try {
-    data = JSON.parse(text)
-  } catch (error) {
-    throw new UserError(`${file}: not JSON: ${error instanceof Error ? error.message : String(error)}`)
-  }
-  if (typeof data !== 'object' || data === null) throw new UserError(`${file}: must be an object`)
+  const data = parseJson(text, file)
+  if (typeof data !== 'object' || data === null || Array.isArray(data))
+    throw new UserError(`${file}: must be an object`)
   const object = data as Record<string, unknown>
   for (const key of Object.keys(object)) {
     if (!SECTIONS.some(section => section === key)) {
       throw new UserError(`${file}: unknown key '${key}'`, `known keys: ${SECTIONS.join(', ')}`)
     }
   }
-  const group = (key: string) => parseGroups(object[key] ?? [], `${file}: ${key}`)
+  const group = (key: string) => parseGroups(key in object ? object[key] : [], `${file}: ${key}`)
   return { required: group('required'), builtin: group('builtin'), forbidden: group('forbidden') }
 }
 

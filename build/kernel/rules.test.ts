@@ -59,7 +59,7 @@ t.test('a circle of dependencies ends', async t => {
 
 t.test('rules are read strictly', async t => {
   const parse = (value: unknown) => () => parseModuleRules(JSON.stringify(value), 'modules.json')
-  t.throws(() => parseModuleRules('{', 'modules.json'), /^modules\.json: not JSON/)
+  t.throws(() => parseModuleRules('{', 'modules.json'), /^modules\.json is not valid JSON: line 1/)
   t.throws(parse({ image: [], initrd: [], extra: [] }), /unknown key 'extra'/)
   t.throws(parse({ image: [], initrd: [{ modules: [] }] }), /initrd\[0\]\.why/)
   t.throws(

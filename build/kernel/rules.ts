@@ -1,5 +1,6 @@
 import { UserError } from '#lib/errors.ts'
-import { compileGlob, isGlob } from '../rootfs/glob.ts'
+import { parseJson } from '#lib/text/json.ts'
+import { checkPatterns, compileGlob, isGlob } from '../rootfs/glob.ts'
 import { closeOverDependencies, type ModuleIndex, moduleName } from './index.ts'
 import { nearest } from './nearest.ts'
 
@@ -56,17 +57,9 @@ function parseList(value: unknown, where: string): ModuleRule[] {
     return {
       why,
       modules: asPatterns(rule.modules, `${place}.modules`),
-      except: asPatterns(rule.except ?? [], `${place}.except`),
+      except: asPatterns(rule.except === undefined ? [] : rule.except, `${place}.except`),
     }
   })
-}
-
-function parseJson(text: string, file: string): unknown {
-  try {
-    return JSON.parse(text)
-  } catch (error) {
-    throw new UserError(`${file}: not JSON: ${error instanceof Error ? error.message : String(error)}`)
-  }
 }
 
 function asObject(value: unknown, where: string): Record<string, unknown> {
@@ -86,6 +79,7 @@ function asPatterns(value: unknown, where: string): string[] {
   if (!Array.isArray(value) || value.some(item => typeof item !== 'string' || item === '')) {
     throw new UserError(`${where} must be a list of module names or paths`)
   }
+  checkPatterns(value, where)
   return value as string[]
 }
 

@@ -3,6 +3,11 @@ import { UserError } from '#lib/errors.ts'
 /** The characters that make a path a pattern. */
 const SPECIAL = /[*?[\]{}]/
 
+/** The longest path that Linux takes. */
+const PATTERN_LENGTH_MAX = 4096
+/** Each `{a,b}` doubles what a pattern stands for. The image's largest file has a few hundred patterns. */
+export const EXPANSIONS_MAX = 10_000
+
 /** `isGlob` tells whether the text is a pattern rather than a plain path. */
 export function isGlob(text: string): boolean {
   return SPECIAL.test(text)
@@ -18,8 +23,65 @@ export function compileGlob(pattern: string): RegExp {
   return new RegExp(`^(?:${expandBraces(pattern).map(globSource).join('|')})$`, 'u')
 }
 
-/** The patterns without braces that a pattern stands for: `a{b,c{d,e}}` is `ab`, `acd` and `ace`. */
+/**
+ * Checks patterns without expanding them.
+ *
+ * @param place the file and the key, for messages
+ * @returns the number of patterns without braces that they stand for
+ * @throws UserError when one is not closed, or they stand for too many
+ */
+export function checkPatterns(patterns: readonly string[], place: string): number {
+  let total = 0
+  for (const pattern of patterns) {
+    const shown = `${place}: pattern "${pattern.length > 60 ? `${pattern.slice(0, 60)}…` : pattern}"`
+    if (pattern.length > PATTERN_LENGTH_MAX)
+      throw new UserError(`${shown} is longer than ${PATTERN_LENGTH_MAX} characters`)
+    const count = countExpansions(pattern)
+    if (count === undefined) throw new UserError(`${shown}: "{" is not closed by "}"`)
+    if (pattern.lastIndexOf('[') > pattern.lastIndexOf(']'))
+      throw new UserError(`${shown}: "[" is not closed by "]"`)
+    total += count
+    if (total > EXPANSIONS_MAX)
+      throw new UserError(
+        `${shown}: the braces expand to more than ${EXPANSIONS_MAX} patterns`,
+        'use * or [a-z] instead',
+      )
+  }
+  return total
+}
+
+/** Undefined when a brace stays open. */
+function countExpansions(pattern: string): number | undefined {
+  /** For each open brace: the count of the text before it, and of its finished choices. */
+  const open: { before: number; choices: number }[] = []
+  let count = 1
+  for (const character of pattern) {
+    const inner = open.at(-1)
+    if (character === '{') {
+      open.push({ before: count, choices: 0 })
+      count = 1
+    } else if (inner !== undefined && character === ',') {
+      inner.choices += count
+      count = 1
+    } else if (inner !== undefined && character === '}') {
+      open.pop()
+      count = inner.before * (inner.choices + count)
+    }
+  }
+  return open.length === 0 ? count : undefined
+}
+
+/**
+ * The patterns without braces that a pattern stands for: `a{b,c{d,e}}` is `ab`, `acd` and `ace`.
+ *
+ * @throws UserError when a brace is not closed, or they are too many
+ */
 export function expandBraces(pattern: string): string[] {
+  if (pattern.includes('{')) checkPatterns([pattern], 'invalid braces')
+  return expand(pattern)
+}
+
+function expand(pattern: string): string[] {
   const open = pattern.indexOf('{')
   if (open < 0) return [pattern]
   const choices: string[] = []
@@ -34,8 +96,8 @@ export function expandBraces(pattern: string): string[] {
       from = at + 1
     }
     if (depth > 0) continue
-    const tails = expandBraces(pattern.slice(at + 1))
-    const heads = choices.flatMap(expandBraces)
+    const tails = expand(pattern.slice(at + 1))
+    const heads = choices.flatMap(expand)
     return heads.flatMap(head => tails.map(tail => pattern.slice(0, open) + head + tail))
   }
   throw new UserError(`pattern "${pattern}": "{" is not closed by "}"`)

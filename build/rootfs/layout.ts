@@ -35,7 +35,7 @@ export function parseLayout(text: string, file: string): Layout {
     })),
     links: each('links', item => ({ path: path(item), target: item.text('target', /./, 'a path') })),
     modes: each('modes', item => ({ path: path(item), mode: mode(item) })),
-    outside: each('outside', item => item.texts('paths')).flat(),
+    outside: each('outside', item => item.patterns('paths')).flat(),
   }
   top.end()
   return layout

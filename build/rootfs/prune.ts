@@ -24,8 +24,8 @@ export function parsePruneRules(text: string, file: string): PruneRule[] {
   const top = parseStrict(text, file)
   const rules = top.objects('rules').map(item => {
     const rule = {
-      remove: item.texts('remove'),
-      keep: item.texts('keep', { optional: true }),
+      remove: item.patterns('remove'),
+      keep: item.patterns('keep', { optional: true }),
       reason: item.text('reason', /\S/, 'a reason'),
       optional: item.flag('optional'),
       ...(item.flag('extensions') ? { extensions: true } : {}),

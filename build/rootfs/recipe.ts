@@ -95,7 +95,7 @@ export function compressionRules(object: StrictObject, key: string): ErofsSettin
     const rule = {
       why: special.text('why', /\S/, 'a sentence'),
       compressor: compressorIn(special),
-      files: special.texts('files'),
+      files: special.patterns('files'),
     }
     special.end()
     return rule

@@ -1,6 +1,8 @@
 import { UserError } from '#lib/errors.ts'
+import { printable } from '#lib/printable.ts'
 import { parseJson } from '#lib/text/json.ts'
 import { nearest } from '#lib/text/nearest.ts'
+import { checkPatterns, EXPANSIONS_MAX } from './glob.ts'
 
 /**
  * Reads one JSON object strictly: each key is asked for with its check, then `end` refuses what nobody asked for.
@@ -11,12 +13,15 @@ export class StrictObject {
   readonly #known = new Set<string>()
   readonly #file: string
   readonly #prefix: string
+  /** Counts the patterns of the whole file. */
+  readonly #expanded: { count: number }
 
-  constructor(value: unknown, file: string, prefix = '') {
+  constructor(value: unknown, file: string, prefix = '', expanded = { count: 0 }) {
     if (typeof value !== 'object' || value === null || Array.isArray(value))
       throw new UserError(`${file}: ${prefix === '' ? 'the top level' : prefix} must be an object`)
     this.#values = new Map(Object.entries(value))
     this.#file = file
+    this.#expanded = expanded
     this.#prefix = prefix === '' ? '' : `${prefix}.`
   }
 
@@ -37,7 +42,7 @@ export class StrictObject {
 
   /** The truth value under the key, false when it is missing. */
   flag(key: string): boolean {
-    const value = this.#take(key) ?? false
+    const value = this.#take(key, false)
     if (typeof value !== 'boolean') throw this.#wrong(key, 'true or false')
     return value
   }
@@ -48,18 +53,35 @@ export class StrictObject {
     if (value === undefined && options.optional) return []
     if (!Array.isArray(value) || !value.every(item => typeof item === 'string'))
       throw this.#wrong(key, 'a list of texts')
+    const empty = value.findIndex(item => item.trim() === '')
+    if (empty >= 0) throw new UserError(`${this.#file}: "${this.#prefix}${key}[${empty}]" is empty`)
     return value
+  }
+
+  /** Like `texts`, for patterns with braces. They are counted here, before anything expands them. */
+  patterns(key: string, options: { optional?: boolean } = {}): string[] {
+    const patterns = this.texts(key, options)
+    const place = `${this.#file}: "${this.#prefix}${key}"`
+    this.#expanded.count += checkPatterns(patterns, place)
+    if (this.#expanded.count > EXPANSIONS_MAX)
+      throw new UserError(
+        `${place}: the file has more than ${EXPANSIONS_MAX} patterns`,
+        'use * or [a-z] instead',
+      )
+    return patterns
   }
 
   /** The list of objects under the key, empty when it is missing. */
   objects(key: string): StrictObject[] {
-    const value = this.#take(key) ?? []
+    const value = this.#take(key, [])
     if (!Array.isArray(value)) throw this.#wrong(key, 'a list')
-    return value.map((item, index) => new StrictObject(item, this.#file, `${this.#prefix}${key}[${index}]`))
+    return value.map(
+      (item, index) => new StrictObject(item, this.#file, `${this.#prefix}${key}[${index}]`, this.#expanded),
+    )
   }
 
   object(key: string): StrictObject {
-    return new StrictObject(this.#take(key), this.#file, `${this.#prefix}${key}`)
+    return new StrictObject(this.#take(key), this.#file, `${this.#prefix}${key}`, this.#expanded)
   }
 
   /** A size such as `512 MiB`, in bytes. */
@@ -72,10 +94,12 @@ export class StrictObject {
 
   /** All keys with integer values, for tables. */
   integers(): Map<string, number> {
-    return new Map([...this.#values.keys()].map(key => [key, this.integer(key, 0, 65534)]))
+    return new Map(this.names().map(key => [key, this.integer(key, 0, 65534)]))
   }
 
   names(): string[] {
+    if (this.#values.has(''))
+      throw new UserError(`${this.#file}: "${this.#prefix.slice(0, -1)}" has an empty key`)
     return [...this.#values.keys()]
   }
 
@@ -89,20 +113,26 @@ export class StrictObject {
       if (this.#known.has(key)) continue
       const meant = nearest(key, [...this.#known])
       throw new UserError(
-        `${this.#file}: unknown key "${this.#prefix}${key}"`,
+        `${this.#file}: unknown key "${this.#prefix}${printable(key)}"`,
         meant ? `did you mean "${this.#prefix}${meant}"?` : `known are: ${[...this.#known].join(', ')}`,
       )
     }
   }
 
-  #take(key: string): unknown {
+  /** `absent` does not stand in for null: a key without a value is a mistake. */
+  #take(key: string, absent?: unknown): unknown {
     this.#known.add(key)
-    return this.#values.get(key)
+    return this.#values.has(key) ? this.#values.get(key) : absent
   }
 
   #wrong(key: string, must: string): UserError {
     const what = this.#values.has(key) ? `must be ${must}` : `is missing; it must be ${must}`
-    return new UserError(`${this.#file}: "${this.#prefix}${key}" ${what}`)
+    const unread = [...this.#values.keys()].filter(name => !this.#known.has(name))
+    const typed = this.#values.has(key) ? undefined : nearest(key, unread)
+    return new UserError(
+      `${this.#file}: "${this.#prefix}${key}" ${what}`,
+      typed && `is "${printable(typed)}" misspelt?`,
+    )
   }
 }
 

@@ -23,6 +23,17 @@ function choice(...names: string[]) {
 
 t.test('mistakes are named by file and key', async t => {
   for (const [more, message] of [
+    [{ drop: { packages: null } }, /small\.json: "drop\.packages" must be a list/],
+    [{ drop: { files: [{ why: 'x', names: [''] }] } }, /"drop\.files\[0\]\.names\[0\]" is empty/],
+    [
+      { drop: { files: [{ why: 'x', names: ['{a,b}'.repeat(30)] }] } },
+      /small\.json: "drop\.files\[0\]\.names": .* more than 10000/,
+    ],
+    [
+      { drop: { files: Array(2).fill({ why: 'x', names: ['{a,b}'.repeat(13)] }) } },
+      /files\[1\]\.names": the file has more than 10000/,
+    ],
+    [{ drop: { files: [{ why: 'x', names: ['{'.repeat(30_000)] }] } }, /small\.json: .* is longer than 4096/],
     [{ drop: { package: [] } }, /small\.json: unknown key "drop\.package"/],
     [{ drop: { units: choice('docker') } }, /"drop\.units\[0\]": "names" must be .*not "docker"/],
     [{ add: { packages: choice() } }, /"add\.packages\[0\]": "names" must be names of Debian packages/],

@@ -83,7 +83,7 @@ function choicesIn(
     const place = `${file}: "${path}[${index}]"`
     const choice = {
       why: item.text('why', /\S/, 'a sentence'),
-      names: item.texts('names').flatMap(expandBraces),
+      names: item.patterns('names').flatMap(expandBraces),
       place,
     }
     item.end()

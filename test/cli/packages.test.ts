@@ -32,6 +32,9 @@ t.teardown(() => mirror.stop())
 /** Builds with whatever the mirror has at the victim's place. */
 async function build(served: Buffer | undefined, url = mirror.url): Promise<Said> {
   mirror.files.clear()
+  // Without its indexes it would not be a mirror of Debian at all.
+  for (const suite of ['oldstable', 'oldstable-security'])
+    mirror.files.set(`/dists/${suite}/InRelease`, Buffer.from('x'))
   if (served !== undefined) mirror.files.set(`/${victim.path}`, served)
   return await runOrlop({
     checkout: ROOT,
@@ -41,6 +44,7 @@ async function build(served: Buffer | undefined, url = mirror.url): Promise<Said
       ORLOP_OUT: out,
       ORLOP_DEBIAN_MIRROR: url,
       ORLOP_DEBIAN_SECURITY_MIRROR: url,
+      ORLOP_DEBIAN_SNAPSHOT: 'off',
       no_proxy: '127.0.0.1',
     },
   })
@@ -74,6 +78,11 @@ for (const [name, served, pattern] of cases) {
     t.same(existsSync(out) ? await readdir(out) : [], [], 'no image')
   })
 }
+
+t.test('the server is not a mirror', async t => {
+  await rm(cached, { force: true })
+  saysOneLine(t, await build(undefined, `${mirror.url}/typo`), /\/typo is not a mirror of Debian/)
+})
 
 t.test('no mirror answers', async t => {
   await rm(cached, { force: true })

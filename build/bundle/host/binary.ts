@@ -10,6 +10,7 @@ import { UserError } from '#lib/errors.ts'
 import type { Progress } from '#lib/progress.ts'
 import type { Cache } from '../../cache/host/cache.ts'
 import type { ToolRunner } from '../../fs/runner.ts'
+import { readData } from '../../host/data.ts'
 import { BUNDLES, DAEMONS, isPackage, programFile } from '../../place.ts'
 import { trimIcu } from '../icu.ts'
 import { multicallSource, type Programs, parsePrograms } from '../programs.ts'
@@ -64,7 +65,7 @@ const SEA_CONFIG = { useCodeCache: true, execArgvExtension: 'none', disableExper
 export async function buildBinary(context: BinaryContext): Promise<Binary> {
   const task = context.progress.begin('Packing the daemons into one binary')
   const listFile = 'image/programs.json'
-  const programs = parsePrograms(await readFile(join(context.root, listFile), 'utf8'), listFile)
+  const programs = parsePrograms(await readData(context.root, listFile), listFile)
   const bundle = isPackage
     ? await readFile(join(context.root, BUNDLES, DAEMONS))
     : await bundlePrograms(context.root, programs)

@@ -1,15 +1,17 @@
-import { readFile, rm } from 'node:fs/promises'
+import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { releaseFolder } from '../../../update-engine/release/places.ts'
 import { checkVersion } from '../../../update-engine/release/version.ts'
 import { Cache } from '../../cache/host/cache.ts'
 import { readRecipes } from '../../deb/host/repository.ts'
 import { makeExtensions } from '../../extensions/host/build.ts'
+import { readData } from '../../host/data.ts'
 import { buildSlot } from '../../host/image.ts'
 import { channelNames, checkChannelName, readChannel, readReleases } from '../../release/host/folder.ts'
 import { type Publisher, publishChannel } from '../../release/host/publish.ts'
 import { makeRelease, planRelease } from '../../release/host/release.ts'
 import { oldTrials, trialBase, trialVersion } from '../../release/trial.ts'
+import { parseStrict } from '../../rootfs/strict.ts'
 import { type Arguments, type CliContext, type Command, UsageError } from '../command.ts'
 import { formatBytes } from '../terminal.ts'
 import { OWNER_FLAGS, ownerOf, VARIANT_FLAG } from './build.ts'
@@ -163,6 +165,5 @@ async function versionsIn({ out, keyring }: Publisher): Promise<string[]> {
 }
 
 async function ownVersion(root: string): Promise<string> {
-  const manifest: { version: string } = JSON.parse(await readFile(join(root, 'package.json'), 'utf8'))
-  return manifest.version
+  return parseStrict(await readData(root, 'package.json'), 'package.json').text('version')
 }

@@ -25,7 +25,7 @@ export { readKeyFolder }
 export const LOCK = 'image/packages.lock.json'
 const EXTENSIONS = 'image/extensions'
 /** The names in image/ that an installed Orlop reads from the user's own folder. */
-const OWN_NAMES = ['packages.lock.json', 'variants', 'extensions']
+const OWN_NAMES = ['packages.lock.json', 'variants', 'extensions', 'accounts.json']
 const RELOCK = 'run `npm run orlop -- lock`'
 
 /** Reads `image/packages.json` of the repository at `root`, and what the variants of the image add to it. */

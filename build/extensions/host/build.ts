@@ -26,7 +26,6 @@ import { holderOf, readData } from '../../host/data.ts'
 import { type Prepared, prepareSystem } from '../../host/image.ts'
 import { documentBytes, type Signer, signEnvelope } from '../../release/signing.ts'
 import { readOverlay } from '../../rootfs/host/overlay.ts'
-import { parseAccountsFile } from '../../rootfs/host/users.ts'
 import { parseLayout } from '../../rootfs/layout.ts'
 import { parsePruneRules } from '../../rootfs/prune.ts'
 import type { Tree } from '../../rootfs/tree.ts'
@@ -184,7 +183,7 @@ async function compose(
       tree: system.composed.tree,
       packages: await contentsOf(lock, 'root', context),
       outside: (await read('image/layout.json', parseLayout)).outside,
-      accounts: await read('image/accounts.json', parseAccountsFile),
+      accounts: system.inputs.accounts,
     },
   })
 }

@@ -143,3 +143,13 @@ t.test('scripts are read for what they would do to the machine', async t => {
   ].join('\n')
   t.same(deedsOf(script), ['adduser --system x', 'touch /a'])
 })
+
+t.test('a recipe names what it cannot use', async t => {
+  t.throws(() => composeExtension(input([DAEMON], { enable: ['d'] })), {
+    message: /"enable": the extension has no unit d$/,
+    hint: 'did you mean d.service?',
+  })
+  t.throws(() => input([], { exclude: { daemon: 'x' } }), /daemon is in both "packages" and "exclude"/)
+  t.throws(() => input([], { exclude: { '': 'x' } }), /"exclude" has an empty key/)
+  t.throws(() => input([], { packages: undefined, pakages: ['daemon'] }), { hint: 'is "pakages" misspelt?' })
+})

@@ -1,6 +1,8 @@
 import { UserError } from '#lib/errors.ts'
+import { nearest } from '#lib/text/nearest.ts'
 import type { PackageContents } from '../../deb/host/unpack.ts'
 import type { TreeEntry } from '../../rootfs/entry.ts'
+import { compileGlob } from '../../rootfs/glob.ts'
 import { presetLinks } from '../../rootfs/host/presets.ts'
 import type { AccountsFile } from '../../rootfs/host/users.ts'
 import { keepLicences } from '../../rootfs/licences.ts'
@@ -61,7 +63,7 @@ export function composeExtension(input: ExtensionInput): Tree {
   for (const path of recipe.restore) tree.put(leftOut(path, input))
   for (const entry of input.own) tree.put(entry)
   putUsers(maker, name, image)
-  enableUnits(maker, recipe.enable)
+  enableUnits(maker, recipe.enable, file)
   moveOutside(maker, name, image.tree)
   leaveImage(tree, image.tree, file)
   maker.file(
@@ -80,8 +82,21 @@ function leftOut(path: string, { image, file, time }: ExtensionInput): TreeEntry
 }
 
 /** Enables units through links in /usr, so that the links come and go with the extension. */
-function enableUnits(maker: Maker, units: readonly string[]): void {
+function enableUnits(maker: Maker, units: readonly string[], file: string): void {
   const { tree } = maker
+  const known = [UNITS, 'etc/systemd/system'].flatMap(folder =>
+    tree.children(folder).map(({ path }) => nameOf(path)),
+  )
+  for (const unit of units) {
+    // A template is followed by its instances.
+    const pattern = compileGlob(unit.trim().split(/\s/, 1)[0]!)
+    if (known.some(name => pattern.test(name))) continue
+    const meant = nearest(unit.includes('.') ? unit : `${unit}.service`, known)
+    throw new UserError(
+      `${file}: "enable": the extension has no unit ${unit}`,
+      meant && `did you mean ${meant}?`,
+    )
+  }
   if (units.length > 0) {
     maker.file(PRESET, `${units.map(unit => `enable ${unit}\n`).join('')}disable *\n`)
     for (const { path, unit } of presetLinks(tree)) {

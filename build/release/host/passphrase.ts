@@ -1,14 +1,23 @@
 import { createPrivateKey, type KeyObject } from 'node:crypto'
-import { readFile } from 'node:fs/promises'
 import { basename } from 'node:path'
 import type { ReadStream } from 'node:tty'
 import { UserError } from '#lib/errors.ts'
+import { readBounded } from '#lib/host/text.ts'
+import { decodeText } from '#lib/text/decode.ts'
 import type { KeyFile } from '../keyfile.ts'
 import { openKeyFile } from '../keyfile.ts'
 import { type Signer, signerOf } from '../signing.ts'
 
 /** Asks a person for one line that is not shown. */
 export type Ask = (question: string) => Promise<string>
+
+/** A passphrase from a file or the environment. */
+interface Given {
+  text: string
+  source: string
+  /** The file's bytes as they are, with any byte-order mark: a key may have been encrypted with those. */
+  literal?: string
+}
 
 const LETTERS_MIN = 8
 const TRIES_MAX = 3
@@ -18,12 +27,12 @@ const HINT = 'type it at a terminal, or give it in ORLOP_PASSPHRASE or by --pass
  * `Passphrases` gets passphrases from a file, the environment or a prompt. A typed one is reused for all keys it opens.
  */
 export class Passphrases {
-  readonly #given: { text: string; source: string } | undefined
+  readonly #given: Given | undefined
   readonly #ask: Ask | undefined
   readonly #typed: string[] = []
 
   /** @param ask undefined when nobody is there to be asked */
-  constructor(given: { text: string; source: string } | undefined, ask: Ask | undefined) {
+  constructor(given: Given | undefined, ask: Ask | undefined) {
     this.#given = given
     this.#ask = ask
   }
@@ -35,8 +44,12 @@ export class Passphrases {
     ask: Ask | undefined,
   ): Promise<Passphrases> {
     if (file !== undefined) {
-      const text = (await readFile(file, 'utf8')).replace(/\r?\n$/, '')
-      return new Passphrases({ text, source: file }, undefined)
+      const bytes = await readBounded(file)
+      const literal = bytes.toString('utf8').replace(/\r?\n$/, '')
+      const decoded = decodeText(bytes)
+      // A file of random bytes is a passphrase too.
+      const text = 'text' in decoded ? decoded.text.replace(/\n$/, '') : literal
+      return new Passphrases({ text, source: file, literal }, undefined)
     }
     const text = environment.ORLOP_PASSPHRASE
     return new Passphrases(text ? { text, source: 'ORLOP_PASSPHRASE' } : undefined, ask)
@@ -64,7 +77,8 @@ export class Passphrases {
 
   /** Tries the known passphrases, or prompts, until `open` succeeds. */
   async #try<T>(open: (passphrase: string) => T | undefined, name: string, file: string): Promise<T> {
-    const known = this.#given === undefined ? this.#typed : [this.#given.text]
+    const given = this.#given
+    const known = given === undefined ? this.#typed : new Set([given.text, given.literal ?? given.text])
     for (const passphrase of known) {
       const opened = open(passphrase)
       if (opened !== undefined) return opened

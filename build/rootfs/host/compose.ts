@@ -20,7 +20,7 @@ import { libraryCache, readElfFiles } from './libraries.ts'
 import { readOverlay } from './overlay.ts'
 import { putPresets } from './presets.ts'
 import { certificateBundle, osRelease, treeDigest } from './texts.ts'
-import { composeAccounts, parseAccountsFile, putAccounts } from './users.ts'
+import { type AccountsFile, composeAccounts, parseAccountsFile, putAccounts } from './users.ts'
 
 /** `BINARY_PATH` is where the one binary of our programs is; its names are links to it in usr/bin. */
 export const BINARY_PATH = 'usr/lib/orlop/orlop'
@@ -42,6 +42,8 @@ export interface RootInput {
   bundled?: BundledSoftware[]
   /** The repository's image folder: overlay/, prune.json, layout.json, accounts.json. */
   imageFolder: string
+  /** By default those of accounts.json in `imageFolder`. */
+  accounts?: AccountsFile
   /** Content of the sysctl file. */
   sysctl: string
   recipe: Recipe
@@ -82,7 +84,7 @@ export async function composeRoot(input: RootInput): Promise<Root> {
   }
   const layout = parseLayout(await files.layout.text(), files.layout.name)
   const rules = parsePruneRules(await files.prune.text(), files.prune.name)
-  const ownAccounts = parseAccountsFile(await files.accounts.text(), files.accounts.name)
+  const ownAccounts = input.accounts ?? parseAccountsFile(await files.accounts.text(), files.accounts.name)
 
   const tree = mergePackages(input.packages, lock.date)
   const maker = new Maker(tree, lock.date)

@@ -42,6 +42,32 @@ export function parseAccountsFile(text: string, file: string): AccountsFile {
   return parsed
 }
 
+/**
+ * Adds the accounts of a user's own file to those that come with Orlop.
+ *
+ * @throws UserError when it gives a name another number, or a number another name
+ */
+export function addAccounts(shipped: AccountsFile, own: AccountsFile, file: string): AccountsFile {
+  const ids = (kind: 'users' | 'groups'): Map<string, number> => {
+    const all = new Map(shipped.ids[kind])
+    for (const [name, id] of own.ids[kind]) {
+      if ((all.get(name) ?? id) !== id)
+        throw new UserError(
+          `${file}: ids.${kind}: Orlop gives ${name} the number ${all.get(name)}`,
+          'remove it here',
+        )
+      all.set(name, id)
+    }
+    checkUnique(all, `${file}: ids.${kind}`)
+    return all
+  }
+  return {
+    ids: { users: ids('users'), groups: ids('groups') },
+    groups: [...new Set([...shipped.groups, ...own.groups])],
+    users: [...new Map([...shipped.users, ...own.users].map(user => [user.name, user])).values()],
+  }
+}
+
 /** The accounts of an image: base-passwd's, those of all sysusers.d files in the tree, and ours. */
 export function composeAccounts(tree: Tree, own: AccountsFile, file: string): Accounts {
   const accounts: Accounts = { users: new Map(), groups: new Map() }
