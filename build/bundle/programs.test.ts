@@ -5,7 +5,7 @@ t.test('the list of programs', async t => {
   const programs = parsePrograms('{ "slotctl": "update-engine/slots/host/slotctl.ts" }', 'p.json')
   t.same([...programs], [['slotctl', 'update-engine/slots/host/slotctl.ts']])
   for (const [text, message] of [
-    ['{', /^p\.json: /],
+    ['{', /^p\.json is not valid JSON/],
     ['[]', /must be an object/],
     ['{}', /names no program/],
     ['{ "Bad Name": "daemons/x.ts" }', /'Bad Name' is no program name/],

@@ -8,7 +8,7 @@ export interface Mirrors {
   security: string
   /** The HTTP proxy that apt is configured to use. */
   proxy?: string
-  /** apt's proxy settings, when it has more than one for all servers. */
+  /** apt's proxy settings, when `proxy` does not say it all. */
   aptProxies?: Record<string, string>
 }
 

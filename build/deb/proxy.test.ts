@@ -11,8 +11,8 @@ t.test('the setting that applies to a server', async t => {
     ['https://near.test', {}, undefined],
     ['https://far.test', { http_proxy: 'http://a', HTTPS_PROXY: 'http://b' }, 'http://b'],
     ['https://far.test', { http_proxy: 'http://a' }, 'http://a'],
-    ['http://far.test', { all_proxy: 'http://c' }, 'http://c'],
-    ['http://far.test', { all_proxy: 'socks5://c' }, 'http://plain'],
+    ['http://far.test', { all_proxy: 'http://c' }, 'http://plain'],
+    ['http://far.test', { http_proxy: 'socks5://c' }, 'http://plain'],
   ]
   for (const [url, environment, proxy] of cases)
     t.equal(

@@ -16,7 +16,8 @@ export function aptProxiesOf(configuration: string): Record<string, string> {
 
 /**
  * The proxy that the settings name for a server, as it is written. The environment comes first, then apt's setting for
- * that server, then apt's general one. Like apt, HTTPS falls back to the proxy for HTTP.
+ * that server, then apt's general one, then the variables that apt does not read. Like apt, HTTPS falls back to the
+ * proxy for HTTP.
  */
 export function proxySetting(
   { protocol, hostname }: Pick<URL, 'protocol' | 'hostname'>,
@@ -24,18 +25,17 @@ export function proxySetting(
   apt: Record<string, string>,
 ): { name: string; value: string } | undefined {
   const schemes = protocol === 'https:' ? ['https', 'http'] : ['http']
-  const variables = [...schemes, 'all'].flatMap(scheme => [
-    `${scheme}_proxy`,
-    `${scheme.toUpperCase()}_PROXY`,
-  ])
+  const variables = (...names: string[]) =>
+    names.map(name => ({ name, value: environment[name]?.trim() ?? '' }))
   const keys = [`::${hostname}`, ''].flatMap(host =>
     schemes.map(scheme => `acquire::${scheme}::proxy${host}`),
   )
   const settings = [
-    ...variables.map(name => ({ name, value: environment[name]?.trim() ?? '' })),
+    ...variables(...(protocol === 'https:' ? ['https_proxy', 'HTTPS_PROXY'] : []), 'http_proxy'),
     ...keys.map(key => ({ name: `apt's ${key}`, value: apt[key] ?? '' })),
+    ...variables('HTTP_PROXY', 'all_proxy', 'ALL_PROXY'),
   ].filter(({ value }) => value !== '')
-  // Desktops set all_proxy to a SOCKS server beside an HTTP proxy for apt.
+  // A setting that cannot be used gives way to one that can.
   const found = settings.find(({ value }) => isDirect(value) || proxyUrl(value) !== undefined) ?? settings[0]
   return found === undefined || isDirect(found.value) ? undefined : found
 }

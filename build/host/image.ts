@@ -33,6 +33,7 @@ import { VARIANTS } from '../variants/host/read.ts'
 import { variantLock } from '../variants/lock.ts'
 import { holderOf } from './data.ts'
 import { type Inputs, readInputs } from './inputs.ts'
+import { noteOnce } from './notes.ts'
 import { type BuildContext, type Parts, prepareParts } from './parts.ts'
 
 /** The path of the root document, which is a machine's root of trust. */
@@ -145,7 +146,7 @@ export async function prepareSystem(options: Omit<BuildOptions, 'out'>): Promise
   if (keyring.root.isForDevelopment) inputs.recipe.variant = 'development keys'
   const { variant } = inputs
   const { mayRefresh = false } = options
-  const note = (line: string): void => progress.note(line)
+  const note = noteOnce(progress)
   for (const line of await ignoredFiles(root)) note(line)
   const tracked = await readLock(root, { variant, maySubstitute: mayRefresh, note })
   const supply = supplyOf(root, options)

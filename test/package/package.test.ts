@@ -28,6 +28,7 @@ async function run(file: string, words: string[], cwd: string): Promise<Said> {
   const env = {
     ...process.env,
     ORLOP_HOME: join(folder, 'machines'),
+    ORLOP_KEYS: join(folder, 'keys'),
     ORLOP_OUT: undefined,
     ORLOP_COMMAND: undefined,
   }
@@ -79,6 +80,15 @@ t.test('the packed package, where it is installed', async t => {
     t.same(status, { status: 0, stdout: 'No machines. `npx orlop up` makes one.\n', stderr: '' })
     const wrong = await run(command, ['frobnicate'], place)
     t.match(wrong, { status: 2, stdout: '', stderr: /^orlop: orlop has no command 'frobnicate'; .*\n$/ })
+  })
+
+  await t.test("reads the user's own files where the command is typed", async t => {
+    await mkdir(join(place, 'image/variants'), { recursive: true })
+    await writeFile(join(place, 'image/variants/lab.json'), '{ "why": "x", "name": "Lab", "colour": 1 }')
+    const own = await run(command, ['build', '--variant', 'lab'], place)
+    t.match(own, { status: 1, stderr: /image\/variants\/lab\.json: unknown key "colour"/ })
+    const both = await run(command, ['build', '--variant', 'nope'], place)
+    t.match(both, { status: 1, stderr: /there is lab, minimal/ })
   })
 })
 

@@ -80,7 +80,8 @@ export async function findMirrors(
   const mirrors: Mirrors = archives
   const proxy = environment.http_proxy || parseAptProxy(configuration, new URL(archives.main).hostname)
   if (proxy !== undefined) mirrors.proxy = proxy
-  if (Object.keys(aptProxies).some(name => name !== 'acquire::http::proxy')) mirrors.aptProxies = aptProxies
+  if (Object.entries(aptProxies).some(([name, value]) => name !== 'acquire::http::proxy' || value !== proxy))
+    mirrors.aptProxies = aptProxies
   return mirrors
 }
 

@@ -8,6 +8,7 @@ import { EXTENSION_NAME } from '../../../update-engine/extensions/document.ts'
 import type { Cache } from '../../cache/host/cache.ts'
 import { type ExtensionRecipe, parseExtensionRecipe } from '../../extensions/recipe.ts'
 import { holderOf, listData, namesIn, ownFolder, readData } from '../../host/data.ts'
+import { noteOnce } from '../../host/notes.ts'
 import { readValidVariants, readVariants } from '../../variants/host/read.ts'
 import { fitsRequest, withVariantHashes, withVariants } from '../../variants/lock.ts'
 import type { Variant } from '../../variants/variant.ts'
@@ -162,7 +163,7 @@ export async function lockVariants(context: RelockContext, variants: readonly Va
 /** The context for locking `image/packages.json`, without variants and extensions. */
 export async function relockContext(root: string, context: RefreshContext): Promise<RelockContext> {
   const { cache, progress, signal } = context
-  const note = (line: string): void => progress.note(line)
+  const note = noteOnce(progress)
   return {
     request: await readBaseRequest(root),
     requestName: REQUEST,

@@ -1,4 +1,5 @@
 import type { Progress } from '#lib/progress.ts'
+import { noteOnce } from '../../host/notes.ts'
 import type { Lock } from '../lock.ts'
 import { snapshotService } from '../snapshot.ts'
 import { findMirrors } from './apt.ts'
@@ -18,7 +19,7 @@ export function supplyOf(
   context: { progress: Progress; signal?: AbortSignal | undefined },
 ): Supply {
   const { progress, signal } = context
-  const note = (line: string): void => progress.note(line)
+  const note = noteOnce(progress)
   let mirrors: ReturnType<typeof findMirrors> | undefined
   return lock => async () => {
     const url = snapshotService(process.env)
