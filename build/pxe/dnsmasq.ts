@@ -19,6 +19,7 @@ export function dnsmasqConfig(card: Card, port: number): string {
   return [
     '# Sends machines that start from the network to `orlop pxe`, beside the DHCP server that is there.',
     `# Needs Debian's packages dnsmasq and ipxe.`,
+    '# port=0 turns its name service off: set DNSMASQ_EXCEPT=lo in /etc/default/dnsmasq, or this host may ask it for names.',
     'port=0',
     `interface=${card.name}`,
     'bind-interfaces',

@@ -1,7 +1,10 @@
 import { UserError } from '#lib/errors.ts'
+import { printable } from '#lib/printable.ts'
+import { nearest } from '#lib/text/nearest.ts'
 import { readDocument, type Value } from '../../daemons/cloudinit/cloudconfig/document.ts'
-import { nearest } from '../../daemons/cloudinit/cloudconfig/nearest.ts'
 import { View } from '../../daemons/cloudinit/cloudconfig/view.ts'
+import { settingIn, whyNotPassed } from './kernel.ts'
+import { Warnings } from './warnings.ts'
 
 /** `Boot` says how machines start: from memory, from memory to install themselves, or from their disk. */
 export type Boot = 'diskless' | 'install' | 'disk'
@@ -34,26 +37,34 @@ export interface Caller {
 
 const KEYS = ['mac', 'uuid', 'hostname', 'boot', 'disk', 'user_data', 'vars', 'kernel'] as const
 const BOOTS: readonly Boot[] = ['diskless', 'install', 'disk']
-const MAC = /^[0-9a-f]{2}(?:([:-])[0-9a-f]{2})(?:\1[0-9a-f]{2}){4}$/
+/** Pairs as Linux and Windows print them, groups of four or six as switches do, or no marks, as on labels. */
+const MAC = /^(?:\w\w([: -])\w\w(?:\1\w\w){4}|\w{4}([.:-])\w{4}\2\w{4}|\w{6}[:-]?\w{6})$/
 const UUID = /^[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/
 const HOSTNAME = /^(?=.{1,64}$)[a-z0-9](?:[a-z0-9-]*[a-z0-9])?(?:\.[a-z0-9](?:[a-z0-9-]*[a-z0-9])?)*$/i
 const DISK = /^(?:smallest|\/dev\/[A-Za-z0-9_.:+@/-]+)$/
-/** Operators of iPXE's scripts, which know no quotes; a command line has one line. */
-const NOT_KERNEL = /[^ -~]|(?:^| )(?:\|\||&&)(?: |$)/
 /** Names that `{{name}}` may have in user-data. */
 export const NAME = /^[a-z_][a-z0-9_]*$/i
 const MACHINES_MAX = 10_000
+/** Room for that many machines with a dozen lines each. */
+const LIMITS = { tokensMax: 100 * MACHINES_MAX, nodesMax: 50 * MACHINES_MAX }
 
 /** A machine without a file that says otherwise: it runs from memory. */
 export const PLAIN: Profile = {
-  ...{ mac: undefined, uuid: undefined, hostname: undefined, disk: undefined, userData: undefined },
-  ...{ boot: 'diskless', vars: new Map(), kernel: '', line: 0 },
+  mac: undefined,
+  uuid: undefined,
+  hostname: undefined,
+  boot: 'diskless',
+  disk: undefined,
+  userData: undefined,
+  vars: new Map(),
+  kernel: '',
+  line: 0,
 }
 
 /** A hardware address as the server writes it; undefined when it is none. */
 export function readMac(text: string): string | undefined {
-  const small = text.toLowerCase()
-  return MAC.test(small) ? small.replaceAll(':', '-') : undefined
+  const digits = text.toLowerCase().replaceAll(/[^0-9a-f]/g, '')
+  return MAC.test(text) && digits.length === 12 ? digits.replaceAll(/..(?!$)/g, '$&-') : undefined
 }
 
 /** The UUID that a firmware gives its machine; undefined when it is none. */
@@ -75,51 +86,75 @@ export function findProfile(profiles: readonly Profile[], { mac, uuid }: Caller)
  * Reads `machines.yml`.
  *
  * @param path for messages
+ * @param warnings receives what is odd but harmless
  * @throws UserError that names line and key of the first mistake
  */
-export function parseMachines(text: string, path: string): Profile[] {
-  const { value, findings } = readDocument(text)
+export function parseMachines(text: string, path: string, warnings: Warnings = new Warnings()): Profile[] {
+  const { value, findings } = readDocument(text, undefined, LIMITS)
   const [mistake] = findings
   if (mistake !== undefined) throw new UserError(`${path}:${mistake.line}: ${mistake.message}`)
   const top = value?.kind === 'map' ? value.entries : []
   const other = top.find(({ key }) => key !== 'machines')
   if (other !== undefined)
-    throw new UserError(`${path}:${other.origin.line}: there is no ${other.name}, only machines`)
+    throw new UserError(
+      `${path}:${other.origin.line}: unknown key ${printable(other.name)}`,
+      'the only key is machines',
+    )
   const list = top[0]?.value
   if (list?.kind !== 'list' || list.items.length === 0)
     throw new UserError(`${path}: machines must be a list, each with keys such as mac and boot`)
   if (list.items.length > MACHINES_MAX) throw new UserError(`${path}: has more than ${MACHINES_MAX} machines`)
-  const profiles = list.items.map(item => new Reader(item, path).profile())
-  checkReach(profiles, path)
+  const profiles = list.items.map(item => new Reader(item, path, warnings).profile())
+  checkReach(profiles, path, warnings)
   return profiles
 }
 
 /** A profile that is never reached is a mistake in the order, or a line that was copied. */
-function checkReach(profiles: readonly Profile[], path: string): void {
+function checkReach(profiles: readonly Profile[], path: string, warnings: Warnings): void {
   const seen = new Map<string, number>()
-  for (const { mac, uuid, line } of profiles) {
-    const key = `${mac} ${uuid}`
-    const before = seen.get(key) ?? seen.get('undefined undefined')
-    if (before !== undefined)
-      throw new UserError(`${path}:${line}: no machine gets here: all that it is for stop at line ${before}`)
-    seen.set(key, line)
+  const lineOf = (mac?: string, uuid?: string): number | undefined => seen.get(`${mac} ${uuid}`)
+  for (const { mac, uuid, line, boot, disk } of profiles) {
+    const unreached = (before: number): string =>
+      `${path}:${line}: this entry is never used: the one in line ${before} matches its machines first`
+    const before = lineOf(mac, uuid) ?? lineOf()
+    if (before !== undefined) throw new UserError(unreached(before))
+    const wider = lineOf(mac) ?? lineOf(undefined, uuid)
+    if (wider !== undefined) warnings.add('unreached', `warning: ${unreached(wider)}`)
+    if (mac === undefined && uuid === undefined && boot === 'install')
+      warnings.stress(
+        `warning: ${path}:${line}: this entry has no mac or uuid: EVERY ${seen.size > 0 ? 'other ' : ''}machine ` +
+          `that starts from this network installs itself (disk: ${disk})`,
+      )
+    seen.set(`${mac} ${uuid}`, line)
   }
 }
 
 class Reader {
   readonly #view: View
   readonly #path: string
+  readonly #warnings: Warnings
 
-  constructor(value: Value, path: string) {
+  constructor(value: Value, path: string, warnings: Warnings) {
     this.#view = new View(value)
     this.#path = path
+    this.#warnings = warnings
     if (value.kind !== 'map')
       throw this.#error(value.origin.line, 'a machine must have keys, such as mac and boot')
     for (const { key, name, origin } of value.entries) {
-      if (KEYS.some(known => known === key)) continue
-      const meant = nearest(key, KEYS)
-      const hint = meant === undefined ? `there are ${KEYS.join(', ')}` : `is ${meant} meant?`
-      throw this.#error(origin.line, `a machine has no ${name}: ${hint}`)
+      if (!KEYS.some(known => known === key)) {
+        const meant = nearest(key, KEYS)
+        const hint = meant === undefined ? `the keys are ${KEYS.join(', ')}` : `did you mean ${meant}?`
+        throw this.#error(origin.line, `unknown key ${name}`, hint)
+      }
+      if (this.#view.has(key)) continue
+      // Ignoring one of these would widen the entry to machines that it is not meant for.
+      if (key === 'mac' || key === 'uuid')
+        throw this.#error(
+          origin.line,
+          `${name} has no value`,
+          'fill it in, or remove the key to match any machine',
+        )
+      this.#warn(origin.line, `${name} has no value and is ignored`)
     }
   }
 
@@ -135,26 +170,40 @@ class Reader {
       mac: this.#word('mac', readMac, 'an address such as 52:54:00:12:34:56'),
       uuid: this.#word('uuid', readUuid, 'a UUID such as 4c4c4544-0038-5210-8031-b4c04f4d3132'),
       hostname: this.#text('hostname', HOSTNAME, 'the name of a host'),
-      ...{ boot, disk, line },
+      boot,
+      disk,
+      line,
       userData: this.#text('user_data', /^[^\0]+$/, 'the name of a file'),
       vars: this.#vars(),
-      kernel:
-        this.#word(
-          'kernel',
-          text => (NOT_KERNEL.test(text) ? undefined : text),
-          'one line without || and &&',
-        ) ?? '',
+      kernel: this.#kernel(boot),
     }
+  }
+
+  #kernel(boot: Boot): string {
+    const words = this.#word('kernel', text => text, 'one line of text') ?? ''
+    const { line } = this.#view.at('kernel')
+    const problem = whyNotPassed(words)
+    if (problem !== undefined) throw this.#error(line, `kernel ${problem}`)
+    const setting = settingIn(words)
+    if (words !== '' && boot === 'disk') this.#warn(line, 'kernel is ignored with boot: disk')
+    else if (setting !== undefined) this.#warn(line, `kernel: iPXE replaces ${setting} by its value`)
+    return words
   }
 
   #vars(): Map<string, string> {
     const vars = new Map<string, string>()
     const value = this.#view.value('vars')
-    if (value !== undefined && value.kind !== 'map')
-      throw this.#error(this.#view.at('vars').line, 'vars must be names with values, such as {rack: a3}')
-    for (const { name, value: inner, origin } of value?.entries ?? []) {
+    if (value === undefined) return vars
+    const { line } = this.#view.at('vars')
+    if (value.kind !== 'map') throw this.#error(line, 'vars must be names with values, such as {rack: a3}')
+    if (!this.#view.has('user_data')) this.#warn(line, 'vars is ignored without user_data')
+    for (const { name, value: inner, origin } of value.entries) {
       if (!NAME.test(name)) throw this.#error(origin.line, `vars: ${name} must be letters, digits and _`)
       if (inner.kind !== 'text') throw this.#error(origin.line, `vars: ${name} must be a text`)
+      if (name === 'mac' || (name === 'hostname' && this.#view.has(name)))
+        this.#warn(origin.line, `vars: ${name} is ignored, because {{${name}}} is the machine's own`)
+      else if (inner.text === '' && !inner.quoted)
+        this.#warn(origin.line, `vars: ${name} has no value; write "" for an empty text`)
       vars.set(name, inner.text)
     }
     return vars
@@ -176,7 +225,11 @@ class Reader {
     )
   }
 
-  #error(line: number, message: string): UserError {
-    return new UserError(`${this.#path}:${line}: ${message}`)
+  #warn(line: number, message: string): void {
+    this.#warnings.add(message, `warning: ${this.#path}:${line}: ${message}`)
+  }
+
+  #error(line: number, message: string, hint?: string): UserError {
+    return new UserError(printable(`${this.#path}:${line}: ${message}`), hint)
   }
 }

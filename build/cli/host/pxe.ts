@@ -1,5 +1,6 @@
 import { once } from 'node:events'
 import { access } from 'node:fs/promises'
+import { isIPv4 } from 'node:net'
 import { networkInterfaces } from 'node:os'
 import { join } from 'node:path'
 import { errorCode, UserError } from '#lib/errors.ts'
@@ -14,13 +15,15 @@ import { type Arguments, type CliContext, type Command, UsageError } from '../co
 import { homeFolder } from './machines.ts'
 
 const VERSION = /^\d+\.\d+\.\d+[0-9A-Za-z.+-]*$/
+const HOST_NAME = /^[a-z0-9][a-z0-9.-]*$/i
 const KERNEL = '.vmlinuz'
+const DNSMASQ_HINT = 'name one that machines reach: --listen 10.0.0.2:8080 --dnsmasq'
 
 /** `orlop pxe`. */
 export const pxeCommand: Command = {
   name: 'pxe',
   summary: 'start machines from the network: a boot server for iPXE',
-  usage: '--listen ADDRESS:PORT [--machines FILE] [--image VERSION] [--dnsmasq]',
+  usage: '--listen ADDRESS:PORT [--machines FILE] [--image VERSION] [--allow-host NAME]... [--dnsmasq]',
   flags: {
     listen: {
       type: 'string',
@@ -38,6 +41,12 @@ export const pxeCommand: Command = {
       value: 'VERSION',
       help: 'one that was built with --format pxe (default: that of now)',
     },
+    'allow-host': {
+      type: 'string',
+      value: 'NAME',
+      multiple: true,
+      help: 'accept only this host name in requests, beside addresses (default: none on loopback, else all)',
+    },
     dnsmasq: {
       type: 'boolean',
       help: 'print the configuration of dnsmasq that sends machines here, and end',
@@ -53,10 +62,38 @@ export const pxeCommand: Command = {
   ],
   async run(parsed, context) {
     const { host, port } = addressOf(parsed.text('listen')!)
-    if (parsed.set('dnsmasq')) context.print(dnsmasqConfig(cardOf(host), port))
+    checkFlags(parsed)
+    if (parsed.set('dnsmasq')) printDnsmasq(parsed, { host, port }, context)
     else await serve(parsed, { host, port }, context)
     return 0
   },
+}
+
+function log(line: string): void {
+  process.stderr.write(`${line}\n`)
+}
+
+/** Refuses a wrong command line before any file is read or built. */
+function checkFlags(parsed: Arguments): void {
+  const version = parsed.text('image')
+  if (version !== undefined && !VERSION.test(version))
+    throw new UsageError(`pxe: --image must be a version such as 0.1.0, not '${version}'`)
+  if (parsed.text('machines') === '') throw new UsageError('pxe: --machines needs the name of a file')
+  const name = parsed.all('allow-host').find(one => !HOST_NAME.test(one))
+  if (name !== undefined)
+    throw new UsageError(`pxe: --allow-host must be a host name without a port, not '${name}'`)
+}
+
+function printDnsmasq(
+  parsed: Arguments,
+  { host, port }: { host: string; port: number },
+  context: CliContext,
+): void {
+  if (port === 0) throw new UsageError('pxe: --dnsmasq needs a fixed port', DNSMASQ_HINT)
+  context.print(dnsmasqConfig(cardOf(host), port))
+  for (const flag of ['machines', 'image', 'allow-host'])
+    if (parsed.all(flag).length > 0)
+      log(`warning: --${flag} is ignored with --dnsmasq, which starts no server`)
 }
 
 function addressOf(text: string): { host: string; port: number } {
@@ -72,14 +109,14 @@ async function serve(
   address: { host: string; port: number },
   context: CliContext,
 ): Promise<void> {
-  const log = (line: string): void => void process.stderr.write(`${line}\n`)
   const path = parsed.text('machines')
   const machines = path === undefined ? NO_FILE : await readMachines(path, log)
   const files = await filesOf(parsed.text('image'), context)
   const kernel = files.find(file => file.endsWith(KERNEL))!
   const installed = await Installed.open(join(homeFolder(), 'pxe', 'installed'))
   const image = kernel.slice(kernel.lastIndexOf('/') + 1, -KERNEL.length)
-  const server = await startBootServer({ ...address, image, files, machines, installed, log }).catch(
+  const names = parsed.all('allow-host')
+  const server = await startBootServer({ ...address, names, image, files, machines, installed, log }).catch(
     (error: unknown) => {
       const code = errorCode(error)
       if (code === undefined) throw error
@@ -102,8 +139,6 @@ async function filesOf(version: string | undefined, context: CliContext): Promis
     const built = await buildImage({ root, out, cache: await Cache.open(), progress, signal, kits: ['pxe'] })
     return built.kits.pxe!
   }
-  if (!VERSION.test(version))
-    throw new UsageError(`pxe: --image must be a version such as 0.1.0, not '${version}'`)
   const files = [KERNEL, '.initrd', '.install.zst', '.install.json'].map(end =>
     join(out, `orlop-${version}${end}`),
   )
@@ -122,8 +157,10 @@ async function filesOf(version: string | undefined, context: CliContext): Promis
 
 /** Finds the network interface of this host that has the given address. */
 function cardOf(host: string): { name: string; address: string; netmask: string } {
-  const hint = 'name one that machines reach: --listen 10.0.0.2:8080 --dnsmasq'
-  if (host.startsWith('127.')) throw new UsageError('pxe: no machine reaches an address of loopback', hint)
+  if (host.startsWith('127.'))
+    throw new UsageError('pxe: no machine reaches an address of loopback', DNSMASQ_HINT)
+  if (!isIPv4(host) || host === '0.0.0.0')
+    throw new UsageError(`pxe: --dnsmasq needs an IPv4 address of this host, not ${host}`, DNSMASQ_HINT)
   for (const [name, addresses] of Object.entries(networkInterfaces()))
     for (const { address, netmask, family } of addresses ?? [])
       if (family === 'IPv4' && address === host) return { name, address, netmask }

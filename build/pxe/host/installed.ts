@@ -11,6 +11,8 @@ const INSTALLED_MAX = 100_000
  */
 export class Installed {
   readonly folder: string
+  /** At least the number of records. Users remove files, so they are counted again at the limit. */
+  #count = INSTALLED_MAX
 
   private constructor(folder: string) {
     this.folder = folder
@@ -40,7 +42,9 @@ export class Installed {
    */
   async add(mac: string): Promise<boolean> {
     if (await this.has(mac)) return true
-    if ((await readdir(this.folder)).length >= INSTALLED_MAX) return false
+    if (this.#count >= INSTALLED_MAX) this.#count = (await readdir(this.folder)).length
+    if (this.#count >= INSTALLED_MAX) return false
+    this.#count++
     await replaceFile(join(this.folder, mac), `${new Date().toISOString()}\n`)
     return true
   }

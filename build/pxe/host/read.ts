@@ -1,10 +1,11 @@
-import { readFile, realpath } from 'node:fs/promises'
+import { realpath } from 'node:fs/promises'
 import { dirname, join, relative } from 'node:path'
 import { UserError } from '#lib/errors.ts'
-import { textOf } from '#lib/text/decode.ts'
-import { compileConfig } from '../../../daemons/cloudinit/config.ts'
+import { readText } from '#lib/host/text.ts'
+import { Checker } from '../check.ts'
 import { type Caller, PLAIN, type Profile, parseMachines } from '../machines.ts'
-import { fillTemplate } from '../template.ts'
+import { Template } from '../template.ts'
+import { Warnings } from '../warnings.ts'
 
 /** The boot server's configuration of machines. */
 export interface Machines {
@@ -15,6 +16,8 @@ export interface Machines {
 
 /** An address for trying the user-data of profiles that are for no certain machine. */
 const SOME_MAC = '52-54-00-00-00-01'
+/** The user-data of all machines together, since each one's is checked at the start: 100 KiB for 10,000 machines. */
+const TOTAL_MIB_MAX = 1024
 
 /** Without a file, every machine runs from memory and nothing configures it. */
 export const NO_FILE: Machines = { profiles: [PLAIN], userData: () => undefined }
@@ -22,31 +25,49 @@ export const NO_FILE: Machines = { profiles: [PLAIN], userData: () => undefined 
 /**
  * Reads `machines.yml` and the user-data of its machines, and checks them as the machines would.
  *
+ * @param note receives each warning once
  * @throws UserError that names file and line of the first mistake
  */
 export async function readMachines(path: string, note: (line: string) => void): Promise<Machines> {
-  const profiles = parseMachines(textOf(await readFile(path), path), path)
-  const texts = new Map<string, string>()
-  for (const profile of profiles) {
-    const name = profile.userData
-    if (name === undefined) continue
-    const file = join(dirname(path), name)
-    if (!texts.has(name)) texts.set(name, textOf(await readWithin(path, profile), file))
-    check(
-      fill(texts.get(name)!, profile, { mac: profile.mac ?? SOME_MAC, uuid: undefined }, file),
-      file,
-      note,
-    )
-  }
-  const userData = (profile: Profile, caller: Caller) =>
+  const warnings = new Warnings()
+  const profiles = parseMachines(await readText(path), path, warnings)
+  const checkers = await readUserData(path, profiles)
+  const asYaml = new Map<Profile, ReadonlySet<string>>()
+  for (const profile of profiles)
+    if (profile.userData !== undefined)
+      asYaml.set(profile, check(checkers.get(profile.userData)!, profile, path, warnings))
+  for (const line of warnings.lines()) note(line)
+  const userData = (profile: Profile, { mac }: Caller): string | undefined =>
     profile.userData === undefined
       ? undefined
-      : fill(texts.get(profile.userData)!, profile, caller, profile.userData)
+      : checkers.get(profile.userData)!.template.fill(valuesOf(profile, mac), asYaml.get(profile)).text
   return { profiles, userData }
 }
 
+/** Reads each file of user-data once. */
+async function readUserData(path: string, profiles: readonly Profile[]): Promise<Map<string, Checker>> {
+  const checkers = new Map<string, Checker>()
+  let total = 0
+  for (const profile of profiles) {
+    const name = profile.userData
+    if (name === undefined) continue
+    if (!checkers.has(name)) {
+      const file = join(dirname(path), name)
+      const text = await readText(await findWithin(path, profile), { place: file })
+      checkers.set(name, new Checker(new Template(text, file)))
+    }
+    total += checkers.get(name)!.template.text.length
+    if (total > TOTAL_MIB_MAX * 1024 * 1024)
+      throw new UserError(
+        `${path}:${profile.line}: the user-data of all machines is larger than ${TOTAL_MIB_MAX} MiB together`,
+        'let the machines download large files',
+      )
+  }
+  return checkers
+}
+
 /** Refuses user-data outside the folder, because the file's author may not be entitled to read this host's files. */
-async function readWithin(path: string, { userData, line }: Profile): Promise<Buffer> {
+async function findWithin(path: string, { userData, line }: Profile): Promise<string> {
   const folder = await realpath(dirname(path))
   const place = `${path}:${line}: user_data: `
   let file: string
@@ -57,19 +78,30 @@ async function readWithin(path: string, { userData, line }: Profile): Promise<Bu
   }
   if (/^(?:\.\.(?:\/|$)|\/)/.test(relative(folder, file)) || userData!.startsWith('/'))
     throw new UserError(`${place}${userData} leads out of the folder of ${path}`, 'put the file beside it')
-  return await readFile(file)
+  return file
 }
 
-function fill(text: string, { hostname, vars }: Profile, { mac }: Caller, file: string): string {
-  const own = [...(hostname === undefined ? [] : [['hostname', hostname] as const]), ['mac', mac] as const]
-  return fillTemplate(text, new Map([...vars, ...own]), file)
+function valuesOf({ hostname, vars }: Profile, mac: string): Map<string, string> {
+  const values = new Map(vars)
+  if (hostname !== undefined) values.set('hostname', hostname)
+  return values.set('mac', mac)
 }
 
-function check(text: string, file: string, note: (line: string) => void): void {
-  const { findings } = compileConfig(Buffer.from(text), { substitutes: {} })
-  for (const { severity, line, message } of findings) {
-    const told = `${file}:${line}: ${message}`
-    if (severity === 'error') throw new UserError(told)
-    note(`${severity}: ${told}`)
+/** Checks the user-data of a profile, and returns the names whose values go into it as YAML. */
+function check(checker: Checker, profile: Profile, path: string, warnings: Warnings): ReadonlySet<string> {
+  try {
+    const { asYaml, findings } = checker.check(valuesOf(profile, profile.mac ?? SOME_MAC))
+    for (const { severity, line, path: key, message } of findings) {
+      const place = `${checker.template.path}:${line}`
+      if (severity === 'error') throw new UserError(`${place}: ${message}`)
+      // Messages quote values, which differ from machine to machine.
+      const kind = `${place} ${key} ${message.replaceAll(/"[^"]*"|'[^']*'|\S*\d\S*/g, '')}`
+      warnings.add(kind, `${severity}: ${place}: ${message}`)
+    }
+    return asYaml
+  } catch (error) {
+    if (!(error instanceof UserError)) throw error
+    const machine = `the machine is in ${path}:${profile.line}`
+    throw new UserError(error.message, error.hint === undefined ? machine : `${error.hint}; ${machine}`)
   }
 }

@@ -1,6 +1,8 @@
 import { mkdir, readdir, rm, symlink, writeFile } from 'node:fs/promises'
+import { get } from 'node:http'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
+import { whyRefused } from '../guard.ts'
 import { Installed } from './installed.ts'
 import { readMachines } from './read.ts'
 import { startBootServer } from './server.ts'
@@ -18,10 +20,11 @@ async function folderOf(t: Test, machines: string, userData: string): Promise<st
   return folder
 }
 
-async function start(t: Test, folder: string) {
+async function start(t: Test, folder: string, names: string[] = []) {
   const log: string[] = []
   const server = await startBootServer({
     ...{ host: '127.0.0.1', port: 0, image: 'orlop-1.2.3', files: [join(folder, 'out/orlop-1.2.3.vmlinuz')] },
+    names,
     machines: await readMachines(join(folder, 'machines.yml'), line => log.push(line)),
     installed: await Installed.open(join(folder, 'state/installed')),
     log: line => log.push(line),
@@ -85,4 +88,70 @@ t.test('user-data is checked before anything is served', async t => {
   await t.rejects(read(await folderOf(t, MACHINES.replace('sub/', ''), USER_DATA)), {
     message: /is not there$/,
   })
+})
+
+t.test('user-data is logged when it is fetched, and not served after the installation', async t => {
+  const machines = MACHINES.replace(
+    'smallest',
+    'smallest, hostname: b, user_data: sub/user-data, vars: {rack: b}',
+  )
+  const { ask, log } = await start(t, await folderOf(t, machines, USER_DATA))
+  const query = '?mac=52-54-00-00-00-02'
+  t.equal((await ask(`/user-data${query}`)).status, 200)
+  t.equal(log.at(-1), 'b (52-54-00-00-00-02 at 127.0.0.1) fetches its user-data')
+  await ask(`/installed${query}`, { method: 'POST' })
+  t.equal((await ask(`/user-data${query}`)).status, 410)
+  t.match(log.at(-1), 'is refused its user-data')
+})
+
+t.test('web pages reach nothing', async t => {
+  const folder = await folderOf(t, MACHINES, USER_DATA)
+  const { ask, server, log } = await start(t, folder, ['boot.test'])
+  const statusAs = (host: string): Promise<number | undefined> =>
+    new Promise((resolve, reject) => {
+      const url = `${server.url}/user-data?mac=52-54-00-00-00-01`
+      get(url, { headers: { host } }, answer => resolve(answer.resume().statusCode)).on('error', reject)
+    })
+  for (const host of ['localhost:80', '10.0.2.2:8080', '[::1]:80', 'Boot.test:80'])
+    t.equal(await statusAs(host), 200, host)
+  for (const host of ['other.test', '127.0.0.1.other.test:80']) t.equal(await statusAs(host), 403, host)
+  t.match(log.at(-1), 'sent Host: 127.0.0.1.other.test:80: unknown host name')
+  const posted = await ask('/installed?mac=52-54-00-00-00-02', {
+    method: 'POST',
+    headers: { origin: 'http://other.test' },
+  })
+  t.equal(posted.status, 403)
+  t.strictSame(await readdir(join(folder, 'state/installed')), [])
+  const sender = { host: 'other.test', origin: undefined }
+  t.match(whyRefused(sender, '127.0.0.1', []), 'unknown host name')
+  t.equal(whyRefused(sender, '10.0.0.2', []), undefined, 'in a network, machines may use any name')
+  t.match(whyRefused(sender, '10.0.0.2', ['boot.test']), 'unknown host name')
+})
+
+t.test('a failure in a handler is a 500, and the server goes on', async t => {
+  const folder = await folderOf(t, MACHINES, USER_DATA)
+  const { ask, log } = await start(t, folder)
+  await rm(join(folder, 'state'), { recursive: true })
+  t.equal((await ask('/installed?mac=52-54-00-00-00-02', { method: 'POST' })).status, 500)
+  t.match(log.at(-1), /^POST \/installed\S+ failed: .*state\/installed.*ENOENT/)
+  t.equal((await ask('/boot.ipxe')).status, 200)
+})
+
+t.test('a warning is given once for all machines, and an error names its machine', async t => {
+  const entries = [1, 2, 3].map(
+    n => `  - {mac: 52540000000${n}, user_data: sub/user-data, vars: {a: a${n}}}\n`,
+  )
+  const machines = `machines:\n${entries.join('')}`
+  const { log } = await start(
+    t,
+    await folderOf(t, machines, '#cloud-config\nhostname: {{a}}\ncolour: {{a}}\n'),
+  )
+  t.equal(log.length, 1)
+  t.match(log[0], /^warning: \S+user-data:3: .*colour.* \(3 times\)$/)
+  const folder = await folderOf(t, machines.replace('a: a2', 'b: a2'), '#cloud-config\nhostname: {{a}}\n')
+  await t.rejects(start(t, folder), { hint: /the machine is in \S+machines\.yml:3$/ })
+  await t.rejects(
+    readMachines(folder, () => undefined),
+    { message: `${folder} is a directory` },
+  )
 })

@@ -1,12 +1,15 @@
 import { basename, dirname } from 'node:path'
+import { describeFailure } from '#lib/errors.ts'
 import { headerBlock } from '#lib/http/header.ts'
 import { createServer } from '#lib/http/host/server.ts'
 import { notFound, type Reply, textError } from '#lib/http/reply.ts'
 import type { Request } from '#lib/http/request.ts'
 import type { Response } from '#lib/http/response.ts'
+import { printable } from '#lib/printable.ts'
 import { answerFile } from '../../../update-engine/files/host/answer.ts'
+import { whyRefused } from '../guard.ts'
 import { type Boot, type Caller, findProfile, type Profile } from '../machines.ts'
-import { routeOf } from '../route.ts'
+import { type Asked, routeOf } from '../route.ts'
 import { firstScript, machineScript } from '../script.ts'
 import type { Installed } from './installed.ts'
 import type { Machines } from './read.ts'
@@ -15,6 +18,8 @@ import type { Machines } from './read.ts'
 export interface BootOptions {
   host: string
   port: number
+  /** The host names that requests may use, beside addresses. See `whyRefused`. */
+  names?: readonly string[]
   /** The name of the image, such as `orlop-0.1.0`. */
   image: string
   /** Paths of its files, all in one folder. */
@@ -53,10 +58,7 @@ export async function startBootServer(options: BootOptions): Promise<BootServer>
   const server = createServer({
     limits: LIMITS,
     onRequest(request, response) {
-      answer(options, request, response).catch((error: unknown) => {
-        options.log(`${request.target}: ${error instanceof Error ? error.message : String(error)}`)
-        response.abort()
-      })
+      answer(options, request, response).catch((error: unknown) => fail(options, request, response, error))
     },
   })
   const bound = await server.listen({ host: options.host, port: options.port })
@@ -64,9 +66,32 @@ export async function startBootServer(options: BootOptions): Promise<BootServer>
   return { url: urlOf(options.host, port), close: () => server.close(CLOSE_MS) }
 }
 
-async function answer(options: BootOptions, request: Request, response: Response): Promise<void> {
+/** Answers a request whose handler has thrown. The cause may name files of this host, so only the log gets it. */
+function fail({ log }: BootOptions, request: Request, response: Response, error: unknown): void {
+  log(printable(`${request.method} ${request.target} failed: ${describeFailure(error) ?? String(error)}`))
+  const { status, headers, body } = textError(500, 'internal error; see the log of the boot server')
+  try {
+    response.end(status, headers, body)
+  } catch {
+    // A part of the answer has been sent.
+    response.abort()
+  }
+}
+
+function route(options: BootOptions, request: Request): Asked {
+  const sender = { host: request.header('host'), origin: request.header('origin') }
+  const refusal = whyRefused(sender, options.host, options.names ?? [])
+  if (refusal !== undefined) {
+    const header = sender.origin === undefined ? `Host: ${sender.host}` : `Origin: ${sender.origin}`
+    options.log(printable(`${request.peer?.address ?? '?'} sent ${header}: ${refusal}`))
+    return { kind: 'refused', reply: textError(403, refusal) }
+  }
   const names = options.files.map(file => basename(file))
-  const asked = routeOf(request.method, request.decodedPath, request.query, names)
+  return routeOf(request.method, request.decodedPath, request.query, names)
+}
+
+async function answer(options: BootOptions, request: Request, response: Response): Promise<void> {
+  const asked = route(options, request)
   let reply: Reply | undefined
   if (asked.kind === 'refused') reply = asked.reply
   else if (asked.kind === 'first')
@@ -102,11 +127,16 @@ async function answerMachine(
   }
   const name = found.hostname === undefined ? who : `${found.hostname} (${who})`
   if (kind === 'installed') return await noteInstalled(options, found, caller.mac, name)
+  const isDone = found.boot === 'install' && (await installed.has(caller.mac))
   if (kind === 'user-data') {
+    if (isDone) {
+      log(`${name} is refused its user-data, because it is installed`)
+      return textError(410, 'this machine is installed, and its user-data is no longer served')
+    }
     const text = machines.userData(found, caller)
+    log(text === undefined ? `${name} asks for user-data and has none` : `${name} fetches its user-data`)
     return text === undefined ? notFound() : { status: 200, headers: TEXT, body: text }
   }
-  const isDone = found.boot === 'install' && (await installed.has(caller.mac))
   const profile: Profile = isDone ? { ...found, boot: 'disk' } : found
   log(`${name} ${STARTS[profile.boot]}`)
   const place = { base: baseOf(options, request), image: options.image }
