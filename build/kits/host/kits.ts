@@ -48,7 +48,7 @@ interface Recipe {
 
 const RECIPES: Record<Kit, (parts: KitParts) => Recipe> = {
   ova: parts => ({
-    version: 1,
+    version: 2,
     files: [`${parts.name}.ova`],
     make: context => writeOva(join(parts.out, `${parts.name}.ova`), parts, context),
   }),
@@ -57,7 +57,7 @@ const RECIPES: Record<Kit, (parts: KitParts) => Recipe> = {
     const templates = join(parts.root, 'image/vagrant')
     const { slot, raw, time, boxUrl: url } = parts
     return {
-      version: 1,
+      version: 2,
       files: VAGRANT_FILES.map(name => join('vagrant', name)),
       also: async () => [
         folder,

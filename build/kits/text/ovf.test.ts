@@ -11,7 +11,7 @@ t.test('the hardware is what every importer takes, and nothing else', async t =>
   t.match(items, [
     { InstanceID: '1', ResourceType: '3', VirtualQuantity: '2' },
     { InstanceID: '2', ResourceType: '4', VirtualQuantity: '1024', AllocationUnits: 'byte * 2^20' },
-    { InstanceID: '3', ResourceType: '20', ResourceSubType: 'AHCI' },
+    { InstanceID: '3', ResourceType: '20', ResourceSubType: 'vmware.sata.ahci' },
     {
       InstanceID: '4',
       ResourceType: '17',
@@ -22,6 +22,7 @@ t.test('the hardware is what every importer takes, and nothing else', async t =>
     { InstanceID: '5', ResourceType: '10', ResourceSubType: 'E1000', Connection: 'NAT' },
   ])
   t.equal(items.length, 5)
+  t.match(ovf, '<vssd:VirtualSystemType>vmx-13 virtualbox-2.2<')
   t.notMatch(ovf, /<vbox:Machine/)
   for (const item of items) t.same(Object.keys(item), Object.keys(item).sort(), 'as the schema orders them')
 })

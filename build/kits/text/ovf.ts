@@ -26,6 +26,7 @@ type Item = readonly (readonly [name: string, value: string | number])[]
  * - Two processors: an imported Linux gets an I/O APIC from VirtualBox only with more than one.
  * - 1024 MiB: with less, the UEFI of VirtualBox hangs, for those who switch to it.
  * - AHCI is in every VirtualBox and VMware, and takes more disks later. The image has drivers for both devices.
+ *   VMware knows it only as `vmware.sata.ahci`, which VirtualBox accepts too.
  */
 const HARDWARE: readonly Item[] = [
   [
@@ -45,7 +46,7 @@ const HARDWARE: readonly Item[] = [
     ['Address', 0],
     ['ElementName', 'SATA controller'],
     ['InstanceID', 3],
-    ['ResourceSubType', 'AHCI'],
+    ['ResourceSubType', 'vmware.sata.ahci'],
     ['ResourceType', 20],
   ],
   [
@@ -65,6 +66,9 @@ const HARDWARE: readonly Item[] = [
     ['ResourceType', 10],
   ],
 ]
+
+/** ESXi refuses a list without a `vmx` family; 13 is that of ESXi 6.5. VirtualBox only looks for its name in it. */
+const FAMILIES = 'vmx-13 virtualbox-2.2'
 
 const NAMESPACES = [
   ['xmlns', 'http://schemas.dmtf.org/ovf/envelope/1'],
@@ -108,7 +112,7 @@ export function encodeOvf({ name, disk }: Appliance): string {
         <vssd:ElementName>Virtual Hardware Family</vssd:ElementName>
         <vssd:InstanceID>0</vssd:InstanceID>
         <vssd:VirtualSystemIdentifier>${escapeXml(name)}</vssd:VirtualSystemIdentifier>
-        <vssd:VirtualSystemType>virtualbox-2.2</vssd:VirtualSystemType>
+        <vssd:VirtualSystemType>${FAMILIES}</vssd:VirtualSystemType>
       </System>
 ${HARDWARE.map(encodeItem).join('')}    </VirtualHardwareSection>
   </VirtualSystem>
