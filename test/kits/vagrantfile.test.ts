@@ -1,10 +1,12 @@
 // The Vagrantfile of the project, loaded by Ruby with an object in place of Vagrant that writes down what is asked for.
 
-import { mkdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { mkdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import t, { type Test } from 'tap'
+import { type Box, encodeCatalogue, type Provider } from '../../build/kits/text/boxes.ts'
 import { FILE_TIMEOUT_MS } from '../vm/lib/guest.ts'
 import { type Call, lacksRuby, loadVagrantfile, projectFolder } from './lib/vagrantfile.ts'
 
@@ -44,12 +46,16 @@ const given = (folder: string, name: string): Promise<string> =>
   readFile(join(folder, '.vagrant', `user-data-${name}`), 'utf8')
 
 /** A discovery service that counts its tokens, or answers with an error, or hangs up. */
-async function startDiscovery(t: Test, status = 200): Promise<{ url: string; asked: string[] }> {
+async function startDiscovery(
+  t: Test,
+  status = 200,
+  token = 'http://disc.test/token',
+): Promise<{ url: string; asked: string[] }> {
   const asked: string[] = []
   const server = createServer((request, response) => {
     asked.push(request.url ?? '')
     if (status === 0) return request.destroy()
-    response.writeHead(status).end(`http://disc.test/token${asked.length}`)
+    response.writeHead(status).end(`${token}${asked.length}`)
   })
   await new Promise<void>(resolve => server.listen(0, '127.0.0.1', resolve))
   t.teardown(() => server.close())
@@ -129,6 +135,7 @@ t.test('a machine that comes later joins as a proxy', { skip }, async t => {
 
 t.test('what is wrong is told in one line, before anything is asked for', { skip }, async t => {
   const [failing, silent] = [await startDiscovery(t, 503), await startDiscovery(t, 0)]
+  const odd = await startDiscovery(t, 200, 'http://disc.test/"a')
   const cases: [files: Record<string, string>, pattern: RegExp][] = [
     [{ 'user-data': '#cloud-config\ncoreos:\n  units: [\n' }, /user-data: line \d+: /],
     [{ 'user-data': '#cloud-config\n- a\n' }, /user-data: must be keys with values/],
@@ -136,6 +143,8 @@ t.test('what is wrong is told in one line, before anything is asked for', { skip
     [{ 'user-data': '{"ignition": ' }, /user-data: /],
     [{ 'config.rb': '$num_instances = 0\n' }, /\$num_instances must be a whole number from 1 to 50, not 0/],
     [{ 'config.rb': '$num_instances = \n)' }, /config\.rb:2: /],
+    [{ 'config.rb': "$instance_name_prefix = 'a #b'\n" }, /\$instance_name_prefix must be letters/],
+    [{ 'config.rb': `$new_discovery_url = '${odd.url}'\n` }, /gave no token but "http/],
     [{ 'config.rb': "$update_channel = 'a; b'\n" }, /must be the name of a channel/],
     [
       { 'config.rb': `$new_discovery_url = '${failing.url}'\n` },
@@ -153,4 +162,106 @@ t.test('what is wrong is told in one line, before anything is asked for', { skip
       [],
     )
   }
+})
+
+t.test('user-data and config.rb are read however they were saved', { skip }, async t => {
+  const utf16 = (text: string): Buffer => Buffer.from(text.replaceAll('\n', '\r\n'), 'utf16le')
+  const ways: Record<string, (text: string) => Buffer | string> = {
+    plain: text => text,
+    'mark and CRLF': text => `\ufeff${text.replaceAll('\n', '\r\n')}`,
+    CR: text => text.replaceAll('\n', '\r'),
+    'UTF-16 of PowerShell': text => utf16(`\ufeff${text}`),
+    'UTF-16BE without a mark': text => utf16(text).swap16(),
+  }
+  const folder = await projectFolder(t)
+  let expected: string | undefined
+  for (const [way, save] of Object.entries(ways)) {
+    await writeFile(join(folder, 'config.rb'), save(OLD_CONFIG))
+    await writeFile(join(folder, 'user-data'), save(`\n${OLD_USER_DATA}# Grüße\n`))
+    await rm(join(folder, '.vagrant'), { recursive: true, force: true })
+    t.equal((await loadVagrantfile(folder, ['up'])).stderr, '', way)
+    expected ??= await given(folder, 'core-02')
+    t.equal(await given(folder, 'core-02'), expected, way)
+  }
+  t.match(expected, /name: core-02\n.*Grüße\n$/s)
+})
+
+t.test('the members go into the section of etcd, and nowhere else', { skip }, async t => {
+  const file = '#cloud-config\nwrite_files:\n  - path: /etc/é\n    content: |\n      discovery: mine\n'
+  const section = (keys: string): string =>
+    `${file}coreos: {etcd2: {${keys}, initial-advertise-peer-urls: "http://$private_ipv4:2380"}}\n`
+  const folder = await projectFolder(t, {
+    'config.rb': '',
+    'user-data': section('discovery: <discovery_url>'),
+  })
+  await loadVagrantfile(folder, ['up'])
+  t.equal(
+    await given(folder, 'core-01'),
+    section("name: core-01, initial-cluster: 'core-01=http://172.17.8.101:2380'"),
+  )
+  const unused = '#cloud-config\n#discovery: <discovery_url>\n'
+  const { url, asked } = await startDiscovery(t)
+  await writeFile(join(folder, 'config.rb'), `$new_discovery_url = '${url}'\n`)
+  await writeFile(join(folder, 'user-data'), unused)
+  await loadVagrantfile(folder, ['up'])
+  t.strictSame([await given(folder, 'core-01'), asked], [unused, []], 'a comment needs no token')
+})
+
+t.test('a setting or a file that has no effect is named', { skip }, async t => {
+  const config = '$own = 2\n$vm_cpus = $own\n$vm_memroy = 2048\n'
+  const folder = await projectFolder(t, { 'config.rb': config, 'user-data.txt': '' })
+  const { code, stderr } = await loadVagrantfile(folder, ['up'], { NUM_INSTANCES: 'two' })
+  t.equal(code, 0)
+  t.strictSame(stderr.replace(`${folder}/`, '').trimEnd().split('\n'), [
+    'orlop: NUM_INSTANCES="two" is ignored: it must be a number from 1 to 50',
+    'orlop: config.rb:3: unknown setting $vm_memroy is ignored; see config.rb.sample',
+    'orlop: user-data.txt is ignored: rename it to user-data',
+  ])
+})
+
+t.test('the network is host-only where VirtualBox allows that, and internal elsewhere', { skip }, async t => {
+  const cases: [platform: string, version: string, listed: string | undefined, isInternal: boolean][] = [
+    ['x86_64-linux', '7.1.4r1', undefined, true],
+    ['x86_64-linux', '7.1.4r1', '# * 172.17.8.0/24\n* 10.0.0.0/8 ::/0\n', true],
+    ['x86_64-linux', '7.1.4r1', '* 172.17.8.96/27\n', true],
+    ['x86_64-linux', '7.1.4r1', '* 172.17.8.0/24 192.168.56.0/21\n', false],
+    ['x86_64-linux', '6.1.26_Ubuntur1', undefined, false],
+    ['x86_64-darwin22', '6.1.50r1', undefined, true],
+    ['x86_64-darwin22', '7.0.20r1', undefined, false],
+    ['x64-mingw-ucrt', '7.1.4r1', undefined, false],
+  ]
+  const folder = await projectFolder(t)
+  const env = { PATH: `${folder}:${process.env.PATH}`, RUBYOPT: '-W0 -r./host.rb' }
+  for (const [platform, version, listed, isInternal] of cases) {
+    await writeFile(join(folder, 'VBoxManage'), `#!/bin/sh\necho ${version}\n`, { mode: 0o755 })
+    const host = `require 'net/http'\nRUBY_PLATFORM = '${platform}'\nVBOX_NETWORKS = 'networks.conf'\n`
+    await writeFile(join(folder, 'host.rb'), host)
+    const list = join(folder, 'networks.conf')
+    await (listed === undefined ? rm(list, { force: true }) : writeFile(list, listed))
+    const { calls } = await loadVagrantfile(folder, ['status'], env)
+    const [[, options]] = called(calls, 'vm.define.core-03.vm.network') as [[string, object]]
+    const told = called(calls, 'vm.define.core-03.vm.virtualbox.vm.post_up_message=')
+    t.strictSame(
+      ['virtualbox__intnet' in options, told.length],
+      [isInternal, Number(isInternal)],
+      JSON.stringify([platform, version, listed]),
+    )
+  }
+})
+
+t.test('a folder that was moved uses the boxes beside it', { skip }, async t => {
+  const box = (provider: Provider): Box => ({
+    provider,
+    url: `file:///gone/orlop-${provider}.box`,
+    sha256: 'ab',
+  })
+  const catalogue = encodeCatalogue('1.2.3', [box('virtualbox'), box('libvirt')])
+  const built = await projectFolder(t, { 'orlop.json': catalogue, 'orlop-virtualbox.box': '' })
+  const folder = join(built, 'my bôxes #1')
+  await mkdir(folder)
+  for (const name of ['Vagrantfile', 'orlop.json', 'orlop-virtualbox.box'])
+    await rename(join(built, name), join(folder, name))
+  const [[path]] = called((await loadVagrantfile(folder, ['up'])).calls, 'vm.box_url=') as [[string]]
+  const moved = catalogue.replace('file:///gone', pathToFileURL(folder).href)
+  t.strictSame(JSON.parse(await readFile(path, 'utf8')), JSON.parse(moved))
 })

@@ -20,6 +20,11 @@ class Recorder < BasicObject
   end
   def respond_to_missing?(*) = true
 end
+# The default discovery service is on the internet, which no test may ask.
+require 'net/http'
+Net::HTTP.singleton_class.prepend(Module.new do
+  def start(host, *, **) = host == '127.0.0.1' ? super : abort("the test would ask #{host}")
+end)
 module Vagrant
   def self.require_version(*) = nil
   def self.configure(_version) = yield(Recorder.new([]))
