@@ -7,6 +7,7 @@ import { silent } from '#lib/progress.ts'
 import { buildImage } from '../../build/host/image.ts'
 import { Passphrases } from '../../build/release/host/passphrase.ts'
 import { makeOwner, readOwner } from '../../build/secure-boot/host/keys.ts'
+import { VARIABLES } from '../../build/secure-boot/variable.ts'
 import { typed } from '../lib/manual.ts'
 import { patience } from '../lib/pace.ts'
 import { checkHealthy } from './lib/checks.ts'
@@ -45,11 +46,20 @@ const machine = await startMachine(t, withSecureBoot(laboratory, setUp), {
 
 t.test('the firmware takes the keys from the image', async t => {
   t.match(await machine.waitBoot({ timeoutMs: BOOT_MS }), { slot: 'a', version: FIRST })
-  t.match(
-    await said(machine, typed('secure-boot.md', 'sudo enroll-secure-boot')),
-    /starts what you have signed, and nothing else/,
+  // Some firmware keeps its db in setup mode, and Linux makes that immutable.
+  const db = `/sys/firmware/efi/efivars/db-${VARIABLES.db}`
+  const attributes = await said(
+    machine,
+    `sudo mount -o ro /run/orlop/dev/esp /mnt
+     { printf '\\047\\000\\000\\000'; sudo cat /mnt/keys/KEK.auth; } | sudo dd of=${db} bs=64K iflag=fullblock status=none
+     sudo umount /mnt
+     lsattr ${db}`,
   )
+  t.match(attributes, /^-+i-/)
+  const told = await said(machine, typed('secure-boot.md', 'sudo enroll-secure-boot'))
+  t.match(told, /starts what you have signed, and nothing else/)
   await restart(machine, typed('secure-boot.md', 'sudo systemctl reboot'))
+  t.equal(await said(machine, /od -An .*/.exec(told)![0]), '1', 'the check that it names')
   t.match(await said(machine, 'cat /sys/kernel/security/lockdown'), '[integrity]')
   const { stderr, code } = await machine.ssh.exec('sudo enroll-secure-boot')
   t.match({ stderr, code }, { stderr: /has keys already/, code: 1 })
