@@ -28,7 +28,8 @@ printf 'log of %s\\n\\t"a\\\\b"\\001\\n' "$2"
 function machine(t: Test, cmdline = 'quiet orlop.slot=b') {
   const folder = t.testdir({
     bin: { systemctl: SYSTEMCTL, sync: '#!/bin/sh\n', journalctl: JOURNALCTL },
-    dev: { console: '' },
+    dev: { console: '', tty0: '' },
+    sys: { class: { tty: { console: { active: 'tty0 ttyS0\n' } } } },
     etc: { orlop: { 'health.d': {} } },
     proc: { cmdline: `${cmdline}\n` },
     ...{ home: {}, root: {}, var: {}, inactive: '' },
@@ -113,6 +114,7 @@ t.test('an unhealthy boot restarts', async t => {
   vm.run('health')
   t.equal(vm.run('boot-failed', ['no reason']).status, 0)
   t.match(vm.text('dev/console'), /^\r\nORLOP: boot failed slot=b reason=.*50-bad exited with status 4\r\n$/)
+  t.match(vm.text('dev/tty0'), /^ORLOP: boot failed slot=b reason=.*50-bad exited with status 4\n$/)
   t.equal(vm.text('systemctl'), '--force reboot\n')
 })
 

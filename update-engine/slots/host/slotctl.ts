@@ -127,10 +127,11 @@ async function markThisGood(boot: Boot, options: Options): Promise<number> {
 async function announce(boot: Boot): Promise<void> {
   const release = await readFile('/usr/lib/os-release', 'utf8')
   const version = /^VERSION_ID="?([^"\n]*)"?$/m.exec(release)?.[1] ?? 'unknown'
-  await writeFile(
-    '/dev/console',
-    `\r\nORLOP: boot complete slot=${boot.slot ?? 'none'} version=${version}\r\n`,
-  )
+  const line = `\r\nORLOP: boot complete slot=${boot.slot ?? 'none'} version=${version}\r\n`
+  // The slot is good by now. A failure here would restart the machine with all its tries, for ever.
+  await writeFile('/dev/console', line).catch((error: Error) => {
+    process.stderr.write(`slotctl: cannot write to the console: ${error.message}\n`)
+  })
 }
 
 async function change(
