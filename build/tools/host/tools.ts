@@ -1,7 +1,7 @@
 import { type SpawnOptions, spawn } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { closeSync, existsSync, openSync } from 'node:fs'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { UserError } from '#lib/errors.ts'
 import type { Progress } from '#lib/progress.ts'
 import type { Cache } from '../../cache/host/cache.ts'
@@ -9,9 +9,11 @@ import { fetchPackages } from '../../deb/host/fetch.ts'
 import { unpackPackages } from '../../deb/host/unpack.ts'
 import { type Lock, packagesOf } from '../../deb/lock.ts'
 import type { Mirrors } from '../../deb/mirrors.ts'
+import { needsUser, toolEnvironment, USERS_LIBRARY } from '../environment.ts'
 import { LOADER, loaderArguments, PROGRAM_FOLDERS, type ProgramKind, programKind } from '../loader.ts'
 import { finish, type RunOptions } from './process.ts'
 import { makeTree, readHead } from './tree.ts'
+import { userVariables } from './user.ts'
 
 export { type RunOptions, ToolError } from './process.ts'
 
@@ -42,9 +44,12 @@ export class Tools {
   /** The unpacked tree; never written to. */
   readonly folder: string
   readonly #kinds = new Map<string, ProgramKind>()
+  /** Variables for programs that look up their user; undefined in a tree without the library that reads them. */
+  readonly #user: Record<string, string> | undefined
 
-  private constructor(folder: string) {
+  private constructor(folder: string, user: Record<string, string> | undefined) {
     this.folder = folder
+    this.#user = user
   }
 
   /**
@@ -62,7 +67,8 @@ export class Tools {
       const contents = await unpackPackages(packages, debs, { ...context, title: 'the tools' })
       await makeTree(contents, path, context.signal)
     })
-    return new Tools(folder)
+    const user = existsSync(join(folder, USERS_LIBRARY)) ? await userVariables(context.cache) : undefined
+    return new Tools(folder, user)
   }
 
   /** `path` tells where a file of the tools is, such as `usr/share/OVMF/OVMF_CODE_4M.fd`. */
@@ -85,9 +91,17 @@ export class Tools {
    */
   command(program: string, args: readonly string[]): ToolCommand {
     const relative = this.#find(program)
-    const env = toolEnvironment(this.folder)
+    const { TMPDIR } = process.env
+    const env = { ...toolEnvironment(this.folder), ...(TMPDIR ? { TMPDIR } : {}) }
     if (this.#kind(relative) === 'direct') return { file: this.path(relative), args: [...args], env }
-    return { file: this.path(LOADER), args: loaderArguments(this.folder, relative, args), env }
+    const user = needsUser(relative) ? this.#user : undefined
+    // Unlike LD_PRELOAD, the loader's option does not reach the host's programs that ssh may start.
+    const preload = user === undefined ? [] : ['--preload', basename(USERS_LIBRARY)]
+    return {
+      file: this.path(LOADER),
+      args: [...preload, ...loaderArguments(this.folder, relative, args)],
+      env: { ...env, ...user },
+    }
   }
 
   /**
@@ -145,19 +159,5 @@ export class Tools {
     const kind = this.#kinds.get(relative) ?? programKind(readHead(this.path(relative)))
     this.#kinds.set(relative, kind)
     return kind
-  }
-}
-
-/** The environment is fixed, so that no locale, time zone or configuration of the host reaches what is built. */
-function toolEnvironment(folder: string): Record<string, string> {
-  return {
-    PATH: `${folder}/bin:/usr/bin:/bin`,
-    LC_ALL: 'C',
-    TZ: 'UTC',
-    HOME: '/nonexistent',
-    ...(process.env.TMPDIR ? { TMPDIR: process.env.TMPDIR } : {}),
-    MKE2FS_CONFIG: `${folder}/etc/mke2fs.conf`,
-    MTOOLSRC: '/dev/null',
-    QEMU_MODULE_DIR: `${folder}/usr/lib/x86_64-linux-gnu/qemu`,
   }
 }
