@@ -357,8 +357,11 @@ t.test('bad requests get one line', async t => {
 })
 
 t.test('nothing in a request is dropped without a word', async t => {
-  const { api, ask } = await setUp(t)
+  const { api, ask, server } = await setUp(t)
   await ask('m1')
+  const signIn = body => api('session', { body, token: null, headers: { origin: server().url } })
+  t.match(await signIn({ Token: 'x' }), { status: 400, body: { error: /did you mean "token"/ } })
+  t.equal((await signIn({ token: 'x'.repeat(2000) })).status, 413)
   const policy = (await api('groups/stable/policy')).body
   const put = body => ['groups/stable/policy', { method: 'PUT', body }]
   const window = { days: [1], from: '09:00', to: '16:00', timeZone: 'UTC' }

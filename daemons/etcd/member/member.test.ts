@@ -128,3 +128,11 @@ t.test('a graceful stop hands leadership over', async t => {
   world.kill(leader.id)
   t.not(world.leader().id, leader.id)
 })
+
+t.test('an exception inside the core ends the member, even if the caller catches it', async t => {
+  const world = new World()
+  const node = world.start('a1', ['a1'])
+  world.run(300)
+  t.throws(() => node.member!.write(undefined, () => {}), TypeError)
+  t.throws(() => world.run(100), TypeError)
+})

@@ -35,6 +35,8 @@ const JSON_HEADERS = headerBlock([
   ['X-Content-Type-Options', 'nosniff'],
 ])
 const HISTORY_MAX = 200
+/** Anybody may try to sign in, and a token has at most 108 characters. */
+const SIGN_IN_BYTES_MAX = 1024
 const DAY_MS = 86_400_000
 
 /** A rejected request, with a message and the field that is wrong. */
@@ -86,6 +88,7 @@ async function answerSession(request: Request, visitor: Visitor, desk: ApiDesk):
   if (request.method === 'GET') return json(200, { role: visitor.role } satisfies Session)
   if (request.method !== 'POST') throw new ApiError(405, 'a session is asked for by GET and begun by POST')
   if (!isOwnPage(request)) throw new ApiError(403, 'only the page of this server may sign in')
+  if (request.bodyBytes > SIGN_IN_BYTES_MAX) throw new ApiError(413, 'this is too long for a token', 'token')
   const body = bodyOf(request)
   new Fields(body, 'the body').only(['token'])
   const { token } = body as { token?: unknown }
