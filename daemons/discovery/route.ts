@@ -1,3 +1,5 @@
+import { nearest } from '#lib/text/nearest.ts'
+
 /** `Route` says where a request goes. */
 export type Route =
   | { kind: 'root' | 'health' | 'robots' }
@@ -34,6 +36,17 @@ export function readSize(text: string, sizeMax: number): number | string {
   if (!/^\d{1,6}$/.test(text) || size < 1 || size > sizeMax)
     return `size must be a number from 1 to ${sizeMax}, not ${JSON.stringify(text)}`
   return size
+}
+
+/**
+ * Says why the query of `/new` is refused: its size is misspelt or repeated, and the token would be for another number
+ * of members than was meant. Other parameters are ignored, as in the original.
+ */
+export function checkNewQuery(query: string): string | undefined {
+  const names = [...new URLSearchParams(query).keys()].filter(name => nearest(name, ['size']) !== undefined)
+  const misspelt = names.find(name => name !== 'size')
+  if (misspelt !== undefined) return `unknown parameter ${JSON.stringify(misspelt)}; did you mean "size"?`
+  return names.length > 1 ? 'size is given twice' : undefined
 }
 
 /** The default size, as in the original: the smallest cluster that survives the loss of a member. */

@@ -18,6 +18,8 @@ t.test('a token for two, a third that becomes a proxy, and who comes too late', 
   t.match((await request({ url: `${url}/health` })).body.toString(), 'OK')
   const bad = await request({ url: `${url}/new?size=x` })
   t.equal(bad.status, 400)
+  for (const query of ['Size=5', 'size=3&size=5'])
+    t.equal((await request({ url: `${url}/new?${query}` })).status, 400, query)
   const made = await request({ url: `${url}/new?size=2`, method: 'PUT' })
   const token = made.body.toString()
   t.match(token, /^http:\/\/[\d.]+:8087\/[0-9a-f]{32}$/)

@@ -9,7 +9,7 @@ import type { Request } from '#lib/http/request.ts'
 import type { Response } from '#lib/http/response.ts'
 import type { Settings } from '../discovery-flags.ts'
 import { Quota } from '../quota.ts'
-import { methodsOf, type Route, readSize, routeOf } from '../route.ts'
+import { checkNewQuery, methodsOf, type Route, readSize, routeOf } from '../route.ts'
 import { Callers } from './callers.ts'
 
 /** A registration holds only a name and some URLs. */
@@ -124,7 +124,7 @@ export class DiscoveryService {
 
   async #makeToken(text: string, request: Request, response: Response): Promise<void> {
     const { sizeMax, host, ttlSeconds } = this.#settings
-    const size = readSize(text, sizeMax)
+    const size = checkNewQuery(request.query) ?? readSize(text, sizeMax)
     if (typeof size === 'string') {
       const { status, headers, body } = textError(400, size)
       response.end(status, headers, body)
