@@ -72,13 +72,13 @@ t.test('mistakes in a channel say what to do, and change nothing', async t => {
   const before = await readFile(file, 'utf8')
   for (const [words, line] of [
     ['channel beta --add 1.0.0', /would offer 1\.0\.0, which is not in the folder; release it/],
-    ['channel beta --add 1.0', /--add must be a version like 1\.5\.0/],
-    ['channel beta --waves 10%,5%', /each wave must be larger and later/],
     ['channel beta --critical', /channel beta has no release yet/],
     ['push nobody --channel gamma', /there is no channel gamma in/],
     ['push nobody --channel beta', /does not offer anything/],
   ] as const)
     saysOneLine(t, await orlop(words, env), line)
+  saysOneLine(t, await orlop('channel beta --add 1.0', env), /--add must be a version like 1\.5\.0/, 2)
+  saysOneLine(t, await orlop('channel beta --waves 10%,5%', env), /each wave must be larger and later/, 2)
   saysOneLine(t, await orlop('channel beta --days 8'), /--days must be a whole number from 1 to 7/, 2)
   t.equal(await readFile(file, 'utf8'), before)
 })

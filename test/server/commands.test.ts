@@ -25,6 +25,7 @@ t.test('wrong usage ends with 2, and creates nothing', async t => {
     ['--data D --tls-key k', /go together/],
     ['--data D --hook chat', /--hook must be an address/],
     ['--data D --role viewer', /--role does not apply to serve/],
+    ['--data D --data other', /--data is given twice/],
     ['--data D --lisen x', /did you mean .?--listen/],
     ['token --data D', /operand is missing/],
     ['token bob --role root --data D', /--role must be admin or viewer/],
@@ -41,8 +42,6 @@ t.test('wrong usage ends with 2, and creates nothing', async t => {
     const error = await serve(...words).catch(error => error)
     t.ok(error instanceof UsageError, line)
   }
-  t.equal(await main(['export', '--data', folder, '--data', folder]), 2)
-  t.match(stderr.args().join(), '--data is given twice')
   for (const words of [['--list'], ['bob', '--remove']])
     await t.rejects(serve('token', ...words, '--data', join(folder, 'typo')), /updates.db is not there/)
   t.strictSame(await readdir(folder), [])

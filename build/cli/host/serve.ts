@@ -1,5 +1,5 @@
 import { runServe } from '../../../update-engine/server/host/run.ts'
-import { SERVE_FLAGS, ServeUsageError } from '../../../update-engine/server/options.ts'
+import { SERVE_FLAGS, SERVE_TASKS, ServeUsageError } from '../../../update-engine/server/options.ts'
 import { type Command, UsageError } from '../command.ts'
 
 /** `orlop serve`. */
@@ -9,6 +9,8 @@ export const serveCommand: Command = {
   usage: '[token NAME | export [FILE] | import FILE | fake] [--data DIR] [--release DIR]...',
   flags: SERVE_FLAGS,
   operands: { min: 0, max: 2 },
+  actions: SERVE_TASKS,
+  completes: 'files',
   examples: [
     ['npm run orlop -- serve --data updates --release out/releases', 'http://127.0.0.1:8000 shows the fleet'],
     ['npm run orlop -- serve token alice --role admin --data updates', 'who has it may steer roll-outs'],
@@ -23,9 +25,8 @@ export const serveCommand: Command = {
   ],
   async run(parsed, context) {
     const log = (line: string): void => void process.stderr.write(`${line}\n`)
-    const given = { ...parsed, operands: [...parsed.operands, ...(parsed.rest ?? [])] }
     try {
-      await runServe(given, { print: context.print, log, signal: context.signal })
+      await runServe(parsed, { print: context.print, log, signal: context.signal })
     } catch (error) {
       throw error instanceof ServeUsageError ? new UsageError(error.message, error.hint) : error
     }
