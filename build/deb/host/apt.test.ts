@@ -121,6 +121,20 @@ t.test('Ubuntu with vendors', async t => {
   t.strictSame(await find(), ['http://company.test/pub', DEFAULTS[1]], "Debian's key under another name")
 })
 
+t.test('a key within the source', async t => {
+  const inline = (uri: string, armored: string): string =>
+    stanza(uri).replace(SIGNED, `Signed-By:\n${armored.trim().replace(/^$/gm, '.').replace(/^/gm, ' ')}`)
+  const { proxy, serve, find } = await setUp(t, {
+    'sources.list.d': {
+      'a.sources': inline('http://vendor.test/debian', vendor.armored),
+      'b.sources': inline('http://company.test/pub', debian.armored),
+    },
+  })
+  await serve('http://company.test/pub', 'trixie')
+  t.equal((await find())[0], 'http://company.test/pub')
+  t.equal(proxy.requests.length, 1)
+})
+
 t.test("the host's own mirror is down", async t => {
   const { proxy, notes, find } = await setUp(t, {
     'sources.list.d': { 'a.sources': stanza('http://down.test/debian') },

@@ -1,10 +1,12 @@
-import { readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { OFFER, type Offer, type SmallDebian, startDebian } from '../../../test/lib/deb/archive.ts'
 import { KEY_DATE } from '../../../test/lib/deb/mirror.ts'
 import { startSnapshot } from '../../../test/lib/deb/snapshot.ts'
+import { readVariant } from '../../variants/host/read.ts'
 import { type Lock, packagesOf } from '../lock.ts'
+import { snapshotUrls } from '../snapshot.ts'
 import {
   fetchExtensionOrRefresh,
   fetchImageOrRefresh,
@@ -12,7 +14,7 @@ import {
   usesRefreshedLock,
 } from './fallback.ts'
 import { fetchPackages } from './fetch.ts'
-import { LOCK, readLock, refreshLock } from './repository.ts'
+import { LOCK, lockRecipes, readLock, refreshLock } from './repository.ts'
 import { supplyOf } from './supply.ts'
 import { Transport } from './transport.ts'
 
@@ -124,6 +126,60 @@ t.test('the first command needs only the tools', async t => {
   t.equal(debian.notes.length, 1)
 })
 
+t.test('variants beside a refreshed lock', async t => {
+  const debian = await startDebian(t)
+  const { root } = debian
+  const put = (id: string, name: string): void =>
+    writeFileSync(
+      join(root, `image/variants/${id}.json`),
+      JSON.stringify({ why: 'x', name: id, add: { packages: [{ why: 'x', names: [name] }] } }),
+    )
+  mkdirSync(join(root, 'image/variants'))
+  put('lab', 'extra')
+  await refreshLock(root, debian)
+  put('draft', 'no-such-package')
+  await debian.offer({ ...OFFER, lib: '2', extra: '2' })
+  t.equal(versions(await quick(debian), 'root'), 'lib 2, shell 1')
+  const variant = await readVariant(root, 'lab')
+  const context = { ...debian, supply: supplyOf(root, debian) }
+  const lock = await fetchImageOrRefresh(await readLock(root, { variant }), variant, context)
+  t.equal(versions(lock, 'variant lab'), 'extra 2')
+})
+
+t.test(
+  'an extension that is locked later than the image has its own date for the snapshot service',
+  async t => {
+    const debian = await startDebian(t)
+    const { root } = debian
+    const before = await readLock(root)
+    const suites = before.suites.map(suite => ({ ...suite, date: 1_600_000_000 }))
+    writeFileSync(join(root, LOCK), JSON.stringify({ ...before, suites, colour: 'blue' }))
+    await readLock(root, { note: debian.progress.note })
+    t.strictSame(debian.notes, ['image/packages.lock.json: ignored the unknown key "colour"'])
+    mkdirSync(join(root, 'image/extensions'))
+    writeFileSync(join(root, 'image/extensions/more.json'), '{ "summary": "x", "packages": ["extra"] }')
+    await lockRecipes(root, debian)
+    const lock = await readLock(root)
+    const first = (group: string) => snapshotUrls(packagesOf(lock, group)[0]!, { url: '', suites })[0]
+    t.match(first('extension-more'), '/20231114T221330Z/')
+    t.match(first('root'), '/20200913T122640Z/')
+  },
+)
+
+t.test('a server that asks for patience', async t => {
+  const { mirror } = await startDebian(t)
+  const transport = new Transport()
+  t.teardown(() => transport.close())
+  for (const [value, waitMs] of [
+    ['7', 7000],
+    ['86400', 60_000],
+    ['soon', 0],
+  ] as const) {
+    mirror.trick = (_request, response) => Boolean(response.writeHead(429, { 'retry-after': value }).end())
+    t.equal((await transport.get(mirror.url).catch(error => error)).waitMs, waitMs, value)
+  }
+})
+
 t.test('a point release with 40 packages and another kernel', async t => {
   const debian = await startDebian(t)
   const names = Array.from({ length: 40 }, (_, index) => `lib${index + 10}`)
@@ -153,7 +209,7 @@ t.test('a mirror that lacks a file of its own index', async t => {
   rmSync(join(debian.cache.root, 'debs'), { recursive: true })
   debian.mirror.files.delete('/pool/main/l/lib/lib_1_amd64.deb')
   await t.rejects(quick(debian), {
-    message: /left the mirror .*a refreshed lock fails too: .*no suite has lib/,
+    message: /left the mirror .*a refreshed lock fails too: the mirror's index still lists lib 2,/,
   })
 })
 

@@ -7,12 +7,12 @@ import type { Progress } from '#lib/progress.ts'
 import type { Cache } from '../../cache/host/cache.ts'
 import { Tools } from '../../tools/host/tools.ts'
 import { readValidVariants } from '../../variants/host/read.ts'
-import { variantLock } from '../../variants/lock.ts'
+import { fitsRequest, variantLock } from '../../variants/lock.ts'
 import type { Variant } from '../../variants/variant.ts'
 import { type ExtensionRequest, extensionHash, groupOfExtension } from '../extensions.ts'
 import { formatLock, type Lock, type LockedPackage, packagesOf, parseLock } from '../lock.ts'
 import { compareVersions } from '../version.ts'
-import { fetchPackages, isCached, listPackages, SupersededError } from './fetch.ts'
+import { counted, fetchPackages, isCached, listPackages, SupersededError } from './fetch.ts'
 import { extendLock, type RelockContext } from './relock.ts'
 import { LOCK, lockVariants, readLock, relockContext } from './repository.ts'
 import { type Supply, supplyOf } from './supply.ts'
@@ -121,7 +121,14 @@ function imageNeed(
     packages: lock =>
       IMAGE_GROUPS.flatMap(group => packagesOf(variant ? variantLock(lock, variant) : lock, group)),
     covers: lock => variant === undefined || lock === tracked || sameVariant(lock, tracked, variant),
-    refresh: async relock => await lockVariants(relock, (await readValidVariants(root)).variants),
+    refresh: async relock => {
+      const { variants } = await readValidVariants(root)
+      // A variant that was never locked may ask for anything, and must not stop another image.
+      return await lockVariants(
+        relock,
+        variants.filter(one => fitsRequest(tracked, relock.request, variants, one)),
+      )
+    },
   }
 }
 
@@ -175,8 +182,16 @@ async function refresh(
   const relock = { ...(await relockContext(context.root, { ...context, mirrors })), previous }
   const lock = await need.refresh(relock)
   const listed = gone.filter(item => lock.packages.some(({ sha256 }) => sha256 === item.sha256))
+  if (listed.length === 0) return lock
   // The mirror lacks files that its own index lists. Another suite may have another version of them.
-  return listed.length === 0 ? lock : await need.refresh({ ...relock, avoided: gone })
+  return await need.refresh({ ...relock, avoided: gone }).catch((cause: unknown) => {
+    if (!(cause instanceof UserError)) throw cause
+    throw new UserError(
+      `the mirror's index still lists ${listPackages(listed)}, and no other version fits`,
+      'the mirror may be half updated: try again later, or name another with ORLOP_DEBIAN_MIRROR',
+      { cause },
+    )
+  })
 }
 
 function stuck(superseded: SupersededError, cause: UserError): UserError {
@@ -217,7 +232,7 @@ function describeStandIn(need: Need, lock: Lock, cause: SupersededError | undefi
   const older = changed.filter(
     ({ name, version }) => compareVersions(version, before.get(name)?.version ?? version) < 0,
   )
-  const count = `${changed.length} other package${changed.length === 1 ? '' : 's'}`
+  const count = counted(changed.length, 'other package')
   const risk = older.length === 0 ? '' : ` (older than locked: ${listPackages(older)})`
   return (
     `${cause?.message ?? 'locked packages have left the mirror (superseded)'}: using a refreshed lock from the cache, ` +

@@ -62,6 +62,11 @@ export function listPackages(packages: readonly LockedPackage[]): string {
   return `${names.join(', ')}${packages.length > NAMED_MAX ? ` and ${packages.length - NAMED_MAX} more` : ''}`
 }
 
+/** A number with its noun: `1 package`, `2 packages`. */
+export function counted(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? '' : 's'}`
+}
+
 /** Whether the cache has a package in full. */
 export function isCached(item: LockedPackage, cache: Cache): boolean {
   return statSync(cache.path('debs', item.sha256), { throwIfNoEntry: false })?.size === item.size
@@ -112,7 +117,7 @@ async function fetchMissing(missing: LockedPackage[], context: FetchContext): Pr
   } finally {
     if (context.transport === undefined) transport.close()
   }
-  task.end(`${missing.length - gone.length} packages`)
+  task.end(counted(missing.length - gone.length, 'package'))
   if (gone.length === 0) return
   const reason = servers.snapshot && (await fetchOld(gone, servers, servers.snapshot, context))
   const lost = gone.filter(item => !isCached(item, cache)).sort((a, b) => (a.name < b.name ? -1 : 1))
@@ -141,7 +146,7 @@ async function fetchOld(
       })
       if (!isThere) throw new UserError(`${item.name} is not there`)
     })
-    task.end(`${packages.length} packages`)
+    task.end(counted(packages.length, 'package'))
     return undefined
   } catch (error) {
     context.signal?.throwIfAborted()
