@@ -1,8 +1,8 @@
 import { UserError } from '#lib/errors.ts'
 
 /**
- * The kinds of entries that a prune may remove, with what they hold. Any other folder is left alone, because
- * `ORLOP_CACHE` may name a folder that holds other things too.
+ * The kinds of entries that a prune may remove, with what they hold. Any other folder is left alone: refreshed locks
+ * are small and cannot be made again, and `ORLOP_CACHE` may name a folder that holds other things too.
  */
 export const KINDS: Readonly<Record<string, string>> = {
   debs: 'downloaded packages',
@@ -39,6 +39,17 @@ export interface Entry {
 export function bytesOf(entries: readonly Entry[]): number {
   const files = new Map(entries.flatMap(entry => [...entry.files]))
   return files.values().reduce((sum, bytes) => sum + bytes, 0)
+}
+
+/** The entries and bytes of each kind, the largest first. A shared file counts once, for the kind that comes first. */
+export function sizesByKind(entries: readonly Entry[]): { kind: string; entries: number; bytes: number }[] {
+  const counted: Entry[] = []
+  const sizes = [...Map.groupBy(entries, ({ kind }) => kind)].map(([kind, own]) => {
+    const before = bytesOf(counted)
+    counted.push(...own)
+    return { kind, entries: own.length, bytes: bytesOf(counted) - before }
+  })
+  return sizes.sort((a, b) => b.bytes - a.bytes)
 }
 
 /**

@@ -14,7 +14,7 @@ export const grownCaches = new Set<Cache>()
  *
  *     ROOT/KIND/KEY        a finished file or folder; never changed once it has this name
  *     ROOT/partial/PID-…   work under way; left over only by a process that was killed, removed by the next one
- *     ROOT/users/…         the entries that processes and machines need: see users.ts
+ *     ROOT/in-use/…        the entries that processes and machines need: see users.ts
  *
  * KEY must name the content: the hash of the bytes, or of everything that decides them. So a hit needs no check,
  * two builders can share a cache, and an interruption at any instant leaves either the whole entry or none.

@@ -46,6 +46,7 @@ t.test('the least recently used entries go first, and downloads last', async t =
 
 t.test('files that are not entries stay', async t => {
   const { cache, prune } = await fill(t, 'photos/a', 'initrd/b')
+  await mkdir(join(cache.root, 'in-use/folder'), { recursive: true })
   await put(join(cache.root, 'tools/hammer'), 'mine')
   t.strictSame(await prune(0), ['photos/a'])
   t.strictSame(await readdir(join(cache.root, 'tools')), ['hammer'])
@@ -79,7 +80,7 @@ t.test('the tools of a machine stay until it is destroyed', async t => {
   t.strictSame(await prune(0, { holders: [older] }), ['tools/a', 'registry/b', 'tools/c'])
   await rm(recorded)
   t.strictSame(await prune(0), [])
-  t.strictSame(await readdir(join(cache.root, 'users')), [])
+  t.strictSame(await readdir(join(cache.root, 'in-use')), [])
 })
 
 t.test('a blob goes with the last index that lists it, and never while a package is unpacked', async t => {

@@ -1,4 +1,4 @@
-// ROOT/users says which entries of the cache are needed, so that a prune never takes one from under its user:
+// ROOT/in-use says which entries of the cache are needed, so that a prune never takes one from under its user:
 //
 //     PID.uses       the entries that a process has asked for, one KIND/KEY a line
 //     PID.prunes     this process is removing entries
@@ -24,7 +24,7 @@ import { join, resolve } from 'node:path'
 import { errorCode } from '#lib/errors.ts'
 import { replaceFile } from '#lib/host/durable.ts'
 
-const USERS = 'users'
+const IN_USE = 'in-use'
 /** A prune takes a second or two. An older announcement is that of a dead process whose number is in use again. */
 const PRUNE_MS_MAX = 120_000
 const LOOK_MS = 20
@@ -36,12 +36,12 @@ const recorded = new Map<string, Set<string>>()
 
 /** Records that this process needs the entry `KIND/KEY` until it ends, and that the entry was used now. */
 export function markUsed(root: string, name: string): void {
-  const list = resolve(root, USERS, `${process.pid}.uses`)
+  const list = resolve(root, IN_USE, `${process.pid}.uses`)
   if (recorded.get(list)?.has(name)) return
   if (recorded.size === 0) process.once('exit', forget)
   recorded.set(list, (recorded.get(list) ?? new Set<string>()).add(name))
   try {
-    mkdirSync(join(root, USERS), { recursive: true })
+    mkdirSync(join(root, IN_USE), { recursive: true })
     appendFileSync(list, `${name}\n`)
     while (isBeingPruned(root)) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, LOOK_MS)
     utimesSync(join(root, name), new Date(), new Date())
@@ -55,9 +55,9 @@ function forget(): void {
 }
 
 function isBeingPruned(root: string): boolean {
-  return readdirSync(join(root, USERS)).some(name => {
+  return readdirSync(join(root, IN_USE)).some(name => {
     if (!name.endsWith('.prunes') || !isAlive(name)) return false
-    const info = statSync(join(root, USERS, name), { throwIfNoEntry: false })
+    const info = statSync(join(root, IN_USE, name), { throwIfNoEntry: false })
     return info !== undefined && Math.abs(Date.now() - info.mtimeMs) < PRUNE_MS_MAX
   })
 }
@@ -69,8 +69,13 @@ function isAlive(name: string): boolean {
 /** Keeps all entries whose paths occur in a file, for as long as that file exists. */
 export async function holdFor(root: string, file: string): Promise<void> {
   const path = resolve(file)
-  await mkdir(join(root, USERS), { recursive: true })
-  await replaceFile(join(root, USERS, `${createHash('sha256').update(path).digest('hex')}.holds`), path)
+  const name = `${createHash('sha256').update(path).digest('hex')}.holds`
+  try {
+    await mkdir(join(root, IN_USE), { recursive: true })
+    await replaceFile(join(root, IN_USE, name), path)
+  } catch (error) {
+    if (!UNWRITABLE.includes(errorCode(error) ?? '')) throw error
+  }
 }
 
 /**
@@ -79,11 +84,11 @@ export async function holdFor(root: string, file: string): Promise<void> {
  * @param holders more files that name entries
  */
 export function neededEntries(root: string, holders: readonly string[]): Set<string> {
-  const folder = join(root, USERS)
+  const folder = join(root, IN_USE)
   const texts = holders.map(readIfThere)
   for (const name of existsSync(folder) ? readdirSync(folder) : []) {
-    const own = readIfThere(join(folder, name))
-    if (own === undefined || !/\.(uses|prunes|holds)$/.test(name)) continue
+    const own = /\.(uses|prunes|holds)$/.test(name) ? readIfThere(join(folder, name)) : undefined
+    if (own === undefined) continue
     const text = name.endsWith('.holds') ? readIfThere(own) : isAlive(name) ? own : undefined
     if (text === undefined) rmSync(join(folder, name), { force: true })
     texts.push(text)
@@ -104,8 +109,8 @@ function readIfThere(path: string): string | undefined {
 
 /** Runs `act` while other processes wait before they use an entry that they have not used yet. */
 export function whilePruning<T>(root: string, act: () => T): T {
-  const announcement = join(root, USERS, `${process.pid}.prunes`)
-  mkdirSync(join(root, USERS), { recursive: true })
+  const announcement = join(root, IN_USE, `${process.pid}.prunes`)
+  mkdirSync(join(root, IN_USE), { recursive: true })
   // An empty file needs no block, so this works on a full disk.
   writeFileSync(announcement, '')
   try {

@@ -1,7 +1,7 @@
 import { join, resolve } from 'node:path'
 import { describeFailure } from '#lib/errors.ts'
 import type { Progress } from '#lib/progress.ts'
-import { bytesOf, DOWNLOADS, KINDS, parseBound, parseSize } from '../../cache/evict.ts'
+import { bytesOf, DOWNLOADS, KINDS, parseBound, parseSize, sizesByKind } from '../../cache/evict.ts'
 import { Cache, grownCaches } from '../../cache/host/cache.ts'
 import { filesBelow, neededTest, type Pruned, pruneCache, surveyCache } from '../../cache/host/prune.ts'
 import { neededEntries } from '../../cache/host/users.ts'
@@ -47,9 +47,7 @@ export const cacheCommand: Command = {
 async function show({ root }: Cache, parsed: Arguments, { print, out }: CliContext): Promise<void> {
   const bound = parseBound(process.env.ORLOP_CACHE_MAX)
   const { entries } = surveyCache(root)
-  const kinds = [...Map.groupBy(entries, ({ kind }) => kind)]
-    .map(([kind, own]) => ({ kind, entries: own.length, bytes: bytesOf(own) }))
-    .sort((a, b) => b.bytes - a.bytes)
+  const kinds = sizesByKind(entries)
   const bytes = bytesOf(entries)
   const neededBytes = bytesOf(entries.filter(neededTest(entries, neededEntries(root, await holders()))))
   const outBytes = filesBelow(`${resolve(out)}/`)
