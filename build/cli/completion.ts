@@ -136,8 +136,10 @@ function fish(commands: readonly Command[]): string {
     const when = (more = '') => `complete -c orlop -n ${text(`__orlop_in ${command.name}${more}`)}`
     const flags = flagsOf(command).map(([name, flag]) => {
       const kind = pathKind(flag)
+      const choices = flag.choices?.join(' ')
       const words =
-        flag.choices?.join(' ') ?? (kind === 'folders' ? '(__fish_complete_directories)' : undefined)
+        (flag.isList && choices ? `(__orlop_list ${choices})` : choices) ??
+        (kind === 'folders' ? '(__fish_complete_directories)' : undefined)
       const value =
         flag.type === 'boolean' ? '' : kind === 'files' ? ' -r -F' : words ? ` -x -a ${text(words)}` : ' -x'
       return `${when()} -l ${name}${flag.short ? ` -s ${flag.short}` : ''}${value} -d ${text(flag.help)}`
@@ -167,6 +169,12 @@ function __orlop_in
         contains -- $word $argv[3..]; and set place after
     end
     test $place = $argv[2]
+end
+function __orlop_list
+    set -l head (commandline -ct | string replace -r '^-[^=]*=' '' | string replace -r '[^,]*$' '')
+    for word in $argv
+        echo "$head$word"
+    end
 end
 function __orlop_machines
     set -l home ~/.local/state/orlop

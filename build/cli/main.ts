@@ -1,7 +1,7 @@
 import { join, resolve } from 'node:path'
 import { describeFailure, UserError } from '#lib/errors.ts'
 import { printable } from '#lib/printable.ts'
-import { type Progress, silent } from '#lib/progress.ts'
+import { silent } from '#lib/progress.ts'
 import { nearest } from '#lib/text/nearest.ts'
 import { isPackage, root } from '../place.ts'
 import { checkMachineName } from '../vm/machine/record.ts'
@@ -82,19 +82,18 @@ function makeContext(quiet: boolean): CliContext {
     out: process.env.ORLOP_OUT || (isPackage ? resolve('out') : join(root, 'out')),
     print: line => screen.print(`${asCalled(call, line)}\n`),
     progress: quiet ? silent : { ...progress, note: line => progress.note(asCalled(call, line)) },
-    signal: abortOnSignals(progress),
+    signal: abortOnSignals(),
     interactive: process.stdin.isTTY === true && process.stdout.isTTY === true,
   }
 }
 
 /** The first signal asks everything to stop and clean up; a second one does not wait for that. */
-function abortOnSignals(progress: Progress): AbortSignal {
+function abortOnSignals(): AbortSignal {
   const controller = new AbortController()
   let asked = 0
   const onSignal = () => {
     asked += 1
     if (asked > 1) process.exit(EXIT_INTERRUPTED)
-    if (screen.isTTY) progress.note('Stopping; a second Ctrl-C does not wait for that.')
     controller.abort(new UserError('interrupted', 'run the same command again: finished parts are kept'))
   }
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, onSignal)

@@ -11,3 +11,10 @@ const isLocal = /\/node_modules\/\.bin\/[^/]+$/.test(process.argv[1])
 const ORLOP_COMMAND = isCheckout ? 'npm run orlop --' : isLocal ? 'npx orlop' : 'orlop'
 
 launch(isCheckout ? source : 'dist/orlop.js', process.argv.slice(2), { tests: false, env: { ORLOP_COMMAND } })
+
+// This process is idle, so it can answer Ctrl-C while the program is in the middle of a computation. A program that
+// ends sooner has answered by itself.
+const ANSWER_MS = 200
+const STOPPING = '\r\x1b[KStopping; press Ctrl-C again to quit without cleaning up.\n'
+if (process.stderr.isTTY)
+  process.once('SIGINT', () => setTimeout(() => process.stderr.write(STOPPING), ANSWER_MS))

@@ -1,10 +1,10 @@
 import type { Channel } from '../../../update-engine/release/channel.ts'
 import { checkVersion } from '../../../update-engine/release/version.ts'
-import { readChannel } from '../../release/host/folder.ts'
+import { checkChannelName, readChannel } from '../../release/host/folder.ts'
 import { type Publisher, publishChannel } from '../../release/host/publish.ts'
 import { CHANNEL_DAYS_MAX, type ChannelEdit } from '../../release/next-channel.ts'
 import { describeWaves, parseWaves } from '../../release/waves.ts'
-import { type Arguments, type CliContext, type Command, type Flag, UsageError } from '../command.ts'
+import { type Arguments, asUsage, type CliContext, type Command, type Flag, UsageError } from '../command.ts'
 import { KEY_FLAGS, OUT_FLAG, openPublisher } from './operator.ts'
 
 /** `OFFER_FLAGS` says which machines of a channel may take a release, and when. */
@@ -79,7 +79,7 @@ export const channelCommand: Command = {
     ],
   ],
   async run(parsed, context) {
-    const name = parsed.operands[0] ?? 'stable'
+    const name = asUsage('channel', () => checkChannelName(parsed.operands[0] ?? 'stable'))
     const edit = EDITS.find(flag => parsed.set(flag) || parsed.all(flag).length > 0)
     if (parsed.set('show') && edit !== undefined)
       throw new UsageError(`channel: --show changes nothing, so --${edit} has no effect`, 'give one of them')

@@ -3,14 +3,19 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdir, readdir, writeFile } from 'node:fs/promises'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import t, { type Test } from 'tap'
 import { silent } from '#lib/progress.ts'
+import { Cache } from '../../cache/host/cache.ts'
 import { root } from '../../place.ts'
 import { identify } from '../../vm/machine/host/identity.ts'
 import { formatRecord } from '../../vm/machine/record.ts'
+import type { Check } from '../checks.ts'
 import { parseCommandLine } from '../command.ts'
+import { keepCacheBound } from './cache.ts'
 import { COMMANDS } from './commands.ts'
 
 async function orlop(name: string, ...words: string[]) {
@@ -99,4 +104,46 @@ t.test('validate judges every kind of user-data', async t => {
     bad.lines.join('\n'),
     /absent: error: no such file.*\n.*typo:2:1: warning: .*did you mean "hostname"\?$/,
   )
+})
+
+t.test('doctor finds a port in use, a wrong mirror and a folder that cannot be written', async t => {
+  const server = createServer((_, response) => response.writeHead(404).end()).listen(0, '127.0.0.1')
+  t.teardown(() => void server.close())
+  await once(server, 'listening')
+  const { port } = server.address() as AddressInfo
+  const home = useHome(t, { config: `num_instances: 1\nexpose_docker_tcp: ${port}\n`, out: 'a file' })
+  Object.assign(process.env, {
+    ORLOP_ACCEL: 'tcg',
+    ORLOP_DEBIAN_MIRROR: `http://127.0.0.1:${port}/debian`,
+    ORLOP_DEBIAN_SECURITY_MIRROR: `http://127.0.0.1:${port}/debian-security`,
+    ORLOP_DEBIAN_SNAPSHOT: 'off',
+    no_proxy: '127.0.0.1',
+  })
+  const { status, lines } = await orlop('doctor', '--json')
+  const checks: Check[] = JSON.parse(lines.join())
+  const first = (name: string) => checks.find(check => check.name === name)
+  t.equal(status, 1)
+  t.match(first('kvm'), { status: 'warning', found: 'ORLOP_ACCEL is tcg', cure: 'unset it' })
+  t.match(first('memory'), { found: 'for 1 machine of 1024 MiB' })
+  t.match(first('disk'), { status: 'failed', found: `${home}/out cannot be written`, cure: 'ORLOP_OUT' })
+  t.match(first('ports'), { status: 'failed', found: `port ${port} for core-01 is in use` })
+  t.match(first('mirror'), { status: 'failed', found: `:${port}/debian`, cure: 'ORLOP_DEBIAN_MIRROR' })
+})
+
+t.test('a command that adds to the cache keeps its bound', async t => {
+  const folder = join(useHome(t), 'cache/initrd')
+  await mkdir(folder, { recursive: true })
+  await writeFile(join(folder, 'a'.repeat(64)), 'old')
+  const notes: string[] = []
+  const keep = async (bound: string) => {
+    process.env.ORLOP_CACHE_MAX = bound
+    await keepCacheBound({ ...silent, note: line => void notes.push(line) })
+    return (await readdir(folder)).map(key => key[0]).join('')
+  }
+  t.equal(await keep('0'), 'a', 'nothing was added')
+  await (await Cache.open()).entry('initrd', 'b'.repeat(64), path => writeFile(path, 'new'))
+  t.equal(await keep('off'), 'ab')
+  t.equal(await keep('lots'), 'ab')
+  t.equal(await keep('0'), 'b')
+  t.match(notes.join('\n'), /^The cache was not pruned: ORLOP_CACHE_MAX must be .*\nThe cache was above 0 B/)
 })

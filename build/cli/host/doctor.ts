@@ -7,8 +7,9 @@ import { bytesOf, DOWNLOADS, parseBound } from '../../cache/evict.ts'
 import { defaultCacheFolder } from '../../cache/host/cache.ts'
 import { surveyCache } from '../../cache/host/prune.ts'
 import { probeMirrors } from '../../deb/host/probe.ts'
+import { DEFAULT_CONFIG } from '../../vm/cluster/config.ts'
 import type { Cluster } from '../../vm/cluster/host/cluster.ts'
-import type { Member } from '../../vm/cluster/members.ts'
+import { type Member, planMembers } from '../../vm/cluster/members.ts'
 import { lastProbe } from '../../vm/machine/host/accelerator.ts'
 import { deviceProblem } from '../../vm/machine/host/kvm-device.ts'
 import { SWITCHED_OFF, settingProblem } from '../../vm/machine/kvm.ts'
@@ -40,7 +41,8 @@ export const doctorCommand: Command = {
       if (!parsed.set('json')) for (const line of found.flatMap(checkLines)) context.print(line)
     }
     let cluster: Cluster | undefined
-    let stopped: Member[] = []
+    // The defaults stand in for a config that cannot be read.
+    let stopped = planMembers(DEFAULT_CONFIG)
     await add('config', async () => {
       cluster = await openCluster(parsed, context)
       stopped = await stoppedMembers(cluster)
@@ -53,7 +55,7 @@ export const doctorCommand: Command = {
       judgeMemory(process.availableMemory(), stopped.length, cluster?.config.vmMemory),
     ])
     await add('disk', () => checkDisks(stopped.length, context))
-    await add('ports', () => checkPorts(stopped))
+    if (cluster !== undefined) await add('ports', () => checkPorts(stopped))
     await add('mirror', () => checkMirrors(context))
     if (parsed.set('json')) context.print(JSON.stringify(checks))
     return checks.some(({ status }) => status === 'failed') ? 1 : 0
@@ -64,7 +66,12 @@ export const doctorCommand: Command = {
 function failure(name: string, error: unknown): Check {
   const found = error instanceof UserError ? error.message : describeFailure(error)
   if (found === undefined) throw error
-  return { name, status: 'failed', found, cure: (error instanceof UserError && error.hint) || 'correct it' }
+  return {
+    name,
+    status: 'failed',
+    found,
+    cure: (error instanceof UserError && error.hint) || 'correct what it names, and run doctor again',
+  }
 }
 
 /** Machines that run have their memory and ports already. */
