@@ -1,4 +1,3 @@
-import { SERVE_TASKS } from '../../../update-engine/server/options.ts'
 import type { Command } from '../command.ts'
 import { completionScript, SHELLS, type Shell } from '../completion.ts'
 import { buildCommand } from './build.ts'
@@ -64,7 +63,7 @@ export const COMMANDS: readonly Command[] = [
   { ...extensionCommand, actions: ['build'] },
   channelCommand,
   keysCommand,
-  { ...serveCommand, actions: SERVE_TASKS, completes: 'files' },
+  serveCommand,
   pxeCommand,
   { ...inspectCommand, completes: 'files' },
   { ...verifyCommand, completes: 'files' },
