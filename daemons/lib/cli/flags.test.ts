@@ -99,3 +99,13 @@ t.test('asking for what was not declared is a mistake of the program', t => {
   t.throws(() => flags.number('name'), /flag name is string/)
   t.end()
 })
+
+t.test('the last value of a flag counts, with a warning if it differs', async t => {
+  const specs = [
+    { names: ['output', 'o'], type: 'string', usage: '' },
+    { names: ['ttl'], type: 'int', usage: '' },
+  ] as const
+  const { flags } = parseFlags(specs, ['-o', 'a', '--output=b', '--ttl=16', '--ttl=0x10'])
+  t.equal(flags.text('output'), 'b')
+  t.strictSame(flags.overridden(), ['--output is given more than once; the last value is used'])
+})

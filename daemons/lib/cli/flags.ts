@@ -39,6 +39,7 @@ export class Flags {
   readonly #specs: ReadonlyMap<string, FlagSpec>
   readonly #values = new Map<FlagSpec, Value>()
   readonly #given = new Set<string>()
+  readonly #overridden = new Set<FlagSpec>()
 
   constructor(specs: readonly FlagSpec[]) {
     this.#specs = new Map(specs.flatMap(spec => spec.names.map(name => [name, spec] as const)))
@@ -67,8 +68,21 @@ export class Flags {
   /** Sets a declared flag from text, as the command line or an environment variable gives it. */
   set(name: string, text: string): void {
     const spec = this.#spec(name)
-    this.#values.set(spec, parseValue(spec.type, name, text))
+    const value = parseValue(spec.type, name, text)
+    if (this.#values.has(spec) && this.#values.get(spec) !== value) this.#overridden.add(spec)
+    this.#values.set(spec, value)
     this.#given.add(name)
+  }
+
+  /**
+   * A warning for each flag that was set again to another value. The last one counts, as in Go. The values are not
+   * shown, since they may be passwords.
+   */
+  overridden(): string[] {
+    return [...this.#overridden].map(
+      ({ names: [name] }) =>
+        `${name.length > 1 ? '--' : '-'}${name} is given more than once; the last value is used`,
+    )
   }
 
   /** The declaration behind a name, or undefined. */
