@@ -26,6 +26,8 @@ export interface Settings {
   /** `ignoreFailure` says whether a failure does not show in the status. */
   ignoreFailure: boolean
   json: boolean
+  /** Lines about words of the command line that have no effect. */
+  warnings?: string[]
 }
 
 /** `Call` says whether to run, or to print the help or the version. */
@@ -125,6 +127,7 @@ export function readSettings(words: readonly string[]): Call {
     sshKeyName: flags.text('ssh-key-name'),
     ignoreFailure: flags.on('ignore-failure'),
     json: flags.on('json'),
+    warnings: flags.overridden(),
   }
   return { kind: 'run', settings }
 }

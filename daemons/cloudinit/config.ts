@@ -1,18 +1,21 @@
 import type { Locals } from './butane/local.ts'
 import { type CloudConfigOptions, compileCloudConfig } from './cloudconfig/compile.ts'
 import { sniff } from './cloudconfig/format.ts'
+import { boundFindings, FINDINGS_MAX } from './cloudconfig/render.ts'
 import { compileScript } from './cloudconfig/script.ts'
-import { substitute } from './cloudconfig/substitute.ts'
+import { missingFinding, substitute } from './cloudconfig/substitute.ts'
 import { compileIgnition, type Reference } from './ignition/compile.ts'
 import { whyNowhere } from './plan/places.ts'
 import type { Plan } from './plan/plan.ts'
-import type { Finding, Format } from './plan/report.ts'
+import { type Finding, type Format, findingOf } from './plan/report.ts'
 
 /** A configuration, whatever its language, after it was read. */
 export interface Compiled {
   format: Format
   plan: Plan
   findings: Finding[]
+  /** Values that are valid and have no effect, such as empty ones. They are shown, and fail no validation. */
+  notes?: Finding[]
   /** `once` limits the configuration to the first start. */
   once: boolean
   /** Further configurations that it consists of (Ignition's merge and replace). */
@@ -30,7 +33,9 @@ export interface Beside {
 /** Reads a configuration in any of the languages: an empty one has an empty plan, one of no language an error. */
 export function compileConfig(bytes: Uint8Array, options: CloudConfigOptions, beside: Beside = {}): Compiled {
   const compiled = compile(bytes, options, beside)
-  return { ...compiled, findings: [...compiled.findings, ...placesOf(compiled.plan)] }
+  const all = [...compiled.findings, ...placesOf(compiled.plan)]
+  const kept = all.length > FINDINGS_MAX ? boundFindings(all) : all
+  return { ...compiled, findings: kept.map(finding => findingOf(finding.severity, finding.message, finding)) }
 }
 
 /** `placesOf` warns of paths that cannot be written, for every language. */
@@ -64,9 +69,11 @@ function compile(
     case 'ignition':
     case 'butane':
     case 'container-linux': {
-      const filled = substitute(text, substitutes).text
+      const { text: filled, missing, isEdited } = substitute(text, substitutes)
+      if (options.tellMissing === true) findings.push(...missing.map(missingFinding))
       const compiled = compileIgnition(filled, format, fetched, locals, substitutes)
-      return { ...nothing, ...compiled, findings: [...findings, ...compiled.findings], once: true }
+      const notes = (compiled.notes ?? []).filter(({ line }) => !isEdited(line))
+      return { ...nothing, ...compiled, findings: [...findings, ...compiled.findings], notes, once: true }
     }
     case 'unknown':
       return { ...nothing, findings: [{ severity: 'error', path: '', ...problem! }] }

@@ -212,8 +212,15 @@ class Nodes {
   readonly #links: Map<string, Value>
 
   constructor(storage: Part) {
-    const byPath = (key: string) =>
-      new Map(storage.maps(key).map((one, index) => [one.text('path') ?? `#${index}`, one.whole]))
+    const byPath = (key: string) => {
+      const nodes = new Map<string, Value>()
+      for (const [index, one] of storage.maps(key).entries()) {
+        const path = one.text('path')
+        // A repeated path stays in the list, so that it is reported.
+        nodes.set(path === undefined || nodes.has(path) ? `#${index}` : path, one.whole)
+      }
+      return nodes
+    }
     this.#files = byPath('files')
     this.#links = byPath('links')
   }

@@ -4,7 +4,7 @@ import { type Finding, findingOf, type Severity } from '../plan/report.ts'
 import { shown } from '../source/shown.ts'
 import type { Entry, Text, Value } from './document.ts'
 import { nearest } from './nearest.ts'
-import { floatOf, integerOf, isNothing, truthOf } from './scalar.ts'
+import { floatOf, integerOf, isNothing, LINE_LENGTH_MAX, truthOf, withoutFinalNewlines } from './scalar.ts'
 import { CLOUD_CONFIG, type Fields, type Schema, type TextSchema } from './schema.ts'
 import { insteadOf } from './strangers.ts'
 
@@ -67,7 +67,11 @@ class Checker {
   }
 
   #text(name: string, { text, origin }: Text, { pattern, words, lines }: TextSchema): void {
-    const line = text.replace(/\n+$/, '')
+    if (lines !== true && text.length > LINE_LENGTH_MAX) {
+      this.#add('error', `"${name}" is longer than ${LINE_LENGTH_MAX} characters`, origin)
+      return
+    }
+    const line = withoutFinalNewlines(text)
     if (words?.includes(line.toLowerCase()) === false)
       this.#add('error', `invalid value ${shown(text)}${choice(line, words)}`, origin)
     else if (pattern?.test(line) === false) this.#add('error', `invalid value ${shown(text)}`, origin)

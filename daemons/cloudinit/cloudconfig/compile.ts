@@ -5,11 +5,12 @@ import { checkDocument } from './check.ts'
 import { readDocument, type Value } from './document.ts'
 import { compileFiles } from './files.ts'
 import { Findings } from './findings.ts'
+import { notesOfCloudConfig } from './notes.ts'
 import { compilePeople } from './people.ts'
 import { plainFile } from './plain-file.ts'
-import { sortFindings } from './render.ts'
+import { boundFindings } from './render.ts'
 import { compileServices } from './services.ts'
-import { substitute } from './substitute.ts'
+import { missingFinding, substitute } from './substitute.ts'
 import { compileUnits } from './units.ts'
 import { View } from './view.ts'
 
@@ -31,6 +32,8 @@ export interface CompiledCloudConfig {
   /** Not to be applied when there is an error among the findings. */
   plan: Plan
   findings: Finding[]
+  /** Values that are valid and have no effect. */
+  notes?: Finding[]
   /** `once` limits the configuration to the first start. */
   once: boolean
 }
@@ -41,9 +44,6 @@ const HOSTS = '/etc/hosts'
 /** hostname(7): letters, digits, hyphens, dots; and underscores, as people have them. */
 const HOSTNAME = /^[A-Za-z0-9]([A-Za-z0-9_.-]{0,62}[A-Za-z0-9])?$/
 const ADDRESSES = ['public_ipv4', 'private_ipv4', 'public_ipv6', 'private_ipv6'] as const
-/** The limit on findings, since nobody reads more. */
-const FINDINGS_MAX = 100
-const SEVERITIES = ['error', 'warning'] as const
 const METADATA = { path: 'metadata', line: 0, column: 0 }
 const EMPTY: Value = { kind: 'map', entries: [], origin: { path: '', line: 1, column: 1 } }
 
@@ -52,33 +52,18 @@ const EMPTY: Value = { kind: 'map', entries: [], origin: { path: '', line: 1, co
  * "Plan").
  */
 export function compileCloudConfig(text: string, options: CloudConfigOptions): CompiledCloudConfig {
-  const { text: filled, missing, sourceColumn } = substitute(text, options.substitutes)
+  const { text: filled, missing, sourceColumn, isEdited } = substitute(text, options.substitutes)
   const { value, findings } = readDocument(filled, sourceColumn)
-  if (options.tellMissing === true)
-    for (const { name, line, column } of missing) {
-      const message = `$${name} is not known here, and becomes nothing`
-      findings.push({ severity: 'warning', message, path: '', line, column })
-    }
+  if (options.tellMissing === true) findings.push(...missing.map(missingFinding))
   if (value === undefined && findings.some(({ severity }) => severity === 'error'))
     return { plan: { steps: [] }, findings, once: false }
   const document = value ?? EMPTY
-  findings.push(...checkDocument(document))
+  for (const finding of checkDocument(document)) findings.push(finding)
   const config = new View(document)
   const steps = compile(config, options, new Findings(findings))
-  return { plan: { steps }, findings: bounded(findings), once: config.flag('once') === true }
-}
-
-/** `bounded` keeps the first findings. A last one has the worst severity of the rest, so an error still counts. */
-function bounded(findings: readonly Finding[]): Finding[] {
-  const sorted = sortFindings(findings)
-  const rest = sorted.slice(FINDINGS_MAX)
-  if (rest.length === 0) return sorted
-  const severity = SEVERITIES.find(one => rest.some(finding => finding.severity === one)) ?? 'info'
-  const { line, column } = rest[0]!
-  return [
-    ...sorted.slice(0, FINDINGS_MAX),
-    { severity, message: `and ${rest.length} more`, path: '', line, column },
-  ]
+  // A value that an unknown address left empty has its own warning, on the machine that lacks the address.
+  const notes = notesOfCloudConfig(document).filter(({ line }) => !isEdited(line))
+  return { plan: { steps }, findings: boundFindings(findings), notes, once: config.flag('once') === true }
 }
 
 function compile(config: View, options: CloudConfigOptions, findings: Findings): Step[] {

@@ -41,6 +41,8 @@ export interface Entry {
   value: Value
 }
 
+/** YAML's own limit for a key without `?`. */
+const KEY_LENGTH_MAX = 1024
 const STANDARD_TAG = /^tag:yaml\.org,2002:(str|int|float|bool|null|map|seq|timestamp|merge)$/
 const BINARY_TAG = 'tag:yaml.org,2002:binary'
 
@@ -123,6 +125,10 @@ class Reader {
     for (const { key: node, value } of map.items as Pair<Node, Node | null>[]) {
       const source = isAlias(node) ? this.#source.targets.get(node) : node
       const name = isScalar(source) && source.value !== null ? String(source.value) : ''
+      if (name.length > KEY_LENGTH_MAX) {
+        this.#add('error', this.#origin(node, path), `a key is longer than ${KEY_LENGTH_MAX} characters`)
+        continue
+      }
       const key = name.replaceAll('-', '_')
       const inner = path === '' ? key : `${path}.${key}`
       const origin = this.#origin(node, inner)

@@ -3,22 +3,20 @@ import { modeOfDecimal, permissionBits } from '../plan/mode.ts'
 import { whyImage } from '../plan/places.ts'
 import type { FileStep } from '../plan/plan.ts'
 import { shown } from '../source/shown.ts'
-import { decodeContent } from './decode.ts'
+import { decodeWithin } from './decode.ts'
 import type { Findings } from './findings.ts'
+import { Unpacker } from './unpack.ts'
 import type { View } from './view.ts'
 
-/** The limit on the unpacked size of all files, since gzip data could otherwise exhaust memory. */
-const FILES_BYTES_MAX = 128 * 1024 * 1024
 const FILE_MODE = 0o644
 
 /** The steps of `write_files`, in its order. A path twice is an error: the original wrote the last one, at each boot. */
 export function compileFiles(files: readonly View[], findings: Findings): FileStep[] {
   const steps = new Map<string, FileStep>()
-  let bytesLeft = FILES_BYTES_MAX
+  const unpacker = new Unpacker()
   for (const file of files) {
-    const step = compileFile(file, bytesLeft, findings)
+    const step = compileFile(file, unpacker, findings)
     if (step === undefined) continue
-    if (step.content?.kind === 'inline') bytesLeft -= step.content.bytes.length
     const before = steps.get(step.path)
     if (before === undefined) steps.set(step.path, step)
     else
@@ -27,13 +25,14 @@ export function compileFiles(files: readonly View[], findings: Findings): FileSt
   return [...steps.values()]
 }
 
-function compileFile(file: View, bytesMax: number, findings: Findings): FileStep | undefined {
+function compileFile(file: View, unpacker: Unpacker, findings: Findings): FileStep | undefined {
   const path = pathOf(file, findings)
   const encoding = file.word('encoding') ?? ''
-  const bytes = decodeContent(file.text('content') ?? '', encoding, bytesMax)
-  if (bytes === undefined)
+  const bytes = decodeWithin(file.text('content') ?? '', encoding, unpacker)
+  if (bytes === 'too large') findings.error(file.at('content'), unpacker.tooLarge)
+  if (bytes === 'invalid')
     findings.error(file.at('content'), `content cannot be decoded as "${shown(encoding)}"`)
-  if (path === undefined || bytes === undefined) return undefined
+  if (path === undefined || typeof bytes === 'string') return undefined
   const [user = '', group = ''] = (file.line('owner') ?? '').split(':')
   return {
     kind: 'file',

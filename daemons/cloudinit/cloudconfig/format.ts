@@ -1,10 +1,14 @@
-import { gunzipSync } from 'node:zlib'
 import { decodeText } from '#lib/text/decode.ts'
+import { type Builder, NotJson, scanJson } from '#lib/text/json-scan.ts'
+import { placeOf, replaceEach } from '#lib/text/pieces.ts'
 import type { Finding, Format } from '../plan/report.ts'
 import { type Cause, FENCE, whyUnknown } from './unknown.ts'
+import { Unpacker } from './unpack.ts'
 
 /** The size limit of user data, packed or unpacked. Platforms allow far less. */
-const USER_DATA_BYTES_MAX = 16 * 1024 * 1024
+export const USER_DATA_BYTES_MAX = 16 * 1024 * 1024
+/** Larger JSON is recognized by its text alone. */
+const SNIFFED_VALUES_MAX = 10_000
 const GZIP = [0x1f, 0x8b]
 /** `ABOVE` matches the text allowed before the header: white space, and the `---` that YAML tools add. */
 const ABOVE = /^\s*(---[ \t]*\n\s*)?/
@@ -46,7 +50,7 @@ export function sniff(bytes: Uint8Array): Sniffed {
   const latin1 = Buffer.from(plain).toString('latin1')
   // Bash runs a script with comments in any encoding, or with binary data appended.
   if (latin1.startsWith('#!')) {
-    const text = latin1.includes('\0') ? latin1 : latin1.replaceAll('\r\n', '\n')
+    const text = latin1.includes('\0') ? latin1 : replaceEach(latin1, /\r\n/g, '\n')
     return { format: 'script', text, isLatin1: true, findings: [] }
   }
   const { problem, line, column } = decoded
@@ -72,7 +76,7 @@ function sniffText(text: string): Sniffed {
   // Text in a Markdown fence is rejected, whatever it contains.
   if (FENCE.test(first)) return unknown()
   if (HEADER.test(first)) {
-    const line = above.split('\n').length
+    const { line } = placeOf(text, above.length)
     const warning = (message: string): Finding[] => [
       { severity: 'warning', message, path: '', line, column: 1 },
     ]
@@ -96,10 +100,17 @@ function sniffText(text: string): Sniffed {
 
 /** `isIgnition` also accepts broken JSON that mentions Ignition, so that its error is reported with a line. */
 function isIgnition(text: string): boolean {
+  const builder: Builder<unknown> = {
+    scalar: (text, isString) => (isString ? text : JSON.parse(text)),
+    list: items => items,
+    map: members => Object.fromEntries(members.map(({ key, value }) => [key, value])),
+    repeated: () => undefined,
+  }
   let value: unknown
   try {
-    value = JSON.parse(text)
-  } catch {
+    value = scanJson(text, builder, SNIFFED_VALUES_MAX)
+  } catch (error) {
+    if (!(error instanceof NotJson)) throw error
     return /"ignition(Version)?"\s*:/.test(text)
   }
   // A missing version still counts as Ignition, which gives a better error than an unknown format.
@@ -112,10 +123,7 @@ function unpack(bytes: Uint8Array): Uint8Array | string {
   const tooMuch = `more than ${USER_DATA_BYTES_MAX / 1024 / 1024} MiB`
   if (bytes.length > USER_DATA_BYTES_MAX) return tooMuch
   if (bytes[0] !== GZIP[0] || bytes[1] !== GZIP[1]) return bytes
-  try {
-    return gunzipSync(bytes, { maxOutputLength: USER_DATA_BYTES_MAX })
-  } catch (error) {
-    const { code } = error as { code?: string }
-    return code === 'ERR_BUFFER_TOO_LARGE' ? tooMuch : 'begins like gzip and can not be unpacked'
-  }
+  const plain = new Unpacker(USER_DATA_BYTES_MAX).unpack(bytes)
+  if (plain === 'invalid') return 'begins like gzip and can not be unpacked'
+  return plain === 'too large' ? tooMuch : plain
 }

@@ -1,6 +1,7 @@
 import type { KeysStep, Origin, UserStep } from '../plan/plan.ts'
 import { shown } from '../source/shown.ts'
 import type { Findings } from './findings.ts'
+import { LINE_LENGTH_MAX } from './scalar.ts'
 import { keyLine, keyProblem } from './sshkey.ts'
 import type { View } from './view.ts'
 
@@ -64,7 +65,7 @@ export function compilePeople(
 function compileUser(user: View, findings: Findings): UserStep | undefined {
   const name = user.line('name')
   if (name === undefined) {
-    findings.warning(user.origin, 'a user without a name is passed over')
+    findings.warning(user.origin, 'a user without a name is ignored')
     return undefined
   }
   if (!NAME.test(name)) findings.error(user.at('name'), `'${shown(name)}' is no name of a user`)
@@ -108,6 +109,10 @@ function optional<Key extends string>(key: Key, text: string | undefined): Parti
 /** `keysOf` warns of and drops the keys that sshd would ignore, so that a damaged key does not block the others. */
 function keysOf(holder: View, findings: Findings): string[] {
   return holder.texts('ssh_authorized_keys').flatMap(({ text, origin }) => {
+    if (text.length > LINE_LENGTH_MAX) {
+      findings.warning(origin, `this key is longer than ${LINE_LENGTH_MAX} characters; it is left out`)
+      return []
+    }
     const line = keyLine(text)
     const problem = line.includes('\n') ? 'is more than one line: each key is an item' : keyProblem(line)
     if (problem === undefined) return [line]

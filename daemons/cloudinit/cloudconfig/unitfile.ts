@@ -1,3 +1,4 @@
+import { linesOf } from '#lib/text/pieces.ts'
 import { shown } from '../source/shown.ts'
 import { nearest } from './nearest.ts'
 
@@ -23,11 +24,14 @@ const OWN_SECTION: Readonly<Record<string, string>> = {
 }
 /** Unit types for which the common sections are enough. */
 const OTHER_SECTION: Readonly<Record<string, string>> = { scope: 'Scope', slice: 'Slice', target: 'Target' }
+const ALL_SECTIONS = { ...OWN_SECTION, ...OTHER_SECTION }
 
+/** The most problems of one file that are reported one by one. */
+const PROBLEMS_MAX = 10
 const NO_BREAK = 'a no-break space stands here, which is none to systemd: put a plain one'
-const INCLUDE = /^\.include[ \t]+(?:\S*\/)?(\S+)$/
+const INCLUDE = /^\.include[ \t]+(?:\S*\/)?([^\s/]+)$/
 /** Matches the `.include` line by which a unit included the one that it overrode. */
-const INCLUDE_LINE = /^[ \t]*\.include[ \t]+(?:\S*\/)?(\S+)[ \t]*\n?/m
+const INCLUDE_LINE = /^[ \t]*\.include[ \t]+(?:\S*\/)?([^\s/]+)[ \t]*\n?/m
 
 /**
  * Checks a unit file (systemd.syntax(7)): sections, assignments, comments, continued lines.
@@ -40,7 +44,18 @@ export function checkUnitFile(text: string, unit?: string, whole = true): UnitPr
   const sections = new Set<string>()
   const type = unit === undefined ? '' : unit.slice(unit.lastIndexOf('.') + 1)
   let continued = false
-  for (const [index, source] of text.split('\n').entries()) {
+  let number = 0
+  let more = 0
+  const add = (problem: UnitProblem) => {
+    if (problems.length <= PROBLEMS_MAX) problems.push(problem)
+    if (problems.length <= PROBLEMS_MAX) return
+    // The last one stands for all the rest, with the worst severity among them.
+    const last = problems[PROBLEMS_MAX]!
+    if (++more > 1) last.message = `and ${more} more problems in this unit`
+    if (problem.severity === 'error') last.severity = 'error'
+  }
+  for (const source of linesOf(text)) {
+    number++
     const line = source.trim()
     // Comments between continued lines do not end them.
     if (line === '' ? !continued : /^[#;]/.test(line)) continue
@@ -48,11 +63,10 @@ export function checkUnitFile(text: string, unit?: string, whole = true): UnitPr
     continued = endsContinued(line)
     const column = source.length - source.trimStart().length + 1
     const odd = /[\u00a0\u200b]/.exec(source)
-    if (odd !== null)
-      problems.push({ line: index + 1, column: odd.index + 1, message: NO_BREAK, severity: 'warning' })
+    if (odd !== null) add({ line: number, column: odd.index + 1, message: NO_BREAK, severity: 'warning' })
     if (wasContinued) continue
     const problem = INCLUDE.test(line) ? oldInclude(line, unit) : problemOf(line, sections, type)
-    if (problem !== undefined) problems.push({ line: index + 1, column, message: problem, severity: 'error' })
+    if (problem !== undefined) add({ line: number, column, message: problem, severity: 'error' })
   }
   const own = Object.hasOwn(OWN_SECTION, type) ? OWN_SECTION[type] : undefined
   if (whole && problems.length === 0 && own !== undefined && !sections.has(own))
@@ -91,7 +105,8 @@ function oldInclude(line: string, unit: string | undefined): string {
 function problemOf(line: string, sections: Set<string>, type: string): string | undefined {
   if (line.startsWith('[')) {
     const section = /^\[([^[\]]+)\]$/.exec(line)?.[1]
-    sections.add(section ?? '')
+    // Only the type's own section is looked up later.
+    sections.add(section !== undefined && section === OWN_SECTION[type] ? section : '')
     return section === undefined ? `'${shown(line)}' is no section` : unknownSection(section, type)
   }
   if (!/^[^=\s][^=]*=/.test(line)) return `'${shown(line)}' is neither a section nor NAME=VALUE`
@@ -100,9 +115,8 @@ function problemOf(line: string, sections: Set<string>, type: string): string | 
 
 /** `unknownSection` reports a section that systemd would ignore. It skips networkd's, which are many and growing. */
 function unknownSection(section: string, type: string): string | undefined {
-  const own = { ...OWN_SECTION, ...OTHER_SECTION }
-  if (!Object.hasOwn(own, type) || section.startsWith('X-')) return undefined
-  const known = [...COMMON, own[type]!]
+  if (!Object.hasOwn(ALL_SECTIONS, type) || section.startsWith('X-')) return undefined
+  const known = [...COMMON, ALL_SECTIONS[type]!]
   if (known.includes(section)) return undefined
   const found = nearest(section, known)
   return `[${shown(section)}] is no section of a ${type}${found === undefined ? '' : `: did you mean [${found}]?`}`
@@ -110,5 +124,5 @@ function unknownSection(section: string, type: string): string | undefined {
 
 /** `endsContinued` checks for a final backslash. A doubled one is a literal backslash. */
 function endsContinued(line: string): boolean {
-  return /\\*$/.exec(line)![0].length % 2 === 1
+  return (/(?<!\\)\\+$/.exec(line)?.[0].length ?? 0) % 2 === 1
 }

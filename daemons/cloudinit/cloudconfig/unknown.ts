@@ -1,3 +1,4 @@
+import { placeOf, replaceEach } from '#lib/text/pieces.ts'
 import { shown } from '../source/shown.ts'
 
 /** `Cause` says why the format of user data is unknown, and at which position. */
@@ -31,7 +32,7 @@ const CAUSES: readonly [pattern: RegExp, message: string][] = [
 ]
 const DEFAULT =
   'must be "#cloud-config" or begin with "#!", or be Ignition (JSON) or Butane (variant: and version:)'
-const BASE64 = /^[A-Za-z0-9+/]{16,}={0,2}$/
+const BASE64 = /^[A-Za-z0-9+/]{16}[A-Za-z0-9+/]*={0,2}$/
 
 /**
  * Names the cause for a text that is no configuration.
@@ -40,7 +41,7 @@ const BASE64 = /^[A-Za-z0-9+/]{16,}={0,2}$/
  */
 export function whyUnknown(text: string, hasKeys: boolean): Cause {
   const blank = /^\s*/.exec(text)![0]
-  const at = { line: blank.split('\n').length, column: 1 }
+  const at = { line: placeOf(text, blank.length).line, column: 1 }
   const found = CAUSES.find(([pattern]) => pattern.test(text))
   if (found !== undefined) return { message: found[1], ...at }
   if (hasKeys) return { message: 'a cloud-config begins with the line "#cloud-config": put it above', ...at }
@@ -51,7 +52,7 @@ export function whyUnknown(text: string, hasKeys: boolean): Cause {
 
 /** `unwrapped` decodes base64, and returns the first line if it looks like a configuration. */
 function unwrapped(text: string): string | undefined {
-  const digits = text.replaceAll(/\s/g, '')
+  const digits = replaceEach(text, /\s+/g, '')
   if (!BASE64.test(digits)) return undefined
   const first = Buffer.from(digits, 'base64').toString('latin1').split('\n', 1)[0]!
   return /^(#|\{)[\x20-\x7e]*$/.test(first) ? first : undefined

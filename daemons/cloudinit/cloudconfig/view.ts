@@ -1,6 +1,6 @@
 import type { Origin } from '../plan/plan.ts'
 import type { Text, Value } from './document.ts'
-import { integerOf, isNothing, truthOf } from './scalar.ts'
+import { integerOf, isNothing, LINE_LENGTH_MAX, truthOf, withoutFinalNewlines } from './scalar.ts'
 
 /** `View` reads a map of the document by key. A value that is empty, null or of the wrong kind counts as missing. */
 export class View {
@@ -44,7 +44,8 @@ export class View {
 
   /** A text of one line, without the line breaks that a block ends with; undefined when it is empty. */
   line(key: string): string | undefined {
-    const text = this.text(key)?.replace(/\n+$/, '')
+    // The check of the schema has reported a longer one as an error.
+    const text = withoutFinalNewlines(this.text(key)?.slice(0, LINE_LENGTH_MAX) ?? '')
     return text === '' ? undefined : text
   }
 

@@ -57,9 +57,11 @@ class Program {
   async run(): Promise<number> {
     const { mode, boot, explicit } = this.#settings
     const network = boot !== 'local'
+    this.#warn(this.#settings.warnings ?? [])
     if (!network) await settleDisks()
     if (this.#settings.input) return await this.#show(await this.#reader.read(await readInput(), NO_METADATA))
     const search = await findConfig({ network, explicit, log: () => undefined, ...this.#reader.patience })
+    this.#warn(search.warnings ?? [])
     if (mode === 'apply') return await this.#apply(search)
     this.#say(search.failures)
     if (this.#failed && search.main === undefined) return 1
@@ -76,6 +78,7 @@ class Program {
     const { findings, plan, format, found } = part
     if (format === 'empty') this.#output.err(`${found.place}: is empty, and configures nothing`)
     if (mode === 'validate') {
+      for (const line of renderFindings(part.notes ?? [])) this.#output.err(line)
       if (json) this.#output.out(JSON.stringify(findings))
       else for (const line of renderFindings(findings)) this.#output.out(line)
       return findings.length > 0 ? 1 : 0
@@ -199,14 +202,18 @@ class Program {
     )
   }
 
-  #report({ found, findings }: Part): void {
-    for (const line of renderFindings(findings)) this.#output.err(`${nameOf(found)}: ${line}`)
+  #report({ found, findings, notes = [] }: Part): void {
+    for (const line of renderFindings([...findings, ...notes])) this.#output.err(`${nameOf(found)}: ${line}`)
     if (hasErrors(findings) && this.#settings.mode === 'apply')
       this.#output.err(`${nameOf(found)}: not applied; nothing of it was changed`)
   }
 
   #tell(found: Found, what: string): void {
     this.#output.out(`${nameOf(found)}: ${what}`)
+  }
+
+  #warn(warnings: readonly string[]): void {
+    for (const warning of warnings) this.#output.err(`warning: ${warning}`)
   }
 
   #say(problems: readonly string[]): void {

@@ -1,7 +1,9 @@
 import { createHash } from 'node:crypto'
 import { describeFailure, UserError } from '#lib/errors.ts'
+import { freezeNewSpace } from '#lib/host/heap.ts'
 import { readText } from '../apply/host/machine.ts'
 import { localsOf } from '../butane/host/folder.ts'
+import { savedSubstitutes } from '../cloudconfig/substitute.ts'
 import type { Settings } from '../cloudinit-flags.ts'
 import { type Compiled, compileConfig } from '../config.ts'
 import type { Reference } from '../ignition/compile.ts'
@@ -10,6 +12,7 @@ import type { Remote } from '../plan/plan.ts'
 import { type Finding, hasErrors, type Substitutes } from '../plan/report.ts'
 import { type FetchOptions, type FetchTiming, fetchUrl } from '../source/host/fetch.ts'
 import { quickLookup } from '../source/host/lookup.ts'
+import { shown } from '../source/shown.ts'
 import type { Found } from '../source/source.ts'
 
 /** One configuration, read. */
@@ -53,10 +56,12 @@ export class Reader {
 
   /** Reads a configuration and what it consists of, as far as there is a network. */
   async read(found: Found, metadata: Metadata): Promise<Part> {
+    // The nodes of a large document all survive, and V8 would answer that with 100 MiB more for its new space.
+    freezeNewSpace()
     const { mode, filesFolder } = this.#settings
     const bytes = found.userData ?? new Uint8Array()
     const options = {
-      substitutes: mode === 'convert' ? AS_THEY_STAND : await substitutesOf(metadata),
+      substitutes: mode === 'convert' ? AS_THEY_STAND : await substitutesOf(metadata, this.#log),
       // A configuration that is only inspected may be for another machine, whose addresses are unknown.
       tellMissing: mode === 'apply',
       sshKeyName: this.#settings.sshKeyName,
@@ -108,14 +113,8 @@ export class Reader {
 }
 
 /** `substitutesOf` returns the machine's addresses from the platform, or else those saved earlier. */
-async function substitutesOf({ substitutes }: Metadata): Promise<Substitutes> {
-  const text = (await readText(ENVIRONMENT_FILE)) ?? ''
-  const known: Substitutes = {}
-  for (const name of ['public_ipv4', 'private_ipv4', 'public_ipv6', 'private_ipv6'] as const) {
-    const value = new RegExp(`^COREOS_${name.toUpperCase()}=(.*)$`, 'm')
-      .exec(text)?.[1]
-      ?.replace(/^"(.*)"$/, '$1')
-    if (value) known[name] = value
-  }
-  return { ...known, ...substitutes }
+async function substitutesOf({ substitutes }: Metadata, log: (line: string) => void): Promise<Substitutes> {
+  const { values, invalid } = savedSubstitutes((await readText(ENVIRONMENT_FILE)) ?? '')
+  for (const line of invalid) log(`warning: ${ENVIRONMENT_FILE}: invalid address is ignored: ${shown(line)}`)
+  return { ...values, ...substitutes }
 }

@@ -2,6 +2,7 @@ import { oddityOf } from '#lib/text/oddity.ts'
 import { integerOfWord, truthOfWord } from '#lib/text/scalar.ts'
 import type { Entry, Value } from '../cloudconfig/document.ts'
 import { nearest } from '../cloudconfig/nearest.ts'
+import { LINE_LENGTH_MAX } from '../cloudconfig/scalar.ts'
 import { type Finding, findingOf, type Severity } from '../plan/report.ts'
 import { asksNothing, fieldOf, type Language, namesOf } from './keys.ts'
 import type { Schema } from './schema.ts'
@@ -10,6 +11,8 @@ export type { Language } from './keys.ts'
 
 const INTEGER = /^-?\d+$/
 const MODE_MAX = 0o7777
+/** Keys whose text is the content of a file or unit. */
+const CONTENT_KEYS = new Set(['contents', 'inline', 'source', 'url'])
 const KINDS = {
   string: 'a text',
   bool: 'true or false',
@@ -41,7 +44,7 @@ class Checker {
     this.#language = language
   }
 
-  check(value: Value, schema: Schema): void {
+  check(value: Value, schema: Schema, isContent = false): void {
     if (schema.kind === 'refused') {
       if (!asksNothing(value))
         this.#add('error', `not supported: ${value.origin.path}; ${schema.instead}`, value)
@@ -49,7 +52,9 @@ class Checker {
     }
     // null counts as not set, as in Ignition.
     if (value.kind === 'text' && !value.quoted && /^(null|~|)$/.test(value.text)) return
-    if (schema.kind === 'map' && value.kind === 'map') {
+    if (value.kind === 'text' && !isContent && value.text.length > LINE_LENGTH_MAX) {
+      this.#add('error', `${value.origin.path} is longer than ${LINE_LENGTH_MAX} characters`, value)
+    } else if (schema.kind === 'map' && value.kind === 'map') {
       for (const entry of value.entries) this.#entry(entry, schema.fields)
     } else if (schema.kind === 'list' && value.kind === 'list') {
       for (const item of value.items) this.check(item, schema.of)
@@ -77,7 +82,7 @@ class Checker {
     const { name, value, origin } = entry
     const found = fieldOf(entry, fields, this.#language)
     if (found !== undefined) {
-      this.check(value, fields[found]!)
+      this.check(value, fields[found]!, CONTENT_KEYS.has(found))
       return
     }
     const meant = nearest(name, namesOf(fields, this.#language))

@@ -1,16 +1,20 @@
 import { decodeText } from '#lib/text/decode.ts'
 import { embedLocals, type Locals } from '../butane/local.ts'
 import { readDocument, type Value } from '../cloudconfig/document.ts'
+import { USER_DATA_BYTES_MAX } from '../cloudconfig/format.ts'
+import { Notes } from '../cloudconfig/notes.ts'
+import { Unpacker } from '../cloudconfig/unpack.ts'
 import { View } from '../cloudconfig/view.ts'
 import { CONTAINER_LINUX } from '../containerlinux/schema.ts'
 import { serviceSteps } from '../containerlinux/services.ts'
 import { translateContainerLinux } from '../containerlinux/translate.ts'
-import type { Content, Origin, Plan, Remote } from '../plan/plan.ts'
+import type { Content, Origin, Plan, Remote, Step } from '../plan/plan.ts'
 import { type Finding, hasErrors, type Severity, type Substitutes } from '../plan/report.ts'
 import { checkConfig } from './check.ts'
-import { readJson } from './json.ts'
+import { readJson, VALUES_MAX } from './json.ts'
 import { knownPart, type Language } from './keys.ts'
 import { mergeValues } from './merge.ts'
+import { noteEmpty, noteReplaced, noteUnmounted, noteUntranslated } from './notes.ts'
 import { ResourceError, readResource } from './resource.ts'
 import { checkRules } from './rules.ts'
 import { BUTANE, IGNITION } from './schema.ts'
@@ -20,6 +24,8 @@ import { IGNITION_2 } from './v2-schema.ts'
 import { isVersion1, OLD_MAJOR, whyNoVersion } from './version.ts'
 
 const DEPTH_MAX = 8
+/** The limit on configurations that are merged or replace another, at all depths together. */
+const CHILDREN_MAX = 256
 const URL_SHOWN_MAX = 100
 
 /** Languages that become Ignition 3. */
@@ -34,6 +40,8 @@ export interface Reference extends Remote {
 export interface CompiledIgnition {
   plan: Plan
   findings: Finding[]
+  /** Values that are valid and have no effect. */
+  notes?: Finding[]
   /** Configurations that have to be fetched before it is whole. */
   references: Reference[]
 }
@@ -55,26 +63,34 @@ export function compileIgnition(
   const resolver = new Resolver(fetched, locals, substitutes)
   const value = resolver.read(text, dialect, 0)
   const { findings, references } = resolver
+  const notes = resolver.notes.list
   const isWhole = value !== undefined && references.length === 0 && !hasErrors(findings)
-  if (!isWhole) return { plan: { steps: [] }, findings, references }
+  if (!isWhole) return { plan: { steps: [] }, findings, notes, references }
   const known = new Set(findings.map(({ message }) => message))
   const config = new View(value)
   const language = languageOf(dialect)
-  const last = checkRules(config, language)
-  const steps = compileSteps(config, language, last)
+  const alone = resolver.stepsAlone
+  const last = alone === undefined ? checkRules(config, language) : []
+  const steps = alone ?? compileSteps(config, language, last)
   if (config.has('coreos')) steps.push(...serviceSteps(config.map('coreos'), last))
   // Problems of a single document have already been reported.
-  findings.push(...last.filter(({ message }) => !known.has(message)))
-  return { plan: { steps: hasErrors(findings) ? [] : steps }, findings, references }
+  for (const finding of last) if (!known.has(finding.message)) findings.push(finding)
+  return { plan: { steps: hasErrors(findings) ? [] : steps }, findings, notes, references }
 }
 
 class Resolver {
   readonly findings: Finding[] = []
+  readonly notes = new Notes()
   /** The configurations that must be fetched first. */
   readonly references: Reference[] = []
+  /** The steps of a configuration that names no other, which need not be compiled again. */
+  stepsAlone: Step[] | undefined
   readonly #fetched: ReadonlyMap<string, Uint8Array>
   readonly #locals: Locals | undefined
   readonly #substitutes: Substitutes
+  readonly #budget = { values: VALUES_MAX, children: CHILDREN_MAX }
+  readonly #contents = new Unpacker()
+  readonly #children = new Unpacker(USER_DATA_BYTES_MAX)
 
   constructor(
     fetched: ReadonlyMap<string, Uint8Array>,
@@ -89,19 +105,24 @@ class Resolver {
   /** A configuration with all that it consists of put together; undefined when it can not be read. */
   read(text: string, dialect: Dialect, depth: number): Value | undefined {
     const language = languageOf(dialect)
-    const { value: written, findings } = language === 'ignition' ? readJson(text) : readDocument(text)
-    this.findings.push(...findings)
+    const { value: written, findings } =
+      language === 'ignition' ? readJson(text, this.#budget) : readDocument(text)
+    this.#addAll(findings)
     if (written === undefined) return undefined
+    if (language === 'butane') noteEmpty(written, this.notes)
     const raw = language === 'butane' ? this.#embedded(written) : written
     const value =
       dialect === 'container-linux' ? this.#readContainerLinux(raw) : this.#readVersion(raw, language)
     if (value === undefined) return undefined
     const config = new View(value)
-    this.findings.push(...checkRules(config, language))
+    this.#addAll(checkRules(config, language))
     // Each document has to be right by itself, before others are put into it.
-    compileSteps(config, language, this.findings)
+    const steps = compileSteps(config, language, this.findings, this.#contents)
     const references = config.map('ignition').map('config')
     const replace = references.map('replace')
+    if (depth === 0 && !isNamed(replace) && !references.maps('merge').some(isNamed)) this.stepsAlone = steps
+    if (depth === 0) noteUnmounted(config, this.notes)
+    if (depth === 0 && isNamed(replace)) noteReplaced(value, this.notes)
     if (isNamed(replace)) return this.#other(replace, depth)
     let whole: Value | undefined
     for (const reference of references.maps('merge')) {
@@ -121,7 +142,7 @@ class Resolver {
     // Version 1 has different keys, so the schema does not apply.
     if (isVersion1(new View(raw))) return undefined
     const wrong = checkConfig(raw, schema, language)
-    this.findings.push(...wrong)
+    this.#addAll(wrong)
     if (hasErrors(wrong)) return undefined
     const value = knownPart(raw, schema, language)
     if (!isOld) return value
@@ -132,7 +153,7 @@ class Resolver {
 
   #readContainerLinux(raw: Value): Value | undefined {
     const wrong = checkConfig(raw, CONTAINER_LINUX, 'butane')
-    this.findings.push(...wrong)
+    this.#addAll(wrong)
     if (hasErrors(wrong)) return undefined
     this.#add(
       'warning',
@@ -140,29 +161,34 @@ class Resolver {
       raw.origin,
     )
     const known = knownPart(raw, CONTAINER_LINUX, 'butane')
+    noteUntranslated(new View(known), this.notes)
     const { value, findings } = translateContainerLinux(known, this.#substitutes)
-    this.findings.push(...findings)
+    this.#addAll(findings)
     return this.#translated(value)
   }
 
   #embedded(written: Value): Value {
     if (this.#locals === undefined) return written
     const { value, findings } = embedLocals(written, this.#locals)
-    this.findings.push(...findings)
+    this.#addAll(findings)
     return value
   }
 
   #translated(old: Value): Value {
     const { value, findings } = translateVersion2(old)
-    this.findings.push(...findings)
+    this.#addAll(findings)
     return value
   }
 
   #other(reference: View, depth: number): Value | undefined {
+    if (--this.#budget.children === -1)
+      this.#add('error', `more than ${CHILDREN_MAX} configurations are merged`, reference.origin)
+    // Either limit has been reported once.
+    if (this.#budget.children < 0 || this.#budget.values < 0) return undefined
     try {
       if (depth >= DEPTH_MAX)
         throw new ResourceError('configurations refer to each other too deep', reference.origin)
-      const content = readResource(reference)
+      const content = readResource(reference, this.#children)
       const bytes = content?.kind === 'remote' ? this.#fetched.get(content.url) : content?.bytes
       if (content !== undefined && bytes !== undefined) return this.#child(bytes, content, reference, depth)
       if (content?.kind === 'remote') this.references.push({ ...content, origin: reference.at('source') })
@@ -189,6 +215,11 @@ class Resolver {
     return value === undefined ? undefined : relocate(value, name)
   }
 
+  /** A spread would overflow the stack with a finding for each value. */
+  #addAll(findings: readonly Finding[]): void {
+    for (const finding of findings) this.findings.push(finding)
+  }
+
   #add(severity: Severity, message: string, { path, line, column }: Origin): void {
     this.findings.push({ severity, message, path, line, column })
   }
@@ -211,7 +242,10 @@ function majorOf(raw: Value): number {
 
 /** A URL for messages: one line, without the password that may be in it. */
 function shownUrl(url: string): string {
-  const text = url.replace(/^([a-z][a-z0-9+.-]*:\/\/)[^/?#]*@/i, '$1').replaceAll(/[^\x20-\x7e]/g, '?')
+  const text = url
+    .replace(/^([a-z][a-z0-9+.-]*:\/\/)[^/?#]*@/i, '$1')
+    .slice(0, URL_SHOWN_MAX + 1)
+    .replaceAll(/[^\x20-\x7e]/g, '?')
   return text.length > URL_SHOWN_MAX ? `${text.slice(0, URL_SHOWN_MAX)}…` : text
 }
 

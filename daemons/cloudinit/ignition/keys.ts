@@ -24,12 +24,22 @@ export function fieldOf(
   language: Language,
 ): string | undefined {
   if (language === 'butane') return Object.hasOwn(fields, key) ? key : undefined
-  return Object.keys(fields).find(field => camelName(field) === name)
+  return camelFields(fields).get(name)
+}
+
+const CAMEL_FIELDS = new WeakMap<object, ReadonlyMap<string, string>>()
+
+/** The fields by their names in Ignition. Each key of a document asks for them, so they are made once. */
+function camelFields(fields: Readonly<Record<string, Schema>>): ReadonlyMap<string, string> {
+  const known =
+    CAMEL_FIELDS.get(fields) ?? new Map(Object.keys(fields).map(field => [camelName(field), field]))
+  CAMEL_FIELDS.set(fields, known)
+  return known
 }
 
 /** The names of fields in a language. */
 export function namesOf(fields: Readonly<Record<string, Schema>>, language: Language): string[] {
-  return language === 'ignition' ? Object.keys(fields).map(camelName) : Object.keys(fields)
+  return language === 'ignition' ? [...camelFields(fields).keys()] : Object.keys(fields)
 }
 
 /**

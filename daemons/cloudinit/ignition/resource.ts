@@ -1,13 +1,12 @@
 import { createHash } from 'node:crypto'
-import { gunzipSync } from 'node:zlib'
+import { Unpacker } from '../cloudconfig/unpack.ts'
 import type { View } from '../cloudconfig/view.ts'
 import type { Content, Origin, Remote } from '../plan/plan.ts'
 
-/** The limit on the unpacked size of inline content. */
-const BYTES_MAX = 64 * 1024 * 1024
 const HASH = /^(sha256|sha512)-([0-9a-f]+)$/i
 const DIGITS = { sha256: 64, sha512: 128 } as const
-const DATA = /^data:([^,;]*)((?:;[^,;]*)*),(.*)$/s
+const DATA = /^data:([^,]*),/
+const PERCENT = 0x25
 
 /** `ResourceError` reports an invalid resource and its position. */
 export class ResourceError extends Error {
@@ -23,9 +22,10 @@ export class ResourceError extends Error {
  * `readResource` returns the content of a resource, or undefined if it names none. Inline content is unpacked and
  * compared with its hash at once.
  *
+ * @param unpacker shared by the resources that count against one limit
  * @throws ResourceError
  */
-export function readResource(resource: View): Content | undefined {
+export function readResource(resource: View, unpacker: Unpacker = new Unpacker()): Content | undefined {
   const inline = resource.text('inline')
   const source = resource.text('source')
   const compression = resource.text('compression') ?? 'none'
@@ -38,7 +38,10 @@ export function readResource(resource: View): Content | undefined {
   if (bytes !== undefined && resource.maps('http_headers').length > 0)
     throw new ResourceError('only http and https have headers', resource.at('http_headers'))
   if (bytes !== undefined)
-    return { kind: 'inline', bytes: verified(unpacked(bytes, compression, resource), hash, resource) }
+    return {
+      kind: 'inline',
+      bytes: verified(compression === 'gzip' ? unpacked(bytes, unpacker, resource) : bytes, hash, resource),
+    }
   if (source === undefined) return undefined
   const scheme = /^([a-z][a-z0-9+.-]*):/i.exec(source)?.[1]?.toLowerCase() ?? ''
   if (scheme !== 'http' && scheme !== 'https')
@@ -76,39 +79,39 @@ function readHash(verification: View): Remote['hash'] {
 
 function dataOf(source: string | undefined, resource: View): Buffer | undefined {
   if (source === undefined || !/^data:/i.test(source)) return undefined
-  const [, , parameters = '', data = ''] = DATA.exec(source) ?? []
-  if (!DATA.test(source)) throw new ResourceError('a data: URL needs a comma', resource.at('source'))
-  let text: string
-  try {
-    text = decodeURIComponent(data.replaceAll(/%(?![0-9a-f]{2})/gi, '%25'))
-  } catch {
-    // Bytes that are no UTF-8.
-    text = ''
-  }
-  if (!parameters.split(';').includes('base64'))
-    return text === '' && data !== '' ? percentBytes(data) : Buffer.from(text, 'utf8')
+  const [head, type = ''] = DATA.exec(source) ?? []
+  if (head === undefined) throw new ResourceError('a data: URL needs a comma', resource.at('source'))
+  const bytes = percentBytes(source.slice(head.length))
+  if (!/;base64(;|$)/.test(type)) return bytes
+  const text = bytes.toString('utf8')
   if (!/^[A-Za-z0-9+/\s]*={0,2}$/.test(text))
     throw new ResourceError('the data is no base64', resource.at('source'))
   return Buffer.from(text, 'base64')
 }
 
+/** Decodes `%41` in place. A percent sign without two digits stays. */
 function percentBytes(data: string): Buffer {
-  const bytes: number[] = []
-  for (let at = 0; at < data.length; at++) {
-    const digits = /^%([0-9a-f]{2})/i.exec(data.slice(at, at + 3))?.[1]
-    bytes.push(digits === undefined ? data.charCodeAt(at) & 0xff : Number.parseInt(digits, 16))
-    if (digits !== undefined) at += 2
+  const bytes = Buffer.from(data, 'utf8')
+  let length = 0
+  for (let at = 0; at < bytes.length; at++) {
+    const code = bytes[at] === PERCENT ? hexDigit(bytes[at + 1]) * 16 + hexDigit(bytes[at + 2]) : Number.NaN
+    bytes[length++] = Number.isNaN(code) ? bytes[at]! : code
+    if (!Number.isNaN(code)) at += 2
   }
-  return Buffer.from(bytes)
+  return bytes.subarray(0, length)
 }
 
-function unpacked(bytes: Buffer, compression: string, resource: View): Buffer {
-  if (compression === 'none') return bytes
-  try {
-    return gunzipSync(bytes, { maxOutputLength: BYTES_MAX })
-  } catch {
-    throw new ResourceError('it can not be unpacked as gzip', resource.origin)
-  }
+function hexDigit(byte = 0): number {
+  return Number.parseInt(String.fromCharCode(byte), 16)
+}
+
+function unpacked(bytes: Buffer, unpacker: Unpacker, resource: View): Buffer {
+  const plain = unpacker.unpack(bytes)
+  if (typeof plain !== 'string') return plain
+  throw new ResourceError(
+    plain === 'invalid' ? 'it can not be unpacked as gzip' : unpacker.tooLarge,
+    resource.origin,
+  )
 }
 
 function verified(bytes: Buffer, hash: Remote['hash'], resource: View): Buffer {

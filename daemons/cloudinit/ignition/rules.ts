@@ -41,8 +41,12 @@ class Rules {
     const leaves = new Map<string, string>()
     for (const file of storage.maps('files')) this.#leaf(leaves, file, 'a file')
     for (const link of storage.maps('links')) this.#leaf(leaves, link, 'a link')
-    for (const list of ['files', 'directories', 'links'])
-      for (const node of storage.maps(list)) this.#node(node, leaves)
+    const nodes = ['files', 'directories', 'links'].flatMap(list => storage.maps(list))
+    const above = leavesAbove(
+      nodes.flatMap(node => node.text('path') ?? []),
+      leaves,
+    )
+    for (const node of nodes) this.#node(node, leaves, above)
     for (const file of storage.maps('files'))
       if (file.flag('overwrite') === true && !this.#hasContents(file))
         this.#error('overwrite needs contents', file.at('overwrite'))
@@ -99,17 +103,17 @@ class Rules {
     if (path !== undefined) leaves.set(path, what)
   }
 
-  #node(node: View, leaves: ReadonlyMap<string, string>): void {
+  #node(node: View, leaves: ReadonlyMap<string, string>, leafAbove: ReadonlyMap<string, string>): void {
     const path = node.text('path')
     if (path?.startsWith('/')) {
       const clean = posix.normalize(path).replace(/(.)\/$/, '$1')
       if (clean !== path) this.#error(`'${shorten(path)}' must be written ${shorten(clean)}`, node.at('path'))
-      for (let above = posix.dirname(path); above !== '/'; above = posix.dirname(above)) {
-        const leaf = leaves.get(above)
-        if (leaf === undefined) continue
-        this.#error(`${shorten(path)} is below ${shorten(above)}, which is ${leaf} here`, node.at('path'))
-        break
-      }
+      const above = leafAbove.get(path)
+      if (above !== undefined)
+        this.#error(
+          `${shorten(path)} is below ${shorten(above)}, which is ${leaves.get(above)} here`,
+          node.at('path'),
+        )
     }
     for (const key of ['user', 'group']) {
       const owner = node.map(key)
@@ -163,8 +167,21 @@ class Rules {
   }
 }
 
+/** Finds the nearest leaf above each path. In sorted order, all that is below a path follows it directly. */
+function leavesAbove(paths: readonly string[], leaves: ReadonlyMap<string, string>): Map<string, string> {
+  const found = new Map<string, string>()
+  const open: string[] = []
+  for (const folder of [...new Set(paths)].map(path => `${path}/`).sort()) {
+    while (open.length > 0 && !folder.startsWith(open.at(-1)!)) open.pop()
+    const path = folder.slice(0, -1)
+    if (open.length > 0) found.set(path, open.at(-1)!.slice(0, -1))
+    if (leaves.has(path)) open.push(folder)
+  }
+  return found
+}
+
 /** `shorten` makes untrusted text fit into one line of a message. */
 function shorten(text: string): string {
-  const line = text.replaceAll(/[^\x20-\x7e\u00a0-\uffff]/g, '?')
+  const line = text.slice(0, SHOWN_MAX + 1).replaceAll(/[^\x20-\x7e\u00a0-\uffff]/g, '?')
   return line.length > SHOWN_MAX ? `${line.slice(0, SHOWN_MAX)}…` : line
 }

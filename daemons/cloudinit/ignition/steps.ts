@@ -1,9 +1,11 @@
 import { keyLine } from '../cloudconfig/sshkey.ts'
 import { checkUnitFile } from '../cloudconfig/unitfile.ts'
+import { Unpacker } from '../cloudconfig/unpack.ts'
 import type { View } from '../cloudconfig/view.ts'
 import { whyImage } from '../plan/places.ts'
 import type { Content, FilesystemStep, Origin, Ownership, Step } from '../plan/plan.ts'
 import { type Finding, findingOf } from '../plan/report.ts'
+import { shown } from '../source/shown.ts'
 import { type Language, modeOf } from './check.ts'
 import { ResourceError, readResource } from './resource.ts'
 
@@ -11,16 +13,23 @@ const FORMATS = ['ext4', 'vfat', 'swap'] as const
 const KEY_SET = 'ignition'
 
 /** `compileSteps` compiles a merged, type-checked configuration. It reports and skips impossible entries. */
-export function compileSteps(config: View, language: Language, findings: Finding[]): Step[] {
-  return new Compiler(language, findings).compile(config)
+export function compileSteps(
+  config: View,
+  language: Language,
+  findings: Finding[],
+  unpacker: Unpacker = new Unpacker(),
+): Step[] {
+  return new Compiler(language, findings, unpacker).compile(config)
 }
 
 class Compiler {
   readonly #language: Language
   readonly #findings: Finding[]
+  readonly #unpacker: Unpacker
   readonly #paths = new Map<string, Origin>()
 
-  constructor(language: Language, findings: Finding[]) {
+  constructor(language: Language, findings: Finding[], unpacker: Unpacker) {
+    this.#unpacker = unpacker
     this.#language = language
     this.#findings = findings
   }
@@ -201,7 +210,7 @@ class Compiler {
       ...unit.maps('dropins').map(one => [one.text('contents') ?? '', one.at('contents')] as const),
     ] as const)
       for (const { severity, message } of checkUnitFile(text))
-        this.#findings.push(findingOf(severity, `${name}: ${message}`, at))
+        this.#findings.push(findingOf(severity, `${shown(name)}: ${message}`, at))
     return [
       {
         kind: 'unit',
@@ -218,7 +227,7 @@ class Compiler {
 
   #content(resource: View): Content | undefined {
     try {
-      return readResource(resource)
+      return readResource(resource, this.#unpacker)
     } catch (error) {
       if (!(error instanceof ResourceError)) throw error
       this.#error(error.message, error.origin)

@@ -7,6 +7,8 @@ import { flagAt, mapAt, Part, resourceAt, textAt, withKeys, withoutKeys } from '
 
 /** `SYSROOT` is where the root was mounted while the original ran. */
 const SYSROOT = '/sysroot'
+/** Each entry is merged with all before it, so their number is bounded. */
+const JOINED_MAX = 256
 const NETWORK_FOLDER = '/etc/systemd/network'
 const NETWORK_FILE = /^[^/]+\.(network|netdev|link)$/
 
@@ -194,6 +196,7 @@ class Translation {
     if (list?.kind !== 'list') return list
     const items: Value[] = []
     const places = new Map<string, number>()
+    const counts = new Map<number, number>()
     for (const item of list.items) {
       const name = new Part(item).text(key)
       const place = name === undefined ? undefined : places.get(name)
@@ -202,6 +205,11 @@ class Translation {
         items.push(item)
         continue
       }
+      const count = (counts.get(place) ?? 1) + 1
+      counts.set(place, count)
+      if (count === JOINED_MAX + 1)
+        this.#add('error', `${shown(name!)} is there more than ${JOINED_MAX} times`, new Part(item).at(key))
+      if (count > JOINED_MAX) continue
       items[place] = mergeValues(items[place]!, item)
       this.#add('warning', `${shown(name!)} is there already: both are put together`, new Part(item).at(key))
     }

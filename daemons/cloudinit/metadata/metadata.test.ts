@@ -81,7 +81,7 @@ t.test('what is wrong is named, and nothing can be smuggled into a unit', t => {
     [{ network: [{ ...FULL.network[0], gateway: 'x' }] }, /gateway 'x' is no address/],
   ]
   for (const [value, message] of cases) t.throws(() => parseMetadata(JSON.stringify(value)), message)
-  t.throws(() => parseMetadata('{'), /is no JSON/)
+  t.throws(() => parseMetadata('{'), /is not valid JSON: line 1:2: /)
   t.end()
 })
 

@@ -1,7 +1,10 @@
 import { UserError } from '#lib/errors.ts'
+import { nearest } from '#lib/text/nearest.ts'
 import type { Origin, Step } from '../plan/plan.ts'
 import type { Substitutes } from '../plan/report.ts'
 import { addressFamily } from '../source/address.ts'
+import { shown } from '../source/shown.ts'
+import { parsePlatformJson, type Warn } from './json.ts'
 
 /** `Metadata` holds the platform's information about a machine, apart from user data. */
 export interface Metadata {
@@ -55,6 +58,7 @@ const KNOWN = new Set([
   'etcd_rejoin',
   'update_group',
 ])
+const CARD_KEYS = ['mac', 'address', 'gateway', 'dns', 'domains', 'ntp']
 
 /** Empty metadata. */
 export const NO_METADATA: Metadata = { keys: [], substitutes: {}, network: [] }
@@ -64,18 +68,15 @@ export const NO_METADATA: Metadata = { keys: [], substitutes: {}, network: [] }
  * `ssh_keys`, `private_ipv4`, `public_ipv4`, `private_ipv6`, `public_ipv6`, `network` (a list of cards with `mac`,
  * `address`, `gateway`, `dns`, `domains`, `ntp`), `etcd_rejoin` (members of a cluster to join) and `update_group`, each of which may be left out.
  *
+ * @param warn takes a line for each key that is repeated, empty, or unknown to a card
  * @throws UserError naming the key that is wrong
  */
-export function parseMetadata(text: string): Metadata {
-  let value: unknown
-  try {
-    value = JSON.parse(text)
-  } catch {
-    throw new UserError('metadata: is no JSON')
+export function parseMetadata(text: string, warn: Warn = () => undefined): Metadata {
+  const object = record(parsePlatformJson(text, 'metadata', warn), 'metadata')
+  for (const [key, value] of Object.entries(object)) {
+    if (!KNOWN.has(key)) throw new UserError(`metadata: unknown key '${shown(key)}'${hint(key, KNOWN)}`)
+    if (value === '') warn(`metadata: ${key} is empty and is ignored`)
   }
-  const object = record(value, 'metadata')
-  for (const key of Object.keys(object))
-    if (!KNOWN.has(key)) throw new UserError(`metadata: unknown key '${key}'`)
   const substitutes: Substitutes = {}
   for (const key of ['private_ipv4', 'public_ipv4', 'private_ipv6', 'public_ipv6'] as const) {
     const address = optional(object[key], key)
@@ -91,7 +92,7 @@ export function parseMetadata(text: string): Metadata {
     ...(hostname === undefined ? {} : { hostname }),
     keys: list(object.ssh_keys, 'ssh_keys').map(key => line(key, 'ssh_keys')),
     substitutes,
-    network: list(object.network, 'network').map(readCard),
+    network: list(object.network, 'network').map(card => readCard(card, warn)),
     ...(etcdRejoin === undefined ? {} : { etcdRejoin }),
     ...(updateGroup === undefined ? {} : { updateGroup }),
   }
@@ -180,8 +181,17 @@ function networkUnit({ mac, address, gateway, dns, domains, ntp }: NetworkCard):
   ].join('\n')
 }
 
-function readCard(value: unknown): NetworkCard {
+function hint(key: string, known: Iterable<string>): string {
+  const meant = nearest(key, known)
+  return meant === undefined ? '' : `; did you mean '${meant}'?`
+}
+
+function readCard(value: unknown, warn: Warn): NetworkCard {
   const card = record(value, 'network')
+  for (const key of Object.keys(card))
+    if (!CARD_KEYS.includes(key))
+      warn(`metadata: network: unknown key '${shown(key)}' is ignored${hint(key, CARD_KEYS)}`)
+    else if (card[key] === '') warn(`metadata: network: ${key} is empty and is ignored`)
   const mac = matching(card.mac, 'network: mac', MAC)
   const address = optional(card.address, 'network: address')
   const [host = '', bits = ''] = address?.split('/') ?? []

@@ -1,4 +1,5 @@
 import { UserError } from '#lib/errors.ts'
+import { parsePlatformJson, type Warn } from '../metadata/json.ts'
 import { shown } from './shown.ts'
 
 /** `DriveMetadata` holds the contents of a config drive's `meta_data.json` (OpenStack). */
@@ -22,14 +23,8 @@ export const DRIVE_NETWORK = 'openstack/latest/network_data.json'
  *
  * @throws UserError naming the key that is wrong
  */
-export function parseDriveMetadata(text: string): DriveMetadata {
-  let value: unknown
-  try {
-    value = JSON.parse(text)
-  } catch {
-    throw new UserError('meta_data.json: is no JSON')
-  }
-  const object = record(value, 'the document')
+export function parseDriveMetadata(text: string, warn: Warn = () => undefined): DriveMetadata {
+  const object = record(parsePlatformJson(text, 'meta_data.json', warn), 'the document')
   const keys = optionalRecord(object.public_keys, 'public_keys')
   const names = Object.keys(keys).sort()
   if (names.length > KEYS_MAX) throw new UserError(`meta_data.json: more than ${KEYS_MAX} public_keys`)

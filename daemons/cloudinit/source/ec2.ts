@@ -1,3 +1,4 @@
+import type { Warn } from '../metadata/json.ts'
 import type { Metadata } from '../metadata/metadata.ts'
 import { addressFamily } from './address.ts'
 import { shown } from './shown.ts'
@@ -16,11 +17,14 @@ export const EC2_TOKEN_HEADER = 'X-aws-ec2-metadata-token'
  * `askEc2` queries an EC2-style metadata service (2009-04-04) for everything but the user data. It yields paths and
  * receives each answer, or undefined if there is none.
  */
-export function* askEc2(): Generator<string, { metadata: Metadata; problems: string[] }, string | undefined> {
+export function* askEc2(
+  warn: Warn = () => undefined,
+): Generator<string, { metadata: Metadata; problems: string[] }, string | undefined> {
   const problems: string[] = []
   const metadata: Metadata = { keys: [], substitutes: {}, network: [] }
   const list = yield `${VERSION}/meta-data/public-keys`
   const entries = lines(list).slice(0, KEYS_MAX)
+  if (lines(list).length > KEYS_MAX) warn(`public-keys: only the first ${KEYS_MAX} are read`)
   for (const entry of entries) {
     const [, number] = /^(\d{1,6})=/.exec(entry) ?? []
     if (number === undefined) {

@@ -147,7 +147,10 @@ t.test('what is wrong is told by its place, and the rest counts', t => {
     "networks[4]: link '' is not there",
   ])
   t.equal(files['00-ok.network'], `[Match]\nMACAddress=${mac}\n\n[Network]\nAddress=10.0.0.2/8\n`)
-  t.same(convertNetworkData('{'), { files: [], problems: ['is no JSON'] })
+  t.same(convertNetworkData('{'), {
+    files: [],
+    problems: ['is not valid JSON: line 1:2: a key in double quotes is wanted, not the end'],
+  })
   t.same(convertNetworkData('null'), { files: [], problems: [] })
   t.end()
 })

@@ -1,3 +1,5 @@
+import { UserError } from '#lib/errors.ts'
+import { parsePlatformJson, type Warn } from '../metadata/json.ts'
 import { addressFamily, hardwareAddress, netmaskBits, prefixBits } from './address.ts'
 import type { Converted } from './netconf.ts'
 import { type Interface, makeInterface, networkFiles, tellCards } from './networkd.ts'
@@ -5,6 +7,7 @@ import { shown } from './shown.ts'
 
 /** The limit on each list: links, networks, routes and services. */
 const ITEMS_MAX = 256
+const FILE = 'network_data.json'
 const VLAN_MAX = 4094
 const WORD = /^[a-z0-9+.]{1,20}$/i
 
@@ -14,11 +17,12 @@ type Fields = Record<string, unknown>
  * Turns OpenStack's `network_data.json` into files for systemd-networkd. Cards that take all from the network have
  * none: the image asks for addresses on every card. Invalid entries are reported, and the rest is applied.
  */
-export function convertNetworkData(text: string): Converted {
+export function convertNetworkData(text: string, warn: Warn = () => undefined): Converted {
   try {
-    return new Reading(JSON.parse(text)).take()
+    return new Reading(parsePlatformJson(text, FILE, warn)).take()
   } catch (error) {
-    if (error instanceof SyntaxError) return { files: [], problems: ['is no JSON'] }
+    // The caller puts the file's path before each problem.
+    if (error instanceof UserError) return { files: [], problems: [error.message.replace(`${FILE}: `, '')] }
     throw error
   }
 }

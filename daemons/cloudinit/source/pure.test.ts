@@ -305,7 +305,7 @@ t.test('meta_data.json of a config drive', t => {
     [{ network_config: { content_path: '/' } }, /is no path in the drive/],
   ]
   for (const [value, problem] of bad) t.throws(() => parse(value), { name: 'UserError', message: problem })
-  t.throws(() => parseDriveMetadata('\0\0\0'), { message: /is no JSON/ })
+  t.throws(() => parseDriveMetadata('\0\0\0'), { message: /is not valid JSON/ })
   t.end()
 })
 

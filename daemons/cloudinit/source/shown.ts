@@ -1,9 +1,12 @@
 const CHARACTERS_MAX = 200
+/** Messages may quote what a user wrote, which may be megabytes. */
+const LINE_CHARACTERS_MAX = 2000
 const MARK = '…'
 
-/** `inOneLine` puts a blank in the place of line ends and of whatever else moves the cursor of a console. */
+/** `inOneLine` puts a blank in the place of line ends and of whatever else moves the cursor of a console. It cuts a very long text. */
 export function inOneLine(text: string): string {
-  return text.replace(/[\0-\x1f\x7f-\x9f\u2028\u2029]+/g, ' ')
+  const start = text.length > LINE_CHARACTERS_MAX ? `${text.slice(0, LINE_CHARACTERS_MAX)}${MARK}` : text
+  return start.replace(/[\0-\x1f\x7f-\x9f\u2028\u2029]+/g, ' ')
 }
 
 /** `shown` prepares untrusted text for a message: one line of limited length, without control characters. */

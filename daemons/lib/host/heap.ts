@@ -31,6 +31,11 @@ export function keepHeapSmall(): void {
   new PerformanceObserver(look).observe({ entryTypes: ['gc'] })
 }
 
+/** `freezeNewSpace` stops the new space from growing, for work that gives `keepHeapSmall` no turn to look at it. */
+export function freezeNewSpace(): void {
+  setFlagsFromString('--semi-space-growth-factor=1')
+}
+
 /** Bytes of both halves. */
 function sizeOfSpace(): number {
   for (const { space_name: name, space_size: bytes } of getHeapSpaceStatistics())

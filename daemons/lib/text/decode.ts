@@ -1,4 +1,5 @@
 import { UserError } from '../errors.ts'
+import { placeOf, replaceEach } from './pieces.ts'
 
 /** Text without marks of its encoding, each line ended by `\n`. */
 export interface Text {
@@ -21,7 +22,6 @@ const BYTE_ORDER_MARKS: readonly { bytes: readonly number[]; encoding: string }[
   { bytes: [0xff, 0xfe], encoding: 'utf-16le' },
   { bytes: [0xfe, 0xff], encoding: 'utf-16be' },
 ]
-const NEWLINE = 10
 const NUL = 'is no text: it has a NUL character'
 const REPLACEMENT = '\ufffd'
 /** `REPLACEMENT_BYTES` encodes U+FFFD, TextDecoder's substitute for invalid bytes, which a text may also contain. */
@@ -77,26 +77,24 @@ function isAscii(byte: number): boolean {
 
 /** `withNewlines` normalizes line ends, and drops the byte-order marks that concatenation leaves at line starts. */
 function withNewlines(text: string): string {
-  const lines = text.includes('\n') ? text.replaceAll(/\r+(\n|$)/g, '\n') : text.replaceAll('\r', '\n')
-  return lines.replaceAll(/^\ufeff+/gm, '')
+  // The look-behind keeps a long run of returns from being tried at each of them.
+  const lines = replaceEach(text, text.includes('\n') ? /(?<!\r)\r+(?:\n|$)/g : /\r/g, '\n')
+  return replaceEach(lines, /^\ufeff+/gm, '')
 }
 
-/** `describeForeign` locates the first byte that is not UTF-8. It goes by line, since no character spans two. */
+/** `describeForeign` locates the first byte that is not UTF-8. */
 function describeForeign(bytes: Uint8Array): NoText {
-  const nul = bytes.indexOf(0)
-  if (nul !== -1) return { problem: NUL, ...placeOf(Buffer.from(bytes).toString('latin1'), nul) }
-  const decoder = new TextDecoder('utf-8', { ignoreBOM: true })
-  for (let line = 1, start = 0; start <= bytes.length; line++) {
-    const newline = bytes.indexOf(NEWLINE, start)
-    const end = newline === -1 ? bytes.length : newline
-    const source = Buffer.from(bytes.subarray(start, end))
-    const text = decoder.decode(source)
-    for (let at = text.indexOf(REPLACEMENT); at !== -1; at = text.indexOf(REPLACEMENT, at + 1)) {
-      const offset = Buffer.byteLength(text.slice(0, at))
-      if (source.subarray(offset, offset + REPLACEMENT_BYTES.length).equals(REPLACEMENT_BYTES)) continue
-      return { problem: foreign(source[offset]!), line, column: at + 1 }
-    }
-    start = end + 1
+  const source = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
+  const nul = source.indexOf(0)
+  if (nul !== -1) return { problem: NUL, ...placeOf(source.toString('latin1', 0, nul), nul) }
+  const text = new TextDecoder('utf-8', { ignoreBOM: true }).decode(source)
+  let offset = 0
+  let from = 0
+  for (let at = text.indexOf(REPLACEMENT); at !== -1; at = text.indexOf(REPLACEMENT, at + 1)) {
+    offset += Buffer.byteLength(text.slice(from, at))
+    from = at
+    if (REPLACEMENT_BYTES.every((byte, index) => source[offset + index] === byte)) continue
+    return { problem: foreign(source[offset]!), ...placeOf(text, at) }
   }
   throw new Error('bytes that are no UTF-8 have a first one')
 }
@@ -106,9 +104,4 @@ function foreign(byte: number): string {
   const letter = new TextDecoder('windows-1252').decode(Uint8Array.of(byte))
   const shown = /^[\p{L}\p{P}\p{S}]$/u.test(letter) ? ` ('${letter}' in Windows-1252)` : ''
   return `is no UTF-8 but an older code page: byte ${hex}${shown}; save it as UTF-8`
-}
-
-function placeOf(text: string, offset: number): { line: number; column: number } {
-  const before = text.slice(0, offset).split('\n')
-  return { line: before.length, column: before.at(-1)!.length + 1 }
 }

@@ -1,5 +1,9 @@
+import { Pieces } from './pieces.ts'
+
 /** Far more than any schema has. */
 const DEPTH_MAX = 64
+/** A key becomes a part of the path of each value below it, and of messages. */
+const KEY_LENGTH_MAX = 4096
 /** `SHOWN_MAX` limits how much of the offending text a message shows. */
 const SHOWN_MAX = 20
 
@@ -133,6 +137,8 @@ class Reader<V> {
       if (this.#text[this.#at] !== '"') this.#fail(this.#noKey())
       const place = this.#origin('')
       const key = this.#string()
+      if (key.length > KEY_LENGTH_MAX)
+        throw new NotJson(`a key is longer than ${KEY_LENGTH_MAX} characters`, place.line, place.column)
       const inner = path === '' ? key : `${path}.${key}`
       const origin = { ...place, path: inner }
       this.#space()
@@ -174,7 +180,7 @@ class Reader<V> {
 
   #string(): string {
     const open = this.#at
-    const parts: string[] = []
+    let escaped: Pieces | undefined
     let from = ++this.#at
     for (;;) {
       const code = this.#text.charCodeAt(this.#at)
@@ -186,11 +192,14 @@ class Reader<V> {
         this.#fail('the string does not end in its line')
       }
       if (code === 0x22) {
-        parts.push(this.#text.slice(from, this.#at++))
-        return parts.join('')
+        const last = this.#text.slice(from, this.#at++)
+        escaped?.add(last)
+        return escaped?.text() ?? last
       }
       if (code === 0x5c) {
-        parts.push(this.#text.slice(from, this.#at), this.#escape())
+        escaped ??= new Pieces()
+        escaped.add(this.#text.slice(from, this.#at))
+        escaped.add(this.#escape())
         from = this.#at
       } else this.#at++
     }

@@ -21,6 +21,8 @@ const BY_LOOK: ReadonlySet<YAMLError['code']> = new Set([
 
 /** The most lines searched for a mistake. */
 const LINES_MAX = 10
+/** The parser's messages may quote a whole value. */
+const MESSAGE_LENGTH_MAX = 200
 
 /** A mistake in YAML as one clear line, at the offset of `text` that shows it best. */
 export function describeMistake(
@@ -34,7 +36,7 @@ export function describeMistake(
 /** The first line with something odd in it, of those that the parser could not make out together. */
 function oddLine(text: string, [from, to]: readonly [number, number]) {
   let start = text.lastIndexOf('\n', from - 1) + 1
-  for (const line of text.slice(start, to).split('\n').slice(0, LINES_MAX)) {
+  for (const line of text.slice(start, to).split('\n', LINES_MAX)) {
     const whole = text.slice(start).split('\n', 1)[0]!
     const message = oddityOf(whole)
     if (message !== undefined) return { message, offset: start + /^\s*/.exec(whole)![0].length }
@@ -45,6 +47,7 @@ function oddLine(text: string, [from, to]: readonly [number, number]) {
 
 function plain(message: string): string {
   const line = message
+    .slice(0, MESSAGE_LENGTH_MAX)
     .split('\n', 1)[0]!
     .replace(/ at line \d+, column \d+:?$/, '')
     .replace(/[.:]$/, '')

@@ -4,7 +4,7 @@ const FALSE = /^(n|no|false|off)$/i
 const NULL = /^(~|null|)$/i
 const OTHER_BASE = /^([-+]?)0(x[0-9a-f_]+|b[01_]+|o?[0-7_]+)$/i
 /** Without a zero before other digits: that is an octal number, or a mistake in one. */
-const FLOAT = /^[-+]?((?!0\d+$)\d[\d_]*\.?\d*|\.\d+)(e[-+]?\d+)?$/i
+const FLOAT = /^[-+]?((?!0\d+$)\d[\d_]*(\.\d*)?|\.\d+)(e[-+]?\d+)?$/i
 
 /** `isNullWord` tells whether a plain scalar of YAML means null. */
 export function isNullWord(text: string): boolean {

@@ -34,39 +34,47 @@ t.test('an alias counts as what it names: nodes, characters and depth', async t 
   t.strictSame(mistakes('&a [*a]'), ['1:5: this alias is inside the value that it names'])
 })
 
-t.test('double-quoted scalars are read as the library reads them, wherever a piece ends', async t => {
-  const parts = [
-    'a',
-    'bc'.repeat(40),
-    ' ',
-    '\t',
-    '\n ',
-    '\n\n ',
-    '\r\n ',
-    '\\\n ',
-    '\\\\',
-    '\\"',
-    '\\ ',
-    '\\n',
-  ]
-  parts.push('\\x41', '\\u00e9', '\\U0001F600', '\\ud83d', '😀', "'", '#')
-  let seed = 1
-  const differing: string[] = []
-  for (let round = 0; round < 300; round++) {
-    let text = 'key: "'
-    for (let count = 0; count < round * 2; count++) {
-      seed = (seed * 48_271) % 0x7fff_ffff
-      text += parts[seed % parts.length]
+const COMMON_PARTS = [
+  'a',
+  'bc'.repeat(40),
+  ' ',
+  '\t',
+  '\n ',
+  '\n\n ',
+  '\r\n ',
+  '\\\n ',
+  '\\\\',
+  '\\"',
+  '\\ ',
+  '\\n',
+  '😀',
+  '#',
+  "''",
+]
+
+for (const [quote, own] of [
+  ['"', ['\\x41', '\\u00e9', '\\U0001F600', '\\ud83d', "'"]],
+  ["'", ['"', '\\']],
+] as const)
+  t.test(`scalars in ${quote} are read as the library reads them, wherever a piece ends`, async t => {
+    const parts = [...COMMON_PARTS, ...own]
+    let seed = 1
+    const differing: string[] = []
+    for (let round = 0; round < 300; round++) {
+      let text = `key: ${quote}`
+      for (let count = 0; count < round * 2; count++) {
+        seed = (seed * 48_271) % 0x7fff_ffff
+        text += parts[seed % parts.length]
+      }
+      text += `${quote} # end\n`
+      const [ours, theirs] = [parseYaml(text).contents, parseDocument(text).contents].map(map => {
+        const { value, type, range } = (map as YAMLMap).items[0]!.value as Scalar
+        return JSON.stringify([value, type, range])
+      })
+      if (ours !== theirs) differing.push(text)
     }
-    text += '" # end\n'
-    const [ours, theirs] = [parseYaml(text).contents, parseDocument(text).contents].map(map => {
-      const { value, type, range } = (map as YAMLMap).items[0]!.value as Scalar
-      return JSON.stringify([value, type, range])
-    })
-    if (ours !== theirs) differing.push(text)
-  }
-  t.strictSame(differing, [])
-})
+    t.strictSame(differing.slice(0, 1), [])
+  })
 
 t.test('mistakes between double quotes keep their place', async t => {
   t.strictSame(mistakes(`a: "${'b '.repeat(5000)}\\q"`), ['1:10005: invalid escape sequence \\q'])

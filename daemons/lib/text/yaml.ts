@@ -17,6 +17,7 @@ import {
   YAMLParseError,
 } from 'yaml'
 import { describeMistake } from './mistake.ts'
+import { Pieces, replaceEach } from './pieces.ts'
 
 /** Limits on a document. Together the defaults keep a process that reads any text below 256 MiB. */
 export interface YamlLimits {
@@ -34,8 +35,8 @@ export interface YamlLimits {
 export const YAML_LIMITS: YamlLimits = {
   charactersMax: 8 * 1024 * 1024,
   linesMax: 200_000,
-  tokensMax: 200_000,
-  nodesMax: 200_000,
+  tokensMax: 150_000,
+  nodesMax: 100_000,
   depthMax: 64,
 }
 
@@ -61,6 +62,10 @@ export interface ParsedYaml {
 const MISTAKES_MAX = 3
 /** The most errors collected. The library does not find them in the order of the text. */
 const ERRORS_MAX = 100
+/** The longest anchor, tag or directive. The prefix that a directive sets is copied into every tag. */
+const NAME_LENGTH_MAX = 1024
+/** The same text between double quotes in place of single ones. */
+const REQUOTED: Readonly<Record<string, string>> = { "''": "'", '"': '\\"', '\\': '\\\\' }
 /** The library needs 32 bytes for each character between double quotes, so it gets them in pieces. */
 const QUOTED_PIECE =
   /(?:(?:\\(?:x..|u.{4}|U.{8}|\r?\n[ \t]*|.)|[ \t\r\n]+|[^\\]{0,63}[^\\ \t\r\n]|\\$)){1,64}[ \t\r\n]*/gsy
@@ -119,7 +124,7 @@ class Reading {
   readonly #text: string
   readonly #limits: YamlLimits
   readonly #errors: YAMLParseError[] = []
-  /** The values of double-quoted scalars, by their offset. */
+  /** The values of the scalars that were set aside, by their offset. */
   readonly #quoted = new Map<number, string>()
   /** An anchor has no size until its node ends. */
   readonly #anchors = new Map<string, { node: Node; size?: Size }>()
@@ -180,7 +185,12 @@ class Reading {
       const isMark: boolean = !isText && lexeme === CST.SCALAR
       if (!isMark && ++tokens > tokensMax)
         throw tooLarge(`${tokensMax} tokens (keys, values, comments and punctuation)`, parser.offset)
-      const isQuoted = !isText && lexeme.startsWith('"')
+      if (!isText && lexeme.length > NAME_LENGTH_MAX && /^[%!&*]/.test(lexeme))
+        throw new OverLimit(
+          `an anchor, tag or directive is longer than ${NAME_LENGTH_MAX} characters`,
+          parser.offset,
+        )
+      const isQuoted = !isText && /^["']/.test(lexeme)
       isText = isMark
       for (const token of parser.next(isQuoted ? this.#setAside(lexeme, parser.offset) : lexeme))
         if (token.type !== 'error' || ++strays <= ERRORS_MAX) yield token
@@ -190,12 +200,14 @@ class Reading {
     yield* parser.end()
   }
 
-  /** Resolves a double-quoted scalar, and returns a cheap one of the same length for the parser to place. */
+  /** Resolves a quoted scalar, and returns a cheap one of the same length for the parser to place. */
   #setAside(source: string, offset: number): string {
-    if (source.length <= 3) return source
+    const quote = source[0]!
     const inner = source.slice(1, -1)
-    const pieces: string[] = []
-    for (const { 0: piece, index } of inner.matchAll(QUOTED_PIECE)) {
+    if (inner.length < 2 || (quote === "'" && !inner.includes("''"))) return source
+    const escaped = quote === '"' ? inner : replaceEach(inner, /''|["\\]/g, ([found]) => REQUOTED[found]!)
+    const pieces = new Pieces()
+    for (const { 0: piece, index } of escaped.matchAll(QUOTED_PIECE)) {
       if (this.#errors.length >= ERRORS_MAX) break
       const token: CST.FlowScalar = {
         type: 'double-quoted-scalar',
@@ -203,15 +215,16 @@ class Reading {
         indent: 0,
         source: `"${piece}"`,
       }
-      pieces.push(/[\\\n]/.test(piece) ? flat(CST.resolveAsScalar(token, true, this.#onError).value) : piece)
+      pieces.add(/[\\\n]/.test(piece) ? flat(CST.resolveAsScalar(token, true, this.#onError).value) : piece)
     }
-    this.#quoted.set(offset, pieces.join(''))
-    if (!source.endsWith('"')) this.#onError(offset + source.length, 'MISSING_CHAR', 'Missing closing "quote')
+    this.#quoted.set(offset, pieces.text())
+    if (!source.endsWith(quote))
+      this.#onError(offset + source.length, 'MISSING_CHAR', `Missing closing ${quote}quote`)
     // A key must stay within one line, so the parser has to see a line break.
     return `'${(inner.includes('\n') ? '\n' : '').padEnd(inner.length, 'x')}'`
   }
 
-  /** Links aliases, fills in double-quoted values and adds up sizes. Returns the depth that the node reaches. */
+  /** Links aliases, fills in quoted values and adds up sizes. Returns the depth that the node reaches. */
   #measure(node: unknown, depth: number): number {
     if (isPair(node)) return Math.max(this.#measure(node.key, depth), this.#measure(node.value, depth))
     if (!isNode(node)) return depth
@@ -223,7 +236,11 @@ class Reading {
     const [nodes, characters] = [this.#nodes, this.#characters]
     const quoted = isScalar(node) && node.type === Scalar.QUOTE_SINGLE ? this.#quoted.get(offset) : undefined
     if (quoted !== undefined)
-      Object.assign(node, { value: quoted, source: quoted, type: Scalar.QUOTE_DOUBLE })
+      Object.assign(node, {
+        value: quoted,
+        source: quoted,
+        type: this.#text[offset] === '"' ? Scalar.QUOTE_DOUBLE : Scalar.QUOTE_SINGLE,
+      })
     this.#count(1, isScalar(node) ? String(node.value).length : 0, offset)
     let deepest = depth
     if (isCollection(node))

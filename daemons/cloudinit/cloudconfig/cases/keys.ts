@@ -101,7 +101,7 @@ export const KEYS: Case[] = [
   {
     name: 'a user without a name',
     config: 'users:\n  - gecos: x\n',
-    findings: ['line 3:5: warning: a user without a name is passed over'],
+    findings: ['line 3:5: warning: a user without a name is ignored'],
   },
   {
     name: 'a password in the clear',

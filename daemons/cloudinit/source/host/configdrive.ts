@@ -7,7 +7,7 @@ import { DRIVE_METADATA, DRIVE_NETWORK, DRIVE_USER_DATA, parseDriveMetadata } fr
 import { type Converted, convertInterfaces } from '../netconf.ts'
 import { convertNetworkData } from '../networkdata.ts'
 import { METADATA_BYTES_MAX, readInside, USER_DATA_BYTES_MAX } from './files.ts'
-import { newReading, type Reading, readPart, readUserData, takeMetadata } from './reading.ts'
+import { newReading, type Reading, readPart, readUserData, takeMetadata, warnerOf } from './reading.ts'
 
 const MOUNT_POINT = '/run/orlop/configdrive'
 /** Programs and device files on the drive are not trusted. */
@@ -21,11 +21,14 @@ export async function readConfigDrive(folder: string, place = folder): Promise<R
   await readUserData(reading, () => readInside(folder, DRIVE_USER_DATA, USER_DATA_BYTES_MAX))
   const metadata = await readPart(reading, async () => {
     const bytes = await readInside(folder, DRIVE_METADATA, METADATA_BYTES_MAX)
-    return bytes === undefined ? undefined : parseDriveMetadata(textOf(bytes, DRIVE_METADATA))
+    return bytes === undefined
+      ? undefined
+      : parseDriveMetadata(textOf(bytes, DRIVE_METADATA), warnerOf(reading))
   })
   const { networkPath, ...rest } = metadata ?? { keys: [] }
   if (metadata !== undefined) takeMetadata(reading, rest)
-  if (networkPath === undefined) await readNetwork(reading, folder, DRIVE_NETWORK, convertNetworkData)
+  if (networkPath === undefined)
+    await readNetwork(reading, folder, DRIVE_NETWORK, text => convertNetworkData(text, warnerOf(reading)))
   else await readNetwork(reading, folder, networkPath, convertInterfaces)
   return reading
 }

@@ -3,7 +3,7 @@ import { textOf } from '#lib/text/decode.ts'
 import { NO_METADATA, parseMetadata } from '../../metadata/metadata.ts'
 import { FIRMWARE_METADATA, FIRMWARE_NAMES, firmwarePath } from '../source.ts'
 import { METADATA_BYTES_MAX, readBounded, USER_DATA_BYTES_MAX } from './files.ts'
-import { newReading, type Reading, readPart, readUserData } from './reading.ts'
+import { newReading, type Reading, readPart, readUserData, warnerOf } from './reading.ts'
 
 /**
  * Reads what QEMU's firmware hands over: the first of the names for user data that exists, and our metadata. The
@@ -31,7 +31,9 @@ export async function readFirmwareMetadata(reading: Reading, root = '/'): Promis
   const metadata = await readPart(reading, async () => {
     const path = join(root, firmwarePath(FIRMWARE_METADATA))
     const bytes = await readBounded(path, METADATA_BYTES_MAX, `fw_cfg ${FIRMWARE_METADATA}`)
-    return bytes === undefined ? undefined : parseMetadata(textOf(bytes, FIRMWARE_METADATA))
+    return bytes === undefined
+      ? undefined
+      : parseMetadata(textOf(bytes, FIRMWARE_METADATA), warnerOf(reading))
   })
   reading.metadata = metadata ?? NO_METADATA
 }

@@ -1,7 +1,7 @@
 import { askEc2, EC2_TOKEN, EC2_TOKEN_HEADER, EC2_TOKEN_LIFE, EC2_USER_DATA } from '../ec2.ts'
 import { FetchError, type FetchOptions, fetchUrl } from './fetch.ts'
 import { METADATA_BYTES_MAX, USER_DATA_BYTES_MAX } from './files.ts'
-import { newReading, type Reading, readPart, readUserData, takeMetadata } from './reading.ts'
+import { newReading, type Reading, readPart, readUserData, takeMetadata, warnerOf } from './reading.ts'
 
 const UNAUTHORIZED = 401
 
@@ -18,7 +18,7 @@ export async function readEc2(base: string, options: FetchOptions): Promise<Read
   // A service that can not be reached can not be reached for the rest either.
   if (reading.isBroken) return reading
   const rest = await readPart(reading, async () => {
-    const questions = askEc2()
+    const questions = askEc2(warnerOf(reading))
     let step = questions.next()
     while (!step.done) {
       const bytes = await service.get(step.value, METADATA_BYTES_MAX)

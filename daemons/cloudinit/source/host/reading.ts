@@ -1,4 +1,5 @@
 import { describeFailure } from '#lib/errors.ts'
+import type { Warn } from '../../metadata/json.ts'
 import { type Metadata, NO_METADATA } from '../../metadata/metadata.ts'
 import type { NetworkFile } from '../networkd.ts'
 import { shown } from '../shown.ts'
@@ -14,16 +15,29 @@ export interface Reading {
   networkFiles: NetworkFile[]
   /** One line for each part that cannot be used. */
   problems: string[]
+  /** Lines about things that are ignored. Unlike problems, they do not make the run fail. */
+  warnings?: string[]
   /** `isBroken` says whether there is user data, and it can not be read. */
   isBroken: boolean
 }
 
+const WARNINGS_MAX = 20
 /** A hostname of Linux (HOST_NAME_MAX). */
 const HOSTNAME = /^[A-Za-z0-9]([A-Za-z0-9.-]{0,62}[A-Za-z0-9])?$/
 
 /** `newReading` returns an empty reading. */
 export function newReading(place: string): Reading {
   return { place, metadata: NO_METADATA, networkFiles: [], problems: [], isBroken: false }
+}
+
+/** Returns a function that records warnings of a reading, up to a limit. */
+export function warnerOf(reading: Reading): Warn {
+  return line => {
+    reading.warnings ??= []
+    const { warnings } = reading
+    if (warnings.length < WARNINGS_MAX) warnings.push(shown(line))
+    else warnings[WARNINGS_MAX] = 'further warnings are not shown'
+  }
 }
 
 /** `readPart` reads one part. It records a failure as a problem, so that the other parts still apply. */

@@ -133,7 +133,7 @@ t.test('metadata alone, and bad metadata', async t => {
     metadata: { substitutes: { private_ipv4: '10.0.0.1' }, keys: ['ssh-rsa A'] },
   })
   const bad = await find(t, { [METADATA]: '{"hostnam":"x"}', [OURS]: 'ours' })
-  t.same(bad.failures, ["fw_cfg: metadata: unknown key 'hostnam'"])
+  t.same(bad.failures, ["fw_cfg: metadata: unknown key 'hostnam'; did you mean 'hostname'?"])
   t.equal(text(bad), 'ours', 'the user data counts')
   const elsewhere = await find(t, {
     [METADATA]: '{"hostnam":"x"}',
@@ -267,7 +267,9 @@ t.test('rubbish on a config drive is told, and what is good of it counts', async
     return await find(t, {}, { root: '/nonexistent', explicit: [{ kind: 'directory', argument: folder }] })
   }
   const noJson = await look({ [DRIVE_USER_DATA]: 'x', [DRIVE_METADATA]: '{' })
-  t.same(noJson.failures, ['meta_data.json: is no JSON'])
+  t.same(noJson.failures, [
+    'meta_data.json: is not valid JSON: line 1:2: a key in double quotes is wanted, not the end',
+  ])
   const noText = await look({ [DRIVE_METADATA]: Buffer.alloc(100, 0xff) })
   t.match(noText.failures, [/meta_data\.json: line 1: is no UTF-8/])
   const marked = await look({ [DRIVE_METADATA]: Buffer.from('\ufeff{"hostname":"vm"}', 'utf16le') })

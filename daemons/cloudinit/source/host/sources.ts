@@ -59,6 +59,8 @@ export interface Search {
   waitsFor?: string
   /** Sources that are there and can not be read as they are, one line each. */
   failures: string[]
+  /** Lines about things in the sources that are ignored. */
+  warnings?: string[]
 }
 
 const LOCAL_MS = 30_000
@@ -88,12 +90,20 @@ async function findMachine(search: Search, options: SearchOptions): Promise<void
   const reading = newReading('fw_cfg')
   await readFirmwareMetadata(reading, options.root)
   search.machine = reading.metadata
+  addWarnings(search, 'fw_cfg', reading)
   // The search may already have reported these problems, unless it ended earlier.
   for (const line of reading.problems.map(problem => `fw_cfg: ${problem}`)) {
     if (search.failures.includes(line)) continue
     search.failures.push(line)
     options.log(line)
   }
+}
+
+/** The firmware's metadata may be read twice, and is warned of once. */
+function addWarnings(search: Search, source: string, { warnings }: Reading): void {
+  if (warnings === undefined) return
+  const lines = warnings.map(line => (source === 'flag' ? line : `${source}: ${line}`))
+  search.warnings = [...new Set([...(search.warnings ?? []), ...lines])]
 }
 
 async function findOem(search: Search, options: SearchOptions): Promise<void> {
@@ -149,6 +159,7 @@ async function readPlace(
       ? await read(candidate, options)
       : await withDeadline(read(candidate, options), options.localMs ?? LOCAL_MS)
     for (const problem of reading.problems) tell(problem)
+    addWarnings(search, source, reading)
     const url = reading.userDataUrl
     if (url !== undefined && options.network) {
       const { place, userData, isBroken, problems } = await readUrl(url, options)

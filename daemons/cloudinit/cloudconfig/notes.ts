@@ -1,0 +1,46 @@
+import type { Origin } from '../plan/plan.ts'
+import { type Finding, findingOf } from '../plan/report.ts'
+import type { Value } from './document.ts'
+import { FINDINGS_MAX } from './render.ts'
+import { floatOf, isNothing } from './scalar.ts'
+import { CLOUD_CONFIG, type Schema } from './schema.ts'
+import { View } from './view.ts'
+
+/** `Notes` collects what a valid configuration says without effect. Unlike findings, notes fail no validation. */
+export class Notes {
+  readonly list: Finding[] = []
+
+  /** Adds a note. Above the limit, one last note says that there are more. */
+  add(origin: Origin, message: string): void {
+    if (this.list.length > FINDINGS_MAX) return
+    const isLast = this.list.length === FINDINGS_MAX
+    this.list.push(findingOf('info', isLast ? 'more values are ignored from here on' : message, origin))
+  }
+
+  /** Notes a key or an item of a list that has no value. */
+  empty(name: string | undefined, origin: Origin): void {
+    this.add(origin, `${name === undefined ? 'this item' : `"${name}"`} has no value and is ignored`)
+  }
+}
+
+/** Names the keys of a cloud-config that count as not set: the empty ones, and numbers that are 0. */
+export function notesOfCloudConfig(document: Value): Finding[] {
+  const notes = new Notes()
+  const walk = (value: Value, schema: Schema, name: string | undefined, origin: Origin): void => {
+    // An empty content is an empty file.
+    if (isNothing(value) && name !== 'content') notes.empty(name, origin)
+    else if ((schema.kind === 'int' || schema.kind === 'float') && floatOf(value) === 0)
+      notes.add(origin, `"${name}" is ignored: 0 counts as not set; to pass it on, write a drop-in`)
+    else if (schema.kind === 'list' && value.kind === 'list')
+      for (const item of value.items) walk(item, schema.of, undefined, item.origin)
+    else if (schema.kind === 'map' && value.kind === 'map')
+      for (const entry of value.entries)
+        if (Object.hasOwn(schema.fields, entry.key))
+          walk(entry.value, schema.fields[entry.key]!, entry.name, entry.origin)
+  }
+  if (document.kind === 'map') walk(document, CLOUD_CONFIG, '', document.origin)
+  const coreos = new View(document).map('coreos')
+  if (coreos.has('oem') && !coreos.map('oem').has('id'))
+    notes.add(coreos.at('oem'), '"oem" is ignored without an id')
+  return notes.list
+}
