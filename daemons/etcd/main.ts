@@ -1,10 +1,11 @@
-import { readFile } from 'node:fs/promises'
 import { describeFailure, errorCode, UserError } from '#lib/errors.ts'
-import { textOf } from '#lib/text/decode.ts'
+import { readText } from '#lib/host/text.ts'
 import type { Config, Start } from './config/config.ts'
 import { findConfigFile, readStart } from './config/read.ts'
 import { readYaml } from './config/yaml.ts'
 import { runServer } from './server/host/run.ts'
+
+const CONFIG_BYTES_MAX = 1024 * 1024
 
 /**
  * The server `etcd`: a member of a cluster, or a proxy in front of one.
@@ -28,7 +29,12 @@ async function readSettings(args: readonly string[]): Promise<Start> {
   const path = findConfigFile(args, process.env)
   try {
     if (path === undefined) return readStart(args, process.env, undefined, runtime)
-    return readStart(args, process.env, { path, value: await readYaml(await readText(path), path) }, runtime)
+    return readStart(
+      args,
+      process.env,
+      { path, value: await readYaml(await readConfig(path), path) },
+      runtime,
+    )
   } catch (error) {
     const line = describeFailure(error)
     if (line === undefined) throw error
@@ -36,9 +42,9 @@ async function readSettings(args: readonly string[]): Promise<Start> {
   }
 }
 
-async function readText(path: string): Promise<string> {
+async function readConfig(path: string): Promise<string> {
   try {
-    return textOf(await readFile(path), path)
+    return await readText(path, { bytesMax: CONFIG_BYTES_MAX })
   } catch (error) {
     if (errorCode(error) !== 'ENOENT') throw error
     throw new UserError(`open ${path}: no such file or directory`)

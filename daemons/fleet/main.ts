@@ -1,8 +1,8 @@
-import { readFile } from 'node:fs/promises'
 import { describeFailure, errorCode, UserError } from '#lib/errors.ts'
 import { plainText } from '#lib/fleet/text.ts'
 import { FLEET_VERSION } from '#lib/fleet/version.ts'
 import { keepHeapSmall } from '#lib/host/heap.ts'
+import { readBounded } from '#lib/host/text.ts'
 import type { Address } from '#lib/http/host/listen.ts'
 import { type ReadSettings, readSettings } from './config/fleetd-settings.ts'
 import { FleetDaemon } from './host/daemon.ts'
@@ -10,6 +10,7 @@ import { stderrLog } from './host/log.ts'
 import { passedSockets } from './sockets.ts'
 
 const CONFIG_FILE = '/etc/fleet/fleet.conf'
+const CONFIG_BYTES_MAX = 1024 * 1024
 const USAGE = `fleetd: runs units somewhere in the cluster, whatever dies
 
 usage: fleetd [--config FILE]
@@ -88,7 +89,11 @@ async function reload(daemon: FleetDaemon, file: string | undefined): Promise<vo
 async function read(file: string | undefined): Promise<ReadSettings> {
   const path = file ?? CONFIG_FILE
   try {
-    return readSettings(plainText(await readFile(path), path), path, process.env)
+    return readSettings(
+      plainText(await readBounded(path, { bytesMax: CONFIG_BYTES_MAX }), path),
+      path,
+      process.env,
+    )
   } catch (error) {
     if (errorCode(error) !== 'ENOENT') throw error
     if (file !== undefined) throw new UserError(`${file}: no such file`)

@@ -90,6 +90,7 @@ async function runWords(words: readonly string[], io: Io): Promise<number> {
   if (after.some((word, at) => isHelp(word) && !isPassedOn(command, after, at)))
     return show(commandHelp(command), io)
   const { flags, rest } = parse(command, [...before, ...after])
+  for (const line of flags.overridden()) io.err(`WARNING: ${line}\n`)
   const settings = await readSettings(flags, io)
   let client: Client | undefined
   const connect = async (): Promise<Client> => {

@@ -1,4 +1,5 @@
 import { UserError } from '#lib/errors.ts'
+import { nearest } from '#lib/text/nearest.ts'
 import { isNullWord } from '#lib/text/scalar.ts'
 import { FLAGS } from './flags.ts'
 
@@ -40,9 +41,14 @@ const FLAG_NAMES = new Set(FLAGS.flatMap(({ names }) => names))
  * refused, as it is a typing error more often than anything else.
  *
  * @param value the YAML document
+ * @param empty receives the keys that have no value
  * @throws UserError that names file and key
  */
-export function flagsOfFile(value: unknown, file: string): [name: string, text: string][] {
+export function flagsOfFile(
+  value: unknown,
+  file: string,
+  empty: string[] = [],
+): [name: string, text: string][] {
   if (value === null || value === undefined || value === '') return []
   if (typeof value !== 'object' || Array.isArray(value))
     throw new UserError(`${file}: must be a mapping of flags, such as "name: n1"`)
@@ -50,9 +56,13 @@ export function flagsOfFile(value: unknown, file: string): [name: string, text: 
   for (const [written, item] of Object.entries(value)) {
     const key = written.toLowerCase()
     const nested = NESTED.get(key)
-    if (nested !== undefined) flags.push(...nestedFlags(item, key, nested, file))
-    else if (FLAG_NAMES.has(key)) push(flags, key, item, `${file}: ${key}`)
-    else throw new UserError(`${file}: ${written}: there is no such flag`)
+    if (nested === undefined && !FLAG_NAMES.has(key))
+      throw new UserError(
+        `${file}: ${written}: there is no such flag${hint(key, [...FLAG_NAMES, ...NESTED.keys()])}`,
+      )
+    if (isEmpty(item)) empty.push(written)
+    else if (nested !== undefined) flags.push(...nestedFlags(item, key, nested, file, empty))
+    else flags.push([key, flagText(item, `${file}: ${key}`)])
   }
   return flags
 }
@@ -62,24 +72,33 @@ function nestedFlags(
   part: string,
   names: ReadonlyMap<string, string>,
   file: string,
+  empty: string[],
 ): [string, string][] {
-  if (value === null || value === '') return []
   if (typeof value !== 'object' || Array.isArray(value))
     throw new UserError(`${file}: ${part}: must be a mapping, such as "cert-file: /etc/ssl/etcd.pem"`)
   const flags: [string, string][] = []
   for (const [key, item] of Object.entries(value as object)) {
     const name = names.get(key.toLowerCase())
-    if (name === undefined) throw new UserError(`${file}: ${part}: ${key}: there is no such setting`)
-    push(flags, name, item, `${file}: ${part}: ${key}`)
+    if (name === undefined)
+      throw new UserError(`${file}: ${part}: ${key}: there is no such setting${hint(key, names.keys())}`)
+    if (isEmpty(item)) empty.push(`${part}.${key}`)
+    else flags.push([name, flagText(item, `${file}: ${part}: ${key}`)])
   }
   return flags
 }
 
-/** `push` skips empty values: files are often templates whose variable was empty. */
-function push(flags: [string, string][], name: string, value: unknown, where: string): void {
-  if (value === null || (typeof value === 'string' && isNullWord(value))) return
-  const text = Array.isArray(value) ? value.map(item => scalar(item, where)).join(',') : scalar(value, where)
-  flags.push([name, text])
+function hint(key: string, known: Iterable<string>): string {
+  const meant = nearest(key, known)
+  return meant === undefined ? '' : ` (did you mean ${meant}?)`
+}
+
+/** An empty value is not an error: files are often templates whose variable was empty. */
+function isEmpty(value: unknown): boolean {
+  return value === null || (typeof value === 'string' && isNullWord(value))
+}
+
+function flagText(value: unknown, where: string): string {
+  return Array.isArray(value) ? value.map(item => scalar(item, where)).join(',') : scalar(value, where)
 }
 
 function scalar(value: unknown, where: string): string {

@@ -60,8 +60,14 @@ export function readStart(
   const notices: Notice[] = []
   try {
     if (rest.length > 0) throw new UserError(`'${rest[0]}' is not a valid flag`)
+    for (const line of flags.overridden()) note(notices, 'warn', line)
     if (file === undefined) fromEnvironment = addEnvironment(flags, env, notices)
-    else flags = readFile(file, notices)
+    else {
+      const ignored = besideFile(flags, env)
+      flags = readFile(file, notices)
+      if (ignored.length > 0)
+        note(notices, 'warn', `ignored beside the configuration file: ${ignored.join(', ')}`)
+    }
     addOldNames(flags, fromEnvironment, notices)
     const config = buildConfig(flags)
     notices.push(...idleNotices(flags), ...riskNotices(config))
@@ -84,8 +90,11 @@ function addEnvironment(
   const used = new Set<string>()
   for (const variable of Object.keys(env).toSorted()) {
     const value = env[variable]
-    if (!variable.startsWith('ETCD_') || value === undefined || value === '') continue
-    if (FOREIGN.test(variable)) continue
+    if (!variable.startsWith('ETCD_') || value === undefined || FOREIGN.test(variable)) continue
+    if (value === '') {
+      note(notices, 'info', `ignored empty environment variable ${variable}`)
+      continue
+    }
     const name = variable.slice('ETCD_'.length).toLowerCase().replaceAll('_', '-')
     const spec = flags.find(name)
     if (spec === undefined) {
@@ -117,9 +126,22 @@ function readFile({ path, value }: ConfigFile, notices: Notice[]): Flags {
     text: `Loading server configuration from ${JSON.stringify(path)}. ${others}`,
   })
   const flags = new Flags(FLAGS)
-  for (const [name, text] of flagsOfFile(value, path))
+  const empty: string[] = []
+  for (const [name, text] of flagsOfFile(value, path, empty))
     flags.set(name, wordForFlag(flags.find(name)!.type, text))
+  if (empty.length > 0) note(notices, 'info', `${path}: ignored keys without a value: ${empty.join(', ')}`)
+  // Two spellings of a key, or a nested key and its flag.
+  for (const line of flags.overridden()) note(notices, 'warn', `${path}: ${line}`)
   return flags
+}
+
+/** The flags and variables that a configuration file takes the place of. */
+function besideFile(flags: Flags, env: Readonly<Record<string, string | undefined>>): string[] {
+  const given = FLAGS.map(({ names }) => names[0]).filter(name => name !== 'config-file' && flags.given(name))
+  const variables = Object.keys(env).filter(
+    name => name.startsWith('ETCD_') && name !== 'ETCD_CONFIG_FILE' && !FOREIGN.test(name) && env[name],
+  )
+  return [...given.map(name => `--${name}`), ...variables.toSorted()]
 }
 
 /**

@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process'
-import { readFile } from 'node:fs/promises'
 import { text } from 'node:stream/consumers'
 import { errorCode } from '#lib/errors.ts'
+import { readPem } from '#lib/host/pem.ts'
 import { backUpData } from '../../etcd/client.ts'
 import type { Io } from '../io.ts'
 import { discover } from './discovery.ts'
@@ -52,7 +52,7 @@ export function startFailure(file: string, error: Error): Error {
 
 async function readNamed(path: string): Promise<string> {
   try {
-    return await readFile(path, 'utf8')
+    return await readPem(path)
   } catch (error) {
     const why = OPEN_ERRORS.get(errorCode(error) ?? '')
     throw why === undefined ? error : new Error(`open ${path}: ${why}`)

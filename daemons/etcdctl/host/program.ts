@@ -96,7 +96,10 @@ function parseOr(
   try {
     const parsed = parseFlags(specs, words)
     const twice = parsed.flags.twice()
-    if (twice === undefined) return parsed
+    if (twice === undefined) {
+      for (const line of parsed.flags.overridden()) io.err(`warning: ${line}\n`)
+      return parsed
+    }
     const message = `Cannot use two forms of the same flag: ${twice.join(' ')}`
     // The original puts a title and an empty line in between for a command, and neither for the program.
     io.out(title.endsWith(': ') ? `${title}${message}\n\n${help}` : `${message}\n${help}`)

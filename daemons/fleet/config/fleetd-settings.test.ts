@@ -45,6 +45,7 @@ foo=1
   t.same(warnings, [
     `${FILE}: line 5: enable_grpc is ignored: machines of the fleet speak only through etcd`,
     `${FILE}: line 6: there is no setting foo`,
+    'FLEET_OTHER: there is no setting other',
     `${FILE}: line 3: metadata region=us is left out: a machine has one value of region, the last`,
     `${FILE}: line 3: metadata "bad" is left out: write it as key=value`,
     `${FILE}: line 3: metadata "=x" is left out: write it as key=value`,
@@ -127,4 +128,17 @@ t.test('what is wrong is named', t => {
     new UserError('FLEET_VERBOSITY: verbosity must be a number from 0 to 10'),
   )
   t.end()
+})
+
+t.test('a line or variable without effect is named', async t => {
+  const text = 'verbosity=1\nverbosity=2\nconstructor=1\nmetadata=a=b\npublic_ip=10.0.0.1\\'
+  const env = { FLEET_ETCD_SERVER: 'http://a', FLEET_METADATA: '', FLEET_VERBOSITY: '3' }
+  const { settings, warnings } = readSettings(text, 'f', env)
+  t.strictSame(warnings, [
+    'f: line 1: verbosity is ignored: it is set again by line 2',
+    'f: line 3: there is no setting constructor',
+    'FLEET_ETCD_SERVER: there is no setting etcd_server; did you mean etcd_servers?',
+    'f: line 4: metadata is ignored: it is set again by FLEET_METADATA',
+  ])
+  t.equal(settings.publicIp, '10.0.0.1', 'a last line that ends in a backslash counts')
 })

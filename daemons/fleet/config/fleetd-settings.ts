@@ -1,5 +1,6 @@
 import { UserError } from '#lib/errors.ts'
 import { parseSeconds, parseSpan } from '#lib/fleet/span.ts'
+import { nearest } from '#lib/text/nearest.ts'
 import { integerOfWord, truthOfWord } from '#lib/text/scalar.ts'
 import { readLines } from './lines.ts'
 
@@ -81,11 +82,22 @@ export function readSettings(
   const values: Record<string, string> = { ...DEFAULTS }
   const sources: Record<string, string> = {}
   const take = (key: string, value: string, source: string): void => {
-    if (key in DEFAULTS) {
+    if (Object.hasOwn(DEFAULTS, key)) {
+      const isLost = key in sources && values[key] !== value
+      // A variable is meant to override the file, unless it was left empty.
+      if (isLost && (value === '' || source.startsWith(`${file}: `)))
+        warnings.push(
+          `${sources[key]}: ${key} is ignored: it is set again by ${source.replace(`${file}: `, '')}`,
+        )
       values[key] = value
       sources[key] = source
-    } else if (key in IGNORED) warnings.push(`${source}: ${key} is ignored: ${IGNORED[key]}`)
-    else warnings.push(`${source}: there is no setting ${key}`)
+    } else if (Object.hasOwn(IGNORED, key)) warnings.push(`${source}: ${key} is ignored: ${IGNORED[key]}`)
+    else {
+      const meant = nearest(key, Object.keys(DEFAULTS))
+      warnings.push(
+        `${source}: there is no setting ${key}${meant === undefined ? '' : `; did you mean ${meant}?`}`,
+      )
+    }
   }
   for (const { number, key, value, section } of readLines(text, file)) {
     const source = `${file}: line ${number}`
@@ -95,8 +107,7 @@ export function readSettings(
   }
   for (const [name, value] of Object.entries(env)) {
     if (!name.startsWith(ENV_PREFIX) || value === undefined) continue
-    const key = name.slice(ENV_PREFIX.length).toLowerCase()
-    if (key in DEFAULTS || key in IGNORED) take(key, value, name)
+    take(name.slice(ENV_PREFIX.length).toLowerCase(), value, name)
   }
   const settings = new Reader(values, sources).settings()
   const source = sources.metadata ?? 'metadata'
@@ -203,13 +214,13 @@ function readMetadata(text: string): Record<string, string> {
 /** `metadataWarnings` returns a warning for each entry that `readMetadata` drops. */
 function metadataWarnings(text: string): string[] {
   const pairs = pairsOf(text)
+  const last = new Map(pairs.map((pair, at) => [pair?.[0], at]))
   return text.split(',').flatMap((word, at) => {
     if (word.trim() === '') return []
     const pair = pairs[at]
     if (pair === undefined)
       return [`metadata ${JSON.stringify(word.trim())} is left out: write it as key=value`]
-    const isLast = !pairs.slice(at + 1).some(other => other?.[0] === pair[0])
-    return isLast
+    return last.get(pair[0]) === at
       ? []
       : [`metadata ${word.trim()} is left out: a machine has one value of ${pair[0]}, the last`]
   })

@@ -25,7 +25,8 @@ export function readLines(text: string, file: string): Line[] {
   const lines: Line[] = []
   let section = ''
   let begun: { number: number; line: string } | undefined
-  for (const [index, raw] of text.split('\n').entries()) {
+  // The empty line at the end closes a last line that ends in a backslash.
+  for (const [index, raw] of [...text.split('\n'), ''].entries()) {
     const { number, line } = { number: begun?.number ?? index + 1, line: `${begun?.line ?? ''}${raw.trim()}` }
     const isComment = line === '' || /^[#;]/.test(line)
     begun = !isComment && line.endsWith('\\') ? { number, line: line.slice(0, -1) } : undefined

@@ -1,8 +1,8 @@
 import { randomUUID } from 'node:crypto'
-import { readFile } from 'node:fs/promises'
 import type { OnProblem } from 'systemd-journald-ts'
 import { EtcdClient } from '#lib/etcd/host/client.ts'
 import { Keys } from '#lib/fleet/registry/keys.ts'
+import { readPem } from '#lib/host/pem.ts'
 import type { Address } from '#lib/http/host/listen.ts'
 import { UnitDirectory } from '../agent/host/files.ts'
 import { SystemdUnits } from '../api/host/logs.ts'
@@ -143,7 +143,7 @@ function tell(log: Log): OnProblem {
 async function connect(settings: Settings): Promise<EtcdClient> {
   const { etcdUsername: username, etcdPassword: password } = settings
   const read = async (path: string): Promise<string | undefined> =>
-    path === '' ? undefined : await readFile(path, 'utf8')
+    path === '' ? undefined : await readPem(path)
   const tls = {
     ca: await read(settings.etcdCaFile),
     cert: await read(settings.etcdCertFile),

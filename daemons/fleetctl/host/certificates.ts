@@ -1,5 +1,5 @@
-import { readFile } from 'node:fs/promises'
 import { describeFailure } from '#lib/errors.ts'
+import { readPem } from '#lib/host/pem.ts'
 import { type ConnectOptions, Failure } from '../io.ts'
 
 /** `readCertificates` reads the files that the TLS flags name. A flag that is not set gives undefined. */
@@ -14,7 +14,7 @@ export async function readCertificates({
 async function read(path: string): Promise<string | undefined> {
   if (path === '') return undefined
   try {
-    const text = await readFile(path, 'utf8')
+    const text = await readPem(path)
     if (text.includes('-----BEGIN ')) return text
   } catch (error) {
     throw new Failure(`Unable to initialize client: ${describeFailure(error) ?? path}`)

@@ -1,10 +1,10 @@
 import { spawn } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
-import { readFile } from 'node:fs/promises'
 import { connect } from 'node:net'
 import { pipeline } from 'node:stream/promises'
 import { setTimeout as pause } from 'node:timers/promises'
 import { errorCode } from '#lib/errors.ts'
+import { readBounded } from '#lib/host/text.ts'
 import type { Io } from '../io.ts'
 import { connectApi } from './connect.ts'
 import { makeFolderOf } from './folder.ts'
@@ -56,9 +56,10 @@ async function readIfThere(path: string): Promise<string | undefined> {
 
 async function readBytes(path: string): Promise<Buffer | undefined> {
   try {
-    return await readFile(path)
+    return await readBounded(path)
   } catch (error) {
-    if (['ENOENT', 'ENOTDIR', 'EISDIR'].includes(errorCode(error) ?? '')) return undefined
+    const code = errorCode(error) ?? errorCode((error as Error).cause)
+    if (['ENOENT', 'ENOTDIR', 'EISDIR'].includes(code ?? '')) return undefined
     throw error
   }
 }
