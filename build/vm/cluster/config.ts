@@ -1,7 +1,7 @@
-import { isMap, isScalar, LineCounter, parseDocument } from 'yaml'
 import { UserError } from '#lib/errors.ts'
-import { describeMistake } from '#lib/text/mistake.ts'
+import { nearest } from '#lib/text/nearest.ts'
 import { integerOfWord, isNullWord, truthOfWord } from '#lib/text/scalar.ts'
+import { readYamlSettings, type YamlValue } from '#lib/text/yaml-values.ts'
 import { Expression, notPlain, parseRuby, TOKEN_BLOCK } from './ruby.ts'
 
 /**
@@ -45,7 +45,10 @@ const MEMORY_MIB_MIN = 256
 const MEMORY_MIB_MAX = 1024 * 1024
 const CPUS_MAX = 64
 const PORT_MAX = 65_535
-const TEXT_BYTES_MAX = 64 * 1024
+/** The size limit of a config. */
+export const CONFIG_BYTES_MAX = 64 * 1024
+/** A line that only Ruby has. */
+const RUBY = /^(?:[ \t]*\$|=begin\b)/m
 /** A name and `-50` still have to be a machine's name. */
 const PREFIX = /^[a-z][a-z0-9-]{0,27}$/
 const CHANNEL = /^[a-z][a-z0-9-]{0,31}$/i
@@ -86,20 +89,33 @@ export interface Setting {
  * (`$num_instances=3`).
  *
  * @param path for messages
- * @returns the config, and a line for each setting that has no meaning here
+ * @returns the config, and a line for each setting that has no effect: meaningless here, empty, or set again
  * @throws UserError naming the line for anything else that is not understood
  */
 export function parseConfig(text: string, path: string): { config: ClusterConfig; notes: string[] } {
-  if (Buffer.byteLength(text) > TEXT_BYTES_MAX)
-    throw new UserError(`${path}: is longer than ${TEXT_BYTES_MAX} bytes`)
-  const settings = /^\s*\$/m.test(text) ? parseRuby(text, path) : parseYaml(text, path)
-  const config: { -readonly [Name in keyof ClusterConfig]: ClusterConfig[Name] } = { ...DEFAULT_CONFIG }
+  if (Buffer.byteLength(text) > CONFIG_BYTES_MAX)
+    throw new UserError(`${path}: is longer than ${CONFIG_BYTES_MAX} bytes`)
   const notes: string[] = []
+  const settings = RUBY.test(text) ? parseRuby(text, path, line => notes.push(line)) : parseYaml(text, path)
+  const config: { -readonly [Name in keyof ClusterConfig]: ClusterConfig[Name] } = { ...DEFAULT_CONFIG }
+  const applied = new Map<string, Setting>()
+  const noEffect = ({ line, name }: Setting, reason: string) =>
+    notes.push(`${path}:${line}: ${name} has no effect: ${reason}`)
   for (const setting of settings) {
-    const name = ALIASES[setting.name] ?? setting.name
-    const reason = MEANINGLESS[name]
-    if (reason !== undefined) notes.push(`${path}:${setting.line}: ${setting.name} has no effect: ${reason}`)
-    else apply(config, name, new Reader(setting, path))
+    const name = Object.hasOwn(ALIASES, setting.name) ? ALIASES[setting.name]! : setting.name
+    if (Object.hasOwn(MEANINGLESS, name)) {
+      noEffect(setting, MEANINGLESS[name]!)
+      continue
+    }
+    apply(config, name, new Reader(setting, path))
+    const before = applied.get(name)
+    if (before !== undefined)
+      noEffect(
+        before,
+        `line ${setting.line} sets ${setting.name === before.name ? 'it again' : setting.name}`,
+      )
+    if (setting.value === '') noEffect(setting, 'it has no value')
+    applied.set(name, setting)
   }
   return { config, notes }
 }
@@ -136,8 +152,12 @@ function apply(
     case 'user_data':
       config.userData = value.isOff ? undefined : value.word(/^[^\0\n]+$/, 'a path')
       return
-    default:
-      throw value.error(`is no option; there are ${OPTIONS.join(', ')}`)
+    default: {
+      const meant = nearest(name, OPTIONS)
+      throw value.error(
+        `is not an option; ${meant === undefined ? `there are ${OPTIONS.join(', ')}` : `did you mean ${meant}?`}`,
+      )
+    }
   }
 }
 
@@ -175,14 +195,14 @@ class Reader {
   count(min: number, max: number): number {
     const number = integerOf(this.#value)
     if (number !== undefined && number >= min && number <= max) return number
-    const shown = number ?? JSON.stringify(this.#value)
+    const shown = number ?? describe(this.#value)
     throw this.error(`must be a whole number from ${min} to ${max}, not ${shown}`)
   }
 
   word(pattern: RegExp, what: string): string {
     const value = this.#value
     if (typeof value === 'string' && pattern.test(value)) return value
-    throw this.error(`must be ${what}, not ${JSON.stringify(value)}`)
+    throw this.error(`must be ${what}, not ${describe(value)}`)
   }
 
   ports(): Map<number, number> {
@@ -194,7 +214,7 @@ class Reader {
       const [guest, host] = pair.map(port => {
         const number = integerOf(port)
         if (number !== undefined && number >= 1 && number <= PORT_MAX) return number
-        throw this.error(`has ${number ?? JSON.stringify(port)}, which is no port`)
+        throw this.error(`has ${number ?? describe(port)}, which is no port`)
       })
       ports.set(guest!, host!)
     }
@@ -213,30 +233,25 @@ function integerOf(value: unknown): number | undefined {
   return typeof value === 'string' || typeof value === 'number' ? integerOfWord(String(value)) : undefined
 }
 
+function describe(value: unknown): string {
+  if (value === '') return 'empty'
+  return value instanceof Map ? 'a map' : JSON.stringify(value)
+}
+
 function parseYaml(text: string, path: string): Setting[] {
-  const lines = new LineCounter()
-  const document = parseDocument(text, {
-    lineCounter: lines,
-    prettyErrors: false,
-    // The option determines a value's type, so YAML must not infer one.
-    schema: 'failsafe',
-  })
-  const error = document.errors[0]
-  if (error !== undefined) {
-    const { message, offset } = describeMistake(error, text)
-    throw new UserError(`${path}:${lines.linePos(offset).line}: ${message}`)
-  }
-  const { contents } = document
-  if (contents === null) return []
-  if (!isMap(contents))
+  const { value, lines } = readYamlSettings(
+    text,
+    (line, message) => new UserError(`${path}:${line}: ${message}`),
+  )
+  if (value === null || value === '') return []
+  if (!isMapping(value))
     throw new UserError(`${path}: must be options and values, such as \`num_instances: 3\``)
-  return contents.items.map(({ key, value }) => {
-    const line = isScalar(key) && key.range ? lines.linePos(key.range[0]).line : 0
-    const name = isScalar(key) ? String(key.value) : ''
-    return { name, value: isMap(value) ? mapOf(value.toJSON()) : isScalar(value) ? value.value : null, line }
+  return [...lines].map(([name, line]) => {
+    const written = value[name]!
+    return { name, value: isMapping(written) ? new Map(Object.entries(written)) : written, line }
   })
 }
 
-function mapOf(value: unknown): Map<unknown, unknown> {
-  return new Map(Object.entries(value as Record<string, unknown>))
+function isMapping(value: YamlValue): value is Record<string, YamlValue> {
+  return typeof value === 'object' && !Array.isArray(value)
 }

@@ -11,8 +11,8 @@ export function fillToken(text: string, url: string): string {
   return text.replaceAll(PLACE, () => url)
 }
 
-/** The etcd keys by which user-data sets its own heartbeat timing. */
-const PACE = /^\s*(?:heartbeat-interval|election-timeout)\s*:/m
+/** The keys, flags and variables of etcd by which user-data sets its own heartbeat timing. */
+const PACE = /(?:^|\n)[^#\n]*(?:heartbeat[-_]interval|election[-_]timeout)\b/i
 
 /**
  * Returns etcd's timing environment for emulated machines, or undefined if the user-data sets its own. The defaults

@@ -1,13 +1,14 @@
-import { mkdir, readFile } from 'node:fs/promises'
+import { mkdir } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { gunzipSync } from 'node:zlib'
 import { errorCode, UserError } from '#lib/errors.ts'
 import { plainText } from '#lib/fleet/text.ts'
+import { readBounded } from '#lib/host/text.ts'
 import { textOf } from '#lib/text/decode.ts'
 import { readJson, writeJson } from '../../machine/host/service.ts'
 import type { MachineOptions } from '../../machine/plan.ts'
 import { startSwitch, stopSwitch } from '../../switch/host/start.ts'
-import { type ClusterConfig, DEFAULT_CONFIG, parseConfig } from '../config.ts'
+import { type ClusterConfig, CONFIG_BYTES_MAX, DEFAULT_CONFIG, parseConfig } from '../config.ts'
 import { DOMAIN, HOST_ADDRESS, type Member, memberMetadata, memberNamed, planMembers } from '../members.ts'
 import { emulatedPace, fillToken, isRegistered, needsToken } from '../userdata.ts'
 import { Discovery } from './discovery.ts'
@@ -97,9 +98,7 @@ export class Cluster {
   /** The user-data before a token is filled in. */
   async userData(path = this.#userDataPath): Promise<string> {
     try {
-      const bytes = await readFile(path)
-      if (bytes.length > USER_DATA_BYTES_MAX)
-        throw new UserError(`${path}: is longer than ${USER_DATA_BYTES_MAX} bytes`)
+      const bytes = await readBounded(path, { bytesMax: USER_DATA_BYTES_MAX })
       return textOf(unpacked(bytes, path), path)
     } catch (error) {
       if (errorCode(error) === 'ENOENT') throw new UserError(`${path}: there is no such user-data`)
@@ -210,7 +209,7 @@ function unpacked(bytes: Buffer, path: string): Buffer {
 
 async function readConfig(path: string, needed: boolean): Promise<string | undefined> {
   try {
-    return plainText(await readFile(path), path)
+    return plainText(await readBounded(path, { bytesMax: CONFIG_BYTES_MAX }), path)
   } catch (error) {
     if (errorCode(error) !== 'ENOENT') throw error
     if (needed) throw new UserError(`${path}: there is no such config`)
