@@ -25,6 +25,11 @@ t.test('names and keys have a limit, contents have none of their own', async t =
   t.strictSame(findings(ignition(file('/etc/a'))), [])
   t.match(findings(ignition(file(`/${LONG}`))).join(), /files\[0\]\.path is longer than 65536 characters$/)
   t.match(findings(ignition({ [LONG]: 1 })).join(), /a key is longer than 4096 characters$/)
+  const old = {
+    ignition: { version: '2.2.0' },
+    networkd: { units: [{ name: `${'a'.repeat(250)}.network` }] },
+  }
+  t.match(findings(JSON.stringify(old)).join(), /error: name is longer than 255 characters$/)
 })
 
 t.test('packed contents share one limit, and a failure counts against it', async t => {

@@ -10,6 +10,8 @@ const SYSROOT = '/sysroot'
 /** Each entry is merged with all before it, so their number is bounded. */
 const JOINED_MAX = 256
 const NETWORK_FOLDER = '/etc/systemd/network'
+/** The limit on a file name (NAME_MAX), and on a prefix: each is copied into every path below it. */
+const NAME_LENGTH_MAX = 255
 const NETWORK_FILE = /^[^/]+\.(network|netdev|link)$/
 
 /**
@@ -82,7 +84,7 @@ class Translation {
   /** Records a file system's prefix. Version 2 named a file system for each path; version 3 has one tree. */
   #prefix(filesystem: Part): void {
     const name = filesystem.text('name')
-    if (name === undefined) return
+    if (name === undefined || this.#isTooLong(filesystem, 'path')) return
     const path = filesystem.text('path')
     const isBelow = path !== undefined && (path === SYSROOT || path.startsWith(`${SYSROOT}/`))
     this.#prefixes.set(name, isBelow ? path.slice(SYSROOT.length).replace(/\/$/, '') : undefined)
@@ -172,6 +174,7 @@ class Translation {
       this.#add('error', `'${name}' must end in .network, .netdev or .link`, unit.at('name'))
       return []
     }
+    if (this.#isTooLong(unit, 'name')) return []
     const path = `${NETWORK_FOLDER}/${name}`
     const contents = unit.text('contents')
     const parts = contents === undefined ? [] : [written(path, contents, unit.origin)]
@@ -227,6 +230,13 @@ class Translation {
     })
     const groups = this.#joined(passwd.find('groups'), 'name')
     return mapAt({ users: this.#joined(users, 'name'), groups }, passwd.origin)
+  }
+
+  /** Reports a text above the limit. */
+  #isTooLong(holder: Part, key: string): boolean {
+    const isTooLong = (holder.text(key) ?? '').length > NAME_LENGTH_MAX
+    if (isTooLong) this.#add('error', `${key} is longer than ${NAME_LENGTH_MAX} characters`, holder.at(key))
+    return isTooLong
   }
 
   #add(severity: Severity, message: string, origin: Origin): void {

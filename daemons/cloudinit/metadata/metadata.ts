@@ -242,7 +242,7 @@ function optional(value: unknown, key: string): string | undefined {
 function matching(value: unknown, key: string, pattern: RegExp): string | undefined {
   const text = optional(value, key)
   if (text === undefined || pattern.test(text)) return text
-  throw new UserError(`metadata: ${key} '${text}' can not be that`)
+  throw new UserError(`metadata: ${key} '${shown(text)}' is invalid`)
 }
 
 function line(value: unknown, key: string): string {

@@ -142,3 +142,8 @@ t.test('a line or variable without effect is named', async t => {
   ])
   t.equal(settings.publicIp, '10.0.0.1', 'a last line that ends in a backslash counts')
 })
+
+t.test('blanks before a comment are not part of the value, and an empty value is named', async t => {
+  const { settings, warnings } = readSettings('verbosity=1   # more\ndisable_engine=\n', 'f', {})
+  t.strictSame([settings.verbosity, warnings], [1, ['f: line 2: disable_engine has no value']])
+})

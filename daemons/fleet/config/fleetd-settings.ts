@@ -89,6 +89,7 @@ export function readSettings(
         warnings.push(
           `${sources[key]}: ${key} is ignored: it is set again by ${source.replace(`${file}: `, '')}`,
         )
+      else if (value === '' && DEFAULTS[key] !== '') warnings.push(`${source}: ${key} has no value`)
       values[key] = value
       sources[key] = source
     } else if (Object.hasOwn(IGNORED, key)) warnings.push(`${source}: ${key} is ignored: ${IGNORED[key]}`)

@@ -49,5 +49,8 @@ export function readLines(text: string, file: string): Line[] {
 function plain(value: string): string {
   const quoted = QUOTED.exec(value)
   if (quoted !== null) return quoted.slice(1).find(text => text !== undefined)!
-  return value.replace(COMMENT, '').replace(/^[#;].*$/, '')
+  return value
+    .replace(COMMENT, '')
+    .replace(/^[#;].*$/, '')
+    .trimEnd()
 }

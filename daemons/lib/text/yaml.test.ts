@@ -14,6 +14,7 @@ t.test('each limit is named with the place where it is passed', async t => {
   t.strictSame(mistakes('[a,b,c,d]', { tokensMax: 6 }), [
     `1:6: ${large} 6 tokens (keys, values, comments and punctuation)`,
   ])
+  t.match(mistakes(`a: ${'b'.repeat(80)}\n`, { tokensMax: 6 }).join(), /6 tokens/, 'length counts too')
   t.strictSame(mistakes('[[[a]]]', { depthMax: 3 }), [])
   t.strictSame(mistakes('[[[[a]]]]', { depthMax: 3 }), [
     '1:5: the document is nested too deep: more than 3 levels',

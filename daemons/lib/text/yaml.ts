@@ -19,7 +19,7 @@ import {
 import { describeMistake } from './mistake.ts'
 import { Pieces, replaceEach } from './pieces.ts'
 
-/** Limits on a document. Together the defaults keep a process that reads any text below 256 MiB. */
+/** Limits on a document. The defaults keep `coreos-cloudinit` below 256 MiB, which test/bench/user-data.ts measures. */
 export interface YamlLimits {
   /** Of the text, and again of all keys and values with each alias expanded. */
   charactersMax: number
@@ -35,7 +35,7 @@ export interface YamlLimits {
 export const YAML_LIMITS: YamlLimits = {
   charactersMax: 8 * 1024 * 1024,
   linesMax: 200_000,
-  tokensMax: 150_000,
+  tokensMax: 120_000,
   nodesMax: 100_000,
   depthMax: 64,
 }
@@ -58,6 +58,8 @@ export interface ParsedYaml {
   targets: ReadonlyMap<Alias, Node>
 }
 
+/** Long values and many tokens draw on the same memory, so this many characters count as one more token. */
+export const CHARACTERS_PER_TOKEN = 80
 /** The most errors reported. Further ones mostly follow from the first. */
 const MISTAKES_MAX = 3
 /** The most errors collected. The library does not find them in the order of the text. */
@@ -178,7 +180,7 @@ class Reading {
   *#tokens(): Generator<CST.Token> {
     const { tokensMax, depthMax } = this.#limits
     const parser = new Parser()
-    let tokens = 0
+    let tokens = Math.floor(this.#text.length / CHARACTERS_PER_TOKEN)
     let strays = 0
     let isText = false
     for (const lexeme of new Lexer().lex(this.#text)) {

@@ -1,5 +1,5 @@
 import { gzipSync } from 'node:zlib'
-import { YAML_LIMITS } from '#lib/text/yaml.ts'
+import { CHARACTERS_PER_TOKEN, YAML_LIMITS } from '#lib/text/yaml.ts'
 
 const BYTES = 8_000_000
 const MIB = 1024 * 1024
@@ -10,13 +10,13 @@ const UNIT = `${HEAD}coreos:\n units:\n - name: a.service\n   content: `
 const BUTANE = 'variant: flatcar\nversion: 1.0.0\n'
 const IGNITION = '{"ignition":{"version":"3.3.0"},'
 const LINE = `   ${'a'.repeat(38)}\n`
-/** Items of a flow list that just fit: each has two tokens. */
-const ITEMS = YAML_LIMITS.tokensMax / 2 - 20
-
 /** User data that is costly in one way each. Most have 8 MB; the others are as large as a limit allows. */
 export const SHAPES = {
   'flow list': () => `${KEYS} [${fill('a,')}]`,
-  'flow list within the limits': () => `${KEYS} [${`${'a'.repeat(105)},`.repeat(ITEMS)}]`,
+  'flow list within the limits': () => withKeys(HEAD),
+  'large scalar and list within the limits': () => withKeys(`${CONTENT}|\n   €\n${fill(LINE)}`),
+  'packed file and list within the limits': () =>
+    withKeys(`${CONTENT}${zeros(63 * MIB)}\n  encoding: gz+b64\n`),
   'block list': () => `${KEYS}\n${fill('- a\n')}`,
   'many keys': () => HEAD + many(700_000, index => `k${index}: v\n`),
   'many keys within the limits': () => `${HEAD}{${many(49_000, index => `k${index},`)}}`,
@@ -51,7 +51,7 @@ export const SHAPES = {
   'gzip of 300 MiB': () => Buffer.from(zeros(300 * MIB), 'base64'),
   'MIME parts': () => `Content-Type: multipart/mixed; boundary=a\n\n${fill('--a\n\n')}`,
   'Butane list': () => `${BUTANE}passwd: {users: [${fill('{},')}]}`,
-  'Butane list within the limits': () => `${BUTANE}passwd: {users: [${'{},'.repeat(49_000)}]}`,
+  'Butane list within the limits': () => `${BUTANE}passwd: {users: [${'{},'.repeat(39_000)}]}`,
   'Ignition list': () => `${IGNITION}"passwd":{"users":[${fill('{},')}{}]}}`,
   'Ignition keys': () => `${IGNITION}${many(700_000, index => `"k${index}":1,`)}"a":1}`,
   'Ignition nesting': () => `${IGNITION}"a":${fill('[', BYTES / 2)}${fill(']', BYTES / 2)}}`,
@@ -116,6 +116,12 @@ export const USUAL: Readonly<Record<string, (times: number) => string>> = {
       systemd: { units: list(3 * times, index => ({ name: `web${index}.service`, contents: SERVICE })) },
     })
   },
+}
+
+/** Adds a list with as many items as the limit on tokens leaves room for. Each has two tokens and two characters. */
+function withKeys(start: string): string {
+  const tokens = YAML_LIMITS.tokensMax - start.length / CHARACTERS_PER_TOKEN - 100
+  return `${start}ssh_authorized_keys: [${'a,'.repeat(tokens / (2 + 2 / CHARACTERS_PER_TOKEN))}]`
 }
 
 function fill(piece: string, bytes = BYTES): string {

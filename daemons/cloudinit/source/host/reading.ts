@@ -70,7 +70,7 @@ export async function readUserData(
 export function takeMetadata(reading: Reading, metadata: Partial<Metadata>): void {
   const { hostname, keys = [], ...rest } = metadata
   const isHostname = hostname === undefined || HOSTNAME.test(hostname)
-  if (!isHostname) reading.problems.push(`hostname '${shown(hostname)}' can not be that`)
+  if (!isHostname) reading.problems.push(`hostname '${shown(hostname)}' is invalid`)
   const lines = keys.filter(key => !/[\0-\x08\x0a-\x1f\x7f]/.test(key))
   if (lines.length < keys.length) reading.problems.push('a public key is no line of text')
   reading.metadata = {

@@ -289,7 +289,7 @@ t.test('rubbish on a config drive is told, and what is good of it counts', async
   const folder = await look({ [`${DRIVE_USER_DATA}/x`]: '' })
   t.match(folder.failures, [/user_data: is no regular file/])
   const name = await look({ [DRIVE_METADATA]: '{"hostname":"a b","public_keys":{"a":"ssh\\u0007"}}' })
-  t.match(name.failures, [/hostname 'a b' can not be that/, /a public key is no line of text/])
+  t.match(name.failures, [/hostname 'a b' is invalid/, /a public key is no line of text/])
   t.equal(name.main, undefined)
 })
 
