@@ -15,7 +15,7 @@ const TRIES_MAX = 16
 /** Fills a template and checks the result, once for all machines that get the same text in a row. */
 export class Checker {
   readonly template: Template
-  #last: { text: string; findings: Finding[] } | undefined
+  #last: { text: string; findings: Finding[]; notes: Finding[] } | undefined
 
   constructor(template: Template) {
     this.template = template
@@ -30,22 +30,24 @@ export class Checker {
   check(values: ReadonlyMap<string, string>): Checked {
     let asYaml = new Set<string>()
     let filled = this.template.fill(values)
-    let findings = this.#findingsOf(filled)
+    let findings = this.#compile(filled).findings
     for (const name of [...filled.ambiguous].slice(0, TRIES_MAX)) {
       if (findings.length === 0) break
       const names = new Set([...asYaml, name])
       const other = this.template.fill(values, names)
-      const others = this.#findingsOf(other)
+      const others = this.#compile(other).findings
       if (isBetter(others, findings)) [asYaml, filled, findings] = [names, other, others]
     }
     const own = filled.warnings.map((one): Finding => ({ severity: 'warning', path: '', column: 0, ...one }))
-    return { asYaml, findings: [...findings, ...own] }
+    return { asYaml, findings: [...findings, ...this.#compile(filled).notes, ...own] }
   }
 
-  #findingsOf({ text }: Filled): Finding[] {
-    if (this.#last?.text !== text)
-      this.#last = { text, findings: compileConfig(Buffer.from(text), { substitutes: {} }).findings }
-    return this.#last.findings
+  #compile({ text }: Filled): { findings: Finding[]; notes: Finding[] } {
+    if (this.#last?.text !== text) {
+      const { findings, notes = [] } = compileConfig(Buffer.from(text), { substitutes: {} })
+      this.#last = { text, findings, notes }
+    }
+    return this.#last
   }
 }
 

@@ -7,7 +7,8 @@ import { missingFinding, substitute } from './cloudconfig/substitute.ts'
 import { compileIgnition, type Reference } from './ignition/compile.ts'
 import { whyNowhere } from './plan/places.ts'
 import type { Plan } from './plan/plan.ts'
-import { type Finding, type Format, findingOf } from './plan/report.ts'
+import type { Finding, Format } from './plan/report.ts'
+import { inOneLine } from './source/shown.ts'
 
 /** A configuration, whatever its language, after it was read. */
 export interface Compiled {
@@ -35,7 +36,7 @@ export function compileConfig(bytes: Uint8Array, options: CloudConfigOptions, be
   const compiled = compile(bytes, options, beside)
   const all = [...compiled.findings, ...placesOf(compiled.plan)]
   const kept = all.length > FINDINGS_MAX ? boundFindings(all) : all
-  return { ...compiled, findings: kept.map(finding => findingOf(finding.severity, finding.message, finding)) }
+  return { ...compiled, findings: kept.map(finding => ({ ...finding, message: inOneLine(finding.message) })) }
 }
 
 /** `placesOf` warns of paths that cannot be written, for every language. */

@@ -106,6 +106,19 @@ t.test('validate judges every kind of user-data', async t => {
   )
 })
 
+t.test('validate refuses what the update agent would, and names a key without a value', async t => {
+  const home = useHome(t, {
+    update: '#cloud-config\ncoreos:\n  update:\n    download-max: lots\n',
+    empty: '#cloud-config\nhostname:\n',
+  })
+  const update = await orlop('validate', join(home, 'update'))
+  t.equal(update.status, 1)
+  t.match(update.lines.join('\n'), /update:4:19: error: invalid value lots/)
+  const empty = await orlop('validate', join(home, 'empty'))
+  t.equal(empty.status, 0)
+  t.match(empty.lines.join('\n'), /empty:2:1: info: "hostname" has no value.*\n.*a valid cloud-config$/)
+})
+
 t.test('doctor finds a port in use, a wrong mirror and a folder that cannot be written', async t => {
   const server = createServer((_, response) => response.writeHead(404).end()).listen(0, '127.0.0.1')
   t.teardown(() => void server.close())

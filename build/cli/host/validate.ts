@@ -28,6 +28,8 @@ interface Verdict {
   file: string
   format: Format
   findings: Finding[]
+  /** Keys that are valid and have no effect. They do not change the exit status. */
+  notes: Finding[]
 }
 
 /** `orlop validate`. */
@@ -67,8 +69,9 @@ async function judge(file: string, filesFolder: string | undefined): Promise<Ver
     const userData =
       file === '-' ? await readInput() : await readBounded(file, { bytesMax: USER_DATA_BYTES_MAX })
     const found = { source: 'flag' as const, place: file, userData, metadata: NO_METADATA, networkFiles: [] }
-    const { format, findings } = await new Reader(call.settings, () => undefined).read(found, NO_METADATA)
-    return { file, format, findings: sortFindings(findings) }
+    const reader = new Reader(call.settings, () => undefined)
+    const { format, findings, notes = [] } = await reader.read(found, NO_METADATA)
+    return { file, format, findings: sortFindings(findings), notes }
   } catch (error) {
     const message = describeFailure(error)?.replace(`${file}: `, '')
     if (message === undefined) throw error
@@ -76,6 +79,7 @@ async function judge(file: string, filesFolder: string | undefined): Promise<Ver
       file,
       format: 'unknown',
       findings: [{ severity: 'error', message, path: '', line: 0, column: 0 }],
+      notes: [],
     }
   }
 }
@@ -94,10 +98,10 @@ async function readInput(): Promise<Buffer> {
 }
 
 /** Lines in the form `FILE:LINE:COLUMN:`, which editors follow. */
-function describe({ file, format, findings }: Verdict): string[] {
-  if (findings.length === 0) return [`${file}: ${FORMAT_NAMES[format]}`]
-  return findings.map(({ line, column, severity, message }) => {
+function describe({ file, format, findings, notes }: Verdict): string[] {
+  const lines = sortFindings([...findings, ...notes]).map(({ line, column, severity, message }) => {
     const place = [file, line, line && column].filter(part => part !== 0).join(':')
     return `${place}: ${severity}: ${message}`
   })
+  return findings.length === 0 ? [...lines, `${file}: ${FORMAT_NAMES[format]}`] : lines
 }

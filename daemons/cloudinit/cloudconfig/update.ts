@@ -1,5 +1,6 @@
 import { requirementOf } from '#lib/update-conf/keys.ts'
 import { refusalOf } from '../../locksmith/client.ts'
+import { findingOf } from '../plan/report.ts'
 import { shown } from '../source/shown.ts'
 import type { Findings } from './findings.ts'
 import { LOCKSMITH } from './sections.ts'
@@ -22,10 +23,8 @@ export function agentSettings(section: View, findings: Findings): { name: string
     const requirement = ADDRESS.test(value) ? undefined : requirementOf(name, value)
     if (requirement === undefined) continue
     // An error would keep the whole configuration from a machine, its SSH keys included.
-    findings.warning(
-      section.scalar(key)!.origin,
-      `invalid value ${shown(value)}: ${key.replace('_', '-')} must be ${requirement}`,
-    )
+    const message = `invalid value ${shown(value)}: ${key.replace('_', '-')} must be ${requirement}`
+    findings.list.push({ ...findingOf('warning', message, section.scalar(key)!.origin), isInvalid: true })
   }
   const [user, password] = [section.line('download_user'), section.line('download_password')]
   if (user !== undefined) settings.push({ name: 'DOWNLOAD_USER', value: user })

@@ -75,7 +75,10 @@ export class Reader {
     for (let depth = 0; ; depth++) {
       const compiled = compileConfig(bytes, options, { fetched, locals })
       const { references } = compiled
-      const findings = [...compiled.findings, ...missing.values()]
+      const findings = [...compiled.findings, ...missing.values()].map(
+        ({ isInvalid, ...finding }): Finding =>
+          isInvalid && mode === 'validate' ? { ...finding, severity: 'error' } : finding,
+      )
       const wanted = references.filter(({ url }) => !missing.has(url))
       if (wanted.length === 0 || this.#settings.boot === 'local' || hasErrors(compiled.findings))
         return { ...compiled, findings, found, digest }

@@ -14,6 +14,8 @@ export interface Finding {
   line: number
   /** From 1 on; 0 when unknown. */
   column: number
+  /** Marks a warning that `--validate` shows as an error: the value is invalid, but the rest can be applied. */
+  isInvalid?: true
 }
 
 /** `findingOf` builds a finding from a message that may contain untrusted names and values. */
