@@ -76,10 +76,12 @@ export function helpText(): string {
 export function readSettings(
   args: readonly string[],
   env: Readonly<Record<string, string | undefined>>,
+  warn: (line: string) => void = () => undefined,
 ): Settings | undefined {
   try {
     const { flags, rest } = parseFlags(FLAGS, args)
     if (flags.on('help')) return undefined
+    for (const line of flags.overridden()) warn(line)
     if (rest.length > 0) throw new UserError(`'${rest[0]}' is no flag`, 'see discovery --help')
     for (const [variable, name] of VARIABLES) {
       const value = env[variable] ?? ''

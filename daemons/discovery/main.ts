@@ -12,12 +12,12 @@ const CLOSE_GRACE_MS = 500
  * @returns the status of the process: 0 after SIGTERM or SIGINT, 1 when it cannot listen
  */
 export async function main(args: string[]): Promise<number> {
-  const settings = readSettings(args, process.env)
+  const log = (line: string) => void process.stderr.write(`${new Date().toISOString()} discovery: ${line}\n`)
+  const settings = readSettings(args, process.env, log)
   if (settings === undefined) {
     process.stdout.write(helpText())
     return 0
   }
-  const log = (line: string) => void process.stderr.write(`${new Date().toISOString()} discovery: ${line}\n`)
   const service = new DiscoveryService(settings, log)
   const port = await service.listen()
   log(`listening on port ${port}, tokens are kept by ${settings.endpoints.join(', ')}`)

@@ -41,6 +41,7 @@ export async function main(args: string[]): Promise<number> {
   // takes no memory from the containers.
   setFlagsFromString('--semi-space-growth-factor=1')
   const { flags, rest } = readFlags(args)
+  for (const line of flags.overridden()) process.stderr.write(`warning: ${line}\n`)
   if (flags.on('help')) {
     process.stdout.write(`${HELP}${describeFlags(FLAGS).join('\n')}\n`)
     return 0

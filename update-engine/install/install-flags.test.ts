@@ -14,6 +14,9 @@ t.test('options that people know, and ours', async t => {
   })
   t.match(readSettings(['-s', '-i', 'a.ign'], nothing), { disk: 'smallest', config: 'a.ign' })
   t.equal(readSettings(['-h'], nothing), undefined)
+  const warnings = []
+  readSettings(['-d', 'sda', '-d', 'sdb'], nothing, line => warnings.push(line))
+  t.strictSame(warnings, ['-d is given more than once; the last value is used'])
   for (const [words, message] of [
     [[], '-d is missing'],
     [['-d', 'sda', '-c', 'a', '-i', 'b'], '-c and -i: only one'],

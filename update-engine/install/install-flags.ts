@@ -88,9 +88,14 @@ export function helpText(): string {
  * @returns undefined when help is asked for
  * @throws FlagError
  */
-export function readSettings(words: readonly string[], kernel: KernelWords): Settings | undefined {
+export function readSettings(
+  words: readonly string[],
+  kernel: KernelWords,
+  warn: (line: string) => void = () => undefined,
+): Settings | undefined {
   const { flags, rest } = parseFlags(FLAGS, words)
   if (flags.on('help')) return undefined
+  for (const line of flags.overridden()) warn(line)
   if (rest.length > 0) throw new FlagError(`'${rest[0]}' is no flag; a disk is named by -d`)
   if (flags.text('c') !== '' && flags.text('i') !== '') throw new FlagError('-c and -i: only one of them')
   if (flags.text('b') !== '' && flags.text('f') !== '') throw new FlagError('-b and -f: only one of them')

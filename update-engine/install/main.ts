@@ -18,7 +18,7 @@ export async function main(args: string[]): Promise<number> {
   const err = (line: string) => void process.stderr.write(`orlop-install: ${line}\n`)
   let settings: Settings | undefined
   try {
-    settings = readSettings(args, readKernelWords(await readFile('/proc/cmdline', 'utf8')))
+    settings = readSettings(args, readKernelWords(await readFile('/proc/cmdline', 'utf8')), err)
   } catch (error) {
     if (!(error instanceof FlagError)) throw error
     err(`${error.message}; see orlop-install --help`)

@@ -65,7 +65,9 @@ function parse(
   io: Io,
 ): ReturnType<typeof parseFlags> | number {
   try {
-    return parseFlags(specs, words)
+    const parsed = parseFlags(specs, words)
+    for (const line of parsed.flags.overridden()) io.err(`warning: ${line}\n`)
+    return parsed
   } catch (error) {
     if (!(error instanceof FlagError)) throw error
     if (/: -(h|help)$/.test(error.message)) return show(programHelp(), io)

@@ -42,6 +42,7 @@ flags:
 export async function main(args: string[]): Promise<number> {
   try {
     const { flags, rest } = parseFlags(ALL_FLAGS, args)
+    for (const line of flags.overridden()) process.stderr.write(`warning: ${line}\n`)
     if (flags.on('help')) {
       process.stdout.write(`${HELP}${describeFlags(ALL_FLAGS).join('\n')}\n`)
       return 0

@@ -54,6 +54,7 @@ const CALLS_MAX = 3
  */
 export async function main(args: string[]): Promise<number> {
   const { flags, rest } = readFlags(args)
+  for (const line of flags.overridden()) process.stderr.write(`warning: ${line}\n`)
   if (flags.on('help')) {
     process.stdout.write(`${HELP}${describeFlags(FLAGS).join('\n')}\n`)
     return 0
