@@ -1,9 +1,8 @@
 import { extname, resolve } from 'node:path'
-import { UserError } from '#lib/errors.ts'
 import { Cache } from '../../cache/host/cache.ts'
 import { buildImage } from '../../host/image.ts'
 import type { DiskFormat } from '../../vm/machine/arguments.ts'
-import type { Arguments, CliContext } from '../command.ts'
+import { type Arguments, type CliContext, UsageError } from '../command.ts'
 
 /** The image that new machines start from. */
 export interface ChosenImage {
@@ -28,7 +27,7 @@ export async function chooseImage(parsed: Arguments, context: CliContext): Promi
   if (given !== undefined) {
     const format = FORMATS[extname(given)]
     if (format === undefined)
-      throw new UserError(`orlop up: --image ${given}: the name must end in .raw, .img, .qcow2 or .vmdk`)
+      throw new UsageError(`--image ${given}: the name must end in .raw, .img, .qcow2 or .vmdk`)
     const base = resolve(given)
     return { disk: { base, format }, twins: [base] }
   }

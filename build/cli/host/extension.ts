@@ -9,7 +9,7 @@ import { type BuiltExtension, buildExtension } from '../../extensions/host/build
 import { checkExtensionName, formatExtensionRecipe } from '../../extensions/recipe.ts'
 import { ownFolder } from '../../host/data.ts'
 import { openKeys } from '../../release/host/keeper.ts'
-import { type Arguments, type CliContext, type Command, UsageError } from '../command.ts'
+import { type Arguments, asUsage, type CliContext, type Command, UsageError } from '../command.ts'
 import { findPassphrases, KEY_FLAGS, keyFolders } from './operator.ts'
 
 /** `orlop extension`. */
@@ -42,7 +42,7 @@ export const extensionCommand: Command = {
     const [verb, name = ''] = parsed.operands
     if (verb !== 'build')
       throw new UsageError(`extension: there is no '${verb}'`, 'write: extension build NAME')
-    checkExtensionName(name)
+    asUsage('extension', () => checkExtensionName(name))
     const { folder, others } = keyFolders(parsed)
     const keyring = await openKeys(folder, others)
     const signers = await keyring.signers(

@@ -1,10 +1,10 @@
 import { createHash } from 'node:crypto'
-import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { replaceFile } from '#lib/host/durable.ts'
 import type { SlotContent } from '../../disk/host/disk.ts'
 import type { Kit } from '../../formats/host/formats.ts'
 import { makeOnce } from '../../fs/host/mark.ts'
+import { readData } from '../../host/data.ts'
 import type { BuildContext } from '../../host/parts.ts'
 import { writeInstallFile } from './install.ts'
 import { writeIso } from './iso.ts'
@@ -62,7 +62,7 @@ const RECIPES: Record<Kit, (parts: KitParts) => Recipe> = {
       also: async () => [
         folder,
         url,
-        await Promise.all(VAGRANT_TEMPLATES.map(name => readFile(join(templates, name), 'utf8'))),
+        await Promise.all(VAGRANT_TEMPLATES.map(name => readData(parts.root, `image/vagrant/${name}`))),
       ],
       make: context => writeVagrant({ folder, templates, version: slot.version, raw, time, url }, context),
     }
@@ -82,7 +82,7 @@ const RECIPES: Record<Kit, (parts: KitParts) => Recipe> = {
     }
   },
   iso: parts => {
-    const menu = () => readFile(join(parts.root, 'image/boot/disc.cfg'), 'utf8')
+    const menu = () => readData(parts.root, 'image/boot/disc.cfg')
     return {
       version: 1,
       files: [`${parts.name}.iso`],

@@ -1,7 +1,8 @@
-import { copyFile, readFile, stat } from 'node:fs/promises'
+import { copyFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { replaceFile } from '#lib/host/durable.ts'
+import { readText } from '#lib/host/text.ts'
 import { convert } from '../../formats/host/formats.ts'
 import { fileBlob } from '../../fs/host/blob.ts'
 import type { BuildContext } from '../../host/parts.ts'
@@ -57,7 +58,7 @@ export async function writeVagrant(parts: VagrantParts, context: BuildContext): 
       await writeArchive(join(folder, BOXES[provider]), files, { time, signal: context.signal })
     }
   })
-  for (const name of PROJECT) await replaceFile(join(folder, name), await readFile(join(templates, name)))
+  for (const name of PROJECT) await replaceFile(join(folder, name), await readText(join(templates, name)))
   await replaceFile(join(folder, CATALOGUE), await describeBoxes(parts))
 }
 
@@ -80,7 +81,7 @@ async function describeBox(
   raw: string,
   { templates, raw: image }: VagrantParts,
 ): Promise<ArchiveFile[]> {
-  const settings = await readFile(join(templates, 'box/Vagrantfile'), 'utf8')
+  const settings = await readText(join(templates, 'box/Vagrantfile'))
   const mac = baseMac((await fileBlob(image)).sha256)
   return [
     { name: 'metadata.json', content: textContent(encodeMetadata(provider, (await stat(raw)).size)) },
