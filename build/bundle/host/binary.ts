@@ -176,8 +176,9 @@ async function runPacker(work: string, signal: AbortSignal | undefined): Promise
     child.on('error', error => reject(signal?.aborted ? signal.reason : error))
     child.on('close', resolve)
   })
-  if (status !== 0)
-    throw new UserError(
-      `pkg failed: ${Buffer.concat(output).toString().trim().split('\n').slice(-3).join('; ')}`,
-    )
+  if (status === 0) return
+  const lines = Buffer.concat(output).toString().trim().split('\n')
+  // An uncaught error ends with its stack and Node's version, which say nothing of the cause.
+  const cause = lines.find(line => /^\w*Error\b/.test(line)) ?? lines.slice(-3).join('; ')
+  throw new UserError(`pkg failed: ${cause}`)
 }

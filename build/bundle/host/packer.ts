@@ -21,6 +21,7 @@ const GENERATOR_FLAG = '--random-seed=1'
 const order: Order = JSON.parse(process.argv[2] ?? '')
 const require = createRequire(import.meta.url)
 seedGenerator()
+answerLdd()
 // The command line of pkg can pass neither the base binary nor execArgvExtension; its module for this can. It is not
 // among the package's exports, hence the path.
 const { default: sea } = await import('../../../node_modules/@yao-pkg/pkg/lib-es5/sea.js')
@@ -40,4 +41,14 @@ function seedGenerator(): void {
   const execute = promisify(execFile)
   const seeded = (file: string, args: readonly string[]) => execute(file, [GENERATOR_FLAG, ...args])
   childProcess.execFile = Object.assign(() => undefined, { [promisify.custom]: seeded })
+}
+
+/** pkg runs the host's ldd to tell glibc from musl, and fails on a host without ldd and /lib. Our Node is built for glibc. */
+function answerLdd(): void {
+  const childProcess: {
+    spawnSync: (file: string, ...rest: unknown[]) => unknown
+  } = require('node:child_process')
+  const { spawnSync } = childProcess
+  childProcess.spawnSync = (file, ...rest) =>
+    file === 'ldd' ? { stdout: '', stderr: '' } : spawnSync(file, ...rest)
 }

@@ -145,7 +145,8 @@ async function assemble(
 async function depmod(base: string, version: string, context: ModuleContext): Promise<void> {
   const link = join(base, 'lib')
   await symlink('usr/lib', link)
-  await context.tools.run('depmod', ['--basedir', base, version], signalOf(context))
+  // Without --config, depmod follows the host's /etc/depmod.d.
+  await context.tools.run('depmod', ['--config', '/dev/null', '--basedir', base, version], signalOf(context))
   await rm(link)
 }
 

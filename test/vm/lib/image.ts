@@ -1,11 +1,10 @@
 import { resolve } from 'node:path'
 import { silent } from '#lib/progress.ts'
 import { Cache } from '../../../build/cache/host/cache.ts'
-import { findMirrors } from '../../../build/deb/host/apt.ts'
-import { readLock } from '../../../build/deb/host/repository.ts'
+import { openLockedTools } from '../../../build/deb/host/fallback.ts'
 import type { Kit } from '../../../build/formats/host/formats.ts'
 import { type BuildResult, buildImage } from '../../../build/host/image.ts'
-import { Tools } from '../../../build/tools/host/tools.ts'
+import type { Tools } from '../../../build/tools/host/tools.ts'
 import type { MachineHost } from '../../../build/vm/machine/host/machine.ts'
 import { choosePrograms } from '../../../build/vm/machine/host/programs.ts'
 import { busyboxRegistry } from '../../../build/vm/registry/host/busybox.ts'
@@ -25,8 +24,7 @@ export interface Laboratory {
 /** Opens the tools; fetches and makes what is missing. */
 export async function openLaboratory(): Promise<Laboratory> {
   const cache = await Cache.open()
-  const lock = await readLock(ROOT)
-  const tools = await Tools.open(lock, { cache, mirrors: findMirrors, progress: silent })
+  const tools = await openLockedTools(ROOT, { cache, progress: silent })
   const host = { programs: choosePrograms(tools, process.env), cacheFolder: cache.root }
   return { cache, tools, host, registry: await busyboxRegistry(tools, cache) }
 }

@@ -217,9 +217,13 @@ function runProbe(
   const { file, args, env } = programs.command('qemu-system-x86_64', [
     ...programs.dataFolders.flatMap(data => ['-L', data]),
     ...['-accel', accelerator, '-cpu', cpu, '-machine', 'pc', '-m', String(memoryMiB)],
-    ...['-nodefaults', '-display', 'none', ...more],
+    ...['-nodefaults', '-no-user-config', '-display', 'none', ...more],
   ])
-  const child = spawn(file, args, { env, stdio: ['ignore', 'pipe', 'pipe'] })
+  // For the overlay of snapshot=on, QEMU replaces the exact name /tmp by /var/tmp, which a host may lack.
+  const child = spawn(file, args, {
+    env: { ...env, TMPDIR: `${tmpdir()}/.` },
+    stdio: ['ignore', 'pipe', 'pipe'],
+  })
   const kill = () => void child.kill('SIGKILL')
   const failure: ProbeFailure = { stderr: '' }
   const timer = setTimeout(() => {
