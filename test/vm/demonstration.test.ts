@@ -1,4 +1,4 @@
-// These tests type the README's commands as people do: three machines find one another, agree, run containers, and go on
+// These tests type the README's commands in their order: three machines find one another, agree, run containers, and go on
 // without one of them.
 
 import { mkdtemp } from 'node:fs/promises'
@@ -10,7 +10,7 @@ import { patience } from '../lib/pace.ts'
 import { testImage } from './lib/image.ts'
 import { keepMachines } from './lib/keeper.ts'
 import { Orlop } from './lib/orlop.ts'
-import { HELLO } from './lib/units.ts'
+import { Readme } from './lib/readme.ts'
 
 const UP_MS = 400_000
 const NAMES = ['core-01', 'core-02', 'core-03']
@@ -20,15 +20,17 @@ const home = await mkdtemp(join(tmpdir(), 'orlop-home-'))
 const orlop = new Orlop(home)
 const keeper = keepMachines(home)
 t.teardown(() => keeper.end())
-const { images } = await testImage({ quick: true })
+const readme = new Readme(orlop)
+// Built here, so that the bound on the boots does not count the build.
+await testImage({ quick: true })
 
 t.test('before there is a machine', async t => {
   t.match(await orlop.shown('status'), 'No machines')
   t.match(await orlop.refused('ssh', 'one'), /there is no machine one; start it with .*up one/)
   t.match(await orlop.refused('destroy', 'one'), 'there is no machine one')
-  t.match(await orlop.refused('up', 'one', '--firmware', 'efi'), 'bios, uefi')
+  t.match(await orlop.run('up', 'one', '--firmware', 'efi'), { status: 2, text: 'bios, uefi' })
   t.match(await orlop.refused('up', 'one', '--image', '/nonexistent.raw'), '/nonexistent.raw: no such image')
-  t.match(await orlop.refused('up', '../one'), "cannot be a machine's name")
+  t.match(await orlop.run('up', '../one'), { status: 2, text: "cannot be a machine's name" })
   t.match(await orlop.refused('up', '--user-data', '/nonexistent'), 'there is no such user-data')
   t.match(await orlop.refused('up', '--config', '/nonexistent'), 'there is no such config')
   t.match(await orlop.refused('network'), 'no switch works')
@@ -36,65 +38,67 @@ t.test('before there is a machine', async t => {
 })
 
 t.test('three machines find one another', async t => {
-  const up = orlop.open('up', '--image', images.raw)
+  // This checkout is the clone. test/vm/stranger.test.ts begins with a fresh one.
+  readme.next('git clone')
+  const start = readme.next('npm start')
+  const up = readme.open(start)
   await up.waitFor('boot loader chose slot a', { timeoutMs: patience(UP_MS) })
   const [first] = JSON.parse(await orlop.shown('status', 'core-01', '--json')) as MachineStatus[]
   t.equal(first?.state, 'booting')
   await up.waitFor('cluster is healthy', { timeoutMs: patience(UP_MS) })
-  t.equal(await up.ended, 0)
-  for (const number of [1, 2, 3]) t.match(up.text, `Machine core-0${number} is up at 172.17.8.10${number}`)
+  t.strictSame((await readme.run(start, up)).missing, [])
   const all = JSON.parse(await orlop.shown('status', '--json')) as MachineStatus[]
-  t.same(
+  t.strictSame(
     all.map(({ name, state, address }) => [name, state, address]),
     [1, 2, 3].map(number => [`core-0${number}`, 'up', `172.17.8.10${number}`]),
   )
-  t.match(await orlop.said('core-01', 'etcdctl set /message hello'), 'hello')
-  for (const text of await onEach('etcdctl get /message')) t.match(text, 'hello')
+  await type(t, 'etcdctl set')
+  await type(t, 'etcdctl get')
   t.match(
     await orlop.said('core-01', 'systemctl is-system-running; systemctl --failed --no-legend'),
     'running',
   )
   // Docker starts on first use, and fleet may choose any machine. Starts one after another would leave a core idle.
-  for (const text of await onEach('docker run busybox /bin/echo hello world')) t.match(text, 'hello world')
+  const beside = NAMES.slice(1).map(name => orlop.said(name, 'docker run busybox /bin/echo hello world'))
+  const [, ...texts] = await Promise.all([type(t, 'docker run'), ...beside])
+  for (const text of texts) t.match(text, 'hello world')
 })
 
 t.test('a unit runs somewhere, and elsewhere when its machine is lost', async t => {
-  await orlop.until('three machines of the fleet', async () => {
-    const { text } = await orlop.run('ssh', 'core-01', '--', 'fleetctl list-machines --no-legend')
-    return (text.match(/172\.17\.8\.10\d/g) ?? []).length === 3
-  })
-  await orlop.said('core-01', `cat > hello.service <<'END'\n${HELLO}END\n`)
-  t.match(
-    await orlop.said('core-01', 'fleetctl start hello.service'),
-    /Unit hello\.service launched on \w{8}\.\.\.\/172\.17\.8\.10\d/,
-  )
-  const list = await orlop.said('core-01', 'fleetctl list-units')
-  t.match(list, /UNIT\t\tMACHINE\t\t\t\tACTIVE\tSUB\r?\nhello\.service\t\S+\tactive\trunning/)
-  const first = machineOf(list)
-  const other = NAMES.find(name => name !== first)!
+  await type(t, 'hello.service')
+  const start = readme.next('fleetctl start')
+  const { text: started } = await readme.run(start)
+  const first = machineOf(started)
+  const [other, third] = NAMES.filter(name => name !== first)
+  readme.roles = [other, first, third].map(name => name.at(-1))
+  t.strictSame(readme.missing(start), [])
+  await orlop.until('a container that speaks', () => speaks(first))
   t.match(
     await orlop.said(other, 'fleetctl status hello.service'),
     /Hello World[\s\S]*Active: active \(running\)/,
   )
-  const speaks = async (name: string): Promise<boolean> =>
-    (await orlop.run('ssh', name, '--', 'docker logs hello')).text.includes('Hello World')
-  await orlop.until('a container that speaks', () => speaks(first))
 
-  t.match(await orlop.shown('suspend', first), `Machine ${first} is suspended`)
+  await type(t, 'suspend')
   t.match(await orlop.shown('status', first), 'suspended')
-  let second = first
+  const list = readme.next('fleetctl list-units')
+  let listed = ''
   await orlop.until('the unit on another machine', async () => {
-    const { text } = await orlop.run('ssh', other, '--', 'fleetctl list-units')
+    // It may fail while etcd elects a new leader.
+    const terminal = readme.open(list)
+    await terminal.ended
+    listed = terminal.text
     // The lost machine's state outlives its heartbeat for a moment, and is listed without an address then.
-    second = /\/172\S+\tactive\trunning/.test(text) ? machineOf(text) : first
-    return second !== first
+    return /\/172\S+\tactive\trunning/.test(listed) && machineOf(listed) !== first
   })
+  const second = machineOf(listed)
+  readme.roles = [other, first, second].map(name => name.at(-1))
+  t.strictSame(readme.missing(list), [])
   await orlop.until('its container there', () => speaks(second))
   await orlop.until('a write without the lost machine', async () => {
     return (await orlop.run('ssh', other, '--', 'etcdctl set /while held')).status === 0
   })
 
-  t.match(await orlop.shown('resume', first), `Machine ${first} runs`)
+  t.match(await type(t, 'resume'), `Machine ${first} runs`)
   await orlop.until('the first machine to catch up', async () =>
     (await orlop.run('ssh', first, '--', 'etcdctl get /while')).text.includes('held'),
   )
@@ -102,13 +106,22 @@ t.test('a unit runs somewhere, and elsewhere when its machine is lost', async t 
 })
 
 t.test('all of it goes', async t => {
-  t.match(await orlop.shown('destroy', '--force'), /core-03 is gone/)
+  t.match(await type(t, 'destroy'), /core-03 is gone/)
   t.match(await orlop.shown('status'), 'No machines')
+  t.strictSame(readme.left, [], 'every command of the README was typed')
 })
 
-/** `onEach` types a command on all machines at once, as in three terminals. */
-function onEach(command: string): Promise<string[]> {
-  return Promise.all(NAMES.map(name => orlop.said(name, command)))
+/** Types the README's next command, which must print what the README shows. */
+async function type(t, words) {
+  const step = readme.next(words)
+  const { text, missing } = await readme.run(step)
+  t.comment(`$ ${step.line}\n${text}`)
+  t.strictSame(missing, [], step.line)
+  return text
+}
+
+async function speaks(name) {
+  return (await orlop.run('ssh', name, '--', 'docker logs hello')).text.includes('Hello World')
 }
 
 /** The machine that a list of one unit names by its address. */

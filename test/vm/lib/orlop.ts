@@ -27,8 +27,12 @@ export class Orlop {
 
   /** Types a command line. */
   open(...words: string[]): Terminal {
-    const env = { ...process.env, ORLOP_HOME: this.home, TERM: 'xterm' } as Record<string, string>
-    return Terminal.spawn({ file: process.execPath, args: [MAIN, ...words], env })
+    return Terminal.spawn({ file: process.execPath, args: [MAIN, ...words], env: this.#environment() })
+  }
+
+  /** Types a line of shell in the checkout. */
+  shell(line: string): Terminal {
+    return Terminal.spawn({ file: '/bin/sh', args: ['-c', line], env: this.#environment() }, { cwd: ROOT })
   }
 
   /** `run` waits for a command to exit, with any status. */
@@ -63,6 +67,10 @@ export class Orlop {
         throw new Error(`${what}: not within ${Math.round(waitMs / 1000)} s${this.#last}`)
       await new Promise(resolve => setTimeout(resolve, LOOK_MS))
     }
+  }
+
+  #environment(): Record<string, string> {
+    return { ...process.env, ORLOP_HOME: this.home, TERM: 'xterm' } as Record<string, string>
   }
 
   async #expect(wanted: number, words: string[]): Promise<string> {

@@ -1,13 +1,4 @@
-/** The unit of the original's demonstration. */
-export const HELLO = `[Unit]
-Description=Hello World
-After=docker.service
-Requires=docker.service
+import { readFileSync } from 'node:fs'
 
-[Service]
-TimeoutStartSec=0
-ExecStartPre=-/usr/bin/docker rm -f hello
-ExecStartPre=/usr/bin/docker pull busybox
-ExecStart=/usr/bin/docker run --rm --name hello busybox /bin/sh -c "trap exit TERM; while true; do echo Hello World; sleep 1; done"
-ExecStop=/usr/bin/docker stop hello
-`
+/** The unit of the README. */
+export const HELLO = readFileSync(new URL('../../../image/examples/hello.service', import.meta.url), 'utf8')
