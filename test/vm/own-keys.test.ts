@@ -56,6 +56,7 @@ t.test('the firmware takes the keys from the image', async t => {
      lsattr ${db}`,
   )
   t.match(attributes, /^-+i-/)
+  await keepFactoryKeys(t, db)
   const told = await said(machine, typed('secure-boot.md', 'sudo enroll-secure-boot'))
   t.match(told, /starts what you have signed, and nothing else/)
   await restart(machine, typed('secure-boot.md', 'sudo systemctl reboot'))
@@ -97,3 +98,20 @@ t.test('it refuses what Microsoft and Debian have signed', async t => {
   })
   await other.console.waitFor('Access Denied', { timeoutMs: REFUSAL_MS })
 })
+
+/** This firmware shows no factory keys. A copy of the script takes a list from /tmp, and leaves setup mode on. */
+async function keepFactoryKeys(t, db) {
+  const { code, stderr } = await machine.ssh.exec('sudo enroll-secure-boot --keep-firmware-keys')
+  t.match({ code, stderr }, { code: 1, stderr: /does not show its factory keys/ })
+  const sizes = await said(
+    machine,
+    `set -e
+     before=$(wc -c < ${db})
+     cat ${db} > /tmp/dbDefault-${VARIABLES.PK}
+     sed -e '/Default-/s|$variables/|/tmp/|g' -e '/^enroll PK/d' /usr/bin/enroll-secure-boot > /tmp/enroll
+     sudo sh /tmp/enroll --keep-firmware-keys > /dev/null
+     echo $before $(wc -c < ${db})`,
+  )
+  const [before, after] = sizes.split(' ').map(Number)
+  t.ok(after > before * 1.5, `the firmware took both lists: ${sizes} bytes`)
+}
