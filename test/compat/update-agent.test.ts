@@ -60,20 +60,18 @@ t.test('the agent names sloppy settings, and survives invalid calls', async t =>
   for (const [signature, options, message] of [
     ['as', ['x'], /a dictionary/],
     ['a{ss}', [['taget', '1.0.0']], /unknown option "taget"/],
-    ['a{ss}', [['target', '1.4']], /did you mean "1.4."/],
     ['a{ss}', [['retry', 'yes']], /true or false/],
   ])
     await t.rejects(call('AttemptUpdateWith', signature, [options]), message)
 
   await machine.write('etc/coreos/update.conf', Buffer.from('\ufeffGROUP=beta\r\nTARGT=1.\r\n', 'utf16le'))
-  const { stdout, stderr } = await new Promise(resolve =>
-    execFile(
-      process.execPath,
-      [join(AGENT, 'client/main.ts'), '-status', '-retry'],
-      { env },
-      (_, stdout, stderr) => resolve({ stdout, stderr }),
-    ),
-  )
+  const client = (...words) =>
+    new Promise(resolve =>
+      execFile(process.execPath, [join(AGENT, 'client/main.ts'), ...words], { env }, (_, stdout, stderr) =>
+        resolve({ stdout, stderr }),
+      ),
+    )
+  const { stdout, stderr } = await client('-status', '-retry')
   t.match(stdout, /^(?:[A-Z_]+=\S+\n){5}$/)
   t.strictSame(stderr.split('\n'), [
     'warning: -retry is ignored with -status',
@@ -93,4 +91,8 @@ t.test('the agent names sloppy settings, and survives invalid calls', async t =>
     /internal error/,
   )
   t.strictSame(logged, ['a bug'])
+
+  const checked = await client('-update', '-target=1.4')
+  t.match(checked.stderr, /^warning: no version matches -target=1\.4: .*did you mean "1\.4\."/)
+  t.match(checked.stdout, /CURRENT_OP=/, 'the agent checks all the same')
 })

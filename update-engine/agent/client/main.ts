@@ -4,6 +4,7 @@ import { busPlaces } from '#lib/dbus/address.ts'
 import { type BusConnection, connectBus } from '#lib/dbus/host/connection.ts'
 import { DBusError, type DBusValue } from '#lib/dbus/types.ts'
 import { describeFailure, UserError } from '#lib/errors.ts'
+import { requirementOf } from '#lib/update-conf/keys.ts'
 import { BUS_NAME, INTERFACE, OBJECT } from '../bus.ts'
 import { describeStatus, type Status } from '../status.ts'
 
@@ -73,6 +74,7 @@ export async function main(args: string[]): Promise<number> {
         flags.text(name) === '' ? [] : [[name, flags.text(name)]],
       )
       for (const name of ['allow-downgrade', 'retry']) if (flags.on(name)) words.push([name, 'true'])
+      noteTarget(flags.text('target'))
       return await client.update(words)
     } else if (flags.on('status')) {
       const status = await client.status()
@@ -86,6 +88,13 @@ export async function main(args: string[]): Promise<number> {
   } finally {
     bus.close()
   }
+}
+
+/** A target that matches no version is a way to check without installing, so it is named and not refused. */
+function noteTarget(target: string): void {
+  const requirement = requirementOf('TARGET', target)
+  if (requirement !== undefined)
+    process.stderr.write(`warning: no version matches -target=${target}: it must be ${requirement}\n`)
 }
 
 /** The answer to `GetDetails`. Older agents send no warnings. */

@@ -1,5 +1,4 @@
 import type { Message } from '#lib/dbus/types.ts'
-import { requirementOf } from '#lib/update-conf/keys.ts'
 import type { Request } from './engine.ts'
 
 const SWITCHES = ['allow-downgrade', 'retry']
@@ -19,8 +18,6 @@ export function readRequest({ signature, body }: Message): Request | string {
   }
   const from = words.get('from')
   const target = words.get('target')
-  const requirement = requirementOf('TARGET', target ?? '')
-  if (requirement !== undefined) return `target must be ${requirement}, not '${target}'`
   return {
     isOnDemand: true,
     allowsDowngrade: words.get('allow-downgrade') === 'true',
