@@ -42,7 +42,7 @@ export interface Command {
   actions?: readonly string[]
   /** The action that is taken when none is named. */
   defaultAction?: string
-  /** What shells complete as operands, after the action if there is one. */
+  /** The operands that shells complete, after the action if there is one. */
   completes?: 'machines' | 'files'
   /** The command reads `Arguments.rest`. For other commands, the words after `--` are operands. */
   takesRest?: boolean

@@ -1,4 +1,4 @@
-// What user data costs to read: how the cost grows with the size, and the peak memory for the costliest shapes.
+// The cost of reading user data: how the cost grows with the size, and the peak memory for the costliest shapes.
 // Times are CPU times, so a busy host matters little. The status is 1 if a shape passes the cap.
 import { GCProfiler, getHeapStatistics } from 'node:v8'
 import { compileConfig } from '../../daemons/cloudinit/config.ts'

@@ -19,7 +19,7 @@ export interface Survey {
   blobs: Map<number, string>
 }
 
-/** What to prune. */
+/** The bound and the rules of one prune. */
 export interface PruneRequest {
   bytesMax: number
   keepsDownloads?: boolean

@@ -4,7 +4,7 @@ import { readBounded } from '#lib/host/text.ts'
 import { isSignedFor } from './release.ts'
 import { NotFoundError, type Transport } from './transport.ts'
 
-/** What a server turned out to be. `problem` completes a sentence that begins with its URL. */
+/** The result of asking a server. `problem` completes a sentence that begins with its URL. */
 export type Identity = { kind: 'debian' } | { kind: 'lacking' | 'foreign' | 'unreachable'; problem: string }
 
 /** The means to ask a server. */
