@@ -15,7 +15,7 @@ import { type ImageFiles, imagesOf, writeImages } from '../disk/host/images.ts'
 import type { Format, Kit } from '../formats/host/formats.ts'
 import { hasRootImage, makeRootImage, type RootImage } from '../fs/host/erofs.ts'
 import { hasInitrd, type InitrdParts, makeInitrd } from '../initrd/host/initrd.ts'
-import { type KitFiles, makeKits } from '../kits/host/kits.ts'
+import { type KitFiles, type KitParts, makeKits } from '../kits/host/kits.ts'
 import { openKeys } from '../release/host/keeper.ts'
 import { keysFolder } from '../release/host/keyring.ts'
 import type { SlotParts } from '../release/host/write.ts'
@@ -114,6 +114,18 @@ export interface BuildResult {
  * @throws UserError for anything the user can put right
  */
 export async function buildImage(options: BuildOptions): Promise<BuildResult> {
+  return (await buildWithParts(options)).result
+}
+
+/** A built image, and what is needed to make further files of it. */
+export interface Built {
+  result: BuildResult
+  parts: KitParts
+  context: BuildContext
+}
+
+/** The same as `buildImage`, for callers that make further files. */
+export async function buildWithParts(options: BuildOptions): Promise<Built> {
   const { system, binary, context } = await prepareSystem({ mayRefresh: options.quick === true, ...options })
   return await writeSystem(system, binary, options, context)
 }
@@ -222,7 +234,7 @@ async function writeSystem(
   binary: Binary,
   options: BuildOptions,
   context: BuildContext,
-): Promise<BuildResult> {
+): Promise<Built> {
   const { inputs, composed, vmlinuz, time } = system
   const { recipe, words, grubConfig } = inputs
   const { isQuick, root, initrd } = await compress(system, options, context)
@@ -242,14 +254,12 @@ async function writeSystem(
     },
     context,
   )
-  const kits = await makeKits(
-    options.kits ?? [],
-    { root: options.root, out: options.out, name, key, raw: images.raw, slot, time, boxUrl: options.boxUrl },
-    context,
-  )
+  const { out, boxUrl } = options
+  const parts = { root: options.root, out, name, key, raw: images.raw, slot, time, boxUrl }
+  const kits = await makeKits(options.kits ?? [], parts, context)
   const sbom = join(options.out, `${name}.spdx.json`)
   await replaceFile(sbom, composed.sbom)
-  return {
+  const result = {
     version: recipe.version,
     images,
     kits,
@@ -267,6 +277,7 @@ async function writeSystem(
     components: composed.report.components,
     binary,
   }
+  return { result, parts, context }
 }
 
 async function compress(
