@@ -122,7 +122,8 @@ t.test('all files as Windows saves them', async t => {
     ...['recipe.json', 'accounts.json', 'packages.json', 'packages.lock.json', 'variants/minimal.json'].map(
       name => `image/${name}`,
     ),
-    ...['extensions/nfs.json', 'initrd/init', 'boot/grub.cfg'].map(name => `image/${name}`),
+    ...['extensions/nfs.json', 'boot/grub.cfg'].map(name => `image/${name}`),
+    ...['init', 'disk.sh', 'root.sh', 'state.sh'].map(name => `image/initrd/${name}`),
     ...['cmdline.json', 'modules.json', 'options.json', 'sysctl.conf'].map(name => `kernel-config/${name}`),
     'package.json',
   ]

@@ -36,9 +36,19 @@ export async function readInputs(root: string, version?: string, variantId?: str
     words: await read('kernel-config/cmdline.json', parseCommandLineWords),
     accounts: await readAccounts(root),
     sysctl: await read('kernel-config/sysctl.conf', text => text),
-    init: await read('image/initrd/init', bytesOf),
+    init: bytesOf(await readInit(root)),
     grubConfig: await read('image/boot/grub.cfg', bytesOf),
   }
+}
+
+/** `readInit` returns the initrd's script, with each part that it sources in the place of that line. */
+export async function readInit(root: string): Promise<string> {
+  const lines = (await readData(root, 'image/initrd/init')).split('\n')
+  const joined = lines.map(async line => {
+    const part = /^\. \.\/([\w-]+\.sh)$/.exec(line)?.[1]
+    return part === undefined ? line : await readData(root, `image/initrd/${part}`)
+  })
+  return (await Promise.all(joined)).join('\n')
 }
 
 /** Packages of a user's variants and extensions may need numbers for their users. */

@@ -3,8 +3,9 @@ import { readFileSync, truncateSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import t from 'tap'
 import { treeBytes, VERITY_BLOCK } from '../../update-engine/slots/verity.ts'
+import { readInit } from '../host/inputs.ts'
 
-const INIT = readFileSync(resolve(import.meta.dirname, '../../image/initrd/init'), 'utf8')
+const INIT = await readInit(resolve(import.meta.dirname, '../..'))
 
 /** A function of the script. */
 function shellFunction(name: string): string {

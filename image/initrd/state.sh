@@ -1,0 +1,80 @@
+# Part of init: mounts STATE, and lays it over the root.
+
+# STATE: repaired as far as that goes without asking, then with yes to every question. When it still cannot be
+# mounted the machine comes up with an empty state in memory and says so: restarting would burn the tries of both
+# slots for a fault that no slot can cure, and making a new file system would destroy what a person may yet save.
+# Services whose identity lives on STATE must not start then: ConditionPathExists=!/run/orlop/state-lost.
+mount_state() {
+  device=/dev/$(part "$disk" STATE)
+  unguard # a check of a large disk takes as long as it takes
+  e2fsck -p "$device" > /run/orlop/fsck.log 2>&1
+  code=$?
+  # A superblock torn between its two sectors is replaced by its copy, but after it has replayed the journal e2fsck
+  # may stumble over the torn one again (and ends with 12); the next round then finds the journal done. The copy may
+  # call clean what it has old bitmaps of: hence a full check.
+  rounds=0
+  while [ $((code & ~3)) -ne 0 ] && [ $rounds -lt $FSCK_ROUNDS ]; do
+    note "e2fsck of $device ended with $code, trying harder"
+    e2fsck -f -y "$device" >> /run/orlop/fsck.log 2>&1
+    code=$?
+    rounds=$((rounds + 1))
+  done
+  guard "mounting state" $PHASE_SECONDS
+  mount -t ext4 -o noatime,errors=remount-ro "$device" /sysroot/state && return
+  say "slot=$slot state lost: $device cannot be mounted, running on an empty state in memory"
+  echo "$device cannot be mounted; see /run/orlop/fsck.log" > /run/orlop/state-lost
+  mkdir -p /run/issue.d
+  printf '%s\n\n' "STATE is lost, and changes are kept in memory alone: $(cat /run/orlop/state-lost)" > /run/issue.d/30-state-lost.issue
+  mount_memory_state
+}
+
+# Half of what is free: a root in memory has taken its part already.
+mount_memory_state() {
+  free=$(sed -n 's/^MemAvailable: *\([0-9]*\) kB$/\1/p' /proc/meminfo)
+  mount -t tmpfs -o "mode=0755,size=$((free / 2))k" state /sysroot/state || fail "cannot mount a state in memory"
+}
+
+# First start: a copy under another name is renamed when all of it is on the disk, so a power cut leaves either
+# nothing (and the next start begins again) or everything. Over it goes what orlop-install has left for this machine.
+fill() {
+  [ -d "$S/$1" ] && return
+  rm -rf "$S/$1.new"
+  if [ -d "$2" ]; then cp -a "$2" "$S/$1.new"; else mkdir "$S/$1.new"; fi || fail "cannot fill state/$1"
+  if [ -d "$S/install/$1" ]; then cp -a "$S/install/$1/." "$S/$1.new" || fail "cannot fill state/$1"; fi
+  chmod "$3" "$S/$1.new"
+  sync
+  mv "$S/$1.new" "$S/$1" || fail "cannot fill state/$1"
+  sync
+}
+
+# /etc: what an administrator changes lies over the image's files. index=off lets the lower layer be another image
+# after an update; redirects and metacopy stay off so that the upper layer is plain files whoever mounts it.
+mount_overlays() {
+  S=/sysroot/state
+  fill var /sysroot/usr/share/factory/var 0755
+  fill home /sysroot/home 0755
+  fill root /sysroot/root 0700
+  fill etc.upper /nothing 0755
+  fill etc.work /nothing 0700
+  rm -rf "$S/install"
+  mount -t overlay -o lowerdir=/sysroot/etc,upperdir=$S/etc.upper,workdir=$S/etc.work,index=off,metacopy=off,redirect_dir=nofollow,xino=off etc /sysroot/etc \
+    || fail "cannot lay state over /etc"
+  for name in var home root; do mount --bind "$S/$name" "/sysroot/$name" || fail "cannot mount /$name"; done
+  mount_var_folders
+}
+
+# These are mounts and not links, because systemd refuses a mount point behind a link. /var is shared, so a disk on
+# /mnt/data also shows on /var/mnt/data, and the other way round. A folder for which the administrator has a mount of
+# their own stays free: systemd would take ours for it.
+mount_var_folders() {
+  mount --make-shared /sysroot/var
+  for name in opt srv mnt media; do
+    [ -s "/sysroot/etc/systemd/system/$name.mount" ] && continue
+    [ -s /sysroot/etc/fstab ] && grep -qE "^[[:space:]]*[^#[:space:]]+[[:space:]]+/$name/?[[:space:]]" /sysroot/etc/fstab && continue
+    [ -e "/sysroot/var/$name" ] || mkdir -m 0755 "/sysroot/var/$name"
+    # The administrator may have made it a link, which must be followed inside the root.
+    source=/var/$name
+    [ -L "/sysroot$source" ] && source=$(chroot /sysroot /usr/bin/readlink -f "$source")
+    [ -n "$source" ] && mount --bind "/sysroot$source" "/sysroot/$name" || say "/$name is empty and read-only: /var/$name is not a folder"
+  done
+}
