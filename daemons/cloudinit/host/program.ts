@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { describeFailure, UserError } from '#lib/errors.ts'
 import { replaceFile } from '#lib/host/durable.ts'
 import { applyPlan, type Outcome } from '../apply/host/apply.ts'
+import { adoptFilesystems, foretellWipe } from '../apply/host/filesystems.ts'
 import { readText } from '../apply/host/machine.ts'
 import { renderFindings } from '../cloudconfig/render.ts'
 import type { Settings } from '../cloudinit-flags.ts'
@@ -86,8 +87,7 @@ class Program {
     this.#report(part)
     if (hasErrors(findings)) return 1
     if (mode === 'dry-run') {
-      if (json) this.#output.out(JSON.stringify(plan.steps.map(stepJson)))
-      else for (const step of plan.steps) this.#output.out(describeStep(step))
+      await this.#dryRun(plan)
       return 0
     }
     // Leave out /etc/environment, where each machine writes its own addresses.
@@ -100,6 +100,20 @@ class Program {
     return 0
   }
 
+  async #dryRun({ steps }: Plan): Promise<void> {
+    const { json } = this.#settings
+    const target = thisMachine(() => undefined)
+    const filesystems = steps.filter(step => step.kind === 'filesystem')
+    const shown: Record<string, unknown>[] = []
+    for (const step of steps) {
+      const isWipe = step.kind === 'filesystem' && step.wipe
+      const effect = isWipe ? await foretellWipe(step, target, filesystems) : undefined
+      if (json) shown.push({ ...stepJson(step), effect })
+      else this.#output.out(effect === undefined ? describeStep(step) : `${describeStep(step)}: ${effect}`)
+    }
+    if (json) this.#output.out(JSON.stringify(shown))
+  }
+
   async #apply(search: Search): Promise<number> {
     const { boot, workspace } = this.#settings
     const { main, oem } = search
@@ -108,6 +122,7 @@ class Program {
     const plans: Plan[] = [{ steps: this.#machineSteps(search, metadata, main) }]
     const state = parseState(await readText(join(workspace, STATE_FILE)))
     const isFirst = search.facts.commandLine.firstBoot
+    const target = thisMachine(line => this.#output.out(line))
     const applied: Part[] = []
     let later = search.waitsFor !== undefined
     for (const found of [oem, main]) {
@@ -120,14 +135,17 @@ class Program {
       if (part === undefined) continue
       this.#report(part)
       if (hasErrors(part.findings)) this.#failed = true
-      else if (part.once && !isFirst && state.once.includes(part.digest))
+      else if (part.once && !isFirst && state.once.includes(part.digest)) {
         this.#tell(found, 'was applied at an earlier start')
-      else if (part.references.length > 0 || (boot === 'local' && remotesOf(part.plan).length > 0))
+        await adoptFilesystems(
+          part.plan.steps.filter(step => step.kind === 'filesystem'),
+          target,
+        )
+      } else if (part.references.length > 0 || (boot === 'local' && remotesOf(part.plan).length > 0))
         later = true
       else applied.push(part)
     }
     plans.push(...(await this.#fetched(applied)))
-    const target = thisMachine(line => this.#output.out(line))
     const startEnabled = applied.some(({ format }) => STARTED.has(format))
     const outcome = await applyPlan(mergePlans(plans), { startEnabled, workspace }, target)
     this.#sum(applied, outcome)

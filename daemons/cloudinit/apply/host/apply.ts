@@ -7,6 +7,7 @@ import { UPDATE_CONF } from '#lib/update-conf/keys.ts'
 import { describeStep } from '../../plan/describe.ts'
 import {
   type CommandStep,
+  type FilesystemStep,
   PHASES,
   type Plan,
   type ScriptStep,
@@ -55,6 +56,7 @@ class Application {
   readonly #people: People
   readonly #units: Units
   readonly #outcome: Outcome = { changed: 0, unchanged: 0, failures: [] }
+  #filesystems: FilesystemStep[] = []
 
   constructor(options: ApplyOptions, target: Target, people: People) {
     this.#options = options
@@ -64,6 +66,7 @@ class Application {
   }
 
   async run(plan: Plan): Promise<Outcome> {
+    this.#filesystems = plan.steps.filter(step => step.kind === 'filesystem')
     for (const kinds of PHASES) {
       const steps = plan.steps.filter(step => kinds.includes(step.kind))
       if (kinds[0] === 'command') await this.#command(steps.filter(step => step.kind === 'command'))
@@ -102,7 +105,7 @@ class Application {
       case 'keys':
         return await people.applyKeys(step)
       case 'filesystem':
-        return await applyFilesystem(step, target)
+        return await applyFilesystem(step, target, this.#filesystems)
       case 'directory':
         return await applyDirectory(step, people.owner(step), target)
       case 'file':
