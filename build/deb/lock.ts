@@ -38,6 +38,11 @@ export interface Lock {
   variants?: Record<string, string>
 }
 
+/** The group from whose packages an image takes only firmware files and microcode. A lock may lack it. */
+export const FIRMWARE = 'firmware'
+/** Debian's component for firmware that is not free software. */
+export const NON_FREE_FIRMWARE = 'non-free-firmware'
+
 const HINT = 'run `npm run orlop -- lock` to make it anew'
 /** The year 10000, where the snapshot service's form of a date ends. */
 const DATE_MAX = 253_402_300_800
@@ -175,6 +180,16 @@ export function packagesOf(lock: Lock, group: string): LockedPackage[] {
   if (members === undefined) throw new UserError(`the package lock has no group '${group}'`, HINT)
   const names = new Set(members)
   return lock.packages.filter(item => names.has(item.name)).sort((a, b) => (a.name < b.name ? -1 : 1))
+}
+
+/** The packages of the group `firmware`, sorted by name. */
+export function firmwareOf(lock: Lock): LockedPackage[] {
+  return FIRMWARE in lock.groups ? packagesOf(lock, FIRMWARE) : []
+}
+
+/** Whether a package comes from the component `non-free-firmware`. */
+export function isNonFree({ path }: Pick<LockedPackage, 'path'>): boolean {
+  return path.replace('pool/updates/', 'pool/').startsWith(`pool/${NON_FREE_FIRMWARE}/`)
 }
 
 /**

@@ -82,10 +82,15 @@ export function checkSlotSize(slotSize: number, contentSize: number, times: numb
   checkRoom('the root file system with its hash tree', 'slot', slotSize, contentSize, times)
 }
 
-/** Refuses an ESP that could not hold both slots' kernels and initrds, and the boot loader, at twice their size. */
-export function checkEspSize(espSize: number, bootFilesOfOneSlot: number, loader = 0): void {
-  const content = 2 * bootFilesOfOneSlot + loader
-  checkRoom('the boot loader with two kernels and initrds', 'esp', espSize, content, GROWTH_FACTOR)
+/**
+ * Refuses an ESP that could not hold both slots' kernels and initrds, and the boot loader, at twice their size.
+ *
+ * @param microcode its bytes in one initrd. It counts only at today's size, as old processors can be left out of it
+ */
+export function checkEspSize(espSize: number, bootFilesOfOneSlot: number, loader = 0, microcode = 0): void {
+  const content = 2 * (bootFilesOfOneSlot - microcode) + loader + (2 * microcode) / GROWTH_FACTOR
+  const what = `the boot loader with two kernels and initrds${microcode > 0 ? ' (microcode at half its size)' : ''}`
+  checkRoom(what, 'esp', espSize, content, GROWTH_FACTOR)
 }
 
 function checkRoom(what: string, key: string, available: number, content: number, times: number): void {

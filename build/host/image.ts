@@ -8,13 +8,14 @@ import type { Progress } from '#lib/progress.ts'
 import type { Binary } from '../bundle/host/binary.ts'
 import type { Cache } from '../cache/host/cache.ts'
 import { fetchImageOrRefresh } from '../deb/host/fallback.ts'
-import { ignoredFiles, readLock } from '../deb/host/repository.ts'
+import { ignoredFiles, LOCK, readLock } from '../deb/host/repository.ts'
 import { type Supply, supplyOf } from '../deb/host/supply.ts'
 import type { Lock } from '../deb/lock.ts'
 import { type ImageFiles, imagesOf, writeImages } from '../disk/host/images.ts'
 import type { Format, Kit } from '../formats/host/formats.ts'
 import { hasRootImage, makeRootImage, type RootImage } from '../fs/host/erofs.ts'
 import { hasInitrd, type InitrdParts, makeInitrd } from '../initrd/host/initrd.ts'
+import { firmwareEntries } from '../kernel/firmware.ts'
 import { type KitFiles, type KitParts, makeKits } from '../kits/host/kits.ts'
 import { openKeys } from '../release/host/keeper.ts'
 import { keysFolder } from '../release/host/keyring.ts'
@@ -32,6 +33,7 @@ import { together } from '../together.ts'
 import { VARIANTS } from '../variants/host/read.ts'
 import { variantLock } from '../variants/lock.ts'
 import { holderOf } from './data.ts'
+import { checkFirmware } from './firmware.ts'
 import { type Inputs, readInputs } from './inputs.ts'
 import { noteOnce } from './notes.ts'
 import { type BuildContext, type Parts, prepareParts } from './parts.ts'
@@ -177,10 +179,14 @@ export async function prepareSystem(options: Omit<BuildOptions, 'out'>): Promise
     ...{ uid: 0, gid: 0, mode: 0o644, mtime: lock.date, origin: 'orlop' },
     content: { kind: 'bytes', bytes: keyring.newest.bytes },
   })
+  const { names, microcode } = parts.firmware
+  const kind = all !== tracked ? 'refreshed' : holderOf(root, LOCK) === root ? 'shipped' : 'own'
+  checkFirmware(composed.tree, { names: names.all, inputs, lock: kind }, note)
   const initrd: InitrdParts = {
     busybox: parts.busybox,
     root: composed.tree,
-    modules: parts.modules.initrd,
+    modules: [...parts.modules.initrd, ...firmwareEntries(names.initrd, composed.tree)],
+    microcode,
     init: inputs.init,
   }
   const vmlinuz = signedKernel(parts.kernel.vmlinuz.content, options.owner)
@@ -195,7 +201,10 @@ function signedKernel(kernel: Content, owner: Owner | undefined): Content {
 }
 
 async function composeSystem(root: string, lock: Lock, inputs: Inputs, parts: Parts): Promise<Root> {
-  const { binary, kernel, modules, packages } = parts
+  const { binary, kernel, modules } = parts
+  // A firmware package that is in the root as a whole is not added again.
+  const firmware = parts.firmware.packages.filter(one => !lock.groups.root?.includes(one.package.name))
+  const packages = [...parts.packages, ...firmware]
   return await composeRoot({
     packages,
     kernel: { entries: modules.image, release: kernel.version },
@@ -213,7 +222,7 @@ async function composeSystem(root: string, lock: Lock, inputs: Inputs, parts: Pa
     sysctl: inputs.sysctl,
     accounts: inputs.accounts,
     recipe: inputs.recipe,
-    lock,
+    lock: { ...lock, groups: { ...lock.groups, root: packages.map(one => one.package.name) } },
     variant: inputs.variant,
     variantsFolder: join(holderOf(root, `${VARIANTS}/${inputs.variant?.add.files ?? ''}`), VARIANTS),
   })
@@ -238,7 +247,8 @@ async function writeSystem(
   const { inputs, composed, vmlinuz, time } = system
   const { recipe, words, grubConfig } = inputs
   const { isQuick, root, initrd } = await compress(system, options, context)
-  const slot = { version: recipe.version, root, vmlinuz, initrd }
+  const microcodeBytes = system.initrd.microcode ? sizeOf(system.initrd.microcode) : 0
+  const slot = { version: recipe.version, root, vmlinuz, initrd, microcodeBytes }
   const slots = options.bothSlots ? { a: slot, b: slot } : { a: slot }
   const released = imageName(recipe, options)
   const quick = `${released}-quick`
@@ -307,6 +317,7 @@ function chooseCompression(system: System, options: Pick<BuildOptions, 'quick'>,
 function identityOf({ inputs, composed, initrd, vmlinuz }: System): string {
   const modules = initrd.modules.map(entry => (entry.type === 'file' ? hashOf(entry.content) : entry.path))
   const boot = [vmlinuz, initrd.init, initrd.busybox, inputs.grubConfig].map(hashOf)
+  if (initrd.microcode) boot.push(hashOf(initrd.microcode))
   return createHash('sha256')
     .update(JSON.stringify([treeDigest(composed.tree), boot, modules, inputs.words, inputs.recipe.sizes]))
     .digest('hex')

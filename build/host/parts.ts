@@ -5,7 +5,7 @@ import type { Cache } from '../cache/host/cache.ts'
 import { fetchPackages, type Servers } from '../deb/host/fetch.ts'
 import { XZ_ARGUMENTS } from '../deb/host/native-xz.ts'
 import { type PackageContents, unpackPackages } from '../deb/host/unpack.ts'
-import { type Lock, packagesOf } from '../deb/lock.ts'
+import { firmwareOf, type Lock, packagesOf } from '../deb/lock.ts'
 import { selectModules } from '../kernel/host/modules.ts'
 import { checkKernelConfig } from '../kernel/options.ts'
 import { type KernelParts, kernelParts } from '../kernel/package.ts'
@@ -13,6 +13,7 @@ import type { Content, FileEntry, TreeEntry } from '../rootfs/entry.ts'
 import { readContent } from '../rootfs/host/read-content.ts'
 import { together } from '../together.ts'
 import { Tools } from '../tools/host/tools.ts'
+import { type Firmware, prepareFirmware } from './firmware.ts'
 import type { Inputs } from './inputs.ts'
 
 /** The context that all build steps share. */
@@ -32,6 +33,7 @@ export interface Parts {
   kernel: KernelParts
   /** Kernel modules for the root and for the initrd, pruned and with their indexes. */
   modules: { image: TreeEntry[]; initrd: TreeEntry[] }
+  firmware: Firmware
   /** The statically linked one, for the initrd. */
   busybox: Content
 }
@@ -45,7 +47,10 @@ export async function prepareParts(
   const groups = ['root', 'kernel', 'initrd'] as const
   const wanted = new Map(groups.flatMap(group => packagesOf(lock, group)).map(item => [item.sha256, item]))
   // The tools' packages are included, so that everything is fetched, or reported missing, in one go.
-  const debs = await fetchPackages([...wanted.values(), ...packagesOf(lock, 'tools')], without)
+  const debs = await fetchPackages(
+    [...wanted.values(), ...firmwareOf(lock), ...packagesOf(lock, 'tools')],
+    without,
+  )
   const context = { ...without, tools: await Tools.open(lock, without) }
   const xz = context.tools.command('xz', XZ_ARGUMENTS)
   const unpack = (group: string, title: string, signal: AbortSignal): Promise<PackageContents[]> =>
@@ -56,11 +61,15 @@ export async function prepareParts(
       // The kernel goes first, because indexing its modules is the longest step and uses only one processor.
       const kernel = await unpack('kernel', 'the kernel', signal)
       const busybox = fileOf(await unpack('initrd', 'busybox', signal), 'usr/bin/busybox', 'bin/busybox')
-      const { prepared, packages } = await together(signal, {
+      const { prepared, packages, whole } = await together(signal, {
         prepared: signal => prepareKernel(kernel, inputs, { ...context, signal }),
         packages: signal => unpack('root', 'packages', signal),
+        whole: signal =>
+          unpackPackages(firmwareOf(lock), debs, { ...context, xz, title: 'firmware', signal }),
       })
-      return { packages, busybox, ...prepared }
+      const wish = { modules: prepared.modules, variant: inputs.variant }
+      const firmware = await prepareFirmware(whole, wish, { ...context, signal })
+      return { packages, busybox, firmware, ...prepared }
     },
   })
   return { binary, ...rest, context }

@@ -1,6 +1,7 @@
 import { UserError } from '#lib/errors.ts'
 import { parseJson } from '#lib/text/json.ts'
-import { checkPatterns, compileGlob, isGlob } from '../rootfs/glob.ts'
+import { checkPatterns, compileGlob, expandBraces, isGlob } from '../rootfs/glob.ts'
+import type { FirmwareWaiver } from './firmware.ts'
 import { closeOverDependencies, type ModuleIndex, moduleName } from './index.ts'
 import { nearest } from './nearest.ts'
 
@@ -15,6 +16,8 @@ export interface ModuleRule {
   modules: string[]
   /** Patterns of the same form that this rule leaves out again, unless something else needs them. */
   except: string[]
+  /** Its modules go without a word when a variant drops by name one that they need. */
+  optional?: boolean
   /** `place` says where the rule is defined, if not in the list of the kernel's configuration. */
   place?: string
 }
@@ -33,17 +36,40 @@ export interface ModuleRules {
   initrd: ModuleRule[]
   /** Modules to drop from both. A module that matches a pattern stays if another one needs it. */
   drop?: ModuleDrop[]
+  /** Firmware files that the modules name and no package has. */
+  waivedFirmware?: FirmwareWaiver[]
 }
 
 /** Reads `kernel-config/modules.json`; `file` is named in errors. */
 export function parseModuleRules(text: string, file: string): ModuleRules {
   const data = parseJson(text, file)
   const object = asObject(data, file)
-  rejectUnknown(object, ['image', 'initrd'], file)
-  return {
+  rejectUnknown(object, ['image', 'initrd', 'waivedFirmware'], file)
+  const rules = {
     image: parseList(object.image, `${file}: image`),
     initrd: parseList(object.initrd, `${file}: initrd`),
   }
+  if (object.waivedFirmware === undefined) return rules
+  return { ...rules, waivedFirmware: parseWaivers(object.waivedFirmware, `${file}: waivedFirmware`) }
+}
+
+function parseWaivers(value: unknown, where: string): FirmwareWaiver[] {
+  if (!Array.isArray(value)) throw new UserError(`${where} must be a list of waivers`)
+  return value.map((item, index) => {
+    const place = `${where}[${index}]`
+    const waiver = asObject(item, place)
+    rejectUnknown(waiver, ['why', 'names'], place)
+    asReason(waiver.why, place)
+    return {
+      names: asPatterns(waiver.names, `${place}.names`, 'firmware files').flatMap(expandBraces),
+      place,
+    }
+  })
+}
+
+function asReason(why: unknown, place: string): string {
+  if (typeof why !== 'string' || why.trim() === '') throw new UserError(`${place}.why must be a sentence`)
+  return why
 }
 
 function parseList(value: unknown, where: string): ModuleRule[] {
@@ -51,13 +77,14 @@ function parseList(value: unknown, where: string): ModuleRule[] {
   return value.map((item, index) => {
     const place = `${where}[${index}]`
     const rule = asObject(item, place)
-    rejectUnknown(rule, ['why', 'modules', 'except'], place)
-    const why = rule.why
-    if (typeof why !== 'string' || why.trim() === '') throw new UserError(`${place}.why must be a sentence`)
+    rejectUnknown(rule, ['why', 'modules', 'except', 'optional'], place)
+    if (typeof (rule.optional ?? false) !== 'boolean')
+      throw new UserError(`${place}.optional must be true or false`)
     return {
-      why,
+      why: asReason(rule.why, place),
       modules: asPatterns(rule.modules, `${place}.modules`),
       except: asPatterns(rule.except === undefined ? [] : rule.except, `${place}.except`),
+      ...(rule.optional ? { optional: true } : {}),
     }
   })
 }
@@ -75,9 +102,9 @@ function rejectUnknown(object: Record<string, unknown>, known: string[], where: 
   }
 }
 
-function asPatterns(value: unknown, where: string): string[] {
+function asPatterns(value: unknown, where: string, what = 'module names or paths'): string[] {
   if (!Array.isArray(value) || value.some(item => typeof item !== 'string' || item === '')) {
-    throw new UserError(`${where} must be a list of module names or paths`)
+    throw new UserError(`${where} must be a list of ${what}`)
   }
   checkPatterns(value, where)
   return value as string[]
@@ -97,6 +124,9 @@ export function chooseModules(
   const dropped = new Set(
     drop.flatMap(({ names, place }) => names.flatMap(pattern => resolvePattern(pattern, index, place))),
   )
+  const banned = new Set(drop.flatMap(({ names }) => names.filter(name => !isGlob(name)).map(moduleName)))
+  const needsBanned = (path: string): boolean =>
+    [...closeOverDependencies(index, [path])].some(needed => banned.has(moduleName(needed)))
   const wanted = new Set<string>()
   for (const [position, rule] of rules.entries()) {
     const place = rule.place ?? `${where}[${position}]`
@@ -105,7 +135,8 @@ export function chooseModules(
     )
     for (const pattern of rule.modules) {
       for (const path of resolvePattern(pattern, index, `${place}.modules`)) {
-        if (!excluded.has(path) && !dropped.has(path)) wanted.add(path)
+        if (excluded.has(path) || dropped.has(path) || (rule.optional && needsBanned(path))) continue
+        wanted.add(path)
       }
     }
   }

@@ -4,6 +4,7 @@ import type { Tree } from './tree.ts'
 /** Packages that make up what people know as one thing. */
 const GROUPS: [component: string, origins: RegExp][] = [
   ['kernel modules', /^linux-image-/],
+  ['firmware', /^firmware-|-microcode$/],
   ['docker', /^(docker\.io|docker-cli|tini)$/],
   ['containerd', /^containerd$/],
   ['runc', /^runc$/],

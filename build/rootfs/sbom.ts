@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { type Lock, type LockedPackage, packagesOf } from '../deb/lock.ts'
+import { isNonFree, type Lock, type LockedPackage, packagesOf } from '../deb/lock.ts'
 import type { Recipe } from './recipe.ts'
 
 /** Software inside the image that is no Debian package: what our binary is made of. */
@@ -88,6 +88,7 @@ function debianPackage(item: LockedPackage, facts: SbomFacts) {
     licenseConcluded: 'NOASSERTION',
     licenseDeclared: 'NOASSERTION',
     ...(licence ? { licenseComments: `see /${licence}` } : {}),
+    ...(isNonFree(item) ? { comment: "not free software: from Debian's component non-free-firmware" } : {}),
     copyrightText: 'NOASSERTION',
     externalRefs: [
       purlReference(`pkg:deb/debian/${purlPart(item.name)}@${purlPart(item.version)}?${qualifiers}`),

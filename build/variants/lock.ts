@@ -1,21 +1,32 @@
 import { UserError } from '#lib/errors.ts'
-import type { Lock } from '../deb/lock.ts'
+import { FIRMWARE, type Lock } from '../deb/lock.ts'
 import { type Request, requestHash } from '../deb/request.ts'
 import { nearestOf } from '../rootfs/strict.ts'
-import type { Variant } from './variant.ts'
+import type { Choice, Variant } from './variant.ts'
 
 /** The group of the lock that has what a variant adds. */
 function groupOf({ id }: Variant): string {
   return `variant ${id}`
 }
 
+/** The group of the lock that has a variant's packages of firmware and microcode. */
+function firmwareGroupOf(variant: Variant): string {
+  return `${groupOf(variant)} ${FIRMWARE}`
+}
+
+function namesOf(choices: readonly Choice[]): string[] {
+  return [...new Set(choices.flatMap(({ names }) => names))].sort()
+}
+
 /** The request with a group for each variant that adds packages, so that `orlop lock` finds them and what they need. */
 export function withVariants(request: Request, variants: readonly Variant[]): Request {
   const groups = { ...request.groups }
   for (const variant of variants) {
-    const wanted = variant.add.packages.flatMap(({ names }) => names)
+    const { packages, firmware = [], microcode = [] } = variant.add
+    if (packages.length > 0) groups[groupOf(variant)] = { ...request.groups.root!, wanted: namesOf(packages) }
+    const wanted = namesOf([...firmware, ...microcode])
     if (wanted.length > 0)
-      groups[groupOf(variant)] = { ...request.groups.root!, wanted: [...new Set(wanted)].sort() }
+      groups[firmwareGroupOf(variant)] = { wanted, closure: false, follow: [], exclude: {} }
   }
   return { ...request, groups }
 }
@@ -23,7 +34,8 @@ export function withVariants(request: Request, variants: readonly Variant[]): Re
 /** Identifies the packages that a variant adds; undefined when it adds none. */
 function hashOf(request: Request, variant: Variant): string | undefined {
   const whole = withVariants(request, [variant])
-  return groupOf(variant) in whole.groups ? requestHash(whole) : undefined
+  const adds = groupOf(variant) in whole.groups || firmwareGroupOf(variant) in whole.groups
+  return adds ? requestHash(whole) : undefined
 }
 
 /** Records in a lock what each variant asked for, so that a change in one leaves the lock valid for the other images. */
@@ -60,22 +72,30 @@ export function fitsRequest(
  * @throws UserError when a package is dropped that the default image does not have
  */
 export function variantLock(lock: Lock, variant: Variant): Lock {
-  const root = lock.groups.root ?? []
-  const dropped = new Set(
-    variant.drop.packages.flatMap(({ names, place }) =>
-      names.map(name => {
-        if (root.includes(name)) return name
-        const nearest = nearestOf(name, root)
-        throw new UserError(
-          `${place}: the default image has no package ${name}`,
-          nearest ? `did you mean ${nearest}?` : 'image/packages.lock.json lists them under groups.root',
-        )
-      }),
-    ),
-  )
-  const names = new Set([
-    ...root.filter(name => !dropped.has(name)),
-    ...(lock.groups[groupOf(variant)] ?? []),
-  ])
-  return { ...lock, groups: { ...lock.groups, root: [...names].sort() } }
+  const changed = (group: string, drop: readonly Choice[], added: string): string[] => {
+    const dropped = droppedFrom(lock, group, drop)
+    const kept = (lock.groups[group] ?? []).filter(name => !dropped.has(name))
+    return [...new Set([...kept, ...(lock.groups[added] ?? [])])].sort()
+  }
+  const groups: Lock['groups'] = {
+    ...lock.groups,
+    root: changed('root', variant.drop.packages, groupOf(variant)),
+  }
+  const firmware = changed(FIRMWARE, variant.drop.firmware ?? [], firmwareGroupOf(variant))
+  if (firmware.length > 0 || FIRMWARE in groups) groups[FIRMWARE] = firmware
+  return { ...lock, groups }
+}
+
+function droppedFrom(lock: Lock, group: string, drop: readonly Choice[]): Set<string> {
+  const members = lock.groups[group] ?? []
+  for (const { names, place } of drop) {
+    const name = names.find(name => !members.includes(name))
+    if (name === undefined) continue
+    const nearest = nearestOf(name, members)
+    throw new UserError(
+      `${place}: the default image has no package ${name}`,
+      nearest ? `did you mean ${nearest}?` : `image/packages.lock.json lists them under groups.${group}`,
+    )
+  }
+  return new Set(drop.flatMap(({ names }) => names))
 }

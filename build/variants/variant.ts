@@ -21,15 +21,28 @@ export interface Changes {
   units: Choice[]
 }
 
+/** Support for hardware that a variant adds. */
+export interface Hardware {
+  /** Modules for the initrd, and for the root too. */
+  initrd?: Choice[]
+  /** Packages from which the files are taken that modules name. */
+  firmware?: Choice[]
+  /** Packages with microcode for processors. */
+  microcode?: Choice[]
+}
+
 /** An image that differs from the default one. */
 export interface Variant {
   /** Name of its file, and part of the names of its images. */
   id: string
   /** The display name. */
   name: string
-  drop: Changes & { files: Choice[] }
+  /** `firmware` names packages of the default image's group `firmware`. */
+  drop: Changes & { files: Choice[]; firmware?: Choice[] }
   /** `files` is a folder beside the variant's file, laid over the root. */
-  add: Changes & { files?: string }
+  add: Changes & Hardware & { files?: string }
+  /** Firmware files that its modules name and it goes without. */
+  waivedFirmware?: Choice[]
   /** Files that are compressed otherwise than in the default image. */
   special: ErofsSettings['special']
 }
@@ -59,16 +72,25 @@ export function parseVariant(text: string, file: string, id: string): Variant {
   }
   if (add?.has('files'))
     variant.add.files = add.text('files', /^[A-Za-z0-9_-]+$/, 'the name of a folder beside the file')
+  if (add?.has('initrd')) variant.add.initrd = choicesIn(add, file, 'add.initrd')
+  if (add?.has('firmware')) variant.add.firmware = packagesIn(add, file, 'add.firmware')
+  if (add?.has('microcode')) variant.add.microcode = packagesIn(add, file, 'add.microcode')
+  if (drop?.has('firmware')) variant.drop.firmware = packagesIn(drop, file, 'drop.firmware')
+  if (top.has('waivedFirmware')) variant.waivedFirmware = choicesIn(top, file, 'waivedFirmware')
   for (const object of [drop, add, top]) object?.end()
   return variant
 }
 
 function changesIn(object: StrictObject | undefined, file: string, key: string): Changes {
   return {
-    packages: choicesIn(object, file, `${key}.packages`, PACKAGE, 'names of Debian packages'),
+    packages: packagesIn(object, file, `${key}.packages`),
     modules: choicesIn(object, file, `${key}.modules`),
     units: choicesIn(object, file, `${key}.units`, UNIT, 'names of units such as "docker.socket"'),
   }
+}
+
+function packagesIn(object: StrictObject | undefined, file: string, path: string): Choice[] {
+  return choicesIn(object, file, path, PACKAGE, 'names of Debian packages')
 }
 
 function choicesIn(

@@ -29,7 +29,7 @@ const results: ImageResults = {
 t.test('the table says what was measured and what was not', t => {
   const table = formatResults(results)
   t.match(table, '| raw image | 1496.3 MB |  |')
-  t.match(table, '| raw image, zstd -19 | – | ≤ 172 MB |')
+  t.match(table, '| raw image, zstd -19 | – | ≤ 174 MB |')
   t.match(table, '| boot to login | 22.0 s | ≤ 24 s |')
   t.match(table, '| 6 others | 15.0 |')
   t.match(table, '| together | 190.0 |')
@@ -52,7 +52,7 @@ t.test('variants stand side by side', t => {
     { name: 'minimal' },
   ]
   const table = formatResults({ ...results, variants })
-  t.match(table, '| default | 171.0 MB | ≤ 172 MB | 103 MiB | 18.0 s |\n| minimal | – | ≤ 120 MB | – | – |\n')
+  t.match(table, '| default | 171.0 MB | ≤ 174 MB | 103 MiB | 18.0 s |\n| minimal | – | ≤ 122 MB | – | – |\n')
   t.end()
 })
 

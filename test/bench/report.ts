@@ -42,9 +42,9 @@ export interface VariantResults {
 }
 
 /** Bounds that the image is built to. */
-export const GOALS = { zstdBytes: 172e6, idleMemoryMiB: 103, bootToLoginSeconds: 24 }
+export const GOALS = { zstdBytes: 174e6, idleMemoryMiB: 103, bootToLoginSeconds: 24 }
 /** Bytes of an image, zstd -19, by variant. */
-const VARIANT_GOALS: Record<string, number> = { default: GOALS.zstdBytes, minimal: 120e6 }
+const VARIANT_GOALS: Record<string, number> = { default: GOALS.zstdBytes, minimal: 122e6 }
 
 /** Components shown by name; the rest is one line. */
 const COMPONENTS_MAX = 14

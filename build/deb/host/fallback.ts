@@ -10,7 +10,7 @@ import { readValidVariants } from '../../variants/host/read.ts'
 import { fitsRequest, variantLock } from '../../variants/lock.ts'
 import type { Variant } from '../../variants/variant.ts'
 import { type ExtensionRequest, extensionHash, groupOfExtension } from '../extensions.ts'
-import { formatLock, type Lock, type LockedPackage, packagesOf, parseLock } from '../lock.ts'
+import { firmwareOf, formatLock, type Lock, type LockedPackage, packagesOf, parseLock } from '../lock.ts'
 import { compareVersions } from '../version.ts'
 import { counted, fetchPackages, isCached, listPackages, SupersededError } from './fetch.ts'
 import { extendLock, type RelockContext } from './relock.ts'
@@ -118,8 +118,10 @@ function imageNeed(
   return {
     tracked,
     purpose: 'image',
-    packages: lock =>
-      IMAGE_GROUPS.flatMap(group => packagesOf(variant ? variantLock(lock, variant) : lock, group)),
+    packages: all => {
+      const lock = variant ? variantLock(all, variant) : all
+      return [...IMAGE_GROUPS.flatMap(group => packagesOf(lock, group)), ...firmwareOf(lock)]
+    },
     covers: lock => variant === undefined || lock === tracked || sameVariant(lock, tracked, variant),
     refresh: async relock => {
       const { variants } = await readValidVariants(root)

@@ -3,7 +3,7 @@ import { rm } from 'node:fs/promises'
 import { errorCode, UserError } from '#lib/errors.ts'
 import type { Progress, Task } from '#lib/progress.ts'
 import type { Cache } from '../../cache/host/cache.ts'
-import type { LockedPackage } from '../lock.ts'
+import { isNonFree, type LockedPackage, NON_FREE_FIRMWARE } from '../lock.ts'
 import { type Archive, escapePath, type Mirrors, withoutPassword } from '../mirrors.ts'
 import { type Snapshot, snapshotUrls } from '../snapshot.ts'
 import { Download } from './download.ts'
@@ -18,6 +18,8 @@ const SNAPSHOT_TRANSPORT = { retries: { attempts: 3, backoffMs: 1000 }, stallMs:
 /** A package may take this long, and the time of its bytes at the lowest rate. So a trickle ends too. */
 const SNAPSHOT_MS_MAX = 180_000
 const SNAPSHOT_BYTES_PER_MS_MIN = 50
+
+const RELOCK = 'run `npm run orlop -- lock` to refresh image/packages.lock.json'
 
 /** The places that packages come from. */
 export interface Servers extends Mirrors {
@@ -49,7 +51,9 @@ export class SupersededError extends UserError {
     const has = packages.length === 1 ? 'has' : 'have'
     super(
       `${listPackages(packages)} ${has} left the mirror (superseded)${reason === undefined ? '' : `, and ${reason}`}`,
-      'run `npm run orlop -- lock` to refresh image/packages.lock.json',
+      packages.every(isNonFree)
+        ? `${RELOCK}; if the mirror lacks the component ${NON_FREE_FIRMWARE}, name another with ORLOP_DEBIAN_MIRROR`
+        : RELOCK,
     )
     this.name = 'SupersededError'
     this.packages = packages

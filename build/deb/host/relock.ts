@@ -7,7 +7,7 @@ import type { Progress } from '#lib/progress.ts'
 import type { Cache } from '../../cache/host/cache.ts'
 import { type ExtensionRequest, lockExtensions } from '../extensions.ts'
 import { PackageIndex } from '../index.ts'
-import { type Lock, type LockedPackage, lockedOf } from '../lock.ts'
+import { type Lock, type LockedPackage, lockedOf, NON_FREE_FIRMWARE } from '../lock.ts'
 import type { Mirrors } from '../mirrors.ts'
 import { type Request, requestHash, type SuiteRequest, takenFrom } from '../request.ts'
 import { resolveGroup } from '../resolve.ts'
@@ -64,8 +64,7 @@ export async function makeLock(context: RelockContext): Promise<Lock> {
         continue
       }
       const { suite, release, texts } = result.value
-      const takes = takenFrom(suite, request.suites)
-      for (const text of texts) index.add(suite.name, text, request.architecture, takes)
+      addSuite(index, suite, texts, context)
       suites.push({ name: suite.name, archive: suite.archive, date: release.date })
     }
     const groups: Lock['groups'] = {}
@@ -115,11 +114,10 @@ export async function extendLock(lock: Lock, context: RelockContext): Promise<Lo
     for (const suite of request.suites) {
       // Such a suite serves a few packages that no extension is made of.
       if (suite.packages.length > 0) continue
-      const { texts, release } = await loadSuite(suite, transport, context)
+      const { texts, release } = await loadSuite(suite, transport, context, NON_FREE_FIRMWARE)
       if (lock.suites.some(({ name, date }) => name === suite.name && date !== release.date))
         dates.set(suite.name, release.date)
-      const takes = takenFrom(suite, request.suites)
-      for (const text of texts) index.add(suite.name, text, request.architecture, takes)
+      addSuite(index, suite, texts, context)
     }
     for (const item of lock.packages) index.pin(item)
     task.end(`${index.size} packages`)
@@ -133,6 +131,22 @@ export async function extendLock(lock: Lock, context: RelockContext): Promise<Lo
     return { ...extended, packages }
   } finally {
     if (context.transport === undefined) transport.close()
+  }
+}
+
+/** Software that is not free comes only by its own name, never as a dependency. */
+function addSuite(
+  index: PackageIndex,
+  suite: SuiteRequest,
+  texts: ReadonlyMap<string, string>,
+  { request, extensions }: RelockContext,
+): void {
+  const takes = takenFrom(suite, request.suites)
+  const lists = [...Object.values(request.groups), ...(extensions?.values() ?? [])]
+  const named = new Set(lists.flatMap(({ wanted }) => wanted))
+  for (const [component, text] of texts) {
+    const isOpen = component !== NON_FREE_FIRMWARE
+    index.add(suite.name, text, request.architecture, name => takes(name) && (isOpen || named.has(name)))
   }
 }
 
@@ -151,11 +165,16 @@ function keptSuite(suite: SuiteRequest, reason: unknown, context: RelockContext)
 /** The mirror has no such suite. */
 class SuiteGoneError extends UserError {}
 
+/** The mirror carries only some components of a suite. */
+class ComponentGoneError extends UserError {}
+
+/** @param optional a component that the mirror may lack */
 async function loadSuite(
   suite: SuiteRequest,
   transport: Transport,
   context: RelockContext,
-): Promise<{ suite: SuiteRequest; release: Release; texts: string[] }> {
+  optional?: string,
+): Promise<{ suite: SuiteRequest; release: Release; texts: Map<string, string> }> {
   const base = `${context.mirrors[suite.archive]}/dists/${suite.name}`
   const url = `${base}/InRelease`
   const inRelease = await transport.read(url, context.signal).catch(error => {
@@ -171,10 +190,15 @@ async function loadSuite(
     now: context.now ?? Math.floor(Date.now() / 1000),
     acceptExpired: context.acceptExpired ?? false,
   })
-  const texts: string[] = []
+  const texts = new Map<string, string>()
   for (const component of suite.components) {
     const path = `${component}/binary-${context.request.architecture}/Packages.xz`
-    texts.push(await loadIndex(base, path, release, transport, context))
+    try {
+      texts.set(component, await loadIndex(base, path, release, transport, context))
+    } catch (error) {
+      if (!(error instanceof ComponentGoneError) || component !== optional) throw error
+      context.progress.note(error.message)
+    }
   }
   return { suite, release, texts }
 }
@@ -189,7 +213,11 @@ async function loadIndex(
 ): Promise<string> {
   const expected = release.files.get(path)
   if (expected === undefined)
-    throw new UserError(`${base}/InRelease: lists no ${path}`, 'check suites in the request')
+    throw missingIndex(
+      base,
+      path,
+      new UserError(`${base}/InRelease: lists no ${path}`, 'check suites in the request'),
+    )
   const { cache } = context
   const kept = await readFile(cache.path('indexes', expected.sha256)).catch(() => undefined)
   if (kept !== undefined && sha256(kept) === expected.sha256) return (await unxz(kept)).toString('utf8')
@@ -204,6 +232,15 @@ async function loadIndex(
   }
   await cache.entry('indexes', expected.sha256, target => writeFile(target, bytes))
   return (await unxz(bytes)).toString('utf8')
+}
+
+/** Mirrors that copy only `main` are common. */
+function missingIndex(base: string, path: string, otherwise: UserError): UserError {
+  if (!path.startsWith(`${NON_FREE_FIRMWARE}/`)) return otherwise
+  return new ComponentGoneError(
+    `${base}: the mirror lacks the component ${NON_FREE_FIRMWARE}, which has the firmware of network cards`,
+    'add it to the mirror, or name another with ORLOP_DEBIAN_MIRROR and ORLOP_DEBIAN_SECURITY_MIRROR',
+  )
 }
 
 function sha256(bytes: Uint8Array): string {
@@ -226,7 +263,8 @@ async function fetchIndex(
     }
   }
   return await transport.read(`${base}/${path}`, signal).catch(error => {
-    if (error instanceof NotFoundError) throw new UserError(error.message, 'check the mirror')
+    if (error instanceof NotFoundError)
+      throw missingIndex(base, path, new UserError(error.message, 'check the mirror'))
     throw error
   })
 }

@@ -31,6 +31,8 @@ export interface SlotContent {
   root: RootImage
   vmlinuz: Content
   initrd: Content
+  /** The part of the initrd that is microcode. */
+  microcodeBytes?: number
 }
 
 /** Everything that decides the bytes of a disk, beside the tools. */
@@ -74,7 +76,12 @@ export async function composeDisk(request: DiskRequest, context: DiskContext): P
   const loaderSize = [...loader.values()].reduce((sum, file) => sum + sizeOf(file), 0)
   for (const slot of slots) {
     checkSlotSize(request.sizes.slot, slot.root.size, request.isQuick ? 1 : GROWTH_FACTOR)
-    checkEspSize(request.sizes.esp, sizeOf(slot.vmlinuz) + sizeOf(slot.initrd), loaderSize)
+    checkEspSize(
+      request.sizes.esp,
+      sizeOf(slot.vmlinuz) + sizeOf(slot.initrd),
+      loaderSize,
+      slot.microcodeBytes,
+    )
   }
   const seed = seedOf(request)
   const layout = planLayout(request.sizes, seed)

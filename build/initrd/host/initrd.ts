@@ -18,10 +18,12 @@ export interface InitrdParts {
   busybox: Content
   /** The composed root: the programs below are taken from it with their libraries. */
   root: Tree
-  /** As `selectModules` gives them for the initrd. */
+  /** As `selectModules` gives them for the initrd, and their firmware. */
   modules: TreeEntry[]
   /** `image/initrd/init`. */
   init: Content
+  /** As `encodeMicrocode` gives it. It goes in front, uncompressed. */
+  microcode?: Content | undefined
   /** Packed in a second rather than twelve, and a third larger. */
   isQuick?: boolean
 }
@@ -63,7 +65,7 @@ const ZSTD_LEVEL_QUICK = 3
 /** Raise it when the same parts give other bytes. */
 const RECIPE_VERSION = 2
 
-/** Makes the initrd: a zstd-compressed cpio archive. Same parts, same bytes; cached. */
+/** Makes the initrd: a zstd-compressed cpio archive, behind the microcode if there is any. Same parts, same bytes; cached. */
 export async function makeInitrd(
   parts: InitrdParts,
   context: { cache: Cache; progress: Progress },
@@ -73,7 +75,7 @@ export async function makeInitrd(
     const task = context.progress.begin('Packing the initrd')
     const archive = encodeArchives(items)
     const packed = await compress(archive, level)
-    await writeFile(partial, packed)
+    await writeFile(partial, parts.microcode ? [readContent(parts.microcode), packed] : packed)
     task.end(`${(packed.length / 1e6).toFixed(1)} MB of ${(archive.length / 1e6).toFixed(1)} MB`)
   })
   return await fileBlob(path)
@@ -110,6 +112,7 @@ function planInitrd(parts: InitrdParts) {
   const settings = [RECIPE_VERSION, level, ZSTD_WINDOW_LOG, process.versions.zstd, LINKS]
   const key = createHash('sha256')
     .update(JSON.stringify([settings, recipe]))
+    .update(parts.microcode ? hashOf(parts.microcode) : '')
     .digest('hex')
   return { items, key, level }
 }
