@@ -1,5 +1,6 @@
 import { UserError } from '#lib/errors.ts'
 import { EXTENSION_NAME } from '../../update-engine/extensions/document.ts'
+import { NEED } from '../../update-engine/extensions/needs.ts'
 import type { ExtensionRequest } from '../deb/extensions.ts'
 import { parseStrict } from '../rootfs/strict.ts'
 
@@ -15,6 +16,10 @@ export interface ExtensionRecipe extends ExtensionRequest {
   remove: string[]
   /** Files of the image's packages that the image leaves out, and the extension needs. */
   restore: string[]
+  /** Programs and modules of the image that it is useless without, such as `program docker`. */
+  needs?: string[]
+  /** It mounts or attaches storage of other machines. */
+  networkStorage?: boolean
 }
 
 /** Parses the recipe of an extension. @throws UserError naming the file and the key */
@@ -30,6 +35,8 @@ export function parseExtensionRecipe(text: string, file: string): ExtensionRecip
     enable: top.patterns('enable', { optional: true }),
     remove: top.patterns('remove', { optional: true }),
     restore: top.texts('restore', { optional: true }),
+    needs: top.texts('needs', { optional: true }),
+    networkStorage: top.flag('networkStorage'),
   }
   top.end()
   for (const [key, names] of [
@@ -40,6 +47,12 @@ export function parseExtensionRecipe(text: string, file: string): ExtensionRecip
     if (wrong !== undefined)
       throw new UserError(`${file}: "${key}": invalid package name ${JSON.stringify(wrong)}`)
   }
+  const need = recipe.needs.find(one => !NEED.test(one))
+  if (need !== undefined)
+    throw new UserError(
+      `${file}: "needs": invalid entry ${JSON.stringify(need)}`,
+      'write "program NAME" or "module NAME"',
+    )
   const both = recipe.wanted.find(name => Object.hasOwn(recipe.exclude, name))
   if (both !== undefined)
     throw new UserError(`${file}: ${both} is in both "packages" and "exclude"`, 'remove one')

@@ -3,6 +3,7 @@ import { Fields, SHA256 } from '../release/fields.ts'
 import { parseStrict } from '../release/json.ts'
 import { VERSION } from '../release/version.ts'
 import { treeBytes, VERITY_BLOCK, type VerityParameters } from '../slots/verity.ts'
+import { NEED } from './needs.ts'
 
 /** Type of the contents in an extension's envelope. */
 export const EXTENSION_TYPE = 'application/vnd.orlop.extension+json'
@@ -28,6 +29,8 @@ export interface Extension {
   units: string[]
   /** Packages beyond the image's, each with its version behind a blank. */
   packages: string[]
+  /** The parts of the system that it needs, see `NEED`. Absent when there are none. */
+  needs?: string[]
 }
 
 /** Bytes of the erofs with its hash tree. */
@@ -57,6 +60,7 @@ export function extensionIn(fields: Fields): Extension {
     },
     units: fields.texts('units', LIST_MAX, UNIT, 'the name of a unit'),
     packages: fields.texts('packages', LIST_MAX, PACKAGE, 'a package with its version'),
+    ...(fields.has('needs') ? { needs: fields.texts('needs', LIST_MAX, NEED, 'a program or a module') } : {}),
   }
 }
 

@@ -44,16 +44,21 @@ function isSame(one: TreeEntry, other: TreeEntry): boolean {
   return hashOf(one.content) === hashOf(other.content) && one.mode === other.mode
 }
 
-/** @throws UserError when something in an extension lacks a library, an interpreter or a program */
+/**
+ * @param advise returns advice about the package that a finding is in, if it has any
+ * @throws UserError when something in an extension lacks a library, an interpreter or a program
+ */
 export function checkBeside(
   extension: Tree,
   { tree, outside }: { tree: Tree; outside: string[] },
   file: string,
+  advise?: (origin: string) => string | undefined,
 ): void {
   const both = new Tree()
   for (const entry of [...tree.list(), ...extension.list()]) if (entry.path !== '') both.put(entry)
   const elfs = readElfFiles(extension)
-  const isOwn = (finding: string) => extension.has(finding.split(' ', 1)[0]!)
+  const pathOf = (finding: string) => finding.split(' ', 1)[0]!
+  const isOwn = (finding: string) => extension.has(pathOf(finding))
   const findings = [
     ...brokenLinks(both, outside),
     ...missingLibraries(both, elfs),
@@ -61,9 +66,10 @@ export function checkBeside(
     ...missingPrograms(both),
   ].filter(isOwn)
   if (findings.length === 0) return
+  const advice = new Set(findings.flatMap(finding => advise?.(extension.get(pathOf(finding))!.origin) ?? []))
   throw new UserError(
     `${file}: the extension is not whole: ${listed(findings)}`,
-    'add packages that have it, or name in "remove" what nobody needs',
+    [...advice, 'add packages that have it, or name in "remove" what nobody needs'].join('; or '),
   )
 }
 

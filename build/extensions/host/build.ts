@@ -45,6 +45,8 @@ export interface ExtensionSources {
   signal?: AbortSignal | undefined
   /** Goes on with a refreshed lock from the cache, as a quick build does. Not for what is released. */
   mayRefresh?: boolean
+  /** Compresses as a quick image is, for local machines that wait for it. */
+  quick?: boolean
 }
 
 /** The inputs for building an extension as a standalone file. */
@@ -74,12 +76,24 @@ type Context = Prepared['context']
 
 /** Builds one extension by its recipe. @throws UserError for anything the user can put right */
 export async function buildExtension(name: string, options: ExtensionOptions): Promise<BuiltExtension> {
+  return (await buildExtensions([name], options))[0]!
+}
+
+/** Builds several extensions, and prepares the system for them once. @throws UserError as `buildExtension` */
+export async function buildExtensions(
+  names: readonly string[],
+  options: ExtensionOptions,
+): Promise<BuiltExtension[]> {
   const prepared = await prepareSystem({ ...options, quick: false })
-  const { extension, path: image, packages } = await make(name, options, prepared)
-  const path = join(options.out, `${name}-${extension.version}.ext`)
-  await mkdir(options.out, { recursive: true })
-  await writeExtension(path, image, extension, options.signers)
-  return { path, extension, undone: await undoneBy(packages, prepared.context) }
+  const built: BuiltExtension[] = []
+  for (const name of names) {
+    const { extension, path: image, packages } = await make(name, options, prepared)
+    const path = join(options.out, `${name}-${extension.version}.ext`)
+    await mkdir(options.out, { recursive: true })
+    await writeExtension(path, image, extension, options.signers)
+    built.push({ path, extension, undone: await undoneBy(packages, prepared.context) })
+  }
+  return built
 }
 
 /** Makes extensions for a release, which signs them with itself. @throws UserError as `buildExtension` */
@@ -104,10 +118,11 @@ async function make(name: string, options: ExtensionSources, prepared: Prepared)
   const context = { ...prepared.context, mirrors: supply(lock) }
   const packages = await contentsOf(lock, groupOfExtension(name), context)
   const tree = await compose({ name, recipe, packages, lock, system }, options, context)
+  const { erofs, quick } = system.inputs.recipe
   const image = await makeRootImage(
     {
       tree,
-      settings: { ...system.inputs.recipe.erofs, special: [] },
+      settings: { ...((options.quick && quick) || erofs), special: [] },
       late: [releasePath(name)],
       time: lock.date,
     },
@@ -122,6 +137,7 @@ async function make(name: string, options: ExtensionSources, prepared: Prepared)
     verity: image.verity,
     units: recipe.enable,
     packages: packages.map(({ package: item }) => `${item.name} ${item.version}`),
+    needs: recipe.needs?.length ? recipe.needs : undefined,
   }
   // The document is decoded as machines will decode it, so that the build rejects anything they would reject.
   const extension = decodeExtension(documentBytes(document), `the document of extension ${name}`)

@@ -10,9 +10,11 @@ import { mergePackages } from '../../rootfs/merge.ts'
 import { type PruneRule, pruneTree } from '../../rootfs/prune.ts'
 import { Maker } from '../../rootfs/put.ts'
 import { nameOf, type Tree } from '../../rootfs/tree.ts'
+import { adviceFor } from '../chain.ts'
 import type { ExtensionRecipe } from '../recipe.ts'
 import { putUsers } from './accounts.ts'
 import { checkBeside, leaveImage } from './beside.ts'
+import { restoreLibraries } from './libraries.ts'
 import { moveOutside } from './outside.ts'
 
 /** All inputs of an extension. */
@@ -62,6 +64,8 @@ export function composeExtension(input: ExtensionInput): Tree {
   pruneTree(tree, [{ remove: recipe.remove, keep: [], reason: '"remove"', optional: false }], file)
   for (const path of recipe.restore) tree.put(leftOut(path, input))
   for (const entry of input.own) tree.put(entry)
+  restoreLibraries(tree, image, time)
+  if (recipe.networkStorage) mountAtBoot(maker)
   putUsers(maker, name, image)
   enableUnits(maker, recipe.enable, file)
   moveOutside(maker, name, image.tree)
@@ -70,7 +74,7 @@ export function composeExtension(input: ExtensionInput): Tree {
     releasePath(name),
     `ID=${input.id}\nVERSION_ID=${input.version}\nARCHITECTURE=x86-64\nEXTENSION_RELOAD_MANAGER=1\n`,
   )
-  checkBeside(tree, image, file)
+  checkBeside(tree, image, file, origin => adviceFor(origin, recipe.wanted, packages))
   return tree
 }
 
@@ -79,6 +83,15 @@ function leftOut(path: string, { image, file, time }: ExtensionInput): TreeEntry
   const entry = image.packages.flatMap(contents => contents.entries).find(one => one.path === path)
   if (entry === undefined) throw new UserError(`${file}: "restore": no package of the image has ${path}`)
   return { ...entry, mtime: Math.min(entry.mtime, time) }
+}
+
+/** The image starts no remote-fs.target, since it has no use for it. All such extensions have these same two files. */
+function mountAtBoot(maker: Maker): void {
+  maker.link(`${UNITS}/multi-user.target.wants/remote-fs.target`, '../remote-fs.target')
+  maker.file(
+    `${UNITS}/docker.service.d/50-remote-fs.conf`,
+    '# A container that starts before its share is mounted would write to the folder below it.\n[Unit]\nAfter=remote-fs.target\n',
+  )
 }
 
 /** Enables units through links in /usr, so that the links come and go with the extension. */

@@ -1,13 +1,11 @@
 import { UserError } from '#lib/errors.ts'
+import { etcFolder } from '../../../update-engine/extensions/settings.ts'
 import type { TreeEntry } from '../../rootfs/entry.ts'
 import type { Maker } from '../../rootfs/put.ts'
 import type { Tree } from '../../rootfs/tree.ts'
 import { accountsOf } from './accounts.ts'
 
-/** Returns the folder that holds an extension's files for /etc. */
-export function etcFolder(name: string): string {
-  return `usr/share/extensions/${name}/etc`
-}
+export { etcFolder }
 
 /**
  * Has tmpfiles.d make what an extension needs outside of /usr: folders in /var and /etc, and in /etc links to its
