@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import { mkdir, readdir, readFile, readlink, rename, rm, symlink, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { VERITY_BLOCK } from '../../slots/verity.ts'
@@ -19,11 +20,17 @@ function deviceOf(folder: string): string {
   return `extension-${folder.slice(-HASH_DIGITS)}`
 }
 
+/** Tells whether an extension is mounted. */
+export async function isAttached(extension: Extension): Promise<boolean> {
+  return (await readFile('/proc/self/mountinfo', 'utf8')).includes(` ${folderOf(extension)} `)
+}
+
 /** Mounts an extension by dm-verity, so that each block is checked whenever it is read from the disk. */
 export async function attach(extension: Extension, file: string): Promise<void> {
   const folder = folderOf(extension)
-  const mounts = await readFile('/proc/self/mountinfo', 'utf8')
-  if (mounts.includes(` ${folder} `)) return
+  if (await isAttached(extension)) return
+  // Early in a boot nothing has made this device yet.
+  if (!existsSync('/dev/loop-control')) await run('modprobe', 'loop')
   await mkdir(folder, { recursive: true })
   const { rootHash, salt, dataBlocks } = extension.verity
   const loop = (await run('losetup', '--find', '--show', '--read-only', file)).trim()
@@ -50,7 +57,7 @@ async function detach(folder: string): Promise<void> {
   await rm(folder, { recursive: false, force: true }).catch(() => tryRun('rmdir', folder))
 }
 
-/** Makes /usr an overlay of the image and exactly these extensions, which must be attached. */
+/** Makes /usr an overlay of the image and exactly these extensions, which must be attached. `settle` has to follow. */
 export async function layOver(set: readonly Extension[]): Promise<void> {
   await mkdir(NAMES, { recursive: true })
   const wanted = new Map(set.map(extension => [extension.name, folderOf(extension)]))
@@ -63,7 +70,7 @@ export async function layOver(set: readonly Extension[]): Promise<void> {
     await symlink(folder, join(NAMES, `.${name}`))
     await rename(join(NAMES, `.${name}`), join(NAMES, name))
   }
-  await run('systemd-sysext', 'refresh')
+  await run('systemd-sysext', 'refresh', '--no-reload')
 }
 
 /** Detaches all that is not in the set. */

@@ -5,11 +5,14 @@ import { ARCH } from '../../release/channel.ts'
 import { firstRoot } from '../../release/root.ts'
 import { compareVersions } from '../../release/version.ts'
 import { checkFits, EXTENSION_NAME, type Extension } from '../document.ts'
+import { probeOf, unmetNeed } from '../needs.ts'
 import { missingIn, type Sets, usedBy, withFault, withSet } from '../sets.ts'
+import { activate, isEarlyBoot, joinBoot, listWanted, unlinkEtc } from './activate.ts'
 import { clashOf } from './content.ts'
 import { fetchByName } from './fetch.ts'
-import { attach, folderOf, isCorrupted, layOver, tidyUp } from './layers.ts'
+import { attach, folderOf, isAttached, isCorrupted, layOver, tidyUp } from './layers.ts'
 import { faultOf, readExtension } from './open.ts'
+import { tryRun } from './run.ts'
 import { EXTENSIONS, ExtensionStore } from './store.ts'
 import { settle, startUnits, stopUnits } from './units.ts'
 
@@ -69,6 +72,7 @@ export class Manager {
         )
       const isNew = ({ name }: Extension) => added.some(one => one.name === name)
       const others = (sets.systems.get(version) ?? []).filter(one => !isNew(one))
+      for (const one of added) await this.#checkNeeds(one)
       for (const one of added) await attach(one, this.#store.pathOf(one))
       await this.#checkClashes(added, [...usedBy(sets, version).filter(one => !isNew(one)), ...added])
       await this.#change(sets, withSet(sets, version, [...others, ...added]), version)
@@ -102,7 +106,8 @@ export class Manager {
   /** Lays the machine's extensions over its system when it starts. Those that are damaged are left out. */
   async start(): Promise<void> {
     const version = await this.#version()
-    let sets = await this.#store.read()
+    const stored = await this.#store.read()
+    let sets = stored
     const suspicion = await this.#store.suspicionOf(version)
     for (const extension of usedBy(sets, version)) {
       const path = this.#store.pathOf(extension)
@@ -113,20 +118,32 @@ export class Manager {
       if (fault === undefined) continue
       sets = withFault(sets, extension, fault)
       this.#warn(`extension ${extension.name} is left out: ${fault}`)
-      await this.#store.write(sets)
     }
-    await this.#store.forgetSuspicion()
+    await this.#record(sets === stored ? undefined : sets)
     for (const { name } of missingIn(sets, version))
       this.#warn(`extension ${name} is not here for version ${version}`)
     const set = usedBy(sets, version)
     if (set.length === 0) return
+    const wanted = (await isEarlyBoot()) ? undefined : await listWanted()
     await layOver(set)
-    await settle(set)
+    await settle(set, this.#warn)
+    if (wanted === undefined) await joinBoot(set, this.#warn)
+    else await activate({ added: set, gone: [], wanted }, this.#warn)
     // The call does not block, because the units' dependencies may start later in this boot.
     await startUnits(
       set.flatMap(extension => extension.units),
       '--no-block',
     )
+  }
+
+  /** Stores which extensions were left out. A STATE that takes no writes must not cost the machine the others. */
+  async #record(changed: Sets | undefined): Promise<void> {
+    try {
+      if (changed !== undefined) await this.#store.write(changed)
+      await this.#store.forgetSuspicion()
+    } catch (error) {
+      this.#warn(error instanceof Error ? error.message : String(error))
+    }
   }
 
   async list(): Promise<ExtensionState[]> {
@@ -136,6 +153,8 @@ export class Manager {
     for (const extension of sets.systems.get(version) ?? []) {
       const reason = sets.leftOut.get(extension.verity.rootHash)
       if (reason !== undefined) states.push({ extension, state: 'left-out', reason })
+      else if (!(await isAttached(extension)))
+        states.push({ extension, state: 'left-out', reason: 'see `journalctl -b -u orlop-extensions`' })
       else if (await isCorrupted(extension))
         states.push({ extension, state: 'damaged', reason: 'its file was changed; install it again' })
       else states.push({ extension, state: 'used', reason: '' })
@@ -155,21 +174,35 @@ export class Manager {
     const hashes = (set: readonly Extension[]) => new Set(set.map(({ verity }) => verity.rootHash))
     const gone = old.filter(({ verity }) => !hashes(next).has(verity.rootHash))
     const added = next.filter(({ verity }) => !hashes(old).has(verity.rootHash))
+    const wanted = await listWanted()
     const stopped = await stopUnits(gone)
     try {
       await this.#store.write(after)
-      await layOver(next)
-      await settle(added)
     } catch (error) {
-      await this.#store.write(before)
-      await layOver(old)
-      await settle([])
       await startUnits(stopped)
       throw error
     }
+    try {
+      await unlinkEtc(gone)
+      await layOver(next)
+      await settle(gone.length > 0 ? next : added)
+    } catch (error) {
+      await this.#store.write(before)
+      await layOver(old)
+      await settle(old, this.#warn)
+      await startUnits(stopped)
+      throw error
+    }
+    await activate({ added, gone, wanted }, this.#warn)
     await tidyUp(next)
     await this.#store.sweep(after)
     await startUnits(added.flatMap(extension => extension.units))
+  }
+
+  async #checkNeeds({ name, needs = [] }: Extension): Promise<void> {
+    for (const need of needs)
+      if (!(await tryRun('sh', '-c', probeOf(need))))
+        throw unmetNeed(name, need, (await this.#machine.osRelease()).get('NAME') ?? 'this system')
   }
 
   async #checkClashes(added: readonly Extension[], set: readonly Extension[]): Promise<void> {

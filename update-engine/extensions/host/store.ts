@@ -31,7 +31,12 @@ export class ExtensionStore {
 
   /** Replaces the sets atomically, so that a power cut leaves either the old or the new ones. */
   async write(sets: Sets): Promise<void> {
-    await replaceFile(join(this.folder, 'sets.json'), encodeSets(sets))
+    try {
+      await replaceFile(join(this.folder, 'sets.json'), encodeSets(sets))
+    } catch (error) {
+      if (errorCode(error) !== 'ENOSPC') throw error
+      throw new UserError('no room for the list of extensions', 'free some space in /var', { cause: error })
+    }
   }
 
   /** Makes the folder. */

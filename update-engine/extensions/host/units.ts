@@ -1,20 +1,24 @@
-import { join } from 'node:path'
 import { UserError } from '#lib/errors.ts'
 import type { Extension } from '../document.ts'
-import { namesIn, runnersOf, unitsIn } from './content.ts'
+import { attempt, confNamesIn } from './activate.ts'
+import { runnersOf, unitsIn } from './content.ts'
 import { folderOf } from './layers.ts'
 import { run, tryRun } from './run.ts'
 
-/** Makes what a new extension needs outside of /usr: users, folders, links, and what daemons read at their start. */
-export async function settle(added: readonly Extension[]): Promise<void> {
-  const find = async (folder: string) =>
-    (await Promise.all(added.map(one => namesIn(join(folderOf(one), folder))))).flat()
-  const users = await find('usr/lib/sysusers.d')
-  if (users.length > 0) await run('systemd-sysusers', ...users)
-  const files = await find('usr/lib/tmpfiles.d')
+/**
+ * Makes the users, folders and links that extensions need outside of /usr, and has systemd read their units and run
+ * their generators.
+ *
+ * @param warn takes the failure to make users, which is thrown otherwise
+ */
+export async function settle(set: readonly Extension[], warn?: (line: string) => void): Promise<void> {
+  const users = await confNamesIn(set, 'sysusers.d')
+  if (users.length > 0)
+    await (warn === undefined
+      ? run('systemd-sysusers', ...users)
+      : attempt(warn, 'systemd-sysusers', ...users))
+  const files = await confNamesIn(set, 'tmpfiles.d')
   if (files.length > 0) await tryRun('systemd-tmpfiles', '--create', ...files)
-  if ((await find('usr/lib/udev/rules.d')).length > 0) await tryRun('udevadm', 'control', '--reload')
-  if ((await find('usr/share/dbus-1')).length > 0) await tryRun('systemctl', 'reload', 'dbus.service')
   await run('systemctl', 'daemon-reload')
 }
 
