@@ -13,7 +13,7 @@ import { UserError } from '#lib/errors.ts'
  *     last sector     backup header
  */
 
-/** Bytes in a sector. Disks with 4096-byte sectors are not supported as boot disks. */
+/** Bytes in a sector. For disks with 4096-byte sectors, the installer converts the table. */
 export const SECTOR = 512
 
 /** Number of entries in a table, the minimum that the specification allows. */

@@ -10,6 +10,7 @@ const device = (name: string, type: string, more: object = {}) => ({
 const disksOf = (...blockdevices: object[]) => parseDisks(JSON.stringify({ blockdevices }))
 const need = { size: 2 * GIB, overwrites: false }
 const all = { ...need, overwrites: true }
+const uefi = { ...all, isUefi: true }
 
 /** Returns the message with which a disk is refused. */
 function refused(run: () => unknown): string {
@@ -29,7 +30,10 @@ t.test('an empty disk is taken, and told as people know it', async t => {
 t.test('a disk that cannot be taken is told with the reason', async t => {
   const told = (disk: object, needed = all) => refused(() => takeDisk(disksOf(disk), '/dev/sda', needed))
   t.equal(told(device('sda', 'disk', { ro: true })), '/dev/sda is read-only')
-  t.equal(told(device('sda', 'disk', { 'log-sec': 4096 })), '/dev/sda has sectors of 4096 bytes')
+  t.equal(told(device('sda', 'disk', { 'log-sec': 520 })), '/dev/sda has sectors of 520 bytes')
+  const large = device('sda', 'disk', { 'log-sec': 4096 })
+  t.equal(told(large), '/dev/sda has sectors of 4096 bytes, which a BIOS cannot start from')
+  t.equal(told(large, uefi), 'taken')
   t.match(told(device('sda', 'disk', { size: GIB })), 'too small: it has 1024 MiB, and 2048 are needed')
   const parted = (child: object) => device('sda', 'disk', { pttype: 'gpt', children: [child] })
   const mounted = parted(device('sda1', 'part', { fstype: 'ext4', mountpoints: [null, '/data'] }))
@@ -67,6 +71,9 @@ t.test('the smallest disk that will do is no stick, no disc, and large enough', 
   )
   t.equal(takeSmallest(disks, need).path, '/dev/sde')
   t.equal(takeSmallest(disks, all).path, '/dev/sdf')
+  const large = disksOf(device('nvme0n1', 'disk', { size: 3 * GIB, 'log-sec': 4096 }))
+  t.equal(takeSmallest([...large, ...disks], uefi).path, '/dev/sdf', 'large sectors come last')
+  t.equal(takeSmallest(large, uefi).path, '/dev/nvme0n1')
   t.match(
     refused(() => takeSmallest(disksOf(device('sdc', 'disk', { size: GIB })), need)),
     /no disk will do: .*sdc is too small/,

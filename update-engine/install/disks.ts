@@ -1,4 +1,5 @@
 import { UserError } from '#lib/errors.ts'
+import { LARGE_SECTOR, SMALL_SECTOR } from './large-table.ts'
 
 /** Columns of lsblk for each device. */
 export const COLUMNS: readonly string[] = [
@@ -97,16 +98,23 @@ export interface Need {
   /** Bytes. */
   size: number
   overwrites: boolean
+  /** The machine was started by UEFI. */
+  isUefi?: boolean
 }
 
 /** `refusalOf` says why a disk cannot be taken; undefined when it can. */
-export function refusalOf(disk: Disk, { size, overwrites }: Need): UserError | undefined {
+export function refusalOf(disk: Disk, { size, overwrites, isUefi }: Need): UserError | undefined {
   const { path, users, holds, sectorSize } = disk
   if (disk.isReadOnly) return new UserError(`${path} is read-only`)
-  if (sectorSize !== 512)
+  if (sectorSize !== SMALL_SECTOR && sectorSize !== LARGE_SECTOR)
     return new UserError(
       `${path} has sectors of ${sectorSize} bytes`,
-      'only disks with sectors of 512 bytes can be started from; some can be set to that',
+      `only disks with sectors of ${SMALL_SECTOR} or ${LARGE_SECTOR} bytes can be started from; some can be set to that`,
+    )
+  if (sectorSize === LARGE_SECTOR && !isUefi)
+    return new UserError(
+      `${path} has sectors of ${sectorSize} bytes, which a BIOS cannot start from`,
+      'start this machine by UEFI and install again',
     )
   if (disk.size < size)
     return new UserError(`${path} is too small: it has ${mib(disk.size)} MiB, and ${mib(size)} are needed`)
@@ -134,12 +142,17 @@ export function takeDisk(disks: readonly Disk[], path: string, need: Need): Disk
   return disk
 }
 
-/** The smallest one that can be taken; never a stick. @throws UserError that says why none can */
+/**
+ * The smallest one that can be taken; never a stick. Disks with large sectors come last, so that a command which
+ * overwrites takes the same disk as with versions that refused them.
+ *
+ * @throws UserError that says why none can
+ */
 export function takeSmallest(disks: readonly Disk[], need: Need): Disk {
   const fixed = disks.filter(({ isRemovable }) => !isRemovable)
   const [disk] = fixed
     .filter(one => refusalOf(one, need) === undefined)
-    .sort((a, b) => a.size - b.size || (a.path < b.path ? -1 : 1))
+    .sort((a, b) => a.sectorSize - b.sectorSize || a.size - b.size || (a.path < b.path ? -1 : 1))
   if (disk !== undefined) return disk
   const reasons = fixed.map(one => refusalOf(one, need)!.message)
   throw new UserError(`no disk will do: ${reasons.join('; ') || `there is ${listOf(disks)}`}`)

@@ -7,6 +7,7 @@ import { silent } from '#lib/progress.ts'
 import { findMirrors } from '../../../build/deb/host/apt.ts'
 import { composeDisk, type SlotContent } from '../../../build/disk/host/disk.ts'
 import type { Kit } from '../../../build/formats/host/formats.ts'
+import type { BuildContext } from '../../../build/host/parts.ts'
 import { type KitParts, makeKits } from '../../../build/kits/host/kits.ts'
 import { openLaboratory, ROOT } from '../../vm/lib/image.ts'
 
@@ -21,7 +22,9 @@ export type MakeKit = (kit: Kit, more?: Partial<KitParts>) => Promise<string[]>
  * A disk with the partitions of an image and next to nothing in them, in a folder that goes with the test: what is made out of
  * it is made in seconds.
  */
-export async function smallDisk(t: Test): Promise<{ raw: string; out: string; make: MakeKit }> {
+export async function smallDisk(
+  t: Test,
+): Promise<{ raw: string; out: string; make: MakeKit; parts: KitParts; context: BuildContext }> {
   const out = await mkdtemp(join(tmpdir(), 'orlop-kits-'))
   t.teardown(() => rm(out, { recursive: true, force: true }))
   const { tools, cache } = await openLaboratory()
@@ -37,6 +40,8 @@ export async function smallDisk(t: Test): Promise<{ raw: string; out: string; ma
   return {
     raw,
     out,
+    parts,
+    context,
     make: async (kit, more) => (await makeKits([kit], { ...parts, ...more }, context))[kit]!,
   }
 }

@@ -1,7 +1,10 @@
+import { existsSync } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { describeFailure, UserError } from '#lib/errors.ts'
 import { describeDisk } from '../disks.ts'
 import type { Settings } from '../install-flags.ts'
+import { type Image, withLargeSectors } from '../large-sectors.ts'
+import { LARGE_SECTOR } from '../large-table.ts'
 import { type InstallList, originOf, PIECE_BYTES, pieceSize } from '../pieces.ts'
 import { unpackPieces } from '../unpack.ts'
 import { type Job, writeDisk } from '../write.ts'
@@ -14,6 +17,8 @@ import { findDisk, readFully, withTarget } from './target.ts'
 
 /** The root in memory, as the initrd leaves it. */
 const ROOT = '/run/orlop/dev/root'
+/** It exists when UEFI has started the machine. */
+const UEFI = '/sys/firmware/efi'
 
 /** The callbacks through which an installation reports. */
 export interface Output {
@@ -34,15 +39,19 @@ export async function install(settings: Settings, output: Output): Promise<void>
       `-V ${settings.version}: this system is version ${own.version}, and installs itself`,
       `start the machine with the files of ${settings.version}`,
     )
-  const disk = await findDisk(settings.disk, { size: own.size, overwrites: settings.overwrites })
+  const need = { size: own.size, overwrites: settings.overwrites, isUefi: existsSync(UEFI) }
+  const disk = await findDisk(settings.disk, need)
   const place = await findPieces(own, settings)
   const files: StateFile[] = []
   if (settings.config !== undefined) files.push(await readConfig(settings.config, output.warn))
   if (settings.copiesNetwork) files.push(...(await readNetworkFiles()))
   const pieces = unpackPieces(own, await place.read())
-  const list = await addToState(own, pieces, files)
+  const image: Image = { list: await addToState(own, pieces, files), piece: index => pieces.get(index) }
+  const isLarge = disk.sectorSize === LARGE_SECTOR
+  const { list, piece } = isLarge ? withLargeSectors(image) : image
 
   output.tell(`disk           ${describeDisk(disk)}`)
+  if (isLarge) output.tell(`sectors        ${LARGE_SECTOR} bytes: it will start by UEFI only`)
   output.tell(`system         version ${own.version}: ${describeParts(own)} from ${place.name}`)
   output.tell(`configuration  ${settings.config ?? 'none: nobody can log in without one'}`)
   if (settings.verbose) for (const { path, bytes } of files) output.tell(`  ${path}, ${bytes.length} bytes`)
@@ -51,7 +60,7 @@ export async function install(settings: Settings, output: Output): Promise<void>
     return
   }
   await withRoot(list, async readRoot => {
-    const read = async (index: number) => pieces.get(index) ?? (await readRoot(index))
+    const read = async (index: number) => piece(index) ?? (await readRoot(index))
     await withTarget(disk, target => writeDisk(target, { list, read, progress: output.progress }))
   })
   output.tell(`${disk.path} has the system now: restart the machine from it`)
