@@ -38,6 +38,7 @@ export async function main(args: string[]): Promise<number> {
   if (verb === 'list' && operands.length === 0) return await list(manager, values.json === true)
   if (verb === 'explain' && operands.length === 1) return await explain(manager, operands[0]!)
   if (verb === 'start' && operands.length === 0) return await change(() => manager.start())
+  if (verb === 'restore' && operands.length === 0) return await change(() => manager.restore())
   if (verb === 'remove' && operands.length > 0) return await change(() => manager.remove(operands))
   if (verb === 'install' && operands.length > 0)
     return await change(async () => {

@@ -82,8 +82,9 @@ export function usedBy({ systems, leftOut }: Sets, version: string): Extension[]
   return (systems.get(version) ?? []).filter(({ verity }) => !leftOut.has(verity.rootHash))
 }
 
-/** Extensions that the machine had with the version before this one, and has no more. */
-export function missingIn({ systems }: Sets, version: string): Extension[] {
-  if (systems.has(version)) return []
-  return [...(([...systems.values()].at(-1) ?? []) as readonly Extension[])]
+/** Extensions that the machine had with the version before this one, or got with its disk image, and has no more. */
+export function missingIn({ systems }: Sets, version: string, ofOem: readonly Extension[] = []): Extension[] {
+  const set = systems.get(version)
+  const lost = set === undefined ? ([...systems.values()].at(-1) ?? []) : []
+  return [...lost, ...ofOem.filter(({ name }) => !(set ?? lost).some(one => one.name === name))]
 }

@@ -11,6 +11,7 @@ import { activate, isEarlyBoot, joinBoot, listWanted, unlinkEtc } from './activa
 import { clashOf } from './content.ts'
 import { fetchByName } from './fetch.ts'
 import { attach, folderOf, isAttached, isCorrupted, layOver, tidyUp } from './layers.ts'
+import { OEM_EXTENSIONS, OemExtensions } from './oem.ts'
 import { faultOf, readExtension } from './open.ts'
 import { tryRun } from './run.ts'
 import { EXTENSIONS, ExtensionStore } from './store.ts'
@@ -27,11 +28,13 @@ export interface ExtensionState {
 /** Changes which extensions a machine has. Only one at a time may: see `withLock`. */
 export class Manager {
   readonly #store: ExtensionStore
+  readonly #oem: OemExtensions
   readonly #machine: Machine
   readonly #warn: (line: string) => void
 
   constructor(warn: (line: string) => void) {
     this.#store = new ExtensionStore(`/${EXTENSIONS}`)
+    this.#oem = new OemExtensions(`/${OEM_EXTENSIONS}`, warn)
     this.#machine = new Machine()
     this.#warn = warn
   }
@@ -81,6 +84,7 @@ export class Manager {
       await this.#store.sweep(sets).catch(() => {})
       throw error
     }
+    await this.#oem.refresh(this.#store, added)
     return added
   }
 
@@ -89,7 +93,8 @@ export class Manager {
     const version = await this.#version()
     const sets = await this.#store.read()
     const set = sets.systems.get(version) ?? []
-    const unknown = names.find(name => !set.some(one => one.name === name))
+    const known = [...set, ...(await this.#oem.all())]
+    const unknown = names.find(name => !known.some(one => one.name === name))
     if (unknown !== undefined)
       throw new UserError(
         `there is no extension ${unknown}`,
@@ -101,6 +106,7 @@ export class Manager {
     for (const [other, its] of sets.systems)
       if (compareVersions(other, version) > 0) after = withSet(after, other, without(its))
     await this.#change(sets, withSet(after, version, without(set)), version)
+    await this.#oem.forget(names)
   }
 
   /** Lays the machine's extensions over its system when it starts. Those that are damaged are left out. */
@@ -136,6 +142,13 @@ export class Manager {
     )
   }
 
+  /** Installs the extensions of the disk image that the machine lacks, and keeps their copies in OEM current. */
+  async restore(): Promise<void> {
+    const version = await this.#version()
+    if (await this.#oem.restore(this.#store, version)) await this.start()
+    await this.#oem.refresh(this.#store, usedBy(await this.#store.read(), version))
+  }
+
   /** Stores which extensions were left out. A STATE that takes no writes must not cost the machine the others. */
   async #record(changed: Sets | undefined): Promise<void> {
     try {
@@ -159,7 +172,7 @@ export class Manager {
         states.push({ extension, state: 'damaged', reason: 'its file was changed; install it again' })
       else states.push({ extension, state: 'used', reason: '' })
     }
-    for (const extension of missingIn(sets, version))
+    for (const extension of missingIn(sets, version, await this.#oem.all()))
       states.push({
         extension,
         state: 'missing',

@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs'
-import { describeFailure } from '#lib/errors.ts'
+import { describeFailure, UserError } from '#lib/errors.ts'
 import type { Extension } from '../document.ts'
 import { NO_SETS, type Sets, withSet } from '../sets.ts'
 import { ExtensionStore } from './store.ts'
@@ -31,23 +31,32 @@ export class OemExtensions {
     return [...(sets ?? NO_SETS).systems.values()].flat()
   }
 
-  /** Installs those that fit the running version and are not installed: at the first start, and after a reset. */
-  async restore(store: ExtensionStore, version: string): Promise<void> {
-    for (const one of await this.all()) {
-      const sets = await store.read()
-      const set = sets.systems.get(version) ?? []
-      if (set.some(({ name }) => name === one.name)) continue
+  /**
+   * Installs those that fit the running version and are not installed: at the first start, and after a reset.
+   *
+   * @returns whether there were any
+   */
+  async restore(store: ExtensionStore, version: string): Promise<boolean> {
+    let hasAdded = false
+    for (const one of await this.all())
       await this.#attempt(`extension ${one.name} of OEM is not installed`, async () => {
-        if (one.version === version) {
-          await store.add(this.#store.pathOf(one), one)
-          await store.write(withSet(sets, version, [...set, one]))
-        } else if (sets.systems.size === 0) {
+        const sets = await store.read()
+        const set = sets.systems.get(version) ?? []
+        if (set.some(({ name }) => name === one.name)) return
+        await store.prepare()
+        if (one.version !== version) {
           // An update brings extensions only to a machine that has a list.
-          await store.prepare()
-          await store.write(withSet(sets, version, []))
+          if (sets.systems.size === 0) await store.write(withSet(sets, version, []))
+          throw new UserError(
+            `it fits version ${one.version}, and this is ${version}`,
+            `the next update brings it, or \`extensionctl install ${one.name}\``,
+          )
         }
+        await store.add(this.#store.pathOf(one), one)
+        await store.write(withSet(sets, version, [...set, one]))
+        hasAdded = true
       })
-    }
+    return hasAdded
   }
 
   /** Replaces the copies by the extensions in use, so that they still fit after an update and a reset. */
