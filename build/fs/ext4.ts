@@ -55,7 +55,7 @@ export async function makeExt4(tools: ToolRunner, request: Ext4Request): Promise
   await tools.run('mke2fs', args, { env: { E2FSPROGS_FAKE_TIME: String(request.time) } })
 }
 
-/** `Ext4File` names a text file on this host and the file system to copy it to. */
+/** `Ext4File` names a file on this host and the file system to copy it to. */
 export interface Ext4File {
   image: string
   /** Byte offset of the file system in the image. */
@@ -65,12 +65,14 @@ export interface Ext4File {
   name: string
   /** Seconds since the epoch. */
   time: number
+  /** By default 0o644. */
+  mode?: number
 }
 
-/** Copies a file to the top of an ext4 file system inside a disk image. It belongs to root, who alone may change it. */
+/** Copies a file into an ext4 file system inside a disk image. It belongs to root, as does a folder in its name. */
 export async function putExt4File(
   tools: ToolRunner,
-  { image, offset, folder, name, time }: Ext4File,
+  { image, offset, folder, name, time, mode = 0o644 }: Ext4File,
 ): Promise<void> {
   const debugfs = (...commands: string[]) =>
     tools.run('debugfs', ['-w', '-f', '-', `${image}?offset=${offset}`], {
@@ -78,12 +80,17 @@ export async function putExt4File(
       input: Buffer.from(`${commands.join('\n')}\n`),
       env: { E2FSPROGS_FAKE_TIME: String(time) },
     })
-  const fields = { mode: '0100644', uid: '0', gid: '0' }
+  const fields = { mode: `0100${mode.toString(8)}`, uid: '0', gid: '0' }
+  const above = name.slice(0, Math.max(name.lastIndexOf('/'), 0))
+  // A mkdir of a folder that exists would leak an inode.
+  const lacksFolder = above !== '' && !/Type: directory/.test((await debugfs(`stat ${above}`)).stdout)
   await debugfs(
+    ...(lacksFolder ? [`mkdir ${above}`] : []),
     `write ${name} ${name}`,
     ...Object.entries(fields).map(([field, value]) => `set_inode_field ${name} ${field} ${value}`),
   )
   // The exit status of debugfs does not show whether a command failed.
   const { stdout } = await debugfs(`stat ${name}`)
-  if (!/Type: regular +Mode: +0644/.test(stdout)) throw new Error(`debugfs did not write ${name}: ${stdout}`)
+  if (!new RegExp(`Type: regular +Mode: +0${mode.toString(8)}`).test(stdout))
+    throw new Error(`debugfs did not write ${name}: ${stdout}`)
 }

@@ -42,6 +42,13 @@ for (const [line, file] of [
     t.pass(`makes orlop-${file}`)
   })
 
+t.test('an image with its configuration', async t => {
+  await type("printf '#cloud-config\\nhostname: one\\n' > cluster.yml")
+  const said = await type(typed('install.md', 'npm run orlop -- build --format qcow2 --user-data'))
+  t.match(said, `/out/configured/orlop-${version}-with-cluster.qcow2\n`)
+  t.notMatch(said, `/out/orlop-${version}.raw`, 'the plain image is not offered')
+})
+
 t.test('boxes, for oneself and for others', async t => {
   await type(typed('vagrant.md', 'npm run orlop -- build --format vagrant'))
   const box = pathToFileURL(join(ROOT, 'out/vagrant/orlop-libvirt.box'))

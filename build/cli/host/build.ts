@@ -1,9 +1,11 @@
 import { resolve } from 'node:path'
 import { Cache } from '../../cache/host/cache.ts'
 import { FORMATS, type Format, KITS, type Kit, parseFormat } from '../../formats/host/formats.ts'
-import { type BuildResult, buildImage } from '../../host/image.ts'
+import { BOOT_KITS, buildOutputs, type Outputs } from '../../formats/host/outputs.ts'
+import { readUserData, type UserData } from '../../formats/host/user-data.ts'
 import { readOwner } from '../../secure-boot/host/keys.ts'
 import type { Owner } from '../../secure-boot/owner.ts'
+import { unlessAborted } from '../../vm/machine/host/deadline.ts'
 import { type Arguments, type CliContext, type Command, type Flag, UsageError } from '../command.ts'
 import { formatBytes } from '../terminal.ts'
 import { findPassphrases, KEY_FLAGS } from './operator.ts'
@@ -32,8 +34,15 @@ export const OWNER_FLAGS: Record<string, Flag> = {
   'passphrase-file': KEY_FLAGS['passphrase-file']!,
 }
 
-/** Kits whose boot files are signed by third parties. */
-const FOREIGN: readonly Kit[] = ['pxe', 'iso']
+/** Why a format takes no --user-data, and what to use instead. */
+const WITHOUT_USER_DATA: Partial<Record<Format | Kit, [reason: string, instead: string]>> = {
+  pxe: [
+    'has no disk to hold it',
+    'serve it with `orlop pxe --machines FILE`, or name it by cloud-config-url=',
+  ],
+  iso: ['has no disk to hold it', 'give it to `orlop-install -c FILE` on the machine'],
+  vagrant: ['gets its configuration from Vagrant', 'save it as user-data beside the Vagrantfile'],
+}
 
 /** Reads the owner whose keys sign the boot files. Returns undefined if none is given. @throws UserError */
 export async function ownerOf(parsed: Arguments): Promise<Owner | undefined> {
@@ -45,10 +54,13 @@ export async function ownerOf(parsed: Arguments): Promise<Owner | undefined> {
 export const buildCommand: Command = {
   name: 'build',
   summary: 'build the image',
-  usage: `[--version X.Y.Z] [--variant NAME] [--format ${[...FORMATS, ...KITS].join('|')}]... [--quick] [--both-slots] [--json]`,
+  usage: `[--version X.Y.Z] [--variant NAME] [--format ${[...FORMATS, ...KITS].join('|')}]... [--user-data FILE] [--quick] [--both-slots] [--json]`,
   flags: {
     version: VERSION_FLAG,
-    variant: VARIANT_FLAG,
+    variant: {
+      ...VARIANT_FLAG,
+      help: 'of image/variants/NAME.json, or `default` (default: that, but metal for pxe and iso)',
+    },
     format: {
       type: 'string',
       short: 'f',
@@ -58,6 +70,12 @@ export const buildCommand: Command = {
       choices: [...FORMATS, ...KITS],
       default: 'raw',
     },
+    'user-data': {
+      type: 'string',
+      value: 'FILE',
+      help: 'cloud-config, Ignition, Butane or script to build in; the images go to out/configured',
+    },
+    'no-agent': { type: 'boolean', help: 'no guest agent in the qcow2 (qemu-agent) and the OVA (vmware)' },
     url: {
       type: 'string',
       value: 'BASE',
@@ -73,6 +91,7 @@ export const buildCommand: Command = {
     ['npm run build', 'builds out/orlop-VERSION.raw, a sparse raw disk image'],
     ['npm run orlop -- build --quick', 'the image that `up` would make, without starting a machine'],
     ['npm run orlop -- build --format qcow2,vmdk', 'also for QEMU and for VirtualBox or VMware'],
+    ['npm run orlop -- build --format qcow2 --user-data cluster.yml', 'with its configuration built in'],
     ['npm run orlop -- build --format ova', 'a machine that VirtualBox and VMware import'],
     ['npm run orlop -- build --format vagrant', 'boxes, and a folder for `vagrant up`'],
     ['npm run orlop -- build --variant minimal', 'a smaller image: containerd without Docker'],
@@ -96,28 +115,50 @@ async function build(
   parsed: Arguments,
   context: CliContext,
   formats: readonly (Format | Kit)[],
-): Promise<BuildResult> {
-  const foreign = FOREIGN.find(kit => formats.includes(kit))
+): Promise<Outputs> {
+  // The boot files of these kits are signed by third parties.
+  const foreign = BOOT_KITS.find(kit => formats.includes(kit))
   if (foreign !== undefined && parsed.text('secure-boot') !== undefined)
     throw new UsageError(
       `build: --format ${foreign} starts by what Microsoft and Debian have signed`,
       'leave --secure-boot out, and install from it with Secure Boot off',
     )
-  return await buildImage({
+  const url = boxUrl(parsed.text('url'), formats.includes('vagrant'))
+  return await buildOutputs({
     root: context.root,
+    userData: await userDataOf(parsed, context, formats),
+    withoutAgent: parsed.set('no-agent'),
     owner: await ownerOf(parsed),
     cache: await Cache.open(),
     out: context.out,
     progress: context.progress,
     signal: context.signal,
-    formats: FORMATS.filter(format => format !== 'raw').filter(format => formats.includes(format)),
-    kits: KITS.filter(kit => formats.includes(kit)),
+    formats,
     quick: parsed.set('quick'),
     bothSlots: parsed.set('both-slots'),
     version: parsed.text('version'),
     variant: parsed.text('variant'),
-    boxUrl: boxUrl(parsed.text('url'), formats.includes('vagrant')),
+    boxUrl: url,
   })
+}
+
+/** @throws UserError when a format cannot hold user data, or the file is invalid */
+async function userDataOf(
+  parsed: Arguments,
+  { progress, signal }: CliContext,
+  formats: readonly (Format | Kit)[],
+): Promise<UserData | undefined> {
+  const path = parsed.text('user-data')
+  if (path === undefined) return undefined
+  for (const format of formats) {
+    const [reason, instead] = WITHOUT_USER_DATA[format] ?? []
+    if (reason !== undefined)
+      throw new UsageError(`build: --user-data is not for --format ${format}, which ${reason}`, instead)
+  }
+  return await unlessAborted(
+    readUserData(path, line => progress.note(line)),
+    signal,
+  )
 }
 
 /** @throws UsageError when Vagrant could not fetch from the URL, or there will be no boxes */
@@ -131,11 +172,21 @@ function boxUrl(text: string | undefined, hasBoxes: boolean): string | undefined
   )
 }
 
-function printResult(result: BuildResult, context: CliContext): void {
+function printResult(result: Outputs, context: CliContext): void {
   for (const path of [...Object.values(result.images), ...Object.values(result.kits).flat()])
     context.print(path)
+  const { version, bootSystem } = result
   context.print(result.sbom)
-  const { root, kernel, initrd } = result.sizes
+  if (bootSystem !== undefined) {
+    context.print(bootSystem.sbom)
+    const kits = BOOT_KITS.filter(kit => kit in result.kits).join(' and ')
+    context.print(`${kits}: variant ${bootSystem.variant}, ${describeSystem(bootSystem)}`)
+  }
+  context.print(`version ${version}, ${describeSystem(result)}`)
+}
+
+function describeSystem({ sizes, rootHash }: Pick<Outputs, 'sizes' | 'rootHash'>): string {
+  const { root, kernel, initrd } = sizes
   const parts = `root ${formatBytes(root)}, kernel ${formatBytes(kernel)}, initrd ${formatBytes(initrd)}`
-  context.print(`version ${result.version}, ${parts}, root hash ${result.rootHash}`)
+  return `${parts}, root hash ${rootHash}`
 }

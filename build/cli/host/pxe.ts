@@ -6,12 +6,13 @@ import { join } from 'node:path'
 import { errorCode, UserError } from '#lib/errors.ts'
 import { readAddress } from '../../../update-engine/server/options.ts'
 import { Cache } from '../../cache/host/cache.ts'
-import { buildImage } from '../../host/image.ts'
+import { buildBootKits, variantOf } from '../../formats/host/outputs.ts'
 import { dnsmasqConfig } from '../../pxe/dnsmasq.ts'
 import { Installed } from '../../pxe/host/installed.ts'
 import { NO_FILE, readMachines } from '../../pxe/host/read.ts'
 import { startBootServer } from '../../pxe/host/server.ts'
 import { type Arguments, type CliContext, type Command, UsageError } from '../command.ts'
+import { VARIANT_FLAG } from './build.ts'
 import { homeFolder } from './machines.ts'
 
 const VERSION = /^\d+\.\d+\.\d+[0-9A-Za-z.+-]*$/
@@ -23,7 +24,8 @@ const DNSMASQ_HINT = 'name one that machines reach: --listen 10.0.0.2:8080 --dns
 export const pxeCommand: Command = {
   name: 'pxe',
   summary: 'start machines from the network: a boot server for iPXE',
-  usage: '--listen ADDRESS:PORT [--machines FILE] [--image VERSION] [--allow-host NAME]... [--dnsmasq]',
+  usage:
+    '--listen ADDRESS:PORT [--machines FILE] [--variant NAME] [--image VERSION] [--allow-host NAME]... [--dnsmasq]',
   flags: {
     listen: {
       type: 'string',
@@ -36,6 +38,7 @@ export const pxeCommand: Command = {
       value: 'FILE',
       help: 'what each machine does (default: all run from memory)',
     },
+    variant: { ...VARIANT_FLAG, help: 'of image/variants/NAME.json, or `default` (default: metal)' },
     image: {
       type: 'string',
       value: 'VERSION',
@@ -91,7 +94,7 @@ function printDnsmasq(
 ): void {
   if (port === 0) throw new UsageError('pxe: --dnsmasq needs a fixed port', DNSMASQ_HINT)
   context.print(dnsmasqConfig(cardOf(host), port))
-  for (const flag of ['machines', 'image', 'allow-host'])
+  for (const flag of ['machines', 'variant', 'image', 'allow-host'])
     if (parsed.all(flag).length > 0)
       log(`warning: --${flag} is ignored with --dnsmasq, which starts no server`)
 }
@@ -111,7 +114,7 @@ async function serve(
 ): Promise<void> {
   const path = parsed.text('machines')
   const machines = path === undefined ? NO_FILE : await readMachines(path, log)
-  const files = await filesOf(parsed.text('image'), context)
+  const files = await filesOf(parsed, context)
   const kernel = files.find(file => file.endsWith(KERNEL))!
   const installed = await Installed.open(join(homeFolder(), 'pxe', 'installed'))
   const image = kernel.slice(kernel.lastIndexOf('/') + 1, -KERNEL.length)
@@ -133,15 +136,25 @@ async function serve(
 }
 
 /** The files that machines fetch: of a version that is there, or of this checkout, made when they are not. */
-async function filesOf(version: string | undefined, context: CliContext): Promise<string[]> {
+async function filesOf(parsed: Arguments, context: CliContext): Promise<string[]> {
   const { root, out, progress, signal } = context
+  const [version, variant] = [parsed.text('image'), parsed.text('variant')]
   if (version === undefined) {
-    const built = await buildImage({ root, out, cache: await Cache.open(), progress, signal, kits: ['pxe'] })
+    const built = await buildBootKits(['pxe'], {
+      root,
+      out,
+      cache: await Cache.open(),
+      progress,
+      signal,
+      variant,
+    })
     return built.kits.pxe!
   }
-  const files = [KERNEL, '.initrd', '.install.zst', '.install.json'].map(end =>
-    join(out, `orlop-${version}${end}`),
-  )
+  const named = variantOf({ root, variant })
+  if (named !== variant)
+    log(`warning: --variant ${variant} is ignored: --image serves the files as they were built`)
+  const name = named === undefined ? `orlop-${version}` : `orlop-${named}-${version}`
+  const files = [KERNEL, '.initrd', '.install.zst', '.install.json'].map(end => join(out, `${name}${end}`))
   const there = await Promise.all(
     files.map(file =>
       access(file).then(
@@ -152,7 +165,8 @@ async function filesOf(version: string | undefined, context: CliContext): Promis
   )
   const missing = files.find((_, index) => index < 2 && !there[index])
   if (missing === undefined) return files.filter((_, index) => there[index])
-  throw new UserError(`${missing} is not there`, `make it: orlop build --format pxe --version ${version}`)
+  const flags = `--version ${version}${variant === undefined ? '' : ` --variant ${variant}`}`
+  throw new UserError(`${missing} is not there`, `make it: orlop build --format pxe ${flags}`)
 }
 
 /** Finds the network interface of this host that has the given address. */

@@ -1,10 +1,9 @@
 import { createHash } from 'node:crypto'
-import { existsSync } from 'node:fs'
 import { mkdir, rm, stat } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { replaceFile } from '#lib/host/durable.ts'
 import { convert, type Format } from '../../formats/host/formats.ts'
-import { isUntouched, type Mark, markOf, readNote } from '../../fs/host/mark.ts'
+import { isUntouched, type Mark, makeOnce, markOf, readNote } from '../../fs/host/mark.ts'
 import { hashOf } from '../../rootfs/content.ts'
 import { composeDisk, type DiskContext, type DiskRequest } from './disk.ts'
 
@@ -52,10 +51,15 @@ export async function writeImages(
   for (const format of request.formats) {
     const path = `${base}.${format}`
     images[format] = path
-    if (existsSync(path)) continue
-    const task = context.progress.begin(`Converting to ${format}`)
-    await convert(images.raw, format, path, context)
-    task.end(`${((await stat(path)).size / 1e6).toFixed(1)} MB`)
+    // A file of this name may also be one with a guest agent.
+    await makeOnce(
+      { folder: out, note: `.${format}.${name}.json`, key, files: [basename(path)] },
+      async () => {
+        const task = context.progress.begin(`Converting to ${format}`)
+        await convert(images.raw, format, path, context)
+        task.end(`${((await stat(path)).size / 1e6).toFixed(1)} MB`)
+      },
+    )
   }
   return { images, key }
 }

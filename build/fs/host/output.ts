@@ -28,11 +28,27 @@ export async function writeOutput(path: string, make: (partial: string) => Promi
   await syncDirectory(folder)
 }
 
+/**
+ * Provides a private folder beside `path` while `use` runs, for work that must stay out of shared folders. The next run
+ * removes that of a killed run.
+ */
+export async function withFolderBeside<T>(path: string, use: (folder: string) => Promise<T>): Promise<T> {
+  const prefix = '.work-'
+  await sweep(dirname(path), prefix)
+  const folder = join(dirname(path), `${prefix}${process.pid}`)
+  await mkdir(folder, { mode: 0o700 })
+  try {
+    return await use(folder)
+  } finally {
+    await rm(folder, { recursive: true, force: true })
+  }
+}
+
 async function sweep(folder: string, prefix: string): Promise<void> {
   for (const name of await readdir(folder)) {
     if (!name.startsWith(prefix)) continue
     const pid = Number(name.slice(prefix.length))
     if (pid !== process.pid && existsSync(`/proc/${pid}`)) continue
-    await rm(join(folder, name), { force: true })
+    await rm(join(folder, name), { recursive: true, force: true })
   }
 }

@@ -9,7 +9,7 @@ import type { BuildContext } from '../../host/parts.ts'
 import { writeInstallFile } from './install.ts'
 import { writeIso } from './iso.ts'
 import { writeNetbootInitrd, writeNetbootKernel } from './netboot.ts'
-import { writeOva } from './ova.ts'
+import { OVA_VERSION, writeOva } from './ova.ts'
 import { VAGRANT_FILES, VAGRANT_TEMPLATES, writeVagrant } from './vagrant.ts'
 
 /** Parts that kits are made of. */
@@ -48,7 +48,7 @@ interface Recipe {
 
 const RECIPES: Record<Kit, (parts: KitParts) => Recipe> = {
   ova: parts => ({
-    version: 2,
+    version: OVA_VERSION,
     files: [`${parts.name}.ova`],
     make: context => writeOva(join(parts.out, `${parts.name}.ova`), parts, context),
   }),

@@ -8,6 +8,9 @@ import { encodeOvf } from '../text/ovf.ts'
 import { type ArchiveFile, textContent, writeArchive } from './archive.ts'
 import { growDisk, withWorkFolder } from './work.ts'
 
+/** Raise it when the same disk gives another OVA. */
+export const OVA_VERSION = 2
+
 /** Writes an OVA: a tar archive with the description first, so that an importer knows what follows. */
 export async function writeOva(
   out: string,
@@ -15,11 +18,20 @@ export async function writeOva(
   context: BuildContext,
 ): Promise<void> {
   await withWorkFolder(context, async folder => {
-    const disk = await growDisk(raw, folder)
-    const names = { ovf: `${name}.ovf`, disk: `${name}-disk001.vmdk` }
-    const files = await makeAppliance({ name, raw: disk, names }, folder, context)
-    await writeArchive(out, files, { time, signal: context.signal })
+    await packOva(out, { name, disk: await growDisk(raw, folder), time }, folder, context)
   })
+}
+
+/** The same for a raw disk that has its final size, with a folder to work in. */
+export async function packOva(
+  out: string,
+  { name, disk, time }: { name: string; disk: string; time: number },
+  folder: string,
+  context: BuildContext,
+): Promise<void> {
+  const names = { ovf: `${name}.ovf`, disk: `${name}-disk001.vmdk` }
+  const files = await makeAppliance({ name, raw: disk, names }, folder, context)
+  await writeArchive(out, files, { time, signal: context.signal })
 }
 
 /**

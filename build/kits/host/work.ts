@@ -1,4 +1,4 @@
-import { mkdir, open, rm } from 'node:fs/promises'
+import { mkdir, open, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { copySparse } from '../../fs/host/sparse.ts'
 import type { BuildContext } from '../../host/parts.ts'
@@ -30,11 +30,16 @@ export async function withWorkFolder<T>(
  * Copies a raw image into a folder, as a sparse one that is as large as an imported machine needs. @returns its path
  */
 export async function growDisk(raw: string, folder: string): Promise<string> {
+  return await copyDisk(raw, folder, DISK_BYTES)
+}
+
+/** Copies a raw image into a folder, as a sparse one; by default of the same size. @returns its path */
+export async function copyDisk(raw: string, folder: string, size?: number): Promise<string> {
   const path = join(folder, 'disk.raw')
   const file = await open(path, 'wx')
   try {
     await copySparse(raw, file, 0)
-    await file.truncate(DISK_BYTES)
+    await file.truncate(size ?? (await stat(raw)).size)
   } finally {
     await file.close()
   }
