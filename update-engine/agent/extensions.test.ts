@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { blocksOf, TestMachine } from '../../test/lib/update/machine.ts'
 import { Mirror } from '../../test/lib/update/mirror.ts'
+import { OEM_EXTENSIONS, setsOf } from '../extensions/host/oem.ts'
 import { faultOf } from '../extensions/host/open.ts'
 import { EXTENSIONS, ExtensionStore } from '../extensions/host/store.ts'
 import { NO_SETS, usedBy, withSet } from '../extensions/sets.ts'
@@ -105,4 +106,22 @@ t.test('a damaged part of an extension is not taken', async t => {
   await mirror.write('release/amd64/1.1.0/tree.img', blocksOf(range(601, 901)))
   t.match(await update(), { operation: 'IDLE', hasFailed: true, reason: /tree\.img: the bytes from/ })
   t.match(await machine.slots(), { order: ['a', 'b'] })
+})
+
+t.test('no update waits for an extension of the disk image, and a later one brings it back', async t => {
+  const { mirror, machine, store, release, update } = await setUp(t)
+  const oem = new ExtensionStore(join(machine.folder, OEM_EXTENSIONS))
+  await oem.prepare()
+  await oem.write(setsOf(usedBy(await store.read(), '1.0.0').filter(({ name }) => name === 'tree')))
+  const namesOf = async version => usedBy(await store.read(), version).map(({ name }) => name)
+
+  await mirror.channel([(await release('1.1.0', { nfs: blocksOf(NFS) })).offered])
+  t.match(await update(), { operation: 'UPDATED_NEED_REBOOT', newVersion: '1.1.0' })
+  t.ok(machine.lines.includes('version 1.1.0 has no extension tree, and will run without it'))
+  t.strictSame(await namesOf('1.1.0'), ['nfs'])
+  t.equal(await machine.boot(), '1.1.0')
+
+  await mirror.channel([(await release('1.2.0', { nfs: blocksOf(NFS), tree: blocksOf(TREE) })).offered])
+  t.match(await update(), { operation: 'UPDATED_NEED_REBOOT', newVersion: '1.2.0' })
+  t.strictSame(await namesOf('1.2.0'), ['nfs', 'tree'])
 })

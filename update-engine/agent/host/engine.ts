@@ -1,4 +1,5 @@
 import { describeFailure } from '#lib/errors.ts'
+import { OEM_EXTENSIONS, OemExtensions } from '../../extensions/host/oem.ts'
 import { EXTENSIONS, EXTENSIONS_LOCK, ExtensionStore } from '../../extensions/host/store.ts'
 import type { Step } from '../../omaha/events.ts'
 import { ARCH } from '../../release/channel.ts'
@@ -245,9 +246,14 @@ export class Engine {
   ): Promise<void> {
     const store = new ExtensionStore(this.#machine.path(EXTENSIONS))
     if ((await store.read()).systems.size === 0) return
+    // Nobody chose the extensions that came with the disk image, so they must not hold back an update.
+    const oem = new OemExtensions(this.#machine.path(OEM_EXTENSIONS), line => this.#log(line))
+    const optional = (await oem.all()).map(({ name }) => name)
     const brought = await withLock(this.#machine.path(EXTENSIONS_LOCK), () =>
-      bringExtensions(store, version, { source, release, rate }),
+      bringExtensions(store, version, { source, release, rate }, optional),
     )
+    for (const name of optional.filter(name => !brought.some(one => one.name === name)))
+      this.#log(`version ${release.version} has no extension ${name}, and will run without it`)
     for (const { name } of brought) this.#log(`extension ${name} is here for version ${release.version}`)
   }
 

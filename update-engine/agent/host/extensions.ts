@@ -46,15 +46,22 @@ export function extensionsFor(
 /**
  * `bringExtensions` fetches this machine's extensions for another version and records them under that version. The
  * current extensions stay unchanged for as long as the machine may roll back.
+ *
+ * @param optional names of extensions that are brought if the release has them, and that no update waits for
  */
 export async function bringExtensions(
   store: ExtensionStore,
   running: string,
   supply: Supply,
+  optional: readonly string[] = [],
 ): Promise<Extension[]> {
   const sets = await store.read()
   const set = sets.systems.get(running) ?? []
-  const wanted = extensionsFor(set, supply.release)
+  const required = set.filter(({ name }) => !optional.includes(name))
+  const wanted = [
+    ...extensionsFor(required, supply.release),
+    ...supply.release.extensions.filter(({ extension }) => optional.includes(extension.name)),
+  ]
   if (wanted.length === 0) return []
   for (const one of wanted) {
     const old = usedBy(sets, running).find(({ name }) => name === one.extension.name)
