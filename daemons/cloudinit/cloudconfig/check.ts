@@ -111,7 +111,7 @@ function hint(key: string, name: string, fields: Fields, path: string): string {
 function choice(word: string, words: readonly string[]): string {
   const found = nearest(word, words)
   if (found !== undefined) return `: did you mean "${found}"?`
-  return words.length === 1 ? `: only ${words[0]} is known` : ''
+  return ''
 }
 
 /** `typeName` returns the name of the Go type, as the original reports it. */

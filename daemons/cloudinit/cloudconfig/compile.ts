@@ -1,13 +1,13 @@
-import type { HostnameStep, Plan, SettingsStep, Step } from '../plan/plan.ts'
+import type { Plan, SettingsStep, Step } from '../plan/plan.ts'
 import type { Finding, Substitutes } from '../plan/report.ts'
-import { shown } from '../source/shown.ts'
 import { checkDocument } from './check.ts'
 import { readDocument, type Value } from './document.ts'
 import { compileFiles } from './files.ts'
 import { Findings } from './findings.ts'
+import { normalize } from './forms.ts'
+import { compileHosts, compileNames } from './hostname.ts'
 import { notesOfCloudConfig } from './notes.ts'
-import { compilePeople } from './people.ts'
-import { plainFile } from './plain-file.ts'
+import { CORE, compilePeople, defaultUserOf } from './people.ts'
 import { boundFindings } from './render.ts'
 import { compileServices } from './services.ts'
 import { missingFinding, substitute } from './substitute.ts'
@@ -36,13 +36,14 @@ export interface CompiledCloudConfig {
   notes?: Finding[]
   /** `once` limits the configuration to the first start. */
   once: boolean
+  /** If it speaks of the default user, as Proxmox's does: the accounts whose keys are exactly those that it lists. */
+  keyHolders?: string[]
+  /** Set if the platform must not set the hostname either. */
+  preservesHostname?: true
 }
 
 const KEY_SET = 'coreos-cloudinit'
 const ENVIRONMENT = '/etc/environment'
-const HOSTS = '/etc/hosts'
-/** hostname(7): letters, digits, hyphens, dots; and underscores, as people have them. */
-const HOSTNAME = /^[A-Za-z0-9]([A-Za-z0-9_.-]{0,62}[A-Za-z0-9])?$/
 const ADDRESSES = ['public_ipv4', 'private_ipv4', 'public_ipv6', 'private_ipv6'] as const
 const METADATA = { path: 'metadata', line: 0, column: 0 }
 const EMPTY: Value = { kind: 'map', entries: [], origin: { path: '', line: 1, column: 1 } }
@@ -57,33 +58,39 @@ export function compileCloudConfig(text: string, options: CloudConfigOptions): C
   if (options.tellMissing === true) findings.push(...missing.map(missingFinding))
   if (value === undefined && findings.some(({ severity }) => severity === 'error'))
     return { plan: { steps: [] }, findings, once: false }
-  const document = value ?? EMPTY
+  const { document, listsDefault } = normalize(value ?? EMPTY, new Findings(findings))
   for (const finding of checkDocument(document)) findings.push(finding)
   const config = new View(document)
   const steps = compile(config, options, new Findings(findings))
   // A value that an unknown address left empty has its own warning, on the machine that lacks the address.
   const notes = notesOfCloudConfig(document).filter(({ line }) => !isEdited(line))
-  return { plan: { steps }, findings: boundFindings(findings), notes, once: config.flag('once') === true }
+  const once = config.flag('once') === true
+  const compiled: CompiledCloudConfig = { plan: { steps }, findings: boundFindings(findings), notes, once }
+  if (listsDefault || config.has('user')) compiled.keyHolders = [...new Set([CORE, defaultUserOf(config)])]
+  if (config.flag('preserve_hostname') === true) compiled.preservesHostname = true
+  return compiled
 }
 
 function compile(config: View, options: CloudConfigOptions, findings: Findings): Step[] {
   const { substitutes, sshKeyName: set = KEY_SET, keys = [] } = options
   const coreos = config.map('coreos')
-  const hostname = compileHostname(config, options.hostname, findings)
-  const people = compilePeople(config, { set, keys }, findings)
+  const names = compileNames(config, options.hostname, findings)
+  const hostname = config.flag('preserve_hostname') === true ? undefined : names.hostname
+  const people = compilePeople(config, { set, keys, hostname: names.hostname?.name }, findings)
   const files = compileFiles(config.maps('write_files'), findings)
   const services = compileServices(coreos, findings)
-  const hosts = compileHosts(config, hostname, options.tellMissing === true, findings)
+  const hosts = compileHosts(config, names, options.tellMissing === true, findings)
   const { units, commands } = compileUnits(coreos.maps('units'), findings)
   if (coreos.has('write_files'))
     findings.info(coreos.at('write_files'), 'write_files is no part of coreos: move it to the left')
-  const isWritten = files.some(({ path }) => path === ENVIRONMENT)
+  const isWritten = files.some(({ path, append }) => path === ENVIRONMENT && append.length === 0)
   return [
     ...(hostname === undefined ? [] : [hostname]),
     ...people,
-    ...files,
+    ...files.filter(({ append }) => append.length === 0),
     ...services.oem,
     ...hosts,
+    ...files.filter(({ append }) => append.length > 0),
     ...services.flannel,
     ...services.update,
     ...(isWritten ? [] : environment(substitutes)),
@@ -92,34 +99,6 @@ function compile(config: View, options: CloudConfigOptions, findings: Findings):
     ...commands,
     ...services.commands,
   ]
-}
-
-function compileHostname(
-  config: View,
-  given: string | undefined,
-  findings: Findings,
-): HostnameStep | undefined {
-  const own = config.line('hostname')
-  if (own !== undefined && !HOSTNAME.test(own))
-    findings.error(
-      config.at('hostname'),
-      `'${shown(own)}' is no name of a host: at most 64 of a-z, 0-9, - and .`,
-    )
-  if (own !== undefined) return { kind: 'hostname', name: own, origin: config.at('hostname') }
-  return given === undefined ? undefined : { kind: 'hostname', name: given, origin: METADATA }
-}
-
-function compileHosts(
-  config: View,
-  hostname: HostnameStep | undefined,
-  tellMissing: boolean,
-  findings: Findings,
-): Step[] {
-  if (config.word('manage_etc_hosts') !== 'localhost') return []
-  const origin = config.at('manage_etc_hosts')
-  if (hostname !== undefined) return [plainFile(HOSTS, `127.0.0.1 ${hostname.name}\n`, origin)]
-  if (tellMissing) findings.warning(origin, `no hostname is known here, and ${HOSTS} is left as it is`)
-  return []
 }
 
 /** `environment` writes the known addresses to /etc/environment, for other programs. */

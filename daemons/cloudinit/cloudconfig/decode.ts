@@ -12,17 +12,18 @@ export function decodeContent(content: string, encoding: string, bytesMax: numbe
   return typeof bytes === 'string' ? undefined : bytes
 }
 
-/** Like `decodeContent`, within the limit that all contents of a configuration share. */
+/** Like `decodeContent`, within the limit that all contents of a configuration share. `!!binary` is base64. */
 export function decodeWithin(
   content: string,
   encoding: string,
   unpacker: Unpacker,
+  isBinary = false,
 ): Uint8Array | 'too large' | 'invalid' {
   const parts = encoding.split('+')
   const isBase64 = parts.some(part => part === 'b64' || part === 'base64')
   const isGzip = parts.some(part => part === 'gz' || part === 'gzip')
   // Without base64, bytes above 127 appear as characters in the text.
-  const bytes = isBase64 ? fromBase64(content) : Buffer.from(content, isGzip ? 'latin1' : 'utf8')
+  const bytes = isBase64 || isBinary ? fromBase64(content) : Buffer.from(content, isGzip ? 'latin1' : 'utf8')
   if (bytes === undefined) return 'invalid'
   return isGzip ? unpacker.unpack(bytes) : bytes
 }

@@ -23,6 +23,8 @@ export interface Text {
   quoted: boolean
   /** The position of the first line of a literal block (`|`), so that findings can point into the block. */
   block?: { line: number; column: number }
+  /** Set for the content of a file with the tag `!!binary`. The text is still base64. */
+  isBinary?: true
   origin: Origin
 }
 
@@ -45,6 +47,10 @@ export interface Entry {
 const KEY_LENGTH_MAX = 1024
 const STANDARD_TAG = /^tag:yaml\.org,2002:(str|int|float|bool|null|map|seq|timestamp|merge)$/
 const BINARY_TAG = 'tag:yaml.org,2002:binary'
+const FILE_CONTENT = /^write_files\[\d+\]\.content$/
+/** YAML reads a password that begins with `*` or `!` as an alias or a tag, whose name no message may show. */
+const SECRET = /(passwd|password)$/
+const UNQUOTED_SECRET = 'a password that begins with * or ! needs quotes'
 
 /**
  * Reads YAML without giving types to anything. Errors name the line and column that YAML says.
@@ -86,7 +92,8 @@ class Reader {
     if (isAlias(node)) {
       const target = this.#source.targets.get(node)
       if (target !== undefined) return this.read(target, path)
-      this.#add('error', origin, `*${node.source} stands for nothing: there is no &${node.source} before it`)
+      const missing = `*${node.source} stands for nothing: there is no &${node.source} before it`
+      this.#add('error', origin, SECRET.test(path) ? UNQUOTED_SECRET : missing)
       return nothing
     }
     this.#checkTag(node, origin)
@@ -101,6 +108,7 @@ class Reader {
   #scalar(node: Scalar, origin: Origin): Text {
     const text: Text = { kind: 'text', text: String(node.value), quoted: node.type !== Scalar.PLAIN, origin }
     if (node.tag === 'tag:yaml.org,2002:str') text.quoted = true
+    if (node.tag === BINARY_TAG) text.isBinary = true
     if (!text.quoted && hasTypographicQuotes(text.text))
       this.#add('warning', origin, 'typographic quotes are a part of the text: put " or \' in their place')
     if (node.type !== Scalar.BLOCK_LITERAL || node.range === undefined || node.range === null) return text
@@ -161,8 +169,14 @@ class Reader {
   #checkTag(node: Node | null | undefined, origin: Origin): void {
     const tag = node?.tag
     if (tag === undefined || tag === '!' || STANDARD_TAG.test(tag)) return
+    if (tag === BINARY_TAG && FILE_CONTENT.test(origin.path)) return
     if (tag === BINARY_TAG) this.#add('error', origin, '!!binary is not supported: use encoding: base64')
-    else this.#add('warning', origin, `the tag ${tag} means nothing here`)
+    else
+      this.#add(
+        'warning',
+        origin,
+        SECRET.test(origin.path) ? UNQUOTED_SECRET : `the tag ${tag} means nothing here`,
+      )
   }
 
   #origin(node: Node | null | undefined, path: string): Origin {

@@ -10,7 +10,7 @@ import type { View } from './view.ts'
 
 const FILE_MODE = 0o644
 
-/** The steps of `write_files`, in its order. A path twice is an error: the original wrote the last one, at each boot. */
+/** The steps of `write_files`, in its order. A path twice is an error, unless the second appends to the first. */
 export function compileFiles(files: readonly View[], findings: Findings): FileStep[] {
   const steps = new Map<string, FileStep>()
   const unpacker = new Unpacker()
@@ -19,27 +19,36 @@ export function compileFiles(files: readonly View[], findings: Findings): FileSt
     if (step === undefined) continue
     const before = steps.get(step.path)
     if (before === undefined) steps.set(step.path, step)
+    else if (step.content === undefined) appendTo(before, step)
     else
       findings.error(file.at('path'), `${shown(step.path)} is written already in line ${before.origin.line}`)
   }
   return [...steps.values()]
 }
 
+function appendTo(file: FileStep, { append, mode, user, group }: FileStep): void {
+  file.append.push(...append)
+  if (mode !== undefined) file.mode = mode
+  if (user !== undefined) file.user = user
+  if (group !== undefined) file.group = group
+}
+
 function compileFile(file: View, unpacker: Unpacker, findings: Findings): FileStep | undefined {
   const path = pathOf(file, findings)
   const encoding = file.word('encoding') ?? ''
-  const bytes = decodeWithin(file.text('content') ?? '', encoding, unpacker)
+  const bytes = decodeWithin(file.text('content') ?? '', encoding, unpacker, file.scalar('content')?.isBinary)
   if (bytes === 'too large') findings.error(file.at('content'), unpacker.tooLarge)
   if (bytes === 'invalid')
     findings.error(file.at('content'), `content cannot be decoded as "${shown(encoding)}"`)
   if (path === undefined || typeof bytes === 'string') return undefined
   const [user = '', group = ''] = (file.line('owner') ?? '').split(':')
+  const content = { kind: 'inline', bytes } as const
+  const appends = file.flag('append') === true
   return {
     kind: 'file',
     path,
-    content: { kind: 'inline', bytes },
-    append: [],
-    mode: modeOf(file, findings),
+    ...(appends ? { append: [content] } : { content, append: [] }),
+    ...(appends && !file.has('permissions') ? {} : { mode: modeOf(file, findings) }),
     ...(user === '' ? {} : { user }),
     ...(group === '' ? {} : { group }),
     overwrite: true,

@@ -1,16 +1,25 @@
-import type { KeysStep, Origin, UserStep } from '../plan/plan.ts'
+import type { FileStep, GroupStep, KeysStep, Origin, UserStep } from '../plan/plan.ts'
 import { shown } from '../source/shown.ts'
 import type { Findings } from './findings.ts'
-import { LINE_LENGTH_MAX } from './scalar.ts'
+import { Passwords } from './passwords.ts'
+import { plainFile } from './plain-file.ts'
+import { LINE_LENGTH_MAX, truthOf } from './scalar.ts'
+import { ACCOUNT_NAME as NAME } from './schema.ts'
 import { keyLine, keyProblem } from './sshkey.ts'
-import type { View } from './view.ts'
+import { View } from './view.ts'
 
-/** `CORE` names the user who gets the top-level SSH keys. */
-const CORE = 'core'
-/** `NAME` matches a valid account name (useradd(8)). Names also become part of paths. */
-const NAME = /^[A-Za-z_][A-Za-z0-9_-]{0,30}\$?$/
-/** Matches a crypt(5) hash or a locked password. A colon would end the field of shadow(5). */
-const HASH = /^([!*][^:]*|\$[A-Za-z0-9]+\$[^:\s]+|_[./A-Za-z0-9]{19}|[./A-Za-z0-9]{13})$/
+/** `CORE` names the image's administrator, who always gets the top-level SSH keys. */
+export const CORE = 'core'
+/** The groups of `core` in image/accounts.json. Another default user gets them too. */
+export const CORE_GROUPS: readonly string[] = ['docker', 'fleet', 'sudo', 'systemd-journal', 'adm']
+/** The rule of `core` in the image. The group `sudo` alone asks for a password. */
+const CORE_SUDO = 'ALL=(ALL:ALL) NOPASSWD: ALL'
+const SUDOERS_MODE = 0o440
+/** Accounts of every machine that people log in to. */
+const BUILT_IN = [CORE, 'root']
+/** Groups of every machine that configurations often name. */
+const IMAGE_GROUPS = [...CORE_GROUPS, ...BUILT_IN, 'users']
+const UID_MAX = 2 ** 32 - 2
 /** The most characters of a key that a message shows. */
 const SHOWN_CHARACTERS_MAX = 40
 
@@ -20,61 +29,150 @@ export interface KeyOptions {
   set: string
   /** The platform's keys, for `core`. */
   keys: readonly string[]
+  /** The machine's name, if it is known. */
+  hostname?: string | undefined
+}
+
+/** The name of the default user: that of `user`, or `core`. */
+export function defaultUserOf(config: View): string {
+  const name = config.map('user').line('name')
+  return name !== undefined && NAME.test(name) ? name : CORE
 }
 
 /**
- * The steps of `users` and `ssh_authorized_keys`. All keys of one user are one set: in the original those of the top
- * level replaced those that `users` gave to `core`.
+ * The steps of `users`, `user`, passwords and `ssh_authorized_keys`. All keys of one user are one set: in the original
+ * those of the top level replaced those that `users` gave to `core`.
  */
 export function compilePeople(
   config: View,
   options: KeyOptions,
   findings: Findings,
-): (UserStep | KeysStep)[] {
-  const users = new Map<string, UserStep>()
-  const keys = new Map<string, { lines: Set<string>; origin: Origin }>()
-  const addKeys = (user: string, lines: readonly string[], origin: Origin) => {
-    if (lines.length === 0) return
-    const before = keys.get(user) ?? { lines: new Set(), origin }
-    for (const line of lines) before.lines.add(line)
-    keys.set(user, before)
+): (GroupStep | UserStep | KeysStep | FileStep)[] {
+  const people = new People(options, findings)
+  for (const user of config.maps('users')) people.addUser(user)
+  people.addDefaultUser(config)
+  people.addPasswords(config)
+  const keys = keysOf(config, findings)
+  for (const user of new Set([CORE, defaultUserOf(config)])) {
+    people.addKeys(user, keys, config.at('ssh_authorized_keys'))
+    people.addKeys(user, options.keys, { path: 'metadata', line: 0, column: 0 })
   }
-  for (const user of config.maps('users')) {
-    const step = compileUser(user, findings)
-    const lines = keysOf(user, findings)
-    if (step === undefined) continue
-    const before = users.get(step.name)
-    if (before === undefined) users.set(step.name, step)
-    else
-      findings.error(
-        user.at('name'),
-        `user ${shown(step.name)} is there already in line ${before.origin.line}`,
-      )
-    addKeys(step.name, lines, user.at('ssh_authorized_keys'))
-  }
-  addKeys(CORE, keysOf(config, findings), config.at('ssh_authorized_keys'))
-  addKeys(CORE, options.keys, { path: 'metadata', line: 0, column: 0 })
-  return [
-    ...users.values(),
-    ...[...keys].map(([user, { lines, origin }]): KeysStep => {
-      return { kind: 'keys', user, set: options.set, keys: [...lines], origin }
-    }),
-  ]
+  return people.steps()
 }
 
-function compileUser(user: View, findings: Findings): UserStep | undefined {
-  const name = user.line('name')
-  if (name === undefined) {
-    findings.warning(user.origin, 'a user without a name is ignored')
-    return undefined
+class People {
+  readonly #set: string
+  readonly #findings: Findings
+  readonly #passwords: Passwords
+  readonly #groups = new Map<string, GroupStep>()
+  readonly #users = new Map<string, UserStep>()
+  readonly #keys = new Map<string, { lines: Set<string>; origin: Origin }>()
+  readonly #sudoers = new Map<string, FileStep>()
+
+  constructor({ set, hostname }: KeyOptions, findings: Findings) {
+    this.#set = set
+    this.#findings = findings
+    this.#passwords = new Passwords(findings, hostname)
   }
+
+  steps(): (GroupStep | UserStep | KeysStep | FileStep)[] {
+    const keys = [...this.#keys].map(([user, { lines, origin }]): KeysStep => {
+      return { kind: 'keys', user, set: this.#set, keys: [...lines], origin }
+    })
+    return [...this.#groups.values(), ...this.#users.values(), ...keys, ...this.#sudoers.values()]
+  }
+
+  addUser(user: View): void {
+    const name = user.line('name')
+    const before = name === undefined ? undefined : this.#users.get(name)
+    if (name === undefined) this.#findings.warning(user.origin, 'a user without a name is ignored')
+    else if (before === undefined) this.#users.set(name, this.#compile(name, user))
+    else
+      this.#findings.error(
+        user.at('name'),
+        `user ${shown(name)} is there already in line ${before.origin.line}`,
+      )
+  }
+
+  /** An entry of `users` for the same account decides its fields; `user` adds groups, keys and a password. */
+  addDefaultUser(config: View): void {
+    if (config.value('user')?.kind !== 'map') return
+    const user = config.map('user')
+    const name = user.line('name') ?? CORE
+    if (!NAME.test(name)) {
+      this.#findings.warning(user.origin, `invalid user name '${shown(name)}' is ignored; log in as ${CORE}`)
+      return
+    }
+    const step = this.#compile(name, user)
+    const listed = this.#users.get(name)
+    const isNew = !BUILT_IN.includes(name)
+    const inherited = isNew && !user.has('groups') ? CORE_GROUPS : []
+    const groups = [...new Set([...(listed?.groups ?? []), ...step.groups, ...inherited])]
+    this.#users.set(name, { ...step, ...listed, groups })
+    if (isNew && !this.#sudoers.has(name)) this.#addSudoers(name, [CORE_SUDO], user.origin)
+  }
+
+  addPasswords(config: View): void {
+    for (const { user, hash, origin } of this.#passwords.ofTop(config, defaultUserOf(config))) {
+      const step =
+        this.#users.get(user) ??
+        (BUILT_IN.includes(user)
+          ? { ...compileUser(user, new View(undefined), this.#findings), origin }
+          : undefined)
+      if (step !== undefined) this.#users.set(user, { ...step, passwordHash: hash })
+      else this.#findings.warning(origin, `the password of ${shown(user)} is ignored: add the user to users`)
+    }
+  }
+
+  addKeys(user: string, lines: readonly string[], origin: Origin): void {
+    if (lines.length === 0) return
+    const before = this.#keys.get(user) ?? { lines: new Set(), origin }
+    for (const line of lines) before.lines.add(line)
+    this.#keys.set(user, before)
+  }
+
+  #compile(name: string, user: View): UserStep {
+    const step = compileUser(name, user, this.#findings)
+    const hash = this.#passwords.ofUser(name, user)
+    if (hash !== undefined) step.passwordHash = hash
+    this.addKeys(name, keysOf(user, this.#findings), user.at('ssh_authorized_keys'))
+    if (user.flag('create_groups') !== false) this.#addGroups(step)
+    if (user.mentions('sudo')) this.#addSudoers(name, sudoRules(user, this.#findings), user.at('sudo'))
+    return step
+  }
+
+  /** cloud-init makes the groups that a user names, such as `wheel`. A step leaves an existing group as it is. */
+  #addGroups({ groups, primaryGroup, origin }: UserStep): void {
+    for (const name of primaryGroup === undefined ? groups : [...groups, primaryGroup]) {
+      const owner = this.#users.get(name)
+      const comesWithUser = owner?.ownGroup === true && owner.primaryGroup === undefined
+      if (NAME.test(name) && !IMAGE_GROUPS.includes(name) && !comesWithUser)
+        this.#groups.set(name, { kind: 'group', name, system: true, present: true, origin })
+    }
+  }
+
+  /** A file without rules takes back those of an earlier boot. */
+  #addSudoers(name: string, rules: readonly string[], origin: Origin): void {
+    if (!NAME.test(name)) return
+    // Quoted, or sudo would take a name in capitals for an alias.
+    const text = rules.map(rule => `"${name}" ${rule}\n`).join('')
+    const file = plainFile(`/etc/sudoers.d/cloud-config-${name}`, text, origin)
+    this.#sudoers.set(name, { ...file, mode: SUDOERS_MODE })
+  }
+}
+
+function sudoRules(user: View, findings: Findings): string[] {
+  return user.texts('sudo').flatMap(({ text, origin }) => {
+    const rule = text.trim()
+    if (truthOf({ kind: 'text', text, quoted: false, origin }) === false) return []
+    if (rule.includes('=') && !/[\0-\x08\x0a-\x1f]|\\$/.test(rule)) return [rule]
+    findings.warning(origin, `invalid sudo rule '${shown(rule)}' is ignored: write one like ALL=(ALL) ALL`)
+    return []
+  })
+}
+
+function compileUser(name: string, user: View, findings: Findings): UserStep {
   if (!NAME.test(name)) findings.error(user.at('name'), `'${shown(name)}' is no name of a user`)
-  const hash = user.line('passwd')
-  if (hash !== undefined && !HASH.test(hash))
-    findings.error(
-      user.at('passwd'),
-      'passwd must be a hash of crypt(5), such as from `mkpasswd -m sha512crypt`',
-    )
   for (const key of ['gecos', 'homedir', 'shell'])
     if (user.line(key)?.includes(':')) findings.error(user.at(key), `${key} can hold no colon`)
   for (const key of ['homedir', 'shell'])
@@ -87,7 +185,7 @@ function compileUser(user: View, findings: Findings): UserStep | undefined {
   return {
     kind: 'user',
     name,
-    ...optional('passwordHash', hash),
+    ...optional('uid', uidOf(user, findings)),
     ...optional('gecos', user.line('gecos')),
     ...optional('home', user.line('homedir')),
     ...optional('primaryGroup', primary),
@@ -102,8 +200,16 @@ function compileUser(user: View, findings: Findings): UserStep | undefined {
   }
 }
 
-function optional<Key extends string>(key: Key, text: string | undefined): Partial<Record<Key, string>> {
-  return (text === undefined ? {} : { [key]: text }) as Partial<Record<Key, string>>
+function uidOf(user: View, findings: Findings): number | undefined {
+  const uid = user.integer('uid')
+  if (uid === undefined || uid === 0) return undefined
+  if (uid > 0 && uid <= UID_MAX) return uid
+  findings.warning(user.at('uid'), `invalid uid ${uid} is ignored`)
+  return undefined
+}
+
+function optional<Key extends string, Type>(key: Key, value: Type | undefined): Partial<Record<Key, Type>> {
+  return (value === undefined ? {} : { [key]: value }) as Partial<Record<Key, Type>>
 }
 
 /** `keysOf` warns of and drops the keys that sshd would ignore, so that a damaged key does not block the others. */

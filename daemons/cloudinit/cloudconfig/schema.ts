@@ -60,7 +60,20 @@ const map = (fields: Fields): Schema => ({ kind: 'map', fields })
 
 /** The name of an extension, as its unit is called too. */
 export const EXTENSION = /^[a-z0-9][a-z0-9-]{0,31}$/
-const ENCODINGS = ['b64', 'base64', 'gz', 'gzip', 'gz+b64', 'gz+base64', 'gzip+b64', 'gzip+base64']
+/** Matches a valid account name (useradd(8)). Names also become part of paths. */
+export const ACCOUNT_NAME = /^[A-Za-z_][A-Za-z0-9_-]{0,30}\$?$/
+const ENCODINGS = [
+  'b64',
+  'base64',
+  'gz',
+  'gzip',
+  'gz+b64',
+  'gz+base64',
+  'gzip+b64',
+  'gzip+base64',
+  'text/plain',
+]
+const HOSTS_WORDS = ['localhost', 'template', 'true', 'yes', 'on', 'y', 'false', 'no', 'off', 'n']
 const VERBS = [
   'start',
   'stop',
@@ -80,6 +93,12 @@ const FETCHED: Schema = {
 const USER: Fields = {
   name: text,
   passwd: text,
+  hashed_passwd: lines,
+  plain_text_passwd: lines,
+  lock_passwd: bool,
+  sudo: texts,
+  uid: { kind: 'int' },
+  create_groups: bool,
   ssh_authorized_keys: texts,
   coreos_ssh_import_github: FETCHED,
   coreos_ssh_import_github_users: { ...FETCHED, kind: 'list', of: text },
@@ -101,6 +120,9 @@ const FILE: Fields = {
   permissions: { kind: 'text', pattern: { test: text => permissionBits(text) !== undefined } },
   owner: { kind: 'text', pattern: OWNER },
   encoding: { kind: 'text', words: ENCODINGS },
+  append: bool,
+  // Files are always written after the accounts, which is what people defer them for.
+  defer: bool,
 }
 
 const UNIT: Fields = {
@@ -140,15 +162,32 @@ const COREOS: Fields = {
   units: list(UNIT),
 }
 
-/** `CLOUD_CONFIG` is the schema of a whole cloud-config (docs/protocols/provisioning.md, "Keys"). */
+const CHPASSWD: Fields = {
+  expire: bool,
+  list: texts,
+  users: list({ name: lines, password: lines, type: lines }),
+}
+
+/**
+ * `CLOUD_CONFIG` is the schema of a whole cloud-config (docs/protocols/provisioning.md, "Keys"), after forms.ts has given
+ * each key one form. Keys that only cloud-init has are `lines`: an invalid value of theirs is a warning of its own.
+ */
 export const CLOUD_CONFIG: MapSchema = {
   kind: 'map',
   fields: {
     hostname: text,
+    fqdn: lines,
+    prefer_fqdn_over_hostname: bool,
+    preserve_hostname: bool,
     ssh_authorized_keys: texts,
     users: list(USER),
+    user: map(USER),
+    password: lines,
+    chpasswd: map(CHPASSWD),
+    disable_root: bool,
+    package_upgrade: bool,
     write_files: list(FILE),
-    manage_etc_hosts: { kind: 'text', words: ['localhost'] },
+    manage_etc_hosts: { kind: 'text', words: HOSTS_WORDS },
     once: bool,
     coreos: map(COREOS),
   },

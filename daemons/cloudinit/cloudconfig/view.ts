@@ -25,6 +25,11 @@ export class View {
     return this.value(key) !== undefined
   }
 
+  /** `mentions` tells whether the key is present, even without a value. */
+  mentions(key: string): boolean {
+    return this.#entry(key) !== undefined
+  }
+
   /** The value of a key; undefined when it is unset. */
   value(key: string): Value | undefined {
     const value = this.#entry(key)?.value

@@ -51,7 +51,8 @@ function plain(value: unknown): unknown {
 
 function describeUser(step: Extract<Step, { kind: 'user' }>): string {
   const groups = step.groups.length === 0 ? '' : ` in ${step.groups.join(',')}`
-  const secret = step.passwordHash === undefined ? '' : ', with a password'
+  const locked = step.passwordHash?.startsWith('!') ? 'locked ' : ''
+  const secret = step.passwordHash === undefined ? '' : `, with a ${locked}password`
   return `user ${step.name}${number(step.uid)}${groups}${secret}`
 }
 

@@ -216,6 +216,10 @@ t.test('files by the rules of Ignition', async t => {
     file('/a', 'same', { overwrite: false }),
   ])
   t.equal(await world.text('/log'), 'one\ntwo\nthree\n')
+  await world.put('/log', 'one\ntwo\n# three\n')
+  for (const _ of [1, 2])
+    await world.apply([file('/log', undefined, { append: [inline('two\n'), inline('three\n')] })])
+  t.equal(await world.text('/log'), 'one\ntwo\n# three\nthree\n', 'a part is appended once')
   t.equal(await world.text('/empty'), '')
   t.same(
     (await world.apply([file('/a', 'same', { overwrite: false })])).failures,

@@ -56,7 +56,9 @@ export async function applyFile(step: FileStep, owner: Owner | undefined, target
   if (step.content === undefined && step.append.length === 0 && old !== undefined)
     return await restore(path, there!, step.mode, owner, target)
   const base = step.content === undefined ? (old ?? Buffer.alloc(0)) : bytesOf(step.content)
-  const bytes = Buffer.concat([base, ...step.append.map(bytesOf)])
+  // A configuration is applied again and again, and must append only once.
+  const added = step.append.map(bytesOf).filter(part => step.content !== undefined || !contains(old, part))
+  const bytes = Buffer.concat([base, ...added])
   if (old !== undefined && bytes.equals(old)) return await restore(path, there!, step.mode, owner, target)
   const mayReplace = step.overwrite || there === undefined || step.content === undefined
   if (!mayReplace) throw new UserError(`${step.path} exists with another content, and overwrite is not set`)
@@ -74,6 +76,14 @@ export async function applyFile(step: FileStep, owner: Owner | undefined, target
     { mode: 0o600 },
   )
   return true
+}
+
+/** `contains` does not count a part that is commented out: `#a=1` does not contain `a=1`. */
+function contains(file: Buffer | undefined, part: Uint8Array): boolean {
+  if (file === undefined || part.length === 0) return false
+  for (let at = file.indexOf(part); at !== -1; at = file.indexOf(part, at + part.length))
+    if (!/(^|\n)[#;][ \t]?$/.test(file.toString('latin1', Math.max(0, at - 3), at))) return true
+  return false
 }
 
 /** `applyDirectory` makes a directory match its step. */

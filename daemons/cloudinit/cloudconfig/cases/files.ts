@@ -162,12 +162,9 @@ export const FILES: Case[] = [
     findings: ['line 4:5: error: /a is written already in line 3'],
   },
   {
-    name: 'append, which there is not',
+    name: 'append leaves the mode of the file',
     config: file('    append: true\n'),
-    plan: ['file /a 0644, 0 bytes'],
-    findings: [
-      'line 4:5: warning: unrecognized key "append": it is no key of this cloud-config; a file is written as a whole',
-    ],
+    plan: ['file /a, 0 bytes'],
   },
   {
     name: 'in the wrong place',

@@ -122,8 +122,7 @@ export const KEYS: Case[] = [
   {
     name: 'groups as a text',
     config: 'users:\n  - name: a\n    groups: sudo\n',
-    plan: ['user a'],
-    findings: ['line 4:13: warning: incorrect type for "groups" (want []string)'],
+    plan: ['user a in sudo'],
   },
   {
     name: 'keys from elsewhere',
@@ -134,18 +133,23 @@ export const KEYS: Case[] = [
     ],
   },
   {
-    name: 'what was never implemented',
+    name: 'a lock without a password',
     config: 'users:\n  - name: a\n    lock-passwd: true\n',
+    plan: ['user a, with a locked password'],
+  },
+  {
+    name: 'what was never implemented',
+    config: 'users:\n  - name: a\n    inactive: "5"\n',
     plan: ['user a'],
     findings: [
-      'line 4:5: warning: unrecognized key "lock-passwd": it is no key of this cloud-config; a user without passwd has no password to log in with',
+      'line 4:5: warning: unrecognized key "inactive": it is no key of this cloud-config; accounts do not expire',
     ],
   },
   { name: 'two users', config: 'users:\n  - name: a\n  - name: b\n', plan: ['user a', 'user b'] },
   {
     name: 'a text among users',
     config: 'users:\n  - a\n',
-    findings: ['line 3:5: warning: incorrect type for "users" (want struct)'],
+    plan: ['user a'],
   },
   {
     name: '/etc/hosts',
@@ -155,8 +159,8 @@ export const KEYS: Case[] = [
   },
   { name: '/etc/hosts without a name', config: 'manage_etc_hosts: localhost\n' },
   {
-    name: '/etc/hosts as in other systems',
-    config: 'manage_etc_hosts: template\n',
-    findings: ['line 2:19: error: invalid value template: only localhost is known'],
+    name: '/etc/hosts in an unknown way',
+    config: 'manage_etc_hosts: locahost\n',
+    findings: ['line 2:19: error: invalid value locahost: did you mean "localhost"?'],
   },
 ]

@@ -73,8 +73,8 @@ export const SCALARS: Case[] = [
   },
   {
     name: 'a text where a list should be',
-    config: 'users: me\n',
-    findings: ['line 2:8: warning: incorrect type for "users" (want []struct)'],
+    config: 'write_files: me\n',
+    findings: ['line 2:14: warning: incorrect type for "write_files" (want []struct)'],
   },
   {
     name: 'a map where a list should be',
