@@ -1,5 +1,9 @@
 import type { Locals } from './butane/local.ts'
-import { type CloudConfigOptions, compileCloudConfig } from './cloudconfig/compile.ts'
+import {
+  type CloudConfigOptions,
+  type CompiledCloudConfig,
+  compileCloudConfig,
+} from './cloudconfig/compile.ts'
 import { sniff } from './cloudconfig/format.ts'
 import { boundFindings, FINDINGS_MAX } from './cloudconfig/render.ts'
 import { compileScript } from './cloudconfig/script.ts'
@@ -11,7 +15,7 @@ import type { Finding, Format } from './plan/report.ts'
 import { inOneLine } from './source/shown.ts'
 
 /** A configuration, whatever its language, after it was read. */
-export interface Compiled {
+export interface Compiled extends Pick<CompiledCloudConfig, 'keyHolders' | 'preservesHostname'> {
   format: Format
   plan: Plan
   findings: Finding[]

@@ -10,11 +10,14 @@ import type { Settings } from '../cloudinit-flags.ts'
 import { fillRemotes, remotesOf } from '../fetch.ts'
 import { emitPlan } from '../ignition/emit.ts'
 import { joinMetadata, type Metadata, metadataSteps, NO_METADATA } from '../metadata/metadata.ts'
+import { platformPlan, withOemKeys } from '../metadata/platform.ts'
 import { describeStep, stepJson } from '../plan/describe.ts'
 import { mergePlans } from '../plan/merge.ts'
 import type { Plan, Remote, Step } from '../plan/plan.ts'
 import { type Format, hasErrors } from '../plan/report.ts'
 import { autologinCredentials, COMMAND_LINE_KEYS } from '../source/cmdline.ts'
+import { unmatchedNetworkFiles } from '../source/host/devices.ts'
+import { withDriveNetwork } from '../source/host/drivenetwork.ts'
 import { USER_DATA_BYTES_MAX } from '../source/host/files.ts'
 import { findConfig, type Search } from '../source/host/sources.ts'
 import { networkSteps } from '../source/networkd.ts'
@@ -56,12 +59,16 @@ class Program {
   }
 
   async run(): Promise<number> {
-    const { mode, boot, explicit } = this.#settings
+    const { mode, boot, explicit, workspace } = this.#settings
     const network = boot !== 'local'
     this.#warn(this.#settings.warnings ?? [])
     if (!network) await settleDisks()
     if (this.#settings.input) return await this.#show(await this.#reader.read(await readInput(), NO_METADATA))
-    const search = await findConfig({ network, explicit, log: () => undefined, ...this.#reader.patience })
+    let search = await findConfig({ network, explicit, log: () => undefined, ...this.#reader.patience })
+    if (mode === 'apply' && explicit.length === 0) {
+      search = await withDriveNetwork(search, { network, workspace })
+      for (const line of search.trail ?? []) this.#output.out(line)
+    }
     this.#warn(search.warnings ?? [])
     if (mode === 'apply') return await this.#apply(search)
     this.#say(search.failures)
@@ -119,7 +126,6 @@ class Program {
     const { main, oem } = search
     this.#say(search.failures)
     const metadata = joinMetadata(search.machine ?? NO_METADATA, main?.metadata ?? NO_METADATA)
-    const plans: Plan[] = [{ steps: this.#machineSteps(search, metadata, main) }]
     const state = parseState(await readText(join(workspace, STATE_FILE)))
     const isFirst = search.facts.commandLine.firstBoot
     const target = thisMachine(line => this.#output.out(line))
@@ -145,9 +151,13 @@ class Program {
         later = true
       else applied.push(part)
     }
-    plans.push(...(await this.#fetched(applied)))
+    // Keys are revoked only when all configurations that may list them are at hand.
+    const set = later || this.#failed ? undefined : this.#settings.sshKeyName
+    const platform = platformPlan(this.#machineSteps(search, metadata, main), applied, set)
+    const plans = [platform, ...(await this.#fetched(withOemKeys(applied)))]
     const startEnabled = applied.some(({ format }) => STARTED.has(format))
     const outcome = await applyPlan(mergePlans(plans), { startEnabled, workspace }, target)
+    this.#warn(await unmatchedNetworkFiles())
     this.#sum(applied, outcome)
     if (outcome.failures.length === 0) await this.#remember(applied)
     if (later && boot === 'local') {

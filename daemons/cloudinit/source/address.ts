@@ -45,6 +45,36 @@ export function netmaskBits(text: string, family: 4 | 6): number | undefined {
   return /^1*0*$/.test(bits) ? bits.indexOf('0') + (bits.includes('0') ? 0 : 33) : undefined
 }
 
+/** Like `netmaskBits`, and IPv6 may have a netmask as well, such as `ffff:ffff:ffff:ffff::`. */
+export function maskBits(text: string, family: 4 | 6): number | undefined {
+  if (family === 4 || addressFamily(text) !== 6) return netmaskBits(text, family)
+  const bits = bitsOf(text)
+  return /^1*0*$/.test(bits) ? bits.lastIndexOf('1') + 1 : undefined
+}
+
+/** `isInNetwork` tells whether an address lies in the network of `ADDRESS/BITS`. */
+export function isInNetwork(address: string, prefix: string): boolean {
+  const [host = '', bits] = prefix.split('/')
+  const family = addressFamily(address)
+  if (family === 0 || family !== addressFamily(host)) return false
+  return bitsOf(address).startsWith(bitsOf(host).slice(0, Number(bits)))
+}
+
+/** The binary digits of a valid address. */
+function bitsOf(address: string): string {
+  const digits = (part: string): string =>
+    part.includes('.')
+      ? part
+          .split('.')
+          .map(octet => Number(octet).toString(2).padStart(8, '0'))
+          .join('')
+      : Number.parseInt(part, 16).toString(2).padStart(16, '0')
+  const [head = '', tail] = address
+    .split('::')
+    .map(half => half.split(':').filter(Boolean).map(digits).join(''))
+  return tail === undefined ? head : head + tail.padStart(128 - head.length, '0')
+}
+
 /** A hardware address in lower case with colons, or undefined when it is invalid. */
 export function hardwareAddress(text: string): string | undefined {
   return MAC.test(text) ? text.toLowerCase().replaceAll('-', ':') : undefined

@@ -49,6 +49,7 @@ Domains=a.example b.example
 [Route]
 Destination=10.208.0.0/12
 Gateway=10.176.0.1
+GatewayOnLink=yes
 
 [Route]
 Destination=10.0.0.0/8

@@ -1,6 +1,14 @@
 import { addressFamily, hardwareAddress, netmaskBits, prefixBits } from './address.ts'
+import { type Card, matchNumbered } from './cards.ts'
 import { type Option, parseInterfaces, type Stanza } from './interfaces.ts'
-import { type Interface, makeInterface, type NetworkFile, networkFiles, tellCards } from './networkd.ts'
+import {
+  filesWithNames,
+  type Interface,
+  isConnected,
+  makeInterface,
+  type NetworkFile,
+  tellCards,
+} from './networkd.ts'
 import { shown } from './shown.ts'
 
 /** `Converted` holds files for systemd-networkd, and the parts of the input that they cannot express. */
@@ -39,8 +47,10 @@ const WORD = /^[A-Za-z0-9+._-]{1,64}$/
 /**
  * Turns a file /etc/network/interfaces, as OpenStack writes it for config drives, into files for systemd-networkd. It
  * reports invalid or unsupported lines and applies the rest: a machine with some of its addresses can be reached.
+ *
+ * @param cards of this machine: `ethN` without a hardware address is the Nth of them
  */
-export function convertInterfaces(text: string): Converted {
+export function convertInterfaces(text: string, cards: readonly Card[] = []): Converted {
   const { stanzas, problems } = parseInterfaces(text)
   const interfaces = new Map<string, Interface>()
   const get = (name: string) => {
@@ -48,11 +58,22 @@ export function convertInterfaces(text: string): Converted {
     interfaces.set(name, found)
     return found
   }
-  for (const stanza of stanzas.filter(({ method }) => method !== 'loopback'))
-    new Reading(stanza, get, problems).take()
-  for (const found of interfaces.values()) matchCards(found)
-  tellCards([...interfaces.values()])
-  return { files: [...interfaces.values()].flatMap(networkFiles), problems }
+  const common = makeInterface('lo', {})
+  for (const stanza of stanzas) {
+    // Proxmox writes the name servers of all cards under the loopback.
+    const options = stanza.options.filter(({ name }) => name.startsWith('dns-'))
+    if (stanza.method !== 'loopback') new Reading(stanza, get, problems).take()
+    else new Reading({ ...stanza, method: 'manual', options }, () => common, problems).take()
+  }
+  // A card whose address is invalid is left to DHCP.
+  const statics = new Set(stanzas.filter(({ method }) => method === 'static').map(({ name }) => name))
+  const made = [...interfaces.values()].filter(found => isConnected(found) || !statics.has(found.label))
+  for (const found of made) {
+    matchCards(found)
+    matchNumbered(found, cards)
+  }
+  tellCards(made)
+  return { files: filesWithNames(made, common), problems }
 }
 
 /** `matchCards` matches a card by its MAC address alone if that is known, since names differ between kernels. */

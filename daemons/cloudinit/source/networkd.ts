@@ -1,10 +1,13 @@
 import type { Origin, UnitStep } from '../plan/plan.ts'
+import { isInNetwork } from './address.ts'
 
 /** A file of systemd-networkd. */
 export interface NetworkFile {
   /** Such as `00-eth0.network`. */
   name: string
   content: string
+  /** If set, the content is a drop-in of this name for the file. */
+  dropIn?: string
 }
 
 /** A network interface as `.network` and `.netdev` files describe it. */
@@ -17,7 +20,8 @@ export interface Interface {
   /** `ADDRESS/BITS`. */
   addresses: string[]
   gateways: string[]
-  routes: { destination: string; gateway: string }[]
+  /** The gateway is empty for a network that the card reaches directly. */
+  routes: { destination: string; gateway: string; metric?: number }[]
   dns: string[]
   domains: string[]
   mtu?: number
@@ -27,6 +31,8 @@ export interface Interface {
   bond?: string
   /** `acceptRouters` says whether it takes its addresses from routers (IPv6); absent: as systemd decides. */
   acceptRouters?: boolean
+  /** Set if it asks DHCP servers as the image's file does, and so gets the same address as without this file. */
+  asksAsImage?: true
   /** Set for a virtual device that must be created. */
   device?: Device
 }
@@ -42,6 +48,11 @@ export interface Device {
 
 /** Sorts before the image's and the user's files for the same card. */
 const NUMBER = '00'
+/** The image's file, by which every card without another one uses DHCP. */
+const IMAGE_FILE = '90-orlop-ethernet.network'
+const IMAGE_DHCP = ['ClientIdentifier=mac', 'UseDomains=yes']
+/** A search domain. */
+export const DOMAIN = /^[A-Za-z0-9_][A-Za-z0-9_.-]{0,252}$/
 
 /** `makeInterface` returns an interface that has only its match. */
 export function makeInterface(label: string, match: Interface['match']): Interface {
@@ -73,26 +84,67 @@ export function tellCards(interfaces: readonly Interface[]): void {
 
 /** The files for an interface. */
 export function networkFiles(found: Interface): NetworkFile[] {
-  const name = `${NUMBER}-${found.label.replace(/[^A-Za-z0-9_.-]/g, '_')}`
+  const name = `${NUMBER}-${fileLabel(found.label)}`
   const files = [{ name: `${name}.network`, content: networkText(found) }]
   if (found.device !== undefined) files.unshift({ name: `${name}.netdev`, content: deviceText(found.device) })
   return files
 }
 
+/** `isConnected` tells whether an interface gets an address, or carries one that may. */
+export function isConnected({ dhcp, addresses, acceptRouters, bond, vlans }: Interface): boolean {
+  return (
+    dhcp !== 'no' || addresses.length > 0 || acceptRouters === true || bond !== undefined || vlans.length > 0
+  )
+}
+
+/** The files for interfaces, with name servers and search domains that hold for all cards, listed or not. */
+export function filesWithNames(
+  interfaces: readonly Interface[],
+  common: Pick<Interface, 'dns' | 'domains'>,
+): NetworkFile[] {
+  const labels = new Set<string>()
+  const files = interfaces.flatMap((found, index) => {
+    const own = fileLabel(found.label)
+    const label = labels.has(own) ? `${own}-${index}` : own
+    labels.add(label)
+    if (found.bond !== undefined) return networkFiles({ ...found, label })
+    const dns = [...new Set([...found.dns, ...common.dns])]
+    return networkFiles({
+      ...found,
+      label,
+      dns,
+      domains: [...new Set([...found.domains, ...common.domains])],
+    })
+  })
+  const content = text([['Network', ...nameLines(common)]])
+  return content === '' ? files : [...files, { name: IMAGE_FILE, dropIn: '50-names.conf', content }]
+}
+
+function fileLabel(label: string): string {
+  return label.replace(/[^A-Za-z0-9_.-]/g, '_')
+}
+
 /** `networkSteps` returns the steps that install these files until the next boot. */
 export function networkSteps(files: readonly NetworkFile[], origin: Origin): UnitStep[] {
-  return files.map(({ name, content }) => ({
+  return files.map(({ name, content, dropIn }) => ({
     kind: 'unit',
     name,
     runtime: true,
-    content,
-    dropIns: [],
+    ...(dropIn === undefined ? { content, dropIns: [] } : { dropIns: [{ name: dropIn, content }] }),
     origin,
   }))
 }
 
 function networkText(found: Interface): string {
   const { match, mtu, acceptRouters } = found
+  // The kernel refuses a gateway outside the card's networks, as hosters have them, unless it is told to trust it.
+  const isOutside = (gateway: string) =>
+    gateway !== '' && ![...found.addresses, 'fe80::/10'].some(prefix => isInNetwork(gateway, prefix))
+  const routes: (Partial<Interface['routes'][number]> & { gateway: string })[] = [
+    ...found.gateways.filter(isOutside).map(gateway => ({ gateway })),
+    ...found.routes,
+  ]
+  const asks = found.asksAsImage && (found.dhcp === 'yes' || found.dhcp === 'ipv4')
   return text([
     [
       'Match',
@@ -106,20 +158,29 @@ function networkText(found: Interface): string {
       lines('DHCP', found.dhcp === 'no' ? [] : [found.dhcp]),
       lines('IPv6AcceptRA', acceptRouters === undefined ? [] : [acceptRouters ? 'yes' : 'no']),
       lines('Address', found.addresses),
-      lines('Gateway', found.gateways),
-      lines('DNS', found.dns),
-      lines('Domains', found.domains.length > 0 ? [found.domains.join(' ')] : []),
+      lines(
+        'Gateway',
+        found.gateways.filter(gateway => !isOutside(gateway)),
+      ),
+      ...nameLines(found),
       lines('VLAN', found.vlans),
       lines('Bond', [found.bond]),
     ],
-    ...found.routes.map(
-      ({ destination, gateway }): Section => [
+    ['DHCPv4', asks ? IMAGE_DHCP : [], asks && mtu === undefined ? ['UseMTU=yes'] : []],
+    ...routes.map(
+      ({ destination, gateway, metric }): Section => [
         'Route',
         lines('Destination', [destination]),
-        lines('Gateway', [gateway]),
+        lines('Gateway', gateway === '' ? [] : [gateway]),
+        lines('GatewayOnLink', isOutside(gateway) ? ['yes'] : []),
+        lines('Metric', [metric]),
       ],
     ),
   ])
+}
+
+function nameLines({ dns, domains }: Pick<Interface, 'dns' | 'domains'>): string[][] {
+  return [lines('DNS', dns), lines('Domains', domains.length > 0 ? [domains.join(' ')] : [])]
 }
 
 function deviceText({ kind, name, mac, lines: own }: Device): string {

@@ -1,6 +1,6 @@
 import { UserError } from '#lib/errors.ts'
 import { parsePlatformJson, type Warn } from '../metadata/json.ts'
-import { addressFamily, hardwareAddress, netmaskBits, prefixBits } from './address.ts'
+import { addressFamily, hardwareAddress, maskBits, prefixBits } from './address.ts'
 import type { Converted } from './netconf.ts'
 import { type Interface, makeInterface, networkFiles, tellCards } from './networkd.ts'
 import { shown } from './shown.ts'
@@ -116,7 +116,7 @@ class Reading {
 
   #static(made: Interface, network: Fields, family: 4 | 6, place: string): void {
     const [host = '', ownBits] = textOf(network.ip_address).split('/')
-    const bits = maskOf(ownBits ?? textOf(network.netmask), family)
+    const bits = maskBits(ownBits ?? textOf(network.netmask), family)
     if (addressFamily(host) !== family || bits === undefined) {
       this.#problem(
         place,
@@ -128,7 +128,7 @@ class Reading {
     const gateway = textOf(network.gateway)
     if (addressFamily(gateway) !== 0) made.gateways.push(gateway)
     for (const [route, at] of this.#list(network, 'routes', `${place}.`)) {
-      const to = `${textOf(route.network)}/${maskOf(textOf(route.netmask), family)}`
+      const to = `${textOf(route.network)}/${maskBits(textOf(route.netmask), family)}`
       const by = textOf(route.gateway)
       if (addressFamily(by) !== family || prefixBits(to) === undefined) this.#problem(at, 'is no route')
       else if (!to.endsWith('/0')) made.routes.push({ destination: to, gateway: by })
@@ -167,15 +167,6 @@ function bondLines(link: Fields): string[] {
     ...(Number.isInteger(interval) && interval > 0 ? [`MIIMonitorSec=${interval}ms`] : []),
     ...(WORD.test(policy) ? [`TransmitHashPolicy=${policy}`] : []),
   ]
-}
-
-/** IPv6 has netmasks here as well, such as `ffff:ffff:ffff:ffff::`. */
-function maskOf(text: string, family: 4 | 6): number | undefined {
-  if (family === 4 || /^\d{1,3}$/.test(text)) return netmaskBits(text, family)
-  if (addressFamily(text) !== 6) return undefined
-  const groups = text.split('::')[0]!.split(':').filter(Boolean)
-  const bits = groups.map(group => Number.parseInt(group, 16).toString(2).padStart(16, '0')).join('')
-  return /^1*0*$/.test(bits) ? bits.replace(/0+$/, '').length : undefined
 }
 
 function fieldsOf(value: unknown): Fields {

@@ -34,7 +34,16 @@ function places(facts: Facts): string[] {
 t.test('all sources at once are tried in the fixed order', t => {
   const all = facts(
     'cloud-config-url=http://a/ coreos.oem.id=ec2',
-    [FIRMWARE, RPCTOOL, OVF_DRIVE, DRIVE, INSTALLED, VAGRANT, '/usr/share/oem/cloud-config.yml'],
+    [
+      FIRMWARE,
+      RPCTOOL,
+      OVF_DRIVE,
+      DRIVE,
+      INSTALLED,
+      VAGRANT,
+      '/dev/disk/by-label/CIDATA',
+      '/usr/share/oem/cloud-config.yml',
+    ],
     { vendor: 'VMware, Inc.' },
   )
   const { candidates, without } = placesToTry(all)
@@ -49,6 +58,7 @@ t.test('all sources at once are tried in the fixed order', t => {
       ['config drive', 'drive', DRIVE],
       ['installed user_data', 'file', INSTALLED],
       ['Vagrant', 'file', VAGRANT],
+      ['NoCloud', 'nocloud', '/dev/disk/by-label/CIDATA'],
       ['metadata service', 'ec2', EC2_BASE],
     ],
   )

@@ -23,6 +23,7 @@ export type SourceName =
   | 'config drive'
   | 'installed user_data'
   | 'Vagrant'
+  | 'NoCloud'
   | 'metadata service'
   | 'OEM'
 
@@ -52,6 +53,7 @@ export type Kind =
   | 'directory'
   | 'drive'
   | 'share'
+  | 'nocloud'
   | 'ec2'
   | 'waagent'
 
@@ -94,6 +96,7 @@ export function firmwarePath(name: string): string {
 export const DRIVE_LABEL = 'config-2'
 /** On vfat, labels may be in capitals. */
 const DRIVES = [`${LABELS}/${DRIVE_LABEL}`, `${LABELS}/${DRIVE_LABEL.toUpperCase()}`]
+const NOCLOUD_DRIVES = [`${LABELS}/cidata`, `${LABELS}/CIDATA`]
 /** udev writes a blank of a label like this. */
 const OVF_DRIVE = `${LABELS}/OVF\\x20ENV`
 const INSTALLED = '/var/lib/coreos-install/user_data'
@@ -110,6 +113,7 @@ export const FACT_PATHS: readonly string[] = [
   ...[...FIRMWARE_NAMES, FIRMWARE_METADATA].map(firmwarePath),
   ...GUESTINFO_PROGRAMS,
   ...DRIVES,
+  ...NOCLOUD_DRIVES,
   OVF_DRIVE,
   INSTALLED,
   VAGRANT,
@@ -123,20 +127,34 @@ export const FACT_PATHS: readonly string[] = [
  * 1. The kernel's command line applies to this very boot.
  * 2. The hypervisor's data apply to this machine: fw_cfg, guestinfo, a config drive.
  * 3. The files on its disk date from the installation.
- * 4. A cloud's metadata service comes last, because anybody in that network could impersonate it.
+ * 4. A NoCloud drive follows them: machines were installed beside one while it was not read, and must stay as they are.
+ * 5. A cloud's metadata service comes last, because anybody in that network could impersonate it.
  */
 export const SOURCES: readonly Source[] = [
   { name: 'kernel command line', places: commandLinePlaces },
   { name: 'fw_cfg', places: firmwarePlaces },
   { name: 'guestinfo', places: guestinfoPlaces },
-  { name: 'config drive', places: drivePlaces },
+  { name: 'config drive', places: facts => whyNoDrive(facts) ?? drives(facts) },
   { name: 'installed user_data', places: facts => filePlaces(facts, 'installed user_data', [INSTALLED]) },
   { name: 'Vagrant', places: facts => filePlaces(facts, 'Vagrant', [VAGRANT]) },
+  { name: 'NoCloud', places: facts => whyNoDrive(facts) ?? noCloudPlaces(facts) },
   { name: 'metadata service', places: metadataPlaces },
 ]
 
 /** `OEM` provides the configuration of a platform's image. It is applied first, whatever else there is. */
 export const OEM: Source = { name: 'OEM', places: facts => filePlaces(facts, 'OEM', OEM_FILES) }
+
+/** `isDrive` tells whether a source is a drive that a hypervisor attaches. */
+export function isDrive(source: SourceName): boolean {
+  return source === 'config drive' || source === 'NoCloud'
+}
+
+/** `mayLackDrive` tells whether a drive that is still to appear would be read. */
+export function mayLackDrive(facts: Facts): boolean {
+  const earlier = [...FIRMWARE_NAMES.map(firmwarePath), ...DRIVES]
+  const isDecided = facts.commandLine.configUrl !== undefined || earlier.some(path => facts.paths.has(path))
+  return !isDecided && whyNoDrive(facts) === undefined
+}
 
 /** `needsNetwork` tells whether a place can be read only when there is a network. */
 export function needsNetwork({ kind }: Candidate): boolean {
@@ -219,11 +237,18 @@ function guestinfoPlaces({ paths, vendor, product, isVirtual, commandLine }: Fac
   return `neither ${GUESTINFO_PROGRAMS.join(' nor ')} is there to read it, nor a disc labelled 'OVF ENV'`
 }
 
-function drivePlaces(facts: Facts): Candidate[] | string {
+function whyNoDrive(facts: Facts): string | undefined {
   const wanted = facts.commandLine.configDrive
   if (wanted === false) return 'forbidden on the kernel command line'
   if (wanted === undefined && !facts.isVirtual) return 'not in a virtual machine, and no coreos.configdrive=1'
-  return drives(facts)
+  return undefined
+}
+
+function noCloudPlaces({ paths }: Facts): Candidate[] | string {
+  const argument = NOCLOUD_DRIVES.find(path => paths.has(path))
+  return argument === undefined
+    ? 'no disk labelled cidata'
+    : [{ source: 'NoCloud', kind: 'nocloud', argument }]
 }
 
 function drives({ paths, shares }: Facts): Candidate[] | string {

@@ -3,11 +3,20 @@ import { join } from 'node:path'
 import { UserError } from '#lib/errors.ts'
 import { textOf } from '#lib/text/decode.ts'
 import { complaint, type Runner } from '../../apply/host/machine.ts'
+import type { Card } from '../cards.ts'
 import { DRIVE_METADATA, DRIVE_NETWORK, DRIVE_USER_DATA, parseDriveMetadata } from '../configdrive.ts'
 import { type Converted, convertInterfaces } from '../netconf.ts'
 import { convertNetworkData } from '../networkdata.ts'
 import { METADATA_BYTES_MAX, readInside, USER_DATA_BYTES_MAX } from './files.ts'
-import { newReading, type Reading, readPart, readUserData, takeMetadata, warnerOf } from './reading.ts'
+import {
+  newReading,
+  type Reading,
+  readPart,
+  readUserData,
+  takeMetadata,
+  takeNetwork,
+  warnerOf,
+} from './reading.ts'
 
 const MOUNT_POINT = '/run/orlop/configdrive'
 /** Programs and device files on the drive are not trusted. */
@@ -16,7 +25,11 @@ const DISK_TYPES = 'iso9660,udf,vfat'
 const SHARE_OPTIONS = 'trans=virtio,version=9p2000.L'
 
 /** Reads a config drive that is mounted, or a folder like it. */
-export async function readConfigDrive(folder: string, place = folder): Promise<Reading> {
+export async function readConfigDrive(
+  folder: string,
+  place = folder,
+  cards: readonly Card[] = [],
+): Promise<Reading> {
   const reading = newReading(place)
   await readUserData(reading, () => readInside(folder, DRIVE_USER_DATA, USER_DATA_BYTES_MAX))
   const metadata = await readPart(reading, async () => {
@@ -25,11 +38,13 @@ export async function readConfigDrive(folder: string, place = folder): Promise<R
       ? undefined
       : parseDriveMetadata(textOf(bytes, DRIVE_METADATA), warnerOf(reading))
   })
+  // The metadata names the file of the network.
+  if (reading.problems.length > 0 && metadata === undefined) reading.hasNetworkProblem = true
   const { networkPath, ...rest } = metadata ?? { keys: [] }
   if (metadata !== undefined) takeMetadata(reading, rest)
   if (networkPath === undefined)
     await readNetwork(reading, folder, DRIVE_NETWORK, text => convertNetworkData(text, warnerOf(reading)))
-  else await readNetwork(reading, folder, networkPath, convertInterfaces)
+  else await readNetwork(reading, folder, networkPath, text => convertInterfaces(text, cards))
   return reading
 }
 
@@ -40,13 +55,11 @@ async function readNetwork(
   path: string,
   convert: (text: string) => Converted,
 ): Promise<void> {
-  await readPart(reading, async () => {
+  await takeNetwork(reading, async () => {
     const bytes = await readInside(folder, path, METADATA_BYTES_MAX)
-    if (bytes === undefined && path === DRIVE_NETWORK) return
+    if (bytes === undefined && path === DRIVE_NETWORK) return undefined
     if (bytes === undefined) throw new UserError(`${path}: is not on the drive`)
-    const { files, problems } = convert(textOf(bytes, path))
-    reading.networkFiles = files
-    reading.problems.push(...problems.map(problem => `${path}: ${problem}`))
+    return [path, convert(textOf(bytes, path))]
   })
 }
 

@@ -1,6 +1,7 @@
 import { describeFailure } from '#lib/errors.ts'
 import type { Warn } from '../../metadata/json.ts'
 import { type Metadata, NO_METADATA } from '../../metadata/metadata.ts'
+import type { Converted } from '../netconf.ts'
 import type { NetworkFile } from '../networkd.ts'
 import { shown } from '../shown.ts'
 
@@ -19,6 +20,8 @@ export interface Reading {
   warnings?: string[]
   /** `isBroken` says whether there is user data, and it can not be read. */
   isBroken: boolean
+  /** Set if a drive's network cannot be read, or not all of it. */
+  hasNetworkProblem?: true
 }
 
 const WARNINGS_MAX = 20
@@ -64,6 +67,18 @@ export async function readUserData(
   const bytes = await readPart(reading, read)
   if (bytes !== undefined && bytes.length > 0) reading.userData = bytes
   reading.isBroken = reading.problems.length > before
+}
+
+/** Takes the network that `read` converts, and puts the name of its file before each problem. */
+export async function takeNetwork(
+  reading: Reading,
+  read: () => Promise<[file: string, converted: Converted] | undefined>,
+): Promise<void> {
+  const before = reading.problems.length
+  const [file, converted] = (await readPart(reading, read)) ?? []
+  reading.networkFiles = converted?.files ?? []
+  for (const problem of converted?.problems ?? []) reading.problems.push(`${file}: ${problem}`)
+  if (reading.problems.length > before) reading.hasNetworkProblem = true
 }
 
 /** Takes metadata of a source that does not check it by itself. */

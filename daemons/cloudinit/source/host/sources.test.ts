@@ -78,7 +78,7 @@ function mounts(
 t.test('an empty machine has none, and says of each source why', async t => {
   const { main, oem, machine, failures, waitsFor, logged } = await find(t, {})
   t.same([main, oem, machine, waitsFor, failures], [undefined, undefined, undefined, undefined, []])
-  t.equal(logged.length, 8)
+  t.equal(logged.length, 9)
   t.match(
     logged.join('\n'),
     /fw_cfg: no opt\/io.orlop\/config.*config drive: not in a virtual machine.*OEM: no/s,

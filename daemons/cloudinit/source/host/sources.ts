@@ -3,6 +3,7 @@ import { join, resolve } from 'node:path'
 import { describeFailure, UserError } from '#lib/errors.ts'
 import { type Runner, runProgram } from '../../apply/host/machine.ts'
 import type { Metadata } from '../../metadata/metadata.ts'
+import type { Card } from '../cards.ts'
 import {
   type Candidate,
   type Explicit,
@@ -11,17 +12,21 @@ import {
   FIRMWARE_METADATA,
   type Found,
   firmwarePath,
+  isDrive,
+  mayLackDrive,
   needsNetwork,
   OEM,
   placesToTry,
 } from '../source.ts'
 import { decodeCustomData } from '../waagent.ts'
 import { readConfigDrive, readMounted } from './configdrive.ts'
+import { readCards, waitForDrives } from './devices.ts'
 import { gatherFacts } from './facts.ts'
 import { type FetchTiming, fetchUrl, shownUrl } from './fetch.ts'
 import { readBounded, USER_DATA_BYTES_MAX } from './files.ts'
 import { readFirmware, readFirmwareMetadata } from './fwcfg.ts'
 import { readEc2 } from './metadata.ts'
+import { isNoCloud, readNoCloud } from './nocloud.ts'
 import { newReading, type Reading, readUserData } from './reading.ts'
 import { OVF_FILE, readGuestinfoByProgram, readOvfFile } from './vmware.ts'
 
@@ -61,6 +66,10 @@ export interface Search {
   failures: string[]
   /** Lines about things in the sources that are ignored. */
   warnings?: string[]
+  /** For the journal: a line for each source, with what it had or why it was skipped. */
+  trail?: string[]
+  /** Set if there is a config drive or a NoCloud drive: whether its network could be read. */
+  drive?: 'read' | 'damaged'
 }
 
 const LOCAL_MS = 30_000
@@ -71,12 +80,12 @@ const LOCAL_MS = 30_000
  * to override the later sources.
  */
 export async function findConfig(options: SearchOptions): Promise<Search> {
-  const { root = '/', explicit = [], log } = options
-  const facts = options.facts ?? (await gatherFacts(root))
+  const { explicit = [] } = options
+  const facts = options.facts ?? (await factsWithDrives(options))
   const search: Search = { facts, failures: [] }
   const isExplicit = explicit.length > 0
   const { candidates, without } = isExplicit ? explicitPlaces(explicit, facts) : placesToTry(facts)
-  for (const line of without) log(line)
+  for (const line of without) note(line, search, options)
   if (isExplicit && candidates.length === 0) search.failures.push(...without)
   if (!isExplicit) await findOem(search, options)
   const main = await findMain(candidates, search, options)
@@ -84,6 +93,18 @@ export async function findConfig(options: SearchOptions): Promise<Search> {
   if (!isExplicit && main?.source !== 'fw_cfg' && facts.paths.has(firmwarePath(FIRMWARE_METADATA)))
     await findMachine(search, options)
   return search
+}
+
+async function factsWithDrives({ root = '/', network }: SearchOptions): Promise<Facts> {
+  const facts = await gatherFacts(root)
+  if (network || !mayLackDrive(facts)) return facts
+  await waitForDrives(root)
+  return await gatherFacts(root)
+}
+
+function note(line: string, search: Search, { log }: SearchOptions): void {
+  search.trail = [...(search.trail ?? []), line]
+  log(line)
 }
 
 async function findMachine(search: Search, options: SearchOptions): Promise<void> {
@@ -108,7 +129,7 @@ function addWarnings(search: Search, source: string, { warnings }: Reading): voi
 
 async function findOem(search: Search, options: SearchOptions): Promise<void> {
   const places = OEM.places(search.facts)
-  if (typeof places === 'string') return options.log(`OEM: ${places}`)
+  if (typeof places === 'string') return note(`OEM: ${places}`, search, options)
   for (const candidate of places) {
     const reading = await readPlace(candidate, search, options)
     if (reading?.userData !== undefined) search.oem = foundOf(candidate, reading)
@@ -121,14 +142,23 @@ async function findMain(
   options: SearchOptions,
 ): Promise<Found | undefined> {
   let metadataOnly: Found | undefined
-  for (const candidate of candidates) {
+  for (const [index, candidate] of candidates.entries()) {
     const waits = () => {
       search.waitsFor = `${candidate.source}: ${shownUrl(candidate.argument)}`
-      options.log(`${search.waitsFor}: needs the network`)
+      note(`${search.waitsFor}: needs the network`, search, options)
       return undefined
     }
     if (needsNetwork(candidate) && !options.network) return waits()
     const reading = await readPlace(candidate, search, options)
+    if (isDrive(candidate.source) && metadataOnly === undefined)
+      search.drive = reading === undefined || reading.hasNetworkProblem ? 'damaged' : 'read'
+    if (reading === undefined || reading.userData !== undefined || reading.isBroken)
+      for (const { source, argument } of candidates.slice(index + 1))
+        note(
+          `${source}: ${shownUrl(argument)}: skipped, since ${candidate.source} comes first`,
+          search,
+          options,
+        )
     if (reading === undefined) return metadataOnly
     const found = foundOf(candidate, reading)
     if (reading.userData !== undefined) return found
@@ -155,9 +185,10 @@ async function readPlace(
     options.log(line)
   }
   try {
+    const cards = isDrive(source) || candidate.kind === 'directory' ? await readCards(options.root) : []
     const reading = needsNetwork(candidate)
-      ? await read(candidate, options)
-      : await withDeadline(read(candidate, options), options.localMs ?? LOCAL_MS)
+      ? await read(candidate, cards, options)
+      : await withDeadline(read(candidate, cards, options), options.localMs ?? LOCAL_MS)
     for (const problem of reading.problems) tell(problem)
     addWarnings(search, source, reading)
     const url = reading.userDataUrl
@@ -168,7 +199,8 @@ async function readPlace(
       Object.assign(reading, { place, isBroken }, userData === undefined ? {} : { userData })
     }
     const length = reading.userData?.length
-    options.log(`${source}: ${reading.place}: ${length === undefined ? 'no user data' : `${length} bytes`}`)
+    const had = length === undefined ? 'no user data' : `${length} bytes`
+    note(`${source}: ${reading.place}: ${had}`, search, options)
     return reading
   } catch (error) {
     const reason = describeFailure(error)
@@ -178,7 +210,11 @@ async function readPlace(
   }
 }
 
-async function read({ source, kind, argument }: Candidate, options: SearchOptions): Promise<Reading> {
+async function read(
+  { source, kind, argument }: Candidate,
+  cards: readonly Card[],
+  options: SearchOptions,
+): Promise<Reading> {
   const { root = '/', run = runProgram } = options
   const path = source === 'flag' ? resolve(argument) : join(root, argument)
   switch (kind) {
@@ -197,12 +233,16 @@ async function read({ source, kind, argument }: Candidate, options: SearchOption
         readOvfFile(join(folder, OVF_FILE), OVF_FILE),
       )
     case 'directory':
-      return await readConfigDrive(path, argument)
+      return await ((await isNoCloud(path)) ? readNoCloud : readConfigDrive)(path, argument, cards)
     case 'drive':
     case 'share': {
       const drive = { source: argument, isShare: kind === 'share', what: kind }
-      return await readMounted(drive, root, run, folder => readConfigDrive(folder, argument))
+      return await readMounted(drive, root, run, folder => readConfigDrive(folder, argument, cards))
     }
+    case 'nocloud':
+      return await readMounted({ source: argument, isShare: false, what: 'drive' }, root, run, folder =>
+        readNoCloud(folder, argument, cards),
+      )
     case 'ec2':
       return await readEc2(argument, fetchOptions(options))
     case 'waagent':

@@ -1,0 +1,45 @@
+import type { CompiledCloudConfig } from '../cloudconfig/compile.ts'
+import type { KeysStep, Plan, Step } from '../plan/plan.ts'
+import { isDrive, type SourceName } from '../source/source.ts'
+
+/** A configuration that is about to be applied. */
+export interface Applied extends Pick<CompiledCloudConfig, 'plan' | 'keyHolders' | 'preservesHostname'> {
+  found: { source: SourceName }
+}
+
+const ORIGIN = { path: 'ssh_authorized_keys', line: 0, column: 0 }
+
+/**
+ * Returns the platform's plan, as far as the configurations leave it. It comes first, and later plans override it.
+ *
+ * When the last key is removed in Proxmox, its user data has no `ssh_authorized_keys` at all. So a drive that speaks of
+ * the default user starts from an empty set of keys.
+ *
+ * @param set name of the set of keys; without it, none is emptied
+ */
+export function platformPlan(steps: readonly Step[], applied: readonly Applied[], set?: string): Plan {
+  const holders = applied.flatMap(({ found, keyHolders = [] }) => (isDrive(found.source) ? keyHolders : []))
+  const emptied =
+    set === undefined
+      ? []
+      : holders.map((user): KeysStep => ({ kind: 'keys', user, set, keys: [], origin: ORIGIN }))
+  const keepsName = applied.some(({ preservesHostname }) => preservesHostname)
+  return { steps: [...emptied, ...steps.filter(({ kind }) => kind !== 'hostname' || !keepsName)] }
+}
+
+/**
+ * The keys of user data replace those of the OEM's, which is how a Vagrant box loses its well-known key. Beside a
+ * NoCloud drive the OEM's configuration is the user's own, built into the image, and so the keys of both count.
+ */
+export function withOemKeys<Part extends Applied>(applied: readonly Part[]): Part[] {
+  const oemSteps = applied.flatMap(({ found, plan }) => (found.source === 'OEM' ? plan.steps : []))
+  const oemKeys = oemSteps.filter(step => step.kind === 'keys')
+  const joined = (step: Step): Step => {
+    if (step.kind !== 'keys') return step
+    const same = oemKeys.find(({ user, set }) => user === step.user && set === step.set)
+    return { ...step, keys: [...new Set([...(same?.keys ?? []), ...step.keys])] }
+  }
+  return applied.map(part =>
+    part.found.source === 'NoCloud' ? { ...part, plan: { steps: part.plan.steps.map(joined) } } : part,
+  )
+}

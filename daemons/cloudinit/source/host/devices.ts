@@ -1,0 +1,158 @@
+import { access, readdir, realpath } from 'node:fs/promises'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { type Card, inPciOrder, unmatchedLines } from '../cards.ts'
+import type { NetworkFile } from '../networkd.ts'
+import { readHint } from './files.ts'
+
+const NET = '/sys/class/net'
+const BLOCK = '/sys/block'
+const PCI = '/sys/bus/pci/devices'
+const SCSI = '/sys/bus/scsi/devices'
+const USB = '/sys/bus/usb/devices'
+const UDEV_DATA = '/run/udev/data'
+/** udev keeps this file while it has events to handle. */
+const UDEV_BUSY = '/run/udev/queue'
+/** Later folders override files of the same name. */
+const NETWORK_FOLDERS = ['/run/systemd/network', '/etc/systemd/network']
+const PCI_STORAGE = '0x01'
+const PCI_NETWORK = '0x02'
+const USB_STORAGE = '08'
+/** SCSI types of disks and optical drives. */
+const SCSI_DRIVES = ['0', '5']
+/** The longest wait for udev. coreos-cloudinit.service may wait twice, and has two minutes. */
+const UDEV_MS_MAX = 30_000
+/** The kernel scans a USB drive a second after it appears, and udev has nothing to do meanwhile. */
+const USB_MS_MAX = 5000
+const POLL_MS = 100
+
+/** The network cards, by PCI address. While udev has still to load a card's driver or to name it, this waits. */
+export async function readCards(root = '/'): Promise<Card[]> {
+  await waitWhile(UDEV_MS_MAX, async () => (await isUdevBusy(root)) && (await lacksCard(root)))
+  return await cardsNow(root)
+}
+
+/**
+ * Waits while a drive is on its way: a controller has no driver yet, or udev has not read the label of a disk or disc.
+ * A machine whose drives are all known does not wait.
+ */
+export async function waitForDrives(root = '/'): Promise<void> {
+  await waitWhile(USB_MS_MAX, () => lacksUsbDrive(root))
+  await waitWhile(UDEV_MS_MAX, async () => (await isUdevBusy(root)) && (await lacksDrive(root)))
+}
+
+/** One line for each network file of this machine that matches no card, whoever wrote it. */
+export async function unmatchedNetworkFiles(root = '/'): Promise<string[]> {
+  const files = new Map<string, NetworkFile>()
+  for (const folder of NETWORK_FOLDERS)
+    for (const name of await list(root, folder)) {
+      const content = /\.(network|netdev|link)$/.test(name) ? await read(root, folder, name) : ''
+      files.set(name, { name, content })
+    }
+  if (files.size === 0) return []
+  const check = async (cards: Card[]) => {
+    const devices = (await list(root, NET)).filter(name => !cards.some(card => card.name === name))
+    return unmatchedLines([...files.values()], cards, devices)
+  }
+  // A hardware address needs no wait for udev, unlike a name: `eth0` is about to become another.
+  const nameless = (await cardsNow(root)).map(card => ({ ...card, name: '' }))
+  const isClear = unmatchedLines([...files.values()], nameless).length === 0
+  return isClear ? [] : await check(await readCards(root))
+}
+
+async function cardsNow(root: string): Promise<Card[]> {
+  const cards: Card[] = []
+  for (const name of await list(root, NET)) {
+    const place = await realpath(join(root, NET, name, 'device')).catch(() => undefined)
+    if (place === undefined) continue
+    // A card in a bond shows the bond's address.
+    const mac =
+      (await read(root, NET, name, 'bonding_slave/perm_hwaddr')) || (await read(root, NET, name, 'address'))
+    const data = await read(root, UDEV_DATA, `n${await read(root, NET, name, 'ifindex')}`)
+    const aliases = [...data.matchAll(/^E:ID_NET_NAME_\w+=(.+)$/gm)].map(([, alias]) => alias!)
+    cards.push({ name, mac, aliases, place })
+  }
+  return inPciOrder(cards)
+}
+
+async function lacksCard(root: string): Promise<boolean> {
+  const cards = await cardsNow(root)
+  for (const address of await pciDevices(root, PCI_NETWORK))
+    if (!cards.some(({ place }) => place.includes(address))) return true
+  for (const { name } of cards)
+    if (!(await isHandled(root, `n${await read(root, NET, name, 'ifindex')}`))) return true
+  return false
+}
+
+async function lacksDrive(root: string): Promise<boolean> {
+  const disks = await disksNow(root)
+  for (const address of await pciDevices(root, PCI_STORAGE)) {
+    const hasDisk = disks.some(({ place }) => place.includes(address))
+    if (!hasDisk && !(await exists(root, PCI, address, 'driver'))) return true
+  }
+  for (const name of await list(root, SCSI)) {
+    const isDrive = SCSI_DRIVES.includes(await read(root, SCSI, name, 'type'))
+    if (isDrive && !(await exists(root, SCSI, name, 'block'))) return true
+  }
+  // A single disk is the system's.
+  for (const { name } of disks.length > 1 ? disks : []) {
+    const partitions = (await list(root, BLOCK, name)).filter(part => part.startsWith(name))
+    for (const part of ['', ...partitions])
+      if (!(await isHandled(root, `b${await read(root, BLOCK, name, part, 'dev')}`))) return true
+  }
+  return false
+}
+
+async function lacksUsbDrive(root: string): Promise<boolean> {
+  for (const name of await list(root, USB)) {
+    if ((await read(root, USB, name, 'bInterfaceClass')) !== USB_STORAGE) continue
+    if (!(await disksNow(root)).some(({ place }) => place.includes(`/${name}/`))) return true
+  }
+  return false
+}
+
+/** Disks and optical drives, without the block devices that the kernel makes by itself. */
+async function disksNow(root: string): Promise<{ name: string; place: string }[]> {
+  const disks: { name: string; place: string }[] = []
+  for (const name of await list(root, BLOCK)) {
+    const place = await realpath(join(root, BLOCK, name, 'device')).catch(() => undefined)
+    if (place !== undefined) disks.push({ name, place })
+  }
+  return disks
+}
+
+async function pciDevices(root: string, kind: string): Promise<string[]> {
+  const addresses = await list(root, PCI)
+  const classes = await Promise.all(addresses.map(address => read(root, PCI, address, 'class')))
+  return addresses.filter((_, index) => classes[index]!.startsWith(kind))
+}
+
+async function isHandled(root: string, id: string): Promise<boolean> {
+  const data = await readHint(join(root, UDEV_DATA, id))
+  return data !== undefined && !/^E:(ID_PROCESSING|ID_RENAMING)=1$/m.test(data)
+}
+
+function isUdevBusy(root: string): Promise<boolean> {
+  return exists(root, UDEV_BUSY)
+}
+
+/** Polls until a condition ends, for `ms` at most. */
+export async function waitWhile(ms: number, holds: () => Promise<boolean>): Promise<void> {
+  const end = performance.now() + ms
+  while ((await holds()) && performance.now() < end) await sleep(POLL_MS)
+}
+
+function list(...parts: string[]): Promise<string[]> {
+  return readdir(join(...parts)).catch(() => [])
+}
+
+async function read(...parts: string[]): Promise<string> {
+  return ((await readHint(join(...parts))) ?? '').trim()
+}
+
+function exists(...parts: string[]): Promise<boolean> {
+  return access(join(...parts)).then(
+    () => true,
+    () => false,
+  )
+}
