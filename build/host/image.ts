@@ -137,7 +137,14 @@ export async function buildSlot(options: Omit<BuildOptions, 'out'>): Promise<Slo
   const { system, context } = await prepareSystem(options)
   const { root, initrd } = await compress(system, options, context)
   const { recipe, words } = system.inputs
-  const slot = { version: recipe.version, root, vmlinuz: system.vmlinuz, initrd, words }
+  const slot = {
+    version: recipe.version,
+    variant: options.variant,
+    root,
+    vmlinuz: system.vmlinuz,
+    initrd,
+    words,
+  }
   return options.owner === undefined ? slot : { ...slot, signatures: signSlot(slot, options.owner) }
 }
 

@@ -1,4 +1,5 @@
 import { UserError } from '#lib/errors.ts'
+import { VARIANT_NAME } from '#lib/update-conf/keys.ts'
 import { expandBraces } from '../rootfs/glob.ts'
 import { compressionRules, type ErofsSettings } from '../rootfs/recipe.ts'
 import { parseStrict, type StrictObject } from '../rootfs/strict.ts'
@@ -43,12 +44,14 @@ export interface Variant {
   add: Changes & Hardware & { files?: string }
   /** Firmware files that its modules name and it goes without. */
   waivedFirmware?: Choice[]
+  /** Its machines refuse releases of other variants. */
+  ownUpdates?: boolean
   /** Files that are compressed otherwise than in the default image. */
   special: ErofsSettings['special']
 }
 
 /** Names of variants: one becomes part of names of files and groups. */
-export const VARIANT_ID = /^[a-z][a-z0-9-]{0,30}$/
+export const VARIANT_ID = VARIANT_NAME
 const PACKAGE = /^[a-z0-9][a-z0-9+.-]+$/
 const UNIT = /^[A-Za-z0-9:_.\\@-]+\.(service|socket|target|timer|path|mount|automount|slice|swap)$/
 
@@ -77,8 +80,14 @@ export function parseVariant(text: string, file: string, id: string): Variant {
   if (add?.has('microcode')) variant.add.microcode = packagesIn(add, file, 'add.microcode')
   if (drop?.has('firmware')) variant.drop.firmware = packagesIn(drop, file, 'drop.firmware')
   if (top.has('waivedFirmware')) variant.waivedFirmware = choicesIn(top, file, 'waivedFirmware')
+  if (top.flag('ownUpdates')) variant.ownUpdates = true
   for (const object of [drop, add, top]) object?.end()
   return variant
+}
+
+/** Extensions are built against the default image, so they fit a variant that has all of it and no further package. */
+export function takesExtensions({ add, drop }: Variant): boolean {
+  return [add.packages, drop.packages, drop.files, drop.modules, drop.units].every(list => list.length === 0)
 }
 
 function changesIn(object: StrictObject | undefined, file: string, key: string): Changes {

@@ -134,3 +134,14 @@ export async function readRelease(
     return release
   })
 }
+
+/** `checkVariant` refuses a release of another variant than the wanted one, since it may lack this machine's drivers. */
+export function checkVariant(release: Release, wanted: string | undefined): void {
+  const { version, variant = 'default' } = release
+  if (wanted === undefined || wanted === variant) return
+  throw new UpdateError(
+    'variant',
+    `version ${version} is of the variant ${variant}, and this machine takes only ${wanted}`,
+    `point MIRROR and GROUP at releases of ${wanted}, or set VARIANT=${variant} in /etc/coreos/update.conf to change over`,
+  )
+}

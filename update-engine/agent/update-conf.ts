@@ -15,6 +15,8 @@ export interface Settings {
   downloadMax: number
   /** `target` pins an exact version, or a version prefix if it ends with a dot. */
   target: string | undefined
+  /** Only releases of this variant are taken; `default` is the image without one. Absent: any. */
+  variant?: string
   login: { user: string; password: string } | undefined
   /** The update server decides when to update and receives the result. Without one, the channel alone decides. */
   server: string | undefined
@@ -57,6 +59,7 @@ export function readSettings(files: readonly SettingsFile[]): Settings {
     rate: bytesIn(get('DOWNLOAD_RATE')) ?? 0,
     downloadMax: bytesIn(get('DOWNLOAD_MAX')) ?? 0,
     target: get('TARGET') || undefined,
+    ...(get('VARIANT') === '' ? {} : { variant: get('VARIANT') }),
     login: user === '' ? undefined : { user, password: get('DOWNLOAD_PASSWORD') },
     server: server === '' ? undefined : updateAddress(server),
     appId: get('APPID') || ORLOP_APP,

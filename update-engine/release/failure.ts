@@ -25,6 +25,7 @@ export const CODES = {
   downloadMax: 1114,
   noRanges: 1115,
   extension: 1116,
+  variant: 1117,
 } as const
 
 /** A kind of failure. */

@@ -1,4 +1,5 @@
 import { UserError } from '#lib/errors.ts'
+import { VARIANT_NAME } from '#lib/update-conf/keys.ts'
 import { type Extension, extensionIn } from '../extensions/document.ts'
 import { VERITY_BLOCK, type VerityParameters } from '../slots/verity.ts'
 import { FILE_NAME, Fields, SHA256 } from './fields.ts'
@@ -69,6 +70,8 @@ export interface Release {
   product: string
   arch: string
   version: string
+  /** The variant of the image. The default image has none. */
+  variant?: string
   rollbackIndex: number
   created: string
   bootInterface: number
@@ -95,6 +98,9 @@ export function decodeRelease(payload: Uint8Array, what: string): Release {
     product: fields.text('product', /^[0-9a-f-]{36}$/, 'the id of a product'),
     arch: fields.text('arch', /^[a-z0-9_]{1,32}$/, 'an architecture'),
     version,
+    ...(fields.has('variant')
+      ? { variant: fields.text('variant', VARIANT_NAME, 'the name of a variant') }
+      : {}),
     rollbackIndex: fields.integer('rollbackIndex', 0),
     created: fields.time('created'),
     bootInterface: fields.integer('bootInterface', 1),

@@ -12,6 +12,8 @@ import { type Publisher, publishChannel } from '../../release/host/publish.ts'
 import { makeRelease, planRelease } from '../../release/host/release.ts'
 import { oldTrials, trialBase, trialVersion } from '../../release/trial.ts'
 import { parseStrict } from '../../rootfs/strict.ts'
+import { readVariant } from '../../variants/host/read.ts'
+import { takesExtensions } from '../../variants/variant.ts'
 import { type Arguments, type CliContext, type Command, UsageError } from '../command.ts'
 import { formatBytes } from '../terminal.ts'
 import { OWNER_FLAGS, ownerOf, VARIANT_FLAG } from './build.ts'
@@ -113,15 +115,18 @@ export const releaseCommand: Command = {
 }
 
 /**
- * Lists the extensions to ship with the release, so that an update finds them. A variant gets none, because they are
- * built for other packages.
+ * Lists the extensions to ship with the release, so that an update finds them. A variant with other packages than the
+ * default image gets none, because they are built for that.
  */
 async function extensionsFor(parsed: Arguments, root: string): Promise<string[]> {
   const named = parsed.all('extension')
-  const isVariant = parsed.text('variant') !== undefined
-  if (named.length > 0 && (isVariant || parsed.set('no-extensions')))
-    throw new UsageError('release: --extension goes neither with --variant nor with --no-extensions')
-  if (isVariant || parsed.set('no-extensions')) return []
+  const id = parsed.text('variant')
+  const fits = id === undefined || takesExtensions(await readVariant(root, id))
+  if (named.length > 0 && (!fits || parsed.set('no-extensions')))
+    throw new UsageError(
+      'release: --extension goes neither with --no-extensions nor with a --variant that drops something or adds packages',
+    )
+  if (!fits || parsed.set('no-extensions')) return []
   return named.length > 0 ? named : [...(await readRecipes(root)).keys()]
 }
 

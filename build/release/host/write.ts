@@ -36,6 +36,8 @@ import { makePatches } from './patches.ts'
 /** The build output for a slot. */
 export interface SlotParts {
   version: string
+  /** The default image has none. */
+  variant?: string | undefined
   /** The root file system. The bytes after `dataSize` are its hash tree, which machines compute themselves. */
   root: { path: string; dataSize: number; verity: VerityParameters }
   vmlinuz: Content
@@ -140,6 +142,7 @@ async function writeParts(
     product: PRODUCT,
     arch: ARCH,
     version,
+    ...(parts.variant === undefined ? {} : { variant: parts.variant }),
     rollbackIndex: facts.rollbackIndex,
     created: facts.created,
     bootInterface: BOOT_INTERFACE,

@@ -1,5 +1,7 @@
 import { join } from 'node:path'
+import { UPDATE_DEFAULTS } from '#lib/update-conf/keys.ts'
 import { readOverlay } from '../../rootfs/host/overlay.ts'
+import { readText } from '../../rootfs/host/read-content.ts'
 import { pruneTree } from '../../rootfs/prune.ts'
 import type { Maker } from '../../rootfs/put.ts'
 import type { Variant } from '../variant.ts'
@@ -18,4 +20,12 @@ export async function changeTree(maker: Maker, variant: Variant, folder: string)
   if (add.files !== undefined)
     for (const entry of await readOverlay(join(folder, add.files), maker.mtime)) maker.tree.put(entry)
   changeUnits(maker, variant)
+  if (variant.ownUpdates) presetVariant(maker, variant.id)
+}
+
+function presetVariant(maker: Maker, id: string): void {
+  const path = UPDATE_DEFAULTS.slice(1)
+  const { entry } = maker.tree.resolve(path)
+  const text = entry?.type === 'file' ? `${readText(entry.content).trimEnd()}\n` : ''
+  maker.file(path, `${text}VARIANT=${id}\n`)
 }

@@ -17,6 +17,7 @@ export const AGENT_KEYS = [
   'DOWNLOAD_RATE',
   'DOWNLOAD_MAX',
   'TARGET',
+  'VARIANT',
 ] as const
 
 /** The keys that locksmithd reads. */
@@ -37,6 +38,9 @@ export const LOCKSMITH_KEYS: readonly string[] = [
 
 /** The name of a channel, which is also that of a group. */
 export const CHANNEL_NAME = /^[a-z0-9][a-z0-9._-]{0,63}$/i
+
+/** The name of a variant of the image. */
+export const VARIANT_NAME = /^[a-z][a-z0-9-]{0,30}$/
 
 const NUMBER = '(0|[1-9]\\d{0,8})'
 const WORD = '(?:0|[1-9]\\d{0,8}|\\d*[A-Za-z-][0-9A-Za-z-]*)'
@@ -80,6 +84,8 @@ export function requirementOf(key: string, value: string): string | undefined {
       return unless(bytesIn(value) !== undefined, 'a number of bytes, as 500000 or 500k')
     case 'TARGET':
       return isTarget(value) ? undefined : describeTarget(value)
+    case 'VARIANT':
+      return unless(VARIANT_NAME.test(value), 'the name of a variant, or "default"')
     case 'REBOOT_STRATEGY':
       return unless(/^(?:reboot|etcd-lock|off|best-effort)$/i.test(value.trim()), 'reboot, etcd-lock or off')
     default:

@@ -8,7 +8,7 @@ import { CODES, UpdateError } from '../../release/failure.ts'
 import type { Release } from '../../release/release.ts'
 import { withLock } from '../../slots/host/lock.ts'
 import { prefer } from '../../slots/state.ts'
-import { followRoots, type Look, readChannel, readRelease } from '../lookup.ts'
+import { checkVariant, followRoots, type Look, readChannel, readRelease } from '../lookup.ts'
 import type { Memory } from '../memory.ts'
 import { describeObstacle } from '../obstacle.ts'
 import { codeOf, type Offer } from '../offer.ts'
@@ -160,6 +160,7 @@ export class Engine {
       const memory = await this.#store.readMemory()
       const found = await this.#look(source, settings, request, running, memory, asked?.version)
       if (typeof found === 'string') return await this.#idle(found, verdict === 'waits')
+      checkVariant(found, settings.variant)
       if (verdict === 'waits' && memory.installed?.rootHash === found.root.verity.rootHash)
         return await this.#waits(found, running)
       await this.#bringExtensions(found, source, settings, running)
