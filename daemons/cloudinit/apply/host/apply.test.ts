@@ -206,6 +206,12 @@ t.test('what fails is told by its place, and the rest goes on', async t => {
   )
 })
 
+t.test('no keys for an account that is still to be made', async t => {
+  const world = await makeWorld(t)
+  const { failures } = await world.apply([{ kind: 'keys', origin, user: 'ann', set: 'a', keys: [] }])
+  t.strictSame(failures, [])
+})
+
 t.test('files by the rules of Ignition', async t => {
   const world = await makeWorld(t)
   const inline = (text: string) => ({ kind: 'inline', bytes: Buffer.from(text) }) as const

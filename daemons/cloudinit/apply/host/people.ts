@@ -65,6 +65,8 @@ export class People {
   /** Writes a set of keys, or takes it away. sshd reads every file of that folder (sshd_config). */
   async applyKeys(step: KeysStep): Promise<boolean> {
     const account = this.#accounts.user(step.user)
+    // An account that is still to be made has no keys to take away.
+    if (account === undefined && step.keys.length === 0) return false
     if (account === undefined) throw new UserError(`keys of ${step.user}: there is no such user`)
     if (!SET_NAME.test(step.set))
       throw new UserError(`keys of ${step.user}: '${step.set}' is no name of a set of keys`)

@@ -16,7 +16,7 @@ const UDEV_BUSY = '/run/udev/queue'
 /** Later folders override files of the same name. */
 const NETWORK_FOLDERS = ['/run/systemd/network', '/etc/systemd/network']
 const PCI_STORAGE = '0x01'
-const PCI_NETWORK = '0x02'
+const PCI_ETHERNET = '0x0200'
 const USB_STORAGE = '08'
 /** SCSI types of disks and optical drives. */
 const SCSI_DRIVES = ['0', '5']
@@ -77,7 +77,7 @@ async function cardsNow(root: string): Promise<Card[]> {
 
 async function lacksCard(root: string): Promise<boolean> {
   const cards = await cardsNow(root)
-  for (const address of await pciDevices(root, PCI_NETWORK))
+  for (const address of await pciDevices(root, PCI_ETHERNET))
     if (!cards.some(({ place }) => place.includes(address))) return true
   for (const { name } of cards)
     if (!(await isHandled(root, `n${await read(root, NET, name, 'ifindex')}`))) return true

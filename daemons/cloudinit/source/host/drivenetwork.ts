@@ -23,12 +23,14 @@ export interface DriveOptions {
   root?: string
   /** The addresses that a card has now; by default the kernel is asked. */
   addressesOf?: (card: Card) => string[]
-  leaseMs?: number
 }
 
 const FILE = 'network.json'
 /** The longest wait for an address by DHCP, after systemd's own wait for the network. */
 const LEASE_MS = 60_000
+/** The further wait for another address, once there is one. Most networks never give an IPv6 address. */
+const OTHER_MS = 5000
+const NETWORK_FILE = /[\w-]\.network(?![\w.-])/
 const ADDRESSES_MAX = 16
 
 /**
@@ -62,10 +64,12 @@ export async function withDriveNetwork(search: Search, options: DriveOptions): P
   const lacks = (one: Found | undefined) => lacksAddress(one, { ...derived, ...given })
   if (network && [search.oem, found].some(lacks)) {
     const fixed = derived
-    await waitWhile(options.leaseMs ?? LEASE_MS, async () => {
+    const isMissing = () => {
       derived = { ...substitutesOf(cards.flatMap(options.addressesOf ?? addressesOf)), ...fixed }
       return [search.oem, found].some(lacks)
-    })
+    }
+    await waitWhile(LEASE_MS, async () => isMissing() && derived.private_ipv4 === undefined)
+    await waitWhile(OTHER_MS, async () => isMissing())
   }
   const taken = Object.entries(derived).filter(([name]) => !Object.hasOwn(given, name))
   found.metadata = { ...found.metadata, substitutes: Object.fromEntries(taken) }
@@ -92,8 +96,11 @@ function emptyFound(place: string): Found {
   return { source: 'NoCloud', place, userData: undefined, metadata: NO_METADATA, networkFiles: [] }
 }
 
+/** User data with network files of its own cannot wait for the network that they make. */
 function lacksAddress(found: Found | undefined, known: Substitutes): boolean {
-  return found?.userData !== undefined && substitute(sniff(found.userData).text, known).missing.length > 0
+  if (found?.userData === undefined) return false
+  const { text } = sniff(found.userData)
+  return substitute(text, known).missing.length > 0 && !NETWORK_FILE.test(text)
 }
 
 function addressesOf({ name }: Card): string[] {

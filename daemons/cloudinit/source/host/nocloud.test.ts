@@ -102,6 +102,12 @@ t.test('user data that names an address waits for DHCP', async t => {
   t.match(early.waitsFor, /^NoCloud: /)
   const late = await boot(files, ['fe80::1', '10.0.0.9'])
   t.strictSame([late.text, late.substitutes, late.waitsFor], [SNIPPET, both('10.0.0.9'), undefined])
+  const own = `${SNIPPET}write_files: [{path: /run/systemd/network/a.network}]`
+  t.equal(
+    (await boot({ 'user-data': own })).text,
+    own,
+    'user data that makes the network does not wait for it',
+  )
   await put(root, { '/usr/share/oem/cloud-config.yml': SNIPPET })
   const { oem, text, waitsFor } = await boot(driveWith('dhcp'))
   t.strictSame([oem.userData, text], [undefined, driveWith('dhcp')['user-data']], 'the keys do not wait')

@@ -150,7 +150,7 @@ async function findMain(
     }
     if (needsNetwork(candidate) && !options.network) return waits()
     const reading = await readPlace(candidate, search, options)
-    if (isDrive(candidate.source) && metadataOnly === undefined)
+    if (isDrive(candidate.source) && (metadataOnly === undefined || reading?.userData !== undefined))
       search.drive = reading === undefined || reading.hasNetworkProblem ? 'damaged' : 'read'
     if (reading === undefined || reading.userData !== undefined || reading.isBroken)
       for (const { source, argument } of candidates.slice(index + 1))
@@ -189,7 +189,7 @@ async function readPlace(
     const reading = needsNetwork(candidate)
       ? await read(candidate, cards, options)
       : await withDeadline(read(candidate, cards, options), options.localMs ?? LOCAL_MS)
-    for (const problem of reading.problems) tell(problem)
+    for (const problem of isDrive(source) ? withOneDamage(reading) : reading.problems) tell(problem)
     addWarnings(search, source, reading)
     const url = reading.userDataUrl
     if (url !== undefined && options.network) {
@@ -208,6 +208,13 @@ async function readPlace(
     tell(reason)
     return undefined
   }
+}
+
+/** Each file of a drive that is cut off fails in the same way, and one line says it for all. */
+function withOneDamage({ place, problems }: Reading): string[] {
+  const others = problems.filter(problem => !problem.endsWith('(EIO)'))
+  if (others.length === problems.length) return problems
+  return [`${place}: cannot be read: the drive is cut off or damaged; make it anew`, ...others]
 }
 
 async function read(
