@@ -137,6 +137,14 @@ t.test('each form of a key gives the same plan', async t => {
     }
 })
 
+t.test('texts that are split share a limit', async t => {
+  const many = `"${'adm,'.repeat(6000)}"`
+  t.strictSame(read(`users: [{name: a, groups: ${many}}]`).findings, [])
+  t.strictSame(read(`users:\n- {name: a, groups: ${many}}\n- {name: b, groups: ${many}}`).findings, [
+    'line 4:21: error: more than 10000 names and lines within texts: write lists',
+  ])
+})
+
 t.test('sudo', async t => {
   const rules = value => read(`users: [{name: a, sudo: ${value}}]`).text('/etc/sudoers.d/cloud-config-a')
   t.equal(rules('"ALL=(ALL) NOPASSWD:ALL"'), '"a" ALL=(ALL) NOPASSWD:ALL\n')

@@ -2,7 +2,7 @@ import { oddityOf } from '#lib/text/oddity.ts'
 import { shown } from '../source/shown.ts'
 import type { Entry, Text, Value } from './document.ts'
 import type { Findings } from './findings.ts'
-import { isNothing, LINE_LENGTH_MAX, truthOf } from './scalar.ts'
+import { isNothing, truthOf } from './scalar.ts'
 import { ACCOUNT_NAME } from './schema.ts'
 import { keyLine, keyProblem } from './sshkey.ts'
 
@@ -14,6 +14,10 @@ export interface Normalized {
 }
 
 type Rewrite = (value: Value) => Value
+type Split = (text: Text, separator?: string) => Text[]
+
+/** The limit on the parts of all texts that are split. They would escape the limit on the values of a document. */
+const PARTS_MAX = 10_000
 
 /**
  * cloud-init allows several forms for some keys, such as `users` as a text, a list or a map. `normalize` rewrites them,
@@ -21,6 +25,15 @@ type Rewrite = (value: Value) => Value
  */
 export function normalize(document: Value, findings: Findings): Normalized {
   let listsDefault = false
+  const split = splitter(findings)
+  const lines: Rewrite = value =>
+    value.kind === 'text' ? { kind: 'list', items: split(value, '\n'), origin: value.origin } : value
+  const keys: Rewrite = value => {
+    const list = lines(value)
+    return list.kind === 'list' ? { ...list, items: list.items.map(rejoinedKey) } : list
+  }
+  const user: Rewrite = value =>
+    rewrite(value, { groups: one => groups(one, split), sudo: asList, ssh_authorized_keys: keys })
   const named = (name: Text): Value[] => {
     if (name.text === 'default') listsDefault = true
     else if (ACCOUNT_NAME.test(name.text)) return [withName(name)]
@@ -56,10 +69,6 @@ function isOdd(value: Value): boolean {
   return first !== undefined && oddityOf(first) !== undefined
 }
 
-function user(value: Value): Value {
-  return rewrite(value, { groups, sudo: asList, ssh_authorized_keys: keys })
-}
-
 function rewrite(map: Value, rewrites: Readonly<Record<string, Rewrite>>): Value {
   if (map.kind !== 'map') return map
   const entries = map.entries.map(entry =>
@@ -81,7 +90,8 @@ function withName(name: Text, others: readonly Entry[] = []): Value {
   return { kind: 'map', entries: [{ key: 'name', name: 'name', origin, value: name }, ...rest], origin }
 }
 
-function groups(value: Value): Value {
+function groups(value: Value, split: Split): Value {
+  const splitText = (item: Value) => (item.kind === 'text' && !isNothing(item) ? split(item) : [item])
   const { origin } = value
   if (value.kind === 'list') return { ...value, items: value.items.flatMap(splitText) }
   if (value.kind === 'text') return { kind: 'list', items: split(value), origin }
@@ -89,15 +99,6 @@ function groups(value: Value): Value {
     ({ name, origin }): Text => ({ kind: 'text', text: name, quoted: true, origin }),
   )
   return { kind: 'list', items, origin }
-}
-
-function splitText(value: Value): Value[] {
-  return value.kind === 'text' && !isNothing(value) ? split(value) : [value]
-}
-
-function keys(value: Value): Value {
-  const list = lines(value)
-  return list.kind === 'list' ? { ...list, items: list.items.map(rejoinedKey) } : list
 }
 
 /** Proxmox does not quote keys, so YAML makes a map of one whose comment has a colon. */
@@ -108,18 +109,19 @@ function rejoinedKey(item: Value): Value {
   return { kind: 'text', text: `${entry.name}: ${entry.value.text}`, quoted: true, origin: item.origin }
 }
 
-function lines(value: Value): Value {
-  return value.kind === 'text' ? { kind: 'list', items: split(value, '\n'), origin: value.origin } : value
-}
-
 function asList(value: Value): Value {
   return value.kind === 'text' ? { kind: 'list', items: [value], origin: value.origin } : value
 }
 
-/** A text above the limit stays whole, since its parts would escape the limit on the values of a document. */
-function split({ text, origin }: Text, separator = ','): Text[] {
-  const parts = text.length > LINE_LENGTH_MAX ? [text] : text.split(separator)
-  return parts
-    .map((part): Text => ({ kind: 'text', text: part.trim(), quoted: true, origin }))
-    .filter(part => part.text !== '')
+function splitter(findings: Findings): Split {
+  let left = PARTS_MAX
+  return ({ text, origin }, separator = ',') => {
+    if (left < 0) return []
+    const parts = text.split(separator, left + 2)
+    left -= parts.length - 1
+    if (left < 0) findings.error(origin, `more than ${PARTS_MAX} names and lines within texts: write lists`)
+    return (left < 0 ? [] : parts)
+      .map((part): Text => ({ kind: 'text', text: part.trim(), quoted: true, origin }))
+      .filter(part => part.text !== '')
+  }
 }
