@@ -1,0 +1,51 @@
+import t from 'tap'
+import { FolderMachine } from './machine.ts'
+
+const policy = name => `{"Binds":null,"RestartPolicy":{"Name":"${name}","MaximumRetryCount":0}}`
+const container = (folder, name) => ({ [`${folder}/containers/c1/hostconfig.json`]: policy(name) })
+const DROP_IN = 'etc/systemd/system/docker.service.d/10.conf'
+
+t.test('Docker starts at boot only when it has work', async t => {
+  const moved = { 'etc/docker/daemon.json': '{\n  "data-root": "/mnt/docker",\n  "debug": true\n}' }
+  const cases = [
+    ['never used', {}, false],
+    ['no policy', container('var/lib/docker', 'no'), false],
+    ...['always', 'unless-stopped', 'on-failure'].map(name => [
+      name,
+      container('var/lib/docker', name),
+      true,
+    ]),
+    ['a swarm', { 'var/lib/docker/swarm/docker-state.json': '{}' }, true],
+    ['userns-remap', container('var/lib/docker/165536.165536', 'always'), true],
+    ['moved and empty', moved, false],
+    ['moved by daemon.json', { ...moved, ...container('mnt/docker', 'always') }, true],
+    [
+      'moved by a flag',
+      { [DROP_IN]: 'ExecStart=dockerd --data-root /srv/d -D', ...container('srv/d', 'always') },
+      true,
+    ],
+    ['moved by a flag and empty', { [DROP_IN]: 'Environment="DOCKER_OPTS=--data-root=/srv/d"' }, false],
+    ['moved by a variable', { [DROP_IN]: 'ExecStart=dockerd --data-root=$PLACE' }, true],
+    ['moved to a name with a blank', { 'etc/docker/daemon.json': '{"data-root": "/mnt/my disk"}' }, true],
+  ]
+  for (const [name, files, isWanted] of cases)
+    t.equal(new FolderMachine(t, files).run('usr/lib/orlop/docker-wanted').status, isWanted ? 0 : 1, name)
+})
+
+t.test('a bond or bridge inherits its hardware address unless its file names one', async t => {
+  const machine = new FolderMachine(t, {
+    'etc/systemd/network/bond.netdev': '[NetDev]\r\nKind = bond\r\n',
+    'run/systemd/network/bridge.netdev': '[NetDev]\nKind=bridge\n',
+    'etc/systemd/network/vlan.netdev': '[NetDev]\nKind=vlan\n',
+    'etc/systemd/network/own.netdev': '[NetDev]\nKind=bond\nMACAddress=02:00:00:00:00:01\n',
+    'run/systemd/network/own.netdev': '[NetDev]\nKind=bond\n',
+  })
+  const inheriting = () => {
+    machine.run('usr/lib/orlop/inherit-addresses')
+    const files = Object.entries(machine.files('run/systemd/network'))
+    return files.filter(([, text]) => text.includes('MACAddress=none')).map(([path]) => path.split('.')[0])
+  }
+  t.strictSame(inheriting().toSorted(), ['bond', 'bridge'])
+  machine.write({ 'etc/systemd/network/bond.netdev': '[NetDev]\nKind=bond\nMACAddress=02:00:00:00:00:02\n' })
+  t.strictSame(inheriting(), ['bridge'])
+})
