@@ -47,7 +47,7 @@ find_root_file() {
   here=$(($(stat -c %b /root.img 2> /dev/null || echo 0) * 512))
   found="$((here >> 20)) of $((whole >> 20)) MiB"
   case " $CMDLINE " in
-    *" rootfstype=ramfs "*) fail "the root is incomplete, $found: was the initrd loaded to its end, and does the machine have 448 MiB of memory?" ;;
+    *" rootfstype=ramfs "*) fail "the root is incomplete, $found: was the initrd loaded to its end, and does the machine have 448 MiB of memory (576 for the variant metal)?" ;;
     *) fail "the root is incomplete, $found: give the machine more memory, or the kernel rootfstype=ramfs" ;;
   esac
 }

@@ -1,5 +1,7 @@
 # Part of init: mounts STATE, and lays it over the root.
 
+S=/sysroot/state
+
 # STATE: repaired as far as that goes without asking, then with yes to every question. When it still cannot be
 # mounted the machine comes up with an empty state in memory and says so: restarting would burn the tries of both
 # slots for a fault that no slot can cure, and making a new file system would destroy what a person may yet save.
@@ -34,6 +36,58 @@ mount_memory_state() {
   mount -t tmpfs -o "mode=0755,size=$((free / 2))k" state /sysroot/state || fail "cannot mount a state in memory"
 }
 
+# A full STATE must still let the system start and the administrator in. /usr/lib/orlop/reserve-state makes the reserve,
+# and reports that STATE is full.
+RESERVE_MIB=32
+RESERVE_INODES=128
+give_up_reserve() {
+  [ -d $S/reserve ] || return 0
+  set -- $(stat -f -c '%a %S %d' $S)
+  [ $(($1 * $2 >> 20)) -ge $RESERVE_MIB ] && [ "$3" -ge $RESERVE_INODES ] && return
+  rm -rf $S/reserve
+  sync
+  say "STATE is full, and its reserve is given up"
+}
+
+# Runs a script of the root on STATE, and says what it says.
+run_in_root() {
+  unguard # removing many files takes as long as it takes
+  mount --bind /dev /sysroot/dev
+  chroot /sysroot /usr/bin/env PATH=/usr/sbin:/usr/bin "$@" 2>&1 | while read -r line; do say "$line"; done
+  umount /sysroot/dev
+  guard "mounting state" $PHASE_SECONDS
+}
+
+# orlop.reset=1 acts once, until a boot goes without it: a command line that is stored must not reset at every boot.
+reset_if_asked() {
+  if [ "$(arg orlop.reset)" != 1 ]; then
+    [ -e $S/reset-by-cmdline ] && rm $S/reset-by-cmdline
+  elif [ -e $S/reset-by-cmdline ]; then
+    say "orlop.reset=1 is ignored, because it has acted already: take it off the kernel command line"
+  elif mkdir -p $S/install && touch $S/install/reset && sync; then
+    touch $S/reset-by-cmdline
+  else
+    say "orlop.reset=1 is ignored, because STATE has no room for the request"
+  fi
+  [ -e $S/install/reset ] && run_in_root /usr/lib/orlop/reset-state
+}
+
+# A disk that starts in a virtual machine with another UUID is a clone. On real hardware a new UUID is a new mainboard,
+# and EC2 on Xen changes it at each start.
+notice_clone() {
+  [ -e /sys/class/dmi/id/product_uuid ] && read -r uuid < /sys/class/dmi/id/product_uuid || return 0
+  stored=
+  [ -e $S/identity/uuid ] && read -r stored < $S/identity/uuid
+  [ "$uuid" = "$stored" ] && [ ! -d "$S/identity/former/$uuid" ] && return
+  grep -qw hypervisor /proc/cpuinfo || return 0
+  case $uuid in ec2* | ????2?ec-*) grep -qsx xen /sys/hypervisor/type && return ;; esac
+  if [ -n "$stored" ]; then
+    run_in_root /usr/lib/orlop/change-identity "$uuid"
+  else
+    mkdir -p $S/identity && echo "$uuid" > $S/identity/uuid.new && sync && mv $S/identity/uuid.new $S/identity/uuid
+  fi
+}
+
 # First start: a copy under another name is renamed when all of it is on the disk, so a power cut leaves either
 # nothing (and the next start begins again) or everything. Over it goes what orlop-install has left for this machine.
 fill() {
@@ -50,7 +104,6 @@ fill() {
 # /etc: what an administrator changes lies over the image's files. index=off lets the lower layer be another image
 # after an update; redirects and metacopy stay off so that the upper layer is plain files whoever mounts it.
 mount_overlays() {
-  S=/sysroot/state
   fill var /sysroot/usr/share/factory/var 0755
   fill home /sysroot/home 0755
   fill root /sysroot/root 0700

@@ -8,6 +8,7 @@ import { UserError } from '#lib/errors.ts'
 import { shellQuote } from '../arguments.ts'
 import { SSH_FILES, type SshTarget, sshArguments } from '../ssh-arguments.ts'
 import { TimeoutError } from './deadline.ts'
+import { forgetReplacedHostKey } from './host-key.ts'
 import type { ProgramCommand, Programs } from './programs.ts'
 
 /** Default bound of a command in the guest. */
@@ -65,6 +66,7 @@ export class Ssh {
 
   /** The `ssh` to spawn in the machine's folder; for a terminal or for streams of one's own. */
   command(command: string | undefined, terminal: boolean): ProgramCommand {
+    forgetReplacedHostKey(this.#folder)
     const target = { ...this.#target, isShared: false }
     return this.#programs.command('ssh', sshArguments(target, command, terminal))
   }
@@ -75,6 +77,7 @@ export class Ssh {
    * @throws TimeoutError
    */
   async exec(command: string, options: ExecOptions = {}): Promise<Executed> {
+    forgetReplacedHostKey(this.#folder)
     const target = { ...this.#target, ...(options.user === undefined ? {} : { user: options.user }) }
     const program = this.#programs.command('ssh', sshArguments(target, command, false))
     return await runProgram(program, this.#folder, options)
