@@ -172,6 +172,10 @@ export const LISTED: readonly Listed[] = [
     of: ['daemons/cloudinit'],
   },
   { path: 'test/vm/system.test.ts', needs: 'machine', tier: 'long', seconds: 150, of: [...IMAGE, 'docs'] },
+  { path: 'test/vm/container-host.test.ts', needs: 'machine', tier: 'long', seconds: 300, of: IMAGE },
+  { path: 'test/vm/full-state.test.ts', needs: 'machine', tier: 'long', seconds: 240, of: IMAGE },
+  { path: 'test/vm/clone.test.ts', needs: 'machines', tier: 'long', seconds: 200, of: IMAGE },
+  { path: 'test/vm/powercut-reset.test.ts', needs: 'machine', tier: 'long', seconds: 300, of: IMAGE },
   { path: 'test/vm/etcd.test.ts', needs: 'machine', tier: 'long', seconds: 60, of: [...STORE, 'image'] },
   {
     path: 'test/vm/cluster/',
