@@ -45,17 +45,19 @@ function isSame(one: TreeEntry, other: TreeEntry): boolean {
 }
 
 /**
+ * `linked` holds the extension's entries of /etc, which tmpfiles.d makes on the machine.
+ *
  * @param advise returns advice about the package that a finding is in, if it has any
  * @throws UserError when something in an extension lacks a library, an interpreter or a program
  */
 export function checkBeside(
   extension: Tree,
-  { tree, outside }: { tree: Tree; outside: string[] },
+  { tree, outside, linked = [] }: { tree: Tree; outside: string[]; linked?: readonly TreeEntry[] },
   file: string,
   advise?: (origin: string) => string | undefined,
 ): void {
   const both = new Tree()
-  for (const entry of [...tree.list(), ...extension.list()]) if (entry.path !== '') both.put(entry)
+  for (const entry of [...linked, ...tree.list(), ...extension.list()]) if (entry.path !== '') both.put(entry)
   const elfs = readElfFiles(extension)
   const pathOf = (finding: string) => finding.split(' ', 1)[0]!
   const isOwn = (finding: string) => extension.has(pathOf(finding))
@@ -68,7 +70,7 @@ export function checkBeside(
   if (findings.length === 0) return
   const advice = new Set(findings.flatMap(finding => advise?.(extension.get(pathOf(finding))!.origin) ?? []))
   throw new UserError(
-    `${file}: the extension is not whole: ${listed(findings)}`,
+    `${file}: the extension is not whole: ${listed([...new Set(findings)])}`,
     [...advice, 'add packages that have it, or name in "remove" what nobody needs'].join('; or '),
   )
 }

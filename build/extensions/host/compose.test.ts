@@ -153,3 +153,67 @@ t.test('a recipe names what it cannot use', async t => {
   t.throws(() => input([], { exclude: { '': 'x' } }), /"exclude" has an empty key/)
   t.throws(() => input([], { packages: undefined, pakages: ['daemon'] }), { hint: 'is "pakages" misspelt?' })
 })
+
+t.test('libraries that the image has pruned come back, with those that they need', async t => {
+  const lib = 'usr/lib/x86_64-linux-gnu'
+  const given = input([
+    contents('daemon', program('usr/bin/p', makeElf({ needed: ['libp.so.6', 'libc.so.6'] }))),
+  ])
+  given.image.packages = [
+    contents(
+      'libs',
+      link(`${lib}/libp.so.6`, 'libp.so.6.5'),
+      file(`${lib}/libp.so.6.5`, makeElf({ needed: ['libq.so'] })),
+      ...['libq.so', 'libunused.so', 'libc.so.6'].map(name => file(`${lib}/${name}`, makeElf({}))),
+    ),
+  ]
+  t.strictSame(
+    composeExtension(given)
+      .children(lib)
+      .map(({ path }) => path.slice(lib.length + 1)),
+    ['libp.so.6', 'libp.so.6.5', 'libq.so'],
+  )
+})
+
+t.test('a link may lead to a file that the extension has in /etc', async t => {
+  const site = link('usr/lib/site.py', '/etc/site.py')
+  t.ok(composeExtension(input([contents('daemon', site, file('etc/site.py'))])).has('usr/lib/site.py'))
+  t.throws(() => composeExtension(input([contents('daemon', site)])), /links to \/etc\/site\.py/)
+})
+
+t.test('a fault in a dependency names the package that brought it', async t => {
+  const packages = [
+    { ...contents('daemon'), control: { Depends: 'libc6, python3:any (>= 3)' } },
+    { ...contents('python3'), control: { 'Pre-Depends': 'stdlib' } },
+    { ...contents('libpython', program('usr/bin/p', '#!/usr/bin/perl\n')), control: { Provides: 'stdlib' } },
+  ]
+  t.throws(() => composeExtension(input(packages)), {
+    hint: /^daemon brought python3: name python3 in "exclude"/,
+  })
+})
+
+t.test('an extension for network storage starts remote mounts, and Docker after them', async t => {
+  const units = 'usr/lib/systemd/system'
+  const paths = [
+    `${units}/multi-user.target.wants/remote-fs.target`,
+    `${units}/docker.service.d/50-remote-fs.conf`,
+  ]
+  const has = (recipe: object) => {
+    const given = input([DAEMON], recipe)
+    given.image.tree = treeOf(...IMAGE.list().slice(1), file(`${units}/remote-fs.target`))
+    const tree = composeExtension(given)
+    return paths.map(path => tree.has(path))
+  }
+  t.strictSame(has({ networkStorage: true }), [true, true])
+  t.strictSame(has({}), [false, false])
+  t.throws(() => input([], { needs: ['docker'] }), /"needs": invalid entry "docker"/)
+})
+
+t.test('a folder that the extension declares keeps its owner', async t => {
+  const own = file('usr/lib/tmpfiles.d/z.conf', 'd /var/lib/d 0700 d - -\n')
+  const made = composeExtension({ ...input([DAEMON]), own: [own] }).get('usr/lib/tmpfiles.d/extension-e.conf')
+  t.equal(
+    made?.type === 'file' && readText(made.content),
+    'L /etc/d.conf - - - - /usr/share/extensions/e/etc/d.conf\n',
+  )
+})

@@ -68,13 +68,14 @@ export function composeExtension(input: ExtensionInput): Tree {
   if (recipe.networkStorage) mountAtBoot(maker)
   putUsers(maker, name, image)
   enableUnits(maker, recipe.enable, file)
+  const linked = tree.list().filter(({ path }) => path.startsWith('etc/'))
   moveOutside(maker, name, image.tree)
   leaveImage(tree, image.tree, file)
   maker.file(
     releasePath(name),
     `ID=${input.id}\nVERSION_ID=${input.version}\nARCHITECTURE=x86-64\nEXTENSION_RELOAD_MANAGER=1\n`,
   )
-  checkBeside(tree, image, file, origin => adviceFor(origin, recipe.wanted, packages))
+  checkBeside(tree, { ...image, linked }, file, origin => adviceFor(origin, recipe.wanted, packages))
   return tree
 }
 

@@ -1,6 +1,7 @@
 import { UserError } from '#lib/errors.ts'
 import { etcFolder } from '../../../update-engine/extensions/settings.ts'
 import type { TreeEntry } from '../../rootfs/entry.ts'
+import { readText } from '../../rootfs/host/read-content.ts'
 import type { Maker } from '../../rootfs/put.ts'
 import type { Tree } from '../../rootfs/tree.ts'
 import { accountsOf } from './accounts.ts'
@@ -16,13 +17,14 @@ export { etcFolder }
 export function moveOutside(maker: Maker, name: string, image: Tree): void {
   const { tree } = maker
   const lines: string[] = []
+  const declared = declaredFolders(tree)
   for (const entry of tree.list()) {
     const [top = ''] = entry.path.split('/')
     // At the top there are folders, and the links by which old paths lead into /usr.
     if (['', 'usr'].includes(top) || (entry.path === top && entry.type !== 'file')) continue
     const isThere = image.resolve(top === 'var' ? `usr/share/factory/${entry.path}` : entry.path).entry
     if (entry.type === 'directory' && ['etc', 'var'].includes(top)) {
-      if (isThere === undefined) lines.push(folderLine(entry, image))
+      if (isThere === undefined && !declared.has(`/${entry.path}`)) lines.push(folderLine(entry, image))
     } else if (top === 'etc' && (entry.type === 'file' || entry.type === 'symlink')) {
       if (isThere !== undefined)
         throw new UserError(`extension ${name}: ${entry.origin} would replace /${entry.path} of the image`)
@@ -37,6 +39,14 @@ export function moveOutside(maker: Maker, name: string, image: Tree): void {
   }
   for (const child of tree.children('')) if (child.path !== 'usr') tree.remove(child.path)
   if (lines.length > 0) maker.file(`usr/lib/tmpfiles.d/extension-${name}.conf`, `${lines.join('\n')}\n`)
+}
+
+/** Returns the folders that the extension's own tmpfiles.d makes. A second line for one could win, with the wrong owner. */
+function declaredFolders(tree: Tree): Set<string> {
+  const texts = tree
+    .children('usr/lib/tmpfiles.d')
+    .map(entry => (entry.type === 'file' ? readText(entry.content) : ''))
+  return new Set([...texts.join('\n').matchAll(/^[dD][ \t]+(\S+)/gm)].map(([, path]) => path!))
 }
 
 function folderLine(entry: TreeEntry, image: Tree): string {
