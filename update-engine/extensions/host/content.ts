@@ -2,6 +2,8 @@ import { lstat, readdir, readFile, readlink } from 'node:fs/promises'
 import { join } from 'node:path'
 
 const UNIT = /\.(service|socket|target|timer|path|mount|automount)$/
+/** The same licence may be a file in one extension, and a link to an equal one in another. */
+const LICENCES = 'usr/share/licenses'
 const UNITS = 'usr/lib/systemd/system'
 
 /** Names in a folder; none when it is not there. */
@@ -18,6 +20,7 @@ export async function unitsIn(folder: string): Promise<string[]> {
 export async function clashOf(one: string, other: string, below = 'usr'): Promise<string | undefined> {
   for (const name of await namesIn(join(one, below))) {
     const path = join(below, name)
+    if (path === LICENCES) continue
     const [mine, its] = [await lstat(join(one, path)), await lstat(join(other, path)).catch(() => undefined)]
     if (its === undefined) continue
     const clash = mine.isDirectory() && its.isDirectory() ? await clashOf(one, other, path) : undefined
