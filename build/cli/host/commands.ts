@@ -60,7 +60,7 @@ export const COMMANDS: readonly Command[] = [
   validateCommand,
   releaseCommand,
   { ...pushCommand, completes: 'machines' },
-  { ...extensionCommand, actions: ['build'] },
+  extensionCommand,
   channelCommand,
   keysCommand,
   serveCommand,

@@ -1,77 +1,190 @@
-import { mkdir, rm } from 'node:fs/promises'
+import { mkdir, mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { UserError } from '#lib/errors.ts'
 import { replaceFile } from '#lib/host/durable.ts'
+import { EXTENSION_NAME } from '../../../update-engine/extensions/document.ts'
 import { Cache } from '../../cache/host/cache.ts'
 import { recipePath } from '../../deb/extensions.ts'
 import { readRecipe } from '../../deb/host/repository.ts'
-import { type BuiltExtension, buildExtension } from '../../extensions/host/build.ts'
+import { type BuiltExtension, buildExtensions, type ExtensionOptions } from '../../extensions/host/build.ts'
+import { installFiles, removeNamed } from '../../extensions/host/deliver.ts'
 import { checkExtensionName, formatExtensionRecipe } from '../../extensions/recipe.ts'
-import { ownFolder } from '../../host/data.ts'
+import { listData, ownFolder } from '../../host/data.ts'
 import { openKeys } from '../../release/host/keeper.ts'
-import { type Arguments, asUsage, type CliContext, type Command, UsageError } from '../command.ts'
+import { type Arguments, asUsage, type CliContext, type Command, suggest, UsageError } from '../command.ts'
+import { type Job, onMachines, reportOutcomes } from './extension-machines.ts'
 import { findPassphrases, KEY_FLAGS, keyFolders } from './operator.ts'
+
+const UNDONE = 'not done, since no script runs'
 
 /** `orlop extension`. */
 export const extensionCommand: Command = {
   name: 'extension',
-  summary: 'build Debian packages into a file that machines lay over their system',
-  usage: 'build NAME [--package PACKAGE]... [--version X.Y.Z]',
+  summary: 'add Debian packages to machines: install an extension on local ones, or build its file',
+  usage: 'install|remove NAME... [--machine NAME]... | build NAME [--package PACKAGE]... [--version X.Y.Z]',
   flags: {
+    machine: {
+      type: 'string',
+      value: 'NAME',
+      help: 'only this machine; again for each further one (default all that run)',
+      multiple: true,
+      actions: ['install', 'remove'],
+    },
     package: {
       type: 'string',
       value: 'PACKAGE',
       help: 'for a new extension; again for each further one',
       multiple: true,
+      actions: ['build', 'install'],
     },
     version: {
       type: 'string',
       value: 'X.Y.Z',
       help: 'of the system that it fits (default that of package.json)',
+      actions: ['build'],
     },
-    out: { type: 'string', value: 'DIR', help: 'where the file goes (default out/extensions)' },
+    out: {
+      type: 'string',
+      value: 'DIR',
+      help: 'where the file goes (default out/extensions)',
+      actions: ['build'],
+    },
     ...KEY_FLAGS,
-    json: { type: 'boolean', help: 'path and document as JSON' },
+    json: { type: 'boolean', help: 'the result for each machine, or path and document, as JSON' },
   },
-  operands: { min: 2, max: 2 },
+  actions: ['install', 'remove', 'build'],
+  operands: { min: 2, max: Number.POSITIVE_INFINITY },
   examples: [
-    ['npm run orlop -- extension build nfs', 'by the recipe image/extensions/nfs.json'],
-    ['npm run orlop -- extension build tools --package htop --package strace', 'makes the recipe, too'],
+    [
+      'npm run orlop -- extension install compose',
+      'on all running machines; also shipped: cifs, hardware, iscsi, nfs, nfs-server, qemu-agent, tree, vmware',
+    ],
+    ['npm run orlop -- extension install iscsi hardware --machine core-01', 'two of them, on one machine'],
+    ['npm run orlop -- extension remove compose', 'stops its services, and keeps its data in /etc and /var'],
+    [
+      'npm run orlop -- extension install tools --package htop',
+      'your own: writes image/extensions/tools.json first',
+    ],
+    [
+      'npm run orlop -- extension build nfs',
+      'a file to copy to other machines, for `sudo extensionctl install FILE`',
+    ],
   ],
   async run(parsed, context) {
-    const [verb, name = ''] = parsed.operands
-    if (verb !== 'build')
-      throw new UsageError(`extension: there is no '${verb}'`, 'write: extension build NAME')
-    asUsage('extension', () => checkExtensionName(name))
-    const { folder, others } = keyFolders(parsed)
-    const keyring = await openKeys(folder, others)
-    const signers = await keyring.signers(
-      keyring.root.roles.release,
-      `extension ${name}`,
-      await findPassphrases(parsed),
-    )
-    const { root, progress, signal } = context
-    const build = async () =>
-      await buildExtension(name, {
-        root,
-        progress,
-        signal,
-        signers,
-        keys: folder,
-        // Machines that trust other keys run a release, which is built from the lock itself.
-        mayRefresh: keyring.root.isForDevelopment,
-        cache: await Cache.open(),
-        out: parsed.text('out') ?? join(context.out, 'extensions'),
-        version: parsed.text('version'),
-      })
+    const [action, ...words] = parsed.operands
+    const names = [...new Set(words)]
+    for (const name of names) asUsage('extension', () => checkExtensionName(name))
+    if (action === 'remove') return await remove(names, parsed, context)
     const packages = parsed.all('package')
-    report(
-      packages.length === 0 ? await build() : await withRecipe(name, packages, root, build),
-      parsed,
-      context,
-    )
+    if (names.length > 1 && (action === 'build' || packages.length > 0))
+      throw new UsageError(`extension: ${action === 'build' ? 'build' : '--package'} takes one NAME`)
+    if (action === 'install') return await install(names, parsed, context)
+    await readNeeds(names, parsed, context)
+    const out = parsed.text('out') ?? join(context.out, 'extensions')
+    const build = await openBuilder(names, parsed, context)
+    report((await build({ out, version: parsed.text('version') }))[0]!, parsed, context)
     return 0
   },
+}
+
+/** Returns what each extension needs of the system. @throws UserError when one has no recipe and gets none */
+async function readNeeds(
+  names: readonly string[],
+  parsed: Arguments,
+  { root }: CliContext,
+): Promise<Map<string, string[]>> {
+  const needs = new Map<string, string[]>()
+  for (const name of names) {
+    const recipe = await readRecipe(root, name)
+    if (recipe === undefined && parsed.all('package').length === 0)
+      throw new UserError(
+        `there is no ${recipePath(name)}`,
+        `${suggest(name, await recipeNames(root))} (--package makes a new extension)`,
+      )
+    needs.set(name, recipe?.needs ?? [])
+  }
+  return needs
+}
+
+async function recipeNames(root: string): Promise<string[]> {
+  return (await listData(root, 'image/extensions', EXTENSION_NAME, '')).names
+}
+
+/** Unlocks the keys, and returns a function that builds and signs the extensions. */
+async function openBuilder(
+  names: readonly string[],
+  parsed: Arguments,
+  { root, progress, signal }: CliContext,
+): Promise<(how: Pick<ExtensionOptions, 'out' | 'version' | 'quick'>) => Promise<BuiltExtension[]>> {
+  const { folder, others } = keyFolders(parsed)
+  const keyring = await openKeys(folder, others)
+  const passphrases = await findPassphrases(parsed)
+  const signers = await keyring.signers(
+    keyring.root.roles.release,
+    `extension ${names.join(', ')}`,
+    passphrases,
+  )
+  // Machines that trust other keys run a release, which is built from the lock itself.
+  const mayRefresh = keyring.root.isForDevelopment
+  const options = { root, progress, signal, signers, keys: folder, mayRefresh, cache: await Cache.open() }
+  const packages = parsed.all('package')
+  return async how => {
+    const build = () => buildExtensions(names, { ...options, ...how })
+    return packages.length === 0 ? await build() : await withRecipe(names[0]!, packages, root, build)
+  }
+}
+
+async function install(names: readonly string[], parsed: Arguments, context: CliContext): Promise<number> {
+  const needs = await readNeeds(names, parsed, context)
+  // These files are compressed quickly, so they must not replace those of `build`.
+  const out = await mkdtemp(join(tmpdir(), 'orlop-extensions-'))
+  const files = new Map<string, BuiltExtension[]>()
+  const job: Job = {
+    needs,
+    async prepare(targets) {
+      const build = await openBuilder(names, parsed, context)
+      for (const version of new Set(targets.map(({ guest }) => guest.version)))
+        files.set(version, await build({ out, version, quick: true }))
+      if (parsed.all('package').length === 0) return
+      for (const deed of [...files.values()][0]![0]!.undone) context.progress.note(`${UNDONE}: ${deed}`)
+    },
+    change: ({ machine, guest }) =>
+      installFiles(
+        machine.ssh,
+        { machine: machine.name, guest, files: files.get(guest.version)! },
+        context.progress,
+      ),
+  }
+  const outcomes = await onMachines(job, parsed, context).finally(() => rm(out, { recursive: true }))
+  reportOutcomes(outcomes, { changed: 'installed', unchanged: 'already has' }, parsed, context)
+  const only = parsed.all('machine').flatMap(name => ['--machine', name])
+  context.progress.note(`To undo: npm run orlop -- extension remove ${[...names, ...only].join(' ')}`)
+  return 0
+}
+
+async function remove(names: readonly string[], parsed: Arguments, context: CliContext): Promise<number> {
+  const job: Job = {
+    needs: new Map(names.map(name => [name, []])),
+    // A machine may have an extension whose recipe is gone. A name that is known nowhere is a typo.
+    async prepare(targets) {
+      const installed = targets.flatMap(({ guest }) =>
+        guest.extensions.map(({ extension }) => extension.name),
+      )
+      const known = [...new Set([...installed, ...(await recipeNames(context.root))])]
+      const unknown = names.find(name => !known.includes(name))
+      if (unknown !== undefined)
+        throw new UserError(`there is no extension ${unknown}`, suggest(unknown, known))
+    },
+    change: ({ machine, guest }) => removeNamed(machine.ssh, guest, names),
+  }
+  reportOutcomes(
+    await onMachines(job, parsed, context),
+    { changed: 'removed', unchanged: 'does not have' },
+    parsed,
+    context,
+  )
+  return 0
 }
 
 /** A new recipe is removed again if the build fails, because it would get in the way of every other command. */
@@ -108,5 +221,5 @@ function report({ path, extension, undone }: BuiltExtension, parsed: Arguments, 
   }
   context.print(path)
   context.print(`for version ${extension.version}: ${extension.packages.join(', ')}`)
-  for (const deed of undone) context.print(`not done, since no script runs: ${deed}`)
+  for (const deed of undone) context.print(`${UNDONE}: ${deed}`)
 }
