@@ -9,11 +9,21 @@ import { type Laboratory, ROOT } from './image.ts'
 export async function extensionBuilder(
   { cache }: Laboratory,
   out: string,
+  options: { root?: string; quick?: boolean } = {},
 ): Promise<(name: string, version?: string) => Promise<BuiltExtension>> {
   const keys = keysFolder()
   const keyring = await openKeys(keys, [])
   const passphrases = await Passphrases.find(undefined, process.env, undefined)
   const signers = await keyring.signers(keyring.root.roles.release, 'the extensions of a test', passphrases)
   return async (name, version) =>
-    await buildExtension(name, { root: ROOT, cache, out, keys, signers, progress: silent, version })
+    await buildExtension(name, {
+      root: ROOT,
+      cache,
+      out,
+      keys,
+      signers,
+      progress: silent,
+      version,
+      ...options,
+    })
 }
