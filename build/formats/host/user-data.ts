@@ -29,8 +29,7 @@ const LABEL_CHARACTERS_MAX = 32
  * @throws UserError for a file that a machine would refuse, or that configures nothing
  */
 export async function readUserData(path: string, warn: (line: string) => void): Promise<UserData> {
-  const source = path === '-' ? '/dev/stdin' : path
-  const bytes = await readBounded(source, { bytesMax: USER_DATA_BYTES_MAX })
+  const bytes = path === '-' ? await readInput() : await readBounded(path, { bytesMax: USER_DATA_BYTES_MAX })
   const call = readSettings(['--validate'])
   if (call.kind !== 'run') throw new Error(`--validate was read as ${call.kind}`)
   const found = {
@@ -46,12 +45,31 @@ export async function readUserData(path: string, warn: (line: string) => void): 
   const all = sortFindings([...findings, ...notes])
   const first = all.find(({ severity }) => severity === 'error')
   for (const finding of all) if (finding !== first) warn(describe(path, finding))
-  if (first !== undefined) throw new UserError(describe(path, first), 'nothing was built')
-  const words = parse(source).name.match(/[A-Za-z0-9_]+/g) ?? ['user-data']
+  if (first !== undefined) {
+    const advice = 'convert it first, by `coreos-cloudinit --convert ignition --files-dir DIR`'
+    throw new UserError(
+      describe(path, first),
+      first.message.includes('--files-dir') ? advice : 'nothing was built',
+    )
+  }
+  const words = parse(path).name.match(/[A-Za-z0-9_]+/g) ?? ['user-data']
   return {
     label: words.join('-').slice(0, LABEL_CHARACTERS_MAX),
     file: { path: OEM_PATH, bytes, mode: 0o600 },
   }
+}
+
+/** /dev/stdin cannot be opened when it is a socket, as it is for the children of many programs. */
+async function readInput(): Promise<Buffer> {
+  const pieces: Buffer[] = []
+  let bytes = 0
+  for await (const piece of process.stdin as AsyncIterable<Buffer>) {
+    bytes += piece.length
+    if (bytes > USER_DATA_BYTES_MAX)
+      throw new UserError(`the input is larger than the limit of ${USER_DATA_BYTES_MAX} bytes`)
+    pieces.push(piece)
+  }
+  return Buffer.concat(pieces)
 }
 
 function describe(path: string, { line, column, severity, message }: Finding): string {

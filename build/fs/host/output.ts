@@ -33,7 +33,7 @@ export async function writeOutput(path: string, make: (partial: string) => Promi
  * removes that of a killed run.
  */
 export async function withFolderBeside<T>(path: string, use: (folder: string) => Promise<T>): Promise<T> {
-  const prefix = '.work-'
+  const prefix = '.orlop-work-'
   await sweep(dirname(path), prefix)
   const folder = join(dirname(path), `${prefix}${process.pid}`)
   await mkdir(folder, { mode: 0o700 })

@@ -24,7 +24,7 @@ const UEFI_IMAGE = 'boot/grub/uefi.img'
 /** Parts of a medium. */
 export interface IsoParts extends NetbootParts {
   raw: string
-  /** `image/boot/disc.cfg`. */
+  /** `image/boot/disc.cfg`, where VERSION and SIZE are filled in. */
   menu: string
 }
 
@@ -79,12 +79,14 @@ async function makeFiles(
   }
   const at = (name: string) => join(folder, name)
   await writeFile(at('info'), `Orlop ${slot.version}\n`)
-  await writeFile(at('menu'), menu.replaceAll('VERSION', slot.version))
   await writeFile(at('bios'), (await makeDiscGrub(context.tools)).image)
   await makeEfi(at('uefi'), time, context)
   const pieces = await writeInstallFile(at(install), parts, context)
   await writeNetbootKernel(at('vmlinuz'), parts)
   await writeNetbootInitrd(at('initrd'), { ...parts, pieces })
+  const loaded = (await stat(at('vmlinuz'))).size + (await stat(at('initrd'))).size
+  const size = `${Math.round(loaded / 1e6)} MB`
+  await writeFile(at('menu'), menu.replaceAll('VERSION', slot.version).replaceAll(/\bSIZE\b/g, size))
   return new Map(Object.entries(names).map(([name, file]) => [name, at(file)]))
 }
 
