@@ -31,6 +31,7 @@ t.test('the pieces and the root make the image again, and the medium has them', 
   const [iso = ''] = await make('iso')
   const [medium, sum] = [await readFile(iso), await sha256File(iso)]
   t.ok(medium.includes(await readFile(install)))
+  t.ok(medium.includes('Loading Orlop 1.2.3, 0 MB'), 'the menu names version and size')
   t.ok(decodePrimary(medium.subarray(512, 34 * 512), medium.length / 512).ok, 'a stick has partitions')
   await make('iso', { key: 'two' })
   t.equal(await sha256File(iso), sum)

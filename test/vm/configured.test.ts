@@ -25,8 +25,9 @@ storage:
 `
 
 const laboratory = await openLaboratory()
-const out = await machineFolder(t)
-await writeFile(join(out, 'rack.bu'), BUTANE)
+const out = process.env.ORLOP_OUT || join(ROOT, 'out')
+const folder = await machineFolder(t)
+await writeFile(join(folder, 'rack.bu'), BUTANE)
 let printed = ''
 await buildCommand.run(
   parseCommandLine(buildCommand, [
@@ -35,7 +36,7 @@ await buildCommand.run(
     '--format',
     'qcow2',
     '--user-data',
-    join(out, 'rack.bu'),
+    join(folder, 'rack.bu'),
   ]),
   {
     root: ROOT,
@@ -53,7 +54,7 @@ const { qcow2 } = JSON.parse(printed).images as { qcow2: string }
 t.test('from the first start to a change of mind', async t => {
   t.match(qcow2, /\/configured\/orlop-.*-with-rack\.qcow2$/)
   t.equal((await stat(qcow2)).mode & 0o777, 0o600)
-  const socket = join(out, 'agent.sock')
+  const socket = join(folder, 'agent.sock')
   const machine = await startMachine(t, laboratory, {
     disk: { base: qcow2, format: 'qcow2' },
     firmwareFiles: { 'opt/io.orlop/config': '#cloud-config\nhostname: from-platform\n' },

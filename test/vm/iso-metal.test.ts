@@ -16,7 +16,8 @@ const INSTALL_MS = patience(400_000)
 const GIB = 1 << 30
 
 const laboratory = await openLaboratory()
-const out = await machineFolder(t)
+// A folder of its own, because other tests make files of these names from the default image.
+const out = join(process.env.ORLOP_OUT || join(ROOT, 'out'), 'metal')
 const { cache } = laboratory
 const built = await buildOutputs({
   root: ROOT,
@@ -37,7 +38,7 @@ t.test('the files have the names of the default image', async t => {
 })
 
 t.test('the disc installs the system that it runs', async t => {
-  const disk = { file: join(out, 'disk.raw'), format: 'raw' } as const
+  const disk = { file: join(await machineFolder(t), 'disk.raw'), format: 'raw' } as const
   await writeFile(disk.file, '')
   await truncate(disk.file, 4 * GIB)
   const disc = `if=none,id=disc,file=${iso},format=raw,media=cdrom,readonly=on`

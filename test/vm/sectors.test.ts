@@ -23,7 +23,8 @@ const NEXT = '93.0.0'
 const LARGE_SECTORS = ['logical', 'physical'].flatMap(kind => ['-global', `nvme.${kind}_block_size=4096`])
 
 const laboratory = await openLaboratory()
-const out = await machineFolder(t)
+const out = process.env.ORLOP_OUT || join(ROOT, 'out')
+const folder = await machineFolder(t)
 const { parts, context } = await buildWithParts({
   root: ROOT,
   out,
@@ -32,17 +33,18 @@ const { parts, context } = await buildWithParts({
   quick: true,
 })
 // The installer copies OEM, so the boot below also shows that built-in user data acts.
-await writeFile(join(out, 'user-data'), '#cloud-config\nhostname: built-in\n')
-const oem = [(await readUserData(join(out, 'user-data'), t.fail)).file]
-const raw = await writeTailored({ ...parts, name: 'own', format: 'raw', oem, isSecret: false }, context)
-const [vmlinuz = '', initrd = '', pieces = ''] = (await makeKits(['pxe'], { ...parts, raw }, context)).pxe!
-const disk = { file: join(out, 'disk.raw'), format: 'raw' } as const
+await writeFile(join(folder, 'user-data'), '#cloud-config\nhostname: built-in\n')
+const oem = [(await readUserData(join(folder, 'user-data'), t.fail)).file]
+const own = { ...parts, out: join(out, 'configured'), name: 'sectors' }
+const raw = await writeTailored({ ...own, format: 'raw', oem, isSecret: true }, context)
+const [vmlinuz = '', initrd = '', pieces = ''] = (await makeKits(['pxe'], { ...own, raw }, context)).pxe!
+const disk = { file: join(folder, 'disk.raw'), format: 'raw' } as const
 await writeFile(disk.file, '')
 await truncate(disk.file, 4 * GIB)
 const hardware = { disk, diskBus: 'nvme', firmware: 'uefi', memoryMiB: 1536, extra: LARGE_SECTORS } as const
 
 t.test('the installation', async t => {
-  const server = await serveFolder(out)
+  const server = await serveFolder(own.out)
   t.teardown(() => server.close())
   const commandLine = 'console=ttyS0,115200n8 panic=60 quiet loglevel=4 ro rootfstype=ramfs'
   const machine = await startMachine(t, laboratory, {
@@ -76,7 +78,7 @@ t.test('its first start, and an update', async t => {
   t.comment(slots)
   t.match(slots, /^\W*a\b.*good/m)
 
-  const releases = await Releases.open(join(out, 'releases'))
+  const releases = await Releases.open(join(folder, 'releases'))
   t.teardown(() => releases.close())
   await releases.offer(NEXT)
   await said(

@@ -6,7 +6,8 @@ import { type BuildOptions, type BuildResult, buildWithParts } from '../../host/
 import { makeKits } from '../../kits/host/kits.ts'
 import type { OemFile } from '../../kits/host/oem.ts'
 import { keysFolder } from '../../release/host/keyring.ts'
-import { VARIANTS } from '../../variants/host/read.ts'
+import { readVariant, VARIANTS } from '../../variants/host/read.ts'
+import { takesExtensions } from '../../variants/variant.ts'
 import { AGENTS, agentFiles } from './agent.ts'
 import { FORMATS, type Format, type Kit } from './formats.ts'
 import { type DiskFormat, writeTailored } from './tailor.ts'
@@ -94,12 +95,12 @@ async function agentsFor(
   options: OutputOptions,
 ): Promise<Map<DiskFormat, OemFile[]>> {
   const wanted = options.withoutAgent ? [] : formats.filter(format => AGENTS[format] !== undefined)
-  if (options.variant !== undefined) {
+  const { root, cache, version, variant, progress, signal, keys = keysFolder() } = options
+  if (variant !== undefined && !takesExtensions(await readVariant(root, variant))) {
     for (const format of wanted)
-      options.progress.note(`The ${format} has no ${AGENTS[format]}: extensions are not built for variants.`)
+      progress.note(`The ${format} has no ${AGENTS[format]}: extensions do not fit the variant ${variant}.`)
     return new Map()
   }
-  const { root, cache, version, progress, signal, keys = keysFolder() } = options
   const mayRefresh = options.mayRefresh ?? options.quick === true
   const names = wanted.map(format => AGENTS[format]!)
   const made = await makeExtensions(names, { root, cache, version, progress, signal, keys, mayRefresh })
