@@ -9,6 +9,7 @@ import { boundFindings, FINDINGS_MAX } from './cloudconfig/render.ts'
 import { compileScript } from './cloudconfig/script.ts'
 import { missingFinding, substitute } from './cloudconfig/substitute.ts'
 import { compileIgnition, type Reference } from './ignition/compile.ts'
+import { checkMounts } from './plan/mounts.ts'
 import { whyNowhere } from './plan/places.ts'
 import type { Plan } from './plan/plan.ts'
 import type { Finding, Format } from './plan/report.ts'
@@ -38,7 +39,11 @@ export interface Beside {
 /** Reads a configuration in any of the languages: an empty one has an empty plan, one of no language an error. */
 export function compileConfig(bytes: Uint8Array, options: CloudConfigOptions, beside: Beside = {}): Compiled {
   const compiled = compile(bytes, options, beside)
-  const all = [...compiled.findings, ...placesOf(compiled.plan)]
+  const all = [
+    ...compiled.findings,
+    ...placesOf(compiled.plan),
+    ...checkMounts(compiled.plan, options.tellMissing === true),
+  ]
   const kept = all.length > FINDINGS_MAX ? boundFindings(all) : all
   return { ...compiled, findings: kept.map(finding => ({ ...finding, message: inOneLine(finding.message) })) }
 }

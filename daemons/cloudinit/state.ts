@@ -30,6 +30,14 @@ export function withApplied(state: AppliedState, digest: string): AppliedState {
   return { version: 1, once: [...state.once, digest].slice(-ONCE_MAX) }
 }
 
+/**
+ * `hostnameMark` returns the entry of `once` which says that a configuration has written /etc/hostname. The platform's
+ * name must not replace it at later boots, when the parts that the configuration refers to are not fetched.
+ */
+export function hostnameMark(digest: string): string {
+  return `${digest} hostname`
+}
+
 /** The text of the file. */
 export function formatState(state: AppliedState): string {
   return `${JSON.stringify(state)}\n`

@@ -22,7 +22,7 @@ import { USER_DATA_BYTES_MAX } from '../source/host/files.ts'
 import { findConfig, type Search } from '../source/host/sources.ts'
 import { networkSteps } from '../source/networkd.ts'
 import type { Found } from '../source/source.ts'
-import { formatState, parseState, withApplied } from '../state.ts'
+import { formatState, hostnameMark, parseState, withApplied } from '../state.ts'
 import { type Part, Reader } from './reader.ts'
 import { settleDisks, thisMachine } from './target.ts'
 
@@ -128,8 +128,12 @@ class Program {
     const metadata = joinMetadata(search.machine ?? NO_METADATA, main?.metadata ?? NO_METADATA)
     const state = parseState(await readText(join(workspace, STATE_FILE)))
     const isFirst = search.facts.commandLine.firstBoot
-    const target = thisMachine(line => this.#output.out(line))
+    const target = thisMachine(
+      line => this.#output.out(line),
+      line => this.#warn([line]),
+    )
     const applied: Part[] = []
+    let isNamed = false
     let later = search.waitsFor !== undefined
     for (const found of [oem, main]) {
       if (found?.userData === undefined) continue
@@ -140,8 +144,12 @@ class Program {
       })
       if (part === undefined) continue
       this.#report(part)
+      const isDone = part.once && !isFirst && state.once.includes(part.digest)
+      // The parts that are still to be fetched may name the machine; if not, the network stage sets the platform's name.
+      const mayName = isDone ? state.once.includes(hostnameMark(part.digest)) : part.references.length > 0
+      if (part.once && !hasErrors(part.findings) && (mayName || writesHostname(part.plan))) isNamed = true
       if (hasErrors(part.findings)) this.#failed = true
-      else if (part.once && !isFirst && state.once.includes(part.digest)) {
+      else if (isDone) {
         this.#tell(found, 'was applied at an earlier start')
         await adoptFilesystems(
           part.plan.steps.filter(step => step.kind === 'filesystem'),
@@ -153,13 +161,17 @@ class Program {
     }
     // Keys are revoked only when all configurations that may list them are at hand.
     const set = later || this.#failed ? undefined : this.#settings.sshKeyName
-    const platform = platformPlan(this.#machineSteps(search, metadata, main), applied, set)
-    const plans = [platform, ...(await this.#fetched(withOemKeys(applied)))]
-    const startEnabled = applied.some(({ format }) => STARTED.has(format))
-    const outcome = await applyPlan(mergePlans(plans), { startEnabled, workspace }, target)
+    const own = this.#machineSteps(search, metadata, main).filter(
+      ({ kind }) => kind !== 'hostname' || !isNamed,
+    )
+    const platform = platformPlan(own, applied, set)
+    const whole = await this.#fetched(withOemKeys(applied))
+    const plans = [platform, ...whole.map(({ plan }) => plan)]
+    const startEnabled = whole.some(({ format }) => STARTED.has(format))
+    const outcome = await applyPlan(mergePlans(plans), { startEnabled, workspace, stage: boot }, target)
     this.#warn(await unmatchedNetworkFiles())
-    this.#sum(applied, outcome)
-    if (outcome.failures.length === 0) await this.#remember(applied)
+    this.#sum(whole, outcome)
+    if (outcome.failures.length === 0) await this.#remember(whole)
     if (later && boot === 'local') {
       const { status, stderr } = await target.run('systemctl', ['--no-block', 'start', NETWORK_UNIT])
       if (status !== 0) this.#say([`${NETWORK_UNIT}: ${stderr.trim()}`])
@@ -192,14 +204,15 @@ class Program {
     return [...metadataSteps(metadata), ...keys, ...credentials, ...files]
   }
 
-  /** Returns the plans with their remote contents fetched. */
-  async #fetched(parts: readonly Part[]): Promise<Plan[]> {
-    const plans: Plan[] = []
-    for (const { plan, found } of [...parts]) {
+  /** Returns the configurations whose remote contents could be fetched, with these in their plans. */
+  async #fetched(parts: readonly Part[]): Promise<Part[]> {
+    const whole: Part[] = []
+    for (const part of parts) {
+      const { plan, found } = part
       const bytes = new Map<Remote, Uint8Array>()
       try {
         for (const remote of remotesOf(plan)) bytes.set(remote, await this.#reader.fetch(remote))
-        plans.push(fillRemotes(plan, bytes))
+        whole.push({ ...part, plan: fillRemotes(plan, bytes) })
       } catch (error) {
         const reason = describeFailure(error)
         if (reason === undefined) throw error
@@ -207,7 +220,7 @@ class Program {
         this.#say([`${nameOf(found)}: ${reason}`])
       }
     }
-    return plans
+    return whole
   }
 
   async #remember(parts: readonly Part[]): Promise<void> {
@@ -215,7 +228,10 @@ class Program {
     const path = join(workspace, STATE_FILE)
     const text = await readText(path)
     let state = parseState(text)
-    for (const { once, digest } of parts) if (once) state = withApplied(state, digest)
+    for (const { digest, plan } of parts.filter(({ once }) => once)) {
+      if (writesHostname(plan)) state = withApplied(state, hostnameMark(digest))
+      state = withApplied(state, digest)
+    }
     if (formatState(state) === text) return
     await mkdir(workspace, { recursive: true })
     await replaceFile(path, formatState(state), { mode: 0o600 })
@@ -248,6 +264,13 @@ class Program {
     if (problems.length > 0) this.#failed = true
     for (const problem of problems) this.#output.err(`error: ${problem}`)
   }
+}
+
+/** `writesHostname` tells whether a plan names the machine as Ignition does. */
+function writesHostname({ steps }: Plan): boolean {
+  return steps.some(
+    step => step.kind === 'file' && step.path === '/etc/hostname' && step.content !== undefined,
+  )
 }
 
 /** `nameOf` returns the name of a source, or the place itself if a flag named it. */

@@ -1,17 +1,20 @@
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { runProgram, type Target } from '../apply/host/machine.ts'
+import { waitForDevices } from '../apply/host/mounting.ts'
 
 const DAY_MS = 86_400_000
 
 /** `thisMachine` returns the running system as the target of plans. */
-export function thisMachine(log: (line: string) => void): Target {
+export function thisMachine(log: (line: string) => void, warn: (line: string) => void = log): Target {
   return {
     root: '/',
     run: runProgram,
     chown: process.getuid?.() === 0,
     today: Math.floor(Date.now() / DAY_MS),
     log,
+    warn,
+    devices: waitForDevices,
   }
 }
 

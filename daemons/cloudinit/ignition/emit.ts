@@ -160,7 +160,16 @@ class Emitter {
     this.#users.set(name, { ...user, sshAuthorizedKeys: [...all] })
   }
 
-  #filesystem({ device, format, label, uuid, wipe, options }: StepOf<'filesystem'>): void {
+  #filesystem({
+    device,
+    format,
+    label,
+    uuid,
+    wipe,
+    options,
+    path,
+    mountOptions = [],
+  }: StepOf<'filesystem'>): void {
     this.#filesystems.push(
       compact({
         device,
@@ -169,6 +178,8 @@ class Emitter {
         uuid,
         wipeFilesystem: wipe || undefined,
         options: options.length > 0 ? options : undefined,
+        path,
+        mountOptions: mountOptions.length > 0 ? mountOptions : undefined,
       }),
     )
   }

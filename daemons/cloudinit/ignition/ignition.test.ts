@@ -192,8 +192,8 @@ t.test('what is refused, and what is wrong', t => {
       "error: not supported: format 'xfs'; there are ext4, vfat, swap",
     ],
     [
-      { storage: { filesystems: [{ device: '/dev/vdb', format: 'ext4', path: '/x' }] } },
-      'error: path needs with_mount_unit: nothing is mounted before the machine has started',
+      { storage: { filesystems: [{ device: '/dev/vdb', format: 'ext4', path: 'x' }] } },
+      "error: 'x' must begin with /",
     ],
     [{ colour: 'red' }, 'warning: unused key colour'],
     [{ systemd: { unit: [] } }, 'warning: unused key unit: did you mean "units"?'],

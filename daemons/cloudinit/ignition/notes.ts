@@ -22,10 +22,14 @@ export function noteReplaced(config: Value, notes: Notes): void {
       notes.add(origin, `"${name}" ${why}`)
 }
 
-/** Names mount options that no unit takes. */
+/** Names mount options that nothing is mounted with. */
 export function noteUnmounted(config: View, notes: Notes): void {
   for (const filesystem of config.map('storage').maps('filesystems'))
-    if (filesystem.texts('mount_options').length > 0 && filesystem.flag('with_mount_unit') !== true)
+    if (
+      filesystem.texts('mount_options').length > 0 &&
+      filesystem.flag('with_mount_unit') !== true &&
+      !filesystem.has('path')
+    )
       notes.add(filesystem.at('mount_options'), 'mount options are ignored without with_mount_unit')
 }
 

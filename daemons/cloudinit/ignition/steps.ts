@@ -2,7 +2,7 @@ import { keyLine } from '../cloudconfig/sshkey.ts'
 import { checkUnitFile } from '../cloudconfig/unitfile.ts'
 import { Unpacker } from '../cloudconfig/unpack.ts'
 import type { View } from '../cloudconfig/view.ts'
-import { whyImage } from '../plan/places.ts'
+import { plainPath, whyImage, withoutLinks } from '../plan/places.ts'
 import type { Content, FilesystemStep, Origin, Ownership, Step } from '../plan/plan.ts'
 import { type Finding, findingOf } from '../plan/report.ts'
 import { shown } from '../source/shown.ts'
@@ -110,6 +110,8 @@ class Compiler {
       return []
     }
     const [label, uuid] = [filesystem.text('label'), filesystem.text('uuid')]
+    const path = this.#mountPoint(filesystem)
+    const mountOptions = filesystem.texts('mount_options').map(({ text }) => text)
     const step: FilesystemStep = {
       kind: 'filesystem',
       device,
@@ -118,22 +120,23 @@ class Compiler {
       ...(uuid === undefined ? {} : { uuid }),
       wipe: filesystem.flag('wipe_filesystem') === true,
       options: filesystem.texts('options').map(({ text }) => text),
+      ...(path === undefined || format === 'swap' ? {} : { path, mountOptions }),
       origin: filesystem.origin,
     }
     return [step, ...this.#mount(filesystem, step)]
   }
 
-  /** Butane's with_mount_unit. Ignition's own `path` is where files of that very configuration go, and needs one too. */
-  #mount(filesystem: View, { device, format, origin }: FilesystemStep): Step[] {
+  /** Reads the `path` of a file system as systemd wants it: simplified, and without the image's links. */
+  #mountPoint(filesystem: View): string | undefined {
     const path = filesystem.text('path')
-    if (filesystem.flag('with_mount_unit') !== true) {
-      if (path !== undefined)
-        this.#error(
-          'path needs with_mount_unit: nothing is mounted before the machine has started',
-          filesystem.at('path'),
-        )
-      return []
-    }
+    if (path === undefined || path === '') return undefined
+    if (!path.startsWith('/')) this.#error(`'${shown(path)}' must begin with /`, filesystem.at('path'))
+    return withoutLinks(plainPath(path))
+  }
+
+  /** Butane's with_mount_unit. */
+  #mount(filesystem: View, { device, format, path, origin }: FilesystemStep): Step[] {
+    if (filesystem.flag('with_mount_unit') !== true) return []
     const isSwap = format === 'swap'
     if (path === undefined && !isSwap) {
       this.#error('with_mount_unit needs a path', filesystem.at('with_mount_unit'))
@@ -144,9 +147,11 @@ class Compiler {
     const lines = isSwap
       ? ['[Swap]', `What=${device}`]
       : ['[Mount]', `What=${device}`, `Where=${path}`, `Type=${format}`]
+    if (options.length > 0) lines.push(`Options=${options.join(',')}`)
+    if (lines.some(line => /[\0-\x1f]|\\$/.test(line)))
+      this.#error('device, path and mount options must each be one line', filesystem.origin)
     const content = [
-      ...lines,
-      ...(options.length > 0 ? [`Options=${options.join(',')}`] : []),
+      ...lines.map(line => line.replaceAll('%', '%%')),
       '',
       '[Install]',
       `WantedBy=${isSwap ? 'swap.target' : 'local-fs.target'}`,

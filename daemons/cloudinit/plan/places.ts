@@ -1,3 +1,4 @@
+import { posix } from 'node:path'
 import { shown } from '../source/shown.ts'
 
 /** Matches the read-only image and links into it. /usr/share/oem is exempt, because it links out of the image. */
@@ -31,4 +32,53 @@ export function whyNowhere(path: string): string | undefined {
   if ([...WRITABLE, ...OTHERS].includes(top)) return undefined
   const places = WRITABLE.map(name => `/${name}`).join(', ')
   return `${shown(path)} cannot be written: the root is read-only but for ${places}`
+}
+
+/** `VAR_FOLDERS` lists the folders of /var that also show at the top, by a bind mount. */
+export const VAR_FOLDERS: readonly string[] = ['/opt', '/srv', '/mnt', '/media']
+/** The image's links to folders. systemd refuses a mount point behind a link. */
+const LINKS: readonly [link: string, folder: string][] = [
+  ['/var/run', '/run'],
+  ['/var/lock', '/run/lock'],
+  ['/usr/share/oem', '/oem'],
+]
+/** Mounted before systemd starts, which then takes a unit for one of them as started. */
+const TAKEN = ['/', '/etc', '/var', '/home', '/root', '/run', '/state', '/dev', '/proc', '/sys']
+/** Top-level folders in which a mount point can be made, or exists. */
+const MOUNTABLE = [...WRITABLE, 'dev', 'proc', 'sys', 'state']
+/** An empty folder of the read-only image. */
+const SPARE = '/boot'
+
+/** `plainPath` simplifies a path, and removes a final slash. */
+export function plainPath(path: string): string {
+  return posix.normalize(path).replace(/(.)\/$/, '$1')
+}
+
+/** `isWithin` tells whether a path is a folder or lies below it. */
+export function isWithin(path: string, folder: string): boolean {
+  return path === folder || path.startsWith(`${folder}/`)
+}
+
+/** `realPlace` returns one name for all names that a path has on a machine, such as /var/mnt/a for /mnt/a. */
+export function realPlace(path: string): string {
+  if (VAR_FOLDERS.some(folder => isWithin(path, folder))) return `/var${path}`
+  return withoutLinks(path)
+}
+
+/** `withoutLinks` follows the image's links in a path. */
+export function withoutLinks(path: string): string {
+  const [link, folder] = LINKS.find(([link]) => isWithin(path, link)) ?? ['', '']
+  return folder + path.slice(link.length)
+}
+
+/** `whyNoMountPoint` says why nothing can be mounted on a normalized path, and where instead; else undefined. */
+export function whyNoMountPoint(path: string): string | undefined {
+  const start = `nothing can be mounted on ${shown(path)}`
+  if (withoutLinks(path) !== path) return `${start}: it is behind a link; use ${shown(withoutLinks(path))}`
+  if (TAKEN.includes(path)) {
+    const instead = path === '/home' ? '/home/NAME' : '/var/lib/docker or /mnt/data'
+    return `${start}: the system has mounted it; use a folder such as ${instead}`
+  }
+  if (path === SPARE || MOUNTABLE.includes(path.split('/')[1]!)) return undefined
+  return `${start}: the root is read-only; use ${shown(`/mnt${path}`)}`
 }

@@ -143,10 +143,13 @@ export interface FilesystemStep extends Common {
   format: 'ext4' | 'vfat' | 'swap'
   label?: string
   uuid?: string
-  /** `wipe` recreates the file system in any case. Without it, a different one on the device is an error. */
+  /** `wipe` replaces what the device holds, once. Without it, a different file system on the device is an error. */
   wipe: boolean
   /** Further arguments of mkfs. */
   options: string[]
+  /** Where it is mounted while files are written. Only a mount unit keeps it there. */
+  path?: string
+  mountOptions?: string[]
 }
 
 /** A unit of systemd, or a file of systemd-networkd. Its parts are written in this order: content, drop-ins, mask. */
@@ -215,9 +218,10 @@ export type Step =
 /** The order in which steps are applied. */
 export const PHASES: readonly (readonly Step['kind'][])[] = [
   ['hostname'],
+  // Before the accounts, because a home may lie on a data disk.
+  ['filesystem'],
   ['group'],
   ['user', 'keys'],
-  ['filesystem'],
   ['directory', 'file', 'link'],
   ['settings'],
   ['unit'],

@@ -317,3 +317,10 @@ t.test('a script is handed to systemd', async t => {
     'coreos-cloudinit-user-data.service',
   )
 })
+
+t.test('a second script gets a file and a unit of its own', async t => {
+  const world = await makeWorld(t)
+  await world.apply(['a', 'b'].map(text => ({ kind: 'script', origin, content: Buffer.from(text) })))
+  t.equal(await world.text('/var/lib/coreos-cloudinit/scripts/user-data'), 'a')
+  t.match(world.ran[1], /--unit=coreos-cloudinit-user-data-2\.service .*\/scripts\/user-data-2$/)
+})

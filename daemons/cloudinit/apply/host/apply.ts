@@ -7,17 +7,22 @@ import { UPDATE_CONF } from '#lib/update-conf/keys.ts'
 import { describeStep } from '../../plan/describe.ts'
 import {
   type CommandStep,
-  type FilesystemStep,
   PHASES,
   type Plan,
   type ScriptStep,
   type SettingsStep,
   type Step,
+  type UnitStep,
 } from '../../plan/plan.ts'
+import { concernsOf } from '../early.ts'
 import { editSettings } from '../env-file.ts'
+import { unitFolder } from '../unitpaths.ts'
+import { Disks } from './disks.ts'
+import { Early, type Stage } from './early.ts'
 import { applyDirectory, applyFile, applyLink, makeParents } from './files.ts'
-import { applyFilesystem } from './filesystems.ts'
 import { locate, readText, type Target } from './machine.ts'
+import { MountUnits } from './mount-units.ts'
+import { type NodeStep, Once } from './once.ts'
 import { People } from './people.ts'
 import { Units } from './units.ts'
 
@@ -38,61 +43,110 @@ export interface ApplyOptions {
   startEnabled: boolean
   /** `workspace` says where scripts are kept. */
   workspace: string
+  /** The stage of the boot. Absent when the plan is applied by hand. */
+  stage?: Stage
 }
 
 const SCRIPT_MODE = 0o744
+/** Templates cannot be stopped, and this program must finish. */
+const NOT_STOPPED = /@\.|^coreos-cloudinit/
 
 /**
  * `applyPlan` applies a plan, phase by phase. It reports a failed step and continues, because a machine that has its
  * keys but lacks a file is better than one that has neither.
  */
 export async function applyPlan(plan: Plan, options: ApplyOptions, target: Target): Promise<Outcome> {
-  return await new Application(options, target, await People.open(target)).run(plan)
+  return await new Application(plan, options, target, await People.open(target)).run()
 }
 
 class Application {
+  readonly #plan: Plan
   readonly #options: ApplyOptions
   readonly #target: Target
   readonly #people: People
   readonly #units: Units
+  readonly #disks: Disks
+  readonly #mounts: MountUnits
+  readonly #once: Once
   readonly #outcome: Outcome = { changed: 0, unchanged: 0, failures: [] }
-  #filesystems: FilesystemStep[] = []
+  /** The paths that were changed. */
+  readonly #written: string[] = []
+  #scripts = 0
 
-  constructor(options: ApplyOptions, target: Target, people: People) {
+  constructor(plan: Plan, options: ApplyOptions, target: Target, people: People) {
+    this.#plan = plan
     this.#options = options
     this.#target = target
     this.#people = people
     this.#units = new Units(target)
+    this.#disks = new Disks(plan, target)
+    this.#mounts = new MountUnits(plan, this.#disks, target)
+    this.#once = new Once(target)
   }
 
-  async run(plan: Plan): Promise<Outcome> {
-    this.#filesystems = plan.steps.filter(step => step.kind === 'filesystem')
+  async run(): Promise<Outcome> {
     for (const kinds of PHASES) {
-      const steps = plan.steps.filter(step => kinds.includes(step.kind))
+      const steps =
+        kinds[0] === 'filesystem'
+          ? this.#disks.steps
+          : this.#plan.steps.filter(step => kinds.includes(step.kind))
       if (kinds[0] === 'command') await this.#command(steps.filter(step => step.kind === 'command'))
-      else for (const step of steps) await this.#apply(step)
-      if (kinds[0] === 'unit') this.#outcome.failures.push(...(await this.#units.reload()))
+      else for (const step of steps) await this.#apply(this.#adjusted(step))
+      if (kinds[0] === 'settings') await this.#afterFiles()
+      if (kinds[0] === 'unit') await this.#afterUnits()
     }
     return this.#outcome
   }
 
+  /** The unit of a failed file system is written, so that RequiresMountsFor= holds, and is not enabled. */
+  #adjusted(step: Step): Step {
+    if (step.kind !== 'unit' || !step.enable || !this.#disks.hasFailed(step.name)) return step
+    const { enable: _, ...rest } = step
+    return rest
+  }
+
   async #apply(step: Step): Promise<void> {
+    await this.#attempt(place(step), async () => {
+      const changed = await this.#make(step)
+      if (changed === undefined) return
+      this.#outcome[changed ? 'changed' : 'unchanged']++
+      if (changed) this.#target.log(describeStep(step))
+    })
+  }
+
+  async #attempt(where: string, act: () => Promise<unknown>): Promise<void> {
     try {
-      if (await this.#make(step)) {
-        this.#outcome.changed++
-        this.#target.log(describeStep(step))
-      } else {
-        this.#outcome.unchanged++
-      }
+      await act()
     } catch (error) {
       const reason = describeFailure(error)
       // Anything else is a mistake of ours, which must not keep the machine from its other steps either.
       const text = reason ?? (error instanceof Error ? (error.stack ?? error.message) : String(error))
-      this.#outcome.failures.push(`${place(step)}${text}`)
+      this.#outcome.failures.push(`${where}${text}`)
     }
   }
 
-  async #make(step: Step): Promise<boolean> {
+  async #afterFiles(): Promise<void> {
+    await this.#attempt('', () => this.#once.save())
+    for (const release of this.#disks.release()) await this.#attempt('', release)
+  }
+
+  /** Brings the machine to where a later boot would be before the units start. */
+  async #afterUnits(): Promise<void> {
+    const { stage } = this.#options
+    for (const step of this.#mounts.dropIns(stage === 'network'))
+      await this.#attempt(place(step), () => this.#units.apply(step))
+    await this.#attempt('', async () => (await this.#mounts.tie()) && this.#units.touch())
+    const concerns = concernsOf(this.#written)
+    if (concerns.manager) this.#units.touch()
+    this.#outcome.failures.push(...(await this.#units.reload()))
+    // A unit that fails says so itself, by OnFailure=.
+    const mounts = this.#options.startEnabled ? this.#mounts.early(this.#units.enabled) : []
+    if (mounts.length > 0) await this.#target.run('systemctl', ['start', '--', ...mounts])
+    await this.#attempt('', () => new Early(this.#target, stage).run(concerns))
+  }
+
+  /** Returns whether the step changed anything, or undefined if it was left out because its disk has failed. */
+  async #make(step: Step): Promise<boolean | undefined> {
     const target = this.#target
     const people = this.#people
     switch (step.kind) {
@@ -105,30 +159,62 @@ class Application {
       case 'keys':
         return await people.applyKeys(step)
       case 'filesystem':
-        return await applyFilesystem(step, target, this.#filesystems)
+        return await this.#disks.apply(step)
       case 'directory':
-        return await applyDirectory(step, people.owner(step), target)
       case 'file':
-        return await applyFile(step, people.owner(step), target)
       case 'link':
-        return await applyLink(step, people.owner(step), target)
+        return await this.#node(step)
       case 'settings':
         return await applySettings(step, target)
       case 'unit':
-        return await this.#units.apply(step)
+        return await this.#unit(step)
       case 'script':
-        return await runScript(step, this.#options.workspace, target)
+        return await runScript(step, this.#options.workspace, target, ++this.#scripts)
       case 'command':
         throw new Error('commands are given together')
     }
   }
 
+  async #node(step: NodeStep): Promise<boolean | undefined> {
+    const target = this.#target
+    const where = await this.#disks.placeOf(step.path)
+    if (where === 'failed') return undefined
+    // A cloud-config is applied at every boot, and means it.
+    const once = this.#options.startEnabled ? this.#once : undefined
+    if (where === 'disk' && (await once?.hasActed(step))) return false
+    const owner = this.#people.owner(step)
+    let changed: boolean
+    if (step.kind === 'directory') changed = await applyDirectory(step, owner, target)
+    else if (step.kind === 'link') changed = await applyLink(step, owner, target)
+    else changed = await applyFile(step, owner, target, await once?.freshParts(step))
+    await once?.note(step, where === 'disk')
+    if (changed) this.#written.push(step.path)
+    return changed
+  }
+
+  async #unit(step: UnitStep): Promise<boolean> {
+    const changed = await this.#units.apply(step)
+    const path = `${unitFolder(step)}/${step.name}`
+    if (changed && step.name.endsWith('.link')) this.#written.push(path)
+    // The commands of a cloud-config say what is restarted.
+    if (changed && this.#options.startEnabled)
+      this.#written.push(...step.dropIns.map(({ name }) => `${path}.d/${name}`))
+    return changed
+  }
+
   async #command(steps: readonly CommandStep[]): Promise<void> {
     const { failures } = this.#outcome
+    const { startEnabled, stage } = this.#options
+    const { enabled, disabled } = this.#units
+    // This boot has started or queued them already. One that is not loaded has nothing to stop.
+    const unwanted =
+      startEnabled && stage !== undefined ? disabled.filter(unit => !NOT_STOPPED.test(unit)) : []
+    if (unwanted.length > 0) await this.#target.run('systemctl', ['--no-block', 'stop', '--', ...unwanted])
     failures.push(...(await this.#units.command(steps)))
-    if (!this.#options.startEnabled) return
-    const told = new Set(steps.map(({ unit }) => unit))
-    failures.push(...(await this.#units.start(this.#units.enabled.filter(unit => !told.has(unit)))))
+    if (!startEnabled) return
+    const wanted = new Set([...enabled, ...concernsOf(this.#written).wanted, ...this.#mounts.held(enabled)])
+    for (const unit of [...steps.map(({ unit }) => unit), ...this.#mounts.early(enabled)]) wanted.delete(unit)
+    failures.push(...(await this.#units.start([...wanted])))
   }
 }
 
@@ -161,12 +247,19 @@ async function applySettings(step: SettingsStep, target: Target): Promise<boolea
 }
 
 /** `runScript` makes systemd run the script in the background, at every boot, as the original did. */
-async function runScript(step: ScriptStep, workspace: string, target: Target): Promise<boolean> {
+async function runScript(
+  step: ScriptStep,
+  workspace: string,
+  target: Target,
+  number: number,
+): Promise<boolean> {
+  // The OEM and the user data may each have one.
+  const name = number === 1 ? 'user-data' : `user-data-${number}`
   const folder = posix.join(workspace, 'scripts')
   await mkdir(locate(target, folder), { recursive: true })
-  const path = posix.join(folder, 'user-data')
+  const path = posix.join(folder, name)
   await replaceFile(locate(target, path), step.content, { mode: SCRIPT_MODE })
-  const unit = 'coreos-cloudinit-user-data.service'
+  const unit = `coreos-cloudinit-${name}.service`
   const words = ['--no-block', '--collect', `--unit=${unit}`, '--description=Script of the user data']
   const ran = await target.run('systemd-run', [...words, '/bin/bash', path])
   if (ran.status !== 0) throw new UserError(`the script could not be started: ${ran.stderr.trim()}`)

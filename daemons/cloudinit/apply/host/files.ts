@@ -47,8 +47,14 @@ export async function lstatIfThere(path: string): Promise<Stats | undefined> {
  * file.
  *
  * @param owner of the file; undefined: root for a new one, as it is for an existing one
+ * @param fresh parts of `append` that are new, and so belong at the end even if the file has them further up
  */
-export async function applyFile(step: FileStep, owner: Owner | undefined, target: Target): Promise<boolean> {
+export async function applyFile(
+  step: FileStep,
+  owner: Owner | undefined,
+  target: Target,
+  fresh: readonly Content[] = [],
+): Promise<boolean> {
   const path = locate(target, step.path)
   const there = await lstatIfThere(path)
   if (there?.isDirectory()) throw new UserError(`${step.path} is a directory, and not replaced by a file`)
@@ -57,7 +63,11 @@ export async function applyFile(step: FileStep, owner: Owner | undefined, target
     return await restore(path, there!, step.mode, owner, target)
   const base = step.content === undefined ? (old ?? Buffer.alloc(0)) : bytesOf(step.content)
   // A configuration is applied again and again, and must append only once.
-  const added = step.append.map(bytesOf).filter(part => step.content !== undefined || !contains(old, part))
+  const tail = Buffer.concat(fresh.map(bytesOf))
+  const due = new Set(old?.subarray(-tail.length).equals(tail) ? [] : fresh)
+  const added = step.append
+    .filter(part => step.content !== undefined || due.has(part) || !contains(old, bytesOf(part)))
+    .map(bytesOf)
   const bytes = Buffer.concat([base, ...added])
   if (old !== undefined && bytes.equals(old)) return await restore(path, there!, step.mode, owner, target)
   const mayReplace = step.overwrite || there === undefined || step.content === undefined

@@ -14,22 +14,23 @@ import {
   withWipe,
 } from '../wipes.ts'
 import { lstatIfThere, makeParents } from './files.ts'
-import { complaint, locate, readText, type Target } from './machine.ts'
+import { complaint, locate, readText, STATE_LOST, type Target } from './machine.ts'
 
 /** `NOTHING_FOUND` is the exit status of blkid(8) when it recognizes nothing on a device, or cannot open it. */
 const NOTHING_FOUND = 2
-const STATE_LOST = '/run/orlop/state-lost'
 const BY_LABEL = /^\/dev\/disk\/by-label\/([^/\\]+)$/
 
 /**
  * `applyFilesystem` makes a file system on a device that is blank, or whose wipe has not acted yet.
  *
  * @param entries all file systems of the configuration
+ * @param free unmounts the device before it is wiped
  */
 export async function applyFilesystem(
   step: FilesystemStep,
   target: Target,
   entries: readonly FilesystemStep[] = [],
+  free?: () => Promise<void>,
 ): Promise<boolean> {
   const held = await probe(step.device, target)
   const record = step.wipe ? await readWipes(target) : 'no wipe is asked for'
@@ -49,7 +50,9 @@ export async function applyFilesystem(
   // The record is flushed before the disk is touched, and takes effect once the disk is blank. After a power cut the
   // device is therefore untouched, blank, or recorded, and each of these states leads to exactly one new file system.
   await save(withWipe(record, step), step, target, async () => {
-    if (verdict.action === 'wipe') await erase(step, node, target)
+    if (verdict.action !== 'wipe') return
+    await free?.()
+    await erase(step, node, target)
   })
   await make(step, node, target)
   await note(record, withWipe(record, step, (await probe(node, target)).uuid), target)

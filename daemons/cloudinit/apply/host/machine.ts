@@ -41,7 +41,14 @@ export interface Target {
   today: number
   /** Writes one line to the journal. */
   log: (line: string) => void
+  /** Writes one line to the journal and the screen. The default is `log`. */
+  warn?: (line: string) => void
+  /** Waits for devices, and returns the nodes of those that appeared. Without it, devices are taken as they are named. */
+  devices?: (names: readonly string[]) => Promise<ReadonlyMap<string, string>>
 }
+
+/** `STATE_LOST` exists when the machine runs on an empty state in memory, and so has forgotten what it did. */
+export const STATE_LOST = '/run/orlop/state-lost'
 
 /** `locate` says where a path of a plan is on this system. */
 export function locate({ root }: Pick<Target, 'root'>, path: string): string {

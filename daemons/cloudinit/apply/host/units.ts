@@ -26,6 +26,7 @@ export class Units {
   #systemChanged = false
   #networkChanged = false
   readonly #enabled: string[] = []
+  readonly #disabled: string[] = []
 
   constructor(target: Target) {
     this.#target = target
@@ -34,6 +35,16 @@ export class Units {
   /** Units that were enabled now and were not before. */
   get enabled(): readonly string[] {
     return this.#enabled
+  }
+
+  /** Units that were masked or disabled now and were not before. */
+  get disabled(): readonly string[] {
+    return this.#disabled
+  }
+
+  /** `touch` notes that a file of systemd was changed by other means. */
+  touch(): void {
+    this.#systemChanged = true
   }
 
   /** Applies a unit step, and returns whether anything changed. */
@@ -55,10 +66,14 @@ export class Units {
       const written = file(`${path}.d/${dropIn.name}`, dropIn.content)
       changed = (await applyFile(written, undefined, this.#target)) || changed
     }
-    if (step.mask === true) changed = (await this.#mask(path)) || changed
+    const isMasked = step.mask === true && (await this.#mask(path))
     if (step.mask === false) changed = (await this.#unmask(path)) || changed
     if (step.enable === true && !isNetworkUnit(name)) changed = (await this.#enable(name, step)) || changed
-    if (step.enable === false) changed = (await this.#disable(name)) || changed
+    const isDisabled = step.enable === false && (await this.#disable(name))
+    if (isMasked || isDisabled) {
+      this.#disabled.push(name)
+      changed = true
+    }
     if (changed && isNetworkUnit(name)) this.#networkChanged = true
     else if (changed) this.#systemChanged = true
     return changed
@@ -140,7 +155,10 @@ export class Units {
       return false
     }
     let changed = false
-    for (const link of links) {
+    for (const given of links) {
+      // A data disk that local-fs.target requires would end every boot without it in emergency mode.
+      const link = { ...given, path: optional(given.path) }
+      if (link.path !== given.path) await rm(locate(this.#target, given.path), { force: true })
       const place = locate(this.#target, link.path)
       const there = await lstatIfThere(place)
       if (there?.isSymbolicLink() && (await readlink(place)) === link.target) continue
@@ -156,7 +174,8 @@ export class Units {
   async #disable(name: string): Promise<boolean> {
     let changed = false
     for (const folder of UNIT_FOLDERS.slice(0, 2)) {
-      for (const { path } of await this.#linksOf(name, folder)) {
+      const links = await this.#linksOf(name, folder)
+      for (const path of new Set(links.flatMap(link => [link.path, optional(link.path)]))) {
         const place = locate(this.#target, path)
         if (!(await lstatIfThere(place))?.isSymbolicLink()) continue
         await unlink(place)
@@ -211,4 +230,9 @@ export class Units {
     await rename(`${place}${NEW}`, place)
     await syncDirectory(posix.dirname(place))
   }
+}
+
+/** `optional` turns the link by which local-fs.target requires a mount into one by which it wants it. */
+function optional(link: string): string {
+  return link.replace(/\/local-fs\.target\.requires\/(?=[^/]+\.mount$)/, '/local-fs.target.wants/')
 }
