@@ -37,9 +37,14 @@ function containerMessage(message: string): string | undefined {
   return `${level}: ${texts.join(': ')}`
 }
 
+/** The reasons for skipping a source of user data have a fixed wording. */
+const SOURCE_SKIPPED =
+  /^(kernel command line|fw_cfg|guestinfo|config drive|installed user_data|Vagrant|NoCloud|metadata service|OEM): (no|not|neither|forbidden) /
+
 /** coreos-cloudinit quotes user data in many ways, so only its outcome and the places of its findings are taken. */
 function configurationMessage(line: string): string {
   const message = line.replace(/^coreos-cloudinit: /, '')
+  if (SOURCE_SKIPPED.test(message)) return message
   if (/^applied .*: \d+ changed, \d+ as they were, \d+ failed$/.test(message)) return message
   if (
     /^[\w -]+: (\S+: (no user data|\d+ bytes)|needs the network|not applied; nothing of it was changed)$/.test(

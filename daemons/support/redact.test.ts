@@ -78,6 +78,7 @@ t.test('the journal: input that they repeat', async t => {
   const configuration = (text: string) =>
     of('coreos-cloudinit', 'coreos-cloudinit', `coreos-cloudinit: ${text}`)
   t.equal(configuration('fw_cfg: line 3:5: error: S'), 'fw_cfg: line 3:5: error: [hidden]')
+  t.equal(configuration('NoCloud: no disk labelled cidata'), 'NoCloud: no disk labelled cidata')
   t.equal(configuration('in /etc/environment: A=S'), '[hidden]')
   t.equal(configuration('file /etc/a.conf, S'), 'file /etc/a.conf')
   const manager = (MESSAGE: string, more = {}) => taken({ _PID: '1', UNIT: 'a.service', MESSAGE, ...more })

@@ -209,7 +209,7 @@ t.test('with STATE full and a command that hangs', async t => {
   )
   t.equal(await tried('systemctl is-active docker etcd fleet'), 'inactive\ninactive\ninactive\nstatus 3')
   t.match(await tried('sudo orlop-support --since bad'), /invalid --since 'bad'.*\nstatus 2$/)
-  t.match(await tried('toolbox echo works'), /^works\n(.*\n)*status 0$|no space left.*\nstatus 1$/i)
+  t.match(await tried('toolbox echo works'), /^works\nstatus 0$|no space left.*\nstatus 1$/i)
   t.match(await tried('toolbox --remove --all'), /^removed .*\nremoved .*\nstatus 0$/)
   t.equal(await said(machine, 'sudo ls -A /var/lib/toolbox'), '')
 })
