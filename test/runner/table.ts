@@ -28,6 +28,7 @@ const IMAGE = ['image', 'kernel-config', 'build/rootfs', 'build/fs', 'build/disk
 const EXTENSIONS = ['update-engine/extensions', 'build/extensions', 'image/extensions']
 const SLOTS = ['update-engine', 'image/boot', 'image/initrd', 'build/disk']
 const KITS = ['build/kits', 'build/formats', 'build/disk', 'image/vagrant']
+const CONFIGURATION = ['daemons/cloudinit']
 const HOST = ['build/vm', 'build/cli']
 
 /** Every test that is no unit test. */
@@ -176,6 +177,15 @@ export const LISTED: readonly Listed[] = [
   { path: 'test/vm/full-state.test.ts', needs: 'machine', tier: 'long', seconds: 240, of: IMAGE },
   { path: 'test/vm/clone.test.ts', needs: 'machines', tier: 'long', seconds: 200, of: IMAGE },
   { path: 'test/vm/powercut-reset.test.ts', needs: 'machine', tier: 'long', seconds: 300, of: IMAGE },
+  { path: 'test/vm/data-disk.test.ts', needs: 'machine', tier: 'long', seconds: 400, of: CONFIGURATION },
+  { path: 'test/vm/proxmox.test.ts', needs: 'machine', tier: 'long', seconds: 300, of: CONFIGURATION },
+  { path: 'test/vm/configured.test.ts', needs: 'machine', tier: 'long', seconds: 300, of: KITS },
+  { path: 'test/vm/sectors.test.ts', needs: 'machine', tier: 'long', seconds: 300, of: [...SLOTS, ...KITS] },
+  { path: 'test/vm/iso-metal.test.ts', needs: 'machine', tier: 'long', seconds: 200, of: KITS },
+  { path: 'test/vm/metal.test.ts', needs: 'machine', tier: 'long', seconds: 300, of: IMAGE },
+  { path: 'test/vm/controllers.test.ts', needs: 'machines', tier: 'long', seconds: 300, of: IMAGE },
+  { path: 'test/vm/support.test.ts', needs: 'machine', tier: 'long', seconds: 420, of: ['daemons/support'] },
+  { path: 'test/vm/shipped-extensions.test.ts', needs: 'machine', tier: 'long', seconds: 600, of: EXTENSIONS },
   { path: 'test/vm/etcd.test.ts', needs: 'machine', tier: 'long', seconds: 60, of: [...STORE, 'image'] },
   {
     path: 'test/vm/cluster/',
