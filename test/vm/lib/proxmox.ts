@@ -84,7 +84,7 @@ export async function proxmoxHost(t: Test, laboratory: Laboratory, image: string
 /** Replaces the devices, and takes away the firmware's files, by which other tests hand in their key. */
 function asProxmox(args: readonly string[], address: string, uuid: string): string[] {
   const replaced = ['-device', '-fw_cfg', '-cpu']
-  const kept = args.filter((word, at) => !replaced.includes(word) && !replaced.includes(args[at - 1]))
+  const kept = args.filter((word, at) => !replaced.includes(word) && !replaced.includes(args[at - 1] ?? ''))
   return [
     ...kept.map(word => word.replace('-:22', `-${address}:22,restrict=on`)),
     ...['-cpu', 'kvm64', '-smbios', `type=1,uuid=${uuid}`],

@@ -28,7 +28,7 @@ const POLL_MS = 100
 
 /** The network cards, by PCI address. While udev has still to load a card's driver or to name it, this waits. */
 export async function readCards(root = '/'): Promise<Card[]> {
-  await waitWhile(UDEV_MS_MAX, async () => (await isUdevBusy(root)) && (await lacksCard(root)))
+  await waitWhile(UDEV_MS_MAX, () => isCardComing(root))
   return await cardsNow(root)
 }
 
@@ -38,7 +38,7 @@ export async function readCards(root = '/'): Promise<Card[]> {
  */
 export async function waitForDrives(root = '/'): Promise<void> {
   await waitWhile(USB_MS_MAX, () => lacksUsbDrive(root))
-  await waitWhile(UDEV_MS_MAX, async () => (await isUdevBusy(root)) && (await lacksDrive(root)))
+  await waitWhile(UDEV_MS_MAX, () => isDriveComing(root))
 }
 
 /** One line for each network file of this machine that matches no card, whoever wrote it. */
@@ -75,7 +75,9 @@ async function cardsNow(root: string): Promise<Card[]> {
   return inPciOrder(cards)
 }
 
-async function lacksCard(root: string): Promise<boolean> {
+/** `isCardComing` tells whether udev is busy, and a card lacks its driver or its name. */
+export async function isCardComing(root: string): Promise<boolean> {
+  if (!(await isUdevBusy(root))) return false
   const cards = await cardsNow(root)
   for (const address of await pciDevices(root, PCI_ETHERNET))
     if (!cards.some(({ place }) => place.includes(address))) return true
@@ -84,7 +86,9 @@ async function lacksCard(root: string): Promise<boolean> {
   return false
 }
 
-async function lacksDrive(root: string): Promise<boolean> {
+/** `isDriveComing` tells whether udev is busy, and a controller or drive lacks its driver, or a drive its label. */
+export async function isDriveComing(root: string): Promise<boolean> {
+  if (!(await isUdevBusy(root))) return false
   const disks = await disksNow(root)
   for (const address of await pciDevices(root, PCI_STORAGE)) {
     const hasDisk = disks.some(({ place }) => place.includes(address))

@@ -3,12 +3,11 @@
 import { existsSync } from 'node:fs'
 import { mkdir, rm, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import t, { type Test } from 'tap'
 import { noCloudFiles } from '../../../../test/lib/proxmox.ts'
 import { substitutesOf } from '../drivenetwork.ts'
 import { parseNoCloudMetadata } from '../nocloud.ts'
-import { readCards, unmatchedNetworkFiles, waitForDrives } from './devices.ts'
+import { isCardComing, isDriveComing, readCards, unmatchedNetworkFiles, waitForDrives } from './devices.ts'
 import { withDriveNetwork } from './drivenetwork.ts'
 import { findConfig } from './sources.ts'
 
@@ -164,16 +163,8 @@ t.test('the forms of public-keys', async t => {
 
 t.test('devices that udev has still to handle are waited for', async t => {
   const { root } = await machine(t)
-  /** Whether a wait is over after many more file operations than one look at the machine takes. */
-  const isOver = async (waiting: Promise<unknown>) => {
-    const looks = async () => {
-      for (let look = 0; look < 200; look++) await put(root, { '/busy': '' }).then(() => nextTurn())
-      return false
-    }
-    return await Promise.race([waiting.then(() => true), looks()])
-  }
   await put(root, { '/run/udev/queue': '', [`${CARD}/ifindex`]: '2', '/sys/block/sda/device/type': '0' })
-  t.equal(await isOver(waitForDrives(root)), true, 'a machine with one disk waits for nothing')
+  t.equal(await isDriveComing(root), false, 'a machine with one disk waits for nothing')
   await put(root, { '/sys/bus/pci/devices/0000:00:05.0/class': '0x010000' })
   const drives = waitForDrives(root)
   for (const [what, files] of Object.entries({
@@ -192,12 +183,13 @@ t.test('devices that udev has still to handle are waited for', async t => {
       '/run/udev/data/b11:0': '',
     },
   })) {
-    t.equal(await isOver(drives), false, what)
+    t.equal(await isDriveComing(root), true, what)
     await put(root, files)
   }
   await drives
+  t.equal(await isDriveComing(root), false)
   const cards = readCards(root)
-  t.equal(await isOver(cards), false, 'a card without its name')
+  t.equal(await isCardComing(root), true, 'a card without its name')
   await put(root, { '/run/udev/data/n2': 'E:ID_NET_NAME_PATH=enp0s18\n' })
   t.strictSame((await cards)[0].aliases, ['enp0s18'])
   const file = name => `[Match]\nName=${name}\n[Network]\nAddress=10.0.0.2/8\n`
