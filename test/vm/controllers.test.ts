@@ -2,7 +2,7 @@
 
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { writeFile } from 'node:fs/promises'
+import { open, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import t from 'tap'
@@ -11,6 +11,7 @@ import { buildImage, buildSlot } from '../../build/host/image.ts'
 import { readContent } from '../../build/rootfs/host/read-content.ts'
 import { comma, cpuModel } from '../../build/vm/machine/arguments.ts'
 import { chooseAccelerator } from '../../build/vm/machine/host/accelerator.ts'
+import { convertTable, TABLE_BYTES } from '../../update-engine/install/large-table.ts'
 import { encodeSlotConfig } from '../../update-engine/slots/slotcfg.ts'
 import { patience } from '../lib/pace.ts'
 import { FILE_TIMEOUT_MS, machineFolder, said, startMachine } from './lib/guest.ts'
@@ -21,6 +22,8 @@ interface Controller {
   devices: string[]
   /** Why the kernel is started directly, and not by the BIOS and GRUB from this disk. */
   direct?: string
+  /** Its sectors have 4096 bytes. */
+  isLarge?: true
 }
 
 const SCSI = ['lsi53c895a', 'megasas', 'megasas-gen2', 'pvscsi', 'virtio-scsi-pci']
@@ -43,12 +46,12 @@ const CONTROLLERS: Controller[] = [
   { devices: ['usb-ehci', 'usb-bot', 'scsi-hd'], direct: SLOW },
   { devices: ['qemu-xhci', 'usb-uas', 'scsi-hd,scsi-id=0,lun=0'], direct: 'the BIOS finds no disk on it' },
   { devices: ['sdhci-pci', 'sd-card'], direct: SLOW },
+  { devices: ['ufs', 'ufs-lu'], direct: NO_DRIVER, isLarge: true },
 ]
 
 /** Storage devices of QEMU that no line above names. */
 const EXCUSED: [names: RegExp, why: string][] = [
   [/^piix[34]-ide$/, "the board's own controller, which ide-hd is tried on; Linux has one driver for both"],
-  [/^ufs$/, 'its sectors have 4096 bytes, and the partition table of an image is for 512'],
   [/^isa-ide$/, 'for boards without PCI'],
   [/^(floppy|isa-fdc)$/, 'too small for a system'],
   [/^(ide|scsi)-cd$/, 'a disc holds no installed system'],
@@ -84,6 +87,17 @@ async function slotKernel(): Promise<{ image: string; initrd: string; commandLin
   await writeFile(files.initrd, readContent(slot.initrd))
   const config = encodeSlotConfig({ ...slot, slot: 'a', verity: slot.root.verity })
   return { ...files, commandLine: /slotargs="(.*)"/.exec(config)![1]! }
+}
+
+/** A copy of the image with the partition table that the installer writes for sectors of 4096 bytes. */
+async function withLargeTable(): Promise<string> {
+  const copy = join(work, 'large.raw')
+  await laboratory.tools.run('qemu-img', ['convert', '-f', 'raw', '-O', 'raw', images.raw, copy])
+  await using file = await open(copy, 'r+')
+  const { buffer: head } = await file.read(Buffer.alloc(TABLE_BYTES), 0, TABLE_BYTES, 0)
+  const { patches } = convertTable(head, (await file.stat()).size)
+  for (const { at, bytes } of patches) await file.write(bytes, 0, bytes.length, at)
+  return copy
 }
 
 /** Boots until the root is mounted or the boot fails, and returns the console's text. */
@@ -136,7 +150,7 @@ t.test('the root is mounted from each controller', async t => {
   for (const [index, controller] of CONTROLLERS.entries()) {
     const how = controller.direct ? `kernel started directly: ${controller.direct}` : 'by BIOS and GRUB'
     t.test(`${controller.devices.join(' + ')} (${how})`, async t => {
-      const text = await boot(controller, String(index))
+      const text = await boot(controller, String(index), controller.isLarge && (await withLargeTable()))
       t.ok(text.includes(MOUNTED), 'root mounted', { console: text.slice(-1500) })
     })
   }
