@@ -15,6 +15,8 @@ export interface Change {
   gone: readonly Extension[]
   /** The result of `listWanted` before the change. */
   wanted: ReadonlySet<string>
+  /** Does not wait until udev has handled all devices, since the rest of a boot would wait too. */
+  isBooting?: boolean
 }
 
 /** Returns the files that extensions have in a configuration folder such as `sysctl.d`, below /usr/lib or /etc. */
@@ -51,7 +53,7 @@ export async function joinBoot(set: readonly Extension[], warn: Warn): Promise<v
 }
 
 /** Does on a running machine what a boot would do with the added extensions. A step that fails is reported and ends nothing. */
-export async function activate({ added, gone, wanted }: Change, warn: Warn): Promise<void> {
+export async function activate({ added, gone, wanted, isBooting }: Change, warn: Warn): Promise<void> {
   const modules = await confNamesIn(added, 'modules-load.d')
   if (modules.length > 0) await attempt(warn, '/usr/lib/systemd/systemd-modules-load', ...modules)
   // All files are applied, but for these keys only: the administrator's files still win, and other values stay.
@@ -69,7 +71,8 @@ export async function activate({ added, gone, wanted }: Change, warn: Warn): Pro
   if ((await filesIn(added, 'udev/rules.d')).length > 0) {
     // Most rules, LVM's among them, match only "add". That event could rename a network card that is in use.
     await attempt(warn, 'udevadm', 'trigger', '--action=change', '--subsystem-match=net')
-    await attempt(warn, 'udevadm', 'trigger', '--action=add', '--subsystem-nomatch=net', '--settle')
+    const wait = isBooting ? [] : ['--settle']
+    await attempt(warn, 'udevadm', 'trigger', '--action=add', '--subsystem-nomatch=net', ...wait)
   }
   if (added.length === 0) return
   // Packages and generators hook units into targets that were reached long ago. These may wait for a device or a server.

@@ -134,7 +134,7 @@ export class Manager {
     await layOver(set)
     await settle(set, this.#warn)
     if (wanted === undefined) await joinBoot(set, this.#warn)
-    else await activate({ added: set, gone: [], wanted }, this.#warn)
+    else await activate({ added: set, gone: [], wanted, isBooting: true }, this.#warn)
     // The call does not block, because the units' dependencies may start later in this boot.
     await startUnits(
       set.flatMap(extension => extension.units),
