@@ -18,8 +18,6 @@ export interface ExtensionRecipe extends ExtensionRequest {
   restore: string[]
   /** Programs and modules of the image that it is useless without, such as `program docker`. */
   needs?: string[]
-  /** It mounts or attaches storage of other machines. */
-  networkStorage?: boolean
 }
 
 /** Parses the recipe of an extension. @throws UserError naming the file and the key */
@@ -36,7 +34,6 @@ export function parseExtensionRecipe(text: string, file: string): ExtensionRecip
     remove: top.patterns('remove', { optional: true }),
     restore: top.texts('restore', { optional: true }),
     needs: top.texts('needs', { optional: true }),
-    networkStorage: top.flag('networkStorage'),
   }
   top.end()
   for (const [key, names] of [

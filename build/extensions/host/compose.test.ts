@@ -192,20 +192,7 @@ t.test('a fault in a dependency names the package that brought it', async t => {
   })
 })
 
-t.test('an extension for network storage starts remote mounts, and Docker after them', async t => {
-  const units = 'usr/lib/systemd/system'
-  const paths = [
-    `${units}/multi-user.target.wants/remote-fs.target`,
-    `${units}/docker.service.d/50-remote-fs.conf`,
-  ]
-  const has = (recipe: object) => {
-    const given = input([DAEMON], recipe)
-    given.image.tree = treeOf(...IMAGE.list().slice(1), file(`${units}/remote-fs.target`))
-    const tree = composeExtension(given)
-    return paths.map(path => tree.has(path))
-  }
-  t.strictSame(has({ networkStorage: true }), [true, true])
-  t.strictSame(has({}), [false, false])
+t.test('a need names a program or a module', async t => {
   t.throws(() => input([], { needs: ['docker'] }), /"needs": invalid entry "docker"/)
 })
 

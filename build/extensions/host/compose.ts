@@ -65,7 +65,6 @@ export function composeExtension(input: ExtensionInput): Tree {
   for (const path of recipe.restore) tree.put(leftOut(path, input))
   for (const entry of input.own) tree.put(entry)
   restoreLibraries(tree, image, time)
-  if (recipe.networkStorage) mountAtBoot(maker)
   putUsers(maker, name, image)
   enableUnits(maker, recipe.enable, file)
   const linked = tree.list().filter(({ path }) => path.startsWith('etc/'))
@@ -84,15 +83,6 @@ function leftOut(path: string, { image, file, time }: ExtensionInput): TreeEntry
   const entry = image.packages.flatMap(contents => contents.entries).find(one => one.path === path)
   if (entry === undefined) throw new UserError(`${file}: "restore": no package of the image has ${path}`)
   return { ...entry, mtime: Math.min(entry.mtime, time) }
-}
-
-/** The image starts no remote-fs.target, since it has no use for it. All such extensions have these same two files. */
-function mountAtBoot(maker: Maker): void {
-  maker.link(`${UNITS}/multi-user.target.wants/remote-fs.target`, '../remote-fs.target')
-  maker.file(
-    `${UNITS}/docker.service.d/50-remote-fs.conf`,
-    '# A container that starts before its share is mounted would write to the folder below it.\n[Unit]\nAfter=remote-fs.target\n',
-  )
 }
 
 /** Enables units through links in /usr, so that the links come and go with the extension. */
