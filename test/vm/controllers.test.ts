@@ -16,6 +16,7 @@ import { encodeSlotConfig } from '../../update-engine/slots/slotcfg.ts'
 import { patience } from '../lib/pace.ts'
 import { FILE_TIMEOUT_MS, machineFolder, said, startMachine } from './lib/guest.ts'
 import { openLaboratory, ROOT, testImage } from './lib/image.ts'
+import { BOOT_MS } from './lib/shell.ts'
 
 interface Controller {
   /** The values of `-device`. The last one gets the disk. */
@@ -175,7 +176,9 @@ t.test('on q35 the watchdog is that of the chipset', async t => {
     // Our machines have a further watchdog on a card, which a plain q35 lacks.
     kernel: { ...kernel, commandLine: `${kernel.commandLine} module_blacklist=i6300esb` },
   })
-  await machine.waitBoot()
+  // `waitBoot` counts boots by the line of GRUB.
+  await machine.console.waitFor('ORLOP: boot complete', { timeoutMs: BOOT_MS })
+  await machine.ssh.waitReady(BOOT_MS)
   t.equal(await said(machine, 'cat /sys/class/watchdog/*/identity'), 'iTCO_wdt', 'and there is no softdog')
   const armed = 'until grep -qx active /sys/class/watchdog/watchdog0/state; do sleep 1; done; echo armed'
   t.equal(await said(machine, armed), 'armed')
