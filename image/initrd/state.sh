@@ -40,10 +40,13 @@ mount_memory_state() {
 # and reports that STATE is full.
 RESERVE_MIB=32
 RESERVE_INODES=128
-give_up_reserve() {
-  [ -d $S/reserve ] || return 0
+is_full() {
   set -- $(stat -f -c '%a %S %d' $S)
-  [ $(($1 * $2 >> 20)) -ge $RESERVE_MIB ] && [ "$3" -ge $RESERVE_INODES ] && return
+  [ $(($1 * $2 >> 20)) -lt $RESERVE_MIB ] || [ "$3" -lt $RESERVE_INODES ]
+}
+
+give_up_reserve() {
+  [ -d $S/reserve ] && is_full || return 0
   rm -rf $S/reserve
   sync
   say "STATE is full, and its reserve is given up"
@@ -111,9 +114,18 @@ mount_overlays() {
   fill etc.work /nothing 0700
   rm -rf "$S/install"
   mount -t overlay -o lowerdir=/sysroot/etc,upperdir=$S/etc.upper,workdir=$S/etc.work,index=off,metacopy=off,redirect_dir=nofollow,xino=off etc /sysroot/etc \
-    || fail "cannot lay state over /etc"
+    || mount_etc_read_only || fail "cannot lay state over /etc"
   for name in var home root; do mount --bind "$S/$name" "/sysroot/$name" || fail "cannot mount /$name"; done
   mount_var_folders
+}
+
+# A writable overlay needs a few inodes and blocks at its start, which a full STATE whose reserve is spent may not have.
+mount_etc_read_only() {
+  is_full && mount -t overlay -o ro,lowerdir=$S/etc.upper:/sysroot/etc,metacopy=off,redirect_dir=nofollow,xino=off etc /sysroot/etc || return 1
+  problem="/etc is read-only, because STATE had no room at boot: clean up, then restart"
+  say "$problem"
+  mkdir -p /run/issue.d
+  printf '%s\n\n' "$problem" > /run/issue.d/30-etc-read-only.issue
 }
 
 # These are mounts and not links, because systemd refuses a mount point behind a link. /var is shared, so a disk on

@@ -3,7 +3,7 @@
 import t from 'tap'
 import { FILE_TIMEOUT_MS, startMachine } from './lib/guest.ts'
 import { openLaboratory, testImage } from './lib/image.ts'
-import { asRoot, BOOT_MS, once } from './lib/shell.ts'
+import { asRoot, BOOT_MS, once, reboot } from './lib/shell.ts'
 
 /** Nothing else may write or delete between the filling and the restart. */
 const FREEZE = 'systemctl kill -s STOP systemd-journald containerd; mkdir -p /var/junk; cd /var/junk'
@@ -67,6 +67,8 @@ t.test('of both, with the reserve spent and a check of the administrator that ne
     chmod +x /etc/orlop/health.d/room; rm -r /state/reserve`
   await run(check)
   await restartFull(t, `touch big rest last; ${FILL_INODES}; ${FILL_BLOCKS}`, /STATE is full \(0 MiB free\)/)
+  t.match(await run('cat /run/issue.d/*'), /\/etc is read-only, .*: clean up, then restart/)
+  await reboot(machine, 'rm -rf /var/junk; systemctl reboot')
   await cleanUp(t)
   t.equal(await run(`${once('systemctl is-active containerd')}`), 'active')
 })
