@@ -22,7 +22,7 @@ export interface Outcome {
 
 /** A change of the extensions of several machines. */
 export interface Job {
-  /** What each extension needs of the system, by its name. */
+  /** The programs and modules that each extension needs, by its name. */
   needs: ReadonlyMap<string, readonly string[]>
   /** Runs once, if any machine is fit. */
   prepare?(targets: readonly Target[]): Promise<void>
