@@ -24,7 +24,8 @@ t.test('commands that fail, hang or print without end are noted, and the next on
     shell('hangs', 'exec sleep 600'),
     shell('endless', 'yes abc', { bytesMax: 10 }),
     shell('odd', 'echo S', { take: lines => JSON.parse(lines[0]!) }),
-    { file: 'a.txt', command: ['no-such-program'] },
+    // A search of PATH fails with EACCES when that has a folder of another user's.
+    { file: 'a.txt', command: ['/no-such-program'] },
     shell('works', 'echo http://me:S@host'),
   ]
   const run: Runner = (command, bytes) =>
@@ -35,7 +36,7 @@ t.test('commands that fail, hang or print without end are noted, and the next on
     'hangs: not finished in 0.05 s',
     'endless: cut at 10 bytes',
     'odd: skipped: unexpected output',
-    'no-such-program: skipped: not installed',
+    '/no-such-program: skipped: not installed',
   ])
   for (const note of told) t.match(files.get('README'), note)
   t.match(files.get('a.txt'), '## endless\n(cut at 10 bytes)\nabc\nabc\n\n')
