@@ -1,4 +1,4 @@
-import { describeFailure, UserError } from '#lib/errors.ts'
+import { describeFailure } from '#lib/errors.ts'
 import { readBounded } from '#lib/host/text.ts'
 import { printable } from '#lib/printable.ts'
 import { sortFindings } from '../../../daemons/cloudinit/cloudconfig/render.ts'
@@ -7,6 +7,7 @@ import { Reader } from '../../../daemons/cloudinit/host/reader.ts'
 import { NO_METADATA } from '../../../daemons/cloudinit/metadata/metadata.ts'
 import type { Finding, Format } from '../../../daemons/cloudinit/plan/report.ts'
 import { USER_DATA_BYTES_MAX } from '../../../daemons/cloudinit/source/host/files.ts'
+import { readStdin } from '../../host/stdin.ts'
 import { needsToken } from '../../vm/cluster/userdata.ts'
 import { unlessAborted } from '../../vm/machine/host/deadline.ts'
 import type { Command } from '../command.ts'
@@ -67,7 +68,9 @@ async function judge(file: string, filesFolder: string | undefined): Promise<Ver
   if (call.kind !== 'run') throw new Error(`--validate was read as ${call.kind}`)
   try {
     const userData =
-      file === '-' ? await readInput() : await readBounded(file, { bytesMax: USER_DATA_BYTES_MAX })
+      file === '-'
+        ? await readStdin(USER_DATA_BYTES_MAX)
+        : await readBounded(file, { bytesMax: USER_DATA_BYTES_MAX })
     const found = { source: 'flag' as const, place: file, userData, metadata: NO_METADATA, networkFiles: [] }
     const reader = new Reader(call.settings, () => undefined)
     const { format, findings, notes = [] } = await reader.read(found, NO_METADATA)
@@ -82,19 +85,6 @@ async function judge(file: string, filesFolder: string | undefined): Promise<Ver
       notes: [],
     }
   }
-}
-
-/** /dev/stdin cannot be opened when it is a socket, as it is for the children of many programs. */
-async function readInput(): Promise<Buffer> {
-  const pieces: Buffer[] = []
-  let bytes = 0
-  for await (const piece of process.stdin as AsyncIterable<Buffer>) {
-    bytes += piece.length
-    if (bytes > USER_DATA_BYTES_MAX)
-      throw new UserError(`the input is larger than the limit of ${USER_DATA_BYTES_MAX} bytes`)
-    pieces.push(piece)
-  }
-  return Buffer.concat(pieces)
 }
 
 /** Lines in the form `FILE:LINE:COLUMN:`, which editors follow. */

@@ -8,6 +8,7 @@ import { Reader } from '../../../daemons/cloudinit/host/reader.ts'
 import { NO_METADATA } from '../../../daemons/cloudinit/metadata/metadata.ts'
 import type { Finding } from '../../../daemons/cloudinit/plan/report.ts'
 import { USER_DATA_BYTES_MAX } from '../../../daemons/cloudinit/source/host/files.ts'
+import { readStdin } from '../../host/stdin.ts'
 import type { OemFile } from '../../kits/host/oem.ts'
 
 /** User data that is valid, for an image. */
@@ -29,7 +30,10 @@ const LABEL_CHARACTERS_MAX = 32
  * @throws UserError for a file that a machine would refuse, or that configures nothing
  */
 export async function readUserData(path: string, warn: (line: string) => void): Promise<UserData> {
-  const bytes = path === '-' ? await readInput() : await readBounded(path, { bytesMax: USER_DATA_BYTES_MAX })
+  const bytes =
+    path === '-'
+      ? await readStdin(USER_DATA_BYTES_MAX)
+      : await readBounded(path, { bytesMax: USER_DATA_BYTES_MAX })
   const call = readSettings(['--validate'])
   if (call.kind !== 'run') throw new Error(`--validate was read as ${call.kind}`)
   const found = {
@@ -57,19 +61,6 @@ export async function readUserData(path: string, warn: (line: string) => void): 
     label: words.join('-').slice(0, LABEL_CHARACTERS_MAX),
     file: { path: OEM_PATH, bytes, mode: 0o600 },
   }
-}
-
-/** /dev/stdin cannot be opened when it is a socket, as it is for the children of many programs. */
-async function readInput(): Promise<Buffer> {
-  const pieces: Buffer[] = []
-  let bytes = 0
-  for await (const piece of process.stdin as AsyncIterable<Buffer>) {
-    bytes += piece.length
-    if (bytes > USER_DATA_BYTES_MAX)
-      throw new UserError(`the input is larger than the limit of ${USER_DATA_BYTES_MAX} bytes`)
-    pieces.push(piece)
-  }
-  return Buffer.concat(pieces)
 }
 
 function describe(path: string, { line, column, severity, message }: Finding): string {
