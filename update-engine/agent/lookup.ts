@@ -29,6 +29,11 @@ export interface Look {
   /** A folder supplied by hand may have an expired channel, which is accepted with a warning. */
   takesExpired: boolean
   warn: (line: string) => void
+  /**
+   * `heard` gets each channel whose signature and number are good, even one that is then refused for its dates, so that
+   * its revocations count. It may be called once for each mirror.
+   */
+  heard?: (channel: Channel) => void | Promise<void>
 }
 
 /** `followRoots` follows the chain from the trusted root to the newest, saving each before it fetches the next. */
@@ -77,6 +82,7 @@ export async function readChannel(look: Look, root: Root): Promise<Channel> {
       `${what} has version ${channel.version}, and this machine has seen ${last.version}`,
       'the mirror is behind, or somebody replays an old document',
     )
+  await look.heard?.(channel)
   const now = Math.max(look.now, last === undefined ? 0 : Date.parse(last.created))
   if (Date.parse(channel.expires) <= now) expired(what, channel.expires, look.takesExpired, look.warn)
   else if (stored === undefined || !Buffer.from(envelope).equals(stored))
