@@ -16,7 +16,8 @@ export interface OmahaPackage {
 
 /** The response to an update check: a version and its location, or the reason why there is none. */
 export type CheckAnswer =
-  | { status: 'ok'; version: string; codebases: string[]; packages: OmahaPackage[] }
+  /** `isBack` is our addition: the group is taken back, so the version is lower than the running one. */
+  | { status: 'ok'; version: string; codebases: string[]; packages: OmahaPackage[]; isBack?: boolean }
   | { status: 'noupdate'; reason?: string }
   /** `error-internal` and others of the protocol. */
   | { status: `error-${string}` }
@@ -58,7 +59,7 @@ function writeCheck(check: CheckAnswer): string {
   const sha256 = check.packages[0]?.sha256
   const action = openTag('action', { event: 'postinstall', sha256, DisablePayloadBackoff: 'true' })
   return [
-    `<updatecheck status="ok"><urls>${urls}</urls>`,
+    `<updatecheck status="ok"${check.isBack ? ' back="true"' : ''}><urls>${urls}</urls>`,
     `${openTag('manifest', { version: check.version })}><packages>${packages.join('')}</packages>`,
     `<actions>${action}/></actions></manifest></updatecheck>`,
   ].join('')
@@ -94,7 +95,8 @@ function readCheck(check: XmlElement, what: string): CheckAnswer {
   const codebases = inside(check, 'urls', 'url').map(url => get(url, 'codebase'))
   if (version === '' || codebases.length === 0)
     throw new UserError(`${what} offers an update without ${version === '' ? 'a version' : 'an address'}`)
-  return { status, version, codebases, packages: inside(manifest!, 'packages', 'package').map(readPackage) }
+  const packages = inside(manifest!, 'packages', 'package').map(readPackage)
+  return { status, version, codebases, packages, ...(get(check, 'back') === 'true' ? { isBack: true } : {}) }
 }
 
 function readPackage(element: XmlElement): OmahaPackage {

@@ -8,6 +8,8 @@ export interface OmahaEvent {
   previousVersion?: string
   /** Our addition to the protocol: a readable reason for the failure. */
   reason?: string
+  /** Our addition: the update was withdrawn or reset before its restart. Nothing has failed. */
+  isCancelled?: boolean
 }
 
 /** The step of an update that an event represents. */

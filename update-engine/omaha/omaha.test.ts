@@ -27,8 +27,9 @@ const wire = inner => `<?xml version="1.0" encoding="UTF-8"?>
 t.test('a request is read as it was written, whatever its texts are', t => {
   const full = request({
     alias: 'core-01',
-    check: { targetVersionPrefix: '1.4.' },
+    check: { targetVersionPrefix: '1.4.', waiting: '1.4.2', left: ['1.4.3', '1.4.1'] },
     events: [
+      eventOf('failed', { errorCode: 9, isCancelled: true }),
       eventOf('good', { previousVersion: '0.0.0.0' }),
       eventOf('failed', { errorCode: 44, reason: 'containerd.service is "failed" & <gone>' }),
     ],

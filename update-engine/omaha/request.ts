@@ -40,9 +40,18 @@ export interface AppRequest {
   /** The first version on this disk. */
   alephVersion: string
   hasPing: boolean
-  /** Asks for an update; a prefix pins it. */
-  check: { targetVersionPrefix?: string } | undefined
+  check: Check | undefined
   events: OmahaEvent[]
+}
+
+/** `Check` asks for an update. */
+export interface Check {
+  /** The machine takes only versions with this prefix. */
+  targetVersionPrefix?: string
+  /** Our addition: this version is installed, and waits for the restart. */
+  waiting?: string
+  /** Our addition: a person left these versions on this machine, so it does not take them. The latest come first. */
+  left?: string[]
 }
 
 /** Reads a request. Unknown attributes and elements are ignored. @throws UserError */
@@ -64,7 +73,6 @@ export function decodeRequest(bytes: Uint8Array): OmahaRequest {
 
 function readApp(app: XmlElement): AppRequest {
   const check = app.children.find(({ name }) => name === 'updatecheck')
-  const prefix = check === undefined ? '' : textOf(check, 'targetversionprefix')
   const events = app.children.filter(({ name }) => name === 'event')
   if (events.length > EVENTS_MAX)
     throw new UserError(`the request has ${events.length} elements <event>, and may have ${EVENTS_MAX}`)
@@ -80,8 +88,18 @@ function readApp(app: XmlElement): AppRequest {
     oemVersion: textOf(app, 'oemversion'),
     alephVersion: textOf(app, 'alephversion'),
     hasPing: app.children.some(({ name }) => name === 'ping'),
-    check: check === undefined ? undefined : prefix === '' ? {} : { targetVersionPrefix: prefix },
+    check: check === undefined ? undefined : readCheck(check),
     events: events.map(readEvent),
+  }
+}
+
+function readCheck(check: XmlElement): Check {
+  const prefix = textOf(check, 'targetversionprefix')
+  const [waiting, left] = [textOf(check, 'waiting'), textOf(check, 'left')]
+  return {
+    ...(prefix === '' ? {} : { targetVersionPrefix: prefix }),
+    ...(waiting === '' ? {} : { waiting }),
+    ...(left === '' ? {} : { left: left.split(' ') }),
   }
 }
 
@@ -94,6 +112,7 @@ function readEvent(event: XmlElement): OmahaEvent {
     ...(code === undefined ? {} : { errorCode: plainCode(numberOf(event, 'errorcode')) }),
     ...(previousVersion === '' ? {} : { previousVersion }),
     ...(reason === '' ? {} : { reason }),
+    ...(event.attributes.get('cancelled') === 'true' ? { isCancelled: true } : {}),
   }
 }
 
@@ -147,10 +166,14 @@ function writeApp(app: AppRequest): string {
     delta_okay: 'false',
   })
   const children = app.events.map(writeEvent)
-  if (app.check !== undefined)
-    children.unshift(`${openTag('updatecheck', { targetversionprefix: app.check.targetVersionPrefix })}/>`)
+  if (app.check !== undefined) children.unshift(writeCheck(app.check))
   if (app.hasPing) children.unshift('<ping active="1"/>')
   return ` ${tag}>${children.join('')}</app>`
+}
+
+function writeCheck({ targetVersionPrefix, waiting, left = [] }: Check): string {
+  const attributes = { targetversionprefix: targetVersionPrefix, waiting, left: left.join(' ') || undefined }
+  return `${openTag('updatecheck', attributes)}/>`
 }
 
 function writeEvent(event: OmahaEvent): string {
@@ -160,6 +183,7 @@ function writeEvent(event: OmahaEvent): string {
     errorcode: event.errorCode === undefined ? undefined : String(event.errorCode),
     previousversion: event.previousVersion,
     reason: event.reason,
+    cancelled: event.isCancelled ? 'true' : undefined,
   })
   return `${tag}/>`
 }
