@@ -103,7 +103,7 @@ export class FleetDaemon {
   async #build(settings: Settings, log: Log): Promise<Running> {
     const { publicIp, metadata } = settings
     const machine = await LocalMachine.open({ publicIp, metadata })
-    const client = await connect(settings)
+    const client = await connect(settings, log)
     const systemd = new DbusManager({ isUser: settings.systemdUser, env: this.#env })
     const node = new FleetNode({
       store: client.keys,
@@ -140,19 +140,17 @@ function tell(log: Log): OnProblem {
   }
 }
 
-async function connect(settings: Settings): Promise<EtcdClient> {
+async function connect(settings: Settings, log: Log): Promise<EtcdClient> {
   const { etcdUsername: username, etcdPassword: password } = settings
   const read = async (path: string): Promise<string | undefined> =>
     path === '' ? undefined : await readPem(path)
-  const tls = {
-    ca: await read(settings.etcdCaFile),
-    cert: await read(settings.etcdCertFile),
-    key: await read(settings.etcdKeyFile),
-  }
-  return new EtcdClient({
+  const paths = { ca: settings.etcdCaFile, cert: settings.etcdCertFile, key: settings.etcdKeyFile }
+  const client = new EtcdClient({
     endpoints: settings.etcdServers,
-    tls,
+    tls: { ca: await read(paths.ca), cert: await read(paths.cert), key: await read(paths.key) },
     ...(username === '' ? {} : { credentials: { username, password } }),
     headerTimeoutMs: Math.max(settings.etcdRequestTimeoutMs, HEADER_TIMEOUT_MS_MIN),
   })
+  client.followTlsFiles(paths, line => log.warn(line))
+  return client
 }

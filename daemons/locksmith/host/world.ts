@@ -84,7 +84,11 @@ export class LocalWorld implements World {
 
   async #client(settings: StoreSettings): Promise<EtcdClient> {
     const key = JSON.stringify(settings)
-    const client = this.#clients.get(key) ?? (await connectStore(settings))
+    const known = this.#clients.get(key)
+    if (known !== undefined) return known
+    const client = await connectStore(settings)
+    const { caFile: ca, certFile: cert, keyFile } = settings
+    client.followTlsFiles({ ca, cert, key: keyFile }, line => this.log(line))
     this.#clients.set(key, client)
     return client
   }

@@ -187,3 +187,7 @@ export class Place {
     return (JSON.parse(body) as { members: { id: string; name: string; peerURLs: string[] }[] }).members
   }
 }
+
+/** A wrapper for `Program` under which file modes count for root too, as they do for the user of a service. */
+export const UNPRIVILEGED: readonly string[] =
+  process.getuid!() === 0 ? ['setpriv', '--bounding-set=-dac_override,-dac_read_search'] : []

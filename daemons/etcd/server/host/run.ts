@@ -120,11 +120,11 @@ class Run {
       await proxy.start()
       const changed = (): void =>
         proxy.setCertificates(clientPortOptions(client, config), clientFilesOf(config, client, peer))
-      this.#watch(clientPaths, 'client', material => {
+      this.#watch(clientPaths, 'client', client, material => {
         client = material
         changed()
       })
-      this.#watch(peerPaths, 'peer', material => {
+      this.#watch(peerPaths, 'peer', peer, material => {
         peer = material
         if (peerTls !== undefined) Object.assign(peerTls, peerTlsOf(material, config))
         changed()
@@ -136,11 +136,11 @@ class Run {
     const server = new MemberServer({ ...options, onExit: status => this.#fail(status) })
     this.#service = server
     await server.start()
-    this.#watch(clientPaths, 'client', material => {
+    this.#watch(clientPaths, 'client', client, material => {
       const options = clientPortOptions(material, config)
       if (options !== undefined) server.setCertificates('client', options)
     })
-    this.#watch(peerPaths, 'peer', material => {
+    this.#watch(peerPaths, 'peer', peer, material => {
       if (peerTls === undefined) return
       // The transport reads it at each connection that it makes.
       Object.assign(peerTls, peerTlsOf(material, config))
@@ -152,10 +152,11 @@ class Run {
   #watch(
     paths: CertificatePaths | undefined,
     port: 'peer' | 'client',
+    current: Material,
     changed: (material: Material) => void,
   ): void {
     const settings = port === 'peer' ? this.#config.peerTls : this.#config.clientTls
-    new CertificateWatch(paths, settings, changed, line => this.#log('notice', 'embed', line))
+    new CertificateWatch(paths, settings, changed, line => this.#log('notice', 'embed', line), current)
   }
 
   #ready(): void {

@@ -1,12 +1,11 @@
-import { createPrivateKey, generateKeyPairSync, randomBytes, X509Certificate } from 'node:crypto'
-import { existsSync, readFileSync, statSync } from 'node:fs'
+import { generateKeyPairSync, randomBytes, X509Certificate } from 'node:crypto'
+import { existsSync, readFileSync } from 'node:fs'
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
-import { createSecureContext, type SecureContextOptions } from 'node:tls'
-import { errorCode, UserError } from '#lib/errors.ts'
 import { replaceFile } from '#lib/host/durable.ts'
-import { decodeText } from '#lib/text/decode.ts'
 import { makeCertificate } from '#lib/tls/certificate.ts'
+import { readTlsFiles, type TlsContents, type TlsPaths } from '#lib/tls/host/files.ts'
+import { Renewal } from '#lib/tls/host/renewal.ts'
 import type { TlsSettings } from '../../config/config.ts'
 import { isEncrypted, parseTarget } from '../../config/urls.ts'
 
@@ -17,8 +16,6 @@ const DAY_MS = 86_400_000
 /** A generated certificate that expires sooner than this is replaced at startup. */
 const FRESH_DAYS_MIN = 30
 const SERIAL_BYTES = 16
-/** The interval between checks of the certificate files. */
-const RELOAD_MS = 1_000
 
 /** The paths of one port's certificate; undefined when it is plain. */
 export interface CertificatePaths {
@@ -27,12 +24,7 @@ export interface CertificatePaths {
 }
 
 /** `Material` holds the contents of one port's TLS files; undefined for files that were not given. */
-export interface Material {
-  cert: Buffer | undefined
-  key: Buffer | undefined
-  ca: Buffer | undefined
-  crl: Buffer | undefined
-}
+export type Material = TlsContents
 
 /**
  * Finds the certificate of a port, making one with `--auto-tls` that is kept below the data directory for as long as it
@@ -85,97 +77,34 @@ function isFresh(path: string): boolean {
  * @throws UserError that names the file
  */
 export function readMaterial(paths: CertificatePaths | undefined, settings: TlsSettings): Material {
-  const { trustedCaFile, crlFile } = settings
-  const ca = trustedCaFile === '' ? undefined : readNamed(trustedCaFile)
-  const crl = crlFile === '' ? undefined : readNamed(crlFile)
-  // Without this check, an unusable CA file would silently reject every connection.
-  if (ca !== undefined) checkCertificate(ca, trustedCaFile)
-  if (crl !== undefined) tryMaterial({ crl }, `${crlFile} holds no list of revoked certificates in PEM`)
-  if (paths === undefined) return { cert: undefined, key: undefined, ca, crl }
-  const [cert, key] = [readNamed(paths.cert), readNamed(paths.key)]
-  checkCertificate(cert, paths.cert)
-  checkKey(key, paths.key)
-  tryMaterial({ cert, key }, `the key of ${paths.key} is not that of the certificate ${paths.cert}`)
-  return { cert, key, ca, crl }
+  return readTlsFiles(pathsOf(paths, settings))
 }
 
-function checkCertificate(pem: Buffer, path: string): void {
-  try {
-    new X509Certificate(pem)
-  } catch {
-    throw new UserError(`${path} holds no certificate in PEM`)
-  }
-}
-
-function checkKey(pem: Buffer, path: string): void {
-  try {
-    createPrivateKey(pem)
-  } catch {
-    throw new UserError(`${path} holds no private key in PEM, or one that needs a password`)
-  }
-}
-
-function tryMaterial(options: SecureContextOptions, problem: string): void {
-  try {
-    createSecureContext(options)
-  } catch (error) {
-    const why = (error as Error).message.replace(/^error:[0-9A-F]+:/, '')
-    throw new UserError(`${problem} (${why})`)
-  }
-}
-
-/** `CertificateWatch` polls a port's TLS files and reports new contents, until `close`. */
-export class CertificateWatch {
-  readonly #timer: NodeJS.Timeout
-  #version: string
-
-  /** @param changed receives the new contents; while they cannot be read, the old ones stay in use */
+/** `CertificateWatch` follows a port's TLS files and reports new contents, until `close`. */
+export class CertificateWatch extends Renewal {
+  /**
+   * @param changed receives the new contents; while they cannot be used, the old ones stay in use
+   * @param current the contents in use; by default those that the files have now
+   */
   constructor(
     paths: CertificatePaths | undefined,
     settings: TlsSettings,
     changed: (material: Material) => void,
     log: (line: string) => void,
+    current: Partial<Material> = readIfGood(paths, settings),
   ) {
-    const named = [paths?.cert ?? '', paths?.key ?? '', settings.trustedCaFile, settings.crlFile]
-    const files = named.filter(file => file !== '')
-    const [first] = files
-    this.#version = versionOf(files)
-    this.#timer = setInterval(() => {
-      const found = versionOf(files)
-      if (found === this.#version) return
-      this.#version = found
-      try {
-        changed(readMaterial(paths, settings))
-        log(`${first} has changed and is used from now on`)
-      } catch (error) {
-        log(`${first} has changed and cannot be used: ${(error as Error).message}`)
-      }
-    }, RELOAD_MS)
-    this.#timer.unref()
-  }
-
-  close(): void {
-    clearInterval(this.#timer)
+    super({ paths: pathsOf(paths, settings), current, changed, log })
   }
 }
 
-function versionOf(files: readonly string[]): string {
-  let version = ''
-  for (const path of files) {
-    const stat = statSync(path, { throwIfNoEntry: false })
-    version += `${stat?.ino} ${stat?.size} ${stat?.mtimeMs} `
-  }
-  return version
-}
-
-function readNamed(path: string): Buffer {
+function readIfGood(paths: CertificatePaths | undefined, settings: TlsSettings): Partial<Material> {
   try {
-    const bytes = readFileSync(path)
-    const decoded = decodeText(bytes)
-    // Windows editors add a byte order mark or save as UTF-16. Binary data is rejected later, when it is parsed.
-    return 'text' in decoded ? Buffer.from(decoded.text) : bytes
-  } catch (error) {
-    if (errorCode(error) === 'ENOENT') throw new UserError(`open ${path}: no such file or directory`)
-    throw new UserError(`open ${path}: ${(error as Error).message}`)
+    return readMaterial(paths, settings)
+  } catch {
+    return {} // The first look reports the problem.
   }
+}
+
+function pathsOf(paths: CertificatePaths | undefined, { trustedCaFile, crlFile }: TlsSettings): TlsPaths {
+  return { ...paths, ca: trustedCaFile, crl: crlFile }
 }

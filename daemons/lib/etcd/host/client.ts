@@ -1,4 +1,6 @@
 import { STATUS_CODES } from 'node:http'
+import type { TlsPaths } from '../../tls/host/files.ts'
+import { Renewal } from '../../tls/host/renewal.ts'
 import { AuthClient } from '../auth.ts'
 import { CancelledError, ClusterError, DeadlineError } from '../errors.ts'
 import { MembersClient } from '../members.ts'
@@ -54,6 +56,7 @@ export class EtcdClient {
   readonly #authorization: string | undefined
   /** Aborts when another endpoint is pinned. */
   #moved = new AbortController()
+  #renewal: Renewal | undefined
 
   /** @throws NoEndpointsError for an empty list */
   constructor(options: ClientOptions) {
@@ -140,8 +143,26 @@ export class EtcdClient {
     return await this.#transport.send(endpoint, request, { signal, headerTimeoutMs: 0, authorization })
   }
 
+  /**
+   * Takes new certificates from the files that `tls` was read from, until `close`. A daemon needs that, because it
+   * outlives its certificates. It needs an `HttpTransport`, which is the default.
+   */
+  followTlsFiles(paths: TlsPaths, log: (line: string) => void): void {
+    const transport = this.#transport
+    if (!(transport instanceof HttpTransport)) return
+    this.#renewal?.close()
+    this.#renewal = new Renewal({
+      paths,
+      current: this.#options.tls ?? {},
+      changed: ({ ca, cert, key }) =>
+        transport.setTls({ ca: ca?.toString(), cert: cert?.toString(), key: key?.toString() }),
+      log,
+    })
+  }
+
   /** Ends idle connections. */
   close(): void {
+    this.#renewal?.close()
     this.#transport.close()
   }
 

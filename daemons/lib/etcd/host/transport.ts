@@ -38,7 +38,7 @@ const REDIRECTS_MAX = 10
 /** Sends requests by Node's http and https, over connections that are kept. */
 export class HttpTransport implements Transport {
   readonly #dialTimeoutMs: number
-  readonly #tls: TlsFiles
+  #tls: TlsFiles
   readonly #socketOf: (url: URL) => string | undefined
   readonly #http: http.Agent
   #https: https.Agent | undefined
@@ -60,6 +60,12 @@ export class HttpTransport implements Transport {
       if (location === undefined) throw new EndpointError('client: location header not set', false)
       url = new URL(location, url)
     }
+  }
+
+  /** Replaces certificates. Requests under way go on, and later ones use new connections. */
+  setTls(tls: TlsFiles): void {
+    this.#tls = { ...this.#tls, ...tls }
+    if (this.#https !== undefined) Object.assign(this.#https.options, secureOptions(this.#tls))
   }
 
   close(): void {

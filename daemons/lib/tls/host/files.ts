@@ -1,0 +1,70 @@
+import { createPrivateKey, X509Certificate } from 'node:crypto'
+import { readFileSync } from 'node:fs'
+import { createSecureContext, type SecureContextOptions } from 'node:tls'
+import { errorCode, UserError } from '../../errors.ts'
+import { decodeText } from '../../text/decode.ts'
+
+/** The kinds of files that one end of a TLS connection reads. */
+export const KINDS = ['cert', 'key', 'ca', 'crl'] as const
+
+/** `TlsPaths` names PEM files; '' or undefined for a file that is not given. */
+export type TlsPaths = { readonly [Kind in (typeof KINDS)[number]]?: string | undefined }
+
+/** `TlsContents` holds the contents of the files; undefined for a file that is not given. */
+export type TlsContents = Record<(typeof KINDS)[number], Buffer | undefined>
+
+/**
+ * `readTlsFiles` reads the files and checks that TLS can use them together.
+ *
+ * @throws UserError that names the file
+ */
+export function readTlsFiles(paths: TlsPaths): TlsContents {
+  const [cert, key, ca, crl] = KINDS.map(kind => (paths[kind] ? readNamed(paths[kind]) : undefined))
+  // Without this check, an unusable CA file would silently reject every connection.
+  if (ca !== undefined) check(() => new X509Certificate(ca), `${paths.ca} holds no certificate in PEM`)
+  if (crl !== undefined) checkContext({ crl }, `${paths.crl} holds no list of revoked certificates in PEM`)
+  if (cert !== undefined) check(() => new X509Certificate(cert), `${paths.cert} holds no certificate in PEM`)
+  if (key !== undefined)
+    check(
+      () => createPrivateKey(key),
+      `${paths.key} holds no private key in PEM, or one that needs a password`,
+    )
+  if (cert !== undefined && key !== undefined) {
+    const mismatch = `the key of ${paths.key} is not that of the certificate ${paths.cert}`
+    checkContext({ cert }, `${paths.cert} holds an invalid certificate`)
+    // OpenSSL keeps a place for each type of key, so a context accepts an RSA key beside an EC certificate.
+    if (!new X509Certificate(cert).checkPrivateKey(createPrivateKey(key))) throw new UserError(mismatch)
+  }
+  return { cert, key, ca, crl }
+}
+
+function check(parse: () => unknown, problem: string): void {
+  try {
+    parse()
+  } catch {
+    throw new UserError(problem)
+  }
+}
+
+function checkContext(options: SecureContextOptions, problem: string): void {
+  try {
+    createSecureContext(options)
+  } catch (error) {
+    const why = (error as Error).message.replace(/^error:[0-9A-F]+:/, '')
+    throw new UserError(`${problem} (${why})`)
+  }
+}
+
+function readNamed(path: string): Buffer {
+  try {
+    const bytes = readFileSync(path)
+    const decoded = decodeText(bytes)
+    // Windows editors add a byte order mark or save as UTF-16. Binary data is rejected later, when it is parsed.
+    return 'text' in decoded ? Buffer.from(decoded.text) : bytes
+  } catch (error) {
+    const code = errorCode(error)
+    if (code === 'ENOENT') throw new UserError(`open ${path}: no such file or directory`)
+    const hint = code === 'EACCES' ? 'let the user of this program read it and enter its folders' : undefined
+    throw new UserError(`open ${path}: ${hint ? 'permission denied' : (error as Error).message}`, hint)
+  }
+}
