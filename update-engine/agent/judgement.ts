@@ -10,7 +10,14 @@ export interface Installed {
   at: string
   /** The version that ran then. */
   previous?: string
+  /** The hash by which the channel names the release. */
+  sha256?: string
+  /** Undefined if the timer installed it. */
+  wish?: Wish
 }
+
+/** `Wish` says what a person asked for: an update `now`, or this very `version`, whatever the server says. */
+export type Wish = 'now' | 'version'
 
 /** `Verdict` gives the state of an installed update, as seen from this boot. */
 export type Verdict =

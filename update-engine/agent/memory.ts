@@ -6,11 +6,13 @@ import type { Installed } from './judgement.ts'
 /** The agent remembers this many failed versions, since they may be offered again. */
 const FAILED_MAX = 32
 
-/** A version that fell back, and why. */
+/** A version that is not taken again, and why: it fell back, or a person left it. */
 export interface Failed {
   version: string
   at: string
   reason: string
+  /** Older agents ignore this field and take the version for failed, so they keep away from it too. */
+  left?: 'cancelled' | 'went-back'
 }
 
 /**
@@ -24,6 +26,10 @@ export interface Memory {
   failed: Failed[]
   /** Timestamp of the last outcome that was reported to the update server. */
   told?: string
+  /** The lower version that ran before the last good update. The update server may take the machine back to it. */
+  previous?: string | undefined
+  /** The update server took the machine back from this version, so no person has left it. */
+  takenBack?: string | undefined
 }
 
 /** `NO_MEMORY` describes a machine that has never been updated. */
@@ -42,12 +48,15 @@ export function decodeMemory(text: string, what: string): Memory {
     rollbackIndex: fields.integer('rollbackIndex', 0),
     installed: fields.has('installed') ? readInstalled(fields.object('installed')) : undefined,
     ...(fields.has('told') ? { told: fields.time('told') } : {}),
+    ...optionalVersion(fields, 'previous'),
+    ...optionalVersion(fields, 'takenBack'),
     failed: fields.list('failed', FAILED_MAX, (item, where) => {
       const one = new Fields(item, where)
       return {
         version: one.text('version', VERSION, 'a version'),
         at: one.time('at'),
         reason: one.text('reason', /^/, 'a text'),
+        ...(one.has('left') ? { left: one.word('left', ['cancelled', 'went-back'] as const) } : {}),
       }
     }),
   }
@@ -60,8 +69,14 @@ function readInstalled(fields: Fields): Installed {
     rootHash: fields.text('rootHash', SHA256, 'a hash'),
     rollbackIndex: fields.integer('rollbackIndex', 0),
     at: fields.time('at'),
-    ...(fields.has('previous') ? { previous: fields.text('previous', VERSION, 'a version') } : {}),
+    ...optionalVersion(fields, 'previous'),
+    ...(fields.has('sha256') ? { sha256: fields.text('sha256', SHA256, 'a hash') } : {}),
+    ...(fields.has('wish') ? { wish: fields.word('wish', ['now', 'version'] as const) } : {}),
   }
+}
+
+function optionalVersion<Name extends string>(fields: Fields, name: Name): { [key in Name]?: string } {
+  return fields.has(name) ? ({ [name]: fields.text(name, VERSION, 'a version') } as Record<Name, string>) : {}
 }
 
 /** The text of `state.json`. */

@@ -6,10 +6,10 @@ import { CODES } from '../release/failure.ts'
 import { VERSION } from '../release/version.ts'
 
 /** `Offer` holds an update server's answer. The server decides the timing, but signed documents decide the content. */
-export type Offer = { version: string; base: string | undefined } | { reason: string }
-
-/** The original uses this error code for an invalid response. */
-const NO_SENSE = 34
+export type Offer =
+  | { version: string; base: string | undefined; isBack?: boolean }
+  /** A refusal is no decision: Nebraska refuses every check of a machine whose update waits for the restart. */
+  | { reason: string; isRefusal?: boolean }
 
 /** Reads the answer to a check. @throws UserError when there is none in it */
 export function readOffer(bytes: Uint8Array): Offer {
@@ -20,10 +20,13 @@ export function readOffer(bytes: Uint8Array): Offer {
   if (check.status === 'noupdate')
     return { reason: `the update server: ${plain(('reason' in check && check.reason) || 'no update now')}` }
   if (!('version' in check))
-    return { reason: `the update server refuses: ${plain(app.status === 'ok' ? check.status : app.status)}` }
+    return {
+      reason: `the update server refuses: ${plain(app.status === 'ok' ? check.status : app.status)}`,
+      isRefusal: true,
+    }
   if (!VERSION.test(check.version))
     throw new UserError(`the update server offers version '${plain(check.version)}', which is none`)
-  return { version: check.version, base: baseOf(check.codebases) }
+  return { version: check.version, base: baseOf(check.codebases), ...(check.isBack ? { isBack: true } : {}) }
 }
 
 function describeStatus(app: AppAnswer | undefined): string {
@@ -43,8 +46,8 @@ function plain(text: string): string {
 
 /** `codeOf` returns the error code that tells a server why its offer was rejected. */
 export function codeOf(choice: Exclude<Choice, { offered: unknown }>): number {
-  if (choice.obstacle === 'failed-before') return CODES.failedBefore
+  if (choice.obstacle === 'failed-before' || choice.obstacle === 'left') return CODES.failedBefore
   if (choice.obstacle === 'revoked') return CODES.revoked
   if (choice.obstacle === 'rollback-index') return CODES.rollbackIndex
-  return NO_SENSE
+  return CODES.offer
 }

@@ -12,6 +12,8 @@ export interface Chooser {
   rollbackIndex: number
   /** Versions that failed on this machine, or elsewhere in the cluster. */
   failed: ReadonlySet<string>
+  /** The highest version that a person left here. The machine stays where it was put until a higher one appears. */
+  left?: string
   /** `target` pins an exact version, or a version prefix if it ends with a dot. */
   target?: string
   /** A user requested the check, so waves are ignored. */
@@ -28,6 +30,7 @@ export type Obstacle =
   | 'rollback-index'
   | 'floor'
   | 'failed-before'
+  | 'left'
   | 'wave'
 
 /** `Choice` holds the release to install, or the obstacle that blocks the highest release. */
@@ -65,6 +68,7 @@ function obstacleFor(offered: Offered, channel: Channel, chooser: Chooser): Obst
     return 'rollback-index'
   if (offered.from !== undefined && compareVersions(running, offered.from) < 0) return 'floor'
   if (failed.has(offered.version)) return 'failed-before'
+  if (chooser.left !== undefined && compareVersions(offered.version, chooser.left) <= 0) return 'left'
   if (!chooser.isOnDemand && !offered.critical && !isInWave(offered, chooser)) return 'wave'
   return undefined
 }

@@ -66,7 +66,7 @@ async function checkRoom(folder: string, sizes: readonly number[]): Promise<void
   const { bavail, bsize } = await statfs(folder)
   if (bavail * bsize < needed + sizes.length * bsize)
     throw new UpdateError(
-      'tooSmall',
+      'bootFull',
       `the boot partition has room for ${bavail * bsize} bytes, and ${needed} are needed`,
       'somebody has put files there: take them away',
     )
