@@ -1,10 +1,14 @@
 // The command line of the update server, as `orlop serve` and as `update-server`.
+import { once } from 'node:events'
 import { readdir, readFile, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { connect } from 'node:tls'
 import t from 'tap'
 import { parseCommandLine, UsageError } from '../../build/cli/command.ts'
 import { serveCommand } from '../../build/cli/host/serve.ts'
+import { runServe } from '../../update-engine/server/host/run.ts'
 import { main } from '../../update-engine/server/main.ts'
+import { testCertificate } from '../lib/tls/certificates.ts'
 
 async function serve(...words) {
   const lines = []
@@ -63,4 +67,40 @@ t.test('import, export to a file, and tokens as JSON', async t => {
   await t.rejects(serve('export', join(data, 'updates.db'), '--data', data), /belongs to the database/)
   await serve('token', 'bob', '--data', data)
   t.strictSame(await serve('token', '--list', '--json', '--data', data), ['[{"name":"bob","role":"viewer"}]'])
+})
+
+t.test('a renewed certificate is used without a restart', async t => {
+  const [first, second] = [testCertificate('first'), testCertificate('second')]
+  const folder = t.testdir({ cert: first.cert, key: first.key })
+  const [cert, key] = [join(folder, 'cert'), join(folder, 'key')]
+  const words = [
+    '--data',
+    join(folder, 'data'),
+    '--listen',
+    '127.0.0.1:0',
+    '--tls-cert',
+    cert,
+    '--tls-key',
+    key,
+  ]
+  const [started, renewed, end] = [Promise.withResolvers(), Promise.withResolvers(), new AbortController()]
+  const log = line => {
+    if (line.startsWith('answers at')) started.resolve(Number(line.split(':').at(-1)))
+    if (line.includes('is used from now on')) renewed.resolve()
+  }
+  const running = runServe(parseCommandLine(serveCommand, words), { print: log, log, signal: end.signal })
+  const port = await started.promise
+  const name = async () => {
+    const socket = connect({ host: '127.0.0.1', port, ca: first.ca })
+    await once(socket, 'secureConnect')
+    const { subject } = socket.getPeerCertificate()
+    socket.destroy()
+    return subject.CN
+  }
+  t.equal(await name(), 'first')
+  await Promise.all([writeFile(cert, second.cert), writeFile(key, second.key)])
+  await renewed.promise
+  t.equal(await name(), 'second')
+  end.abort()
+  await running
 })

@@ -105,6 +105,10 @@ export interface Group {
   /** `states` counts the machines in each state, and with each version. */
   states: Partial<Record<MachineState, number>>
   versions: Record<string, number>
+  /** The newest version that can be set, if it is above the one that is set or, without one, above that of a machine. */
+  newer?: string
+  /** Why the version that is set could not be set now, for example because it was revoked since. */
+  obstacle?: string
   rollout?: Rollout
 }
 
@@ -148,6 +152,8 @@ export interface Happening {
   kind: string
   text: string
   group?: string
+  /** The channel of an `expiring`, `expired` or `renewed` event; absent when it is about the root. */
+  channel?: string
   machine?: string
   /** The display name of that machine. */
   name?: string
@@ -170,12 +176,13 @@ export interface Timeline {
 
 /**
  * `GET /api/v1/stream`, server-sent events with these names: `group` has a `Group`, `machine` a `MachineRow`,
- * `happening` a `Happening`, `missed` says that the reader was too slow and asks anew.
+ * `happening` a `Happening`, `channels` a `ChannelList`, `missed` says that the reader was too slow and asks anew.
  */
 export interface StreamEvents {
   group: Group
   machine: MachineRow
   happening: Happening
+  channels: ChannelList
   missed: Record<string, never>
 }
 
@@ -184,17 +191,53 @@ export type RolloutCommand =
   | { action: 'pause' | 'resume' | 'halt'; why?: string }
   | { action: 'target'; version: string; why?: string }
 
-/**
- * A version that a group can be pointed at. `GET /api/v1/releases?group=` gives `{ releases: Release[] }`, the newest
- * first; without a group, those of Orlop.
- */
+/** A version that a group can be pointed at. */
 export interface Release {
   version: string
+  /** The notes of the release, as plain text, and when they were written. */
+  notes?: string
+  created?: string
+}
+
+/** `GET /api/v1/releases?group=`: the versions that can be set, the newest first; without a group, all of Orlop. */
+export interface ReleaseList {
+  releases: Release[]
+  /** The server has no folders of releases, and accepts any version. */
+  isUnchecked?: true
+  /** Why the list is empty, or what else to know before a version is set. */
+  hint?: string
+}
+
+/** The end of a signed document. Machines take no update from an expired one. */
+export interface Expiry {
+  expires: string
+  state: 'valid' | 'expiring' | 'expired'
+  /** Says what to do, unless the state is `valid`. */
+  warning?: string
+}
+
+/** The signed list of the releases that the group of the same name may install. */
+export interface Channel extends Expiry {
+  name: string
+  created: string
+  /** The newest first. `from` is the lowest version that may take it, and `obstacle` says why it cannot be set. */
+  releases: { version: string; from?: string; obstacle?: string }[]
+  revoked: string[]
+}
+
+/** `GET /api/v1/channels`. */
+export interface ChannelList {
+  channels: Channel[]
+  /** The newest root document, which lists the keys. */
+  root?: Expiry & { version: number }
+  /** Folders and documents that are missing or invalid. */
+  problems: string[]
 }
 
 /**
  * `GET /api/v1/session` returns the caller's role. `POST` with `{ token }` does the same and sets the cookie; an
- * invalid token gets a 401. A caller without read access gets `none` here and a 401 everywhere else.
+ * invalid token gets a 401. `DELETE` removes the cookie. A caller without read access gets `none` here and a 401
+ * everywhere else.
  */
 export interface Session {
   role: 'admin' | 'viewer' | 'none'

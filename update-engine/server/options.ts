@@ -21,7 +21,11 @@ export const SERVE_FLAGS: Record<string, ServeFlag> = {
   'tls-cert': { type: 'string', value: 'FILE', help: 'certificate and those between, in PEM: answers https' },
   'tls-key': { type: 'string', value: 'FILE', help: 'its private key' },
   release: { type: 'string', value: 'DIR', help: 'folder of releases; may be repeated', multiple: true },
-  url: { type: 'string', value: 'URL', help: 'where machines fetch releases, when that is another server' },
+  url: {
+    type: 'string',
+    value: 'URL',
+    help: 'where machines fetch releases: a reverse proxy, or another server',
+  },
   'secret-file': {
     type: 'string',
     value: 'FILE',

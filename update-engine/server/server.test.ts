@@ -1,14 +1,12 @@
 import { createHash } from 'node:crypto'
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { mkdtemp, readFile, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
-import { blocksOf } from '../../test/lib/update/machine.ts'
-import { Mirror } from '../../test/lib/update/mirror.ts'
-import { decodeAnswer } from '../omaha/answer.ts'
+import { setUpServer as setUp } from '../../test/lib/update/server.ts'
 import { eventOf } from '../omaha/events.ts'
-import { encodeRequest, FLATCAR_APP, ORLOP_APP } from '../omaha/request.ts'
+import { encodeRequest, FLATCAR_APP } from '../omaha/request.ts'
 import { exportState, importState } from './host/backup.ts'
 import { openDatabase } from './host/database.ts'
 import { UpdateServer } from './host/server.ts'
@@ -17,82 +15,6 @@ import { readSecret } from './host/update-path.ts'
 import { Writer } from './host/writer.ts'
 
 const MINUTE = 60_000
-
-async function setUp(t, more = {}) {
-  const { data = await mkdtemp(join(tmpdir(), 'orlop-server-')) } = more
-  const mirror = new Mirror(await mkdtemp(join(tmpdir(), 'orlop-mirror-')))
-  const root = blocksOf([1, 2, 3])
-  await mirror.channel([
-    await mirror.release({ version: '1.1.0', root }),
-    { ...(await mirror.release({ version: '1.2.0', root })), from: '1.1.0' },
-  ])
-  const lines = []
-  const clock = { now: Date.now() }
-  const settings = {
-    data,
-    host: '127.0.0.1',
-    port: 0,
-    releases: [mirror.folder],
-    log: line => lines.push(line),
-    now: () => clock.now,
-    ...more,
-  }
-  let server = await UpdateServer.start(settings)
-  const admin = await makeToken(server.state.store.database, 'alice', 'admin')
-  t.teardown(async () => {
-    await server.close()
-    await rm(data, { recursive: true })
-    await rm(mirror.folder, { recursive: true })
-  })
-  const api = async (path, options = {}) => {
-    const { body, token = admin, headers = {}, method = body === undefined ? 'GET' : 'POST' } = options
-    const given = token === null ? headers : { authorization: `Bearer ${token}`, ...headers }
-    const answer = await fetch(`${server.url}/api/v1/${path}`, {
-      method,
-      headers: given,
-      ...(body === undefined ? {} : { body: typeof body === 'string' ? body : JSON.stringify(body) }),
-    })
-    return { status: answer.status, headers: answer.headers, body: await answer.json() }
-  }
-  const ask = async (id, change = {}) => {
-    const { events = [], isOnDemand = false, ...rest } = change
-    const app = {
-      ...{
-        appId: ORLOP_APP,
-        version: '1.0.0',
-        track: 'stable',
-        board: 'amd64-usr',
-        machineId: id,
-        bootId: 'b1',
-      },
-      ...{
-        alias: `name-of-${id}`,
-        oem: '',
-        oemVersion: '',
-        alephVersion: '',
-        hasPing: true,
-        check: {},
-        events,
-      },
-      ...rest,
-    }
-    const body = encodeRequest({ client: 'x', isOnDemand, apps: [app] })
-    const answer = await fetch(`${server.url}/v1/update/`, { method: 'POST', body })
-    if (answer.status !== 200) return { http: answer.status, text: await answer.text() }
-    return decodeAnswer(Buffer.from(await answer.arrayBuffer()))[0]
-  }
-  const restart = async () => {
-    await server.close()
-    server = await UpdateServer.start(settings)
-  }
-  const pass = minutes => {
-    for (let count = 0; count < minutes; count++) {
-      clock.now += MINUTE
-      server.state.tick()
-    }
-  }
-  return { pass, data, mirror, lines, clock, api, ask, restart, admin, server: () => server }
-}
 
 t.test('a roll-out: one machine first, then all, by the floor', async t => {
   const { api, ask, pass, restart, server } = await setUp(t)
@@ -597,7 +519,7 @@ t.test('a full disk: nothing is answered that is not kept, and it goes on by its
     return { write: async batch => writer.write(batch), close: async () => writer.close() }
   }
   const folder = await mkdtemp(join(tmpdir(), 'orlop-full-'))
-  const { api, ask, lines, restart } = await setUp(t, { data: folder, write })
+  const { api, ask, lines, restart, server } = await setUp(t, { data: folder, write })
   await ask('m1')
   const [{ database }] = writers
   const { page_count: pages } = database.prepare('PRAGMA page_count').get()
@@ -609,8 +531,11 @@ t.test('a full disk: nothing is answered that is not kept, and it goes on by its
   t.ok(answers.some(({ http }) => http === 503))
   t.equal(lines.filter(line => /no space left on the device/.test(line)).length, 1, 'said once')
   t.equal((await api('machines?limit=1')).status, 200, 'people may look')
+  const health = async () => (await fetch(`${server().url}/health`)).status
+  t.equal(await health(), 503)
   database.exec('PRAGMA max_page_count = 1000000')
   t.match(await ask('m59'), { status: 'ok' })
+  t.equal(await health(), 200)
   await restart()
   t.equal((await api('machines')).body.total, 60)
 })

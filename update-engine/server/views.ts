@@ -1,14 +1,23 @@
+import { compareVersions } from '../release/version.ts'
 import type { Group as GroupView, Happening, Rollout as RolloutView, Timeline } from './api.ts'
+import { type ExpiryEvent, obstacleOf, type Stock, versionsFor } from './channels.ts'
 import type { Fleet, FleetEvent } from './rollout/fleet.ts'
-import type { Group, Machine } from './rollout/model.ts'
+import { type Group, type Machine, orderable } from './rollout/model.ts'
 
 /** More points than a page has room for say nothing more. */
 const POINTS_MAX = 300
 /** Versions that a chart can tell apart; those of few machines are summed up. */
 const SERIES_MAX = 12
 
+/** Something that happened in the fleet, or to the documents that it depends on. */
+export interface ServerEvent extends Omit<FleetEvent, 'kind' | 'group'> {
+  kind: FleetEvent['kind'] | ExpiryEvent['kind']
+  group?: string
+  channel?: string
+}
+
 /** A group as the API has it. */
-export function viewGroup(fleet: Fleet, group: Group, now: number): GroupView {
+export function viewGroup(fleet: Fleet, group: Group, now: number, stock?: Stock): GroupView {
   const count = fleet.count(group.id)
   return {
     id: group.id,
@@ -18,7 +27,23 @@ export function viewGroup(fleet: Fleet, group: Group, now: number): GroupView {
     states: Object.fromEntries(count.states),
     versions: Object.fromEntries(count.versions),
     ...(group.rollout === undefined ? {} : { rollout: viewRollout(fleet, group, now) }),
+    ...(stock === undefined ? {} : viewStock(stock, group, count.versions)),
   }
+}
+
+function viewStock(
+  stock: Stock,
+  { id, rollout }: Group,
+  running: ReadonlyMap<string, number>,
+): Pick<GroupView, 'newer' | 'obstacle'> {
+  const view: Pick<GroupView, 'newer' | 'obstacle'> = {}
+  const [newest] = versionsFor(stock, id)
+  const had = rollout === undefined ? [...running.keys()] : [rollout.version]
+  if (newest !== undefined && had.some(version => compareVersions(orderable(version), newest) < 0))
+    view.newer = newest
+  const obstacle = rollout && obstacleOf(stock, id, rollout.version)
+  if (obstacle !== undefined) view.obstacle = obstacle
+  return view
 }
 
 function viewRollout(fleet: Fleet, group: Group, now: number): RolloutView {
@@ -40,7 +65,7 @@ function viewRollout(fleet: Fleet, group: Group, now: number): RolloutView {
 
 /** Something that happened, as the API has it. A machine has the name by which people call it now. */
 export function viewHappening(
-  { at, kind, text, group, machine, version, log }: FleetEvent & { at: number },
+  { at, kind, text, group, channel, machine, version, log }: ServerEvent & { at: number },
   machines: ReadonlyMap<string, Machine>,
 ): Happening {
   const name = machine === undefined ? undefined : machines.get(machine)?.alias
@@ -48,7 +73,8 @@ export function viewHappening(
     at: new Date(at).toISOString(),
     kind,
     text,
-    group,
+    ...(group === undefined ? {} : { group }),
+    ...(channel === undefined ? {} : { channel }),
     ...(machine === undefined ? {} : { machine }),
     ...(name ? { name } : {}),
     ...(version === undefined ? {} : { version }),

@@ -1,6 +1,7 @@
 import { headerBlock } from '#lib/http/header.ts'
 import type { Request } from '#lib/http/request.ts'
 import type { Session } from '../api.ts'
+import { hostOf, isLocalHost, isProxied } from '../proxy.ts'
 import type { TokenGate } from './tokens.ts'
 
 /** The identity and role of a caller. */
@@ -17,14 +18,18 @@ const NOBODY: Visitor = { role: 'none', name: '', hasCookie: false }
 const COOKIE = 'orlop-token'
 const COOKIE_SECONDS = 30 * 86_400
 const LOOPBACK = /^(?:127\.\d+\.\d+\.\d+|::1|::ffff:127\.\d+\.\d+\.\d+)$/
-const LOCAL_HOST = /^(?:localhost|127\.\d+\.\d+\.\d+|\[::1\])(?::\d+)?$/i
 
-/** Identifies the caller. Returns 'busy' when too many tokens are being verified. */
-export async function identify(request: Request, gate: TokenGate): Promise<Visitor | 'busy'> {
+/**
+ * Identifies the caller. Returns 'busy' when too many tokens are being verified.
+ *
+ * @param url the value of `--url`. With one, a proxy may stand in front and leave no trace, so nobody counts as local.
+ */
+export async function identify(request: Request, gate: TokenGate, url?: string): Promise<Visitor | 'busy'> {
   const bearer = /^Bearer\s+(\S+)$/i.exec(request.header('authorization') ?? '')?.[1]
   const cookie = cookieOf(request)
   const token = bearer ?? cookie
-  if (token === undefined) return gate.isOpen && isLocal(request) ? { ...NOBODY, role: 'viewer' } : NOBODY
+  if (token === undefined)
+    return url === undefined && gate.isOpen && isLocal(request) ? { ...NOBODY, role: 'viewer' } : NOBODY
   const known = await gate.identify(token)
   if (known === 'busy') return 'busy'
   return known === undefined ? NOBODY : { ...known, hasCookie: bearer === undefined }
@@ -35,17 +40,24 @@ export async function identify(request: Request, gate: TokenGate): Promise<Visit
  * proxy.
  */
 function isLocal(request: Request): boolean {
-  const isPassedOn = ['forwarded', 'x-forwarded-for', 'via'].some(name => request.header(name) !== undefined)
   return (
-    LOOPBACK.test(request.peer?.address ?? '') && LOCAL_HOST.test(request.header('host') ?? '') && !isPassedOn
+    LOOPBACK.test(request.peer?.address ?? '') && isLocalHost(request.header('host')) && !isProxied(request)
   )
 }
 
-/** Checks that a state-changing request comes from our own page, since browsers send cookies from other pages too. */
-export function isOwnPage(request: Request): boolean {
-  const origin = request.header('origin')
-  if (origin === undefined || !URL.canParse(origin)) return false
-  return new URL(origin).host === request.header('host')?.toLowerCase()
+/**
+ * Checks that a state-changing request comes from our own page, since browsers send cookies from other pages too.
+ *
+ * @param url the value of `--url`, which names the page's host where a proxy hides it
+ */
+export function isOwnPage(request: Request, url?: string): boolean {
+  // Browsers give their own verdict over https and on loopback, and no proxy changes it.
+  const site = request.header('sec-fetch-site')
+  if (site !== undefined) return site === 'same-origin'
+  const origin = URL.parse(request.header('origin') ?? '')
+  if (origin === null) return false
+  if ([request.header('host'), hostOf(request)].some(host => host?.toLowerCase() === origin.host)) return true
+  return url !== undefined && origin.origin === new URL(url).origin
 }
 
 function cookieOf(request: Request): string | undefined {
@@ -59,10 +71,23 @@ function cookieOf(request: Request): string | undefined {
   }
 }
 
-/** Returns the cookie header that makes a browser send the token from now on. */
-export function cookieHeader(token: string, isEncrypted: boolean): string {
-  const parts = [`${COOKIE}=${encodeURIComponent(token)}`, 'Path=/', 'HttpOnly', 'SameSite=Strict']
-  parts.push(`Max-Age=${COOKIE_SECONDS}`)
+/**
+ * Returns the cookie header that makes a browser send the token from now on.
+ *
+ * @param isShared other programs may answer at the same host. A cookie without a path goes only to the folder of the
+ *   request that set it, which is the API below whatever prefix the proxy has.
+ */
+export function cookieHeader(token: string, isEncrypted: boolean, isShared = false): string {
+  const parts = [`${COOKIE}=${encodeURIComponent(token)}`, ...(isShared ? [] : ['Path=/'])]
+  parts.push('HttpOnly', 'SameSite=Strict', `Max-Age=${COOKIE_SECONDS}`)
   if (isEncrypted) parts.push('Secure')
   return headerBlock([['Set-Cookie', parts.join('; ')]])
+}
+
+/** Returns the headers that make a browser forget the cookie, in both of its forms. */
+export function endCookieHeader(): string {
+  return headerBlock([
+    ['Set-Cookie', `${COOKIE}=; Max-Age=0`],
+    ['Set-Cookie', `${COOKIE}=; Path=/; Max-Age=0`],
+  ])
 }

@@ -2,20 +2,19 @@ import { UserError } from '#lib/errors.ts'
 import { headerBlock } from '#lib/http/header.ts'
 import type { Reply } from '#lib/http/reply.ts'
 import type { Request } from '#lib/http/request.ts'
-import { textOf } from '#lib/text/decode.ts'
-import { parseJson } from '#lib/text/json.ts'
 import { Fields } from '../../release/fields.ts'
-import type { Happening, MachineLife, Release, Session } from '../api.ts'
+import type { Happening, MachineLife, Session } from '../api.ts'
+import { listChannels, listReleases } from '../channels.ts'
 import { listMachines, readLimit, readWanted, rowOf } from '../list.ts'
-import { readPolicy } from '../policy.ts'
+import { isProxied } from '../proxy.ts'
 import { readQuery } from '../query.ts'
-import { CommandError, command, readCommand } from '../rollout/command.ts'
+import { CommandError } from '../rollout/command.ts'
 import type { Fleet } from '../rollout/fleet.ts'
-import type { Group } from '../rollout/model.ts'
-import { productOfGroup } from '../rollout/product.ts'
 import { countFleet, viewGroup, viewHappening, viewTimeline } from '../views.ts'
-import { cookieHeader, isOwnPage, type Visitor } from './access.ts'
+import { cookieHeader, endCookieHeader, isOwnPage, type Visitor } from './access.ts'
+import { ApiError, bodyOf, decode, groupOf, machineOf, unknown } from './api-request.ts'
 import type { Catalog } from './catalog.ts'
+import { change } from './changes.ts'
 import type { Kept, Store } from './store.ts'
 import type { TokenGate } from './tokens.ts'
 
@@ -27,6 +26,10 @@ export interface ApiDesk {
   gate: TokenGate
   now: number
   isEncrypted: boolean
+  /** The value of `--url`. */
+  url?: string | undefined
+  /** Reads the folders of releases again. */
+  refresh?: () => Promise<Catalog>
 }
 
 const JSON_HEADERS = headerBlock([
@@ -38,18 +41,6 @@ const HISTORY_MAX = 200
 /** Anybody may try to sign in, and a token has at most 108 characters. */
 const SIGN_IN_BYTES_MAX = 1024
 const DAY_MS = 86_400_000
-
-/** A rejected request, with a message and the field that is wrong. */
-class ApiError extends Error {
-  readonly status: number
-  readonly field: string | undefined
-
-  constructor(status: number, message: string, field?: string) {
-    super(message)
-    this.status = status
-    this.field = field
-  }
-}
 
 /** An answer in JSON. */
 export function json(status: number, value: unknown, headers = ''): Reply {
@@ -68,8 +59,10 @@ export async function answerApi(
     if (visitor.role === 'none') throw new ApiError(401, 'a token is needed: orlop serve token makes one')
     const { query, warnings } = readQuery(request.method, decode(path), request.query)
     if (request.method !== 'GET' && request.method !== 'HEAD')
-      return json(200, await change(path, request, visitor, desk))
-    const answer = answerGet(path, query, desk)
+      return json(200, await change(path, query, request, visitor, desk))
+    // Somebody who is about to set a version must see the one that was copied a moment ago.
+    const catalog = (path === 'releases' ? await desk.refresh?.() : undefined) ?? desk.catalog
+    const answer = answerGet(path, query, { ...desk, catalog })
     return json(200, warnings.length === 0 ? answer : { ...answer, warnings })
   } catch (error) {
     if (error instanceof ApiError) return refusal(error.status, error.message, error.field)
@@ -86,16 +79,20 @@ function refusal(status: number, error: string, field?: string): Reply {
 async function answerSession(request: Request, visitor: Visitor, desk: ApiDesk): Promise<Reply> {
   readQuery(request.method, 'session', request.query)
   if (request.method === 'GET') return json(200, { role: visitor.role } satisfies Session)
-  if (request.method !== 'POST') throw new ApiError(405, 'a session is asked for by GET and begun by POST')
-  if (!isOwnPage(request)) throw new ApiError(403, 'only the page of this server may sign in')
+  if (request.method !== 'POST' && request.method !== 'DELETE')
+    throw new ApiError(405, 'a session is read by GET, begun by POST and ended by DELETE')
+  if (!isOwnPage(request, desk.url))
+    throw new ApiError(403, 'only the page of this server may sign in or out; behind a proxy, set --url')
+  if (request.method === 'DELETE') return json(200, { role: 'none' } satisfies Session, endCookieHeader())
   if (request.bodyBytes > SIGN_IN_BYTES_MAX) throw new ApiError(413, 'this is too long for a token', 'token')
   const body = bodyOf(request)
   new Fields(body, 'the body').only(['token'])
   const { token } = body as { token?: unknown }
   const known = typeof token === 'string' ? await desk.gate.identify(token) : undefined
   if (known === 'busy') throw new ApiError(429, 'too many tokens are being looked at; try again')
-  if (known === undefined) throw new ApiError(401, 'this token is none, or was taken back', 'token')
-  const cookie = cookieHeader(token as string, desk.isEncrypted)
+  if (known === undefined) throw new ApiError(401, 'this token is invalid, or was revoked', 'token')
+  const isEncrypted = desk.isEncrypted || request.header('origin')?.startsWith('https:') === true
+  const cookie = cookieHeader(token as string, isEncrypted, desk.url !== undefined || isProxied(request))
   return json(200, { role: known.role } satisfies Session, cookie)
 }
 
@@ -103,28 +100,23 @@ function answerGet(path: string, query: URLSearchParams, { fleet, store, catalog
   const [kind, id, part, ...more] = path.split('/').map(decode)
   if (more.length > 0) throw unknown(path)
   if (kind === 'groups' && id === undefined)
-    return { groups: [...fleet.groups.values()].map(group => viewGroup(fleet, group, now)) }
+    return { groups: [...fleet.groups.values()].map(group => viewGroup(fleet, group, now, catalog)) }
   if (kind === 'groups' && part === 'policy') return groupOf(fleet, id!).policy
-  if (kind === 'groups' && part === undefined) return viewGroup(fleet, groupOf(fleet, id!), now)
+  if (kind === 'groups' && part === undefined) return viewGroup(fleet, groupOf(fleet, id!), now, catalog)
   if (kind === 'machines' && id === undefined) return listMachines(fleet.machines.values(), readWanted(query))
   if (kind === 'machines' && part === undefined) return lifeOf(id!, fleet, store)
   if (id !== undefined) throw unknown(path)
-  if (kind === 'releases') return { releases: releasesFor(query.get('group') ?? '', catalog) }
+  if (kind === 'releases') return listReleases(catalog, query.get('group') ?? undefined, now)
+  if (kind === 'channels') return listChannels(catalog, now)
   if (kind === 'activity') return activity(query, fleet, store)
   if (kind === 'timeline') return timeline(query, fleet, store, now)
   throw unknown(path)
 }
 
 function lifeOf(id: string, fleet: Fleet, store: Store): MachineLife {
-  const machine = fleet.machines.get(id)
-  if (machine === undefined) throw new ApiError(404, `no machine ${id} has been seen`)
+  const machine = machineOf(fleet, id)
   const history = viewAll(store.history({ machine: id, limit: HISTORY_MAX }), fleet)
   return { ...rowOf(machine), firstSeen: new Date(machine.firstSeen).toISOString(), history }
-}
-
-/** Lists the releases that a group can target, newest first. */
-function releasesFor(group: string, { releases }: Catalog): Release[] {
-  return [...releases[productOfGroup(group)].keys()].reverse().map(version => ({ version }))
 }
 
 function viewAll(kept: readonly Kept[], { machines }: Fleet): Happening[] {
@@ -156,50 +148,4 @@ function timeline(query: URLSearchParams, fleet: Fleet, store: Store, now: numbe
   return viewTimeline(
     samples.map(({ at, states, versions }) => ({ at, counts: by === 'state' ? states : versions })),
   )
-}
-
-async function change(path: string, request: Request, visitor: Visitor, desk: ApiDesk): Promise<unknown> {
-  const { fleet, store, catalog, now } = desk
-  if (visitor.role !== 'admin') throw new ApiError(403, 'only the token of an admin may change something')
-  if (visitor.hasCookie && !isOwnPage(request))
-    throw new ApiError(403, 'only the page of this server may use its cookie')
-  const [kind, id = '', part, ...more] = path.split('/').map(decode)
-  if (kind !== 'groups' || more.length > 0) throw unknown(path)
-  const group = groupOf(fleet, id)
-  if (part === 'rollout' && request.method === 'POST') {
-    const versions = catalog.releases[productOfGroup(group.id)]
-    command(fleet, group, readCommand(bodyOf(request)), versions, { who: visitor.name, now })
-  } else if (part === 'policy' && request.method === 'PUT') {
-    fleet.setPolicy(group, readPolicy(bodyOf(request)), visitor.name)
-  } else {
-    throw unknown(`${request.method} ${path}`)
-  }
-  if (!(await store.settled()))
-    throw new ApiError(503, 'the disk of this server takes no writes: the change holds until it ends')
-  return viewGroup(fleet, fleet.groups.get(id)!, now)
-}
-
-function groupOf(fleet: Fleet, id: string): Group {
-  const group = fleet.groups.get(id)
-  if (group === undefined)
-    throw new ApiError(404, `there is no group ${id}: it begins with its first machine`)
-  return group
-}
-
-function bodyOf(request: Request): unknown {
-  const value = parseJson(textOf(request.body, 'the body'), 'the body')
-  if (typeof value === 'object' && value !== null && !Array.isArray(value)) return value
-  throw new ApiError(400, 'the body must be an object in JSON')
-}
-
-function decode(part: string): string {
-  try {
-    return decodeURIComponent(part)
-  } catch {
-    throw new ApiError(400, 'the path has an escape that is none')
-  }
-}
-
-function unknown(path: string): ApiError {
-  return new ApiError(404, `the API has nothing called ${path}`)
 }

@@ -6,6 +6,7 @@ import {
   Metrics,
   type Sample,
 } from '#lib/metrics/metrics.ts'
+import type { ChannelList } from '../api.ts'
 import type { Fleet, FleetEvent } from '../rollout/fleet.ts'
 
 const SECONDS = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.02, 0.05, 0.1, 0.5, 1]
@@ -23,7 +24,7 @@ export class Numbers {
   readonly #known = new Map<string, Histogram>()
   readonly #answers = new Map<string, string>()
 
-  constructor(fleet: Fleet) {
+  constructor(fleet: Fleet, channels?: () => ChannelList) {
     const { metrics } = this
     this.#checks = metrics.counter('update_checks_total', 'Checks of machines, by what they were answered.')
     this.#failures = metrics.counter(
@@ -42,6 +43,7 @@ export class Numbers {
         value: rollout?.state === 'halted' ? 1 : 0,
       })),
     )
+    if (channels !== undefined) addChannels(metrics, channels)
   }
 
   checked(answer: string): void {
@@ -84,4 +86,24 @@ function countMachines(fleet: Fleet): Sample[] {
     else sample.value += 1
   }
   return [...counts.values()]
+}
+
+function addChannels(metrics: Metrics, read: () => ChannelList): void {
+  const seconds = ({ expires }: { expires: string }): number => Date.parse(expires) / 1000
+  metrics.gauges('update_channel_expires_timestamp_seconds', 'When a channel expires.', () =>
+    read().channels.map(channel => ({ labels: { channel: channel.name }, value: seconds(channel) })),
+  )
+  metrics.gauges('update_channel_releases', 'Releases that a channel offers.', () =>
+    read().channels.map(({ name, releases }) => ({ labels: { channel: name }, value: releases.length })),
+  )
+  metrics.gauges('update_channel_revoked', 'Versions that a channel has revoked.', () =>
+    read().channels.map(({ name, revoked }) => ({ labels: { channel: name }, value: revoked.length })),
+  )
+  metrics.gauges('update_root_expires_timestamp_seconds', 'When the newest root document expires.', () => {
+    const { root } = read()
+    return root === undefined ? [] : [{ labels: {}, value: seconds(root) }]
+  })
+  metrics.gauges('update_folder_problems', 'Folders and documents that are missing or invalid.', () => [
+    { labels: {}, value: read().problems.length },
+  ])
 }

@@ -8,7 +8,7 @@ import { CHANNEL_NAME } from '../../release/channel.ts'
 import type { Decision } from '../rollout/decide.ts'
 import type { Fleet } from '../rollout/fleet.ts'
 import { groupOf, type Product, productOfApp } from '../rollout/product.ts'
-import type { Catalog } from './catalog.ts'
+import { type Catalog, offerableOf } from './catalog.ts'
 import type { Store } from './store.ts'
 
 /** The state needed to answer a machine. */
@@ -80,7 +80,7 @@ function answerApp(app: AppRequest, isOnDemand: boolean, desk: OmahaDesk): AppAn
 
 function answerCheck(decision: Decision, product: Product, { catalog, base }: OmahaDesk): CheckAnswer {
   if ('reason' in decision) return { status: 'noupdate', reason: decision.reason.text }
-  const release = catalog.releases[product].get(decision.offer)
+  const release = offerableOf(catalog, product, decision.offer)
   if (release === undefined)
     return { status: 'noupdate', reason: `version ${decision.offer} is not in the folders of this server` }
   return {

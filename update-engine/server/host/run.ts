@@ -1,10 +1,10 @@
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
-import { readFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
-import { createSecureContext, type TlsOptions } from 'node:tls'
 import { errorCode, UserError } from '#lib/errors.ts'
 import { keepHeapSmall } from '#lib/host/heap.ts'
+import { readTlsFiles, type TlsContents, type TlsPaths } from '#lib/tls/host/files.ts'
+import { Renewal } from '#lib/tls/host/renewal.ts'
 import { playFleet } from '../fake/host/play.ts'
 import { type Given, readAddress, readNumber, readUrl, ServeUsageError } from '../options.ts'
 import { checkUsage } from '../usage.ts'
@@ -41,7 +41,8 @@ async function serve(data: string, given: Given, context: ServeContext): Promise
   const { signal, log } = context
   const [url, hook, secretFile] = [given.text('url'), given.text('hook'), given.text('secret-file')]
   const address = readAddress(given.text('listen')!)
-  const tls = await readTls(given.text('tls-cert'), given.text('tls-key'))
+  const paths = { cert: given.text('tls-cert'), key: given.text('tls-key') }
+  const tls = readTls(paths)
   const isNew = !existsSync(databaseFile(data))
   const server = await UpdateServer.start({
     data,
@@ -57,11 +58,14 @@ async function serve(data: string, given: Given, context: ServeContext): Promise
   })
   log(`answers at ${server.url}`)
   if (isNew) log(`created a new database, ${databaseFile(data)}`)
-  for (const folder of given.all('release'))
-    if (!existsSync(folder)) log(`--release ${folder} does not exist; it is read as soon as it does`)
+  if (url !== undefined && server.state.gate.isOpen)
+    log('with --url, the page needs a token on this machine too: orlop serve token makes one')
   if (tls === undefined && !/^(?:127\.|::1$|localhost$)/.test(address.host))
     log('tokens go over the network as they are: give it a certificate by --tls-cert and --tls-key')
+  const changed = ({ cert, key }: TlsContents): void => server.setCertificates({ cert, key })
+  const renewal = new Renewal({ paths, current: tls ?? {}, changed, log })
   if (!signal.aborted) await once(signal, 'abort')
+  renewal.close()
   await server.close()
 }
 
@@ -74,17 +78,12 @@ function describeListening(error: unknown, address: string): UserError | undefin
   return undefined
 }
 
-async function readTls(cert: string | undefined, key: string | undefined): Promise<TlsOptions | undefined> {
-  if (cert === undefined && key === undefined) return undefined
-  if (cert === undefined || key === undefined)
+function readTls(paths: TlsPaths): Pick<TlsContents, 'cert' | 'key'> | undefined {
+  if (paths.cert === undefined && paths.key === undefined) return undefined
+  if (paths.cert === undefined || paths.key === undefined)
     throw new ServeUsageError('--tls-cert and --tls-key go together')
-  const tls = { cert: await readFile(cert), key: await readFile(key) }
-  try {
-    createSecureContext(tls)
-  } catch (error) {
-    throw new UserError(`${cert} and ${key} are no certificate and its key: ${(error as Error).message}`)
-  }
-  return tls
+  const { cert, key } = readTlsFiles(paths)
+  return { cert, key }
 }
 
 async function tokens(

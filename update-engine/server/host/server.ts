@@ -1,19 +1,20 @@
 import type { DatabaseSync } from 'node:sqlite'
-import type { TlsOptions } from 'node:tls'
+import type { SecureContextOptions, TlsOptions } from 'node:tls'
 import { headerBlock } from '#lib/http/header.ts'
 import { createServer, type HttpServer } from '#lib/http/host/server.ts'
-import { methodNotAllowed, notFound, type Reply, textError } from '#lib/http/reply.ts'
+import { methodNotAllowed, movedPermanently, notFound, type Reply, textError } from '#lib/http/reply.ts'
 import type { Request } from '#lib/http/request.ts'
 import type { Response } from '#lib/http/response.ts'
 import { METRICS_TYPE } from '#lib/metrics/metrics.ts'
 import { answerFile } from '../../files/host/answer.ts'
 import { REQUEST_BYTES_MAX } from '../../omaha/request.ts'
+import { baseOf, hostOf, isHttps, isLocalHost, prefixOf } from '../proxy.ts'
 import { identify } from './access.ts'
 import { answerApi, json } from './api.ts'
-import { type Catalog, readCatalog } from './catalog.ts'
 import { lineOf, lockFolder } from './database.ts'
 import { answerOmaha } from './omaha.ts'
 import { Pages } from './pages.ts'
+import { Shelf } from './shelf.ts'
 import { State, type StateSettings } from './state.ts'
 import { NO_TOKEN } from './tokens.ts'
 import { UpdatePath } from './update-path.ts'
@@ -35,9 +36,13 @@ export interface ServerSettings extends StateSettings {
 const CATALOG_MS = 30_000
 const TICK_MS = 1000
 const CLOSE_MS = 3000
-const HOST = /^[\w.:[\]-]{1,255}$/
 const FILES = /^\/(?:root|channel|release|amd64-usr)\//
 const API = '/api/v1/'
+/** The paths of this server, apart from those of the page. */
+const OWN = /^\/(?:v1\/update|api\/v1\/|root\/\d|(?:channel|release)\/amd64\/|amd64-usr\/\d)/
+const PLAIN = ['/health', '/metrics']
+const HIDDEN_HOST =
+  'machines ask through a proxy that hides the name of this server, and would fetch from themselves; set --url to the address of the proxy'
 
 /** Answers machines and people. */
 export class UpdateServer {
@@ -49,7 +54,9 @@ export class UpdateServer {
   readonly #now: () => number
   readonly #pages = new Pages()
   readonly #warned = new Set<string>()
-  #catalog: Catalog = { releases: { orlop: new Map(), flatcar: new Map() }, floors: new Map(), warnings: [] }
+  readonly #shelf: Shelf
+  /** The path of `--url`. */
+  readonly #prefix: string
   #timers: NodeJS.Timeout[] = []
   url = ''
 
@@ -57,6 +64,7 @@ export class UpdateServer {
     this.#settings = settings
     this.#now = settings.now ?? Date.now
     this.#updatePath = new UpdatePath(settings.secret)
+    this.#prefix = settings.url === undefined ? '' : new URL(settings.url).pathname.replace(/\/$/, '')
     this.#lock = lockFolder(settings.data)
     try {
       this.state = new State(settings, this.#now)
@@ -64,6 +72,9 @@ export class UpdateServer {
       this.#lock.close()
       throw error
     }
+    this.#shelf = new Shelf(settings.releases, this.#now, settings.log, catalog =>
+      this.state.setCatalog(catalog),
+    )
     this.#http = createServer({
       onRequest: (request, response) => this.#answer(request, response),
       limits: { bodyBytesMax: REQUEST_BYTES_MAX, idleTimeoutMs: 120_000 },
@@ -76,7 +87,7 @@ export class UpdateServer {
   static async start(settings: ServerSettings): Promise<UpdateServer> {
     const server = new UpdateServer(settings)
     try {
-      await server.#readCatalog()
+      await server.#shelf.refresh()
       const { host, port } = settings
       const bound = await server.#http.listen({ host, port })
       const shown = host.includes(':') ? `[${host}]` : host
@@ -88,9 +99,14 @@ export class UpdateServer {
     }
     server.#timers = [
       setInterval(() => server.#tick(), TICK_MS),
-      setInterval(() => void server.#readCatalog(), CATALOG_MS),
+      setInterval(() => void server.#shelf.refresh(), CATALOG_MS),
     ]
     return server
+  }
+
+  /** Sets the certificate for new connections. */
+  setCertificates(options: SecureContextOptions): void {
+    this.#http.setCertificates(options)
   }
 
   /** Writes the pending check times. Acknowledged changes are on the disk already. */
@@ -98,6 +114,7 @@ export class UpdateServer {
     for (const timer of this.#timers) clearInterval(timer)
     this.state.streams.close()
     await this.#http.close(CLOSE_MS)
+    await this.#shelf.close()
     await this.state.close()
     if (this.#lock.isOpen) this.#lock.close()
   }
@@ -110,17 +127,7 @@ export class UpdateServer {
     }
   }
 
-  async #readCatalog(): Promise<void> {
-    try {
-      this.#catalog = await readCatalog(this.#settings.releases, this.#now())
-      this.state.fleet.setFloors(this.#catalog.floors)
-    } catch (error) {
-      this.#warn(lineOf(error))
-    }
-    for (const warning of this.#catalog.warnings) this.#warn(warning)
-  }
-
-  /** Logs each warning only once, because the folders are read repeatedly. */
+  /** Logs each warning only once, because its cause repeats. */
   #warn(line: string): void {
     if (this.#warned.has(line)) return
     this.#warned.add(line)
@@ -136,6 +143,11 @@ export class UpdateServer {
     }
     if (request.bodyTooLarge) {
       end('refused', textError(413, `a request may have ${REQUEST_BYTES_MAX} bytes`))
+      return
+    }
+    const moved = OWN.test(request.path) ? undefined : this.#dropPrefix(request)
+    if (moved !== undefined) {
+      end('look', moved)
       return
     }
     const isMachine = this.#updatePath.admits(request.path)
@@ -154,13 +166,23 @@ export class UpdateServer {
     })
   }
 
+  /** Removes a prefix that the proxy has left in the path. Returns the redirect for a page without its last slash. */
+  #dropPrefix(request: Request): Reply | undefined {
+    const prefix = prefixOf(request) || this.#prefix
+    if (prefix === '') return undefined
+    if (request.path.startsWith(`${prefix}/`)) request.path = request.path.slice(prefix.length)
+    else if (request.path === prefix && !PLAIN.includes(prefix))
+      return movedPermanently(request.method, `${prefix}/`)
+    return undefined
+  }
+
   #answerMachine(request: Request): Reply | Promise<Reply> {
     if (request.method !== 'POST') return methodNotAllowed(['POST'])
     const { fleet, store, numbers } = this.state
     return answerOmaha(request, {
       fleet,
       store,
-      catalog: this.#catalog,
+      catalog: this.#shelf.catalog,
       now: this.#now(),
       base: this.#baseFor(request),
       checked: answer => numbers.checked(answer),
@@ -169,8 +191,8 @@ export class UpdateServer {
 
   #baseFor(request: Request): string {
     if (this.#settings.url !== undefined) return this.#settings.url
-    const host = request.header('host') ?? ''
-    return HOST.test(host) ? `${this.#settings.tls === undefined ? 'http' : 'https'}://${host}` : this.url
+    if (request.minor === 0 && isLocalHost(hostOf(request))) this.#warn(HIDDEN_HOST)
+    return baseOf(request) ?? this.url
   }
 
   /** Returns undefined when a handler has sent the response itself. */
@@ -180,10 +202,17 @@ export class UpdateServer {
     if (FILES.test(path))
       return isRead ? await this.#answerFile(request, response) : methodNotAllowed(['GET', 'HEAD'])
     if (path !== '/metrics' && !path.startsWith(API)) {
+      if (path === '/' && request.method === 'POST')
+        return {
+          ...methodNotAllowed(['GET', 'HEAD']),
+          body: 'machines ask at v1/update/ below this address; add that to SERVER\n',
+        }
       if (!isRead) return methodNotAllowed(['GET', 'HEAD'])
+      if (path === '/health') return this.#health()
       return (await this.#pages.answer(request, response)) ? undefined : notFound()
     }
-    const visitor = await identify(request, this.state.gate)
+    const { url } = this.#settings
+    const visitor = await identify(request, this.state.gate, url)
     if (visitor === 'busy') return json(429, { error: 'too many tokens are being looked at; try again' })
     const { fleet, store, numbers, streams } = this.state
     if (path === '/metrics') {
@@ -200,11 +229,20 @@ export class UpdateServer {
         ? undefined
         : json(503, { error: 'too many pages are open; close one' })
     }
-    const desk = { fleet, store, catalog: this.#catalog, gate: this.state.gate, now: this.#now() }
+    const desk = { fleet, store, catalog: this.#shelf.catalog, gate: this.state.gate, now: this.#now() }
     return await answerApi(path.slice(API.length), request, visitor, {
       ...desk,
-      isEncrypted: this.#settings.tls !== undefined,
+      isEncrypted: this.#settings.tls !== undefined || isHttps(request),
+      url,
+      refresh: () => this.#shelf.refresh(),
     })
+  }
+
+  /** Load balancers ask without a token, so the answer says nothing about the fleet. */
+  #health(): Reply {
+    return this.state.store.isFailing
+      ? json(503, { health: false, reason: 'the database cannot be written; see the log of the server' })
+      : json(200, { health: true })
   }
 
   async #answerFile(request: Request, response: Response): Promise<Reply | undefined> {

@@ -1,8 +1,10 @@
 import { printable } from '#lib/printable.ts'
+import { ExpiryWatch, listChannels } from '../channels.ts'
 import { rowOf } from '../list.ts'
 import { Fleet, type FleetEvent } from '../rollout/fleet.ts'
 import type { Machine } from '../rollout/model.ts'
 import { countFleet, viewGroup, viewHappening } from '../views.ts'
+import { type Catalog, emptyCatalog } from './catalog.ts'
 import { Hook } from './hook.ts'
 import { Numbers } from './numbers.ts'
 import { Store } from './store.ts'
@@ -37,6 +39,10 @@ export class State {
   readonly #now: () => number
   /** Groups whose counts have changed since they were last shown. */
   readonly #changed = new Set<string>()
+  readonly #expiries = new ExpiryWatch()
+  #catalog = emptyCatalog([])
+  /** The channels as open pages know them. */
+  #shownChannels = ''
   #sampledAt = Number.NEGATIVE_INFINITY
 
   constructor({ data, hook, log, write }: StateSettings, now: () => number) {
@@ -53,8 +59,26 @@ export class State {
       },
       news: news => this.#tellNews(news),
     })
-    this.numbers = new Numbers(this.fleet)
+    this.numbers = new Numbers(this.fleet, () => listChannels(this.#catalog, now()))
     this.fleet.load(this.store.groups(), this.store.machines(), now())
+  }
+
+  /** Takes the folders of releases as they were read just now. */
+  setCatalog(catalog: Catalog): void {
+    this.#catalog = catalog
+    this.fleet.setFloors(catalog.floors)
+    const now = this.#now()
+    const channels = listChannels(catalog, now)
+    for (const event of this.#expiries.look(channels)) {
+      const happening = viewHappening(this.store.happened(event, now), this.fleet.machines)
+      this.streams.send('happening', happening)
+      this.#hook?.tell(happening)
+    }
+    const shown = JSON.stringify(channels)
+    if (shown === this.#shownChannels) return
+    this.#shownChannels = shown
+    this.streams.send('channels', channels)
+    for (const id of this.fleet.groups.keys()) this.#changed.add(id)
   }
 
   /** To be called each second. */
@@ -66,7 +90,7 @@ export class State {
     for (const id of this.#changed) {
       const group = this.fleet.groups.get(id)
       if (group !== undefined && !this.streams.isEmpty)
-        this.streams.send('group', viewGroup(this.fleet, group, now))
+        this.streams.send('group', viewGroup(this.fleet, group, now, this.#catalog))
     }
     this.#changed.clear()
     if (now - this.#sampledAt >= SAMPLE_MS || now < this.#sampledAt) this.#sample(now)

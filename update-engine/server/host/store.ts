@@ -1,17 +1,14 @@
 import type { DatabaseSync } from 'node:sqlite'
 import { setTimeout as pause, setImmediate as turn } from 'node:timers/promises'
-import type { FleetEvent } from '../rollout/fleet.ts'
 import type { Group, Machine } from '../rollout/model.ts'
+import type { ServerEvent } from '../views.ts'
 import { databaseFile, openDatabase } from './database.ts'
 import { readGroups, readMachines } from './rows.ts'
 import type { Batch } from './writer.ts'
 import { type Writing, WritingThread } from './writing.ts'
 
 /** An event in its stored form. */
-export interface Kept extends FleetEvent {
-  number: number
-  at: number
-}
+export type Kept = ServerEvent & { number: number; at: number }
 
 /** `Sample` says how many machines were in each state and had each version, at a moment. */
 export interface Sample {
@@ -75,6 +72,11 @@ export class Store {
     this.#writing = write()
   }
 
+  /** The last write failed. */
+  get isFailing(): boolean {
+    return this.#isFailing
+  }
+
   machines(): Machine[] {
     return readMachines(this.database, line => this.#log(`${this.file}: ${line}`)).map(
       ({ number, machine }) => {
@@ -108,7 +110,7 @@ export class Store {
   }
 
   /** Queues an event and returns its stored form. */
-  happened(news: FleetEvent, at: number): Kept {
+  happened(news: ServerEvent, at: number): Kept {
     const kept = { ...news, number: ++this.#lastHappening, at }
     const { happenings } = this.#urgent
     happenings.push(kept)

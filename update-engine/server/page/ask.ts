@@ -30,7 +30,7 @@ export function now(): number {
  */
 export async function ask<T>(path: string, body?: unknown, signal?: AbortSignal): Promise<T> {
   const deadline = AbortSignal.timeout(ANSWER_MS)
-  const answer = await fetch(`/api/v1/${path}`, {
+  const answer = await fetch(`api/v1/${path}`, {
     signal: signal === undefined ? deadline : AbortSignal.any([signal, deadline]),
     ...(body === undefined
       ? {}

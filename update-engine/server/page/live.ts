@@ -25,7 +25,7 @@ export class Live {
   /** Opens or reopens the stream. */
   open(): void {
     this.close()
-    const source = new EventSource('/api/v1/stream')
+    const source = new EventSource('api/v1/stream')
     this.#source = source
     source.onopen = () => this.#listener.opened()
     source.onerror = () => {

@@ -1,0 +1,167 @@
+import type { Channel } from '../release/channel.ts'
+import { channelPath } from '../release/places.ts'
+import { compareVersions } from '../release/version.ts'
+import type { ChannelList, Channel as ChannelView, Expiry, ReleaseList } from './api.ts'
+import { type Product, productOfGroup } from './rollout/product.ts'
+
+/** The content of the folders of releases, as far as decisions and the page need it. */
+export interface Stock {
+  folders: readonly string[]
+  /** By system and rising version. */
+  releases: Readonly<Record<Product, ReadonlyMap<string, { notes?: string; created?: string }>>>
+  /** By name, which is also the name of the group that follows the channel. */
+  channels: ReadonlyMap<string, Channel>
+  /** The newest root document. */
+  root: { version: number; expires: string } | undefined
+  /** Folders and documents that are missing or invalid. */
+  problems: readonly string[]
+}
+
+const DAY_MS = 86_400_000
+/** A channel is signed daily for seven days, so this warning comes after four missed days. */
+const CHANNEL_WARN_MS = 3 * DAY_MS
+/** The keys of the root are offline, and with several people. */
+const ROOT_WARN_MS = 30 * DAY_MS
+
+/** Says whether a channel expires soon. One that is signed for a short time gets its warning after half of that. */
+export function channelExpiry({ channel, created, expires }: Channel, now: number): Expiry {
+  const warnMs = Math.min(CHANNEL_WARN_MS, (Date.parse(expires) - Date.parse(created)) / 2)
+  return expiryOf(`channel ${channel}`, expires, warnMs, now, `sign it again: orlop channel ${channel}`)
+}
+
+/** Says whether the root document expires soon. */
+export function rootExpiry({ version, expires }: NonNullable<Stock['root']>, now: number): Expiry {
+  return expiryOf(`root ${version}`, expires, ROOT_WARN_MS, now, 'sign a new one: orlop keys renew')
+}
+
+function expiryOf(what: string, expires: string, warnMs: number, now: number, cure: string): Expiry {
+  const left = Date.parse(expires) - now
+  if (left >= warnMs) return { expires, state: 'valid' }
+  const time = utcMinute(expires)
+  return left > 0
+    ? { expires, state: 'expiring', warning: `${what} expires on ${time}; ${cure}` }
+    : {
+        expires,
+        state: 'expired',
+        warning: `${what} expired on ${time}, and its machines take no update; ${cure}`,
+      }
+}
+
+/** A time as `2026-12-18 17:00 UTC`. */
+export function utcMinute(time: string): string {
+  return `${new Date(time).toISOString().slice(0, 16).replace('T', ' ')} UTC`
+}
+
+/** Says why the machines of a group cannot have a version, and what to do. Undefined when nothing known prevents it. */
+export function obstacleOf(stock: Stock, group: string, version: string): string | undefined {
+  const product = productOfGroup(group)
+  if (stock.folders.length === 0)
+    return product === 'flatcar'
+      ? "this server needs --release with Flatcar's files to offer them"
+      : undefined
+  const channel = product === 'orlop' ? stock.channels.get(group) : undefined
+  if (channel?.revoked.includes(version))
+    return `version ${version} is revoked in channel ${group}; set another version`
+  if (!stock.releases[product].has(version))
+    return `there is no release ${version} in the folders of this server; copy it to ${stock.folders.join(' or ')}`
+  // Without any channel here, machines get theirs from a mirror, and nothing can be checked.
+  if (product === 'flatcar' || stock.channels.size === 0) return undefined
+  const add = `run orlop channel ${group} --add ${version}, and copy ${channelPath(group)} to this server`
+  if (channel === undefined) return `there is no channel ${group}; ${add}`
+  const offered = channel.releases.find(release => release.version === version)
+  if (offered === undefined) return `channel ${group} does not offer version ${version}; ${add}`
+  if (offered.rollbackIndex < channel.minRollbackIndex)
+    return `version ${version} is below the minimum rollback index of channel ${group}; set a later version`
+  return undefined
+}
+
+/** The versions that can be set for a group, newest first. */
+export function versionsFor(stock: Stock, group: string): string[] {
+  return [...stock.releases[productOfGroup(group)].keys()]
+    .filter(version => obstacleOf(stock, group, version) === undefined)
+    .reverse()
+}
+
+/** The releases that can be set for a group, or all of Orlop without a group. */
+export function listReleases(stock: Stock, group: string | undefined, now: number): ReleaseList {
+  const known = stock.releases[productOfGroup(group ?? '')]
+  const versions = group === undefined ? [...known.keys()].reverse() : versionsFor(stock, group)
+  const releases = versions.map(version => {
+    const { notes, created } = known.get(version)!
+    return notes ? { version, notes, ...(created === undefined ? {} : { created }) } : { version }
+  })
+  if (group === undefined) return { releases }
+  if (stock.folders.length === 0 && productOfGroup(group) === 'orlop')
+    return {
+      releases,
+      isUnchecked: true,
+      hint: `this server has no --release, so it cannot check that channel ${group} offers the version`,
+    }
+  const hint = hintFor(stock, group, versions.length, now)
+  return hint === undefined ? { releases } : { releases, hint }
+}
+
+function hintFor(stock: Stock, group: string, count: number, now: number): string | undefined {
+  if (productOfGroup(group) === 'flatcar')
+    return count > 0 ? undefined : "copy Flatcar's files to amd64-usr/VERSION/ in a folder of --release"
+  if (stock.releases.orlop.size === 0) return `there is no release in ${stock.folders.join(' or ')}`
+  if (stock.channels.size === 0)
+    return `this server has no channels, so it cannot check that channel ${group} offers the version`
+  const channel = stock.channels.get(group)
+  const add = `run orlop channel ${group} --add VERSION, and copy the result to this server`
+  if (channel === undefined) return `there is no channel ${group}; ${add}`
+  if (count === 0) return `channel ${group} offers no release that this server has; ${add}`
+  return channelExpiry(channel, now).warning
+}
+
+/** The channels as the API has them. */
+export function listChannels(stock: Stock, now: number): ChannelList {
+  const channels = [...stock.channels.values()].map(channel => viewChannel(stock, channel, now))
+  const list: ChannelList = { channels, problems: [...stock.problems] }
+  if (stock.root !== undefined) list.root = { version: stock.root.version, ...rootExpiry(stock.root, now) }
+  return list
+}
+
+function viewChannel(stock: Stock, channel: Channel, now: number): ChannelView {
+  const name = channel.channel
+  const releases = channel.releases
+    .filter(({ version }) => !channel.revoked.includes(version))
+    .toSorted((a, b) => compareVersions(b.version, a.version))
+    .map(({ version, from }) => {
+      const release: ChannelView['releases'][number] = from === undefined ? { version } : { version, from }
+      const obstacle = obstacleOf(stock, name, version)
+      return obstacle === undefined ? release : { ...release, obstacle }
+    })
+  const revoked = channel.revoked.toSorted((a, b) => compareVersions(b, a))
+  return { name, created: channel.created, ...channelExpiry(channel, now), releases, revoked }
+}
+
+/** A change in the expiry of a channel, or of the root document. */
+export interface ExpiryEvent {
+  kind: 'expiring' | 'expired' | 'renewed'
+  text: string
+  channel?: string
+}
+
+/** `ExpiryWatch` reports each change of an expiry once. A new one reports what is wrong at that time. */
+export class ExpiryWatch {
+  /** By the name of the channel; the root has none. */
+  readonly #states = new Map<string | undefined, Expiry['state']>()
+
+  look({ channels, root }: ChannelList): ExpiryEvent[] {
+    const documents = channels.map((expiry): [string | undefined, Expiry] => [expiry.name, expiry])
+    if (root !== undefined) documents.push([undefined, root])
+    const events: ExpiryEvent[] = []
+    for (const [channel, { state, warning, expires }] of documents) {
+      if (state === (this.#states.get(channel) ?? 'valid')) continue
+      this.#states.set(channel, state)
+      const what = channel === undefined ? 'the root' : `channel ${channel}`
+      const event: ExpiryEvent = {
+        kind: state === 'valid' ? 'renewed' : state,
+        text: warning ?? `${what} was signed again, and is valid until ${utcMinute(expires)}`,
+      }
+      events.push(channel === undefined ? event : { ...event, channel })
+    }
+    return events
+  }
+}
