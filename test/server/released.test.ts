@@ -60,7 +60,9 @@ async function fill(server, token, clock) {
   await server.state.store.settled()
 }
 
-async function readAll(url, token) {
+async function readAll(url, token, now) {
+  // A running server may add a sample of the present at any moment.
+  const timeline = `timeline?by=state&to=${new Date(now - 1).toISOString()}`
   const get = async path => [path, (await askApi(url, path, { token })).body]
   const groups = ['stable', 'beta', 'edge', 'flatcar-stable'].flatMap(id => [
     `groups/${id}`,
@@ -68,19 +70,9 @@ async function readAll(url, token) {
   ])
   const machines = [...STATES, 'b1', 'e1', 'f1'].map(id => `machines/${id}`)
   const answers = []
-  for (const path of [
-    ...groups,
-    'machines',
-    ...machines,
-    'activity?limit=1000',
-    'timeline?by=state',
-    'session',
-  ])
+  for (const path of [...groups, 'machines', ...machines, 'activity?limit=1000', timeline, 'session'])
     answers.push(await get(path))
-  const all = Object.fromEntries(answers)
-  // Series of equal height come in any order.
-  all['timeline?by=state'].series.sort((a, b) => a.name.localeCompare(b.name))
-  return all
+  return Object.fromEntries(answers)
 }
 
 t.test(`a database of ${COMMIT} opens whole`, { skip: releasedIsMissing }, async t => {
@@ -103,7 +95,7 @@ t.test(`a database of ${COMMIT} opens whole`, { skip: releasedIsMissing }, async
   const admin = await old.makeToken(released.state.store.database, 'alice', 'admin')
   const viewer = await old.makeToken(released.state.store.database, 'bob', 'viewer')
   await fill(released, admin, clock)
-  const before = await readAll(released.url, viewer)
+  const before = await readAll(released.url, viewer, clock.now)
   await released.close()
   const exported = join(folder, 'export.json')
   await writeFile(exported, old.exportState(data))
@@ -118,7 +110,7 @@ t.test(`a database of ${COMMIT} opens whole`, { skip: releasedIsMissing }, async
   )
 
   const server = await start(UpdateServer, line => lines.push(line))
-  const after = await readAll(server.url, viewer)
+  const after = await readAll(server.url, viewer, clock.now)
   for (const [path, answer] of Object.entries(before)) t.strictSame(within(after[path], answer), answer, path)
   t.strictSame(lines, [], 'nothing was replaced')
 
