@@ -158,7 +158,7 @@ t.test('the server says when, and never what', async t => {
   await configure('')
   await mirror.channel([await mirror.release({ version: '1.1.0', root: blocksOf(range(5, 200)) })])
   t.match(await check(), { operation: 'IDLE', reason: /offers 1\.2\.0, which is not taken/ })
-  t.match(known(), { state: 'failed' }, 'a release that no channel has stops at its first machine')
+  t.match(known(), { state: 'offered', failed: [] }, 'a mirror that lacks it says nothing of the version')
   await server.close()
   t.match(await check(), { hasFailed: true, reason: /no update is taken until it answers/ })
   t.match(

@@ -23,13 +23,20 @@ export type ReasonCode =
   | 'paused'
   | 'halted'
   | 'current'
+  | 'pinned'
+  /** A person went back from the version on this machine, or reset its update. */
+  | 'left'
   | 'failed-before'
   | 'floor'
+  /** The group's channel revokes or lacks the version, or the server has no files of it. */
+  | 'unavailable'
+  /** Several machines report the same machine ID. */
+  | 'shared-id'
   | 'window'
   | 'stage'
   | 'period-limit'
   | 'concurrent-limit'
-  /** The update was interrupted after the offer. The machine gets the offer again at its next check. */
+  /** Trouble around the machine stopped the update. It keeps its turn, and tries again at its next check. */
   | 'interrupted'
 
 /** A reason, and the sentence that people read. */
@@ -45,6 +52,21 @@ export interface Stage {
   /** Minutes without a new failure before the next stage begins. */
   soakMinutes: number
 }
+
+/** `StallCause` says why a running roll-out cannot advance. */
+export type StallCause =
+  /** The version cannot be given out. */
+  | 'unavailable'
+  /** Machines have trouble: a mirror, a clock, a disk. */
+  | 'trouble'
+  /** Machines have installed the version, and do not restart. */
+  | 'restart'
+  /** Machines have the offer, and neither install it nor report a failure. */
+  | 'slow'
+  /** No machine may take the version: they are pinned, have left it, or have failed with it. */
+  | 'blocked'
+  /** No machine that needs the version is heard. */
+  | 'no-machines'
 
 /** The roll-out of a version to the machines of a group. */
 export interface Rollout {
@@ -65,11 +87,17 @@ export interface Rollout {
   limit: { failures: number; ratio: number }
   /** The sentence that says why it was halted, or who paused it. */
   why?: string
+  /** Present while a `running` roll-out cannot advance. The text names machines and cause. */
+  stalled?: { cause: StallCause; text: string; since: string }
+  /** Machines with a higher version are taken back to this one. */
+  isBack?: boolean
+  /** The version that most machines ran when the roll-out began. `back` goes there by default. */
+  before?: string
 }
 
 /** Days and hours in which updates are given out, in local time. */
 export interface UpdateWindow {
-  /** From 0, Sunday. */
+  /** From 0, Sunday. A request may also name them: `"Mon-Fri"`, `"Sat,Sun"`. */
   days: number[]
   /** `HH:MM`; one that ends before it begins goes over midnight. */
   from: string
@@ -102,6 +130,8 @@ export interface Group {
   name: string
   channel: string
   machines: number
+  /** How many of them were not heard for a day. No roll-out waits for these. */
+  retired?: number
   /** `states` counts the machines in each state, and with each version. */
   states: Partial<Record<MachineState, number>>
   versions: Record<string, number>
@@ -121,6 +151,8 @@ export interface MachineRow {
   version: string
   state: MachineState
   reason?: Reason
+  /** The address from which it last asked. */
+  address?: string
   lastSeen: string
 }
 
@@ -190,6 +222,13 @@ export interface StreamEvents {
 export type RolloutCommand =
   | { action: 'pause' | 'resume' | 'halt'; why?: string }
   | { action: 'target'; version: string; why?: string }
+
+/** The same route takes a group back, by default to `Rollout.before`. */
+export interface BackCommand {
+  action: 'back'
+  version?: string
+  why?: string
+}
 
 /** A version that a group can be pointed at. */
 export interface Release {

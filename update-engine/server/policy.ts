@@ -1,7 +1,7 @@
 import { UserError } from '#lib/errors.ts'
 import { Fields } from '../release/fields.ts'
 import type { Policy, Stage, UpdateWindow } from './api.ts'
-import { isTimeZone } from './rollout/window.ts'
+import { isTimeZone, readDays } from './rollout/window.ts'
 
 const STAGES_MAX = 20
 const MINUTES_MAX = 90 * 24 * 60
@@ -29,7 +29,7 @@ export function readPolicy(value: unknown, where = 'the policy'): Policy {
     stages,
     limit: { failures: limit.integer('failures', 1, MACHINES_MAX), ratio: limit.number('ratio', 0, 1) },
     silentMinutes: fields.integer('silentMinutes', SILENT_MINUTES_MIN, MINUTES_MAX),
-    ...(fields.has('window') ? { window: readWindow(fields.object('window')) } : {}),
+    ...(fields.has('window') ? { window: readWindow((value as Policy).window, `${where}: window`) } : {}),
     ...(fields.has('periodLimit') ? { periodLimit: readPeriod(fields.object('periodLimit')) } : {}),
     ...(fields.has('concurrentMax')
       ? { concurrentMax: fields.integer('concurrentMax', 1, MACHINES_MAX) }
@@ -60,14 +60,19 @@ function readPeriod(fields: Fields): { machines: number; minutes: number } {
   }
 }
 
-function readWindow(fields: Fields): UpdateWindow {
-  fields.only(['days', 'from', 'to', 'timeZone'])
+function readDay(day: unknown, where: string): number[] {
+  if (typeof day === 'string') return readDays(day, where)
+  if (Number.isInteger(day) && Number(day) >= 0 && Number(day) <= 6) return [Number(day)]
+  throw new UserError(`${where} must be a day from 0, Sunday, to 6, or a name such as "Mon"`)
+}
+
+function readWindow(value: unknown, where: string): UpdateWindow {
+  const fields = new Fields(value, where).only(['days', 'from', 'to', 'timeZone'])
   const timeZone = fields.text('timeZone', /^[\w/+-]{1,64}$/, 'a time zone, as Europe/Berlin')
   if (!isTimeZone(timeZone)) throw fields.error(`there is no time zone ${timeZone}`)
-  const days = fields.list('days', 7, (day, where) => {
-    if (Number.isInteger(day) && Number(day) >= 0 && Number(day) <= 6) return Number(day)
-    throw new UserError(`${where} must be a day from 0, Sunday, to 6`)
-  })
+  const given = (value as { days?: unknown }).days
+  const days =
+    typeof given === 'string' ? readDays(given, `${where}: days`) : fields.list('days', 7, readDay).flat()
   if (days.length === 0) throw fields.error('days must have a day')
   const [from, to] = [
     fields.text('from', TIME, 'a time, as 09:00'),

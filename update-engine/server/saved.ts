@@ -3,10 +3,17 @@ import { printable } from '#lib/printable.ts'
 import { CHANNEL_NAME } from '../release/channel.ts'
 import { Fields } from '../release/fields.ts'
 import { VERSION } from '../release/version.ts'
-import type { Policy, Reason } from './api.ts'
+import type { Policy, Reason, StallCause } from './api.ts'
 import { REASON_CODES, STATES } from './list.ts'
 import { POLICY_KEYS, readPolicy, readStages } from './policy.ts'
-import { DEFAULT_POLICY, type Grant, type Group, type Machine, type Rollout } from './rollout/model.ts'
+import {
+  DEFAULT_POLICY,
+  type Grant,
+  type Group,
+  type Machine,
+  type Rollout,
+  type Stall,
+} from './rollout/model.ts'
 
 // Groups and machines as exports and the database have them. An import refuses an invalid field. The database may
 // already hold one, from a release that checked less; there it is replaced by a safe value.
@@ -16,12 +23,21 @@ export type OnInvalid = (problem: UserError, remedy: string) => void
 
 /** The last moment that `Date` can show. */
 const TIME_MAX = 8.64e15
-const FAILED_MAX = 32
+const LIST_MAX = 32
 const ANY = /^/
 const ID = /^[\x21-\x7e]{1,128}$/
 const A_VERSION = 'a version like 1.5.0'
 const A_GROUP = 'the name of a group'
 const ROLLOUT_STATES = ['running', 'paused', 'halted', 'done'] as const
+const STALL_CAUSES = Object.keys({
+  unavailable: true,
+  trouble: true,
+  restart: true,
+  slow: true,
+  blocked: true,
+  'no-machines': true,
+} satisfies Record<StallCause, true>) as StallCause[]
+const GRANT_FLAGS = ['isBack', 'isNamed', 'isVoid'] as const
 const ROLLOUT_KEYS = [
   'version',
   'state',
@@ -32,6 +48,10 @@ const ROLLOUT_KEYS = [
   'goodAt',
   'excused',
   'why',
+  'isSelfHalted',
+  'isBack',
+  'before',
+  'stall',
 ]
 const MACHINE_KEYS = [
   'id',
@@ -43,6 +63,11 @@ const MACHINE_KEYS = [
   'grant',
   'failed',
   'lastFailure',
+  'address',
+  'pin',
+  'left',
+  'boots',
+  'sharedAt',
   'firstSeen',
   'lastSeen',
 ]
@@ -88,11 +113,16 @@ export function readMachine(value: unknown, where: string, onInvalid: OnInvalid)
     state: or(() => fields.word('state', STATES), 'waiting', until('waiting')),
     reason: optional('reason', () => readReason(fields.object('reason'))),
     grant: optional('grant', () => readGrant(fields.object('grant'))),
-    failed: or(() => fields.texts('failed', FAILED_MAX, ANY, 'a text'), [], 'ignored'),
+    failed: or(() => fields.texts('failed', LIST_MAX, ANY, 'a text'), [], 'ignored'),
     firstSeen: optional('firstSeen', () => fields.integer('firstSeen', 0, TIME_MAX)) ?? lastSeen,
     lastSeen,
   }
   if (lastFailure !== undefined) machine.lastFailure = lastFailure
+  for (const name of ['address', 'pin'] as const)
+    optional(name, () => (machine[name] = fields.text(name, ANY, 'a text')))
+  for (const name of ['left', 'boots'] as const)
+    optional(name, () => (machine[name] = fields.texts(name, LIST_MAX, ANY, 'a text')))
+  optional('sharedAt', () => (machine.sharedAt = fields.integer('sharedAt', 0, TIME_MAX)))
   return machine
 }
 
@@ -138,7 +168,22 @@ function readRollout(fields: Fields, or: Or): Rollout {
     excused: fields.integer('excused', 0),
   }
   if (fields.has('why')) rollout.why = fields.text('why', ANY, 'a text')
-  return rollout
+  for (const name of ['isSelfHalted', 'isBack'] as const)
+    if (fields.has(name)) rollout[name] = fields.truth(name)
+  if (fields.has('before')) rollout.before = fields.text('before', VERSION, A_VERSION)
+  const stall = fields.has('stall')
+    ? or(() => readStall(fields.object('stall')), undefined, 'ignored')
+    : undefined
+  return stall === undefined ? rollout : { ...rollout, stall }
+}
+
+function readStall(fields: Fields): Stall {
+  fields.only(['cause', 'text', 'since'])
+  return {
+    cause: fields.word('cause', STALL_CAUSES),
+    text: fields.text('text', ANY, 'a text'),
+    since: fields.integer('since', 0, TIME_MAX),
+  }
 }
 
 function readReason(fields: Fields): Reason {
@@ -147,14 +192,19 @@ function readReason(fields: Fields): Reason {
 }
 
 function readGrant(fields: Fields): Grant {
-  fields.only(['version', 'rollout', 'at', 'bootId'])
+  fields.only(['version', 'rollout', 'at', 'bootId', 'installedAt', 'trouble', ...GRANT_FLAGS])
   const grant: Grant = {
     version: fields.text('version', VERSION, A_VERSION),
     rollout: fields.text('rollout', VERSION, A_VERSION),
     at: fields.integer('at', 0, TIME_MAX),
   }
   if (fields.has('bootId')) grant.bootId = fields.text('bootId', ANY, 'a text')
-  return grant
+  if (fields.has('installedAt')) grant.installedAt = fields.integer('installedAt', 0, TIME_MAX)
+  for (const name of GRANT_FLAGS) if (fields.has(name)) grant[name] = fields.truth(name)
+  if (!fields.has('trouble')) return grant
+  const trouble = fields.object('trouble').only(['code', 'text', 'since'])
+  const [code, text] = [trouble.integer('code', 0), trouble.text('text', ANY, 'a text')]
+  return { ...grant, trouble: { code, text, since: trouble.integer('since', 0, TIME_MAX) } }
 }
 
 function readFailure(fields: Fields): { version: string; text: string } {

@@ -8,7 +8,7 @@ export const ROLLOUT_BUGS: readonly PlantedBug[] = [
   {
     // Machines get a version before their stage.
     name: 'stageIgnored',
-    edits: edits(DECIDE, ['if (!hasTurn)', 'if (false)']),
+    edits: edits(DECIDE, ['if (!isItsTurn)', 'if (false)']),
   },
   {
     // A halted roll-out goes on.
@@ -18,7 +18,7 @@ export const ROLLOUT_BUGS: readonly PlantedBug[] = [
   {
     // A version is offered where it has failed.
     name: 'failedAgain',
-    edits: edits(DECIDE, ['if (machine.failed.includes(next ?? version))', 'if (false)']),
+    edits: edits(DECIDE, ['if (machine.failed.includes(next ?? version) &&', 'if (false &&']),
   },
   {
     name: 'periodIgnored',

@@ -24,7 +24,7 @@ export interface FakeRequest {
 }
 
 const FELL_BACK = 44
-const WRITE_FAILED = 14
+const BOOT_INTERFACE = 1113
 
 /**
  * `FakeMachine` checks for updates and reports them without installing anything. `request` returns its next request.
@@ -73,7 +73,9 @@ export class FakeMachine {
     const fate = this.#settings.fate(this.#taking!)
     if (fate === 'not-installed') {
       this.#step = 'idle'
-      this.#events = [eventOf('failed', { errorCode: WRITE_FAILED, reason: 'the disk refuses writes' })]
+      this.#events = [
+        eventOf('failed', { errorCode: BOOT_INTERFACE, reason: 'it needs a newer boot loader' }),
+      ]
       return 0
     }
     this.#tell('installed')

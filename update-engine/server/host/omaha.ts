@@ -19,6 +19,8 @@ export interface OmahaDesk {
   now: number
   /** `base` says where this server is reached, without a slash at its end. */
   base: string
+  /** The address from which the request came. */
+  address?: string | undefined
   /** Called for each update check, for the metrics. */
   checked(answer: string): void
 }
@@ -66,7 +68,10 @@ function answerApp(app: AppRequest, isOnDemand: boolean, desk: OmahaDesk): AppAn
       isCheck: check !== undefined,
       events,
       isOnDemand,
-      ...(check?.targetVersionPrefix === undefined ? {} : { pin: check.targetVersionPrefix }),
+      address: desk.address,
+      pin: check?.targetVersionPrefix,
+      waiting: check?.waiting,
+      left: check?.left,
     },
     desk.now,
   )
@@ -88,5 +93,6 @@ function answerCheck(decision: Decision, product: Product, { catalog, base }: Om
     version: release.version,
     codebases: [`${base}/${release.path}`],
     packages: release.packages,
+    isBack: decision.isBack === true,
   }
 }

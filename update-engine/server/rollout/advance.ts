@@ -1,9 +1,8 @@
 import type { Policy } from '../api.ts'
+import { ROUND_MS } from './hearing.ts'
 import type { Rollout, Tally } from './model.ts'
 
 const MINUTE_MS = 60_000
-/** Every live machine checks in within this time, so failures from the server's downtime are known by then. */
-const ROUND_MINUTES = 60
 
 /** An automatic transition of a roll-out. */
 export type Advance = 'halt' | 'stage' | 'done' | undefined
@@ -23,8 +22,11 @@ export function advance(rollout: Rollout, tally: Tally, policy: Policy, now: num
   if (rollout.state !== 'running' && rollout.state !== 'done') return undefined
   const limit = limitOf(rollout, policy)
   if (isTooMany(tally.failed - rollout.excused, tally.good, limit)) return 'halt'
-  if (rollout.state === 'done' || tally.underWay > 0) return undefined
-  if (rollout.stage === rollout.stages.length - 1) return tally.waiting === 0 ? 'done' : undefined
+  if (rollout.state === 'done') return undefined
+  const isThrough = tally.underWay + tally.waiting === 0
+  if (isThrough && tally.isNeedless) return 'done'
+  if (rollout.stage === rollout.stages.length - 1)
+    return isThrough && !tally.isIncomplete ? 'done' : undefined
   const next = nextStageAt(rollout, tally)
   return next !== undefined && now >= next ? 'stage' : undefined
 }
@@ -35,9 +37,9 @@ export function advance(rollout: Rollout, tally: Tally, policy: Policy, now: num
  */
 export function nextStageAt(rollout: Rollout, tally: Tally): number | undefined {
   const { state, stage, stages, goodAt, stageAt } = rollout
-  if (state !== 'running' || tally.underWay > 0 || tally.good === 0 || stage === stages.length - 1)
-    return undefined
+  const isUpdating = tally.underWay > (tally.troubled ?? 0)
+  if (state !== 'running' || isUpdating || tally.good === 0 || stage === stages.length - 1) return undefined
   const { soakMinutes } = stages[stage]!
-  const heardAt = tally.listeningSince + Math.min(soakMinutes, ROUND_MINUTES) * MINUTE_MS
+  const heardAt = tally.listeningSince + Math.min(soakMinutes * MINUTE_MS, ROUND_MS)
   return Math.max(Math.max(goodAt, stageAt) + soakMinutes * MINUTE_MS, heardAt)
 }

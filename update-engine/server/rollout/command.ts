@@ -1,9 +1,11 @@
 import { UserError } from '#lib/errors.ts'
 import { describeUnknown } from '../../release/fields.ts'
-import { VERSION } from '../../release/version.ts'
-import type { RolloutCommand } from '../api.ts'
+import { compareVersions, VERSION } from '../../release/version.ts'
+import type { BackCommand, RolloutCommand } from '../api.ts'
 import type { Fleet } from './fleet.ts'
-import type { Group, Rollout } from './model.ts'
+import { LIVE_MS } from './hearing.ts'
+import { type Group, orderable, type Rollout } from './model.ts'
+import { productOfGroup } from './product.ts'
 
 /** The maximum length of the reason that an operator gives for a command. */
 const WHY_MAX = 500
@@ -20,7 +22,7 @@ export class CommandError extends UserError {
 }
 
 /** Reads a command. @throws CommandError for an invalid value, UserError for a key that it does not have */
-export function readCommand(value: unknown): RolloutCommand {
+export function readCommand(value: unknown): RolloutCommand | BackCommand {
   const given = (typeof value === 'object' && value !== null ? value : {}) as Record<string, unknown>
   const unknown = describeUnknown('key', Object.keys(given), ['action', 'version', 'why'])
   if (unknown !== undefined) throw new UserError(`the command: ${unknown}`)
@@ -28,14 +30,16 @@ export function readCommand(value: unknown): RolloutCommand {
   if (why !== undefined && (typeof why !== 'string' || why.length > WHY_MAX))
     throw new CommandError(`why must be a text of at most ${WHY_MAX} characters`, 'why')
   const reason = why === undefined ? {} : { why }
-  if (action === 'target') {
+  if (action === 'back' && version === undefined) return { action, ...reason }
+  if (action === 'target' || action === 'back') {
     if (typeof version !== 'string' || !VERSION.test(version))
       throw new CommandError('version must be a version like 1.5.0', 'version')
     return { action, version, ...reason }
   }
   if (action !== 'pause' && action !== 'resume' && action !== 'halt')
-    throw new CommandError('action must be pause, resume, halt or target', 'action')
-  if (version !== undefined) throw new UserError(`the command: version applies to target, not to ${action}`)
+    throw new CommandError('action must be pause, resume, halt, target or back', 'action')
+  if (version !== undefined)
+    throw new UserError(`the command: version applies to target and back, not to ${action}`)
   return { action, ...reason }
 }
 
@@ -48,21 +52,25 @@ export function readCommand(value: unknown): RolloutCommand {
 export function command(
   fleet: Fleet,
   group: Group,
-  wanted: RolloutCommand,
+  wanted: RolloutCommand | BackCommand,
   versions: ReadonlyMap<string, unknown> | undefined,
   { who, now }: { who: string; now: number },
 ): void {
-  if (wanted.action === 'target') {
-    target(fleet, group, wanted, versions, { who, now })
+  if (wanted.action === 'target' || wanted.action === 'back') {
+    const version = versionOf(group, wanted)!
+    if (versions !== undefined && !versions.has(version))
+      throw new CommandError(`there is no release ${version} in the folders of this server`, 'version')
+    begin(fleet, group, { ...wanted, version }, { who, now })
     return
   }
-  const { rollout } = group
-  if (rollout === undefined) throw new CommandError(`group ${group.id} has no roll-out`, 'action')
+  if (group.rollout === undefined) throw new CommandError(`group ${group.id} has no roll-out`, 'action')
+  const { isSelfHalted, ...rollout } = group.rollout
   const { action, why } = wanted
   const { version } = rollout
   const said = why === undefined || why === '' ? '' : `: ${why}`
   const state = action === 'pause' ? 'paused' : action === 'halt' ? 'halted' : 'running'
-  if (rollout.state === state)
+  // A person may confirm the server's own halt, which then no longer ends by itself.
+  if (rollout.state === state && !isSelfHalted)
     throw new CommandError(`the roll-out of ${version} is ${state} already`, 'action')
   if (state !== 'running') {
     const text = `${who} ${state} the roll-out of ${version}${said}`
@@ -81,27 +89,61 @@ export function command(
   fleet.change(group, { ...rest, state, excused, stageAt: now }, { kind: 'resumed', text }, now)
 }
 
-function target(
+/** The version that a command gives out, if any. @throws CommandError when the version before is not known */
+export function versionOf({ id, rollout }: Group, wanted: RolloutCommand | BackCommand): string | undefined {
+  if (wanted.action !== 'back') return wanted.action === 'target' ? wanted.version : undefined
+  const version = wanted.version ?? rollout?.before
+  if (version === undefined)
+    throw new CommandError(`the version that group ${id} ran before is not known; name it`, 'version')
+  return version
+}
+
+function begin(
   fleet: Fleet,
   group: Group,
-  { version, why }: { version: string; why?: string },
-  versions: ReadonlyMap<string, unknown> | undefined,
+  { action, version, why }: { action: string; version: string; why?: string },
   { who, now }: { who: string; now: number },
 ): void {
-  if (versions !== undefined && !versions.has(version))
-    throw new CommandError(`there is no release ${version} in the folders of this server`, 'version')
+  const isBack = action === 'back'
+  if (isBack) checkBack(fleet, group, version)
   // An operator who targets a version is assumed to know of its earlier failures and to have fixed the cause.
   fleet.forgive(group, version)
   const rollout: Rollout = {
     version,
     state: 'running',
-    stages: group.policy.stages,
+    // Machines have run the version before, and each hour of a stage would be an hour with the one that is given up.
+    stages: isBack ? [{ permyriad: 10_000, soakMinutes: 0 }] : group.policy.stages,
     stage: 0,
     startedAt: now,
     stageAt: now,
     goodAt: 0,
     excused: 0,
   }
-  const text = `${who} began the roll-out of ${version}${why ? `: ${why}` : ''}`
-  fleet.change(group, rollout, { kind: 'began', text }, now)
+  const before =
+    group.rollout?.version === version ? group.rollout.before : commonestBelow(fleet, group, version)
+  if (isBack) rollout.isBack = true
+  else if (before !== undefined) rollout.before = before
+  const what = isBack ? `began to take the group back to ${version}` : `began the roll-out of ${version}`
+  fleet.change(group, rollout, { kind: 'began', text: `${who} ${what}${why ? `: ${why}` : ''}` }, now)
+}
+
+function checkBack(fleet: Fleet, { id, rollout }: Group, version: string): void {
+  if (productOfGroup(id) !== 'orlop')
+    throw new CommandError(`only Orlop's machines can be taken back, not those of group ${id}`, 'action')
+  const known = [...fleet.count(id).versions.keys(), rollout?.version ?? '']
+  if (!known.some(one => compareVersions(orderable(one), version) > 0))
+    throw new CommandError(`group ${id} has no version above ${version} to go back from`, 'version')
+}
+
+/** The version below `version` that most machines run. Retired machines have no say. */
+function commonestBelow(fleet: Fleet, { id }: Group, version: string): string | undefined {
+  const members = [...fleet.count(id).machines].map(one => fleet.machines.get(one)!)
+  const latest = members.reduce((time, { lastSeen }) => Math.max(time, lastSeen), 0)
+  const live = members.filter(({ lastSeen }) => latest - lastSeen < LIVE_MS)
+  const below = [...Map.groupBy(live, one => one.version)].filter(
+    ([one]) => VERSION.test(one) && compareVersions(one, version) < 0,
+  )
+  return below.toSorted(
+    ([a, some], [b, others]) => others.length - some.length || compareVersions(b, a),
+  )[0]?.[0]
 }

@@ -1,7 +1,8 @@
 import { placeInLine } from '../../release/choice.ts'
 import type { MachineState } from '../api.ts'
-import { LIVE_MS } from './life.ts'
-import { type Group, type Machine, type Tally, UNDER_WAY } from './model.ts'
+import { type Census, emptyCensus, type Rules, takeCensus } from './census.ts'
+import { isUntried } from './decide.ts'
+import { type Group, hasTurn, type Machine, type Tally, UNDER_WAY } from './model.ts'
 
 const MINUTE_MS = 60_000
 
@@ -10,15 +11,18 @@ export class GroupCount {
   readonly machines = new Set<string>()
   readonly states = new Map<MachineState, number>()
   readonly versions = new Map<string, number>()
+  /** The result of the last `survey`. */
+  census: Census = emptyCensus()
   /** `#begun` holds the times at which machines got an offer, in ascending order. */
   #begun: number[] = []
+  /** How many of those times lie before the period. */
+  #gone = 0
   #placesOf = ''
   readonly #places = new Map<string, number>()
   #underWay = 0
   #good = 0
   #failed = 0
   #first: { id: string; place: number } | undefined
-  #waiting = 0
 
   /** Counts from scratch, for example after the target version changed. */
   recount(group: Group, machines: Iterable<Machine>): void {
@@ -30,20 +34,21 @@ export class GroupCount {
   }
 
   /**
-   * Recounts the waiting machines and finds the first in line. Both change without any request, as machines get
-   * switched off.
+   * Takes the census and finds the first in line. Both change without any request, as machines get switched off.
+   *
+   * @param now the time up to which silence counts
    */
-  survey(group: Group, machines: ReadonlyMap<string, Machine>, now: number): void {
-    const version = group.rollout?.version
-    this.#waiting = 0
+  survey(
+    group: Group,
+    machines: ReadonlyMap<string, Machine>,
+    now: number,
+    rules: Partial<Rules> = {},
+  ): void {
+    const members = this.machines.values().map(id => machines.get(id)!)
     this.#first = undefined
-    for (const id of this.machines) {
-      const { state, lastSeen, failed } = machines.get(id)!
-      if (state !== 'waiting' || now - lastSeen >= LIVE_MS) continue
-      if (version !== undefined && failed.includes(version)) continue
-      this.#waiting += 1
-      this.#findFirst(group, id)
-    }
+    this.census = takeCensus(group, members, { floors: new Map(), now, heardUntil: now, ...rules }, machine =>
+      this.#findFirst(group, machine),
+    )
   }
 
   /** Returns a machine's place in the line. The hash is cached because every check needs it. */
@@ -80,34 +85,43 @@ export class GroupCount {
   /** Returns the counts on which decisions are based. */
   tally({ policy }: Group, now: number, listeningSince: number): Tally {
     const since = now - (policy.periodLimit?.minutes ?? 0) * MINUTE_MS
-    const gone = this.#begun.findIndex(at => at > since)
-    this.#begun = gone < 0 ? [] : gone === 0 ? this.#begun : this.#begun.slice(gone)
+    while (this.#gone < this.#begun.length && this.#begun[this.#gone]! <= since) this.#gone += 1
+    // Old times are dropped in bulk, so that a check does not copy the list.
+    if (this.#gone * 2 > this.#begun.length) {
+      this.#begun = this.#begun.slice(this.#gone)
+      this.#gone = 0
+    }
+    const { able, trouble, blocked, absent, exact, current, unreachable } = this.census
+    const isCovered = exact > 0 || (current > 0 && blocked.count === 0)
     return {
       underWay: this.#underWay,
+      troubled: trouble.count,
       good: this.#good,
       failed: this.#failed,
-      begun: this.#begun.length,
+      begun: this.#begun.length - this.#gone,
       first: this.#first?.id,
-      waiting: this.#waiting,
+      waiting: able,
+      // Machines that are off for the night must not come back to a roll-out that has skipped its stages.
+      isNeedless: this.#good === 0 && isCovered && absent.count + unreachable === 0,
+      isIncomplete: absent.count + unreachable > 0 || (this.#good === 0 && !isCovered),
       listeningSince,
     }
   }
 
   /** Counts a machine that joined after the last `survey`. */
-  joined({ id, state }: Machine, group: Group): void {
-    if (state !== 'waiting') return
-    this.#waiting += 1
-    this.#findFirst(group, id)
+  joined(machine: Machine, group: Group): void {
+    if (machine.state !== 'waiting') return
+    this.census.able += 1
+    this.#findFirst(group, machine)
   }
 
-  /**
-   * Tracks the first machine in line, but only until the first offer, because it costs a hash for each of many
-   * machines.
-   */
-  #findFirst({ rollout }: Group, id: string): void {
-    const isUntried = this.#underWay + this.#good + this.#failed === 0
-    if (rollout?.stage !== 0 || rollout.state !== 'running' || !isUntried) return
-    const place = this.place(id, rollout.version)
+  /** Tracks the first machine in line, but only until the first offer, because it costs a hash for each machine. */
+  #findFirst({ rollout }: Group, machine: Machine): void {
+    const counts = { underWay: this.#underWay, good: this.#good, failed: this.#failed }
+    if (rollout?.state !== 'running' || !isUntried(rollout, counts)) return
+    const { id } = machine
+    // A machine that kept its turn through a pause stays ahead, or two would go first.
+    const place = hasTurn(machine, rollout.version) ? -1 : this.place(id, rollout.version)
     const first = this.#first
     if (first === undefined || place < first.place || (place === first.place && id < first.id))
       this.#first = { id, place }

@@ -121,7 +121,7 @@ t.test('floors are taken one after the other, pins are kept', t => {
   t.equal(nextVersion('3.0.0', '2.1.0', chain), '3.0.0')
   t.equal(nextVersion('3.0.0', '1.0.0', new Map([['3.0.0', '2.0.0']])), undefined)
   t.equal(nextVersion('1.0.0', '0.1.0', new Map([['1.0.0', '1.0.0']])), undefined, 'a floor that is none')
-  t.match(ask({ pin: '1.1.' }), { reason: { code: 'current', text: /pinned to 1\.1\./ } })
+  t.match(ask({ pin: '1.1.' }), { reason: { code: 'pinned', text: /pinned to 1\.1\./ } })
   t.same(ask({ pin: '1.2.' }), { offer: '1.2.3' })
   t.end()
 })

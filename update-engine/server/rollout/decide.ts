@@ -1,7 +1,8 @@
-import { compareVersions } from '../../release/version.ts'
+import { compareVersions, VERSION } from '../../release/version.ts'
 import type { Reason, ReasonCode } from '../api.ts'
 import type { Floors, Group, Machine, Rollout, Tally } from './model.ts'
-import { orderable, UNDER_WAY } from './model.ts'
+import { hasReached, hasTurn, orderable, UNDER_WAY } from './model.ts'
+import { productOfGroup } from './product.ts'
 import { describeWindow, isOpen } from './window.ts'
 
 /** The inputs for deciding whether a machine gets an offer now. */
@@ -16,11 +17,15 @@ export interface Question {
   /** A user asked for the update, so window, stage and limits are ignored. */
   isOnDemand: boolean
   /** The machine only takes versions with this prefix. */
-  pin?: string
+  pin?: string | undefined
+  /** This version is installed on the machine, and waits for the restart. */
+  waiting?: string | undefined
+  /** Returns a sentence if a version cannot be given out to the group. */
+  obstacle?: (version: string) => string | undefined
 }
 
 /** A version to offer, or why there is none. */
-export type Decision = { offer: string } | { reason: Reason }
+export type Decision = { offer: string; isBack?: boolean } | { reason: Reason }
 
 /** Releases that may have to be taken one after the other. */
 const FLOORS_MAX = 64
@@ -30,31 +35,75 @@ export function decide(question: Question): Decision {
   const { group, machine, tally, now } = question
   const { rollout, policy } = group
   if (rollout === undefined) return no('current', 'no version is given out to this group yet')
-  const { version } = rollout
   const stopped = stoppedReason(rollout)
   if (stopped !== undefined) return stopped
+  const offer = eligibility(rollout, question)
+  if ('reason' in offer) return offer
+  // An offer stands, even if the window has closed or a limit has been reached since.
+  const isAgain = machine.grant?.version === offer.offer && UNDER_WAY.has(machine.state)
+  if (isAgain || question.waiting === offer.offer || question.isOnDemand) return offer
+  // The reports of such machines cannot be told apart, so they can neither prove a version nor fail it.
+  if (machine.sharedAt !== undefined && rollout.state !== 'done') return { reason: sharedReason(machine) }
+  if (policy.window !== undefined && !isOpen(policy.window, now))
+    return no('window', `updates are given out ${describeWindow(policy.window)}`)
+  const isItsTurn = hasTurn(machine, rollout.version) || isInStage(machine.id, question.place, rollout, tally)
+  if (!isItsTurn) return no('stage', describeStage(rollout))
+  return limitReason(group, tally) ?? offer
+}
+
+/** `eligibility` returns the version that a machine gets once it has its turn, or why its turn would be of no use. */
+export function eligibility(
+  rollout: Rollout,
+  {
+    machine,
+    floors,
+    pin,
+    waiting,
+    obstacle,
+  }: Pick<Question, 'machine' | 'floors' | 'pin' | 'waiting' | 'obstacle'>,
+): Decision {
+  const { version } = rollout
+  if (hasReached(machine.version, rollout)) return no('current', `it runs version ${machine.version}`)
+  if (pin !== undefined && !isPinnedTo(version, pin, machine.group))
+    return no('pinned', `it is pinned to ${pin}, and version ${version} is given out`)
   const running = orderable(machine.version)
-  if (compareVersions(running, version) >= 0) return no('current', `it runs version ${machine.version}`)
-  if (question.pin !== undefined && !version.startsWith(question.pin))
-    return no('current', `it is pinned to ${question.pin}, and version ${version} is given out`)
-  const next = nextVersion(version, running, question.floors)
-  if (machine.failed.includes(next ?? version))
+  const isBack = rollout.isBack === true && compareVersions(running, version) > 0
+  const next = isBack ? version : nextVersion(version, running, floors)
+  const left = machine.left?.find(one => one === version || one === next)
+  if (left !== undefined) return { reason: leftReason(left) }
+  // A failed version waits only where a person has installed it again.
+  if (machine.failed.includes(next ?? version) && waiting !== (next ?? version))
     return no('failed-before', describeFailed(machine, next ?? version))
   if (next === undefined)
     return no(
       'floor',
       `version ${version} wants one between it and ${machine.version}, which this server lacks`,
     )
-  const offer: Decision = { offer: next }
-  // A machine that already has the offer gets it again, even if a limit has been reached since.
-  const isAgain = machine.grant?.version === next && UNDER_WAY.has(machine.state)
-  if (isAgain || question.isOnDemand) return offer
-  if (policy.window !== undefined && !isOpen(policy.window, now))
-    return no('window', `updates are given out ${describeWindow(policy.window)}`)
-  // A machine keeps its turn after it installs an intermediate version (a floor).
-  const hasTurn = machine.grant?.rollout === version || isInStage(machine.id, question.place, rollout, tally)
-  if (!hasTurn) return no('stage', describeStage(rollout))
-  return limitReason(group, tally) ?? offer
+  const unavailable = obstacle?.(version)
+  if (unavailable !== undefined) return no('unavailable', unavailable)
+  if (next === version) return isBack ? { offer: next, isBack } : { offer: next }
+  const between = obstacle?.(next)
+  if (between !== undefined) return no('floor', `version ${version} needs ${next} first: ${between}`)
+  if (pin !== undefined && !isPinnedTo(next, pin, machine.group))
+    return no('pinned', `it is pinned to ${pin}, and version ${version} needs ${next} first`)
+  return { offer: next }
+}
+
+/** Orlop's machines read a pin without a final dot as one version: `1.1.1` does not take 1.1.10. */
+function isPinnedTo(version: string, pin: string, group: string): boolean {
+  return productOfGroup(group) === 'orlop' && VERSION.test(pin) ? version === pin : version.startsWith(pin)
+}
+
+/** The reason of a machine on which a person left `version`. */
+export function leftReason(version: string): Reason {
+  const text = `version ${version} was left by hand on this machine; update_engine_client -update -retry takes it again`
+  return { code: 'left', text }
+}
+
+/** The reason of machines that have the same ID. */
+export function sharedReason({ id }: Machine): Reason {
+  const text = `several machines have the machine ID ${id}, and update last; give each its own /etc/machine-id`
+  return { code: 'shared-id', text }
 }
 
 function describeFailed({ lastFailure }: Machine, version: string): string {
@@ -89,8 +138,12 @@ export function isInStage(machineId: string, place: number, rollout: Rollout, ta
   const { permyriad } = rollout.stages[rollout.stage]!
   if (permyriad >= 10_000 || place < permyriad) return true
   // A small group may have nobody in the first stage: then one machine goes ahead of all.
-  const isUntried = tally.underWay + tally.good + tally.failed === 0
-  return rollout.stage === 0 && isUntried && machineId === tally.first
+  return machineId === tally.first && isUntried(rollout, tally)
+}
+
+/** `isUntried` tells whether no machine has tried the version, apart from failures that a person has excused. */
+export function isUntried({ excused }: Rollout, tally: Pick<Tally, 'underWay' | 'good' | 'failed'>): boolean {
+  return tally.underWay + tally.good === 0 && tally.failed <= excused
 }
 
 function limitReason({ policy }: Group, tally: Tally): Decision | undefined {

@@ -1,47 +1,38 @@
-import { compareVersions } from '../../release/version.ts'
+import { CHANNEL_NAME } from '../../release/channel.ts'
 import type { Policy, Reason } from '../api.ts'
-import { advance, limitOf, nextStageAt } from './advance.ts'
+import { limitOf, nextStageAt } from './advance.ts'
+import { acquitted, forgiven, reconsidered, setBack, withReason } from './amend.ts'
+import { CommandError } from './command.ts'
 import { GroupCount } from './count.ts'
+import { afterFalseAlarm, afterStall, nextTurn, type Turn } from './course.ts'
 import { type Decision, decide } from './decide.ts'
-import { afterSilence, hear, type MachineEvent, type Told } from './life.ts'
+import type { FleetEvent, FleetEvents } from './events.ts'
+import { Hearing, ROUND_MS } from './hearing.ts'
+import { afterSilence, hear, type MachineEvent, type Told, withOffer } from './life.ts'
 import {
   DEFAULT_POLICY,
   type Floors,
   type Group,
   type Machine,
-  orderable,
+  type Obstacles,
   type Rollout,
+  type Tally,
   UNDER_WAY,
 } from './model.ts'
 import { productOfGroup } from './product.ts'
+import { named, stallOf } from './stall.ts'
 
-/** The callbacks for every change. They run before the request is answered. */
-export interface FleetEvents {
-  /** @param isDurable the change must not be lost once it is acknowledged, unlike a mere check time */
-  machine(machine: Machine, before: Machine | undefined, isDurable: boolean): void
-  group(group: Group): void
-  news(news: FleetEvent): void
-}
-
-/** Something that happened. */
-export interface FleetEvent extends Omit<MachineEvent, 'kind'> {
-  kind: MachineEvent['kind'] | 'began' | 'stage' | 'halted' | 'done' | 'paused' | 'resumed' | 'policy'
-  group: string
-  machine?: string
-}
+export type { FleetEvent, FleetEvents }
 
 /** A request of a machine. */
 export interface Asked extends Told {
   isOnDemand: boolean
-  pin?: string
 }
 
 /** The most machines and groups that a server tracks. It refuses requests that would add more. */
 export const FLEET_MAX = { machines: 200_000, groups: 100 }
 const SURVEY_MS = 60_000
-/** A gap of this length between ticks, which are normally a second apart, counts as an interruption. */
-const BREAK_MS = 5 * 60_000
-const REASON_MACHINES_MAX = 5
+const NAMES_MAX = 5
 const NO_FLOORS: Floors = new Map()
 /** These events need not be durable: if one is lost, the machine's next request causes it again. */
 const CASUAL: ReadonlySet<FleetEvent['kind']> = new Set(['joined', 'moved', 'heard'])
@@ -53,9 +44,9 @@ export class Fleet {
   readonly #counts = new Map<string, GroupCount>()
   readonly #events: FleetEvents
   #floors: Floors = new Map()
+  #obstacles: Obstacles | undefined
   #surveyedAt = 0
-  #tickedAt = 0
-  #listeningSince = 0
+  readonly #hearing = new Hearing()
 
   constructor(events: FleetEvents) {
     this.#events = events
@@ -63,38 +54,50 @@ export class Fleet {
 
   /** Loads the stored state. */
   load(groups: Iterable<Group>, machines: Iterable<Machine>, now: number): void {
-    this.#listeningSince = this.#tickedAt = now
+    let heardAt = 0
     for (const group of groups) this.groups.set(group.id, group)
-    for (const machine of machines) {
-      this.machines.set(machine.id, machine)
+    for (const stored of machines) {
+      const machine = acquitted(stored)
       // An import could once exceed the limit of groups, and no machine may be left without one.
       if (this.group(machine.group) === undefined)
         this.groups.set(machine.group, { id: machine.group, policy: DEFAULT_POLICY })
+      this.machines.set(machine.id, machine)
+      this.count(machine.group).add(machine, this.groups.get(machine.group)!)
+      if (machine !== stored) this.#events.machine(machine, stored, true)
+      heardAt = Math.max(heardAt, machine.lastSeen)
     }
-    this.#recount()
-    this.#survey(now)
+    this.#hearing.start(heardAt, now)
     const granted = [...this.machines.values()].filter(({ grant }) => grant !== undefined)
     for (const { group, grant } of granted.toSorted((a, b) => a.grant!.at - b.grant!.at))
       this.count(group).begin(grant!.at)
     this.#setBack(now)
+    for (const id of this.groups.keys()) this.#survey(id, now)
   }
 
   /** Clamps future times to `now`. They come from a wrong clock, and nothing may wait for them. */
   #setBack(now: number): void {
-    for (const machine of this.machines.values())
-      if (machine.lastSeen > now) this.#put({ ...machine, lastSeen: now }, machine, false)
-    for (const group of this.groups.values()) {
-      this.count(group.id).setBack(now)
-      const { rollout } = group
-      if (rollout === undefined || Math.max(rollout.stageAt, rollout.goodAt) <= now) continue
-      const [stageAt, goodAt] = [Math.min(rollout.stageAt, now), Math.min(rollout.goodAt, now)]
-      this.#setRollout(group, { ...rollout, stageAt, goodAt })
+    for (const machine of this.machines.values()) this.#amend(machine, setBack(machine, now), false)
+    for (const { id, rollout } of this.groups.values()) {
+      this.count(id).setBack(now)
+      if (rollout === undefined) continue
+      const { stageAt, goodAt, stall } = rollout
+      if (Math.max(stageAt, goodAt, stall?.since ?? 0) <= now) continue
+      const earlier = { ...rollout, stageAt: Math.min(stageAt, now), goodAt: Math.min(goodAt, now) }
+      this.#setRollout(
+        id,
+        stall ? { ...earlier, stall: { ...stall, since: Math.min(stall.since, now) } } : earlier,
+      )
     }
   }
 
   /** Sets the minimum version that each release requires. */
   setFloors(floors: Floors): void {
     this.#floors = floors
+  }
+
+  /** Sets the function that knows which versions cannot be given out. It is called at each check. */
+  setObstacles(obstacles: Obstacles): void {
+    this.#obstacles = obstacles
   }
 
   /** The group of that name, made when it is new. Undefined when there are too many. */
@@ -105,6 +108,51 @@ export class Fleet {
     this.groups.set(id, made)
     this.#events.group(made)
     return made
+  }
+
+  /** Makes a group before its first machine asks. @throws CommandError */
+  prepare(id: string, who: string): Group {
+    if (!CHANNEL_NAME.test(id))
+      throw new CommandError('invalid group name; use a name like stable or web-2', 'id')
+    if (this.groups.has(id)) throw new CommandError(`group ${id} exists already`, 'id')
+    const group = this.group(id)
+    if (group === undefined)
+      throw new CommandError(`a server has at most ${FLEET_MAX.groups} groups; remove one`)
+    this.#events.news({ kind: 'prepared', text: `${who} prepared the group`, group: id })
+    return group
+  }
+
+  /** Removes a group without machines. @throws CommandError */
+  removeGroup(id: string, who: string): void {
+    const group = this.groups.get(id)
+    if (group === undefined) throw new CommandError(`there is no group ${id}`)
+    if (this.count(id).machines.size > 0)
+      throw new CommandError(`group ${id} has machines; remove them first`)
+    this.groups.delete(id)
+    this.#counts.delete(id)
+    this.#events.removedGroup?.(group)
+    this.#events.news({ kind: 'removed', text: `${who} removed the group`, group: id })
+  }
+
+  /** Forgets machines, and returns how many of them were known. One that asks again joins anew. */
+  remove(ids: Iterable<string>, who: string, now: number): number {
+    const known = [...new Set(ids)].flatMap(id => this.machines.get(id) ?? [])
+    for (const [group, machines] of Map.groupBy(known, machine => machine.group)) {
+      for (const machine of machines) {
+        this.count(group).remove(machine, this.groups.get(group)!)
+        this.machines.delete(machine.id)
+        this.#events.removed?.(machine)
+      }
+      const names = machines.slice(0, NAMES_MAX).map(({ alias, id }) => alias || id)
+      this.#events.news({
+        kind: 'removed',
+        text: `${who} removed ${named({ count: machines.length, names })}`,
+        group,
+      })
+      // The next tick takes the census, so that many removals in a row share one.
+      this.#surveyedAt = now - SURVEY_MS
+    }
+    return known.length
   }
 
   count(group: string): GroupCount {
@@ -124,179 +172,162 @@ export class Fleet {
     if (known === undefined && this.machines.size >= FLEET_MAX.machines) return undefined
     const group = this.group(asked.group)
     if (group === undefined) return undefined
+    this.#hearing.hear(now)
     const { machine, news } = hear(known, asked, now)
-    this.#put(
-      machine,
-      known,
-      news.some(({ kind }) => !CASUAL.has(kind)),
-    )
-    if (known === undefined) this.count(group.id).joined(machine, group)
+    const isDurable = news.some(({ kind }) => !CASUAL.has(kind))
+    this.#put(machine, known, isDurable)
     this.#tell(machine, news)
-    if (news.some(({ kind }) => kind === 'failed' || kind === 'good')) this.#proceed(group.id, now, news)
-    if (!asked.isCheck) return 'heard'
-    return this.#answer(machine, asked, now)
+    if (known?.group !== group.id && 'offer' in this.#decide(machine, now, { isOnDemand: true }))
+      this.count(group.id).joined(machine, group)
+    if (known?.state === 'silent' && machine.state === 'installed' && known.grant?.bootId === asked.bootId)
+      if (known.grant.rollout === group.rollout?.version)
+        this.#take(group.id, afterFalseAlarm(group, this.#tally(group.id, now), machine), now)
+    const { rollout } = this.groups.get(group.id)!
+    if (rollout !== undefined && news.some(({ kind }) => kind === 'good'))
+      this.#setRollout(group.id, { ...rollout, goodAt: now })
+    if (isDurable || known?.state === 'silent') this.#proceed(group.id, now)
+    return asked.isCheck ? this.#answer(this.machines.get(machine.id)!, asked, now) : 'heard'
   }
 
   #answer(machine: Machine, asked: Asked, now: number): Decision {
     const decision = this.#decide(machine, now, asked)
+    const { rollout } = this.groups.get(machine.group)!
     if ('reason' in decision) {
-      const version = this.groups.get(machine.group)!.rollout?.version
-      this.#put(withReason(machine, decision.reason, version), machine, false)
+      this.#amend(machine, withReason(machine, decision.reason, rollout, asked.waiting), false)
       return decision
     }
-    const version = decision.offer
-    const rollout = this.groups.get(machine.group)!.rollout!.version
-    const { grant, state } = machine
-    if (grant?.version === version && grant.rollout === rollout && UNDER_WAY.has(state)) return decision
-    const offered: Machine = {
-      ...machine,
-      state: 'offered',
-      reason: undefined,
-      grant: { version, rollout, at: now },
-    }
-    this.#put(offered, machine, true)
-    this.count(machine.group).begin(now)
-    this.#tell(machine, [{ kind: 'offered', text: `was offered ${version}`, version }])
+    const heard = withOffer(machine, decision, rollout!.version, { told: asked, now })
+    this.#amend(machine, heard.machine, heard.news.length > 0)
+    if (heard.news.some(({ kind }) => kind === 'offered')) this.count(machine.group).begin(now)
+    this.#tell(machine, heard.news)
     return decision
   }
 
-  #decide(machine: Machine, now: number, asked?: Asked): Decision {
+  #decide(machine: Machine, now: number, asked?: Pick<Asked, 'isOnDemand' | 'waiting'>): Decision {
     const group = this.groups.get(machine.group)!
-    const count = this.count(group.id)
+    const { floors, obstacle } = this.#rules(group.id)
     return decide({
       group,
       machine,
-      place: group.rollout === undefined ? 0 : count.place(machine.id, group.rollout.version),
-      tally: count.tally(group, now, this.#listeningSince),
-      // Floors come from our channels, so other systems have none.
-      floors: productOfGroup(group.id) === 'orlop' ? this.#floors : NO_FLOORS,
+      place: group.rollout === undefined ? 0 : this.count(group.id).place(machine.id, group.rollout.version),
+      tally: this.#tally(group.id, now),
+      floors,
+      obstacle,
       now,
       isOnDemand: asked?.isOnDemand ?? false,
-      ...(asked?.pin === undefined ? {} : { pin: asked.pin }),
+      pin: machine.pin,
+      waiting: asked?.waiting,
     })
   }
 
-  /** Applies the changes that depend on time alone: silent machines and stages. Call it every few seconds. */
+  #rules(id: string) {
+    // Floors come from our channels, so other systems have none.
+    const floors = productOfGroup(id) === 'orlop' ? this.#floors : NO_FLOORS
+    return { floors, obstacle: (version: string) => this.#obstacles?.(id, version) }
+  }
+
+  #tally(id: string, now: number): Tally {
+    return this.count(id).tally(this.groups.get(id)!, now, this.#hearing.since(now))
+  }
+
+  /** Applies the changes that depend on time alone: silent machines, stages and stalls. Call it every few seconds. */
   tick(now: number): void {
-    // The process stood still, or the clock was set: either way it is not known what was missed.
-    if (Math.abs(now - this.#tickedAt) > BREAK_MS) this.#listeningSince = now
-    if (now < this.#tickedAt) this.#setBack(now)
-    this.#tickedAt = now
-    if (now - this.#surveyedAt >= SURVEY_MS || now < this.#surveyedAt) {
+    if (this.#hearing.tick(now)) this.#setBack(now)
+    const isSurvey = now - this.#surveyedAt >= SURVEY_MS || now < this.#surveyedAt
+    if (isSurvey) {
+      this.#surveyedAt = now
       this.#listen(now)
-      this.#survey(now)
     }
-    for (const id of this.groups.keys()) this.#proceed(id, now, [])
+    for (const id of this.groups.keys()) {
+      if (isSurvey) this.#survey(id, now)
+      this.#proceed(id, now)
+      if (isSurvey) this.#watch(id, now)
+    }
   }
 
   #listen(now: number): void {
+    const hearing = this.#hearing
+    const time = { now: hearing.reachedAt(now), since: hearing.since(now) }
+    hearing.witnesses = 0
     for (const machine of this.machines.values()) {
-      const { silentMinutes } = this.groups.get(machine.group)!.policy
-      const heard = afterSilence(machine, silentMinutes, { now, since: this.#listeningSince })
+      const { state, lastSeen, group } = machine
+      if (!UNDER_WAY.has(state)) {
+        if (state !== 'silent' && hearing.heardAt - lastSeen < ROUND_MS) hearing.witnesses += 1
+        continue
+      }
+      const heard = afterSilence(machine, this.groups.get(group)!.policy.silentMinutes, time)
       if (heard === undefined) continue
       this.#put(heard.machine, machine, true)
       this.#tell(heard.machine, heard.news)
     }
   }
 
-  #recount(): void {
-    const byGroup = Map.groupBy(this.machines.values(), ({ group }) => group)
-    for (const group of this.groups.values()) this.count(group.id).recount(group, byGroup.get(group.id) ?? [])
-  }
-
-  #survey(now: number): void {
-    this.#surveyedAt = now
-    for (const group of this.groups.values()) this.count(group.id).survey(group, this.machines, now)
+  #survey(id: string, now: number): void {
+    const rules = { ...this.#rules(id), heardUntil: this.#hearing.until(now) }
+    this.count(id).survey(this.groups.get(id)!, this.machines, now, rules)
   }
 
   /** Advances or halts the roll-out of a group. */
-  #proceed(id: string, now: number, news: readonly MachineEvent[]): void {
-    const group = this.groups.get(id)!
-    let { rollout } = group
+  #proceed(id: string, now: number): void {
+    const { rollout } = this.groups.get(id)!
     if (rollout === undefined) return
-    if (news.some(({ kind }) => kind === 'good')) rollout = { ...rollout, goodAt: now }
-    const tally = this.count(id).tally(group, now, this.#listeningSince)
-    const next = advance(rollout, tally, group.policy, now)
-    if (next === undefined) {
-      if (rollout !== group.rollout) this.#setRollout(group, rollout)
-      return
-    }
-    const { version, stage, stages } = rollout
-    if (next === 'halt') {
-      const why = this.#whyHalted(group, tally.failed - rollout.excused, tally.good)
-      this.change(
-        group,
-        { ...rollout, state: 'halted', why },
-        { kind: 'halted', text: `halted: ${why}` },
-        now,
-      )
-    } else if (next === 'done') {
-      const text = `version ${version} runs on all machines that can have it`
-      this.change(group, { ...rollout, state: 'done' }, { kind: 'done', text }, now)
-    } else {
-      const share = stages[stage + 1]!.permyriad / 100
-      const text = `stage ${stage + 2} of ${stages.length} of version ${version} begins, for ${share} % of the machines`
-      this.change(group, { ...rollout, stage: stage + 1, stageAt: now }, { kind: 'stage', text }, now)
-    }
+    // An excuse ends with its failure, or it would cover a new one.
+    const { failed } = this.#tally(id, now)
+    if (rollout.excused > failed) this.#setRollout(id, { ...rollout, excused: failed })
+    const due = () => nextTurn(this.groups.get(id)!, this.#tally(id, now), this.#members(id), now)
+    const kind = due()?.news?.kind
+    if (kind === undefined) return
+    if (kind !== 'halted' && this.#obstacles?.(id, rollout.version) !== undefined) return
+    // The census may be a minute old.
+    this.#survey(id, now)
+    this.#take(id, due(), now)
   }
 
-  #whyHalted({ id, rollout }: Group, failed: number, good: number): string {
-    const { version } = rollout!
-    const names: string[] = []
-    let last = ''
-    for (const machineId of this.count(id).machines) {
-      const { state, grant, alias, reason } = this.machines.get(machineId)!
-      if (grant?.rollout !== version || (state !== 'failed' && state !== 'silent')) continue
-      names.push(alias || machineId)
-      // Those whose state changed last come last.
-      if (reason !== undefined) last = `; ${names.at(-1)} ${reason.text}`
-    }
-    const more = names.length - REASON_MACHINES_MAX
-    const shown = names.slice(-REASON_MACHINES_MAX).join(', ') + (more > 0 ? ` and ${more} more` : '')
-    return `${failed} of ${failed + good} machines failed with version ${version}: ${shown}${last}`
+  /** Tells when a roll-out stalls or moves again. It needs a fresh census. */
+  #watch(id: string, now: number): void {
+    const group = this.groups.get(id)!
+    if (group.rollout?.state !== 'running') return
+    const { census } = this.count(id)
+    const obstacle = this.#obstacles?.(id, group.rollout.version)
+    const deafMs = this.#hearing.deafMs(now)
+    const found = stallOf(group, { tally: this.#tally(id, now), census, obstacle, deafMs, now })
+    const turn = afterStall(group.rollout, found, now)
+    if (turn === undefined) return
+    this.#setRollout(id, turn.rollout)
+    if (turn.news !== undefined) this.#events.news({ ...turn.news, version: turn.rollout.version, group: id })
+  }
+
+  #take(id: string, turn: Turn | undefined, now: number): void {
+    if (turn?.news !== undefined) this.change(this.groups.get(id)!, turn.rollout, turn.news, now)
+  }
+
+  *#members(id: string): Generator<Machine> {
+    for (const machine of this.count(id).machines) yield this.machines.get(machine)!
   }
 
   /** Replaces the roll-out of a group, emits the event, and gives its waiting machines their new reasons. */
-  change(group: Group, rollout: Rollout, news: Omit<FleetEvent, 'group'>, now: number): void {
-    const isOther = group.rollout?.version !== rollout.version
-    const changed = this.#setRollout(group, rollout)
-    this.#events.news({ version: rollout.version, ...news, group: group.id })
-    const members = [...this.count(group.id).machines].map(id => this.machines.get(id)!)
-    if (isOther) {
-      for (const machine of members) this.#reconsider(machine, rollout.version)
-      this.#recount()
-      this.#survey(now)
+  change({ id }: Group, rollout: Rollout, news: Omit<FleetEvent, 'group'>, now: number): void {
+    const before = this.groups.get(id)!.rollout
+    const { stall: _, ...unstalled } = rollout
+    const changed = this.#setRollout(id, rollout.state === 'running' ? rollout : unstalled)
+    this.#events.news({ version: rollout.version, ...news, group: id })
+    if (before?.version !== rollout.version || before.isBack !== rollout.isBack) {
+      this.count(id).recount(changed, [...this.#members(id)])
+      for (const machine of [...this.#members(id)])
+        this.#amend(machine, reconsidered(machine, rollout), false)
     }
-    for (const { id } of members) {
-      const machine = this.machines.get(id)!
-      if (machine.state !== 'waiting') continue
+    this.#survey(id, now)
+    for (const machine of [...this.#members(id)]) {
+      if (machine.state !== 'waiting' || machine.sharedAt !== undefined) continue
       const decision = this.#decide(machine, now)
       const reason = 'reason' in decision ? decision.reason : itsTurn(decision.offer)
       this.#put({ ...machine, reason }, machine, false)
     }
-    this.#events.group(changed)
-  }
-
-  /** Updates a machine's state after its group's target version changed. */
-  #reconsider(machine: Machine, version: string): void {
-    const { grant, state } = machine
-    // A machine that is updating to another version is reconsidered at its next request.
-    if (UNDER_WAY.has(state) || state === 'silent') return
-    if (grant?.rollout === version && state !== 'waiting') return
-    const isCurrent = compareVersions(orderable(machine.version), version) >= 0
-    const next = isCurrent ? 'current' : 'waiting'
-    if (state !== next)
-      this.#put({ ...machine, state: next, reason: undefined, grant: undefined }, machine, false)
   }
 
   /** Lets a version be tried again where it has failed. */
-  forgive(group: Group, version: string): void {
-    for (const id of this.count(group.id).machines) {
-      const machine = this.machines.get(id)!
-      if (!machine.failed.includes(version)) continue
-      const failed = machine.failed.filter(one => one !== version)
-      this.#put({ ...machine, failed, state: 'waiting', grant: undefined }, machine, true)
-    }
+  forgive({ id }: Group, version: string): void {
+    for (const machine of [...this.#members(id)]) this.#amend(machine, forgiven(machine, version), true)
   }
 
   /** Sets a group's policy. New stages apply from the next roll-out, and everything else at once. */
@@ -310,15 +341,19 @@ export class Fleet {
   /** The limit that holds now, and when the next stage begins. */
   outlook({ id, rollout, policy }: Group, now: number) {
     if (rollout === undefined) return undefined
-    const tally = this.count(id).tally(this.groups.get(id)!, now, this.#listeningSince)
+    const tally = this.#tally(id, now)
     return { tally, limit: limitOf(rollout, policy), nextAt: nextStageAt(rollout, tally) }
   }
 
-  #setRollout(group: Group, rollout: Rollout): Group {
-    const changed = { ...group, rollout }
-    this.groups.set(group.id, changed)
+  #setRollout(id: string, rollout: Rollout): Group {
+    const changed = { ...this.groups.get(id)!, rollout }
+    this.groups.set(id, changed)
     this.#events.group(changed)
     return changed
+  }
+
+  #amend(before: Machine, machine: Machine, isDurable: boolean): void {
+    if (machine !== before) this.#put(machine, before, isDurable)
   }
 
   #put(machine: Machine, before: Machine | undefined, isDurable: boolean): void {
@@ -331,16 +366,6 @@ export class Fleet {
   #tell({ id, group }: Machine, news: readonly MachineEvent[]): void {
     for (const one of news) this.#events.news({ ...one, group, machine: id })
   }
-}
-
-function withReason(machine: Machine, reason: Reason, version: string | undefined): Machine {
-  const hasIt = version === undefined || compareVersions(orderable(machine.version), version) >= 0
-  // A machine may already have the version even though the roll-out is paused.
-  if (hasIt || reason.code === 'current') return { ...machine, state: 'current', reason: undefined }
-  // A failed machine keeps its failure reason, and an installed version will still be booted.
-  if (machine.state === 'failed') return machine
-  if (machine.state === 'installed') return { ...machine, reason }
-  return { ...machine, state: 'waiting', reason, grant: undefined }
 }
 
 function itsTurn(version: string): Reason {

@@ -1,8 +1,11 @@
 import { type OmahaEvent, stepOf } from '../../omaha/events.ts'
-import { CODES } from '../../release/failure.ts'
-import { compareVersions } from '../../release/version.ts'
-import type { Grant, Machine } from './model.ts'
-import { orderable, UNDER_WAY } from './model.ts'
+import { CODES, classOf } from '../../release/failure.ts'
+import { sharedReason } from './decide.ts'
+import { ABSENT_MS, LIVE_MS, ROUND_MS } from './hearing.ts'
+import { type Grant, hasReached, type Machine, orderable, UNDER_WAY } from './model.ts'
+import { productOfGroup } from './product.ts'
+
+export { LIVE_MS }
 
 /** The data that a machine reports in a request. */
 export interface Told {
@@ -11,9 +14,16 @@ export interface Told {
   group: string
   version: string
   bootId: string
-  /** The request checks for an update. A machine does not check while an update waits for the restart. */
+  /** The request checks for an update. Flatcar and older agents do not check while an update waits for the restart. */
   isCheck: boolean
   events: readonly OmahaEvent[]
+  address?: string | undefined
+  /** The machine takes only versions with this prefix. Like `waiting` and `left`, it comes with a check. */
+  pin?: string | undefined
+  /** This version is installed, and waits for the restart. */
+  waiting?: string | undefined
+  /** Versions that a person left on the machine. */
+  left?: readonly string[] | undefined
 }
 
 /** Something that happened to a machine. */
@@ -30,6 +40,9 @@ export interface MachineEvent {
     | 'interrupted'
     | 'silent'
     | 'heard'
+    | 'cancelled'
+    | 'left'
+    | 'shared-id'
   text: string
   version?: string
   log?: string
@@ -43,37 +56,45 @@ export interface Heard {
   news: MachineEvent[]
 }
 
-/** The most failed versions remembered for one machine. */
-const FAILED_MAX = 32
-const FELL_BACK = 44
-/** The machine did not start the update, because the version had failed on it before. */
-const FAILED_BEFORE = 1112
-/**
- * Codes for broken requests and transfers. Like HTTP errors, they do not count against the version, which may be
- * retried.
- */
-const OF_THE_WAY: ReadonlySet<number> = new Set([2, 9, 37, 40, CODES.extension])
-const HTTP_CODES = { first: 2000, last: 2599 }
+/** The most failed and left versions remembered for one machine. */
+const VERSIONS_MAX = 32
+/** Enough boots to recognise one that speaks again after others have. */
+const BOOTS_MAX = 4
+/** A machine says nothing while it downloads, which may take hours on a slow line. */
+const DOWNLOAD_MS = 6 * ROUND_MS
 const STEPS = ['offered', 'downloading', 'downloaded', 'installed'] as const
+
+/** One request while it is applied. */
+interface Report {
+  told: Told
+  now: number
+  news: MachineEvent[]
+}
 
 /** Applies a machine's report to its stored state. */
 export function hear(known: Machine | undefined, told: Told, now: number): Heard {
   const news: MachineEvent[] = []
+  const report = { told, now, news }
   const { alias, group, version } = told
   const before = known ?? newMachine(told, now)
   let machine: Machine = { ...before, alias, version, lastSeen: now }
+  if (told.address !== undefined) machine.address = told.address
   if (known === undefined)
     news.push({ kind: 'joined', text: `was seen first, with version ${version}`, version })
   if (before.group !== group) {
     news.push({ kind: 'moved', text: `went from group ${before.group} to ${group}` })
-    machine = { ...machine, group, state: 'waiting', grant: undefined }
+    machine = { ...machine, group, state: 'waiting', reason: undefined, grant: undefined }
   }
+  noteBoot(machine, report)
+  if (told.isCheck) noteWishes(machine, report)
   if (machine.state === 'silent') {
     news.push({ kind: 'heard', text: 'was heard of again' })
     machine = { ...machine, state: 'installed', reason: undefined }
   }
-  for (const event of told.events) machine = applyEvent(machine, event, told, news)
-  return { machine: judge(machine, told, news), news }
+  if (machine.sharedAt !== undefined)
+    machine = { ...machine, state: 'waiting', reason: sharedReason(machine), grant: undefined }
+  for (const event of told.events) machine = applyEvent(machine, event, report)
+  return { machine: judge(machine, report), news }
 }
 
 function newMachine({ machineId, alias, group, version }: Told, now: number): Machine {
@@ -91,97 +112,199 @@ function newMachine({ machineId, alias, group, version }: Told, now: number): Ma
   }
 }
 
-function applyEvent(machine: Machine, event: OmahaEvent, told: Told, news: MachineEvent[]): Machine {
+/** A boot never returns. If an earlier one speaks again, it belongs to another machine with the same ID. */
+function noteBoot(machine: Machine, { told: { bootId }, now, news }: Report): void {
+  const { boots = [], sharedAt } = machine
+  if (sharedAt !== undefined && Math.abs(now - sharedAt) >= ABSENT_MS) delete machine.sharedAt
+  if (bootId === '' || boots.at(-1) === bootId) return
+  machine.boots = [...boots.filter(one => one !== bootId), bootId].slice(-BOOTS_MAX)
+  if (!boots.includes(bootId)) return
+  if (sharedAt === undefined) news.push({ kind: 'shared-id', text: sharedReason(machine).text })
+  machine.sharedAt = now
+}
+
+/** Keeps what a person decided on the machine, so that it is known between checks too. */
+function noteWishes(machine: Machine, { told: { pin, left = [] }, news }: Report): void {
+  if (pin !== undefined) machine.pin = pin
+  else if (machine.pin !== undefined) delete machine.pin
+  const [before, after] = [machine.left ?? [], left.slice(0, VERSIONS_MAX)]
+  if (before.length === after.length && before.every((one, at) => one === after[at])) return
+  if (after.length > 0) machine.left = after
+  else delete machine.left
+  const version = after.find(one => !before.includes(one))
+  if (version !== undefined && machine.sharedAt === undefined)
+    news.push({ kind: 'left', text: `left ${version} by hand, and runs ${machine.version}`, version })
+}
+
+function applyEvent(machine: Machine, event: OmahaEvent, report: Report): Machine {
   const step = stepOf(event)
   // `judge` decides from the running version whether an update is good.
   if (step === undefined || step === 'good') return machine
-  const { grant } = machine
-  if (step === 'failed') return applyFailure(machine, event, news)
-  if (grant === undefined || !UNDER_WAY.has(machine.state)) return machine
+  if (step === 'failed') return applyFailure(machine, event, report)
+  if (!isOpen(machine)) return machine
   // A late or duplicate event must not move the state backwards.
   const isLate = STEPS.indexOf(step) <= STEPS.indexOf(machine.state as (typeof STEPS)[number])
   if (isLate) return machine
+  if (step === 'installed') return installed(machine, report)
+  const { isVoid: _, ...grant } = machine.grant!
   const { version } = grant
-  const texts = {
-    downloading: `fetches ${version}`,
-    downloaded: `has fetched ${version}`,
-    installed: `has installed ${version}, and waits for its restart`,
-  }
-  news.push({ kind: step, text: texts[step], version })
-  const next = step === 'installed' ? { ...grant, bootId: told.bootId } : grant
-  return { ...machine, state: step, reason: undefined, grant: next }
+  report.news.push({
+    kind: step,
+    text: `${step === 'downloading' ? 'fetches' : 'has fetched'} ${version}`,
+    version,
+  })
+  return { ...machine, state: step, reason: undefined, grant }
 }
 
-function applyFailure(machine: Machine, event: OmahaEvent, news: MachineEvent[]): Machine {
+/** The machine after it was offered a version in the roll-out of `rollout`. */
+export function withOffer(
+  before: Machine,
+  { offer: version, isBack }: { offer: string; isBack?: boolean },
+  rollout: string,
+  { told, now }: Omit<Report, 'news'>,
+): Heard {
+  const news: MachineEvent[] = []
+  if (before.sharedAt !== undefined) return { machine: before, news }
+  let machine = before
+  let grant = before.grant
+  if (grant?.version !== version || !UNDER_WAY.has(before.state)) {
+    grant = isBack ? { version, rollout, at: now, isBack } : { version, rollout, at: now }
+    machine = { ...before, state: 'offered', reason: undefined, grant }
+    news.push({ kind: 'offered', text: `was offered ${version}`, version })
+  } else if (grant.rollout !== rollout || (before.state === 'installed' && before.reason !== undefined))
+    machine = { ...before, reason: undefined, grant: { ...grant, rollout } }
+  if (told.waiting !== version) return { machine, news }
+  // The report of the installation was lost, or a person installed the version.
+  if (machine.state !== 'installed') machine = installed(machine, { told, now, news })
+  return { machine: withWaiting(machine, version), news }
+}
+
+/** Notes that the machine has named the version of its offer as waiting. */
+export function withWaiting(machine: Machine, waiting: string | undefined): Machine {
   const { grant } = machine
+  if (grant === undefined || grant.isNamed || grant.version !== waiting) return machine
+  return { ...machine, grant: { ...grant, isNamed: true } }
+}
+
+function installed(machine: Machine, { told, now, news }: Report): Machine {
+  const { trouble: _, isVoid: __, ...rest } = machine.grant!
+  const { version } = rest
+  news.push({ kind: 'installed', text: `has installed ${version}, and waits for its restart`, version })
+  const grant = { ...rest, bootId: told.bootId, installedAt: now }
+  return { ...machine, state: 'installed', reason: undefined, grant }
+}
+
+function applyFailure(
+  machine: Machine,
+  event: OmahaEvent & { nextVersion?: string },
+  report: Report,
+): Machine {
+  const { news } = report
   const code = event.errorCode ?? 0
   const [first = '', ...rest] = (event.reason ?? '').split('\n')
+  const why = first && `: ${first}`
   const said = { code, ...(rest.length === 0 ? {} : { log: rest.join('\n') }) }
-  if (grant === undefined || !isOpenGrant(machine)) {
-    if (code !== FAILED_BEFORE)
-      news.push({ kind: 'failed', text: `reported failure ${code}${first && `: ${first}`}`, ...said })
+  const { grant } = machine
+  const isOfOffer = isOpen(machine) && (event.nextVersion ?? grant!.version) === grant!.version
+  if (event.isCancelled) return isOfOffer ? cancelled(machine, why, news) : machine
+  if (grant === undefined || !isOfOffer) {
+    const kind = classOf(code) === 'trouble' ? 'interrupted' : 'failed'
+    const of = event.nextVersion === undefined ? '' : ` with ${event.nextVersion}`
+    if (code !== CODES.failedBefore) news.push({ kind, text: `reported failure ${code}${of}${why}`, ...said })
     return machine
   }
   const { version } = grant
-  if (OF_THE_WAY.has(code) || (code >= HTTP_CODES.first && code <= HTTP_CODES.last)) {
-    const text = `was interrupted while it took ${version} (${code})${first && `: ${first}`}`
-    news.push({ kind: 'interrupted', text, version, ...said })
-    return { ...machine, state: 'offered', reason: { code: 'interrupted', text } }
+  if (classOf(code) === 'trouble') {
+    // An installed version is still started, whatever a later check runs into.
+    if (machine.state === 'installed') return machine
+    const how = code === CODES.transfer ? 'was interrupted while it took' : 'has trouble taking'
+    const text = `${how} ${version} (${code})${why}`
+    return troubled(machine, { kind: 'interrupted', text, version, ...said }, report)
   }
-  if (code === FAILED_BEFORE) {
-    const text = `will not take ${version}, which has failed on it${first && `: ${first}`}`
+  if (code === CODES.failedBefore) {
+    const text = `will not take ${version}, which has failed on it${why}`
     news.push({ kind: 'interrupted', text, version, ...said })
-    return { ...machine, ...withFailed(machine, grant, text), state: 'waiting', grant: undefined }
+    return { ...failedBy(machine, grant, text), state: 'waiting', grant: undefined }
   }
-  const how = code === FELL_BACK ? 'went back from' : 'could not install'
-  const text = `${how} ${version} (${code})${first && `: ${first}`}`
+  const text = `${code === CODES.fellBack ? 'went back from' : 'could not install'} ${version} (${code})${why}`
   news.push({ kind: 'failed', text, version, ...said })
   return failedBy(machine, grant, text)
 }
 
-/** Checks whether the outcome of the machine's offer is still open. */
-function isOpenGrant({ state }: Machine): boolean {
-  return UNDER_WAY.has(state) || state === 'silent'
+/** The machine keeps its turn. The same trouble is told once, not at each attempt. */
+function troubled(machine: Machine, event: MachineEvent & { code: number }, { now, news }: Report): Machine {
+  const { code, text } = event
+  const { trouble, ...offer } = machine.grant!
+  if (trouble?.code !== code) news.push(event)
+  if (!UNDER_WAY.has(machine.state)) return machine
+  const grant = { ...uninstalled(offer), trouble: { code, text, since: trouble?.since ?? now } }
+  return { ...machine, state: 'offered', reason: { code: 'interrupted', text }, grant }
+}
+
+/** The update no longer waits. The machine keeps its turn, and the reason for which it was told to withdraw. */
+function cancelled(machine: Machine, why: string, news: MachineEvent[]): Machine {
+  if (!UNDER_WAY.has(machine.state)) return machine
+  const { version } = machine.grant!
+  news.push({ kind: 'cancelled', text: `will not start ${version}${why}`, version })
+  if (machine.reason?.code === 'current')
+    return { ...machine, state: 'current', reason: undefined, grant: undefined }
+  return { ...machine, state: 'waiting', grant: uninstalled(machine.grant!) }
+}
+
+function uninstalled({ bootId: _, installedAt: __, isNamed: ___, ...grant }: Grant): Grant {
+  return grant
+}
+
+/** Checks whether the machine may still report an outcome of its offer. */
+function isOpen({ state, grant, version }: Machine): boolean {
+  if (grant === undefined) return false
+  return UNDER_WAY.has(state) || (state === 'waiting' && !hasReached(version, grant))
 }
 
 /** Derives the outcome of an update from the running version, regardless of the reported events. */
-function judge(machine: Machine, told: Told, news: MachineEvent[]): Machine {
+function judge(machine: Machine, report: Report): Machine {
   const { grant, state } = machine
   if (grant === undefined) return machine
+  const { told, news } = report
   const { version } = grant
-  const runs = compareVersions(orderable(machine.version), version) >= 0
-  if (runs) {
-    const failed = machine.failed.filter(one => one !== version)
-    if (state === 'current' || state === 'waiting') return machine
-    news.push({ kind: 'good', text: `runs ${machine.version}, and is healthy`, version })
-    // After an intermediate version (a floor), the next check picks the next step.
-    if (grant.rollout !== version) return { ...machine, state: 'waiting', failed }
-    return { ...machine, state: 'current', failed, reason: undefined }
-  }
+  if (hasReached(machine.version, grant)) return arrived(machine, grant, news)
+  // It was good, and somebody has put it back.
+  if (state === 'current') return { ...machine, state: 'waiting', grant: undefined }
+  if (state !== 'installed' || !told.isCheck || told.waiting === version) return machine
+  if (machine.left?.includes(version)) return cancelled(machine, ': it was left by hand', news)
   const isAnotherBoot = grant.bootId !== undefined && grant.bootId !== told.bootId
-  if (state !== 'installed' || !told.isCheck || !isAnotherBoot) return machine
-  const text = `was restarted into ${version}, and runs ${machine.version} again`
-  news.push({ kind: 'failed', text, version, code: FELL_BACK })
-  return failedBy(machine, grant, text)
+  if (!isAnotherBoot || (grant.isNamed && machine.reason !== undefined))
+    return grant.isNamed ? cancelled(machine, '', news) : machine
+  const fact = `installed ${version}, and runs ${machine.version} after a restart`
+  // Flatcar's machines do not report a fallback. Orlop's do, so without that report the version was never started.
+  if (productOfGroup(machine.group) === 'flatcar') {
+    news.push({ kind: 'failed', text: fact, version, code: CODES.fellBack })
+    return failedBy(machine, grant, fact)
+  }
+  const text = `${fact}, with no failure: the update was reset, or another machine has the ID ${machine.id}`
+  return troubled(machine, { kind: 'interrupted', text, version, code: CODES.transfer }, report)
+}
+
+function arrived(machine: Machine, grant: Grant, news: MachineEvent[]): Machine {
+  const { version } = grant
+  const isFloor = grant.rollout !== version
+  if (machine.state === 'current' || (machine.state === 'waiting' && isFloor)) return machine
+  // Another version, installed by hand, proves nothing about this one.
+  if (orderable(machine.version) !== version)
+    return { ...machine, state: 'waiting', reason: undefined, grant: undefined }
+  news.push({ kind: 'good', text: `runs ${machine.version}, and is healthy`, version })
+  const failed = machine.failed.filter(one => one !== version)
+  // After an intermediate version (a floor), the next check picks the next step.
+  return { ...machine, state: isFloor ? 'waiting' : 'current', failed, reason: undefined }
 }
 
 /** The reason carries the failure's text, which helps an operator more than a note that no offer follows. */
 function failedBy(machine: Machine, grant: Grant, text: string): Machine {
+  const { version } = grant
+  const failed = [...machine.failed.filter(one => one !== version), version].slice(-VERSIONS_MAX)
   const reason = { code: 'failed-before', text } as const
-  return { ...machine, ...withFailed(machine, grant, text), state: 'failed', reason }
+  return { ...machine, failed, lastFailure: { version, text }, state: 'failed', reason }
 }
-
-function withFailed(
-  { failed }: Machine,
-  { version }: Grant,
-  text: string,
-): Pick<Machine, 'failed' | 'lastFailure'> {
-  const others = failed.filter(one => one !== version)
-  return { failed: [...others, version].slice(-FAILED_MAX), lastFailure: { version, text } }
-}
-
-/** Machines that are silent for a day are ignored, so that a stage does not wait for machines that are switched off. */
-export const LIVE_MS = 24 * 60 * 60 * 1000
 
 /**
  * Updates the state of a machine that has been silent for too long. Returns undefined when nothing changes.
@@ -195,18 +318,26 @@ export function afterSilence(
 ): Heard | undefined {
   const quietMs = now - Math.max(machine.lastSeen, since)
   const { state, grant } = machine
-  if (grant === undefined) return undefined
-  if (state === 'installed' && quietMs >= silentMinutes * 60_000) {
-    const text = `has installed ${grant.version}, and was not heard of for ${silentMinutes} minutes`
+  if (grant === undefined || !UNDER_WAY.has(state)) return undefined
+  const { version } = grant
+  if (state === 'installed') {
+    if (quietMs < silentMinutes * 60_000) return undefined
+    const text = `has installed ${version}, and was not heard of for ${silentMinutes} minutes`
     return {
       machine: { ...machine, state: 'silent', reason: { code: 'failed-before', text } },
-      news: [{ kind: 'silent', text, version: grant.version }],
+      news: [{ kind: 'silent', text, version }],
     }
   }
-  if (!UNDER_WAY.has(state) || state === 'installed' || quietMs < LIVE_MS) return undefined
-  const text = `was offered ${grant.version}, and was not heard of for a day: the offer is void`
+  const limitMs = state === 'offered' ? ABSENT_MS : DOWNLOAD_MS
+  if (quietMs < limitMs) return undefined
+  const text = `was offered ${version}, and was not heard of for ${limitMs / ROUND_MS} hours: its turn passes on`
   return {
-    machine: { ...machine, state: 'waiting', grant: undefined },
-    news: [{ kind: 'interrupted', text, version: grant.version }],
+    machine: {
+      ...machine,
+      state: 'waiting',
+      reason: { code: 'stage', text },
+      grant: { ...grant, isVoid: true },
+    },
+    news: [{ kind: 'interrupted', text, version }],
   }
 }

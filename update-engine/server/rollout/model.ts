@@ -1,5 +1,5 @@
-import { VERSION } from '../../release/version.ts'
-import type { MachineState, Policy, Reason, Stage } from '../api.ts'
+import { compareVersions, VERSION } from '../../release/version.ts'
+import type { MachineState, Policy, Reason, Stage, StallCause } from '../api.ts'
 
 // The server's state, on which decisions are based. Times are milliseconds since 1970.
 
@@ -24,6 +24,20 @@ export interface Rollout {
   /** Failures that a person knew of when they resumed it: only further ones halt it again. */
   excused: number
   why?: string
+  /** The server halted it, not a person. */
+  isSelfHalted?: boolean
+  /** Machines with a higher version are taken back to this one. */
+  isBack?: boolean
+  /** The version that most machines ran when it began. */
+  before?: string
+  stall?: Stall
+}
+
+/** `Stall` says why a running roll-out cannot advance. */
+export interface Stall {
+  cause: StallCause
+  text: string
+  since: number
 }
 
 /** An offer that a machine got. */
@@ -34,6 +48,15 @@ export interface Grant {
   at: number
   /** The boot during which the machine installed the version. */
   bootId?: string
+  installedAt?: number
+  /** The latest trouble, and the time of the first. It lasts until the version is installed. */
+  trouble?: { code: number; text: string; since: number }
+  /** The version is lower than the one that the machine ran. */
+  isBack?: boolean
+  /** The machine has named the version as waiting in a check. So a check that does not name it means: withdrawn. */
+  isNamed?: boolean
+  /** The machine has lost its turn. The offer is kept in case it reports an outcome after all. */
+  isVoid?: boolean
 }
 
 /** A machine, as known from its reports. */
@@ -52,6 +75,15 @@ export interface Machine {
   failed: string[]
   /** The machine's report of the latest failure. */
   lastFailure?: { version: string; text: string }
+  address?: string
+  /** The machine takes only versions with this prefix. */
+  pin?: string
+  /** Versions that a person left on it. */
+  left?: string[]
+  /** The IDs of its latest boots, the present one last. */
+  boots?: string[]
+  /** When an earlier boot last spoke again, which means that several machines have this ID. */
+  sharedAt?: number
   firstSeen: number
   lastSeen: number
 }
@@ -60,6 +92,8 @@ export interface Machine {
 export interface Tally {
   /** Machines that got the offer and have not finished. */
   underWay: number
+  /** Those of them whose trouble lasts. They keep their turn, but the next stage does not wait for them. */
+  troubled?: number
   good: number
   /** Machines that failed or are silent. */
   failed: number
@@ -69,12 +103,19 @@ export interface Tally {
   first: string | undefined
   /** Live machines that could still get it. */
   waiting: number
+  /** No machine needs the version, or none that the roll-out should wait for. */
+  isNeedless?: boolean
+  /** The last stage has reached nobody, or machines are absent or lack a release in between. */
+  isIncomplete?: boolean
   /** Since when this server has listened without a break. Before that, silence says nothing. */
   listeningSince: number
 }
 
 /** Maps each release to the lowest version that may update to it. */
 export type Floors = ReadonlyMap<string, string | undefined>
+
+/** Returns a sentence if a version cannot be given out to a group now. */
+export type Obstacles = (group: string, version: string) => string | undefined
 
 /** States of machines that have an offer and have not ended. */
 export const UNDER_WAY: ReadonlySet<MachineState> = new Set([
@@ -100,3 +141,25 @@ export function orderable(version: string): string {
   const plain = version.split('+', 1)[0]!
   return VERSION.test(plain) ? plain : '0.0.0'
 }
+
+/** `hasReached` tells whether a machine that runs `running` needs nothing from a roll-out or an offer. */
+export function hasReached(
+  running: string,
+  { version, isBack }: Pick<Rollout, 'version' | 'isBack'>,
+): boolean {
+  const order = compareVersions(orderable(running), version)
+  return isBack ? order === 0 : order >= 0
+}
+
+/** `hasTurn` tells whether a machine was given its turn in the roll-out of `version`, and still has it. */
+export function hasTurn({ grant }: Machine, version: string): boolean {
+  return grant?.rollout === version && grant.isVoid !== true
+}
+
+/** `isChanged` tells whether more has changed than the time at which a machine was last heard. */
+export function isChanged(machine: Machine, before: Machine): boolean {
+  return LASTING.some(key => machine[key] !== before[key]) || machine.reason?.text !== before.reason?.text
+}
+
+/** Lists and grants are replaced only when they change, so they can be compared by identity. */
+const LASTING = ['state', 'version', 'alias', 'group', 'grant', 'address', 'pin', 'left', 'boots'] as const

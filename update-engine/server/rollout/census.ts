@@ -1,0 +1,134 @@
+import type { Reason } from '../api.ts'
+import { eligibility, type Question, sharedReason } from './decide.ts'
+import { ABSENT_MS, LIVE_MS, ROUND_MS } from './hearing.ts'
+import { type Floors, type Group, type Machine, orderable, type Rollout, UNDER_WAY } from './model.ts'
+
+/** Trouble lasts when the next attempt has not cured it. */
+export const TROUBLE_MS = ROUND_MS
+/** An update that takes longer, or waits longer for its restart, holds up its roll-out. */
+export const OVERDUE_MS = 24 * ROUND_MS
+const NAMES_MAX = 5
+
+/** Machines of one kind: how many, the names of a few, and what is the matter with the first. */
+export interface Some {
+  count: number
+  names: string[]
+  text: string
+}
+
+/** `Census` sorts the machines of a group by what its roll-out can expect of them. */
+export interface Census {
+  /** Not heard for a day. They are in no other count. */
+  retired: number
+  /** They run the version or need none, and those that run exactly this one. */
+  current: number
+  exact: number
+  /** They take the version when it is their turn. */
+  able: number
+  /** They would, but have missed their last checks. */
+  absent: Some
+  /** They may not take it. */
+  blocked: Some
+  /** Those of them that lack a release in between. */
+  unreachable: number
+  /** Under way, but not getting on. */
+  trouble: Some
+  restart: Some
+  slow: Some
+  /** When a machine of the group was last heard. */
+  lastSeen: number
+}
+
+/** What a census needs to know beside the machines. */
+export interface Rules extends Pick<Question, 'obstacle'> {
+  floors: Floors
+  now: number
+  /** The time up to which a machine's absence counts. */
+  heardUntil: number
+}
+
+/** The census of a group without machines. */
+export function emptyCensus(): Census {
+  const [absent, blocked, trouble, restart, slow] = [none(), none(), none(), none(), none()]
+  const numbers = { retired: 0, current: 0, exact: 0, able: 0, unreachable: 0, lastSeen: 0 }
+  return { ...numbers, absent, blocked, trouble, restart, slow }
+}
+
+/** Takes the census of a group, and calls `onAble` for each machine that could take the version. */
+export function takeCensus(
+  { rollout }: Group,
+  members: Iterable<Machine>,
+  rules: Rules,
+  onAble: (machine: Machine) => void,
+): Census {
+  const census = emptyCensus()
+  const reasonOf = rollout === undefined ? undefined : reasons(rollout, rules)
+  for (const machine of members) {
+    const quietMs = rules.heardUntil - machine.lastSeen
+    census.lastSeen = Math.max(census.lastSeen, machine.lastSeen)
+    if (quietMs >= LIVE_MS) census.retired += 1
+    if (rollout === undefined) continue
+    if (UNDER_WAY.has(machine.state) && machine.grant?.rollout === rollout.version) {
+      countUnderWay(census, machine, rules.now)
+      continue
+    }
+    if (quietMs >= LIVE_MS) continue
+    const reason = reasonOf!(machine)
+    if (reason?.code === 'current') {
+      census.current += 1
+      if (orderable(machine.version) === rollout.version) census.exact += 1
+    } else if (reason !== undefined) {
+      add(census.blocked, machine, reason.text)
+      if (reason.code === 'floor') census.unreachable += 1
+    } else if (quietMs >= ABSENT_MS) add(census.absent, machine, '')
+    else {
+      census.able += 1
+      onAble(machine)
+    }
+  }
+  return census
+}
+
+/** Returns a function that says why a machine would not take the version. */
+function reasons(rollout: Rollout, rules: Rules): (machine: Machine) => Reason | undefined {
+  // Most machines differ in nothing but their version, and comparing versions is the cost of a census.
+  const byVersion = new Map<string, Reason | undefined>()
+  const ask = (machine: Machine): Reason | undefined => {
+    const decision = eligibility(rollout, { ...rules, machine, pin: machine.pin })
+    return 'reason' in decision && decision.reason.code !== 'unavailable' ? decision.reason : undefined
+  }
+  return machine => {
+    const { version, pin, left, failed, state, grant } = machine
+    if (machine.sharedAt !== undefined) return sharedReason(machine)
+    // An agent that only pings while another version waits does not ask again before its restart.
+    if ((state === 'installed' || state === 'silent') && !grant?.isNamed && grant !== undefined)
+      return (
+        ask(machine) ?? {
+          code: 'stage',
+          text: `it has installed ${grant.version}, and asks again after its restart`,
+        }
+      )
+    if (pin !== undefined || left !== undefined || failed.length > 0) return ask(machine)
+    if (!byVersion.has(version)) byVersion.set(version, ask(machine))
+    return byVersion.get(version)
+  }
+}
+
+function countUnderWay(census: Census, machine: Machine, now: number): void {
+  const { at, installedAt = at, trouble } = machine.grant!
+  if (machine.state === 'installed') {
+    if (now - installedAt >= OVERDUE_MS) add(census.restart, machine, '')
+  } else if (trouble !== undefined) {
+    if (now - trouble.since >= TROUBLE_MS) add(census.trouble, machine, trouble.text)
+  } else if (now - at >= OVERDUE_MS) add(census.slow, machine, '')
+}
+
+function none(): Some {
+  return { count: 0, names: [], text: '' }
+}
+
+function add(some: Some, { alias, id }: Machine, text: string): void {
+  some.count += 1
+  if (some.count <= NAMES_MAX) some.names.push(alias || id)
+  if (some.count === 1) some.text = text
+}
