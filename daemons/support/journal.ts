@@ -81,7 +81,11 @@ const SOURCES: readonly [units: string, programs: string, rule: Rule][] = [
   ['ssh', 'sshd sshd-session', loginMessage],
   ['etcd', 'etcd check-etcd-data', etcdMessage],
   ['fleet locksmithd locksmithd-unlock', 'fleetd locksmithd locksmithctl', redactQuoted],
-  ['update-engine update-engine-outcome', 'update_engine', redactQuoted],
+  [
+    'update-engine update-engine-check update-engine-outcome',
+    'update_engine update_engine_client',
+    redactQuoted,
+  ],
   [
     'orlop-extensions orlop-extensions-oem orlop-mark-good orlop-softdog',
     'extensionctl slotctl modprobe',

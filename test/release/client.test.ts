@@ -34,6 +34,17 @@ t.test('a call that an exiting agent lost is made again', async t => {
   t.match(await update(t, { AttemptUpdate: Array(9).fill(LOST) }), { code: 1, calls: 3 }, 'but not for ever')
 })
 
+t.test('the client waits for an agent that starts slowly', async t => {
+  const AttemptUpdate = Array(5).fill('org.freedesktop.DBus.Error.TimedOut')
+  const seen = await update(t, { AttemptUpdate, GetDetails: [details('IDLE', false)] })
+  t.match(seen, { code: 0, stderr: /^(waiting for update_engine to start\n){5}$/ })
+})
+
+t.test('the client waits for its own check when another runs before it', async t => {
+  const GetDetails = [details('UPDATED_NEED_REBOOT', true), details('IDLE', true), details('IDLE', false)]
+  t.match(await update(t, { GetDetails }), { code: 0, calls: 4 })
+})
+
 t.test('the client does not wait for an update whose agent has died', async t => {
   const GetDetails = [details('DOWNLOADING', true), LOST, details('DOWNLOADING', false)]
   t.match(await update(t, { GetDetails }), { code: 1, stderr: /ended during the update; run this again/ })

@@ -54,6 +54,13 @@ export const LISTED: readonly Listed[] = [
     of: ['build/release'],
   },
   {
+    path: 'test/release/waiting.test.ts',
+    needs: 'processes',
+    tier: 'quick',
+    seconds: 5,
+    of: ['update-engine'],
+  },
+  {
     path: 'test/release/client.test.ts',
     needs: 'processes',
     tier: 'quick',

@@ -74,7 +74,7 @@ export async function main(args: string[]): Promise<number> {
   }
   service = await UpdateService.start(engine, log, process.env)
   if (service === undefined) return 0
-  // systemd names the unit that triggered the agent. The timer starts a check, but a status query must not.
+  // Our timer calls by the bus. A user's own timer may start this unit directly, and systemd then names it.
   if (process.env.TRIGGER_UNIT?.endsWith('.timer')) service.begin({ isOnDemand: false })
   await service.untilIdle(ended.signal)
   return 0

@@ -33,9 +33,9 @@ function describeStatus(app: AppAnswer | undefined): string {
   return app === undefined || app.status === 'ok' ? '' : `: ${plain(app.status)}; look at GROUP and APPID`
 }
 
-/** `baseOf` returns the part of a release URL before `release/`. Channels and roots have the same base. */
+/** `baseOf` returns the part of a release URL before its last `release/`. Channels and roots have the same base. */
 function baseOf(codebases: readonly string[]): string | undefined {
-  const bases = codebases.flatMap(codebase => /^(https?:\/\/[^/].*?)\/release\//i.exec(codebase)?.[1] ?? [])
+  const bases = codebases.flatMap(codebase => /^(https?:\/\/[^/].*)\/release\//i.exec(codebase)?.[1] ?? [])
   return bases[0]
 }
 

@@ -6,6 +6,8 @@ export interface OmahaEvent {
   errorCode?: number
   /** The version that ran before; `0.0.0.0` is sent when there was none. */
   previousVersion?: string
+  /** The version that fell back, or whose update was cancelled. */
+  nextVersion?: string
   /** Our addition to the protocol: a readable reason for the failure. */
   reason?: string
   /** Our addition: the update was withdrawn or reset before its restart. Nothing has failed. */

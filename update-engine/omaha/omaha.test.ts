@@ -29,7 +29,7 @@ t.test('a request is read as it was written, whatever its texts are', t => {
     alias: 'core-01',
     check: { targetVersionPrefix: '1.4.', waiting: '1.4.2', left: ['1.4.3', '1.4.1'] },
     events: [
-      eventOf('failed', { errorCode: 9, isCancelled: true }),
+      eventOf('failed', { errorCode: 9, isCancelled: true, nextVersion: '1.4.2' }),
       eventOf('good', { previousVersion: '0.0.0.0' }),
       eventOf('failed', { errorCode: 44, reason: 'containerd.service is "failed" & <gone>' }),
     ],

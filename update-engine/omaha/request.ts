@@ -105,12 +105,14 @@ function readCheck(check: XmlElement): Check {
 
 function readEvent(event: XmlElement): OmahaEvent {
   const [previousVersion, reason] = [textOf(event, 'previousversion'), textOf(event, 'reason')]
+  const nextVersion = textOf(event, 'nextversion')
   const code = event.attributes.get('errorcode')
   return {
     type: numberOf(event, 'eventtype'),
     result: numberOf(event, 'eventresult'),
     ...(code === undefined ? {} : { errorCode: plainCode(numberOf(event, 'errorcode')) }),
     ...(previousVersion === '' ? {} : { previousVersion }),
+    ...(nextVersion === '' ? {} : { nextVersion }),
     ...(reason === '' ? {} : { reason }),
     ...(event.attributes.get('cancelled') === 'true' ? { isCancelled: true } : {}),
   }
@@ -182,6 +184,7 @@ function writeEvent(event: OmahaEvent): string {
     eventresult: String(event.result),
     errorcode: event.errorCode === undefined ? undefined : String(event.errorCode),
     previousversion: event.previousVersion,
+    nextversion: event.nextVersion,
     reason: event.reason,
     cancelled: event.isCancelled ? 'true' : undefined,
   })

@@ -68,7 +68,8 @@ function obstacleFor(offered: Offered, channel: Channel, chooser: Chooser): Obst
     return 'rollback-index'
   if (offered.from !== undefined && compareVersions(running, offered.from) < 0) return 'floor'
   if (failed.has(offered.version)) return 'failed-before'
-  if (chooser.left !== undefined && compareVersions(offered.version, chooser.left) <= 0) return 'left'
+  if (order > 0 && chooser.left !== undefined && compareVersions(offered.version, chooser.left) <= 0)
+    return 'left'
   if (!chooser.isOnDemand && !offered.critical && !isInWave(offered, chooser)) return 'wave'
   return undefined
 }

@@ -70,8 +70,11 @@ const CLASSES: Readonly<Record<CodeName, FailureClass>> = {
   bootFull: 'trouble',
 }
 
-/** Only the original's machines send these: a damaged download (10, 11), a failing disk (15), HTTP (37), back-off (40). */
-const ORIGINAL_TROUBLE = [10, 11, 15, 37, 40]
+/**
+ * Only the original's machines send these: a damaged download (10, 11), a failing disk (15), an unreadable answer (30,
+ * 31), the machine's own policy (35, 36), HTTP (37), back-off (40).
+ */
+const ORIGINAL_TROUBLE = [10, 11, 15, 30, 31, 35, 36, 37, 40]
 const HTTP_CODES = { first: 2000, last: 2599 }
 const TROUBLE: ReadonlySet<number> = new Set([
   ...ORIGINAL_TROUBLE,

@@ -40,6 +40,8 @@ export class Daemon {
   #refusedUntilMs: number | undefined
   #refusals = 0
   #isNoted = false
+  /** The update agent has checked the restart, and the daemon has not waited since. */
+  #isConfirmed = false
   /** The last line logged, the subject of the last wait, and how often that wait was repeated. */
   #said = ''
   #subject = ''
@@ -122,6 +124,7 @@ export class Daemon {
         ? { ...(await this.#world.health(holding.store ?? store)), outcome: await machine.outcome() }
         : undefined,
       isNoted: this.#isNoted,
+      isUnconfirmed: this.#world.confirm !== undefined && !this.#isConfirmed,
     }
   }
 
@@ -156,9 +159,25 @@ export class Daemon {
         await this.#world.warn(`System reboot in ${GRACE_MS / 60_000} minutes!`)
         this.#warnedAtMs = this.#world.now()
         return
+      case 'confirm':
+        this.#lock = undefined
+        return await this.#confirm()
       case 'reboot':
+        this.#isConfirmed = false
         return await this.#reboot(step.need)
     }
+  }
+
+  /** An agent that does not answer must not hold up the restart, which may be what mends it. */
+  async #confirm(): Promise<void> {
+    try {
+      await this.#world.confirm?.()
+    } catch (error) {
+      const line = describeFailure(error)
+      if (line === undefined) throw error
+      this.#say(`${line}; the restart does not wait for it`)
+    }
+    this.#isConfirmed = true
   }
 
   /** Waits, and logs the reason only once for repeated waits on the same subject. */
@@ -166,6 +185,7 @@ export class Daemon {
     this.#tries = this.#subject === subject ? this.#tries + 1 : 0
     if (this.#subject !== subject) this.#say(why)
     this.#subject = subject
+    this.#isConfirmed = false
     await this.#world.pause(isTrying ? backoff(this.#tries, ms) : ms, this.#stopping.signal)
     this.#lock = undefined
   }

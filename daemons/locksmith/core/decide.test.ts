@@ -49,6 +49,21 @@ function next(facts) {
   })
 }
 
+t.test('the update agent is asked last of all', t => {
+  const asked = facts => next({ isUnconfirmed: true, ...facts }).do
+  t.equal(asked({ holding: HELD, lock: MINE }), 'confirm')
+  t.equal(asked({ strategy: 'reboot' }), 'confirm')
+  t.equal(asked({ lock: FREE }), 'claim', 'not before the lock')
+  t.equal(asked({ strategy: 'reboot', window: CLOSED }), 'wait', 'not before the window')
+  t.equal(
+    asked({ strategy: 'reboot', logins: 1, warnedAtMs: 1_000_000 }),
+    'wait',
+    'not while people have time',
+  )
+  t.equal(asked({ strategy: 'reboot', logins: 1, warnedAtMs: 1_000_000 - GRACE_MS }), 'confirm')
+  t.end()
+})
+
 t.test('the way to a restart', t => {
   t.match(next({}), { do: 'look' })
   t.match(next({ lock: FREE }), { do: 'claim', need: NEED })

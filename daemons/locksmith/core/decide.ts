@@ -11,6 +11,7 @@ import type { WindowLook } from './window.ts'
  * 2. A machine that must wait, for its window or for anything else, holds no lock.
  * 3. A snapshot of the lock is valid for one decision. After taking the lock, the daemon reads everything again: the
  *    window may have closed, and the previous holder may have recorded that the version is bad.
+ * 4. The update agent checks once more just before the restart, since the update may have been revoked or halted.
  *
  * The caller must run one step, discard the snapshot if that step took time or changed the lock, and call again.
  */
@@ -65,6 +66,8 @@ export interface Facts {
   health: Health | undefined
   /** `isNoted` says whether the version's fallback has been recorded. */
   isNoted: boolean
+  /** The update agent has yet to check this restart. */
+  isUnconfirmed?: boolean
 }
 
 /** `Wait` pauses until the time has passed or the pending update changes. */
@@ -85,6 +88,7 @@ export type Step =
   | { do: 'free'; holding: Holding; why: string }
   | { do: 'note'; holding: Holding; version: string; reason: string }
   | { do: 'warn' }
+  | { do: 'confirm' }
   | { do: 'reboot'; need: Need }
 
 /** The time between the warning to users and the restart. */
@@ -187,10 +191,11 @@ function restOfWindow({ window, logins, warnedAtMs }: Facts): number | undefined
   return leftMs < neededMs ? opensInMs : undefined
 }
 
-function withPeople({ logins, warnedAtMs, nowMs }: Facts, need: Need): Step {
-  if (warnedAtMs === undefined) return logins === 0 ? { do: 'reboot', need } : { do: 'warn' }
+function withPeople({ logins, warnedAtMs, nowMs, isUnconfirmed }: Facts, need: Need): Step {
+  const restart: Step = isUnconfirmed ? { do: 'confirm' } : { do: 'reboot', need }
+  if (warnedAtMs === undefined) return logins === 0 ? restart : { do: 'warn' }
   const leftMs = warnedAtMs + GRACE_MS - nowMs
-  return leftMs > 0 ? wait(leftMs, 'people are logged in and have five minutes') : { do: 'reboot', need }
+  return leftMs > 0 ? wait(leftMs, 'people are logged in and have five minutes') : restart
 }
 
 function isYoung({ at }: Holding, wallMs: number): boolean {

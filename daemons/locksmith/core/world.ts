@@ -23,6 +23,12 @@ export interface World {
   logins(): Promise<number>
   /** Writes a line to their terminals. */
   warn(line: string): Promise<void>
+  /**
+   * Has the update agent check the pending update once more. If it is no longer wanted, `need` is gone afterwards.
+   *
+   * @throws UserError if the agent does not answer
+   */
+  confirm?(): Promise<void>
   /** Returns a client for the lock, cached for later calls. */
   lock(settings: StoreSettings): Promise<RebootLock>
   /** Writes the daemon's state to /run/update-engine/coordinator.conf. */

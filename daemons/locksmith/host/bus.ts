@@ -1,5 +1,6 @@
 import { busPlaces } from '#lib/dbus/address.ts'
 import { type BusConnection, connectBus } from '#lib/dbus/host/connection.ts'
+import { callPatiently } from '#lib/dbus/host/patient.ts'
 import { DBusError, type DBusValue, MessageType } from '#lib/dbus/types.ts'
 import { UserError } from '#lib/errors.ts'
 
@@ -23,6 +24,8 @@ const LOGIND: Target = {
 }
 const UPDATE_PATH = '/com/coreos/update1'
 const UPDATE_MANAGER = 'com.coreos.update1.Manager'
+/** The agent gives server and mirrors one minute, and may need another to start on a busy machine. */
+const CONFIRM_MS_MAX = 2 * 60_000
 const NO_QUESTIONS = false
 
 type Environment = Readonly<Record<string, string | undefined>>
@@ -90,6 +93,14 @@ export async function sendNeedReboot(env: Environment): Promise<void> {
     // The bus answers this call after it has taken the signal, so closing then loses nothing.
     const daemon = 'org.freedesktop.DBus'
     await bus.call({ destination: daemon, path: '/org/freedesktop/DBus', interface: daemon, member: 'GetId' })
+  })
+}
+
+/** `confirmUpdate` has the update agent check the pending update once more, and waits for the result. */
+export async function confirmUpdate(env: Environment): Promise<void> {
+  await onBus(env, 'the update agent does not answer', async bus => {
+    const target = { destination: 'com.coreos.update1', path: UPDATE_PATH, interface: UPDATE_MANAGER }
+    await callPatiently(bus, { ...target, member: 'ConfirmUpdate' }, CONFIRM_MS_MAX)
   })
 }
 

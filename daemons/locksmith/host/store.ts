@@ -1,6 +1,6 @@
-import { readFile } from 'node:fs/promises'
 import { EtcdClient } from '#lib/etcd/host/client.ts'
 import type { EtcdRequest } from '#lib/etcd/request.ts'
+import { readPem } from '#lib/host/pem.ts'
 import { RebootLock } from '../core/lock.ts'
 import type { StoreSettings } from '../core/locksmith-flags.ts'
 import { Places } from '../core/places.ts'
@@ -18,7 +18,7 @@ export async function connectStore(
 ): Promise<EtcdClient> {
   const { endpoints, username, password } = settings
   const read = async (path: string): Promise<string | undefined> =>
-    path === '' ? undefined : await readFile(path, 'utf8')
+    path === '' ? undefined : await readPem(path)
   const tls = {
     ca: await read(settings.caFile),
     cert: await read(settings.certFile),

@@ -4,7 +4,7 @@ import type { EtcdClient } from '#lib/etcd/host/client.ts'
 import type { RebootLock } from '../core/lock.ts'
 import type { StoreSettings } from '../core/locksmith-flags.ts'
 import type { CoordinatorState, World } from '../core/world.ts'
-import { isGoingDown } from './bus.ts'
+import { confirmUpdate, isGoingDown } from './bus.ts'
 import type { Coordinator } from './coordinator.ts'
 import { MachineHealth } from './health.ts'
 import { LocalMachine } from './machine.ts'
@@ -60,6 +60,10 @@ export class LocalWorld implements World {
 
   async warn(line: string): Promise<void> {
     await writeToTerminals(await findTerminals(this.#env), line, new Date().toString())
+  }
+
+  confirm(): Promise<void> {
+    return confirmUpdate(this.#env)
   }
 
   async lock(settings: StoreSettings): Promise<RebootLock> {

@@ -13,6 +13,8 @@ import { Life } from './life.ts'
 const SECOND = 1000
 /** systemd starts a daemon again that died. */
 const RESTART_MS = 5 * SECOND
+/** After the agent's check, the daemon only reads the lock once more. */
+const CONFIRMED_MS_MAX = 60 * SECOND
 const STORE = { endpoints: [], group: '', caFile: '', certFile: '', keyFile: '', username: '', password: '' }
 
 /** A machine with its disk, its update agent, and locksmithd, which is the real one. */
@@ -39,6 +41,7 @@ export class SimMachine {
   /** Counts restarts; one that another cuts short goes no further. */
   #restarts = 0
   #bootedAt = 0
+  #confirmedAt = Number.NEGATIVE_INFINITY
   #life: Life | undefined
   /** `#lives` holds the runs of commands. */
   readonly #lives: Life[] = []
@@ -190,6 +193,7 @@ export class SimMachine {
         })),
       logins: () => life.pass(() => this.logins),
       warn: () => life.pass(() => undefined),
+      confirm: () => life.pass(() => this.#confirm()),
       lock: async () => new RebootLock(keys, new Places('')),
       tell: async () => undefined,
       log: line => this.#cluster.log(this.id, line),
@@ -208,7 +212,12 @@ export class SimMachine {
           this.holding = holding
           this.#start()
         }),
-      reboot: () => life.pass(() => this.#orderRestart()),
+      reboot: () =>
+        life.pass(() => {
+          if (life === this.#life && this.#cluster.clock.now() - this.#confirmedAt > CONFIRMED_MS_MAX)
+            this.#cluster.fail(`${this.id} restarts without a fresh check of its update`)
+          this.#orderRestart()
+        }),
       alone: async work => {
         const before = this.#alone
         const done = Promise.withResolvers<void>()
@@ -221,6 +230,14 @@ export class SimMachine {
         }
       },
     }
+  }
+
+  /** The agent checks at once, withdraws the update, or does not answer. */
+  #confirm(): void {
+    this.#confirmedAt = this.#cluster.clock.now()
+    if (this.#cluster.isCalm) return
+    if (this.#random.chance(0.1)) throw new UserError('the update agent does not answer')
+    if (this.#random.chance(0.1)) this.setNeed(undefined)
   }
 
   #orderRestart(): void {

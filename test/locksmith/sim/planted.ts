@@ -8,6 +8,7 @@ export const PLANTED: Readonly<Record<string, () => typeof decide>> = {
     if (holding !== undefined && holding.boot !== boot) return { do: 'free', holding, why: 'planted' }
     return decide(facts)
   },
+  'restarts without asking the update agent': () => facts => decide({ ...facts, isUnconfirmed: false }),
   'takes the lock before it looks at the window': () => facts => {
     const step = decide({ ...facts, window: undefined })
     const isClosed = facts.window !== undefined && facts.window.leftMs === undefined

@@ -2,6 +2,7 @@ import { FlagError, type FlagSpec, type Flags, parseFlags } from '#lib/cli/flags
 import { describeFlags } from '#lib/cli/help.ts'
 import { busPlaces } from '#lib/dbus/address.ts'
 import { type BusConnection, connectBus } from '#lib/dbus/host/connection.ts'
+import { callPatiently } from '#lib/dbus/host/patient.ts'
 import { DBusError, type DBusValue } from '#lib/dbus/types.ts'
 import { describeFailure, UserError } from '#lib/errors.ts'
 import { requirementOf } from '#lib/update-conf/keys.ts'
@@ -12,6 +13,11 @@ const FLAGS: readonly FlagSpec[] = [
   { names: ['status'], type: 'bool', usage: 'print what the agent does' },
   { names: ['json'], type: 'bool', usage: 'with -status: all that is known, as JSON' },
   { names: ['check_for_update'], type: 'bool', usage: 'look for an update, and do not wait' },
+  {
+    names: ['scheduled'],
+    type: 'bool',
+    usage: 'with -check_for_update: as the timer does, so waves and stages count',
+  },
   { names: ['update'], type: 'bool', usage: 'look for an update and wait until it is installed' },
   { names: ['from'], type: 'string', placeholder: 'DIR', usage: 'with -update: take it from this folder' },
   {
@@ -21,9 +27,17 @@ const FLAGS: readonly FlagSpec[] = [
     usage: 'with -update: this version, or 1.4. for those that begin so',
   },
   { names: ['allow-downgrade'], type: 'bool', usage: 'with -update and -target: a lower version too' },
-  { names: ['retry'], type: 'bool', usage: 'with -update: a version too that has failed here' },
+  {
+    names: ['retry'],
+    type: 'bool',
+    usage: 'with -update: also a version that failed here, or was left by hand',
+  },
   { names: ['watch_for_updates'], type: 'bool', usage: 'print each change until it is interrupted' },
-  { names: ['reset_status'], type: 'bool', usage: 'take an update back that waits for the restart' },
+  {
+    names: ['reset_status'],
+    type: 'bool',
+    usage: 'cancel an update that waits for the restart; it is not taken again',
+  },
   { names: ['help', 'h'], type: 'bool', usage: 'this text' },
 ]
 const HELP = `update_engine_client: asks update_engine to look for new versions of the system
@@ -37,15 +51,15 @@ flags:
 /** The actions in their order of precedence, each with the flags that apply to it. */
 const ACTIONS: Readonly<Record<string, readonly string[]>> = {
   reset_status: [],
-  check_for_update: [],
+  check_for_update: ['scheduled'],
   watch_for_updates: [],
   update: ['from', 'target', 'allow-downgrade', 'retry'],
   status: ['json'],
 }
 const SHOW_MS = 5_000
 const LOOK_MS = 250
-/** A call is lost when it reaches an idle agent as it exits. Each method can safely be called again. */
-const CALLS_MAX = 3
+/** The agent gives way to all other programs. Its unit allows it this long to start. */
+const ANSWER_MS_MAX = 10 * 60_000
 
 /**
  * The program `update_engine_client`.
@@ -67,7 +81,8 @@ export async function main(args: string[]): Promise<number> {
   const client = new Client(bus)
   try {
     if (flags.on('reset_status')) await client.call('ResetStatus')
-    else if (flags.on('check_for_update')) await client.call('AttemptUpdate')
+    else if (flags.on('check_for_update'))
+      await client.call(flags.on('scheduled') ? 'AttemptScheduledUpdate' : 'AttemptUpdate')
     else if (flags.on('watch_for_updates')) await client.watch()
     else if (flags.on('update')) {
       const words = ['from', 'target'].flatMap(name =>
@@ -108,30 +123,22 @@ class Client {
     this.#bus = bus
   }
 
-  async call(
-    member: string,
-    signature = '',
-    body: readonly DBusValue[] = [],
-    attempt = 1,
-  ): Promise<readonly DBusValue[]> {
+  /** Each method can safely be called again. */
+  async call(member: string, signature = '', body: readonly DBusValue[] = []): Promise<readonly DBusValue[]> {
+    const call = { destination: BUS_NAME, path: OBJECT, interface: INTERFACE, member, signature, body }
     try {
-      return await this.#bus.call({
-        destination: BUS_NAME,
-        path: OBJECT,
-        interface: INTERFACE,
-        member,
-        signature,
-        body,
-      })
-    } catch (error) {
-      if (!(error instanceof DBusError)) throw error
-      if (error.errorName.endsWith('.NoReply') && attempt < CALLS_MAX)
-        return await this.call(member, signature, body, attempt + 1)
-      const isDenied = error.errorName.endsWith('.AccessDenied')
-      throw new UserError(
-        isDenied ? 'this is for root only' : error.message,
-        isDenied ? 'use sudo' : undefined,
+      return await callPatiently(this.#bus, call, ANSWER_MS_MAX, () =>
+        note('waiting for update_engine to start'),
       )
+    } catch (error) {
+      if (!(error instanceof Error)) throw error
+      if (!(error instanceof DBusError))
+        throw new UserError(
+          `update_engine does not answer: ${error.message}`,
+          'see journalctl -u update-engine',
+        )
+      if (error.errorName.endsWith('.AccessDenied')) throw new UserError('this is for root only', 'use sudo')
+      throw new UserError(error.message)
     }
   }
 
@@ -147,9 +154,11 @@ class Client {
     let shown = Number.NEGATIVE_INFINITY
     for (;;) {
       const status = await this.status()
-      const isOver = status.operation === 'IDLE' || status.operation === 'UPDATED_NEED_REBOOT'
+      const isAtRest = status.operation === 'IDLE' || status.operation === 'UPDATED_NEED_REBOOT'
+      // A busy agent at rest is between another check and ours.
+      const isOver = isAtRest && !status.isBusy
       // The bus has started a new agent, which shows the status that the last one left.
-      if (!isOver && !status.isBusy)
+      if (!isAtRest && !status.isBusy)
         throw new UserError('update_engine ended during the update', 'run this again to resume it')
       if (isOver || performance.now() - shown >= SHOW_MS) {
         shown = performance.now()

@@ -1,25 +1,63 @@
+import { readFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { describeFailure } from '#lib/errors.ts'
+import { compareVersions } from '../../release/version.ts'
 import { readOrRepair } from '../../slots/grubenv.ts'
+import { decodeSlotConfig } from '../../slots/slotcfg.ts'
+import type { SlotName } from '../../slots/state.ts'
 import { type Installed, judge, type Verdict } from '../judgement.ts'
+import { noteLeft, type Slots, withLeft } from '../leaving.ts'
 import { type Memory, withFailed } from '../memory.ts'
 import { readBootFailure } from './failures.ts'
 import type { Machine } from './machine.ts'
 import type { Store } from './store.ts'
 
-/** `judgeBoot` determines and records the outcome of the last update. It returns 'none' if there is none to judge. */
+/**
+ * `judgeBoot` determines and records the outcome of the last update, and which versions a person has left. It returns
+ * 'none' if there is no update to judge.
+ */
 export async function judgeBoot(
   machine: Machine,
   store: Store,
   log: (line: string) => void,
 ): Promise<Verdict | 'none'> {
+  const running = await machine.running()
+  const slots = await readSlots(machine, running.slot)
   const memory = await store.readMemory()
   const { installed } = memory
-  if (installed === undefined) return 'none'
-  const running = await machine.running()
-  const block = await machine.withEsp('ro', esp => esp.readEnvironment())
-  const { state } = readOrRepair(block, running.slot)
-  const verdict = judge(installed, { ...running, state })
-  await conclude(verdict, installed, memory, { machine, store, log })
+  let verdict: Verdict | 'none' = 'none'
+  if (installed !== undefined) {
+    verdict = judge(installed, { ...running, state: slots.state })
+    // No restart has happened yet, so a person has marked the slot bad.
+    if (verdict === 'fell-back' && (await store.needsReboot())) verdict = 'passed-over'
+    await conclude(verdict, installed, memory, { machine, store, log })
+  }
+  // The tries of a boot that is not confirmed yet say nothing about a person's choice.
+  if (!running.isComplete) return verdict
+  const judged = await store.readMemory()
+  const noted = noteLeft(judged, slots, new Date().toISOString())
+  if (noted === judged) return verdict
+  for (const { version } of noted.failed.filter(one => !judged.failed.includes(one)))
+    log(`version ${version} was left by hand, and is not taken again`)
+  await store.saveMemory(noted)
   return verdict
+}
+
+/** `readSlots` reads the slot state and each slot's version from the boot partition. */
+export async function readSlots(machine: Machine, running: SlotName): Promise<Slots> {
+  return await machine.withEsp('ro', async esp => ({
+    state: readOrRepair(await esp.readEnvironment(), running).state,
+    versions: { a: await versionIn(esp.folder, 'a'), b: await versionIn(esp.folder, 'b') },
+  }))
+}
+
+async function versionIn(esp: string, slot: SlotName): Promise<string | undefined> {
+  try {
+    return decodeSlotConfig(await readFile(join(esp, slot, 'slot.cfg'), 'utf8'), 'slot.cfg').version
+  } catch (error) {
+    if (describeFailure(error) === undefined) throw error
+    return undefined // The slot is empty, or half written.
+  }
 }
 
 async function conclude(
@@ -33,18 +71,24 @@ async function conclude(
   if (verdict === 'good') {
     log(`version ${version} is good`)
     const rollbackIndex = Math.max(memory.rollbackIndex, installed.rollbackIndex)
+    const isUp = installed.previous !== undefined && compareVersions(installed.previous, version) < 0
+    const previous = isUp ? installed.previous : undefined
     await store.saveOutcome({ outcome: 'good', version, at, previous: installed.previous })
-    await store.saveMemory({ ...memory, rollbackIndex, installed: undefined })
+    await store.saveMemory({ ...memory, rollbackIndex, installed: undefined, previous })
   } else if (verdict === 'fell-back') {
     const reason = (await readBootFailure(machine, version)) ?? 'it did not reach userspace'
     log(`version ${version} was given up, and is not taken again: ${reason}`)
     await store.saveOutcome({ outcome: 'fell-back', version, reason, at })
     await store.saveMemory(withFailed(memory, { version, at, reason }))
   } else if (verdict === 'unfinished') {
+    await store.setNeedReboot(undefined)
     log(`version ${version} was not installed to the end`)
     await store.saveMemory({ ...memory, installed: undefined })
   } else if (verdict === 'passed-over') {
-    log(`version ${version} is in slot ${installed.slot}; somebody chose the other one`)
-    await store.saveMemory({ ...memory, installed: undefined })
+    await store.setNeedReboot(undefined)
+    const why = `version ${version} is in slot ${installed.slot}; somebody chose the other one`
+    log(why)
+    await store.saveMemory({ ...withLeft(memory, version, 'went-back', at), installed: undefined })
+    await store.setCancelled({ version, why })
   }
 }

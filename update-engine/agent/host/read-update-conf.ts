@@ -33,5 +33,7 @@ async function filesOf(machine: Machine): Promise<ConfFile[]> {
  */
 export function mirrorsOf({ mirrors, server }: Settings, base: string | undefined): string[] {
   if (mirrors.length > 0 || server === undefined) return mirrors
-  return [base ?? new URL(server).origin]
+  // Behind a reverse proxy, the server's own path follows a prefix.
+  const { origin, pathname } = new URL(server)
+  return [base ?? origin + (/^(.*)\/v1\/update(\/[^/]*)?\/?$/.exec(pathname)?.[1] ?? '')]
 }

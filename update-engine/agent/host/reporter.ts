@@ -1,14 +1,15 @@
-import { UserError } from '#lib/errors.ts'
+import { describeFailure, UserError } from '#lib/errors.ts'
 import { ClientAgent, ClientError, request } from '#lib/http/host/client.ts'
 import { ANSWER_BYTES_MAX } from '../../omaha/answer.ts'
 import { eventOf, type OmahaEvent, type Step } from '../../omaha/events.ts'
-import { encodeRequest } from '../../omaha/request.ts'
+import { type Check, encodeRequest } from '../../omaha/request.ts'
 import { CODES, UpdateError } from '../../release/failure.ts'
+import { leftVersions } from '../leaving.ts'
 import { type Offer, readOffer } from '../offer.ts'
 import { shortenReason } from '../reason.ts'
 import type { Settings } from '../update-conf.ts'
 import type { Machine, Running } from './machine.ts'
-import type { Outcome, Store } from './store.ts'
+import type { Cancellation, Outcome, Store } from './store.ts'
 
 const TIMEOUT_MS = 30_000
 const REASON_MAX = 512
@@ -23,6 +24,8 @@ export class Reporter {
   readonly #running: Running
   readonly #store: Store
   readonly #log: (line: string) => void
+  /** Resolves when all earlier reports have been sent, or given up. */
+  #telling: Promise<void> = Promise.resolve()
 
   constructor(
     settings: Settings,
@@ -40,14 +43,23 @@ export class Reporter {
     this.#log = log
   }
 
-  /** `ask` checks whether to update now, and also reports the last update's outcome. @throws UpdateError */
-  async ask(isOnDemand: boolean): Promise<Offer> {
+  /**
+   * `ask` checks whether to update now, and also reports the last update's outcome.
+   *
+   * @param waiting the version that is installed and waits for the restart
+   * @throws UpdateError
+   */
+  async ask(isOnDemand: boolean, waiting?: string): Promise<Offer> {
     const { server, target } = this.#settings
     const news = await this.#news()
+    const check: Check = {
+      ...(target === undefined ? {} : { targetVersionPrefix: target }),
+      ...(waiting === undefined ? {} : { waiting }),
+      left: leftVersions(await this.#store.readMemory()),
+    }
     try {
-      const check = target === undefined ? {} : { targetVersionPrefix: target }
       const offer = readOffer(await this.#send(isOnDemand, check, news.events))
-      await news.told()
+      await this.#note(news.told)
       return offer
     } catch (error) {
       if (!(error instanceof UserError || error instanceof ClientError)) throw error
@@ -59,12 +71,37 @@ export class Reporter {
     }
   }
 
-  /** `tell` reports a step on a best-effort basis. The update does not depend on the report. */
-  async tell(step: Step, more: { errorCode?: number; reason?: string } = {}): Promise<void> {
-    if (step === 'downloading') await this.#store.setTaking(true)
+  /** `tell` reports a step after the earlier ones, on a best-effort basis. The update does not depend on the report. */
+  tell(step: Step, more: { errorCode?: number; reason?: string } = {}): Promise<void> {
     const reason = more.reason === undefined ? {} : { reason: shortenReason(more.reason, REASON_MAX) }
-    const isTold = await this.#try([eventOf(step, { ...more, ...reason })])
-    if (isTold && (step === 'installed' || step === 'failed')) await this.#store.setTaking(false)
+    return this.#report(step, eventOf(step, { ...more, ...reason }))
+  }
+
+  /** `cancel` reports that the installed update will not be started. */
+  cancel(cancellation: Cancellation): Promise<void> {
+    return this.#report('failed', cancelEvent(cancellation))
+  }
+
+  #report(step: Step, event: OmahaEvent): Promise<void> {
+    this.#telling = this.#telling.then(async () => {
+      const hasServer = this.#settings.server !== undefined
+      if (hasServer && step === 'downloading') await this.#note(() => this.#store.setTaking(true))
+      const isDone = !hasServer || (await this.#try([event]))
+      if (isDone && (step === 'installed' || step === 'failed'))
+        await this.#note(() => this.#store.setTaking(false))
+    })
+    return this.#telling
+  }
+
+  /** `#note` stores what the server knows. A full disk must not lose its answer; at worst an event is sent twice. */
+  async #note(save: () => Promise<void>): Promise<void> {
+    try {
+      await save()
+    } catch (error) {
+      const line = describeFailure(error)
+      if (line === undefined) throw error
+      this.#log(line)
+    }
   }
 
   /** `ping` reports that this machine is alive. The server counts a silent machine that awaits a reboot as lost. */
@@ -85,11 +122,7 @@ export class Reporter {
     }
   }
 
-  async #send(
-    isOnDemand: boolean,
-    check: { targetVersionPrefix?: string } | undefined,
-    events: OmahaEvent[],
-  ): Promise<Buffer> {
+  async #send(isOnDemand: boolean, check: Check | undefined, events: OmahaEvent[]): Promise<Buffer> {
     const { appId, group, server, alias } = this.#settings
     const read = async (path: string): Promise<string> => ((await this.#machine.read(path)) ?? '').trim()
     const app = {
@@ -142,6 +175,8 @@ export class Reporter {
       }
       return { events: [outcomeEvent(outcome)], told: remember }
     }
+    const cancelled = await this.#store.readCancelled()
+    if (cancelled !== undefined) return { events: [cancelEvent(cancelled)], told }
     // Some servers make no more offers to a machine that they believe is still updating.
     if (isTaking && memory.installed === undefined)
       return { events: [eventOf('failed', { errorCode: CODES.transfer, reason: 'it was cut off' })], told }
@@ -155,7 +190,21 @@ function placeOf(server: string | undefined): string {
   return server === undefined ? '' : new URL(server).origin
 }
 
-function outcomeEvent({ outcome, reason = '', previous = NO_VERSION }: Outcome): OmahaEvent {
+/** Servers that do not know `isCancelled` take the code for a broken transfer, and offer the update again. */
+function cancelEvent({ version, why }: Cancellation): OmahaEvent {
+  return eventOf('failed', {
+    errorCode: CODES.transfer,
+    reason: shortenReason(why, REASON_MAX),
+    nextVersion: version,
+    isCancelled: true,
+  })
+}
+
+function outcomeEvent({ outcome, version, reason = '', previous = NO_VERSION }: Outcome): OmahaEvent {
   if (outcome === 'good') return eventOf('good', { previousVersion: previous })
-  return eventOf('failed', { errorCode: CODES.fellBack, reason: shortenReason(reason, REASON_MAX) })
+  return eventOf('failed', {
+    errorCode: CODES.fellBack,
+    nextVersion: version,
+    reason: shortenReason(reason, REASON_MAX),
+  })
 }

@@ -103,25 +103,41 @@ export class UpdateService {
     else if (member === 'GetDetails') {
       const warnings = await this.#engine.warnings()
       reply('s', [JSON.stringify({ ...this.#engine.status, isBusy: this.#engine.isBusy, warnings })])
-    } else if (member === 'AttemptUpdate') {
-      this.begin({ isOnDemand: true })
-      reply()
-    } else if (member === 'AttemptUpdateWith') {
-      const request = readRequest(message)
-      if (typeof request === 'string') refuse(`${BUS}.Error.InvalidArgs`, request)
-      else {
-        this.begin(request)
-        reply()
-      }
-    } else if (member === 'ResetStatus') {
-      if (this.#engine.isBusy) refuse(`${BUS_NAME}.Busy`, 'an update is being looked for or installed')
-      else
-        this.#engine.reset().then(
-          () => reply(),
-          error => refuse(`${BUS_NAME}.Failed`, describeFailure(error) ?? String(error)),
-        )
     } else if (member === 'Introspect') reply('s', [INTROSPECTION])
-    else refuse(`${BUS}.Error.UnknownMethod`, `there is no method ${member}`)
+    else {
+      try {
+        const refusal = await this.#command(message)
+        if (refusal === undefined) reply()
+        else refuse(refusal.name, refusal.text)
+      } catch (error) {
+        refuse(`${BUS_NAME}.Failed`, describeFailure(error) ?? String(error))
+      }
+    }
+  }
+
+  /** `#command` carries out a method that returns nothing, or says why not. */
+  async #command(message: Message): Promise<{ name: string; text: string } | undefined> {
+    switch (message.member) {
+      case 'AttemptUpdate':
+        return void this.begin({ isOnDemand: true })
+      case 'AttemptScheduledUpdate':
+        return void this.begin({ isOnDemand: false })
+      case 'AttemptUpdateWith': {
+        const request = readRequest(message)
+        return typeof request === 'string'
+          ? { name: `${BUS}.Error.InvalidArgs`, text: request }
+          : void this.begin(request)
+      }
+      case 'ConfirmUpdate':
+        return void (await this.#engine.confirm())
+      case 'ResetStatus':
+        // A check beside a waiting update is short, and the reset runs after it.
+        if (this.#engine.isBusy && this.#engine.status.operation !== 'UPDATED_NEED_REBOOT')
+          return { name: `${BUS_NAME}.Busy`, text: 'an update is being looked for or installed' }
+        return void (await this.#engine.reset())
+      default:
+        return { name: `${BUS}.Error.UnknownMethod`, text: `there is no method ${message.member}` }
+    }
   }
 
   /** `begin` starts a check without waiting for it. Its exception is logged. */
@@ -139,6 +155,8 @@ const INTROSPECTION = `<!DOCTYPE node PUBLIC "-//freedesktop//DTD D-BUS Object I
 <node><interface name="${INTERFACE}">
 <method name="AttemptUpdate"/>
 <method name="AttemptUpdateWith"><arg type="a{ss}" direction="in"/></method>
+<method name="AttemptScheduledUpdate"/>
+<method name="ConfirmUpdate"/>
 <method name="ResetStatus"/>
 <method name="GetDetails"><arg type="s" name="json" direction="out"/></method>
 <method name="GetStatus"><arg type="x" name="last_checked_time" direction="out"/><arg type="d" name="progress" direction="out"/><arg type="s" name="current_operation" direction="out"/><arg type="s" name="new_version" direction="out"/><arg type="x" name="new_size" direction="out"/></method>

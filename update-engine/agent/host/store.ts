@@ -1,10 +1,11 @@
-import { mkdir, readdir, readFile, rm } from 'node:fs/promises'
+import { mkdir, readdir, readFile, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { errorCode, UserError } from '#lib/errors.ts'
 import { replaceFile, syncDirectory } from '#lib/host/durable.ts'
 import { firstRoot } from '../../release/root.ts'
 import type { Trust } from '../lookup.ts'
 import { decodeMemory, encodeMemory, type Memory, NO_MEMORY } from '../memory.ts'
+import { decodeRevoked, encodeRevoked } from '../revoked.ts'
 import { FIRST_STATUS, type Status } from '../status.ts'
 import type { Machine } from './machine.ts'
 
@@ -16,6 +17,12 @@ export interface Outcome {
   reason?: string
   /** The version before it. */
   previous?: string | undefined
+}
+
+/** `Cancellation` says why an installed update will not be started. */
+export interface Cancellation {
+  version: string
+  why: string
 }
 
 const IMAGE_ROOT = 'usr/share/orlop/root.json'
@@ -61,10 +68,26 @@ export class Store implements Trust {
     await replaceFile(this.#path(`channel-${name}.json`), envelope)
   }
 
+  /** `storedAt` returns when a channel was stored, by the clock of that time. */
+  async storedAt(name: string): Promise<number> {
+    return (await stat(this.#path(`channel-${name}.json`))).mtimeMs
+  }
+
+  /** `forgetChannels` forgets their revocations too: a thief of the old key may have revoked versions yet to come. */
   async forgetChannels(): Promise<void> {
     const names = await readdir(this.#machine.stateFolder)
-    for (const name of names.filter(name => /^channel-.*\.json$/.test(name))) await rm(this.#path(name))
+    for (const name of names.filter(name => /^(channel-.*\.json|revoked)$/.test(name)))
+      await rm(this.#path(name))
     await syncDirectory(this.#machine.stateFolder)
+  }
+
+  /** `readRevoked` returns the revocations that this machine has seen. Older agents leave their file alone. */
+  async readRevoked(): Promise<string[]> {
+    return decodeRevoked((await readIfThere(this.#path('revoked')))?.toString('utf8') ?? '')
+  }
+
+  async saveRevoked(versions: readonly string[]): Promise<void> {
+    await replaceFile(this.#path('revoked'), encodeRevoked(versions))
   }
 
   /** `readMemory` starts afresh if the file cannot be parsed, since it holds nothing essential. */
@@ -118,8 +141,15 @@ export class Store implements Trust {
   /** `setNeedReboot` writes or removes the file that asks locksmithd to reboot the machine when allowed. */
   async setNeedReboot(update: { version: string; slot: string } | undefined): Promise<void> {
     const path = join(this.#machine.runFolder, 'need-reboot')
-    if (update === undefined) await rm(path, { force: true })
-    else await replaceFile(path, `${JSON.stringify(update)}\n`)
+    if (update === undefined) return await rm(path, { force: true })
+    const text = `${JSON.stringify(update)}\n`
+    // Each change of the file wakes locksmithd.
+    if ((await readIfThere(path))?.toString('utf8') !== text) await replaceFile(path, text)
+  }
+
+  /** `needsReboot` tells whether an update was installed during this boot, and has asked for the restart. */
+  async needsReboot(): Promise<boolean> {
+    return (await readIfThere(join(this.#machine.runFolder, 'need-reboot'))) !== undefined
   }
 
   /** `setTold` records that this boot has been reported to the update server. */
@@ -135,6 +165,18 @@ export class Store implements Trust {
   async setTaking(isTaking: boolean): Promise<void> {
     if (isTaking) await replaceFile(this.#path('taking'), '')
     else await rm(this.#path('taking'), { force: true })
+  }
+
+  /** `setCancelled` notes why an update was called off, until the server has heard it. `setTaking` clears the note. */
+  async setCancelled({ version, why }: Cancellation): Promise<void> {
+    await replaceFile(this.#path('taking'), `${version}\n${why}`)
+  }
+
+  async readCancelled(): Promise<Cancellation | undefined> {
+    const [version = '', ...why] = ((await readIfThere(this.#path('taking')))?.toString('utf8') ?? '').split(
+      '\n',
+    )
+    return version === '' ? undefined : { version, why: why.join('\n') }
   }
 
   #path(name: string): string {
