@@ -1,12 +1,21 @@
-import { type ChildProcess, spawn } from 'node:child_process'
+import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
+import { promisify } from 'node:util'
 import { request } from '#lib/http/host/client.ts'
 import type { Group, MachineLife, Policy } from '../../update-engine/server/api.ts'
 import { ROOT } from '../vm/lib/image.ts'
 
 const ORLOP = ['--disable-warning=ExperimentalWarning', join(ROOT, 'build/cli/main.ts')]
+
+/** The server looks into its folder each half minute. */
+const LOOK_MS = 1000
+const LOOKS_MAX = 300
+
+async function runOrlop(words: string[]): Promise<string> {
+  return (await promisify(execFile)(process.execPath, [...ORLOP, ...words])).stdout
+}
 
 /** `DemoServer` runs and queries an update server as an operator would. */
 export class DemoServer {
@@ -24,7 +33,7 @@ export class DemoServer {
   static async start(
     folder: string,
     releases: string,
-    orlop: (words: string[]) => Promise<string>,
+    orlop: (words: string[]) => Promise<string> = runOrlop,
   ): Promise<DemoServer> {
     const token = (await orlop(['serve', 'token', 'demo', '--role', 'admin', '--data', folder])).trim()
     const words = ['serve', '--data', folder, '--release', releases, '--listen', '127.0.0.1:0']
@@ -74,6 +83,28 @@ export class DemoServer {
 
   async target(version: string): Promise<void> {
     await this.#ask('POST', 'groups/stable/rollout', { action: 'target', version })
+  }
+
+  /** `targetWhenFound` sets the target version as soon as the server has found it. */
+  async targetWhenFound(version: string): Promise<void> {
+    for (let left = LOOKS_MAX; !(await this.takes(version)); left--) {
+      if (left === 0) throw new Error(`the server does not see version ${version}`)
+      await new Promise(resolve => setTimeout(resolve, LOOK_MS))
+    }
+  }
+
+  async command(action: 'pause' | 'resume' | 'halt' | 'back'): Promise<void> {
+    await this.#ask('POST', 'groups/stable/rollout', { action })
+  }
+
+  /** `hanging` runs `work` while the server accepts connections and answers none. */
+  async hanging<T>(work: () => Promise<T>): Promise<T> {
+    this.#child.kill('SIGSTOP')
+    try {
+      return await work()
+    } finally {
+      this.#child.kill('SIGCONT')
+    }
   }
 
   async close(): Promise<void> {

@@ -170,6 +170,14 @@ export const LISTED: readonly Listed[] = [
     of: EXTENSIONS,
   },
   { path: 'test/vm/extension-update.test.ts', needs: 'machine', tier: 'long', seconds: 300, of: EXTENSIONS },
+  {
+    path: 'test/vm/decisions.test.ts',
+    needs: 'machine',
+    tier: 'long',
+    seconds: 550,
+    of: [...SLOTS, 'daemons/locksmith'],
+  },
+  { path: 'test/vm/released-update.test.ts', needs: 'machine', tier: 'long', seconds: 450, of: SLOTS },
   { path: 'test/vm/before-updates.test.ts', needs: 'machine', tier: 'long', seconds: 500, of: SLOTS },
   { path: 'test/vm/powercut-update.test.ts', needs: 'machine', tier: 'long', seconds: 500, of: SLOTS },
   {

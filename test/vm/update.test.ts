@@ -1,11 +1,9 @@
 // A machine and its updates: bad releases by name, each of which leaves it on the version that it has and able to say why;
 // then a good one, and what is fetched of it when the download is cut off.
 
-import { execFile } from 'node:child_process'
 import { copyFile, mkdir, mkdtemp, open, readFile, rm, truncate, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { promisify } from 'node:util'
 import t from 'tap'
 import { silent } from '#lib/progress.ts'
 import { buildImage } from '../../build/host/image.ts'
@@ -20,9 +18,6 @@ import { openLaboratory, ROOT } from './lib/image.ts'
 import { Releases } from './lib/releases.ts'
 
 const BOOT_MS = 400_000
-/** The server looks into its folder each half minute. */
-const LOOK_MS = 1000
-const LOOKS_MAX = 300
 const CHANNEL = channelPath('stable')
 
 // Beside another machine, this test takes most of the usual bound.
@@ -47,11 +42,7 @@ const machine = await startMachine(t, laboratory, {
 })
 await machine.waitBoot({ timeoutMs: patience(BOOT_MS) })
 // An update server decides, as for an operator who looks at its page.
-const env = { ...process.env }
-const server = await DemoServer.start(join(work, 'server'), releases.folder, async words => {
-  const args = ['--disable-warning=ExperimentalWarning', join(ROOT, 'build/cli/main.ts'), ...words]
-  return (await promisify(execFile)(process.execPath, args, { env })).stdout
-})
+const server = await DemoServer.start(join(work, 'server'), releases.folder)
 t.teardown(() => server.close())
 await said(
   machine,
@@ -64,10 +55,7 @@ await server.hurry([10_000])
 /** Builds a release, and has the server offer it. */
 async function offer(version: string, change?: (parts: SlotParts) => SlotParts): Promise<void> {
   await releases.offer(version, change)
-  for (let left = LOOKS_MAX; !(await server.takes(version)); left--) {
-    if (left === 0) throw new Error(`the server does not see version ${version}`)
-    await new Promise(resolve => setTimeout(resolve, LOOK_MS))
-  }
+  await server.targetWhenFound(version)
 }
 
 /** `shown` returns the text that the update server's page shows for this machine's last failure. */

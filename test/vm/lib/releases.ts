@@ -69,6 +69,10 @@ export class Releases {
     return release
   }
 
+  async revoke(version: string): Promise<void> {
+    await publishChannel(this.#publisher, 'stable', { revoke: [version], days: CHANNEL_DAYS })
+  }
+
   async close(): Promise<void> {
     await this.#close()
   }
