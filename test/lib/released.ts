@@ -1,11 +1,12 @@
 import { execFile } from 'node:child_process'
-import { copyFile, mkdir, rm, symlink } from 'node:fs/promises'
+import { mkdir, readFile, rm, symlink, writeFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { promisify } from 'node:util'
 
 const ROOT = resolve(import.meta.dirname, '../..')
 /** The first release: what was written against it, or stored with it, keeps working. */
 const COMMIT = '2cebe10'
+const LOCK = 'image/packages.lock.json'
 
 const run = promisify(execFile)
 
@@ -27,10 +28,26 @@ export async function layReleased(folder: string, commit: string = COMMIT): Prom
   await run('git', ['-C', ROOT, 'archive', '--output', archive, '--end-of-options', commit])
   await run('tar', ['-xf', archive, '-C', folder])
   await rm(archive)
-  for (const name of ['packages.json', 'packages.lock.json'])
-    await copyFile(join(ROOT, 'image', name), join(folder, 'image', name))
+  await renewLock(folder)
   await symlink(join(ROOT, 'node_modules'), join(folder, 'node_modules'))
   return folder
+}
+
+/** `renewLock` keeps the release's own choice of packages and its hashes of that choice, at today's versions. */
+async function renewLock(folder: string): Promise<void> {
+  const [then, now] = await Promise.all(
+    [folder, ROOT].map(async root => JSON.parse(await readFile(join(root, LOCK), 'utf8'))),
+  )
+  const known = new Set(now.packages.map(({ name }) => name))
+  // A kernel package has its version in its name.
+  for (const [name, members] of Object.entries(then.groups))
+    if (!members.every(member => known.has(member))) then.groups[name] = now.groups[name]
+  const wanted = new Set(Object.values(then.groups).flat())
+  const packages = now.packages.filter(({ name }) => wanted.has(name))
+  await writeFile(
+    join(folder, LOCK),
+    JSON.stringify({ ...then, date: now.date, suites: now.suites, packages }),
+  )
 }
 
 /** `buildReleased` has the first release build its image below a new folder, and gives the path of the raw disk. */
