@@ -2,6 +2,7 @@ import { execFile } from 'node:child_process'
 import { mkdir, readFile, rm, symlink, writeFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { promisify } from 'node:util'
+import type { Lock } from '../../build/deb/lock.ts'
 
 const ROOT = resolve(import.meta.dirname, '../..')
 /** The first release: what was written against it, or stored with it, keeps working. */
@@ -35,18 +36,18 @@ export async function layReleased(folder: string, commit: string = COMMIT): Prom
 
 /** `renewLock` keeps the release's own choice of packages and its hashes of that choice, at today's versions. */
 async function renewLock(folder: string): Promise<void> {
-  const [then, now] = await Promise.all(
-    [folder, ROOT].map(async root => JSON.parse(await readFile(join(root, LOCK), 'utf8'))),
-  )
+  const read = async (root: string): Promise<Lock> => JSON.parse(await readFile(join(root, LOCK), 'utf8'))
+  const [then, now] = [await read(folder), await read(ROOT)]
+  const groups = { ...then.groups }
   const known = new Set(now.packages.map(({ name }) => name))
   // A kernel package has its version in its name.
   for (const [name, members] of Object.entries(then.groups))
-    if (!members.every(member => known.has(member))) then.groups[name] = now.groups[name]
-  const wanted = new Set(Object.values(then.groups).flat())
+    if (!members.every(member => known.has(member))) groups[name] = now.groups[name]!
+  const wanted = new Set(Object.values(groups).flat())
   const packages = now.packages.filter(({ name }) => wanted.has(name))
   await writeFile(
     join(folder, LOCK),
-    JSON.stringify({ ...then, date: now.date, suites: now.suites, packages }),
+    JSON.stringify({ ...then, date: now.date, suites: now.suites, groups, packages }),
   )
 }
 
