@@ -1,12 +1,18 @@
 import { UserError } from '#lib/errors.ts'
-import { ARCH, type Channel, type Offered, type Wave } from '../../update-engine/release/channel.ts'
+import {
+  ARCH,
+  type Channel,
+  type Offered,
+  RELEASES_MAX,
+  REVOKED_MAX,
+  type Wave,
+} from '../../update-engine/release/channel.ts'
 import { compareVersions } from '../../update-engine/release/version.ts'
+import { checkNotBehind } from './clock.ts'
 import { DAY_MS, timeText } from './time.ts'
 
 /** Channels are signed anew each day, so that a machine that is shown an old one finds out within a week. */
 export const CHANNEL_DAYS_MAX = 7
-const RELEASES_MAX = 64
-const REVOKED_MAX = 256
 
 /** A release that lies in the folder, as channels name it. */
 export type Available = Pick<Offered, 'version' | 'sha256' | 'rollbackIndex'>
@@ -27,6 +33,10 @@ export interface ChannelEdit {
   critical?: boolean | undefined
   from?: string | undefined
   minRollbackIndex?: number | undefined
+  /** Makes the channel if it does not exist, even without a release. */
+  isNew?: boolean | undefined
+  /** The operator says that this host's clock is right, whatever speaks against it. */
+  trustsClock?: boolean | undefined
 }
 
 /**
@@ -42,20 +52,15 @@ export function nextChannel(
   available: readonly Available[],
   nowMs: number,
 ): Channel {
-  if (before !== undefined && Date.parse(before.created) > nowMs + DAY_MS)
-    throw new UserError(`channel ${name} was signed on ${before.created}, which is to come`, 'set the clock')
+  if (before !== undefined && !edit.trustsClock) checkNotBehind(before, nowMs)
   for (const version of edit.add ?? []) {
-    if (before?.revoked.includes(version))
-      throw new UserError(
-        `${version} was revoked in channel ${name}, for good`,
-        'release it under a higher version',
-      )
+    if (before?.revoked.includes(version)) throw revokedError(version, name)
+    if (edit.revoke?.includes(version) || edit.remove?.includes(version))
+      throw new UserError(`${version} cannot be added and taken out at once`, 'give one of the flags')
   }
-  const revoked = [...new Set([...(before?.revoked ?? []), ...(edit.revoke ?? [])])].slice(-REVOKED_MAX)
-  const releases = editReleases(name, before?.releases ?? [], edit, available).filter(
-    ({ version }) => !revoked.includes(version),
-  )
-  const chosen = editChosen(name, releases, edit)
+  const revoked = new Set([...(before?.revoked ?? []), ...(edit.revoke ?? [])])
+  const releases = editReleases(name, before, edit, available).filter(({ version }) => !revoked.has(version))
+  const chosen = trim(editChosen(name, releases, edit), edit.add ?? [])
   const minRollbackIndex = edit.minRollbackIndex ?? before?.minRollbackIndex ?? 0
   checkRollbackIndex(name, before, minRollbackIndex, chosen)
   return {
@@ -68,46 +73,64 @@ export function nextChannel(
     expires: timeText(nowMs + edit.days * DAY_MS),
     minRollbackIndex,
     releases: chosen,
-    revoked,
+    // Machines take only what is offered, so the earliest revocations can go. The recorded changes keep them.
+    revoked: [...revoked].slice(-REVOKED_MAX),
   }
+}
+
+/** The error for a revoked version that would be offered or released again. */
+export function revokedError(version: string, channel: string): UserError {
+  return new UserError(
+    `${version} was revoked in channel ${channel}, for good`,
+    'machines refuse it in every channel: release it under a higher version',
+  )
 }
 
 function editReleases(
   name: string,
-  before: readonly Offered[],
+  before: Channel | undefined,
   { add = [], remove = [], revoke = [] }: ChannelEdit,
   available: readonly Available[],
 ): Offered[] {
-  const known = new Set([...before, ...available].map(({ version }) => version))
+  const offered = before?.releases ?? []
+  const known = new Set([
+    ...[...offered, ...available].map(({ version }) => version),
+    ...(before?.revoked ?? []),
+  ])
   for (const version of [...remove, ...revoke]) {
     if (!known.has(version)) throw new UserError(`channel ${name} has no release ${version}`)
   }
-  const releases = before.filter(({ version }) => !remove.includes(version) && !revoke.includes(version))
+  const releases = offered.filter(({ version }) => !remove.includes(version) && !revoke.includes(version))
   for (const version of add) {
     const found = available.find(one => one.version === version)
-    if (found === undefined) throw absent(name, version)
-    const listed = releases.find(one => one.version === version)
-    if (listed === undefined) releases.push({ ...found })
+    if (found === undefined)
+      throw new UserError(
+        `channel ${name} would offer ${version}, which is not in the folder`,
+        'release it first',
+      )
+    if (!releases.some(one => one.version === version)) releases.push({ ...found })
   }
+  // A release that is listed and absent stays: one deleted folder must not let the whole channel expire.
   for (const listed of releases) {
     const found = available.find(({ version }) => version === listed.version)
-    if (found === undefined) throw absent(name, listed.version)
-    if (found.sha256 !== listed.sha256)
+    if (found !== undefined && found.sha256 !== listed.sha256)
       throw new UserError(
         `channel ${name} lists release ${listed.version} with another release.json than the folder has`,
         'a version never changes: restore it, or take it out with --remove',
       )
   }
-  releases.sort((a, b) => compareVersions(a.version, b.version))
-  // The oldest are those that nobody needs as a step on the way.
-  return releases.slice(-RELEASES_MAX)
+  return releases.sort((a, b) => compareVersions(a.version, b.version))
 }
 
-function absent(name: string, version: string): UserError {
-  return new UserError(
-    `channel ${name} would offer ${version}, which is not in the folder`,
-    'release it, or take it out with --remove',
-  )
+/** Drops the lowest releases of a full channel, except those just added and those that a `from` needs as a step. */
+function trim(releases: Offered[], added: readonly string[]): Offered[] {
+  const isStep = (floor: string) => (one: Offered) =>
+    compareVersions(one.version, floor) >= 0 &&
+    (one.from === undefined || compareVersions(one.from, floor) < 0)
+  const steps = new Set(releases.map(({ from }) => from && releases.findLast(isStep(from))))
+  const isNeeded = (one: Offered) => Number(steps.has(one) || added.includes(one.version))
+  const kept = releases.toSorted((a, b) => isNeeded(a) - isNeeded(b)).slice(-RELEASES_MAX)
+  return releases.filter(one => kept.includes(one))
 }
 
 function editChosen(name: string, releases: Offered[], edit: ChannelEdit): Offered[] {
@@ -118,12 +141,20 @@ function editChosen(name: string, releases: Offered[], edit: ChannelEdit): Offer
   if (chosen === undefined) throw new UserError(`channel ${name} has no release ${version ?? 'yet'}`)
   if (from !== undefined && compareVersions(from, chosen.version) >= 0)
     throw new UserError(`--from ${from} must be lower than the release, ${chosen.version}`)
-  const edited: Offered = { ...chosen }
+  return releases.map(one => (one === chosen ? withTerms(one, edit) : one))
+}
+
+/** Returns a release with the waves, `critical` and `from` that are given; the others stay. */
+export function withTerms(
+  offered: Offered,
+  { waves, critical, from }: Pick<ChannelEdit, 'waves' | 'critical' | 'from'>,
+): Offered {
+  const edited: Offered = { ...offered }
   if (waves !== undefined) edited.waves = [...waves]
   if (waves?.length === 0) delete edited.waves
   if (critical !== undefined) edited.critical = critical
   if (from !== undefined) edited.from = from
-  return releases.map(one => (one === chosen ? edited : one))
+  return edited
 }
 
 function checkRollbackIndex(
@@ -139,7 +170,8 @@ function checkRollbackIndex(
       `give ${lowest} or more`,
     )
   const highest = Math.max(...releases.map(({ rollbackIndex }) => rollbackIndex))
-  if (releases.length > 0 && index > highest)
+  // An index that is set already must not block the revocation of the only release that has it.
+  if (releases.length > 0 && index > highest && index > lowest)
     throw new UserError(
       `no release of channel ${name} has the rollback index ${index}: nobody could take any`,
       `release one with --rollback-index ${index} first`,

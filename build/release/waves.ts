@@ -1,5 +1,5 @@
 import { UserError } from '#lib/errors.ts'
-import type { Wave } from '../../update-engine/release/channel.ts'
+import { WAVES_MAX, type Wave } from '../../update-engine/release/channel.ts'
 import { timeText } from './time.ts'
 
 const UNIT_MS: Readonly<Record<string, number>> = { m: 60_000, h: 3_600_000, d: 86_400_000 }
@@ -12,6 +12,8 @@ const WAVE = /^(\d{1,3}(?:\.\d{1,2})?)%(?:\+(\d{1,4})([mhd])|@(\d{4}-\d\d-\d\dT\
 export function parseWaves(text: string, nowMs: number): Wave[] {
   if (text === 'none') return []
   const waves = text.split(',').map(word => parseWave(word.trim(), nowMs))
+  if (waves.length > WAVES_MAX)
+    throw new UserError(`--waves lists ${waves.length} waves`, `give at most ${WAVES_MAX}`)
   for (const [index, wave] of waves.entries()) {
     const before = waves[index - 1]
     if (before === undefined) continue

@@ -61,7 +61,7 @@ t.test('the key that goes elsewhere gets a passphrase of its own', async t => {
   t.match(changed, { code: 0, stdout: 'channel-1: changed\n' })
   const file = join(folder, 'passphrase')
   await writeFile(file, 'for the daily job\n')
-  const signed = await orlop(['channel', 'beta', '--json', '--passphrase-file', file])
+  const signed = await orlop(['channel', 'beta', '--new', '--json', '--passphrase-file', file])
   t.match(JSON.parse(signed.stdout), { type: 'channel', channel: 'beta', releases: [] })
   t.same((await readdir(join(folder, 'out/releases/root'))).sort(), ['1.json', '2.json'])
 })

@@ -9,9 +9,12 @@ export { CHANNEL_NAME }
 /** The architecture in paths and documents. */
 export const ARCH = 'amd64'
 
-const RELEASES_MAX = 64
-const WAVES_MAX = 32
-const REVOKED_MAX = 256
+/** Machines refuse a channel that offers more releases. */
+export const RELEASES_MAX = 64
+/** Machines refuse a release with more waves. */
+export const WAVES_MAX = 32
+/** Machines refuse a channel that lists more revoked versions. */
+export const REVOKED_MAX = 256
 
 /** Machines whose place in the line is below `permyriad` of 10,000 may take the version from then on. */
 export interface Wave {
@@ -64,7 +67,8 @@ export function decodeChannel(payload: Uint8Array, what: string): Channel {
   }
 }
 
-function readOffered(item: unknown, where: string): Offered {
+/** Parses one entry of `releases`. @throws UserError */
+export function readOffered(item: unknown, where: string): Offered {
   const fields = new Fields(item, where)
   const offered: Offered = {
     version: fields.text('version', VERSION, 'a version'),

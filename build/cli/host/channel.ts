@@ -1,11 +1,12 @@
 import type { Channel } from '../../../update-engine/release/channel.ts'
 import { checkVersion } from '../../../update-engine/release/version.ts'
-import { checkChannelName, readChannel } from '../../release/host/folder.ts'
-import { type Publisher, publishChannel } from '../../release/host/publish.ts'
+import { checkChannelName } from '../../release/host/folder.ts'
+import { type Publisher, publishChannels } from '../../release/host/publish.ts'
+import { Survey } from '../../release/host/survey.ts'
 import { CHANNEL_DAYS_MAX, type ChannelEdit } from '../../release/next-channel.ts'
 import { describeWaves, parseWaves } from '../../release/waves.ts'
 import { type Arguments, asUsage, type CliContext, type Command, type Flag, UsageError } from '../command.ts'
-import { KEY_FLAGS, OUT_FLAG, openPublisher } from './operator.ts'
+import { KEY_FLAGS, OUT_FLAG, openPublisher, PUBLISH_FLAGS } from './operator.ts'
 
 /** `OFFER_FLAGS` says which machines of a channel may take a release, and when. */
 export const OFFER_FLAGS: Record<string, Flag> = {
@@ -37,18 +38,21 @@ const VERSIONS_FLAG: Omit<Flag, 'help'> = {
   check: (version, flag) => checkVersion(version.trim(), flag),
 }
 /** The flags that change a channel. */
-const EDITS = ['add', 'remove', 'revoke', 'version', 'min-rollback-index', ...Object.keys(OFFER_FLAGS)]
+const EDITS = ['new', 'add', 'remove', 'revoke', 'version', 'min-rollback-index', ...Object.keys(OFFER_FLAGS)]
 
 /** `orlop channel`. */
 export const channelCommand: Command = {
   name: 'channel',
   summary: 'sign a channel anew, and say which machines may take what',
-  usage: '[NAME] [--add VERSION] [--waves LIST] [--revoke VERSION] [--show]',
+  usage: '[NAME | --all] [--publish HOST:DIR] [--add VERSION] [--waves LIST] [--revoke VERSION] [--show]',
   flags: {
     out: OUT_FLAG,
+    ...PUBLISH_FLAGS,
+    all: { type: 'boolean', help: 'sign or show every channel, and change none' },
+    new: { type: 'boolean', help: 'make the channel if it does not exist, even without a release' },
     add: { ...VERSIONS_FLAG, help: 'offer these releases of the folder too' },
     remove: { ...VERSIONS_FLAG, help: 'offer these no more' },
-    revoke: { ...VERSIONS_FLAG, help: 'no machine may take these, whoever offers them' },
+    revoke: { ...VERSIONS_FLAG, help: 'take these out of every channel, for good' },
     version: {
       type: 'string',
       value: 'VERSION',
@@ -63,11 +67,14 @@ export const channelCommand: Command = {
     },
     show: { type: 'boolean', help: 'only show the channel as it is' },
     ...KEY_FLAGS,
-    json: { type: 'boolean', help: 'the document as JSON' },
+    json: { type: 'boolean', help: 'the document as JSON; with --all, one line for each channel' },
   },
   operands: { min: 0, max: 1 },
   examples: [
-    ['npm run orlop -- channel beta', 'signs it anew, for seven days: have a timer do that each day'],
+    [
+      'npm run orlop -- channel --all --publish web:/srv/orlop',
+      'signs the published channels for seven more days: have a timer do that each day',
+    ],
     [
       'npm run orlop -- channel stable --add 1.5.0 --waves 1%,10%+4h,100%+2d',
       'what was good in beta, in three waves',
@@ -79,25 +86,50 @@ export const channelCommand: Command = {
     ],
   ],
   async run(parsed, context) {
-    const name = asUsage('channel', () => checkChannelName(parsed.operands[0] ?? 'stable'))
-    const edit = EDITS.find(flag => parsed.set(flag) || parsed.all(flag).length > 0)
-    if (parsed.set('show') && edit !== undefined)
-      throw new UsageError(`channel: --show changes nothing, so --${edit} has no effect`, 'give one of them')
+    const [operand] = parsed.operands
+    const name = parsed.set('all')
+      ? undefined
+      : asUsage('channel', () => checkChannelName(operand ?? 'stable'))
+    const edits = EDITS.filter(flag => parsed.set(flag) || parsed.all(flag).length > 0)
+    if (parsed.set('show') && edits.length > 0)
+      throw new UsageError(
+        `channel: --show changes nothing, so --${edits[0]} has no effect`,
+        'give one of them',
+      )
+    const single = operand ?? edits.filter(flag => flag !== 'days').map(flag => `--${flag}`)[0]
+    if (name === undefined && single !== undefined)
+      throw new UsageError(`channel: --all does not go with ${single}`, 'name one channel to change it')
     const publisher = await openPublisher(parsed, context)
-    const channel = parsed.set('show')
-      ? await readChannel(publisher.out, name, publisher.keyring)
-      : await publishChannel(publisher, name, {
+    const channels = parsed.set('show')
+      ? await readShown(publisher, name)
+      : await publishChannels(publisher, name, {
           ...offerOf(parsed),
-          ...(parsed.text('version') === undefined ? {} : { version: parsed.text('version') }),
+          version: parsed.text('version'),
           add: versionsIn(parsed, 'add'),
           remove: versionsIn(parsed, 'remove'),
           revoke: versionsIn(parsed, 'revoke'),
           minRollbackIndex: parsed.count('min-rollback-index', { min: 0, max: 1_000_000 }),
+          isNew: parsed.set('new'),
         })
-    if (channel === undefined) context.print(`no channel ${name} in ${publisher.out}`)
-    else showChannel(channel, publisher, parsed, context)
+    if (channels.length === 0)
+      context.print(`no channel ${name ?? 'is'} in ${publisher.destination?.name ?? publisher.out}`)
+    // Programs get one document for one name.
+    const shown = name !== undefined && parsed.set('json') ? channels.slice(0, 1) : channels
+    for (const channel of shown) showChannel(channel, publisher, parsed, context)
     return 0
   },
+}
+
+/** Returns a channel as machines get it, or all of them. @throws UserError when one is invalid */
+async function readShown(publisher: Publisher, name: string | undefined): Promise<Channel[]> {
+  const survey = await Survey.take(publisher)
+  return (name === undefined ? survey.names : [name]).flatMap(one => {
+    const invalid = survey.truth.invalid.get(one)
+    if (invalid !== undefined) throw invalid
+    if (survey.isOutdated(one, []))
+      publisher.note?.(`channel ${one} lacks a change, a revocation or a current signature: sign it again`)
+    return survey.truth.channels.get(one)?.channel ?? []
+  })
 }
 
 /** Converts the flags for a release in a channel to a `ChannelEdit`. */
@@ -105,6 +137,7 @@ export function offerOf(parsed: Arguments): ChannelEdit {
   const [waves, from] = [parsed.text('waves'), parsed.text('from')]
   return {
     days: parsed.count('days', { min: 1, max: CHANNEL_DAYS_MAX })!,
+    trustsClock: parsed.set('trust-clock'),
     ...(waves === undefined ? {} : { waves: parseWaves(waves, Date.now()) }),
     ...(from === undefined ? {} : { from: checkVersion(from, '--from') }),
     ...(parsed.set('critical') ? { critical: true } : {}),
@@ -118,7 +151,7 @@ function versionsIn(parsed: Arguments, flag: string): string[] {
 /** Prints a channel, for people or as JSON. */
 export function showChannel(
   channel: Channel,
-  { out }: Pick<Publisher, 'out'>,
+  { out, destination }: Pick<Publisher, 'out' | 'destination'>,
   parsed: Arguments,
   context: CliContext,
 ): void {
@@ -126,7 +159,9 @@ export function showChannel(
     context.print(JSON.stringify(channel))
     return
   }
-  context.print(`channel ${channel.channel} in ${out}, good until ${channel.expires.slice(0, 10)}`)
+  context.print(
+    `channel ${channel.channel} in ${destination?.name ?? out}, good until ${channel.expires.slice(0, 10)}`,
+  )
   for (const { version, waves, critical, from, rollbackIndex } of channel.releases.toReversed()) {
     const facts = [critical ? 'everybody, now: critical' : describeWaves(waves, Date.now())]
     if (from !== undefined) facts.push(`from ${from} on`)

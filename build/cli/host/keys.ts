@@ -215,7 +215,7 @@ function report({ keyring, version, added, missing }: Outcome, parsed: Arguments
     return
   }
   context.print(`root ${version} is signed. Machines follow when it is published, with every channel:`)
-  context.print('  npm run orlop -- channel NAME')
+  context.print('  npm run orlop -- channel --all --publish HOST:FOLDER')
 }
 
 async function show(keyring: Keyring, parsed: Arguments, context: CliContext): Promise<void> {

@@ -1,8 +1,10 @@
 import { join, resolve } from 'node:path'
+import { UserError } from '#lib/errors.ts'
 import { openKeys } from '../../release/host/keeper.ts'
 import { keysFolder } from '../../release/host/keyring.ts'
 import { askAt, Passphrases } from '../../release/host/passphrase.ts'
 import type { Publisher } from '../../release/host/publish.ts'
+import { Destination } from '../../release/host/rsync.ts'
 import { DAY_MS } from '../../release/time.ts'
 import type { Arguments, CliContext, Flag } from '../command.ts'
 
@@ -26,6 +28,26 @@ export const OUT_FLAG: Flag = {
   type: 'string',
   value: 'DIR',
   help: 'the release folder (default out/releases)',
+}
+
+/** Flags of the commands that sign channels. */
+export const PUBLISH_FLAGS: Record<string, Flag> = {
+  publish: {
+    type: 'string',
+    value: '[HOST:]DIR',
+    help: 'the folder that machines get: start from its channels, and copy the result there by rsync',
+    check(place, flag) {
+      if (/^(?!rsync:)[a-z0-9]+:\/\//i.test(place))
+        throw new UserError(
+          `${flag} takes a folder or HOST:FOLDER, not a URL`,
+          'docs/releases.md has a way for buckets',
+        )
+    },
+  },
+  'trust-clock': {
+    type: 'boolean',
+    help: "sign by this host's clock, although the channel or the web server differ",
+  },
 }
 
 /** Returns the folder for releases: the one that the flag names, or the default. */
@@ -60,5 +82,12 @@ export async function openPublisher(parsed: Arguments, context: CliContext): Pro
     context.progress.note(
       `The list of keys expires in ${left} days, and updates with it: \`npm run orlop -- keys renew\`.`,
     )
-  return { out: releasesFolder(parsed, context), keyring, passphrases: await findPassphrases(parsed) }
+  const place = parsed.text('publish')
+  return {
+    out: releasesFolder(parsed, context),
+    keyring,
+    passphrases: await findPassphrases(parsed),
+    destination: place === undefined ? undefined : new Destination(place, context.signal),
+    note: line => context.progress.note(line),
+  }
 }

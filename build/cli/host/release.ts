@@ -1,5 +1,7 @@
+import { existsSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
+import { readText } from '#lib/host/text.ts'
 import { releaseFolder } from '../../../update-engine/release/places.ts'
 import { checkVersion } from '../../../update-engine/release/version.ts'
 import { Cache } from '../../cache/host/cache.ts'
@@ -7,9 +9,11 @@ import { readRecipes } from '../../deb/host/repository.ts'
 import { makeExtensions } from '../../extensions/host/build.ts'
 import { readData } from '../../host/data.ts'
 import { buildSlot } from '../../host/image.ts'
-import { channelNames, checkChannelName, readChannel, readReleases } from '../../release/host/folder.ts'
-import { type Publisher, publishChannel } from '../../release/host/publish.ts'
+import { checkChannelName } from '../../release/host/folder.ts'
+import { type Publisher, publishChannels, publishRelease } from '../../release/host/publish.ts'
 import { makeRelease, planRelease } from '../../release/host/release.ts'
+import { Survey } from '../../release/host/survey.ts'
+import { NOTES_BYTES_MAX } from '../../release/notes.ts'
 import { oldTrials, trialBase, trialVersion } from '../../release/trial.ts'
 import { parseStrict } from '../../rootfs/strict.ts'
 import { readVariant } from '../../variants/host/read.ts'
@@ -18,7 +22,7 @@ import { type Arguments, type CliContext, type Command, UsageError } from '../co
 import { formatBytes } from '../terminal.ts'
 import { OWNER_FLAGS, ownerOf, VARIANT_FLAG } from './build.ts'
 import { OFFER_FLAGS, offerOf, showChannel } from './channel.ts'
-import { KEY_FLAGS, keyFolders, OUT_FLAG, openPublisher } from './operator.ts'
+import { KEY_FLAGS, keyFolders, OUT_FLAG, openPublisher, PUBLISH_FLAGS } from './operator.ts'
 
 /** The number of trial releases to keep. Each is as large as an image. */
 const TRIALS_KEPT = 3
@@ -29,7 +33,7 @@ export const releaseCommand: Command = {
   name: 'release',
   summary: 'build a release that machines can update to, and offer it in a channel',
   usage:
-    '[--version X.Y.Z] [--variant NAME] [--extension NAME]... [--channel NAME] [--out DIR] [--waves LIST]',
+    '[--version X.Y.Z] [--variant NAME] [--extension NAME]... [--channel NAME] [--publish HOST:DIR] [--waves LIST]',
   flags: {
     version: { type: 'string', value: 'X.Y.Z', help: 'of the release (default that of package.json)' },
     variant: VARIANT_FLAG,
@@ -40,10 +44,18 @@ export const releaseCommand: Command = {
       multiple: true,
     },
     'no-extensions': { type: 'boolean', help: 'none goes along' },
-    channel: { type: 'string', value: 'NAME', help: 'the channel that offers it', default: 'stable' },
+    channel: {
+      type: 'string',
+      value: 'NAME',
+      help: 'the channel that offers it',
+      check: checkChannelName,
+      default: 'stable',
+    },
     'no-channel': { type: 'boolean', help: 'offer it nowhere yet: `orlop channel --add` does' },
     out: OUT_FLAG,
+    ...PUBLISH_FLAGS,
     notes: { type: 'string', value: 'TEXT', help: 'what is new in it, for people' },
+    'notes-file': { type: 'string', value: 'FILE', help: 'the same from a file' },
     ...OFFER_FLAGS,
     'rollback-index': {
       type: 'string',
@@ -63,9 +75,13 @@ export const releaseCommand: Command = {
       'npm run orlop -- release --version 1.5.0 --channel beta',
       'adds 1.5.0 to out/releases and to channel beta',
     ],
-    ['rsync -a out/releases/ web:/srv/orlop/', 'any web server will do; machines have its address as MIRROR'],
+    [
+      'npm run orlop -- release --version 1.5.0 --publish web:/srv/orlop',
+      'also copies it to a web server, whose address machines have as MIRROR',
+    ],
   ],
   async run(parsed, context) {
+    const notes = await notesOf(parsed, context)
     const publisher = await openPublisher(parsed, context)
     const isTrial = publisher.keyring.root.isForDevelopment && parsed.text('version') === undefined
     const own = await ownVersion(context.root)
@@ -73,14 +89,15 @@ export const releaseCommand: Command = {
       ? trialVersion(trialBase(own, await versionsIn(publisher)), Date.now())
       : checkVersion(parsed.text('version') ?? own, '--version')
     const offer = offerOf(parsed)
+    const names = await extensionsFor(parsed, context.root)
     const planned = await planRelease(publisher, {
       version,
-      notes: parsed.text('notes'),
+      notes,
+      channel: parsed.set('no-channel') ? undefined : parsed.text('channel'),
+      trustsClock: parsed.set('trust-clock'),
       rollbackIndex: parsed.count('rollback-index', { min: 0, max: INDEX_MAX }),
       allowsOlder: parsed.set('allow-older'),
     })
-    // Nobody should be asked for a passphrase after minutes of work.
-    if (!parsed.set('no-channel')) await openChannelKeys(publisher, parsed.text('channel')!)
     const { root, progress, signal } = context
     const owner = await ownerOf(parsed)
     const parts = await buildSlot({
@@ -96,7 +113,7 @@ export const releaseCommand: Command = {
       },
       keys: keyFolders(parsed).folder,
     })
-    const extensions = await makeExtensions(await extensionsFor(parsed, root), {
+    const extensions = await makeExtensions(names, {
       ...{ root, version, progress, signal },
       ...{ cache: await Cache.open(), keys: keyFolders(parsed).folder },
     })
@@ -108,8 +125,8 @@ export const releaseCommand: Command = {
         `release ${version}, ${formatBytes(size)}: ${join(publisher.out, releaseFolder(version))}`,
       )
     }
-    if (parsed.set('no-channel')) return 0
-    await offerRelease(publisher, version, { offer, isTrial }, parsed, context)
+    if (parsed.set('no-channel')) await publishRelease(publisher, version)
+    else await offerRelease(publisher, version, { offer, isTrial }, parsed, context)
     return 0
   },
 }
@@ -137,36 +154,42 @@ async function offerRelease(
   parsed: Arguments,
   context: CliContext,
 ): Promise<void> {
-  const { out, keyring } = publisher
-  const versions = await versionsIn(publisher)
+  const { out, keyring, destination } = publisher
   const name = parsed.text('channel')!
-  const elsewhere = new Set<string>()
-  for (const other of await channelNames(out)) {
-    if (other === name) continue
-    for (const offered of (await readChannel(out, other, keyring))?.releases ?? [])
-      elsewhere.add(offered.version)
-  }
-  const old = isTrial ? oldTrials(versions, TRIALS_KEPT).filter(one => !elsewhere.has(one)) : []
-  const channel = await publishChannel(publisher, name, {
-    ...offer,
-    version,
-    add: [version],
-    remove: old,
-  })
+  const old = isTrial ? await unusedTrials(publisher, name, version) : []
+  const channels = await publishChannels(publisher, name, { ...offer, version, add: [version], remove: old })
   for (const gone of old) await rm(join(out, releaseFolder(gone)), { recursive: true })
   if (parsed.set('json')) return
-  showChannel(channel, publisher, parsed, context)
+  for (const channel of channels) showChannel(channel, publisher, parsed, context)
+  if (destination !== undefined) return
   if (keyring.root.isForDevelopment) context.print('  npm run orlop -- push core-01')
-  else context.print('Copy that folder to a web server; machines have its address as MIRROR.')
+  else context.print(`To publish it: npm run orlop -- channel ${name} --publish HOST:FOLDER`)
 }
 
-async function openChannelKeys({ keyring, passphrases }: Publisher, name: string): Promise<void> {
-  checkChannelName(name)
-  await keyring.signers(keyring.root.roles.channel, `channel ${name}`, passphrases)
+/** Returns the old trial releases of the local folder that no other channel offers. */
+async function unusedTrials(publisher: Publisher, name: string, newest: string): Promise<string[]> {
+  const survey = await Survey.take(publisher)
+  const others = survey.names.filter(other => other !== name)
+  const elsewhere = others.flatMap(other => survey.stateOf(other, Date.now()).releases)
+  const versions = survey.local.releases.map(({ release }) => release.version)
+  return oldTrials(versions, TRIALS_KEPT).filter(
+    old => old !== newest && !elsewhere.some(({ version }) => version === old),
+  )
 }
 
-async function versionsIn({ out, keyring }: Publisher): Promise<string[]> {
-  return (await readReleases(out, keyring)).map(({ release }) => release.version)
+async function notesOf(parsed: Arguments, { progress }: CliContext): Promise<string | undefined> {
+  const [text, file] = [parsed.text('notes'), parsed.text('notes-file')]
+  if (file !== undefined && text !== undefined)
+    throw new UsageError('release: --notes does not go with --notes-file', 'give one of them')
+  // A file in UTF-16 takes two bytes for a letter.
+  if (file !== undefined) return (await readText(file, { bytesMax: 2 * NOTES_BYTES_MAX })).trimEnd()
+  if (text !== undefined && /\.\w+$/.test(text) && existsSync(text))
+    progress.note(`the notes are the text '${text}'; --notes-file reads that file`)
+  return text
+}
+
+async function versionsIn(publisher: Publisher): Promise<string[]> {
+  return (await Survey.take(publisher)).releases.map(({ release }) => release.version)
 }
 
 async function ownVersion(root: string): Promise<string> {

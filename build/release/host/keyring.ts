@@ -3,6 +3,7 @@ import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { UserError } from '#lib/errors.ts'
 import { decodeEnvelope, type Role } from '../../../update-engine/release/envelope.ts'
+import { rootPath } from '../../../update-engine/release/places.ts'
 import {
   decodeRoot,
   firstRoot,
@@ -77,6 +78,18 @@ export class Keyring {
       for (const found of there) keys.set(found.key.keyid, found)
     }
     return new Keyring(folder, roots, keys)
+  }
+
+  /** Returns these keys with the later roots of a release folder, which another host has published. @throws UserError */
+  async followed(folder: string): Promise<Keyring> {
+    const roots = [...this.roots]
+    for (;;) {
+      const { root } = roots.at(-1)!
+      const file = join(folder, rootPath(root.version + 1))
+      const bytes = await readIfThere(file)
+      if (bytes === undefined) return new Keyring(this.folder, roots, this.keys)
+      roots.push({ root: nextRoot(root, bytes, file), bytes })
+    }
   }
 
   /** The root document that is in effect. */

@@ -1,11 +1,16 @@
+import { dirname } from 'node:path'
 import { UserError } from '#lib/errors.ts'
 import type { Progress } from '#lib/progress.ts'
 import type { Release } from '../../../update-engine/release/release.ts'
 import { compareVersions } from '../../../update-engine/release/version.ts'
+import { checkNotBehind } from '../clock.ts'
+import { revokedError } from '../next-channel.ts'
+import { checkNotes } from '../notes.ts'
 import type { Signer } from '../signing.ts'
 import { timeText } from '../time.ts'
-import { checkRoots, readReleases, type StoredRelease } from './folder.ts'
-import { checkExpiry, type Publisher } from './publish.ts'
+import type { StoredRelease } from './folder.ts'
+import { checkAsked, checkClock, type Publisher } from './publish.ts'
+import { Survey } from './survey.ts'
 import { holdsSame, type SlotParts, writeRelease } from './write.ts'
 
 /** A request for a release. */
@@ -16,6 +21,10 @@ export interface ReleaseWish {
   notes?: string | undefined
   /** Allows a version below the newest one, for machines that stay on an older line. */
   allowsOlder?: boolean
+  /** The channel that will offer it, which is checked too. */
+  channel?: string | undefined
+  /** The operator says that this host's clock is right. */
+  trustsClock?: boolean | undefined
 }
 
 /** A release that has passed all checks, with its keys decrypted. */
@@ -32,12 +41,22 @@ export interface PlannedRelease {
 
 /** Finds all mistakes that can be found before the long work, and opens the keys. @throws UserError */
 export async function planRelease(publisher: Publisher, wish: ReleaseWish): Promise<PlannedRelease> {
-  const { out, keyring, passphrases } = publisher
-  const { version, notes = '' } = wish
-  checkExpiry(keyring, Date.now())
-  await checkRoots(out, keyring)
-  const stored = await readReleases(out, keyring)
+  const { passphrases } = publisher
+  const { version, channel } = wish
+  const notes = checkNotes(wish.notes ?? '')
+  const survey = await Survey.take(publisher)
+  const { keyring, releases: stored } = survey
+  if (survey.revoked.has(version)) throw revokedError(version, survey.revoked.get(version)!)
+  await checkClock(publisher, survey, wish.trustsClock)
+  if (channel !== undefined) {
+    checkAsked(publisher, survey, channel, { add: [version] })
+    if (!wish.trustsClock) checkNotBehind(survey.stateOf(channel, Date.now()), Date.now())
+    // Nobody should be asked for a passphrase after minutes of work.
+    await keyring.signers(keyring.root.roles.channel, `channel ${channel}`, passphrases)
+  }
   const existing = stored.find(({ release }) => release.version === version)
+  if (existing !== undefined && wish.notes !== undefined && notes !== existing.release.notes)
+    publisher.note?.(`the notes are ignored: release ${version} exists, and a version never changes`)
   const newest = stored.at(-1)?.release.version
   if (
     existing === undefined &&
@@ -58,7 +77,9 @@ export async function planRelease(publisher: Publisher, wish: ReleaseWish): Prom
       `give --rollback-index ${lowest} or more`,
     )
   const signers = await keyring.signers(keyring.root.roles.release, `release ${version}`, passphrases)
-  return { publisher, version, rollbackIndex, notes, existing, earlier: below, signers }
+  // Patches are made from images, which only the local folder has.
+  const earlier = survey.local.releases.filter(({ sha256 }) => below.some(one => one.sha256 === sha256))
+  return { publisher, version, rollbackIndex, notes, existing, earlier, signers }
 }
 
 /** Puts what was built into the folder; the same system again changes nothing. @throws UserError */
@@ -75,7 +96,7 @@ export async function makeRelease(
   }
   if (holdsSame(existing.release, parts)) return existing.release
   throw new UserError(
-    `release ${version} is in ${publisher.out} with another system in it, and a version never changes`,
+    `release ${version} is in ${dirname(existing.file)} with another system in it, and a version never changes`,
     'choose the next one by --version',
   )
 }

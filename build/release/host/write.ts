@@ -8,7 +8,7 @@ import type { Progress } from '#lib/progress.ts'
 import type { Extension } from '../../../update-engine/extensions/document.ts'
 import { ARCH } from '../../../update-engine/release/channel.ts'
 import { type Chunk, CUT_RULE, Cutter } from '../../../update-engine/release/chunks.ts'
-import { encodeEnvelope } from '../../../update-engine/release/envelope.ts'
+import { decodeEnvelope, encodeEnvelope } from '../../../update-engine/release/envelope.ts'
 import { encodeIndex } from '../../../update-engine/release/pages.ts'
 import { RELEASE_FILE, releaseFolder } from '../../../update-engine/release/places.ts'
 import {
@@ -96,7 +96,10 @@ export async function writeRelease(
     await mkdir(partial)
     const release = await writeParts(partial, parts, facts, context)
     const envelope = signEnvelope({ payloadType: RELEASE_TYPE, payload: documentBytes(release) }, signers)
-    await writeFile(join(partial, RELEASE_FILE), Buffer.from(encodeEnvelope(envelope)))
+    const bytes = Buffer.from(encodeEnvelope(envelope))
+    // The limit of machines is on the envelope, which is a third larger than the document.
+    decodeEnvelope(bytes, `the document of release ${parts.version}`)
+    await writeFile(join(partial, RELEASE_FILE), bytes)
     await syncDirectory(partial)
     await rename(partial, folder)
     await syncDirectory(above)

@@ -1,0 +1,110 @@
+import { readFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { UserError } from '#lib/errors.ts'
+import {
+  CHANNEL_NAME,
+  CHANNEL_TYPE,
+  type Channel,
+  decodeChannel,
+} from '../../../update-engine/release/channel.ts'
+import { decodeEnvelope } from '../../../update-engine/release/envelope.ts'
+import { channelPath, rootPath } from '../../../update-engine/release/places.ts'
+import { CHANGE_TYPE, CHANGES_FOLDER, decodeChange, listedIn, type NamedChange } from '../changes.ts'
+import { namesIn, readIfThere } from './files.ts'
+import { channelNames, checkRoots, isSigned, readReleases, type StoredRelease } from './folder.ts'
+import type { Keyring } from './keyring.ts'
+
+/** A document that a channel key has signed. */
+interface Signed {
+  file: string
+  bytes: Uint8Array
+  /** The newest root still lists the key. */
+  isCurrent: boolean
+}
+
+/** A channel's document in a folder. */
+export interface StoredChannel extends Signed {
+  channel: Channel
+  /** The changes that it lists. */
+  listed: string[]
+}
+
+/** A change in a folder. */
+export interface StoredChange extends Signed, NamedChange {}
+
+/** The verified documents of one release folder. */
+export interface Documents {
+  /** The numbers of the roots that it has. */
+  roots: Set<number>
+  releases: StoredRelease[]
+  channels: Map<string, StoredChannel>
+  /** The channels whose documents are damaged, or signed by somebody else. */
+  invalid: Map<string, UserError>
+  changes: StoredChange[]
+  /** One line for each change that is invalid. */
+  ignored: string[]
+}
+
+/** Reads and verifies all documents of a folder, which may be missing. @throws UserError when it is of other keys */
+export async function readDocuments(folder: string, keyring: Keyring): Promise<Documents> {
+  await checkRoots(folder, keyring)
+  const found: Documents = {
+    roots: new Set(),
+    releases: await readReleases(folder, keyring),
+    channels: new Map(),
+    invalid: new Map(),
+    changes: [],
+    ignored: [],
+  }
+  for (const { root } of keyring.roots)
+    if ((await readIfThere(join(folder, rootPath(root.version)))) !== undefined) found.roots.add(root.version)
+  for (const name of await channelNames(folder)) {
+    try {
+      const { payload, ...signed } = await readSigned(join(folder, channelPath(name)), CHANNEL_TYPE, keyring)
+      const channel = decodeChannel(payload, signed.file)
+      if (channel.channel !== name) throw new UserError(`${signed.file} is of the channel ${channel.channel}`)
+      found.channels.set(name, { ...signed, channel, listed: listedIn(payload, signed.file) })
+    } catch (error) {
+      if (!(error instanceof UserError)) throw error
+      found.invalid.set(name, error)
+    }
+  }
+  for (const file of await changeFiles(folder)) {
+    try {
+      const { payload, ...signed } = await readSigned(file, CHANGE_TYPE, keyring)
+      found.changes.push({ ...signed, ...decodeChange(payload, file) })
+    } catch (error) {
+      if (!(error instanceof UserError)) throw error
+      found.ignored.push(error.message)
+    }
+  }
+  return found
+}
+
+/** Returns the path of a change in a release folder. */
+export function changePath({ id, change }: NamedChange): string {
+  return `${CHANGES_FOLDER}/${change.channel}/${id}.json`
+}
+
+async function changeFiles(folder: string): Promise<string[]> {
+  const above = join(folder, CHANGES_FOLDER)
+  const files: string[] = []
+  for (const name of (await namesIn(above)).filter(one => CHANNEL_NAME.test(one)))
+    for (const file of await namesIn(join(above, name)))
+      if (/^\d.*\.json$/.test(file)) files.push(join(above, name, file))
+  return files
+}
+
+async function readSigned(
+  file: string,
+  type: string,
+  keyring: Keyring,
+): Promise<Signed & { payload: Uint8Array }> {
+  const bytes = await readFile(file)
+  const envelope = decodeEnvelope(bytes, file)
+  const isCurrent = isSigned(envelope, keyring.root.roles.channel)
+  const isOwn = isCurrent || keyring.roots.some(({ root }) => isSigned(envelope, root.roles.channel))
+  if (envelope.payloadType !== type || !isOwn)
+    throw new UserError(`${file} is not signed by any of your channel keys`)
+  return { file, bytes, isCurrent, payload: envelope.payload }
+}
