@@ -1,6 +1,6 @@
 // A machine with further packages takes another version: they come along, or it waits.
 
-import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises'
+import { mkdtemp, readdir, readFile, rm, stat } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
@@ -9,8 +9,9 @@ import { Mirror } from '../../test/lib/update/mirror.ts'
 import { OEM_EXTENSIONS, setsOf } from '../extensions/host/oem.ts'
 import { faultOf } from '../extensions/host/open.ts'
 import { EXTENSIONS, ExtensionStore } from '../extensions/host/store.ts'
-import { NO_SETS, usedBy, withSet } from '../extensions/sets.ts'
-import { fetchExtension } from './host/extensions.ts'
+import { hashesOf, missingIn, NO_SETS, usedBy, withChoice, withSet } from '../extensions/sets.ts'
+import { waitingNote } from '../extensions/waiting.ts'
+import { bringExtensions, dropBrought, fetchExtension } from './host/extensions.ts'
 import { FolderSource } from './host/folder.ts'
 
 const range = (from, to) => Array.from({ length: to - from }, (_, index) => from + index)
@@ -124,4 +125,63 @@ t.test('no update waits for an extension of the disk image, and a later one brin
   await mirror.channel([(await release('1.2.0', { nfs: blocksOf(NFS), tree: blocksOf(TREE) })).offered])
   t.match(await update(), { operation: 'UPDATED_NEED_REBOOT', newVersion: '1.2.0' })
   t.strictSame(await namesOf('1.2.0'), ['nfs', 'tree'])
+})
+
+t.test('a waiting update that is checked again, replaced and withdrawn', async t => {
+  const { mirror, store, release } = await setUp(t)
+  const folder = new FolderSource(mirror.folder)
+  const supplies = {}
+  for (const [index, version] of ['1.1.0', '1.2.0', '1.3.0'].entries()) {
+    const made = await release(version, { tree: blocksOf([index]), nfs: blocksOf([10 + index]) })
+    supplies[version] = { source: folder, release: made.release, rate: 0 }
+  }
+  const kept = async () => {
+    const sets = await store.read()
+    const files = [...hashesOf(sets.systems)].map(hash => `${hash}.ext`)
+    t.strictSame((await readdir(store.folder)).sort(), [...files, 'sets.json'].sort())
+    return [...sets.systems].map(([version, set]) => `${version}: ${set.map(({ name }) => name)}`)
+  }
+  await bringExtensions(store, '1.0.0', supplies['1.1.0'])
+  const sets = await store.read()
+  await store.write(withChoice(sets, '1.1.0', usedBy(sets, '1.1.0'), ['nfs']))
+  await bringExtensions(store, '1.1.0', supplies['1.2.0'])
+  t.strictSame(await kept(), ['1.0.0: nfs,tree', '1.1.0: tree', '1.2.0: tree'])
+
+  const { ino } = await stat(join(store.folder, 'sets.json'))
+  const again = await bringExtensions(store, '1.1.0', { ...supplies['1.2.0'], source: undefined }, [], t.fail)
+  t.strictSame(
+    [again.length, (await stat(join(store.folder, 'sets.json'))).ino],
+    [1, ino],
+    'no mirror, no write',
+  )
+
+  const supply = supplies['1.1.0']
+  for (const one of supply.release.extensions) await fetchExtension(store, one, supply, undefined)
+  const both = supply.release.extensions.map(({ extension }) => extension)
+  await store.write(withChoice(await store.read(), '1.1.0', both))
+  const needReboot = '{"version":"1.2.0","slot":"b"}'
+  t.match(
+    waitingNote(needReboot, await store.read(), both),
+    /^version 1\.2\.0 waits for the restart, and lacks nfs\./,
+  )
+  await bringExtensions(store, '1.1.0', supplies['1.2.0'])
+  t.equal(
+    waitingNote(needReboot, await store.read(), both),
+    undefined,
+    'one that was installed meanwhile comes too',
+  )
+
+  await bringExtensions(store, '1.1.0', supplies['1.3.0'])
+  t.strictSame(await kept(), ['1.0.0: nfs,tree', '1.1.0: nfs,tree', '1.3.0: nfs,tree'])
+  await dropBrought(store, '1.1.0')
+  t.strictSame(await kept(), ['1.0.0: nfs,tree', '1.1.0: nfs,tree'])
+})
+
+t.test('an update brings a missing extension back, and does not wait for one', async t => {
+  const { mirror, store, release } = await setUp(t)
+  const supply = { source: new FolderSource(mirror.folder), rate: 0 }
+  const next = (await release('1.2.0', { nfs: blocksOf([1]) })).release
+  const brought = await bringExtensions(store, '1.1.0', { ...supply, release: next })
+  const names = set => set.map(({ name }) => name)
+  t.strictSame([names(brought), names(missingIn(await store.read(), '1.2.0'))], [['nfs'], ['tree']])
 })

@@ -72,6 +72,6 @@ export function checkFits(extension: Extension, system: { version: string; arch:
   if (version !== system.version)
     throw new UserError(
       `extension ${name} fits version ${version} of the system, and this machine runs ${system.version}`,
-      `get the one for ${system.version}`,
+      `build it with \`orlop extension build ${name} --version ${system.version}\``,
     )
 }

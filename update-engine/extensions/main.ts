@@ -40,13 +40,7 @@ export async function main(args: string[]): Promise<number> {
   if (verb === 'start' && operands.length === 0) return await change(() => manager.start())
   if (verb === 'restore' && operands.length === 0) return await change(() => manager.restore())
   if (verb === 'remove' && operands.length > 0) return await change(() => manager.remove(operands))
-  if (verb === 'install' && operands.length > 0)
-    return await change(async () => {
-      const added = await manager.install(operands)
-      if (added.length === 0) process.stdout.write('they are installed already\n')
-      for (const { name, packages } of added)
-        process.stdout.write(`installed ${name}: ${packages.join(', ')}\n`)
-    })
+  if (verb === 'install' && operands.length > 0) return await install(manager, operands)
   throw new UserError(`extensionctl does not know '${positionals.join(' ')}'`, 'see extensionctl --help')
 }
 
@@ -63,6 +57,17 @@ async function change(act: () => Promise<void>): Promise<number> {
   if (process.getuid?.() !== 0) throw new UserError('only root can change extensions', 'use sudo')
   await mkdir(dirname(LOCK), { recursive: true })
   await withLock(LOCK, act)
+  return 0
+}
+
+async function install(manager: Manager, words: readonly string[]): Promise<number> {
+  let added: Extension[] = []
+  await change(async () => {
+    added = await manager.install(words)
+  })
+  if (added.length === 0) process.stdout.write('they are installed already\n')
+  for (const { name, packages } of added) process.stdout.write(`installed ${name}: ${packages.join(', ')}\n`)
+  await manager.tellAgent(added)
   return 0
 }
 

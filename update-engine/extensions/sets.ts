@@ -1,7 +1,7 @@
 import { UserError } from '#lib/errors.ts'
 import { Fields, SHA256 } from '../release/fields.ts'
 import { parseStrict } from '../release/json.ts'
-import { VERSION } from '../release/version.ts'
+import { compareVersions, VERSION } from '../release/version.ts'
 import { type Extension, extensionIn } from './document.ts'
 
 /** The versions remembered: those that a machine can switch between, plus one being installed. */
@@ -17,6 +17,8 @@ export interface Sets {
   systems: ReadonlyMap<string, readonly Extension[]>
   /** Root hash of an extension → why it is not used. */
   leftOut: ReadonlyMap<string, string>
+  /** The extensions that were installed and not removed, whichever version they fit. Older files have none. */
+  chosen?: readonly Extension[]
 }
 
 /** A machine that never had an extension. */
@@ -28,11 +30,12 @@ export function decodeSets(bytes: Uint8Array, what: string): Sets {
   fields.integer('format', 1, 1)
   const systems = fields.object('systems')
   const leftOut = fields.object('leftOut')
+  const read = (item: unknown, where: string) => extensionIn(new Fields(item, where))
   return {
+    ...(fields.has('chosen') ? { chosen: fields.list('chosen', SYSTEMS_MAX * LEFT_OUT_MAX, read) } : {}),
     systems: new Map(
       systems.names().map(version => {
         if (!VERSION.test(version)) throw new UserError(`${what}: systems: ${version} is no version`)
-        const read = (item: unknown, where: string) => extensionIn(new Fields(item, where))
         return [version, systems.list(version, LEFT_OUT_MAX, read)]
       }),
     ),
@@ -46,8 +49,13 @@ export function decodeSets(bytes: Uint8Array, what: string): Sets {
 }
 
 /** The text of the file that remembers the sets. */
-export function encodeSets({ systems, leftOut }: Sets): string {
-  const form = { format: 1, systems: Object.fromEntries(systems), leftOut: Object.fromEntries(leftOut) }
+export function encodeSets({ systems, leftOut, chosen }: Sets): string {
+  const form = {
+    format: 1,
+    systems: Object.fromEntries(systems),
+    leftOut: Object.fromEntries(leftOut),
+    chosen,
+  }
   return `${JSON.stringify(form)}\n`
 }
 
@@ -55,13 +63,15 @@ export function encodeSets({ systems, leftOut }: Sets): string {
  * Replaces the set of one system version. An extension that was left out as faulty gets another try once it is
  * reinstalled.
  */
-export function withSet({ systems, leftOut }: Sets, version: string, set: readonly Extension[]): Sets {
+export function withSet(sets: Sets, version: string, set: readonly Extension[]): Sets {
+  const { systems, leftOut } = sets
   const others = [...systems].filter(([other]) => other !== version).slice(1 - SYSTEMS_MAX)
   const before = new Set(systems.get(version) ?? [])
   const fresh = new Set(set.filter(one => !before.has(one)).map(({ verity }) => verity.rootHash))
   const next = new Map([...others, [version, set.toSorted((a, b) => (a.name < b.name ? -1 : 1))]])
   const known = hashesOf(next)
   return {
+    ...sets,
     systems: next,
     leftOut: new Map([...leftOut].filter(([hash]) => known.has(hash) && !fresh.has(hash))),
   }
@@ -82,9 +92,36 @@ export function usedBy({ systems, leftOut }: Sets, version: string): Extension[]
   return (systems.get(version) ?? []).filter(({ verity }) => !leftOut.has(verity.rootHash))
 }
 
-/** Extensions that the machine had with the version before this one, or got with its disk image, and has no more. */
-export function missingIn({ systems }: Sets, version: string, ofOem: readonly Extension[] = []): Extension[] {
-  const set = systems.get(version)
-  const lost = set === undefined ? ([...systems.values()].at(-1) ?? []) : []
-  return [...lost, ...ofOem.filter(({ name }) => !(set ?? lost).some(one => one.name === name))]
+/** Extensions that were installed with another version, or came with the disk image, and that this version lacks. */
+export function missingIn(sets: Sets, version: string, ofOem: readonly Extension[] = []): Extension[] {
+  const set = sets.systems.get(version)
+  const lost = set === undefined ? ([...sets.systems.values()].at(-1) ?? []) : []
+  const known = new Map([...ofOem, ...(sets.chosen ?? []), ...lost].map(one => [one.name, one]))
+  return [...known.values()].filter(({ name }) => !set?.some(one => one.name === name))
+}
+
+/** Replaces the set of the running version. A missing extension stays known until it is installed or `removed`. */
+export function withChoice(
+  sets: Sets,
+  running: string,
+  set: readonly Extension[],
+  removed: readonly string[] = [],
+): Sets {
+  const isKept = ({ name }: Extension) => !removed.includes(name)
+  const missing = missingIn(sets, running).filter(({ name }) => !set.some(one => one.name === name))
+  let after = sets
+  // A later version that waits for the restart would bring a removed one back.
+  for (const [other, its] of sets.systems)
+    if (compareVersions(other, running) > 0 && !its.every(isKept))
+      after = withSet(after, other, its.filter(isKept))
+  return { ...withSet(after, running, set.filter(isKept)), chosen: [...set, ...missing].filter(isKept) }
+}
+
+/** Keeps the sets of the running version and of the highest one below it, to which the machine may be taken back. */
+export function withoutUpdates(sets: Sets, running: string): Sets {
+  const lower = [...sets.systems.keys()].filter(version => compareVersions(version, running) < 0)
+  const kept = [lower.sort(compareVersions).at(-1), running]
+  const systems = new Map([...sets.systems].filter(([version]) => kept.includes(version)))
+  const set = sets.systems.get(running) ?? []
+  return withChoice({ ...sets, systems, chosen: missingIn(sets, running) }, running, set)
 }

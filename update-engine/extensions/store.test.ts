@@ -8,7 +8,7 @@ import { checkFits, EXTENSION_TYPE, type Extension } from './document.ts'
 import { encodeTrailer } from './file.ts'
 import { readExtension } from './host/open.ts'
 import { ExtensionStore } from './host/store.ts'
-import { missingIn, NO_SETS, usedBy, withFault, withSet } from './sets.ts'
+import { decodeSets, encodeSets, missingIn, NO_SETS, usedBy, withChoice, withFault, withSet } from './sets.ts'
 
 const { publicKey, privateKey } = generateKeyPairSync('ed25519')
 const ROLE: Role = { keys: new Map([[keyIdOf(publicKey), publicKey]]), threshold: 1 }
@@ -107,6 +107,20 @@ t.test('each version of the system has its own set', async t => {
     [one, two],
     'put in anew, it is tried again',
   )
+})
+
+t.test('a missing extension stays in the list until it is installed or removed', async t => {
+  const folder = t.testdir()
+  const [one, two] = ['one', 'two'].map((name, index) => make(folder, name, index).extension)
+  const stored = sets => decodeSets(Buffer.from(encodeSets(sets)), 'sets.json')
+  const older = withSet(NO_SETS, '1.0.0', [one])
+  const sets = stored(withChoice(older, '1.1.0', [two]))
+  t.same(missingIn(sets, '1.1.0'), [one], 'after another one was installed')
+  t.strictSame(missingIn(withChoice(sets, '1.1.0', [two], ['one']), '1.1.0'), [])
+  t.strictSame(missingIn(withChoice(sets, '1.1.0', [two, one]), '1.1.0'), [])
+  const waiting = stored(withChoice(withSet(older, '1.1.0', [one]), '1.0.0', [one, two]))
+  t.same(missingIn(waiting, '1.1.0'), [two], 'installed while the update waited')
+  t.same(usedBy(withChoice(waiting, '1.0.0', [one, two], ['one']), '1.1.0'), [], 'removed while it waited')
 })
 
 t.test('a start that failed speaks against the extensions of its version alone', async t => {

@@ -4,6 +4,8 @@ import { dirname, join } from 'node:path'
 import { UserError } from '#lib/errors.ts'
 import { replaceFile } from '#lib/host/durable.ts'
 import { EXTENSION_NAME } from '../../../update-engine/extensions/document.ts'
+import { releaseFolder } from '../../../update-engine/release/places.ts'
+import { compareVersions, VERSION } from '../../../update-engine/release/version.ts'
 import { Cache } from '../../cache/host/cache.ts'
 import { recipePath } from '../../deb/extensions.ts'
 import { readRecipe } from '../../deb/host/repository.ts'
@@ -11,6 +13,7 @@ import { type BuiltExtension, buildExtensions, type ExtensionOptions } from '../
 import { installFiles, removeNamed } from '../../extensions/host/deliver.ts'
 import { checkExtensionName, formatExtensionRecipe } from '../../extensions/recipe.ts'
 import { listData, ownFolder } from '../../host/data.ts'
+import { namesIn } from '../../release/host/files.ts'
 import { openKeys } from '../../release/host/keeper.ts'
 import { type Arguments, asUsage, type CliContext, type Command, suggest, UsageError } from '../command.ts'
 import { type Job, onMachines, reportOutcomes } from './extension-machines.ts'
@@ -83,9 +86,24 @@ export const extensionCommand: Command = {
     await readNeeds(names, parsed, context)
     const out = parsed.text('out') ?? join(context.out, 'extensions')
     const build = await openBuilder(names, parsed, context)
-    report((await build({ out, version: parsed.text('version') }))[0]!, parsed, context)
+    const built = (await build({ out, version: parsed.text('version') }))[0]!
+    report(built, parsed, context)
+    if (parsed.text('version') === undefined) await noteReleases(built, context)
     return 0
   },
+}
+
+/** Says how to build for machines that have taken a release, since they refuse a file for the checkout's version. */
+async function noteReleases({ extension }: BuiltExtension, { out, progress }: CliContext): Promise<void> {
+  const released = (await namesIn(dirname(join(out, 'releases', releaseFolder('0.0.0'))))).filter(name =>
+    VERSION.test(name),
+  )
+  const newest = released.sort(compareVersions).at(-1)
+  if (newest === undefined || newest === extension.version) return
+  progress.note(
+    `Only machines that run ${extension.version} take this file. For those that run your release ${newest}: ` +
+      `npm run orlop -- extension build ${extension.name} --version ${newest}`,
+  )
 }
 
 /** Returns what each extension needs of the system. @throws UserError when one has no recipe and gets none */
@@ -147,7 +165,7 @@ async function install(names: readonly string[], parsed: Arguments, context: Cli
       for (const version of new Set(targets.map(({ guest }) => guest.version)))
         files.set(version, await build({ out, version, quick: true }))
       if (parsed.all('package').length === 0) return
-      for (const deed of [...files.values()][0]![0]!.undone) context.progress.note(`${UNDONE}: ${deed}`)
+      for (const deed of [...files.values()][0]![0]!.advice) context.progress.note(`${UNDONE}: ${deed}`)
     },
     change: ({ machine, guest }) =>
       installFiles(
@@ -214,12 +232,16 @@ async function withRecipe<T>(
   }
 }
 
-function report({ path, extension, undone }: BuiltExtension, parsed: Arguments, context: CliContext): void {
+function report(
+  { path, extension, undone, advice }: BuiltExtension,
+  parsed: Arguments,
+  context: CliContext,
+): void {
   if (parsed.set('json')) {
-    context.print(JSON.stringify({ path, ...extension, undone }))
+    context.print(JSON.stringify({ path, ...extension, undone, advice }))
     return
   }
   context.print(path)
   context.print(`for version ${extension.version}: ${extension.packages.join(', ')}`)
-  for (const deed of undone) context.print(`${UNDONE}: ${deed}`)
+  for (const deed of advice) context.print(`${UNDONE}: ${deed}`)
 }

@@ -25,13 +25,20 @@ import { makeRootImage } from '../../fs/host/erofs.ts'
 import { holderOf, readData } from '../../host/data.ts'
 import { type Prepared, prepareSystem } from '../../host/image.ts'
 import { documentBytes, type Signer, signEnvelope } from '../../release/signing.ts'
+import { sizeOf } from '../../rootfs/content.ts'
 import { readOverlay } from '../../rootfs/host/overlay.ts'
+import { readText } from '../../rootfs/host/read-content.ts'
 import { parseLayout } from '../../rootfs/layout.ts'
 import { parsePruneRules } from '../../rootfs/prune.ts'
 import type { Tree } from '../../rootfs/tree.ts'
+import { adviceOn, type Script } from '../advice.ts'
 import type { ExtensionRecipe } from '../recipe.ts'
 import { deedsOf } from '../scripts.ts'
+import { accountsOf } from './accounts.ts'
 import { composeExtension, releasePath } from './compose.ts'
+
+/** A larger file is no script or configuration. */
+const SUPPLIED_BYTES_MAX = 64 * 1024
 
 /** The inputs for building extensions. */
 export interface ExtensionSources {
@@ -62,6 +69,8 @@ export interface MadeExtension {
   /** Its file system, with the hash tree behind it. */
   path: string
   packages: PackageContents[]
+  /** The text of the files with which it does the work of its packages' scripts. */
+  supplied?: string
 }
 
 /** A finished extension. */
@@ -70,6 +79,8 @@ export interface BuiltExtension {
   extension: Extension
   /** Work that scripts of its packages would do, each with the package's name. */
   undone: string[]
+  /** The part of that work which the recipe does not do, and how to add it. */
+  advice: string[]
 }
 
 type Context = Prepared['context']
@@ -87,11 +98,13 @@ export async function buildExtensions(
   const prepared = await prepareSystem({ ...options, quick: false })
   const built: BuiltExtension[] = []
   for (const name of names) {
-    const { extension, path: image, packages } = await make(name, options, prepared)
+    const { extension, path: image, packages, supplied = '' } = await make(name, options, prepared)
     const path = join(options.out, `${name}-${extension.version}.ext`)
     await mkdir(options.out, { recursive: true })
     await writeExtension(path, image, extension, options.signers)
-    built.push({ path, extension, undone: await undoneBy(packages, prepared.context) })
+    const scripts = await scriptsOf(packages, prepared.context)
+    const undone = scripts.flatMap(script => deedsOf(script.text).map(deed => `${script.package}: ${deed}`))
+    built.push({ path, extension, undone, advice: adviceOn(scripts, name, supplied) })
   }
   return built
 }
@@ -141,7 +154,22 @@ async function make(name: string, options: ExtensionSources, prepared: Prepared)
   }
   // The document is decoded as machines will decode it, so that the build rejects anything they would reject.
   const extension = decodeExtension(documentBytes(document), `the document of extension ${name}`)
-  return { extension, path: image.path, packages }
+  return { extension, path: image.path, packages, supplied: suppliedBy(tree, system.composed.tree, packages) }
+}
+
+/** Returns the text of the accounts, the tmpfiles.d, and the small files that come from no package. */
+function suppliedBy(tree: Tree, image: Tree, packages: readonly PackageContents[]): string {
+  const names = new Set(packages.map(contents => contents.package.name))
+  const own = tree
+    .list()
+    .filter(({ path, origin }) => /^usr\/lib\/(sysusers|tmpfiles)\.d\//.test(path) || !names.has(origin))
+  const { users, groups } = accountsOf(image)
+  const texts = own.map(entry =>
+    entry.type === 'file' && sizeOf(entry.content) <= SUPPLIED_BYTES_MAX
+      ? readText(entry.content)
+      : `/${entry.path}`,
+  )
+  return [...users.keys(), ...groups.keys(), ...texts].join('\n')
 }
 
 /** The lock that has the packages of the prepared system and of the recipe. */
@@ -220,17 +248,17 @@ async function writeExtension(
 }
 
 /** Reads the scripts of the new packages only. The image builder already does the work of the image's scripts. */
-async function undoneBy(packages: readonly PackageContents[], context: Context): Promise<string[]> {
+async function scriptsOf(packages: readonly PackageContents[], context: Context): Promise<Script[]> {
   const debs = await fetchPackages(
     packages.map(contents => contents.package),
     context,
   )
-  const found: string[] = []
+  const found: Script[] = []
   for (const { package: item } of packages) {
     const path = debs.get(item.sha256)!
     await walkTar(path, (await openDeb(path)).control, ({ name }, bytes) => {
       if (!/^(\.\/)?(postinst|preinst)$/.test(name)) return
-      for (const deed of deedsOf(bytes.toString('utf8'))) found.push(`${item.name}: ${deed}`)
+      found.push({ package: item.name, text: bytes.toString('utf8') })
     })
   }
   return found

@@ -86,9 +86,7 @@ export async function installFiles(
 
 /** Removes those of the extensions that a machine has, and returns their names. */
 export async function removeNamed(ssh: Shell, guest: Guest, names: readonly string[]): Promise<string[]> {
-  const present = names.filter(name =>
-    guest.extensions.some(({ extension, state }) => extension.name === name && state !== 'missing'),
-  )
+  const present = names.filter(name => guest.extensions.some(({ extension }) => extension.name === name))
   if (present.length > 0) await call(ssh, `sudo extensionctl remove ${present.join(' ')}`)
   return present
 }

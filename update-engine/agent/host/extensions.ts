@@ -4,7 +4,7 @@ import { syncDirectory } from '#lib/host/durable.ts'
 import type { Extension } from '../../extensions/document.ts'
 import { faultOf } from '../../extensions/host/open.ts'
 import type { ExtensionStore } from '../../extensions/host/store.ts'
-import { usedBy, withSet } from '../../extensions/sets.ts'
+import { missingIn, type Sets, usedBy, withoutUpdates, withSet } from '../../extensions/sets.ts'
 import { CUT_RULE } from '../../release/chunks.ts'
 import { UpdateError } from '../../release/failure.ts'
 import { releaseFolder } from '../../release/places.ts'
@@ -44,33 +44,63 @@ export function extensionsFor(
 }
 
 /**
- * `bringExtensions` fetches this machine's extensions for another version and records them under that version. The
- * current extensions stay unchanged for as long as the machine may roll back.
+ * `bringExtensions` fetches this machine's extensions for another version and records them under that version. Those
+ * of the running and the previous version stay, and those of earlier updates go. When all are here already, it reads
+ * only the list, and asks no mirror.
  *
  * @param optional names of extensions that are brought if the release has them, and that no update waits for
+ * @param changed is called with the version's extensions when they are not those of the last call
  */
 export async function bringExtensions(
   store: ExtensionStore,
   running: string,
   supply: Supply,
   optional: readonly string[] = [],
+  changed: (brought: readonly Extension[]) => void = () => {},
 ): Promise<Extension[]> {
+  const { version, extensions } = supply.release
   const sets = await store.read()
-  const set = sets.systems.get(running) ?? []
-  const required = set.filter(({ name }) => !optional.includes(name))
+  const required = (sets.systems.get(running) ?? []).filter(({ name }) => !optional.includes(name))
+  // The machine runs without its missing extensions, so an update brings them back but does not wait for them.
+  const welcome = [...optional, ...missingIn(sets, running).map(({ name }) => name)]
   const wanted = [
     ...extensionsFor(required, supply.release),
-    ...supply.release.extensions.filter(({ extension }) => optional.includes(extension.name)),
+    ...extensions.filter(({ extension }) => welcome.includes(extension.name)),
   ]
-  if (wanted.length === 0) return []
+  const fresh = wanted.map(({ extension }) => extension)
+  if (sets.systems.size + wanted.length === 0 || (await hasAll(store, sets, version, fresh))) return fresh
   for (const one of wanted) {
     const old = usedBy(sets, running).find(({ name }) => name === one.extension.name)
     await fetchExtension(store, one, supply, old)
   }
-  const fresh = wanted.map(({ extension }) => extension)
-  // The running system's set is recorded as second newest, so that trying many versions does not evict it.
-  await store.write(withSet(withSet(sets, running, set), supply.release.version, fresh))
+  const after = withSet(withoutUpdates(sets, running), version, fresh)
+  await store.write(after)
+  await store.sweep(after)
+  changed(fresh)
   return fresh
+}
+
+/** `dropBrought` removes the extensions that were brought for an update which is withdrawn. The caller holds the lock. */
+export async function dropBrought(store: ExtensionStore, running: string): Promise<void> {
+  const sets = await store.read()
+  if (sets.systems.size === 0) return
+  const after = withoutUpdates(sets, running)
+  await store.write(after)
+  await store.sweep(after)
+}
+
+/** The files were verified when they came, and are verified again at boot. */
+async function hasAll(
+  store: ExtensionStore,
+  sets: Sets,
+  version: string,
+  wanted: readonly Extension[],
+): Promise<boolean> {
+  if (sets.systems.get(version)?.length !== wanted.length) return false
+  const used = new Set(usedBy(sets, version).map(({ verity }) => verity.rootHash))
+  for (const one of wanted)
+    if (!used.has(one.verity.rootHash) || !(await isThere(store.pathOf(one)))) return false
+  return true
 }
 
 /**

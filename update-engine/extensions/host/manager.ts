@@ -3,10 +3,10 @@ import { Machine } from '../../agent/host/machine.ts'
 import { Store } from '../../agent/host/store.ts'
 import { ARCH } from '../../release/channel.ts'
 import { firstRoot } from '../../release/root.ts'
-import { compareVersions } from '../../release/version.ts'
 import { checkFits, EXTENSION_NAME, type Extension } from '../document.ts'
 import { probeOf, unmetNeed } from '../needs.ts'
-import { missingIn, type Sets, usedBy, withFault, withSet } from '../sets.ts'
+import { missingIn, type Sets, usedBy, withChoice, withFault } from '../sets.ts'
+import { waitingNote } from '../waiting.ts'
 import { activate, isEarlyBoot, joinBoot, listWanted, unlinkEtc } from './activate.ts'
 import { clashOf } from './content.ts'
 import { fetchByName } from './fetch.ts'
@@ -16,6 +16,9 @@ import { faultOf, readExtension } from './open.ts'
 import { tryRun } from './run.ts'
 import { EXTENSIONS, ExtensionStore } from './store.ts'
 import { settle, startUnits, stopUnits } from './units.ts'
+
+/** The agent names the version in this file while an update waits for the restart. */
+const NEED_REBOOT = 'run/update_engine/need-reboot'
 
 /** `ExtensionState` says how an extension is doing. */
 export interface ExtensionState {
@@ -78,7 +81,7 @@ export class Manager {
       for (const one of added) await this.#checkNeeds(one)
       for (const one of added) await attach(one, this.#store.pathOf(one))
       await this.#checkClashes(added, [...usedBy(sets, version).filter(one => !isNew(one)), ...added])
-      await this.#change(sets, withSet(sets, version, [...others, ...added]), version)
+      await this.#change(sets, withChoice(sets, version, [...others, ...added]), version)
     } catch (error) {
       await tidyUp(usedBy(sets, version))
       await this.#store.sweep(sets).catch(() => {})
@@ -88,24 +91,28 @@ export class Manager {
     return added
   }
 
+  /** Has the agent bring new extensions for an update that waits for the restart, and says so. Call it without the lock. */
+  async tellAgent(added: readonly Extension[]): Promise<void> {
+    const line = waitingNote(await this.#machine.read(NEED_REBOOT), await this.#store.read(), added)
+    if (line === undefined) return
+    this.#warn(line)
+    // If this fails, the agent's next check does the same.
+    await tryRun('systemctl', 'start', '--no-block', 'update-engine-check.service')
+  }
+
   /** @throws UserError when one is not there, or somebody runs a program of it */
   async remove(names: readonly string[]): Promise<void> {
     const version = await this.#version()
     const sets = await this.#store.read()
     const set = sets.systems.get(version) ?? []
-    const known = [...set, ...(await this.#oem.all())]
+    const known = [...set, ...missingIn(sets, version, await this.#oem.all())]
     const unknown = names.find(name => !known.some(one => one.name === name))
     if (unknown !== undefined)
       throw new UserError(
         `there is no extension ${unknown}`,
-        `this machine has ${set.map(({ name }) => name).join(', ') || 'none'}`,
+        `this machine has ${known.map(({ name }) => name).join(', ') || 'none'}`,
       )
-    const without = (all: readonly Extension[]) => all.filter(({ name }) => !names.includes(name))
-    // A later version that waits for the restart would bring it back.
-    let after = sets
-    for (const [other, its] of sets.systems)
-      if (compareVersions(other, version) > 0) after = withSet(after, other, without(its))
-    await this.#change(sets, withSet(after, version, without(set)), version)
+    await this.#change(sets, withChoice(sets, version, set, names), version)
     await this.#oem.forget(names)
   }
 
@@ -176,7 +183,7 @@ export class Manager {
       states.push({
         extension,
         state: 'missing',
-        reason: `it fits version ${extension.version}, and this is ${version}`,
+        reason: `it fits version ${extension.version}, and this is ${version}; install it again, or remove it`,
       })
     return states
   }

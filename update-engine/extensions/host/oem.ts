@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { describeFailure, UserError } from '#lib/errors.ts'
 import type { Extension } from '../document.ts'
-import { NO_SETS, type Sets, withSet } from '../sets.ts'
+import { NO_SETS, type Sets, withChoice, withSet } from '../sets.ts'
 import { ExtensionStore } from './store.ts'
 
 /** The folder of the extensions that came with the disk image. */
@@ -53,7 +53,7 @@ export class OemExtensions {
           )
         }
         await store.add(this.#store.pathOf(one), one)
-        await store.write(withSet(sets, version, [...set, one]))
+        await store.write(withChoice(sets, version, [...set, one]))
         hasAdded = true
       })
     return hasAdded
