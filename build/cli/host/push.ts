@@ -2,6 +2,7 @@ import { join } from 'node:path'
 import { Writable } from 'node:stream'
 import { UserError } from '#lib/errors.ts'
 import type { Progress } from '#lib/progress.ts'
+import { decodeConf } from '#lib/update-conf/read.ts'
 import { CHANNEL_TYPE, decodeChannel } from '../../../update-engine/release/channel.ts'
 import { decodeEnvelope } from '../../../update-engine/release/envelope.ts'
 import { channelPath } from '../../../update-engine/release/places.ts'
@@ -11,6 +12,7 @@ import { bringAgent } from '../../release/host/bring.ts'
 import { deliver } from '../../release/host/deliver.ts'
 import { readIfThere } from '../../release/host/files.ts'
 import { checkChannelName } from '../../release/host/folder.ts'
+import { describeRestart, type Restart, restartOf } from '../../release/restart.ts'
 import { describeOperation, StatusReader, type UpdateStatus } from '../../release/status.ts'
 import type { Ssh } from '../../vm/machine/host/ssh.ts'
 import type { Arguments, CliContext, Command } from '../command.ts'
@@ -20,6 +22,7 @@ import { releasesFolder } from './operator.ts'
 /** `PLACE` holds the release on the machine during installation. The agent cannot see the temporary folders. */
 const PLACE = '/home/core/.orlop-release'
 const INSTALL_MS_MAX = 3_600_000
+const CONF_FILES = ['/etc/coreos/update.conf', '/usr/share/coreos/update.conf']
 
 /** `orlop push`. */
 export const pushCommand: Command = {
@@ -36,6 +39,7 @@ export const pushCommand: Command = {
     },
     version: { type: 'string', value: 'X.Y.Z', help: 'the release (default the highest of the channel)' },
     whole: { type: 'boolean', help: 'copy all of it, not only what the machine lacks' },
+    retry: { type: 'boolean', help: 'also a version that failed on the machine, or that you went back from' },
     json: { type: 'boolean', help: 'how it ended as JSON' },
   },
   operands: { min: 1, max: 1 },
@@ -72,8 +76,10 @@ export const pushCommand: Command = {
       const means = { root: context.root, cache: await Cache.open(), progress, signal }
       await deliver(delivery, ssh, means)
       const agent = running.hasAgent ? undefined : await bringAgent(ssh, PLACE, means)
-      const status = await install(ssh, { name, version, agent }, progress)
-      report(status, { name, version }, parsed, context)
+      // Afterwards the machine may be restarting already.
+      const restart = await askRestart(ssh)
+      const ended = await install(ssh, { name, version, agent, retries: parsed.set('retry') }, progress)
+      report(ended, { name, version, restart }, parsed, context)
       return 0
     } finally {
       await machine.close()
@@ -120,6 +126,20 @@ async function askRunning(ssh: Ssh): Promise<Running> {
   }
 }
 
+async function askRestart(ssh: Ssh): Promise<Restart> {
+  const reads = CONF_FILES.map(path => `sudo base64 -w0 ${path} 2>/dev/null; echo`)
+  const show = 'systemctl show --property=LoadState,Environment locksmithd.service'
+  const lines = (await ssh.output([...reads, show].join('; '))).split('\n')
+  const files = CONF_FILES.map((path, index) => decodeConf(Buffer.from(lines[index] ?? '', 'base64'), path))
+  return restartOf(lines.slice(CONF_FILES.length).join('\n'), files)
+}
+
+/** The agent's last status, and its last word. */
+interface Ended {
+  status: UpdateStatus
+  reason: string | undefined
+}
+
 /**
  * Has the machine install what was copied, and shows how far it is.
  *
@@ -128,9 +148,14 @@ async function askRunning(ssh: Ssh): Promise<Running> {
  */
 async function install(
   ssh: Ssh,
-  { name, version, agent }: { name: string; version: string; agent: string | undefined },
+  {
+    name,
+    version,
+    agent,
+    retries,
+  }: { name: string; version: string; agent: string | undefined; retries: boolean },
   progress: Progress,
-): Promise<UpdateStatus> {
+): Promise<Ended> {
   const reader = new StatusReader()
   let task = progress.begin(`${name}: asking for the update`)
   let operation = ''
@@ -144,14 +169,14 @@ async function install(
       done()
     },
   })
-  const words = `-from=${PLACE} -target=${version}`
+  const words = `-from=${PLACE} -target=${version}${retries && agent === undefined ? ' -retry' : ''}`
   const command =
     agent === undefined ? `sudo update_engine_client -update ${words}` : `sudo ${agent} -now ${words}`
   try {
     const { code, stderr } = await ssh.exec(command, { output, timeoutMs: INSTALL_MS_MAX })
-    if (code === 0) return reader.status
-    const reason = stderr.trim().split('\n').at(-1) || reader.others.at(-1) || `status ${code}`
-    throw new UserError(`${name} did not take the release: ${reason}`)
+    const reason = stderr.trim().split('\n').at(-1) || reader.others.at(-1)
+    if (code === 0) return { status: reader.status, reason }
+    throw new UserError(`${name} did not take the release: ${reason ?? `status ${code}`}`)
   } finally {
     task.end()
     await ssh.exec(`rm -rf ${PLACE}`)
@@ -159,17 +184,21 @@ async function install(
 }
 
 function report(
-  status: UpdateStatus,
-  { name, version }: { name: string; version: string },
+  { status, reason }: Ended,
+  { name, version, restart }: { name: string; version: string; restart: Restart },
   parsed: Arguments,
   context: CliContext,
 ): void {
-  const isInstalled = status.operation === 'UPDATED_NEED_REBOOT'
-  if (parsed.set('json')) context.print(JSON.stringify({ machine: name, isInstalled, ...status, version }))
-  else if (!isInstalled)
-    context.print(`${name} has nothing to take from release ${version}: it runs it, or a later one.`)
-  else {
-    context.print(`${name} has installed ${version} and starts it with its next boot:`)
-    context.print(`  npm run orlop -- ssh ${name} -- sudo systemctl reboot`)
+  const waiting = status.operation === 'UPDATED_NEED_REBOOT' ? status.version : undefined
+  const isInstalled = waiting === version
+  if (parsed.set('json')) {
+    const more = isInstalled ? { restart } : { reason }
+    context.print(JSON.stringify({ machine: name, isInstalled, ...status, version, ...more }))
+    return
   }
+  if (isInstalled) context.print(`${name} has installed ${version}.`)
+  else context.print(`${name} did not install ${version}: ${reason ?? 'it runs a later version'}`)
+  if (waiting === undefined) return
+  if (!isInstalled) context.print(`It has installed ${waiting} before.`)
+  for (const line of describeRestart(restart, name)) context.print(line)
 }
