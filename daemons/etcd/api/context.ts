@@ -28,6 +28,11 @@ export const JSON_TYPE = headerBlock([['Content-Type', 'application/json']])
 /** The content type of plain text answers. */
 export const TEXT_TYPE = headerBlock([['Content-Type', 'text/plain; charset=utf-8']])
 
+/** `storeTime` returns the time from which answers count times to live. This member's wall clock may be wrong. */
+export function storeTime({ service, now }: Pick<ApiContext, 'service' | 'now'>): number {
+  return service.storeTimeMs ?? now()
+}
+
 /** `X-Etcd-Cluster-Id` of this cluster. */
 export function clusterHeader(service: MemberService): string {
   return headerLine('X-Etcd-Cluster-Id', service.clusterId)

@@ -7,13 +7,14 @@ import { Failure, type MemberService } from '../member/service.ts'
 import { type Answer, answerError, answerRead, answerWrite } from '../store/answer.ts'
 import { INVALID_FORM, RAFT_INTERNAL, StoreError, UNAUTHORIZED } from '../store/errors.ts'
 import {
+  delayed,
   type KeysRequest,
   type Method,
   type ReadRequest,
   readRequest,
   type WriteRequest,
 } from '../store/request.ts'
-import { type ApiContext, clusterHeader, JSON_TYPE, send } from './context.ts'
+import { type ApiContext, clusterHeader, JSON_TYPE, send, storeTime } from './context.ts'
 import type { Watches } from './host/watches.ts'
 import { type Kind, kindOf, type Traffic } from './traffic.ts'
 
@@ -32,6 +33,7 @@ const METHODS: readonly string[] = ['HEAD', 'GET', 'PUT', 'POST', 'DELETE']
 export class Keys {
   readonly #service: MemberService
   readonly #now: () => number
+  readonly #storeTime: () => number
   readonly #watches: Watches
   readonly #guard: Guard
   readonly #clock: () => number
@@ -47,6 +49,7 @@ export class Keys {
     this.#traffic = traffic
     this.#service = service
     this.#now = now
+    this.#storeTime = () => storeTime({ service, now })
     this.#watches = watches
     this.#head = JSON_TYPE + clusterHeader(service)
   }
@@ -69,7 +72,8 @@ export class Keys {
     }
     const form = has ? request.bodyLatin1() : ''
     const key = path.slice(KEYS.length)
-    const wanted = readRequest(method as Method, key, query, form, this.#now())
+    const askedMs = this.#now()
+    const wanted = readRequest(method as Method, key, query, form, askedMs)
     if (wanted instanceof StoreError) {
       this.#refuse(response, cors, wanted)
       return
@@ -84,7 +88,7 @@ export class Keys {
         isRecursive(wanted),
         response.guard(may => {
           if (response.isGone) return
-          if (may) this.#do(wanted, response, cors, kind)
+          if (may) this.#do(delayed(wanted, this.#now() - askedMs), response, cors, kind)
           else this.#refuse(response, cors, new StoreError(UNAUTHORIZED, 'Insufficient credentials', 0))
         }),
       )
@@ -107,8 +111,10 @@ export class Keys {
       operation,
       response.guard(result => {
         if (result instanceof Failure) this.#finish(response, cors, answerFailure(result), kind, beganMs)
-        else if (result !== undefined)
-          this.#finish(response, cors, answerWrite(result, noValueOnSuccess, this.#now()), kind, beganMs)
+        else if (result !== undefined) {
+          const answer = answerWrite(result, noValueOnSuccess, this.#storeTime(), this.#service.wallAheadMs)
+          this.#finish(response, cors, answer, kind, beganMs)
+        }
       }),
     )
   }
@@ -117,15 +123,20 @@ export class Keys {
     const service = this.#service
     const beganMs = this.#clock()
     if (!wanted.quorum) {
-      this.#finish(response, cors, answerRead(service.store, wanted, this.#now()), kind, beganMs)
+      this.#finish(response, cors, this.#answerRead(wanted), kind, beganMs)
       return
     }
     service.readBarrier(
       response.guard(failure => {
         if (failure !== undefined) this.#finish(response, cors, answerFailure(failure), kind, beganMs)
-        else this.#finish(response, cors, answerRead(service.store, wanted, this.#now()), kind, beganMs)
+        else this.#finish(response, cors, this.#answerRead(wanted), kind, beganMs)
       }),
     )
+  }
+
+  #answerRead(wanted: ReadRequest): Answer {
+    const { store, wallAheadMs } = this.#service
+    return answerRead(store, wanted, this.#storeTime(), wallAheadMs)
   }
 
   /** Counts and sends. */

@@ -72,6 +72,11 @@ function ofConsensus(metrics: Metrics, service: MemberService): void {
     'Bytes written to the log.',
     () => counters.walBytesWritten,
   )
+  metrics.gauge(
+    'etcd_disk_wait_seconds',
+    'How long the oldest call to the disk has waited.',
+    () => (service.diskWaitMs ?? 0) / MS,
+  )
   const sync = metrics.histogram(
     'etcd_disk_wal_fsync_duration_seconds',
     'How long syncs of the log took.',

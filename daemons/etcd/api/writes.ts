@@ -6,8 +6,8 @@ import type { Guard } from '../auth/guard.ts'
 import { Failure, type MemberService } from '../member/service.ts'
 import { answerError, answerWrite } from '../store/answer.ts'
 import { StoreError } from '../store/errors.ts'
-import { readRequest, type WriteRequest } from '../store/request.ts'
-import { type ApiContext, clusterHeader, JSON_TYPE, send } from './context.ts'
+import { delayed, readRequest, type WriteRequest } from '../store/request.ts'
+import { type ApiContext, clusterHeader, JSON_TYPE, send, storeTime } from './context.ts'
 import { answerFailure } from './keys.ts'
 import type { Traffic } from './traffic.ts'
 
@@ -51,9 +51,10 @@ export class Writes {
       send(response, cors, methodNotAllowed(['POST']))
       return
     }
+    const askedMs = this.#now()
     const writes = request.bodyTooLarge
       ? 'the body is too large'
-      : readWrites(request.body.toString('utf8'), this.#now())
+      : readWrites(request.body.toString('utf8'), askedMs)
     if (typeof writes === 'string') {
       send(response, cors, jsonMessage(400, writes))
       return
@@ -64,14 +65,15 @@ export class Writes {
       keys,
       response.guard(may => {
         if (response.isGone) return
-        if (may) this.#do(writes, response, cors)
+        if (may) this.#do(writes, response, cors, this.#now() - askedMs)
         else send(response, cors, jsonMessage(401, 'Insufficient credentials'))
       }),
     )
   }
 
   /** `#do` proposes all writes in one turn, so that the cluster commits them together. */
-  #do(writes: readonly Write[], response: Response, cors: string): void {
+  #do(writes: readonly Write[], response: Response, cors: string, lateMs: number): void {
+    const service = this.#service
     const lines: string[] = []
     let missing = writes.length
     const finish = (at: number, line: string): void => {
@@ -87,10 +89,13 @@ export class Writes {
       }
       this.#traffic.received('PUT')
       this.#service.write(
-        wanted.operation,
+        delayed(wanted, lateMs).operation,
         response.guard(result => {
+          const nowMs = storeTime({ service, now: this.#now })
           const answer =
-            result instanceof Failure ? answerFailure(result) : answerWrite(result!, false, this.#now())
+            result instanceof Failure
+              ? answerFailure(result)
+              : answerWrite(result!, false, nowMs, service.wallAheadMs)
           if (answer.isError) this.#traffic.failed('PUT', answer.status)
           else this.#traffic.succeeded('PUT', this.#clock() - beganMs)
           finish(at, answer.body)

@@ -11,6 +11,12 @@ const PIECES_MAX = 1024
  * than a round trip to a thread. The log's writes are this short, and each is waited for.
  */
 const AT_ONCE_BYTES_MAX = 64 * 1024
+/**
+ * That holds only within this time after a sync of the file has answered, as in a stream of writes. Otherwise the disk
+ * may hang by now, and a write that blocks would stop the whole process.
+ */
+const AT_ONCE_MS_MAX = 5
+const QUICK_SYNC_MS = 50
 
 /** The delay between tries to open a file while too many are open, and the number of tries. */
 const OPEN_RETRY_MS = 100
@@ -74,6 +80,7 @@ class NodeFile implements File {
   readonly #path: string
   readonly #descriptor: number
   readonly #options: NodeDiskOptions
+  #syncedMs = Number.NEGATIVE_INFINITY
 
   constructor(path: string, descriptor: number, options: NodeDiskOptions) {
     this.#path = path
@@ -106,7 +113,8 @@ class NodeFile implements File {
 
   write(offset: number, pieces: readonly Uint8Array[], done: Answer): void {
     const [first] = pieces
-    if (pieces.length === 1 && first!.length <= AT_ONCE_BYTES_MAX) this.#writeNow(offset, first!, done)
+    const isAtOnce = pieces.length === 1 && first!.length <= AT_ONCE_BYTES_MAX
+    if (isAtOnce && performance.now() - this.#syncedMs < AT_ONCE_MS_MAX) this.#writeNow(offset, first!, done)
     else if (pieces.length === 1) this.#writeOne(offset, first!, done)
     else this.#writeMany(offset, pieces.slice(), done)
   }
@@ -166,17 +174,17 @@ class NodeFile implements File {
   /** `sync` flushes the file's data and length but not its times, to avoid the file system's journal if possible. */
   sync(done: Answer): void {
     const { onSync, skipsSync } = this.#options
+    const start = performance.now()
     if (skipsSync === true) {
+      this.#syncedMs = start
       process.nextTick(done, undefined)
       return
     }
-    if (onSync === undefined) {
-      fs.fdatasync(this.#descriptor, error => done(map(error)))
-      return
-    }
-    const start = performance.now()
     fs.fdatasync(this.#descriptor, error => {
-      onSync(this.#path, performance.now() - start)
+      const end = performance.now()
+      // A slow sync announces a slow write.
+      if (end - start < QUICK_SYNC_MS) this.#syncedMs = end
+      onSync?.(this.#path, end - start)
       done(map(error))
     })
   }

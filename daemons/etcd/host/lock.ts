@@ -5,11 +5,15 @@ import { UserError } from '#lib/errors.ts'
 const TRIES_MAX = 8
 /** The start time is the 20th field of /proc/PID/stat after the program's name, which may contain spaces. */
 const START_FIELD = 19
+/** `releaseSoon` waits this long. A lock that stays does no harm, because the next start takes it over. */
+const RELEASE_MS_MAX = 1000
 
 /** A lock that this process holds. */
 export interface Lock {
   /** Releases the lock. */
   release(): void
+  /** `releaseSoon` releases the lock without blocking the process, and gives up when the disk hangs. */
+  releaseSoon(): Promise<void>
 }
 
 /** `Holder` identifies the process that holds a lock. A pid alone is not enough, because pids are reused. */
@@ -37,7 +41,8 @@ export function acquireLock(path: string): Lock {
   fs.writeFileSync(draft, mine)
   try {
     for (let time = 0; time < TRIES_MAX; time++) {
-      if (tryLink(draft, path)) return { release: () => releaseLock(path, mine) }
+      if (tryLink(draft, path))
+        return { release: () => releaseLock(path, mine), releaseSoon: () => releaseSoon(path, mine) }
       const text = readOr(path, undefined)
       if (text === undefined) continue // given back just now
       const holder = parse(text)
@@ -81,6 +86,17 @@ function takeAway(path: string, text: string): boolean {
 
 function releaseLock(path: string, mine: string): void {
   if (readOr(path, '') === mine) fs.rmSync(path, { force: true })
+}
+
+function releaseSoon(path: string, mine: string): Promise<void> {
+  return new Promise(resolve => {
+    const timer = setTimeout(resolve, RELEASE_MS_MAX)
+    const done = (): void => {
+      clearTimeout(timer)
+      resolve()
+    }
+    fs.readFile(path, 'utf8', (_error, text) => (text === mine ? fs.unlink(path, done) : done()))
+  })
 }
 
 function self(): Holder {

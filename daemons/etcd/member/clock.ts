@@ -1,5 +1,7 @@
+import type { PeerStatistics } from './service.ts'
+
 /**
- * `MemberClock` gives the time by which a leader expires keys: the time that most members agree on. It tracks each wall
+ * `MemberClock` gives the wall clock that most members agree on, from which `StoreClock` starts. It tracks each wall
  * clock as an offset from this member's monotonic clock, so a single clock that jumps is outvoted. That includes the
  * leader's own, after a suspend or before its time server is found.
  *
@@ -32,10 +34,19 @@ export class MemberClock {
   }
 }
 
+/** `clocksOf` returns the known offsets of the peers' wall clocks from this member's monotonic clock. */
+export function clocksOf(peers: readonly PeerStatistics[]): number[] {
+  return peers.map(({ clockAheadMs }) => clockAheadMs).filter(aheadMs => aheadMs !== undefined)
+}
+
+/** `middleOf` returns the two middle values of a list that is not empty. They are the same if its length is odd. */
+export function middleOf(values: readonly number[]): [low: number, high: number] {
+  const all = values.toSorted((a, b) => a - b)
+  return [all[Math.floor((all.length - 1) / 2)]!, all[Math.floor(all.length / 2)]!]
+}
+
 /** `agreedMs` returns the median. Between two middle values, it picks the point nearest to `own`. It is pure. */
 export function agreedMs(own: number, others: readonly number[]): number {
-  const all = [own, ...others].sort((a, b) => a - b)
-  const low = all[Math.floor((all.length - 1) / 2)]!
-  const high = all[Math.floor(all.length / 2)]!
+  const [low, high] = middleOf([own, ...others])
   return Math.min(Math.max(own, low), high)
 }

@@ -9,19 +9,21 @@ import type { Ready } from '../raft/ready.ts'
 import type { Entry, HardState, MemberId } from '../raft/types.ts'
 import type { Operation } from '../store/operation.ts'
 import { Barriers } from './barriers.ts'
-import { Changes } from './changes.ts'
-import { MemberClock } from './clock.ts'
+import type { Changes } from './changes.ts'
 import { type Counters, freshCounters } from './counters.ts'
 import { Effects, type Moment, NO_MESSAGES, type Save } from './effects.ts'
 import { type Applied, StateMachine } from './machine.ts'
 import type { ExitReason, FullOptions } from './options.ts'
+import { makeParts } from './parts.ts'
 import type { WriteResult } from './proposals.ts'
-import { isWork, Proposer, retimeWork } from './proposer.ts'
+import { isWork, type Proposer, retimeWork } from './proposer.ts'
 import type { Recovered } from './recovery.ts'
 import { type ChangeRefusal, type ClusterMember, Failure, type FailureKind } from './service.ts'
-import { Snapshots } from './snapshots.ts'
-import { Transfers } from './transfers.ts'
-import { Upkeep } from './upkeep.ts'
+import type { Snapshots } from './snapshots.ts'
+import type { Stalls } from './stalls.ts'
+import type { StoreClock } from './store-clock.ts'
+import type { Transfers } from './transfers.ts'
+import type { Upkeep } from './upkeep.ts'
 
 /** A member that was removed keeps running for this long, so that its last answers go out. */
 const REMOVED_MS = 1000
@@ -46,10 +48,11 @@ export class MemberCore {
   readonly machine: StateMachine
   readonly proposer: Proposer
   readonly snapshots: Snapshots
+  readonly clock: StoreClock
+  readonly stalls: Stalls
   readonly counters: Counters = freshCounters()
   readonly effects = new Effects()
   readonly moment: Moment
-  leaderSinceMs = 0
   /** No new work is taken. */
   isStopping = false
   /** Nothing happens any more; answers that are left may still be given. */
@@ -59,7 +62,6 @@ export class MemberCore {
   readonly #transfers: Transfers
   readonly #changes: Changes
   readonly #upkeep: Upkeep
-  readonly #clock: MemberClock
   /** Raft's latest `Ready`, until it is applied. */
   #ready: Ready | undefined
   /** The last write that is durable and not reported. */
@@ -68,6 +70,7 @@ export class MemberCore {
   #given: HardState | undefined
   #leader: MemberId | '' = ''
   #leaderTerm = 0
+  #electedMs = 0
   #leavesAtMs = Number.POSITIVE_INFINITY
   #leavesFor = ''
 
@@ -88,44 +91,19 @@ export class MemberCore {
     })
     if (meta !== undefined) this.raft.snapshotTaken({ meta, data: NOTHING })
     options.probe?.opened(hardState, meta, entries)
-    const { id, raft, machine, counters, effects } = this
-    const { roster, store } = machine
-    const clock = new MemberClock(moment.nowMs, moment.wallMs)
-    const electionMs = electionTicks * options.tickMs
-    const log = (line: string): void => void effects.lines.push(line)
-    this.#clock = clock
-    const shared = {
-      id,
-      options,
-      raft,
-      machine,
-      moment,
-      counters,
-      effects,
-      roster,
-      store,
-      clock,
-      electionMs,
-      log,
-    }
-    this.snapshots = new Snapshots(shared, meta?.index ?? 0)
-    const proposer = new Proposer({
-      ...shared,
-      random,
-      isEnded: kind => (kind === 'work' ? this.isOver : this.isStopping),
-      wasApplied: (session, sequence) => machine.wasApplied(session, sequence),
-    })
-    const transfers = new Transfers(shared)
-    const changes = new Changes({
-      ...{ ...shared, proposer, isStrict: options.strictReconfig, hasLeader: () => raft.leader !== '' },
-    })
-    const seekRoom = (): void => {
-      effects.wantsRoom = true
-    }
-    this.proposer = proposer
-    this.#transfers = transfers
-    this.#changes = changes
-    this.#upkeep = new Upkeep({ ...shared, proposer, transfers, changes, seekRoom })
+    const parts = makeParts(this, options, meta?.index ?? 0, random)
+    this.clock = parts.clock
+    this.stalls = parts.stalls
+    this.snapshots = parts.snapshots
+    this.proposer = parts.proposer
+    this.#transfers = parts.transfers
+    this.#changes = parts.changes
+    this.#upkeep = parts.upkeep
+  }
+
+  get leaderSinceMs(): number {
+    const { wallMs, nowMs } = this.moment
+    return this.#leader === '' ? 0 : Math.round(wallMs - nowMs + this.#electedMs)
   }
 
   // Inputs.
@@ -149,6 +127,7 @@ export class MemberCore {
     const answer = this.effects.answering(done)
     if (this.moment.isFull) this.#refuse('noSpace', answer)
     else if (this.isStopping) this.#refuse('stopped', answer)
+    else if (this.stalls.savingMs >= this.proposer.timeoutMs) this.#refuse('diskHangs', answer)
     else this.proposer.propose(operation, answer)
   }
 
@@ -188,9 +167,12 @@ export class MemberCore {
     if (message.type === 'append') this.counters.appendsReceived += 1
     if (isWork(message)) {
       if (this.moment.isFull) return
-      retimeWork(message, this.#clock.wallMs(this.moment.nowMs))
+      retimeWork(message, this.clock.wallMs(this.moment.nowMs))
     }
+    this.clock.hear(message)
+    this.stalls.hear(message)
     this.raft.step(message)
+    this.clock.takeOver()
   }
 
   unreachable(id: MemberId): void {
@@ -200,10 +182,10 @@ export class MemberCore {
     if (id === this.raft.leader) this.proposer.lost()
   }
 
-  /** One tick has passed. */
-  tick(): void {
+  /** One tick has passed. `callTicks` is the wait of the oldest call to the disk. */
+  tick(callTicks = 0): void {
     if (this.isOver) return
-    this.raft.tick()
+    if (this.stalls.tick(callTicks)) this.raft.tick()
     const beforeMs = this.proposer.expire()
     this.#barriers.expire(beforeMs, () => new Failure(this.proposer.timeoutKind(beforeMs), true))
     this.proposer.retry()
@@ -217,6 +199,7 @@ export class MemberCore {
   saved({ write, hardState, seen }: Save): void {
     this.#options.probe?.durable(hardState, seen)
     this.#durable = write
+    this.stalls.durable = write
   }
 
   /** `leave` schedules the exit of a member that was removed from the cluster. */
@@ -251,7 +234,9 @@ export class MemberCore {
 
   /** `step` takes Raft's next `Ready`, to be sent and saved before `apply`. It returns false if there is none. */
   step(): boolean {
-    if (this.isOver || !this.raft.hasReady()) return false
+    if (this.isOver) return false
+    this.clock.takeOver()
+    if (!this.raft.hasReady()) return false
     const ready = this.raft.ready()
     const { effects } = this
     this.#ready = ready
@@ -291,6 +276,8 @@ export class MemberCore {
     this.effects.messages = messages
     for (let at = 0; at < messages.length; at++) {
       const message = messages[at]!
+      this.clock.tell(message)
+      this.stalls.tell(message)
       if (message.type === 'append') this.counters.appendsSent += 1
       else if (message.type === 'snapshot') this.snapshots.send(message)
     }
@@ -298,6 +285,7 @@ export class MemberCore {
 
   #save({ write, hardState, snapshot, entries }: Ready): void {
     const { probe } = this.#options
+    this.stalls.given = write
     const seen = probe?.saving(snapshot?.meta, entries)
     const incoming = snapshot === undefined ? undefined : this.snapshots.claim(snapshot.meta)
     this.effects.saves.push({ write, hardState, entries, seen, snapshot: incoming })
@@ -371,7 +359,7 @@ export class MemberCore {
     if (leader === this.#leader && term === this.#leaderTerm) return false
     this.#leader = leader
     this.#leaderTerm = term
-    this.leaderSinceMs = leader === '' ? 0 : this.moment.wallMs
+    this.#electedMs = this.moment.nowMs
     this.#transfers.leaderChanged()
     if (leader === '') return false
     this.counters.leaderChanges += 1

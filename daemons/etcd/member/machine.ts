@@ -1,6 +1,6 @@
 import type { MembershipChange } from '../raft/membership.ts'
 import type { Configuration, Entry, MemberId } from '../raft/types.ts'
-import { type Command, decodeCommand } from '../store/codec.ts'
+import { type Command, clockOfCommand, decodeCommand } from '../store/codec.ts'
 import type { StoreError } from '../store/errors.ts'
 import type { Event } from '../store/event.ts'
 import type { Operation } from '../store/operation.ts'
@@ -36,6 +36,8 @@ export class StateMachine {
   readonly roster = new Roster()
   /** The records of the cluster have changed since the last `refreshRoster`. */
   rosterChanged = true
+  /** The term and the time of the last entry that had a time; 0 if there was none since the snapshot. */
+  readonly timed = { term: 0, ms: 0 }
   #sessions = new Sessions()
   readonly #applied: Applied = {
     session: 0,
@@ -51,6 +53,11 @@ export class StateMachine {
     const applied = this.#applied
     const command = decodeCommand(entry.data)
     const { session, sequence, operation } = command
+    const clockMs = clockOfCommand(command)
+    if (clockMs !== 0) {
+      this.timed.term = entry.term
+      this.timed.ms = clockMs
+    }
     applied.session = 0
     applied.sequence = sequence
     applied.result = undefined
@@ -122,6 +129,8 @@ export class StateMachine {
   restore({ sessions, store }: Contents): void {
     this.#sessions = sessions
     this.store.restore(store)
+    this.timed.term = 0
+    this.timed.ms = 0
     this.rosterChanged = true
   }
 

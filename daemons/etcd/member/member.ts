@@ -4,6 +4,7 @@ import { type MemberOptions, withDefaults } from './options.ts'
 import { recover } from './recovery.ts'
 import { RunningMember } from './running.ts'
 import type { MemberService } from './service.ts'
+import { WatchedDisk } from './watched-disk.ts'
 
 /** `Member` is a running member. It serves requests, receives network events and can be stopped. */
 export interface Member extends MemberService, NetworkEvents {
@@ -14,7 +15,7 @@ export interface Member extends MemberService, NetworkEvents {
   whenPublished(done: () => void): void
   /**
    * `stop` accepts no new work, hands leadership over within an election timeout if it leads, answers pending requests,
-   * and closes the log.
+   * and closes the log, unless the disk hangs.
    */
   stop(done: () => void): void
 }
@@ -34,12 +35,20 @@ export function startMember(
   const full = withDefaults(options)
   let onSpace = (_isLow: boolean): void => {}
   const logOptions = { ...full.logOptions, onSpace: (isLow: boolean) => onSpace(isLow) }
-  recover(env.disk, { ...full, logOptions, note: full.log }, (error, recovered) => {
+  const disk = new WatchedDisk(env, full.warn ?? full.log)
+  // The disk may hang while it is read, before the member has ticks of its own.
+  const watch = (): void => {
+    disk.tick()
+    cancel = env.setTimer(full.tickMs, watch)
+  }
+  let cancel = env.setTimer(full.tickMs, watch)
+  recover(disk, { ...full, logOptions, note: full.log }, (error, recovered) => {
+    cancel()
     if (error !== undefined) {
       done(error, undefined)
       return
     }
-    const member = new RunningMember(full, env, recovered)
+    const member = new RunningMember(full, env, recovered, disk)
     onSpace = isLow =>
       full.log(isLow ? 'no space left: writes are refused, reads go on' : 'there is space again')
     member.begin(makeNetwork(member))

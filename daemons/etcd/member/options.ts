@@ -24,6 +24,8 @@ export interface MemberOptions {
   clientUrls: readonly string[]
   /** A line for the operator's log. */
   log: (line: string) => void
+  /** A line about trouble; by default it goes to `log`. */
+  warn?: (line: string) => void
   /** The process should end; nothing is answered after it. */
   onExit: (reason: ExitReason, message: string) => void
   tickMs?: number
@@ -62,7 +64,8 @@ export interface Probe {
 }
 
 /** The options with their defaults. */
-export type FullOptions = Required<Omit<MemberOptions, 'probe'>> & {
+export type FullOptions = Required<Omit<MemberOptions, 'probe' | 'warn'>> & {
+  warn?: (line: string) => void
   probe: Probe | undefined
 }
 

@@ -59,6 +59,8 @@ export interface ProposerNeeds {
 export class Proposer {
   /** `session` distinguishes this process's commands from all others. */
   readonly session: number
+  /** A request fails after this long. */
+  readonly timeoutMs: number
   readonly #needs: ProposerNeeds
   readonly #proposals = new Proposals()
   /**
@@ -66,18 +68,24 @@ export class Proposer {
    * session would move past it meanwhile.
    */
   readonly #changes = new Proposals()
-  readonly #timeoutMs: number
   #electedMs = Number.NEGATIVE_INFINITY
 
   constructor(needs: ProposerNeeds) {
     this.#needs = needs
     this.session = 2 * (1 + Math.floor(needs.random() * (SESSION_MAX / 2 - 1)))
-    this.#timeoutMs = REQUEST_MS + 2 * needs.electionMs
+    this.timeoutMs = REQUEST_MS + 2 * needs.electionMs
   }
 
   /** The number of pending proposals. */
   get count(): number {
     return this.#proposals.count + this.#changes.count
+  }
+
+  /** `isLate` says whether a write has waited for longer than an election timeout. */
+  get isLate(): boolean {
+    const { moment, electionMs } = this.#needs
+    const [oldest] = this.#proposals.all()
+    return oldest !== undefined && moment.nowMs - oldest.startedMs > electionMs
   }
 
   propose(operation: Operation, done: (result: WriteResult) => void): void {
@@ -150,7 +158,7 @@ export class Proposer {
 
   /** `expire` fails proposals that waited too long. It returns the cutoff for their start time. */
   expire(): number {
-    const beforeMs = this.#needs.moment.nowMs - this.#timeoutMs
+    const beforeMs = this.#needs.moment.nowMs - this.timeoutMs
     for (const table of [this.#proposals, this.#changes]) this.#expire(table, beforeMs)
     return beforeMs
   }

@@ -10,6 +10,16 @@ const MEMBERS = '/0/members'
 const REMOVED = '/0/removed_members'
 const VERSION = '/0/version'
 const LEAVING = 'leaving'
+/** The path of the `ClockRecord`. */
+export const CLOCK_PATH = '/0/clock'
+
+/** `ClockRecord` says how far the wall clock is ahead of the store's time, according to the leader of `term`. */
+export interface ClockRecord {
+  readonly aheadMs: number
+  readonly term: number
+}
+
+const NO_STEP: ClockRecord = { aheadMs: 0, term: 0 }
 
 const NOBODY: readonly string[] = []
 
@@ -20,6 +30,7 @@ export class Roster {
   /** Members that no longer vote and are to be removed (`ChangeKind` in `raft/membership.ts`). */
   leaving: ReadonlySet<MemberId> = new Set()
   version: string | undefined
+  clock = NO_STEP
 
   /** Reads the records anew; they are few and change rarely. */
   read(store: Store, configuration: Configuration): void {
@@ -37,6 +48,7 @@ export class Roster {
     this.removed = removed
     this.leaving = leaving
     this.version = tree.find(VERSION)?.value
+    this.clock = parseClockRecord(tree.find(CLOCK_PATH)?.value)
   }
 
   find(id: MemberId): ClusterMember | undefined {
@@ -79,6 +91,17 @@ export function selfRecord(id: MemberId, name: string, clientUrls: readonly stri
 /** `versionRecord` writes the version that the cluster agreed on. */
 export function versionRecord(version: string): Operation {
   return set(VERSION, version)
+}
+
+/** `clockRecord` writes the record of the clock. Older versions keep it like any other key. */
+export function clockRecord({ aheadMs, term }: ClockRecord): Operation {
+  return set(CLOCK_PATH, JSON.stringify({ aheadMs, term }))
+}
+
+/** `parseClockRecord` takes a missing or invalid record for a clock that has never stepped. */
+export function parseClockRecord(text: string | undefined): ClockRecord {
+  const { aheadMs, term } = objectOf(text) ?? {}
+  return typeof aheadMs === 'number' && typeof term === 'number' ? { aheadMs, term } : NO_STEP
 }
 
 /** Marks a member that does not vote any more and is to be removed, so that every leader sees to it. */
@@ -126,6 +149,8 @@ interface RecordObject {
   name?: unknown
   peerURLs?: unknown
   clientURLs?: unknown
+  aheadMs?: unknown
+  term?: unknown
 }
 
 /** `objectOf` returns undefined for anything but a JSON object, because the store accepts any text. */

@@ -17,9 +17,12 @@ import type { FullOptions } from './options.ts'
 import type { WriteResult } from './proposals.ts'
 import type { Recovered } from './recovery.ts'
 import type { ClusterMember, Failure, PeerStatistics } from './service.ts'
+import type { WatchedDisk } from './watched-disk.ts'
 
 /** A batch that takes longer than this to apply counts as slow. */
 const SLOW_APPLY_MS = 100
+/** A member that stops waits this long for its log to close. Nothing that was acknowledged depends on that. */
+const CLOSE_MS_MAX = 2000
 
 /**
  * `RunningMember` hosts a member's core: it feeds in events, and carries out the effects once per turn. Clock, timers,
@@ -36,6 +39,7 @@ export class RunningMember implements Member {
   readonly #moment: Moment
   readonly #journal: Journal
   readonly #stored: SnapshotStore
+  readonly #disk: WatchedDisk | undefined
   #network: Network | undefined
   #isWoken = false
   /** The exception that interrupted an input; see `#input`. */
@@ -43,7 +47,9 @@ export class RunningMember implements Member {
   /** The callback of `stop`. */
   #stopped: (() => void) | undefined
 
-  constructor(options: FullOptions, env: Env, recovered: Recovered) {
+  /** @param disk the one that `recovered` writes to */
+  constructor(options: FullOptions, env: Env, recovered: Recovered, disk?: WatchedDisk) {
+    this.#disk = disk
     this.id = recovered.id
     this.clusterId = recovered.clusterId
     this.name = options.name
@@ -142,6 +148,18 @@ export class RunningMember implements Member {
     return this.#journal.log.isLow
   }
 
+  get diskWaitMs(): number {
+    return this.#disk?.waitMs ?? 0
+  }
+
+  get storeTimeMs(): number {
+    return this.#core.clock.wallMs(this.#env.now())
+  }
+
+  get wallAheadMs(): number {
+    return this.#core.clock.wallAheadMs
+  }
+
   get clusterVersion(): string | undefined {
     return this.#core.machine.roster.version
   }
@@ -176,7 +194,10 @@ export class RunningMember implements Member {
     const later = (delayMs: number, callback: () => void): void => {
       this.#env.setTimer(delayMs, callback)
     }
-    checkHealth({ leader: this.leader, readBarrier: done => this.readBarrier(done), later }, timeoutMs, done)
+    const { stalls, proposer } = this.#core
+    const isStalled = (): boolean => stalls.isStalled || proposer.isLate
+    const readBarrier: Member['readBarrier'] = done => this.readBarrier(done)
+    checkHealth({ leader: this.leader, readBarrier, later, isStalled }, timeoutMs, done)
   }
 
   readonly addMember: Member['addMember'] = (peerUrls, done) =>
@@ -214,7 +235,9 @@ export class RunningMember implements Member {
   // Network events.
 
   received(message: Message): void {
-    this.#input(this.enter(), core => core.received(message))
+    // A vote may make this member the leader, which then needs the clock of a voter that has only just connected.
+    const core = message.type === 'voteAnswer' ? this.#enterSeeing() : this.enter()
+    this.#input(core, core => core.received(message))
   }
 
   unreachable(id: MemberId): void {
@@ -365,7 +388,7 @@ export class RunningMember implements Member {
     this.#env.setTimer(this.#options.tickMs, () => {
       if (this.#core.isOver) return
       this.#tickLater()
-      this.#enterSeeing().tick()
+      this.#enterSeeing().tick(this.#disk?.tick())
     })
   }
 
@@ -373,10 +396,24 @@ export class RunningMember implements Member {
     this.#journal.end()
     const stopped = this.#stopped ?? (() => undefined)
     if (end.reason === 'stopped') {
-      this.#journal.log.close(stopped)
+      this.#close(stopped)
       return
     }
     stopped()
     this.#options.onExit(end.reason, end.message)
+  }
+
+  #close(done: () => void): void {
+    let isLate = false
+    const cancel = this.#env.setTimer(CLOSE_MS_MAX, () => {
+      const { log, warn = log, walFolder } = this.#options
+      isLate = true
+      warn(`slow disk: stopping without closing the log in ${walFolder}, after ${CLOSE_MS_MAX / 1000} s`)
+      done()
+    })
+    this.#journal.log.close(() => {
+      cancel()
+      if (!isLate) done()
+    })
   }
 }

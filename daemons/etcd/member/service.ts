@@ -34,15 +34,22 @@ export interface MemberService {
   /** Writes are refused because the disk is full. */
   readonly isFull: boolean
   readonly counters: Counters
+  /** `diskWaitMs` says how long the oldest call to the disk has waited, or 0. */
+  readonly diskWaitMs?: number
+  /** `storeTimeMs` is the time by which keys expire, in milliseconds since 1970. Without it, the wall clock is. */
+  readonly storeTimeMs?: number
+  /** `wallAheadMs` says how far the wall clock is ahead of the store's time. */
+  readonly wallAheadMs?: number
 
   /**
    * `write` replicates a change. It calls `done` once, asynchronously, with the result of applying it here or with the
-   * reason why the result is unknown. The change counts once even if it had to be proposed again.
+   * reason why the result is unknown. The change counts once even if it had to be proposed again. Its expiry counts
+   * from this member's wall clock.
    */
   write(operation: Operation, done: (result: Event | StoreError | undefined | Failure) => void): void
   /** `readBarrier` calls `done` when a read of `store` inside that callback is linearizable. */
   readBarrier(done: (failure: Failure | undefined) => void): void
-  /** `checkHealth` tells whether the cluster agrees within so many milliseconds; for /health. */
+  /** `checkHealth` tells whether the cluster agrees within so many milliseconds and no write is stalled. */
   checkHealth(timeoutMs: number, done: (isHealthy: boolean) => void): void
 
   /** All members as applied here, sorted numerically by id. */
@@ -85,6 +92,7 @@ export type FailureKind =
   | 'stopped'
   | 'cancelled'
   | 'noSpace'
+  | 'diskHangs'
   | 'tooLarge'
   | 'tooManyRequests'
 
@@ -99,6 +107,7 @@ export const FAILURE_TEXTS: Readonly<Record<FailureKind, string>> = {
   stopped: 'etcdserver: server stopped',
   cancelled: 'etcdserver: request cancelled',
   noSpace: 'etcdserver: no space',
+  diskHangs: 'etcdserver: the disk of this member does not answer',
   tooLarge: 'etcdserver: request is too large',
   tooManyRequests: 'etcdserver: too many requests',
 }

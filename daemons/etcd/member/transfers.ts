@@ -16,6 +16,8 @@ export interface TransfersNeeds {
   raft: Pick<Raft, 'leader' | 'members' | 'transfer'>
   moment: Pick<Moment, 'nowMs' | 'peers'>
   electionMs: number
+  /** `hangsAt` tells whether a member's disk hangs. Such a member could not save its own vote. */
+  hangsAt?: (id: MemberId) => boolean
 }
 
 /** Hands leadership over (thesis, 3.10). */
@@ -54,6 +56,7 @@ export class Transfers {
     const others = this.#needs.raft
       .members()
       .filter(({ id, voter, active }) => voter && (active || connected.has(id)) && id !== this.#needs.id)
+      .filter(({ id }) => this.#needs.hangsAt?.(id) !== true)
       .toSorted((a, b) => Number(b.active) - Number(a.active) || b.match - a.match)
     return others[0]?.id
   }

@@ -3,12 +3,13 @@ import type { MemberId } from '../raft/types.ts'
 import { encodeCommand } from '../store/codec.ts'
 import type { Store } from '../store/store.ts'
 import type { Changes } from './changes.ts'
-import type { MemberClock } from './clock.ts'
+import { clocksOf, type MemberClock } from './clock.ts'
 import type { Counters } from './counters.ts'
 import type { Moment } from './effects.ts'
 import type { FullOptions } from './options.ts'
 import type { Proposer } from './proposer.ts'
 import { type Roster, selfRecord, versionRecord } from './roster.ts'
+import type { Stalls } from './stalls.ts'
 import type { Transfers } from './transfers.ts'
 
 /**
@@ -19,6 +20,8 @@ import type { Transfers } from './transfers.ts'
 const SYNC_MS = 500
 /** The delay between tries to make room for the log. */
 const SPACE_MS = 3000
+/** The delay after a handover that failed. A leader takes no writes during a handover, so it needs time for them. */
+const HAND_OVER_PAUSE_MS = 2000
 
 /** `UpkeepNeeds` lists the parts of the member that `Upkeep` uses. */
 export interface UpkeepNeeds {
@@ -26,7 +29,8 @@ export interface UpkeepNeeds {
   options: Pick<FullOptions, 'name' | 'clientUrls' | 'clusterVersion' | 'tickMs'>
   raft: Pick<Raft, 'leader' | 'role' | 'term' | 'propose'>
   moment: Moment
-  clock: MemberClock
+  clock: Pick<MemberClock, 'adjust' | 'wallMs'>
+  stalls?: Pick<Stalls, 'shouldHandOver'>
   roster: Roster
   store: Pick<Store, 'dueMs'>
   proposer: Pick<Proposer, 'propose'>
@@ -49,6 +53,8 @@ export class Upkeep {
   #spaceMs = Number.NEGATIVE_INFINITY
   /** A leadership transfer was already tried since the disk filled up. */
   #hasSteppedAside = false
+  #isHandingOver = false
+  #handOverAtMs = Number.NEGATIVE_INFINITY
   #isPublishing = false
   #isVersioning = false
   /** Its own record and the version were agreed on, as far as applied here. */
@@ -91,8 +97,7 @@ export class Upkeep {
   tick(): void {
     const { moment, clock, raft, roster, changes } = this.#needs
     const { nowMs, wallMs, isFull, peers } = moment
-    const others = peers.map(({ clockAheadMs }) => clockAheadMs).filter(ahead => ahead !== undefined)
-    clock.adjust(nowMs, wallMs, others)
+    clock.adjust(nowMs, wallMs, clocksOf(peers))
     if (isFull) this.#tickFull(nowMs)
     else this.#hasSteppedAside = false
     if (raft.leader === '') return
@@ -103,6 +108,20 @@ export class Upkeep {
       this.#agreeOnVersion()
     changes.finishRemovals()
     this.#sync(nowMs)
+    this.#handOver(nowMs)
+  }
+
+  /** A leader whose disk hangs applies nothing, so it neither answers nor expires keys. */
+  #handOver(nowMs: number): void {
+    const { stalls, transfers, log } = this.#needs
+    if (this.#isHandingOver || nowMs < this.#handOverAtMs || stalls?.shouldHandOver !== true) return
+    // Without a successor, `stepAside` answers at once, and the next tick looks again.
+    this.#isHandingOver = transfers.stepAside(() => {
+      if (this.#isHandingOver) this.#handOverAtMs = this.#needs.moment.nowMs + HAND_OVER_PAUSE_MS
+      this.#isHandingOver = false
+    })
+    if (this.#isHandingOver)
+      log("handing over leadership: this member's disk hangs or is much slower than the others")
   }
 
   /** A leader with a full disk blocks all writes, so it steps aside. It does so once, as others may be full too. */

@@ -16,6 +16,9 @@ import type { Entry, MemberId, Snapshot } from './types.ts'
  * | `propose` | follower → leader | `entries` without term and index; `term` 0 |
  * | `readIndex` | follower → leader | `context`: number of the question; `term` 0 |
  * | `readIndexAnswer` | back | `context` as asked, `index`; `term` 0 |
+ *
+ * The member fills fields that are free here: `member/store-clock.ts` those of `append`, `heartbeat` and `voteAnswer`,
+ * `member/stalls.ts` one of `heartbeatAnswer`.
  */
 export type MessageType =
   | 'append'

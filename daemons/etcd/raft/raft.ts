@@ -82,7 +82,7 @@ import { finishWrites, type Given, hasReady, type Ready, takeReady } from './rea
 import { reportSnapshot, reportUnreachable } from './snapshot.ts'
 import { step, tick } from './step.ts'
 import { type Transfer, transfer } from './transfer.ts'
-import type { Configuration, MemberId, Snapshot } from './types.ts'
+import type { Configuration, Entry, MemberId, Snapshot } from './types.ts'
 
 /** `MemberProgress` holds the leader's view of a member, for people and metrics. */
 export interface MemberProgress {
@@ -264,6 +264,12 @@ export class Raft {
   /** The term of an entry that the log still holds, or of the one before the first; -1 for any other. */
   termOf(index: number): number {
     return this.#core.log.termOf(index)
+  }
+
+  /** `unapplied` returns the entries after the last one that is applied, committed or not. */
+  unapplied(): readonly Entry[] {
+    const { log } = this.#core
+    return log.slice(Math.max(log.applied + 1, log.first), log.last, Number.POSITIVE_INFINITY)
   }
 
   /** Leader: how far each member is. */

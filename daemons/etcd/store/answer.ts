@@ -15,18 +15,23 @@ export interface Answer {
   body: string
 }
 
-/** The answer to a change: what applying it gave. `nowMs` is the wall clock, for times to live. */
-export function answerWrite(result: Event | StoreError, noValueOnSuccess: boolean, nowMs: number): Answer {
+/** The answer to a change: what applying it gave. The times are those of `renderEvent`. */
+export function answerWrite(
+  result: Event | StoreError,
+  noValueOnSuccess: boolean,
+  nowMs: number,
+  aheadMs = 0,
+): Answer {
   if (result instanceof StoreError) return answerError(result)
-  const body = noValueOnSuccess ? renderAction(result) : renderEvent(result, nowMs)
+  const body = noValueOnSuccess ? renderAction(result) : renderEvent(result, nowMs, aheadMs)
   return { status: statusOfEvent(result), index: result.index, isError: false, body }
 }
 
 /** The answer to a read of the store as it is. */
-export function answerRead(store: Store, request: ReadRequest, nowMs: number): Answer {
+export function answerRead(store: Store, request: ReadRequest, nowMs: number, aheadMs = 0): Answer {
   const node = store.read(request.path)
   if (node instanceof StoreError) return answerError(node)
-  const body = renderGet(request.path, node, request, nowMs)
+  const body = renderGet(request.path, node, request, nowMs, aheadMs)
   if (body === undefined) {
     const cause = `etcdserver: the listing is longer than ${LISTING_CHARS_MAX} characters; ask for less of it`
     return answerError(new StoreError(RAFT_INTERNAL, cause, store.index))

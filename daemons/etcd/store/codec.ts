@@ -181,8 +181,13 @@ export function retimeCommand(bytes: Uint8Array, nowMs: number): Uint8Array {
   return encodeCommand(session, sequence, { ...operation, expiresAtMs: movedMs }, nowMs)
 }
 
+/** `clockOfCommand` returns the leader's time when it took a command, or 0 if the command has none. */
+export function clockOfCommand({ operation, clockMs }: Command): number {
+  return operation.type === 'sync' ? operation.nowMs : clockMs
+}
+
 /** `decodeIfAny` ignores invalid bytes. They must be rejected when the entry is applied, by all members alike. */
-function decodeIfAny(bytes: Uint8Array): Command | undefined {
+export function decodeIfAny(bytes: Uint8Array): Command | undefined {
   try {
     return decodeCommand(bytes)
   } catch (error) {

@@ -71,7 +71,7 @@ export interface CompareDeleteOperation {
   prevIndex: number
 }
 
-/** Expires all that is due at the leader's wall clock. */
+/** Expires all that is due at the leader's time. */
 export interface SyncOperation {
   type: 'sync'
   nowMs: number

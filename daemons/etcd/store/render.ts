@@ -6,19 +6,19 @@ import { escaped, isPlain, quote } from './quote.ts'
 /**
  * `renderEvent` writes an event as JSON, byte for byte as Go does: the order of fields, what is left out, what is
  * escaped (docs/protocols/etcd.md, "Store"). It does so by hand, because this is most of what a request costs. It
- * counts times to live from `nowMs`, the wall clock of the answering member.
+ * counts times to live from `nowMs`, the store's time, and shows expirations by a wall clock that is `aheadMs` ahead.
  */
-export function renderEvent(event: Event, nowMs: number): string {
+export function renderEvent(event: Event, nowMs: number, aheadMs = 0): string {
   const key = quotedKey(event.path)
-  const node = renderNode(event.node, key, nowMs)
+  const node = renderNode(event.node, key, nowMs, aheadMs)
   const { prevNode } = event
   if (prevNode === undefined) return `{"action":"${event.action}","node":${node}}\n`
-  return `{"action":"${event.action}","node":${node},"prevNode":${renderNode(prevNode, key, nowMs)}}\n`
+  return `{"action":"${event.action}","node":${node},"prevNode":${renderNode(prevNode, key, nowMs, aheadMs)}}\n`
 }
 
 /** `bytesOfEvent` renders an event once for all watchers, so its time to live is that of the first rendering. */
-export function bytesOfEvent(event: Event, nowMs: number): Buffer {
-  event.bytes ??= Buffer.from(renderEvent(event, nowMs))
+export function bytesOfEvent(event: Event, nowMs: number, aheadMs = 0): Buffer {
+  event.bytes ??= Buffer.from(renderEvent(event, nowMs, aheadMs))
   return event.bytes
 }
 
@@ -29,8 +29,8 @@ const SHORT_EVENT_BYTES_MAX = 1024
  * `pieceOfEvent` is `bytesOfEvent` in the form that is cheapest to send. Text joins its framing in one write, while
  * bytes need a buffer on either side.
  */
-export function pieceOfEvent(event: Event, nowMs: number): string | Buffer {
-  const bytes = bytesOfEvent(event, nowMs)
+export function pieceOfEvent(event: Event, nowMs: number, aheadMs = 0): string | Buffer {
+  const bytes = bytesOfEvent(event, nowMs, aheadMs)
   if (bytes.length > SHORT_EVENT_BYTES_MAX) return bytes
   event.text ??= bytes.toString()
   return event.text
@@ -56,11 +56,17 @@ export interface Listing {
 export const LISTING_CHARS_MAX = 256 * 1024 * 1024
 
 /** The answer to a read of the node at `path`; undefined when it would be longer than LISTING_CHARS_MAX. */
-export function renderGet(path: string, node: Node, listing: Listing, nowMs: number): string | undefined {
+export function renderGet(
+  path: string,
+  node: Node,
+  listing: Listing,
+  nowMs: number,
+  aheadMs = 0,
+): string | undefined {
   const text =
     node.children === undefined
-      ? renderNode(node, quotedKey(path), nowMs)
-      : renderDirectory(path, node, listing, nowMs)
+      ? renderNode(node, quotedKey(path), nowMs, aheadMs)
+      : renderDirectory(path, node, listing, nowMs, aheadMs)
   return text === undefined ? undefined : `{"action":"get","node":${text}}\n`
 }
 
@@ -71,17 +77,17 @@ function quotedKey(path: string): string {
 }
 
 /** A node without children. */
-function renderNode(node: Node, key: string, nowMs: number): string {
-  return `${head(node, key, nowMs)}${tail(node)}`
+function renderNode(node: Node, key: string, nowMs: number, aheadMs: number): string {
+  return `${head(node, key, nowMs, aheadMs)}${tail(node)}`
 }
 
 /** `head` renders the fields before `nodes`. Only the root has no key; it is a directory that never expires. */
-function head(node: Node, key: string, nowMs: number): string {
+function head(node: Node, key: string, nowMs: number, aheadMs: number): string {
   if (key === '') return '{"dir":true'
   let out = `{"key":${key}`
   if (node.value !== undefined) out += `,"value":"${spell(node)}"`
   if (node.children !== undefined) out += ',"dir":true'
-  if (node.due !== undefined) out += renderDue(node.due.atMs, nowMs)
+  if (node.due !== undefined) out += renderDue(node.due.atMs, nowMs, aheadMs)
   return out
 }
 
@@ -98,9 +104,9 @@ function spell(node: Node): string {
   return node.spelling === PLAIN ? value : escaped(value)
 }
 
-function renderDue(atMs: number, nowMs: number): string {
+function renderDue(atMs: number, nowMs: number, aheadMs: number): string {
   const ttl = Math.ceil((atMs - nowMs) / 1000)
-  const time = `,"expiration":"${renderTime(atMs)}"`
+  const time = `,"expiration":"${renderTime(atMs + aheadMs)}"`
   return ttl === 0 ? time : `${time},"ttl":${ttl}`
 }
 
@@ -123,12 +129,18 @@ interface Open {
 }
 
 /** `renderDirectory` uses an explicit stack, because users choose how deep keys go. */
-function renderDirectory(path: string, directory: Node, listing: Listing, nowMs: number): string | undefined {
+function renderDirectory(
+  path: string,
+  directory: Node,
+  listing: Listing,
+  nowMs: number,
+  aheadMs: number,
+): string | undefined {
   const parts: string[] = []
   let length = 0
   const stack: Open[] = []
   const open = (node: Node, key: string): void => {
-    const text = head(node, key === '' ? '' : `"${key}"`, nowMs)
+    const text = head(node, key === '' ? '' : `"${key}"`, nowMs, aheadMs)
     length += text.length
     parts.push(text)
     stack.push({ node, prefix: `${key}/`, children: childrenOf(node, listing.sorted), isFirst: true })
@@ -147,7 +159,7 @@ function renderDirectory(path: string, directory: Node, listing: Listing, nowMs:
     const key = top.prefix + (isPlain(name) ? name : escaped(name))
     if (node.children !== undefined && listing.recursive) open(node, key)
     else {
-      const text = head(node, `"${key}"`, nowMs) + tail(node)
+      const text = head(node, `"${key}"`, nowMs, aheadMs) + tail(node)
       length += text.length
       parts.push(text)
     }

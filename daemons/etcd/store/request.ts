@@ -223,6 +223,14 @@ function readUint64(text: string): number | bigint | undefined {
   return exact <= UINT64_MAX ? exact : undefined
 }
 
+/** `delayed` moves the expiry of a write, because the wall clock may have stepped while a password was checked. */
+export function delayed<T extends KeysRequest>(wanted: T, byMs: number): T {
+  if (byMs === 0 || wanted.kind !== 'write') return wanted
+  const { operation } = wanted
+  if (!('expiresAtMs' in operation) || operation.expiresAtMs === PERMANENT) return wanted
+  return { ...wanted, operation: { ...operation, expiresAtMs: operation.expiresAtMs + Math.round(byMs) } }
+}
+
 /**
  * `readTtl` converts a time to live in seconds to an expiry time. Like the original, it counts in 64-bit nanoseconds
  * that wrap, so a time to live of centuries gives some other time, perhaps in the past.

@@ -27,7 +27,7 @@ import { Watcher, type WatchSink } from './watcher.ts'
 import { Watchers } from './watchers.ts'
 
 /** 2000-01-01: a new node whose expiry lies before it lives for ever (docs/protocols/etcd.md, "Times to live"). */
-const EXPIRY_MIN_MS = 946_684_800_000
+export const EXPIRY_MIN_MS = 946_684_800_000
 /** Digits of a key that is named by its index. */
 const UNIQUE_DIGITS = 20
 

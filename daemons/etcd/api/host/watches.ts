@@ -1,11 +1,12 @@
 import type { Response } from '#lib/http/response.ts'
 import type { MemberService } from '../../member/service.ts'
 import { StoreError } from '../../store/errors.ts'
+import type { Event } from '../../store/event.ts'
 import { pieceOfEvent } from '../../store/render.ts'
 import type { WatchRequest } from '../../store/request.ts'
 import type { Watcher, WatchSink } from '../../store/watcher.ts'
 import type { Watchers } from '../../store/watchers.ts'
-import { type ApiContext, clusterHeader, JSON_TYPE } from '../context.ts'
+import { type ApiContext, clusterHeader, JSON_TYPE, storeTime } from '../context.ts'
 import { raftHeaders } from '../keys.ts'
 
 /**
@@ -15,13 +16,14 @@ import { raftHeaders } from '../keys.ts'
  */
 export class Watches {
   readonly #service: MemberService
-  readonly #now: () => number
+  readonly #render: Render
   readonly #head: string
   readonly #open = new Set<Watch>()
 
-  constructor({ service, now }: ApiContext) {
+  constructor(context: ApiContext) {
+    const { service } = context
     this.#service = service
-    this.#now = now
+    this.#render = event => pieceOfEvent(event, storeTime(context), service.wallAheadMs)
     this.#head = JSON_TYPE + clusterHeader(service)
   }
 
@@ -34,7 +36,7 @@ export class Watches {
   begin(wanted: WatchRequest, response: Response, cors: string): StoreError | undefined {
     const { store } = this.#service
     const { path, recursive, stream, waitIndex, several = false } = wanted
-    const watch = new Watch(response, this.#now, this.#open, several ? store.watchers : undefined)
+    const watch = new Watch(response, this.#render, this.#open, several ? store.watchers : undefined)
     const watcher = store.watch(path, recursive, stream || several, waitIndex, watch)
     if (watcher instanceof StoreError) return watcher
     const index = `X-Etcd-Index: ${watcher.startIndex}\r\n`
@@ -55,10 +57,12 @@ export class Watches {
   }
 }
 
+type Render = (event: Event) => string | Buffer
+
 /** One client that watches. */
 class Watch implements WatchSink {
   readonly #response: Response
-  readonly #now: () => number
+  readonly #render: Render
   readonly #open: Set<Watch>
   readonly #several: Watchers | undefined
   #isGathering = false
@@ -67,9 +71,9 @@ class Watch implements WatchSink {
    * @param several the `Watchers` to unregister from once all pending events are sent; undefined for a single event or
    *   a stream
    */
-  constructor(response: Response, now: () => number, open: Set<Watch>, several: Watchers | undefined) {
+  constructor(response: Response, render: Render, open: Set<Watch>, several: Watchers | undefined) {
     this.#response = response
-    this.#now = now
+    this.#render = render
     this.#open = open
     this.#several = several
   }
@@ -99,7 +103,7 @@ class Watch implements WatchSink {
     while (!response.needsDrain) {
       const event = watcher.take()
       if (event === undefined) break
-      response.write(pieceOfEvent(event, this.#now()))
+      response.write(this.#render(event))
     }
     if (watcher.closed && watcher.waiting === 0) this.end()
   }

@@ -78,7 +78,7 @@ export class Channel {
   #takenBytes = 0
   #takenAt = 0
   #lastTickAt = 0
-  #activeSinceMs = 0
+  #connectedAt = 0
   #bytesSent = 0
   #successes = 0
   #failures = 0
@@ -159,10 +159,11 @@ export class Channel {
 
   statistics(): PeerStatistics {
     const { current, average, standardDeviation, minimum, maximum } = this.#latency
+    const { env } = this.#owner
     return {
       id: this.id,
       isActive: this.isActive,
-      activeSinceMs: this.#activeSinceMs,
+      activeSinceMs: this.isActive ? Math.round(env.wallClock() - (env.now() - this.#connectedAt)) : 0,
       clockAheadMs: this.#clockAheadMs,
       bytesSent: this.#bytesSent,
       bytesReceived: this.bytesReceived,
@@ -235,7 +236,7 @@ export class Channel {
     this.#takenBytes = 0
     this.#answeredAt = env.now()
     this.#lastTickAt = 0 // The first tick counts as late, which starts the timeout.
-    this.#activeSinceMs = env.wallClock()
+    this.#connectedAt = env.now()
     const reader = new FrameReader(ANSWER_BYTES_MAX)
     socket.on('data', bytes => this.#read(reader, bytes))
     socket.on('drain', () => (this.#isFull = false))
@@ -252,7 +253,6 @@ export class Channel {
     this.#socket = undefined
     this.#batch.take()
     this.#hasDropped = false // `unreachable` below covers the drops so far.
-    this.#activeSinceMs = 0
     this.#owner.log(`lost the connection to ${this.#name()}`)
     this.#retry()
     this.#owner.unreachable(this.id)

@@ -12,7 +12,7 @@ export class ExpiryWatch {
   readonly #paths: readonly string[]
   readonly #log: (line: string) => void
   readonly #timer: NodeJS.Timeout
-  /** The last warning for each file, and its time. */
+  /** The last warning for each file, and its monotonic time. */
   readonly #said = new Map<string, { atMs: number; problem: string }>()
 
   constructor(paths: readonly string[], log: (line: string) => void) {
@@ -28,9 +28,9 @@ export class ExpiryWatch {
   }
 
   #checkCertificates(): void {
-    const nowMs = Date.now()
+    const nowMs = performance.now()
     for (const path of this.#paths) {
-      const problem = problemOf(path, nowMs)
+      const problem = problemOf(path, Date.now())
       const said = this.#said.get(path)
       if (problem === undefined || (said?.problem === problem && nowMs - said.atMs < DAY_MS)) continue
       this.#said.set(path, { atMs: nowMs, problem })

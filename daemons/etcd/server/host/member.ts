@@ -271,6 +271,7 @@ export class MemberServer {
       peers: new Map(origin?.peers.map(peer => [peer.id, peer.peerUrls])),
       clientUrls: config.advertiseClientUrls,
       log: line => log('info', 'etcdserver', line),
+      warn: line => log('warn', 'etcdserver', line),
       onExit,
       tickMs: config.heartbeatMs,
       electionTicks: Math.round(config.electionMs / config.heartbeatMs),

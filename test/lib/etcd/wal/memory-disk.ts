@@ -32,6 +32,10 @@ export class MemoryDisk implements Disk {
   /** Bytes that all files may have together. */
   capacity = Number.POSITIVE_INFINITY
 
+  /** `holds` picks the calls that hang. They answer once it no longer picks them. */
+  holds: (call: string) => boolean = () => false
+  readonly #held: { call: string; answer: () => void }[] = []
+
   /** Answers everything, and what follows from the answers. */
   run(): void {
     for (let step = this.#queue.shift(); step !== undefined; step = this.#queue.shift()) step()
@@ -39,7 +43,8 @@ export class MemoryDisk implements Disk {
 
   /** Answers one call. False when none waits. */
   step(): boolean {
-    const step = this.#queue.shift()
+    const free = this.#held.findIndex(({ call }) => !this.holds(call))
+    const step = free >= 0 ? this.#held.splice(free, 1)[0]!.answer : this.#queue.shift()
     step?.()
     return step !== undefined
   }
@@ -189,7 +194,7 @@ export class MemoryDisk implements Disk {
   #call<T>(call: string, done: Answer<T>, act: () => T): void {
     const word = call.split(' ', 1)[0]!
     this.counts.set(word, (this.counts.get(word) ?? 0) + 1)
-    this.#queue.push(() => {
+    const answer = () => {
       const planned = this.fault(call)
       if (planned !== undefined) return done(planned, undefined as T)
       let value: T
@@ -200,7 +205,8 @@ export class MemoryDisk implements Disk {
         return done(error as DiskError, undefined as T)
       }
       done(undefined, value)
-    })
+    }
+    this.#queue.push(() => (this.holds(call) ? void this.#held.push({ call, answer }) : answer()))
   }
 }
 
