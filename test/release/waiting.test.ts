@@ -7,6 +7,8 @@ import { join } from 'node:path'
 import t from 'tap'
 import { serveFolder } from '../../build/release/host/serve.ts'
 import { Store } from '../../update-engine/agent/host/store.ts'
+import { EXTENSIONS, ExtensionStore } from '../../update-engine/extensions/host/store.ts'
+import { withSet } from '../../update-engine/extensions/sets.ts'
 import { encodeAnswer } from '../../update-engine/omaha/answer.ts'
 import { decodeRequest } from '../../update-engine/omaha/request.ts'
 import { encodeState } from '../../update-engine/slots/grubenv.ts'
@@ -263,3 +265,32 @@ t.test('a request that arrives during a check is run after it', async t => {
   ])
   t.equal(await machine.boot(), '1.1.0')
 })
+
+t.test(
+  'a waiting update that lacks an extension of the machine is withdrawn, with all that was brought for it',
+  async t => {
+    const { mirror, machine, check } = await setUp(t)
+    const extensions = { tree: blocksOf(range(100, 110)) }
+    const offered = await mirror.release({ version: '1.1.0', root: blocksOf(range(1, 40)), extensions })
+    await mirror.channel([offered])
+    const store = new ExtensionStore(join(machine.folder, EXTENSIONS))
+    const install = async name => {
+      const verity = { rootHash: 'ab'.repeat(32), salt: 'cd'.repeat(32), dataBlocks: 1 }
+      const rest = { arch: 'amd64', summary: name, units: [], packages: [] }
+      await store.prepare()
+      await store.write(
+        withSet(await store.read(), '1.0.0', [
+          { type: 'extension', name, version: '1.0.0', verity, ...rest },
+        ]),
+      )
+    }
+    const versions = async () => [...(await store.read()).systems.keys()].sort()
+    await check()
+    await install('tree')
+    t.match(await check(), { operation: WAITS, hasFailed: false })
+    t.strictSame(await versions(), ['1.0.0', '1.1.0'])
+    await install('nfs')
+    t.match(await check(), { operation: 'IDLE', reason: /withdrawn: .* no extension nfs/ })
+    t.strictSame(await versions(), ['1.0.0'])
+  },
+)

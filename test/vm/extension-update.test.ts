@@ -14,6 +14,7 @@ import { patience } from '../lib/pace.ts'
 import { FILE_TIMEOUT_MS, restart, said, startMachine } from './lib/guest.ts'
 import { openLaboratory, ROOT } from './lib/image.ts'
 import { Releases } from './lib/releases.ts'
+import { asRoot, once } from './lib/shell.ts'
 
 const BOOT_MS = patience(400_000)
 const FIRST = '93.0.0'
@@ -43,7 +44,7 @@ const machine = await startMachine(t, laboratory, { disk: { base: images.raw, fo
 await machine.waitBoot({ timeoutMs: BOOT_MS })
 await said(
   machine,
-  `sudo mkdir -p /etc/coreos; echo MIRROR=${releases.mirror} | sudo tee /etc/coreos/update.conf`,
+  `sudo mkdir -p /etc/coreos; echo MIRROR=${releases.mirror} | sudo tee /etc/coreos/update.conf; echo REBOOT_STRATEGY=off | sudo tee -a /etc/coreos/update.conf`,
 )
 /** `tried` returns a command's output and exit status, also when it fails. */
 const tried = async (command: string): Promise<string> => {
@@ -55,15 +56,21 @@ const versionNow = async () => await said(machine, '. /etc/os-release; echo $VER
 
 t.test('by name, from where updates come from', async t => {
   t.match(await tried('sudo extensionctl install htop'), /released without extension htop.*it has nfs, tree/s)
-  t.match(await tried('sudo extensionctl install tree nfs'), /installed tree: .*installed nfs: .*status 0/s)
+  t.match(await tried('sudo extensionctl install tree'), /installed tree: .*status 0/s)
   t.match(await tried('sudo extensionctl install tree'), /installed already/)
   t.match(await said(machine, 'tree --version'), /^tree v/)
 })
 
-t.test('the next version brings both along', async t => {
+t.test('the next version brings both along, also one that is installed while it waits', async t => {
   await offer('94.0.0', ['tree', 'nfs'])
   t.match(await update(), /UPDATED_NEED_REBOOT/)
   t.comment(await said(machine, 'journalctl -u update-engine -o cat | grep bytes'))
+  const late = await tried('sudo extensionctl install nfs')
+  t.match(late, /installed nfs: .*status 0/s)
+  t.match(late, /94\.0\.0 waits for the restart/)
+  t.comment(late)
+  const brought = "journalctl -u update-engine -o cat | grep 'extension nfs is here'"
+  t.match(await asRoot(machine, once(brought)), /for version 94\.0\.0/)
   await restart(machine)
   t.equal(await versionNow(), '94.0.0')
   t.match(await said(machine, 'tree --version'), /^tree v/)

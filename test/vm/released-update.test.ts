@@ -15,6 +15,7 @@ import { asRoot, BOOT_MS, once, reboot } from './lib/shell.ts'
 
 const [OLD, NEW] = ['0.1.0', '0.2.0']
 const HEALTHY = once('test -e /run/orlop/boot-complete')
+const INTACT = `systemctl is-system-running --wait; ${once('etcdctl get /message')}`
 /** Has the machine's own timer elapse now. */
 const TIMER = `mkdir -p /run/systemd/system/update-engine.timer.d
   printf '[Timer]\\nOnActiveSec=1\\nRandomizedDelaySec=0\\n' > /run/systemd/system/update-engine.timer.d/now.conf
@@ -53,7 +54,7 @@ t.test('a machine of 6acda97 updates itself, and can be put back', { skip: relea
   await reboot(machine, TIMER)
   t.equal(await version(), NEW)
   t.match(await verdict(), `it runs version ${NEW}`)
-  t.equal(await sh('systemctl is-system-running --wait; etcdctl get /message'), 'running\nkept')
+  t.equal(await sh(INTACT), 'running\nkept')
   const { history, state } = await server.machine('')
   t.equal(state, 'current')
   t.comment(
@@ -69,5 +70,5 @@ t.test('a machine of 6acda97 updates itself, and can be put back', { skip: relea
   const reason = await verdict()
   t.match(reason, /left by hand/, 'the old agent keeps away from the version too')
   t.comment(reason)
-  t.equal(await sh('systemctl is-system-running --wait; etcdctl get /message'), 'running\nkept')
+  t.equal(await sh(INTACT), 'running\nkept')
 })

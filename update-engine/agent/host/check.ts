@@ -173,7 +173,7 @@ export class Check {
   }
 
   /** The order matters: the restart is called off first, and what needs room on STATE comes last. */
-  async #withdraw({ facts, running }: Scene, { why, tells }: StepOf<'withdraw'>): Promise<void> {
+  async #withdraw({ facts, running, supplier }: Scene, { why, tells }: StepOf<'withdraw'>): Promise<void> {
     const { machine, store, log, board } = this.#agent
     const { version, slot } = facts.waiting!
     await store.setNeedReboot(undefined)
@@ -184,6 +184,7 @@ export class Check {
     await board.set({ operation: 'CHECKING_FOR_UPDATE', ...NO_UPDATE })
     this.#withdrawn()
     await store.saveMemory({ ...(await store.readMemory()), installed: undefined })
+    await supplier.dropExtensions(running.version).catch(error => this.#troubleOf(error))
     if (!tells) return
     const cancellation = { version, why: this.#withdrawal }
     await store.setCancelled(cancellation)

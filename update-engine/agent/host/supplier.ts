@@ -8,7 +8,7 @@ import { checkVariant, followRoots, type Look, readChannel, readRelease } from '
 import type { Source } from '../source.ts'
 import type { Settings } from '../update-conf.ts'
 import type { Agent } from './check.ts'
-import { bringExtensions } from './extensions.ts'
+import { bringExtensions, dropBrought } from './extensions.ts'
 import { FolderSource } from './folder.ts'
 import { mirrorsOf } from './read-update-conf.ts'
 import { WebSource } from './web.ts'
@@ -81,6 +81,14 @@ export class Supplier {
     return release
   }
 
+  /** `dropExtensions` removes the extensions that were brought for a withdrawn update. */
+  async dropExtensions(running: string): Promise<void> {
+    const { machine } = this.#agent
+    const store = new ExtensionStore(machine.path(EXTENSIONS))
+    if ((await store.read()).systems.size > 0)
+      await withLock(machine.path(EXTENSIONS_LOCK), () => dropBrought(store, running))
+  }
+
   close(): void {
     this.#web?.close()
   }
@@ -92,11 +100,14 @@ export class Supplier {
     // Nobody chose the extensions that came with the disk image, so they must not hold back an update.
     const oem = new OemExtensions(machine.path(OEM_EXTENSIONS), log)
     const optional = (await oem.all()).map(({ name }) => name)
-    const brought = await withLock(machine.path(EXTENSIONS_LOCK), () =>
-      bringExtensions(store, running, { source: this.source, release, rate: this.#settings.rate }, optional),
+    const changed = (brought: readonly { name: string }[]): void => {
+      for (const name of optional.filter(name => !brought.some(one => one.name === name)))
+        log(`version ${release.version} has no extension ${name}, and will run without it`)
+      for (const { name } of brought) log(`extension ${name} is here for version ${release.version}`)
+    }
+    const supply = { source: this.source, release, rate: this.#settings.rate }
+    await withLock(machine.path(EXTENSIONS_LOCK), () =>
+      bringExtensions(store, running, supply, optional, changed),
     )
-    for (const name of optional.filter(name => !brought.some(one => one.name === name)))
-      log(`version ${release.version} has no extension ${name}, and will run without it`)
-    for (const { name } of brought) log(`extension ${name} is here for version ${release.version}`)
   }
 }
