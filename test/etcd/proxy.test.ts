@@ -77,7 +77,7 @@ t.test('what goes through a proxy, and whom it asks', async t => {
   t.equal((await front.ask('DELETE', '/v2/keys/a')).status, 501)
 })
 
-t.test('a member that hangs is found out, and watches are left alone', async t => {
+t.test('a member that hangs is found out, and watches go on', async t => {
   const folder = await ownFolder(t)
   const [n1, n2, front] = ['n1', 'n2', 'front'].map(name => new Place(name, folder)) as [Place, Place, Place]
   const initial = ['--initial-cluster', `${n1.entry},${n2.entry}`]

@@ -1,8 +1,10 @@
 /** A client URL of a member, as the proxy knows it. */
 export interface Endpoint {
   readonly url: string
-  /** It is not asked before that time, by the clock of the caller. */
+  /** It is asked last before that time, by the clock of the caller. */
   badUntilMs: number
+  /** The count of its answers, by which a caller sees whether it has answered anybody meanwhile. */
+  answers?: number
 }
 
 /** `Director` picks endpoints: all that have not failed recently, in random order. It has no I/O and no clock. */
@@ -35,18 +37,32 @@ export class Director {
 
   /** `turn` returns the endpoints to try, in order. It is empty if all have failed recently. */
   turn(nowMs: number): Endpoint[] {
-    const fine = this.#endpoints.filter(({ badUntilMs }) => badUntilMs <= nowMs)
-    for (let last = fine.length - 1; last > 0; last--) {
-      const other = Math.floor(this.#random() * (last + 1))
-      const endpoint = fine[last]!
-      fine[last] = fine[other]!
-      fine[other] = endpoint
-    }
-    return fine
+    return this.#shuffle(this.#endpoints.filter(({ badUntilMs }) => badUntilMs <= nowMs))
+  }
+
+  /** `reserve` returns the endpoints that have failed recently. They are tried when no other one serves. */
+  reserve(nowMs: number): Endpoint[] {
+    return this.#shuffle(this.#endpoints.filter(({ badUntilMs }) => badUntilMs > nowMs))
   }
 
   /** `failed` marks an endpoint as unreachable for a while. */
   failed(endpoint: Endpoint, nowMs: number): void {
     endpoint.badUntilMs = nowMs + this.#failureWaitMs
+  }
+
+  /** `answered` ends the ban of an endpoint. */
+  answered(endpoint: Endpoint): void {
+    endpoint.badUntilMs = 0
+    endpoint.answers = (endpoint.answers ?? 0) + 1
+  }
+
+  #shuffle(endpoints: Endpoint[]): Endpoint[] {
+    for (let last = endpoints.length - 1; last > 0; last--) {
+      const other = Math.floor(this.#random() * (last + 1))
+      const endpoint = endpoints[last]!
+      endpoints[last] = endpoints[other]!
+      endpoints[other] = endpoint
+    }
+    return endpoints
   }
 }

@@ -1,5 +1,4 @@
 import { request as ask, type ClientAgent } from '#lib/http/host/client.ts'
-import { jsonMessage } from '#lib/http/reply.ts'
 import type { Request } from '#lib/http/request.ts'
 import type { Response } from '#lib/http/response.ts'
 import { certificateFault } from '#lib/tls/fault.ts'
@@ -28,18 +27,17 @@ export class Forwarder {
       ask: async url => void (await ask({ url: `${url}/version`, timeoutMs: SIGN_OF_LIFE_MS_MAX, agent })),
       isKnown: endpoint => director.has(endpoint),
       failed: endpoint => director.failed(endpoint, performance.now()),
+      answered: endpoint => director.answered(endpoint),
     })
   }
 
   /** `forward` answers the request exactly once. */
   forward(request: Request, response: Response): void {
-    const turn = this.#director.turn(performance.now())
-    if (turn.length === 0) {
-      const refusal = jsonMessage(503, 'httpproxy: zero endpoints currently available')
-      response.end(refusal.status, refusal.headers, refusal.body)
-      return
-    }
-    const attempt = new Attempt(request, response, turn, {
+    const nowMs = performance.now()
+    const fine = this.#director.turn(nowMs)
+    const attempt = new Attempt(request, response, [...fine, ...this.#director.reserve(nowMs)], {
+      isLastResort: fine.length === 0,
+      answered: endpoint => this.#director.answered(endpoint),
       agent: this.#agent,
       config: this.#config,
       pulse: this.#pulse,

@@ -11,6 +11,8 @@ export interface PulseOptions {
   isKnown(endpoint: Endpoint): boolean
   /** A member does not answer, or still does not. */
   failed(endpoint: Endpoint): void
+  /** A member has answered a probe. */
+  answered?(endpoint: Endpoint): void
   /** Tests override `PATIENCE_MS`. */
   patienceMs?: number
 }
@@ -36,7 +38,7 @@ export class Pulse {
   }
 
   /**
-   * A request waits for the head of its answer.
+   * A request waits for its connection, or for a part of its answer.
    *
    * @param lost called once if the member does not answer anything
    * @returns ends the wait
@@ -68,11 +70,15 @@ export class Pulse {
       this.#patients.delete(endpoint)
       return
     }
+    const { answers } = endpoint
     try {
       await this.#options.ask(endpoint.url)
       patient.isLost = false
+      this.#options.answered?.(endpoint)
     } catch (error) {
-      patient.isLost = true
+      // A member that has answered others meanwhile is busy, not down.
+      patient.isLost = endpoint.answers === answers
+      if (!patient.isLost) return this.#later(endpoint, patient)
       this.#options.failed(endpoint)
       const why = new Error(`it does not answer: ${(error as Error).message}`)
       const waiting = [...patient.waiting]
