@@ -92,6 +92,7 @@ function compile(config: View, options: CloudConfigOptions, findings: Findings):
     ...hosts,
     ...files.filter(({ append }) => append.length > 0),
     ...services.flannel,
+    ...services.secrets,
     ...services.update,
     ...(isWritten ? [] : environment(substitutes)),
     ...units,

@@ -1,4 +1,5 @@
 import { quote } from '#lib/cli/quote.ts'
+import { hideLogins } from '#lib/etcd/login.ts'
 import { UPDATE_CONF, UPDATE_DEFAULTS } from '#lib/update-conf/keys.ts'
 import type { CommandStep, FileStep, Origin, SettingsStep, UnitStep, Verb } from '../plan/plan.ts'
 import { environmentLine } from './environment.ts'
@@ -17,6 +18,8 @@ export interface ServiceSteps {
   oem: FileStep[]
   update: SettingsStep[]
   flannel: FileStep[]
+  /** Files with the passwords of units. */
+  secrets: FileStep[]
   units: UnitStep[]
   commands: CommandStep[]
 }
@@ -27,6 +30,14 @@ const OEM_RELEASE = '/etc/oem-release'
 const FLANNELD = 'flanneld.service'
 const LOCKSMITHD = 'locksmithd.service'
 const UPDATE_ENGINE = 'update-engine.service'
+/** The folder is not in /run, because Ignition writes the same drop-ins once and for all. */
+const SECRETS = '/etc/coreos'
+const SECRET_MODE = 0o600
+/** The units that take passwords, each with its file that wins over the user-data and so has to be read last. */
+const OVERRIDES = new Map([
+  ['fleet.service', '/etc/default/fleet'],
+  [LOCKSMITHD, UPDATE_CONF],
+])
 
 /**
  * `compileServices` returns the steps for the sections etcd, etcd2, fleet, flannel, locksmith, update, oem and
@@ -38,11 +49,12 @@ export function compileServices(coreos: View, findings: Findings): ServiceSteps 
     oem: oem(coreos.map('oem')),
     update: [],
     flannel: flannel(coreos.map('flannel')),
+    secrets: [],
     units: [],
     commands: [],
   }
   const add = (section: string, unit: string, prefix: string, settings: readonly Setting[]) =>
-    steps.units.push(...dropIn(unit, prefix, settings, coreos.at(section)))
+    dropIn(steps, unit, prefix, settings, coreos.at(section))
   add('etcd', 'etcd.service', 'ETCD', translateEtcd(coreos.map('etcd'), findings))
   add('etcd2', 'etcd2.service', 'ETCD', settingsOf(coreos.map('etcd2'), ETCD2))
   add('fleet', 'fleet.service', 'FLEET', settingsOf(coreos.map('fleet'), FLEET))
@@ -69,18 +81,43 @@ function variable(prefix: string, key: string): string {
   return `${prefix}_${key.toUpperCase()}`
 }
 
-function dropIn(unit: string, prefix: string, settings: readonly Setting[], origin: Origin): UnitStep[] {
-  if (settings.length === 0) return []
-  const lines = settings.map(({ key, value }) => environmentLine(variable(prefix, key), value))
+/** `dropIn` keeps passwords in a file of root, because `systemctl show` gives `Environment=` to every user. */
+function dropIn(
+  steps: ServiceSteps,
+  unit: string,
+  prefix: string,
+  settings: readonly Setting[],
+  origin: Origin,
+): void {
+  if (settings.length === 0) return
+  const override = OVERRIDES.get(unit)
+  const secrets = override === undefined ? [] : settings.filter(isSecret)
+  const lines = settings
+    .filter(setting => !secrets.includes(setting))
+    .map(({ key, value }) => environmentLine(variable(prefix, key), value))
+  if (secrets.length > 0) {
+    const path = `${SECRETS}/${unit}.env`
+    // `%%` means `%` in every value of these sections.
+    const text = secrets.map(
+      ({ key, value }) => `${variable(prefix, key)}=${word(value.replaceAll('%%', '%'))}\n`,
+    )
+    steps.secrets.push({ ...plainFile(path, text.join(''), origin), mode: SECRET_MODE })
+    lines.push(`EnvironmentFile=${path}\n`, `EnvironmentFile=-${override}\n`)
+  }
   const content = `[Service]\n${lines.join('')}`
-  return [{ kind: 'unit', name: unit, runtime: true, dropIns: [{ name: DROP_IN, content }], origin }]
+  steps.units.push({ kind: 'unit', name: unit, runtime: true, dropIns: [{ name: DROP_IN, content }], origin })
+}
+
+function isSecret({ key, value }: Setting): boolean {
+  return key.endsWith('password') || hideLogins(value) !== value
 }
 
 function flannel(section: View): FileStep[] {
-  const lines = settingsOf(section, FLANNEL).map(
-    ({ key, value }) => `${variable('FLANNELD', key)}=${word(value)}`,
-  )
-  return lines.length === 0 ? [] : [plainFile(FLANNEL_ENVIRONMENT, lines.join('\n'), section.origin)]
+  const settings = settingsOf(section, FLANNEL)
+  if (settings.length === 0) return []
+  const lines = settings.map(({ key, value }) => `${variable('FLANNELD', key)}=${word(value)}`)
+  const file = plainFile(FLANNEL_ENVIRONMENT, lines.join('\n'), section.origin)
+  return [settings.some(isSecret) ? { ...file, mode: SECRET_MODE } : file]
 }
 
 /** A value of an EnvironmentFile= (systemd.exec(5)), quoted only where necessary. */

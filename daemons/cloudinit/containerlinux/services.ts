@@ -9,6 +9,13 @@ import type { Finding } from '../plan/report.ts'
  * They are persistent: Ignition is applied once, while a cloud-config is applied again at each start.
  */
 export function serviceSteps(coreos: View, findings: Finding[]): Step[] {
-  const { oem, flannel, update, units, commands } = compileServices(coreos, new Findings(findings))
-  return [...oem, ...flannel, ...update, ...units.map(unit => ({ ...unit, runtime: false })), ...commands]
+  const { oem, flannel, secrets, update, units, commands } = compileServices(coreos, new Findings(findings))
+  return [
+    ...oem,
+    ...flannel,
+    ...secrets,
+    ...update,
+    ...units.map(unit => ({ ...unit, runtime: false })),
+    ...commands,
+  ]
 }

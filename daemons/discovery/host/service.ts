@@ -93,7 +93,8 @@ export class DiscoveryService {
       } catch (error) {
         if (!(error instanceof Error)) throw error
         const [why] = error.message.split('\n')
-        this.#log(`${request.method} ${request.path}: ${why}`)
+        // The path holds the token, with which anybody can join a founding.
+        this.#log(`${request.method} ${request.path}: ${why}`.replace(/[0-9a-f]{32}/gi, '(token)'))
         if (!response.isEnded && !response.isGone) send(textError(500, `the store does not answer: ${why}`))
       }
     }

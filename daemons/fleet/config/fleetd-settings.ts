@@ -1,4 +1,5 @@
 import { UserError } from '#lib/errors.ts'
+import { hideLogins } from '#lib/etcd/login.ts'
 import { parseSeconds, parseSpan } from '#lib/fleet/span.ts'
 import { nearest } from '#lib/text/nearest.ts'
 import { integerOfWord, truthOfWord } from '#lib/text/scalar.ts'
@@ -158,7 +159,10 @@ class Reader {
       .filter(part => part !== '')
     for (const server of servers) {
       if (!/^https?:\/\/[^/\s]+\/?$/.test(server))
-        throw this.#error('etcd_servers', `${JSON.stringify(server)} is no URL such as http://127.0.0.1:2379`)
+        throw this.#error(
+          'etcd_servers',
+          `${JSON.stringify(hideLogins(server))} is no URL such as http://127.0.0.1:2379`,
+        )
     }
     if (servers.length === 0) throw this.#error('etcd_servers', 'names no server')
     return servers

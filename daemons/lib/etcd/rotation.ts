@@ -1,4 +1,5 @@
 import { EndpointError, NoEndpointsError } from './errors.ts'
+import { hideLogins } from './login.ts'
 
 /**
  * `Rotation` says which endpoint is asked, and which next: all requests go to one pinned endpoint until it fails, so that a
@@ -84,10 +85,16 @@ export function memberFailure(
 ): EndpointError | undefined {
   if (status < 500 || status > 599) return undefined
   if (body.includes(NO_SPACE))
-    return new EndpointError(`client: etcd member ${endpoint} takes no writes: ${NO_SPACE}`, false)
+    return new EndpointError(
+      `client: etcd member ${hideLogins(endpoint)} takes no writes: ${NO_SPACE}`,
+      false,
+    )
   if (status === 500 || status === 503)
-    return new EndpointError(`client: etcd member ${endpoint} has no leader`, false)
-  return new EndpointError(`client: etcd member ${endpoint} returns server error [${reason}]`, false)
+    return new EndpointError(`client: etcd member ${hideLogins(endpoint)} has no leader`, false)
+  return new EndpointError(
+    `client: etcd member ${hideLogins(endpoint)} returns server error [${reason}]`,
+    false,
+  )
 }
 
 /** `NO_SPACE` is the error message of our members when their disk is full. */

@@ -119,6 +119,33 @@ export const SERVICES: Case[] = [
     contents: { '/run/flannel/options.env': 'FLANNELD_ETCD_PREFIX=/n\nFLANNELD_IFACE=eth1' },
   },
   {
+    name: 'the password of locksmith',
+    config: section('locksmith', `    etcd-username: joe\n    etcd-password: 'a "$b" %H%%'\n`),
+    plan: ['file /etc/coreos/locksmithd.service.env 0600, 41 bytes', `unit locksmithd.service: ${UNTIL}`],
+    contents: {
+      '/etc/coreos/locksmithd.service.env': 'LOCKSMITHD_ETCD_PASSWORD="a \\"\\$b\\" %H%"\n',
+      'locksmithd.service/20-cloudinit.conf': `${environment('LOCKSMITHD_ETCD_USERNAME=joe')}EnvironmentFile=/etc/coreos/locksmithd.service.env\nEnvironmentFile=-/etc/coreos/update.conf\n`,
+    },
+  },
+  {
+    name: 'the passwords of fleet',
+    config: section('fleet', '    etcd-servers: http://joe:a@h:1\n    etcd-password: b\n'),
+    plan: ['file /etc/coreos/fleet.service.env 0600, 58 bytes', `unit fleet.service: ${UNTIL}`],
+    contents: {
+      '/etc/coreos/fleet.service.env': 'FLEET_ETCD_SERVERS=http://joe:a@h:1\nFLEET_ETCD_PASSWORD=b\n',
+      'fleet.service/20-cloudinit.conf':
+        '[Service]\nEnvironmentFile=/etc/coreos/fleet.service.env\nEnvironmentFile=-/etc/default/fleet\n',
+    },
+  },
+  {
+    name: 'the password of flannel',
+    config: section('flannel', '    etcd-password: b\n'),
+    plan: ['file /run/flannel/options.env 0600, 24 bytes'],
+    findings: [
+      'line 3:3: warning: flannel: flannel is not in the image: containers of one machine share a bridge',
+    ],
+  },
+  {
     name: 'locksmith',
     config: section(
       'locksmith',

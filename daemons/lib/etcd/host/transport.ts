@@ -3,6 +3,7 @@ import { CERTIFICATE_HEADER, certificateRefused } from '../../http/refusal.ts'
 import * as https from '../../tls/host/https.ts'
 import { EndpointError } from '../errors.ts'
 import { describeConnection } from '../failure.ts'
+import { hideLogins } from '../login.ts'
 import type { EtcdRequest } from '../request.ts'
 import type { Reply } from '../response.ts'
 import type { SendOptions, Transport } from '../transport.ts'
@@ -93,7 +94,7 @@ export class HttpTransport implements Transport {
       const outgoing = this.#open(url, request, options)
       const onAbort = (): void => finish(signal.reason)
       const onHeaderTimeout = (): void =>
-        finish(new EndpointError(`client: endpoint ${endpoint} exceeded header timeout`, false))
+        finish(new EndpointError(`client: endpoint ${hideLogins(endpoint)} exceeded header timeout`, false))
       const headerTimer = headerTimeoutMs > 0 ? setTimeout(onHeaderTimeout, headerTimeoutMs) : undefined
       let dialTimer: NodeJS.Timeout | undefined
       const finish = (error: unknown): void => {
