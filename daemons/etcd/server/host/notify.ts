@@ -1,30 +1,16 @@
-import { spawn } from 'node:child_process'
-
-const PROGRAM = 'systemd-notify'
-/** The longest wait for a service manager that does not accept the message. */
-const TELL_MS_MAX = 2_000
+import { ONCE, tellSystemd, UNTIL_HEARD } from '#lib/host/notify.ts'
 
 /**
- * `notifyManager` reports this process's state to the service manager, if it asked for that (`Type=notify`). Node has
- * no unix datagram sockets, so `systemd-notify` sends the message and the unit needs `NotifyAccess=all`. A failure does
- * not affect the server; the manager will report that it is waiting.
+ * `notifyManager` reports this process's state to the service manager. `READY=1` is repeated until it is heard, because
+ * the unit and all that follow it wait for that. A failure does not affect the server.
  *
- * @param state such as `READY=1`
  * @param log receives the reason for a failure
- * @returns resolves when the message was sent or has failed, within a short timeout
+ * @param signal ends the attempts
  */
-export function notifyManager(state: string, log: (line: string) => void): Promise<void> {
-  if ((process.env['NOTIFY_SOCKET'] ?? '') === '') return Promise.resolve()
-  return new Promise(done => {
-    const child = spawn(PROGRAM, [`--pid=${process.pid}`, state], { stdio: 'ignore', timeout: TELL_MS_MAX })
-    child.once('error', error => {
-      log(`cannot tell systemd ${state}: ${error.message}`)
-      done()
-    })
-    child.once('exit', (status, signal) => {
-      if (status !== 0) log(`cannot tell systemd ${state}: ${PROGRAM} ended with ${status ?? signal}`)
-      done()
-    })
-    child.unref()
-  })
+export function notifyManager(
+  state: string,
+  log: (line: string) => void,
+  signal?: AbortSignal,
+): Promise<void> {
+  return tellSystemd(state, log, { patience: state === 'READY=1' ? UNTIL_HEARD : ONCE, signal })
 }
