@@ -6,6 +6,7 @@ import { flagsOfFile } from './file.ts'
 import { FLAGS, IGNORED, OLD_NAMES } from './flags.ts'
 import { helpText, versionText } from './help.ts'
 import { idleNotices, riskNotices } from './idle.ts'
+import { hideSecrets, shownValue } from './secrets.ts'
 import { wordForFlag, wordOfVariable } from './words.ts'
 
 /** `ConfigFile` holds a configuration file as parsed YAML. */
@@ -98,14 +99,22 @@ function addEnvironment(
     const name = variable.slice('ETCD_'.length).toLowerCase().replaceAll('_', '-')
     const spec = flags.find(name)
     if (spec === undefined) {
-      note(notices, 'warn', `unrecognized environment variable ${variable}=${value}`)
+      note(
+        notices,
+        'warn',
+        `unrecognized environment variable ${variable}=${shownValue(variable, value, false)}`,
+      )
       continue
     }
     if (flags.given(name))
       throw new ConflictError(
         `conflicting environment variable "${variable}" is shadowed by corresponding command-line flag (either unset environment variable or disable flag)`,
       )
-    note(notices, 'info', `recognized and used environment variable ${variable}=${value}`)
+    note(
+      notices,
+      'info',
+      `recognized and used environment variable ${variable}=${shownValue(variable, value, true)}`,
+    )
     try {
       flags.set(name, wordOfVariable(spec.type, value))
       used.add(name)
@@ -179,5 +188,5 @@ function note(notices: Notice[], level: 'info' | 'warn', text: string): void {
 }
 
 function end(status: number, out: string, err: string): Start {
-  return { kind: 'end', status, out, err }
+  return { kind: 'end', status, out, err: hideSecrets(err) }
 }
