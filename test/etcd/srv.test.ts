@@ -17,6 +17,7 @@ t.test('founders, a proxy, and records that are no good', async t => {
   ) as Place[]
   const servers = await serveNames(t, {
     [`${SERVICE}.two.test`]: [srv(n1!.address), srv(n2!.address)],
+    '_etcd-client._tcp.two.test': [srv(n2!.address, 2379)],
     '_etcd-server-blue._tcp.one.test': [srv('member.one.test')],
     'member.one.test': [{ a: alone!.address }],
     [`${SERVICE}.others.test`]: [srv(n1!.address), srv('nobody.others.test')],
@@ -30,6 +31,9 @@ t.test('founders, a proxy, and records that are no good', async t => {
   for (const member of members) await member.says('published')
   t.equal(await n1!.set('/a', '1'), 201)
   t.equal(await n2!.get('/a'), '1')
+  const words = ['--discovery-srv', 'two.test', 'get', '/a']
+  const etcdctl = new Program(t, 'daemons/etcdctl/main.ts', words, { ORLOP_DNS_SERVERS: servers })
+  t.strictSame([await etcdctl.ended(), etcdctl.out], [0, '1\n'], 'etcdctl asks the same servers')
   const proxy = run(front!, ['--discovery-srv', 'two.test', '--proxy', 'on'])
   await proxy.says('httpproxy: endpoints found')
   t.equal(await front!.get('/a'), '1')

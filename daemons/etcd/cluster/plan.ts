@@ -1,5 +1,6 @@
 import { UserError } from '#lib/errors.ts'
 import type { Config } from '../config/config.ts'
+import { canonicalUrl } from '../config/urls.ts'
 import { clusterId, memberId } from '../member/identity.ts'
 import type { ClusterMember } from '../member/service.ts'
 import type { MemberId } from '../raft/types.ts'
@@ -53,7 +54,7 @@ export function firstStep(state: DataState, config: Config): FirstStep {
   if (config.forceNewCluster)
     throw new UserError(
       `--force-new-cluster needs the data of a member, and ${config.dataDir} holds none`,
-      'is --data-dir right?',
+      'is --data-dir right? If this member is to join a cluster, start without the flag',
     )
   if (config.proxy !== 'off') return 'proxy'
   if (config.rejoin) return 'rejoin'
@@ -136,7 +137,7 @@ export function joiningOrigin(
   if (members.length !== cluster.size) throw invalid('member count is unequal')
   let self: ClusterMember | undefined
   for (const [name, peerUrls] of cluster) {
-    const member = members.find(candidate => equal(candidate.peerUrls, peerUrls))
+    const member = memberAt(members, peerUrls, equal)
     if (member === undefined)
       throw invalid(`unmatched member while checking PeerURLs (${peerUrls.join(',')})`)
     if (name === own.name) self = member
@@ -167,10 +168,26 @@ export function originOf(
 /** `SameUrls` says whether two lists name the same places. */
 export type SameUrls = (left: readonly string[], right: readonly string[]) => boolean
 
-/** `sameUrls` compares two lists of URLs as text, in any order. */
+/** `sameUrls` compares two lists of URLs in any order and spelling. It does not resolve names. */
 export function sameUrls(left: readonly string[], right: readonly string[]): boolean {
-  const sorted = right.toSorted()
-  return left.length === right.length && left.toSorted().every((url, at) => url === sorted[at])
+  const sorted = right.map(canonicalUrl).sort()
+  return (
+    left.length === right.length &&
+    left
+      .map(canonicalUrl)
+      .sort()
+      .every((url, at) => url === sorted[at])
+  )
+}
+
+/** `memberAt` finds a member by its peer URLs. A match by name wins, since several names may share an address. */
+export function memberAt(
+  members: readonly ClusterMember[],
+  urls: readonly string[],
+  equal: SameUrls,
+): ClusterMember | undefined {
+  const find = (same: SameUrls) => members.find(({ peerUrls }) => same(peerUrls, urls))
+  return find(sameUrls) ?? find(equal)
 }
 
 function checkOwn(
@@ -187,7 +204,7 @@ function checkOwn(
   if (equal(listed, peerUrls)) return
   const shown = listed.map(url => `${name}=${url}`).join(',')
   const urls = peerUrls.join(',')
-  const missing = listed.some(url => !peerUrls.includes(url))
+  const missing = listed.some(url => !peerUrls.some(own => equal([own], [url])))
   throw new UserError(
     missing
       ? `--initial-cluster has ${shown} but missing from --initial-advertise-peer-urls=${urls}`
@@ -198,7 +215,7 @@ function checkOwn(
 
 function checkDistinct(cluster: ReadonlyMap<string, readonly string[]>): void {
   const seen = new Set<string>()
-  for (const url of [...cluster.values()].flat()) {
+  for (const url of [...cluster.values()].flat().map(canonicalUrl)) {
     if (seen.has(url)) throw new UserError(`initial cluster ${textOf(cluster)} has duplicate url`)
     seen.add(url)
   }

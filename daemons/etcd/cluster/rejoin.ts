@@ -1,7 +1,7 @@
 import { UserError } from '#lib/errors.ts'
 import type { ClusterMember } from '../member/service.ts'
 import type { MemberId } from '../raft/types.ts'
-import { type SameUrls, sameUrls } from './plan.ts'
+import { memberAt, type SameUrls, sameUrls } from './plan.ts'
 
 /**
  * The next step of a member that has lost its disk. Its old id may not come back: others may count on votes and entries
@@ -23,13 +23,13 @@ export function rejoinStep(
   peerUrls: readonly string[],
   equal: SameUrls = sameUrls,
 ): RejoinStep {
-  const self = members.find(member => equal(member.peerUrls, peerUrls))
+  const self = memberAt(members, peerUrls, equal)
   if (self === undefined) return { kind: 'add' }
   if (self.name === '') return { kind: 'join', self }
   if (members.length < 2)
     throw new UserError(
       'there is no other member that has the data',
-      'restore a backup: start it with --force-new-cluster',
+      'restore a backup, or start a copy of its data directory with --force-new-cluster',
     )
   return { kind: 'remove', id: self.id }
 }

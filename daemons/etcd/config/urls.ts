@@ -72,7 +72,8 @@ export function parseTarget(url: string): Target {
  */
 export function checkBindable(url: string): void {
   const { scheme, host } = parseTarget(url)
-  if (scheme.startsWith('unix') || host === 'localhost' || host === '' || isAddress(host)) return
+  if (scheme.startsWith('unix') || canonicalHost(host) === 'localhost' || host === '' || isAddress(host))
+    return
   throw new UserError(`expected IP in URL for binding (${url})`)
 }
 
@@ -80,6 +81,42 @@ export function checkBindable(url: string): void {
 export function isAddress(host: string): boolean {
   if (host.includes(':')) return /^[0-9a-f:.]+(%.+)?$/i.test(host)
   return IPV4.test(host) && host.split('.').every(part => Number(part) <= 255)
+}
+
+/**
+ * `canonicalHost` returns one form for all spellings of a name or an address. It is for comparing only: ids are hashes
+ * of URLs as they were given.
+ *
+ * @param host without brackets
+ */
+export function canonicalHost(host: string): string {
+  const [address = '', ...zone] = host.split('%')
+  const parsed = URL.parse(`http://${address.includes(':') ? `[${address}]` : address}`)?.hostname
+  if (parsed === undefined) return host
+  const mapped = /^\[::ffff:([\da-f]+):([\da-f]+)\]$/.exec(parsed)?.slice(1)
+  const bytes = mapped?.map(half => Number.parseInt(half, 16)).flatMap(half => [half >> 8, half & 255])
+  return bytes?.join('.') ?? [parsed.replace(/^\[|[\].]$/g, ''), ...zone].join('%')
+}
+
+/** `urlOf` puts a URL together, in canonical form. */
+export function urlOf({ scheme, host, port }: Target): string {
+  if (scheme.startsWith('unix')) return `${scheme}://${host}`
+  const plain = canonicalHost(host)
+  return `${scheme}://${plain.includes(':') ? `[${plain}]` : plain}:${port}`
+}
+
+/** `canonicalUrl` returns one form for all spellings of a URL, for comparing. An invalid URL stays as it is. */
+export function canonicalUrl(url: string): string {
+  try {
+    return urlOf(parseTarget(withPlainScheme(url)))
+  } catch {
+    return url
+  }
+}
+
+/** `hasUrl` tells whether a list has a URL, in any spelling. */
+export function hasUrl(urls: readonly string[], url: string): boolean {
+  return urls.map(canonicalUrl).includes(canonicalUrl(url))
 }
 
 /** `isEncrypted` tells whether a URL uses TLS. */

@@ -1,3 +1,4 @@
+import { hasUrl } from '../config/urls.ts'
 import type { MembershipChange } from '../raft/membership.ts'
 import type { MemberId } from '../raft/types.ts'
 import { StoreError } from '../store/errors.ts'
@@ -142,7 +143,7 @@ export class Changes {
 
   #refuseUrls(urls: readonly string[], except: MemberId | undefined): ChangeRefusal | undefined {
     const owner = this.#needs.roster.members.find(
-      ({ id, peerUrls }) => id !== except && peerUrls.some(url => urls.includes(url)),
+      ({ id, peerUrls }) => id !== except && peerUrls.some(url => hasUrl(urls, url)),
     )
     return owner === undefined
       ? undefined

@@ -1,8 +1,9 @@
 import { UserError } from '#lib/errors.ts'
 import type { TlsFiles } from '#lib/etcd/host/transport.ts'
 import type { Config } from '../../config/config.ts'
-import { readInitialCluster } from '../../config/urls.ts'
+import { hasUrl, readInitialCluster } from '../../config/urls.ts'
 import { memberId } from '../../member/identity.ts'
+import type { ClusterMember } from '../../member/service.ts'
 import { fetchMembers } from '../../peer/host/fetch.ts'
 import type { PeerTls } from '../../peer/host/tls.ts'
 import {
@@ -83,22 +84,27 @@ async function originBy(
       ? await discoverBySrv(config.discoverySrv, config.discoverySrvName, own, resolver)
       : readInitialCluster(config.initialCluster)
   const urls = [...cluster.values()].flat()
-  const equal = await sameResolvedUrls([...urls, ...own.peerUrls], resolver)
-  const others = urls.filter(url => !own.peerUrls.includes(url))
+  const others = urls.filter(url => !hasUrl(own.peerUrls, url))
+  const fetch = () => fetchMembers(others, JOINING_ASK_MS, options.peerTls)
+  // A running cluster may know its members by other names than the flags.
+  const equalAmong = (members: readonly ClusterMember[]) =>
+    sameResolvedUrls([...urls, ...own.peerUrls, ...members.flatMap(({ peerUrls }) => peerUrls)], resolver)
   if (step === 'rejoin') {
     if (others.length === 0)
       throw new UserError('--rejoin needs --initial-cluster with the peer URLs of the other members')
     return await rejoin({
       peerUrls: own.peerUrls,
-      fetch: () => fetchMembers(others, JOINING_ASK_MS, options.peerTls),
-      equal,
+      fetch,
+      equal: await equalAmong((await fetch()).members),
       tls: options.clientTls,
       log: options.log,
     })
   }
-  if (config.initialClusterState === 'existing')
-    return joiningOrigin(cluster, await fetchMembers(others, JOINING_ASK_MS, options.peerTls), own, equal)
-  const origin = foundingOrigin(cluster, config.initialClusterToken, own, equal)
+  if (config.initialClusterState === 'existing') {
+    const running = await fetch()
+    return joiningOrigin(cluster, running, own, await equalAmong(running.members))
+  }
+  const origin = foundingOrigin(cluster, config.initialClusterToken, own, await equalAmong([]))
   checkNotBootstrapped(origin, await askAll(others, options.peerTls))
   return origin
 }
@@ -127,7 +133,7 @@ async function byDiscovery(options: BootstrapOptions): Promise<Origin | string[]
       )
     }
     const origin = foundingOrigin(cluster, url, { name, peerUrls })
-    const others = [...cluster.values()].flat().filter(other => !peerUrls.includes(other))
+    const others = [...cluster.values()].flat().filter(other => !hasUrl(peerUrls, other))
     checkNotBootstrapped(origin, await askAll(others, options.peerTls))
     return origin
   } catch (error) {

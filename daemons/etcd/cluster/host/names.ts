@@ -1,7 +1,8 @@
-import { Resolver as DnsResolver, lookup } from 'node:dns/promises'
+import { lookup } from 'node:dns/promises'
 import { errorCode, UserError } from '#lib/errors.ts'
-import { isAddress, parseTarget } from '../../config/urls.ts'
-import { type SameUrls, sameUrls } from '../plan.ts'
+import { dnsResolver } from '#lib/host/dns.ts'
+import { canonicalHost, canonicalUrl, isAddress, parseTarget, urlOf } from '../../config/urls.ts'
+import type { SameUrls } from '../plan.ts'
 import { clusterOfRecords, type SrvRecord, srvNames } from '../srv.ts'
 
 /** `Resolver` looks up names in DNS. */
@@ -12,10 +13,6 @@ export interface Resolver {
   services(name: string): Promise<readonly SrvRecord[]>
 }
 
-/** The timeout of one query to one server, and the number of tries. */
-const QUERY_TIMEOUT_MS = 2_000
-const QUERY_TRIES_MAX = 3
-
 /**
  * `makeResolver` uses this machine's resolver, or the given servers, which then resolve addresses too.
  *
@@ -23,8 +20,7 @@ const QUERY_TRIES_MAX = 3
  * @throws UserError when these are no addresses
  */
 export function makeResolver(servers: string): Resolver {
-  const dns = new DnsResolver({ timeout: QUERY_TIMEOUT_MS, tries: QUERY_TRIES_MAX })
-  if (servers !== '') setServers(dns, servers)
+  const dns = dnsResolver(servers)
   return {
     async addresses(host) {
       if (servers === '') {
@@ -44,17 +40,6 @@ export function makeResolver(servers: string): Resolver {
   }
 }
 
-function setServers(dns: DnsResolver, servers: string): void {
-  try {
-    dns.setServers(servers.split(',').map(server => server.trim()))
-  } catch {
-    throw new UserError(
-      `ORLOP_DNS_SERVERS: ${servers} is no list of addresses`,
-      'such as 10.0.0.1,127.0.0.1:5353',
-    )
-  }
-}
-
 /** `describeFailure` uses the original's message where there is one. */
 function describeFailure(error: unknown): string {
   const code = errorCode(error)
@@ -66,15 +51,23 @@ function describeFailure(error: unknown): string {
 
 /** `sameResolvedUrls` resolves the host names now, and returns a function that compares URLs by address. */
 export async function sameResolvedUrls(urls: readonly string[], resolver: Resolver): Promise<SameUrls> {
-  const resolved = new Map<string, string>()
-  for (const url of new Set(urls)) {
-    const { scheme, host, port } = parseTarget(url)
-    if (scheme.startsWith('unix') || isAddress(host)) continue
-    const [first] = (await resolver.addresses(host)).toSorted()
-    if (first !== undefined) resolved.set(url, `${scheme}://${first}:${port}`)
+  const resolved = new Map<string, string[]>()
+  for (const url of new Set(urls.map(canonicalUrl))) {
+    const target = parseTarget(url)
+    if (target.scheme.startsWith('unix') || isAddress(target.host)) continue
+    // The name as it was given: a dot at its end turns the search domains off.
+    const { host: name } = parseTarget(urls.find(given => canonicalUrl(given) === url)!)
+    const addresses = await resolver.addresses(name)
+    resolved.set(url, addresses.map(host => urlOf({ ...target, host })).sort())
   }
-  const through = (list: readonly string[]) => list.map(url => resolved.get(url) ?? url)
-  return (left, right) => sameUrls(left, right) || sameUrls(through(left), through(right))
+  const isSame = (left: string, right: string): boolean => {
+    const [lefts = [], rights = []] = [resolved.get(left), resolved.get(right)]
+    if (left === right || lefts.includes(right) || rights.includes(left)) return true
+    return lefts.length > 0 && lefts[0] === rights[0]
+  }
+  const covers = (left: readonly string[], right: readonly string[]): boolean =>
+    left.every(url => right.some(other => isSame(canonicalUrl(url), canonicalUrl(other))))
+  return (left, right) => left.length === right.length && covers(left, right) && covers(right, left)
 }
 
 /**
@@ -110,7 +103,7 @@ export async function discoverBySrv(
   for (const url of own.peerUrls) {
     const { host, port } = parseTarget(url)
     const addresses = isAddress(host) ? [host] : await resolver.addresses(host)
-    for (const place of [host, ...addresses]) ownPlaces.add(`${place} ${port}`)
+    for (const place of [host, ...addresses]) ownPlaces.add(`${canonicalHost(place)} ${port}`)
   }
   const isOwn = new Map<SrvRecord, boolean>()
   for (const record of [...records.secure, ...records.plain]) {
@@ -118,7 +111,7 @@ export async function discoverBySrv(
     const places = [host, ...(await resolver.addresses(host))]
     isOwn.set(
       record,
-      places.some(place => ownPlaces.has(`${place} ${record.port}`)),
+      places.some(place => ownPlaces.has(`${canonicalHost(place)} ${record.port}`)),
     )
   }
   return clusterOfRecords(records, own, record => isOwn.get(record) === true, isStranger)

@@ -4,7 +4,7 @@ import type { Address } from '#lib/http/host/listen.ts'
 import { createServer, type HttpServer, type ServerOptions } from '#lib/http/host/server.ts'
 import type { Reply } from '#lib/http/reply.ts'
 import { JSON_TYPE } from '../../api/context.ts'
-import { isEncrypted, parseTarget } from '../../config/urls.ts'
+import { canonicalHost, canonicalUrl, isEncrypted, parseTarget } from '../../config/urls.ts'
 import { UNAUTHORIZED } from '../../store/errors.ts'
 
 /** A server and where it listens. */
@@ -29,8 +29,7 @@ export class Listeners {
   constructor({ urls, tls, make }: ListenersOptions) {
     const byPlace = new Map<string, string[]>()
     for (const url of urls) {
-      const { host, port, scheme } = parseTarget(url)
-      const place = scheme.startsWith('unix') ? host : `${host} ${port}`
+      const place = JSON.stringify(addressOf(canonicalUrl(url)))
       byPlace.set(place, [...(byPlace.get(place) ?? []), url])
     }
     for (const same of byPlace.values()) {
@@ -92,6 +91,6 @@ function addressOf(url: string): Address {
   const { scheme, host, port } = parseTarget(url)
   if (scheme.startsWith('unix')) return { path: host }
   // `localhost` may resolve to ::1 only, which would refuse 127.0.0.1. The original also picks IPv4.
-  if (host === 'localhost') return { host: '127.0.0.1', port }
+  if (canonicalHost(host) === 'localhost') return { host: '127.0.0.1', port }
   return { host: host === '' ? '::' : host, port }
 }

@@ -1,3 +1,4 @@
+import { canonicalUrl } from '../../config/urls.ts'
 import type { MemberService } from '../../member/service.ts'
 import { fetchMembers } from '../../peer/host/fetch.ts'
 import type { PeerTls } from '../../peer/host/tls.ts'
@@ -16,12 +17,12 @@ export async function findForeignPeer(
   dataDir: string,
   tls: PeerTls | undefined,
 ): Promise<string | undefined> {
-  const known = new Set(member.members().flatMap(other => other.peerUrls))
+  const known = new Set(member.members().flatMap(other => other.peerUrls.map(canonicalUrl)))
   for (const url of peerUrls) {
     const answer = await fetchMembers([url], ASK_TIMEOUT_MS, tls).catch(() => undefined)
     if (answer === undefined || answer.clusterId === member.clusterId) continue
     // A URL that this cluster does not know may have been reassigned to another cluster.
-    if (!known.has(url) && known.size > 1) continue
+    if (!known.has(canonicalUrl(url)) && known.size > 1) continue
     return (
       `the data directory ${dataDir} is that of member ${member.id} of cluster ${member.clusterId}, ` +
       `but the member at ${url} is of cluster ${answer.clusterId}; give the right --data-dir, ` +
