@@ -1,10 +1,10 @@
 // A backup is taken from a running server and starts a new cluster, which other members can join.
 
-import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
+import { chmod, mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
 import { backUpData } from '../../daemons/etcd/client.ts'
-import { ownFolder, Place, until } from './lib/program.ts'
+import { ownFolder, Place, Program, UNPRIVILEGED, until } from './lib/program.ts'
 
 const KEYS = 1000
 
@@ -38,7 +38,16 @@ t.test('a copy of a member that works, and a new cluster from it', async t => {
   t.ok(stopped.index > report.index)
 
   const other = new Place('n2', folder)
-  const flags = ['--data-dir', backup, '--force-new-cluster']
+  const flags = ['--data-dir', backup]
+  for (const closed of [backup, join(backup, 'member'), join(backup, 'member', 'wal')]) {
+    await chmod(closed, 0)
+    const refused = new Program(t, 'daemons/etcd/main.ts', [...other.flags, ...flags], {}, UNPRIVILEGED)
+    t.equal(await refused.ended().finally(() => chmod(closed, 0o700)), 1)
+    t.match(
+      refused.log,
+      new RegExp(`cannot access data directory: EACCES.*: sudo chown -R \\S+: ${backup}\n$`),
+    )
+  }
   const restored = other.start(t, flags)
   await restored.says('published')
   for (const at of [0, 1, KEYS / 2, KEYS - 1]) t.equal(await other.get(`/k/${at}`), `v${at}`)

@@ -2,6 +2,7 @@ import { ContentsReader } from '../member/contents.ts'
 import type { Answer, Disk, DiskError } from '../member/env.ts'
 import { StateMachine } from '../member/machine.ts'
 import { forgottenMembers, peersRecord } from '../member/roster.ts'
+import type { ClusterMember } from '../member/service.ts'
 import { decodeChange, nextConfiguration } from '../raft/membership.ts'
 import type { Configuration, Entry, MemberId, SnapshotMeta } from '../raft/types.ts'
 import { SnapshotStore, type StoredSnapshot } from '../snap/store.ts'
@@ -154,6 +155,15 @@ export function writeState(
       })
     })
   })
+}
+
+/**
+ * `isFreshBackup` tells whether a member runs on a backup and still has the placeholder for its address.
+ *
+ * @param origin the record of its first start, which a backup lacks
+ */
+export function isFreshBackup(origin: object | undefined, members: readonly ClusterMember[]): boolean {
+  return origin === undefined && members.length === 1 && members[0]!.peerUrls.join() === PEER_URLS.join()
 }
 
 /** The backup's log will be short; the member makes longer segments as it needs them. */

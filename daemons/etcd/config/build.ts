@@ -89,7 +89,12 @@ function check(config: Config, flags: Flags): void {
   if (flags.given('listen-client-urls') && !flags.given('advertise-client-urls') && config.proxy === 'off')
     throw new UserError('--advertise-client-urls is required when --listen-client-urls is set explicitly')
   if (config.rejoin && (config.discovery !== '' || config.forceNewCluster))
-    throw new UserError('--rejoin needs --initial-cluster alone, with the peer URLs of all members')
+    throw new UserError(
+      '--rejoin needs --initial-cluster alone, with the peer URLs of all members',
+      config.forceNewCluster
+        ? 'set ETCD_REJOIN=false, or leave --rejoin out, for --force-new-cluster'
+        : undefined,
+    )
   checkTls(config)
 }
 

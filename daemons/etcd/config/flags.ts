@@ -43,7 +43,7 @@ const CLUSTERING: readonly Row[] = [
     'force-new-cluster',
     'bool',
     'false',
-    'make this member with its data a cluster of one; the others are gone',
+    'make this member with its data a cluster of one, once; refused while others answer',
   ],
   ['pre-vote', 'bool', 'true', 'accepted: always on'],
   ['enable-v2', 'bool', 'true', 'accepted: the v2 API is what this is'],

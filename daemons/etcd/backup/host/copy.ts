@@ -30,8 +30,8 @@ export interface BackupReport {
 }
 
 /**
- * `backUpData` copies a member's data into a data directory from which a new cluster of one begins
- * (`--force-new-cluster`), under new ids. The member may run meanwhile: the copy has all that was acknowledged before
+ * `backUpData` copies a member's data into a data directory from which a new cluster of one begins,
+ * under new ids. The member may run meanwhile: the copy has all that was acknowledged before
  * it began.
  *
  * @param note a line for the operator about what is damaged

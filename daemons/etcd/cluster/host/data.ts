@@ -1,5 +1,6 @@
-import { existsSync } from 'node:fs'
-import { mkdir, readdir, readFile, rm } from 'node:fs/promises'
+import { constants, existsSync } from 'node:fs'
+import { access, mkdir, readdir, readFile, rm } from 'node:fs/promises'
+import { userInfo } from 'node:os'
 import { join } from 'node:path'
 import { errorCode, UserError } from '#lib/errors.ts'
 import { replaceFile, syncDirectory } from '#lib/host/durable.ts'
@@ -8,10 +9,12 @@ import type { DataState, Origin } from '../plan.ts'
 
 const FOLDER_MODE = 0o700
 const FILE_MODE = 0o600
+const FOLDER_ACCESS = constants.R_OK | constants.W_OK | constants.X_OK
+const FORCE_MARK = 'force-new-cluster.spent'
 
 /**
- * The data directory: `member/{wal,snap,origin.json}` of a member, `proxy/cluster` of a proxy, `discovery.json` while a
- * member registers itself under a token.
+ * The data directory: `member/{wal,snap,origin.json,force-new-cluster.spent}` of a member, `proxy/cluster` of a proxy,
+ * `discovery.json` while a member registers itself under a token.
  */
 export class DataFolder {
   readonly path: string
@@ -24,14 +27,38 @@ export class DataFolder {
     this.snapFolder = join(path, 'member', 'snap')
   }
 
-  /** @throws UserError when it cannot be made or read */
+  /** @throws UserError when it cannot be made, or this user may not use all of it */
   async prepare(): Promise<void> {
+    let top = this.path
     try {
       await mkdir(this.path, { recursive: true, mode: FOLDER_MODE })
-      await readdir(this.path)
+      await access(this.path, FOLDER_ACCESS)
+      // A copy that root has put into the folder of the service belongs to root.
+      for (const folder of ['member', 'proxy']) await checkAccess(join(this.path, folder))
+      top = this.walFolder
+      await checkAccess(this.walFolder)
     } catch (error) {
-      throw new UserError(`cannot access data directory: ${(error as Error).message}`)
+      const hint = errorCode(error) === 'EACCES' ? accessHint(top) : undefined
+      throw new UserError(`cannot access data directory: ${(error as Error).message}`, hint)
     }
+  }
+
+  /** The file that keeps a `--force-new-cluster` that is left in a unit from acting again (see `forceStep`). */
+  get forceMarkPath(): string {
+    return join(this.path, 'member', FORCE_MARK)
+  }
+
+  isForceSpent(): boolean {
+    return existsSync(this.forceMarkPath)
+  }
+
+  /** The mark is an empty file, which needs no room for data on a full disk. It is durable when this resolves. */
+  async markForceSpent(): Promise<void> {
+    if (!this.isForceSpent()) await this.#write('member', FORCE_MARK, '')
+  }
+
+  async unmarkForceSpent(): Promise<void> {
+    await rm(this.forceMarkPath, { force: true })
   }
 
   get lockPath(): string {
@@ -102,6 +129,28 @@ export class DataFolder {
     await mkdir(path, { recursive: true, mode: FOLDER_MODE })
     await syncDirectory(this.path)
     await replaceFile(join(path, file), text, { mode: FILE_MODE })
+  }
+}
+
+/** `checkAccess` throws unless a folder can be listed, and the logs below it can be written. A missing folder is fine. */
+async function checkAccess(folder: string): Promise<void> {
+  for (const name of await list(folder)) {
+    if (name === 'wal' || name === 'snap') await checkAccess(join(folder, name))
+    else if (name.endsWith('.wal')) await access(join(folder, name), constants.R_OK | constants.W_OK)
+  }
+}
+
+function accessHint(folder: string): string {
+  const user = userName()
+  if (existsSync(folder)) return `give it to the user that etcd runs as: sudo chown -R ${user}: ${folder}`
+  return `etcd runs as ${user}, who must be able to enter the folders above it and own it: sudo install -d -m 700 -o ${user} ${folder}`
+}
+
+function userName(): string {
+  try {
+    return userInfo().username
+  } catch {
+    return String(process.getuid?.()) // A container may run as a user without an account.
   }
 }
 

@@ -3,12 +3,13 @@ import { UserError } from '#lib/errors.ts'
 import { clientsMax, descriptorsMax } from '#lib/host/descriptors.ts'
 import { Room } from '#lib/http/room.ts'
 import { Api } from '../../api/host/api.ts'
+import { isFreshBackup } from '../../backup/state.ts'
 import type { DataFolder } from '../../cluster/host/data.ts'
 import type { Origin } from '../../cluster/plan.ts'
 import type { Config } from '../../config/config.ts'
 import { VERSION } from '../../config/help.ts'
 import { parseLevel } from '../../config/levels.ts'
-import { isEncrypted, parseTarget, readInitialCluster } from '../../config/urls.ts'
+import { hasUrl, isEncrypted, parseTarget, readInitialCluster } from '../../config/urls.ts'
 import { nodeDisk } from '../../host/disk.ts'
 import { nodeEnv } from '../../member/host/env.ts'
 import { type Member, startMember } from '../../member/member.ts'
@@ -121,7 +122,8 @@ export class MemberServer {
     if (member === undefined) throw new Error('a member that was not started is never ready')
     member.whenPublished(() => {
       if (this.#isStopping) return
-      if (config.forceNewCluster) this.#sayAddress(member)
+      if (config.forceNewCluster || isFreshBackup(this.#options.origin, member.members()))
+        this.#sayAddress(member)
       const { cors, hostWhitelist } = config
       const setLogLevel = (word: string) => {
         const level = parseLevel(word)
@@ -159,7 +161,7 @@ export class MemberServer {
   #sayAddress(member: Member): void {
     const { initialAdvertisePeerUrls: urls } = this.#options.config
     const known = member.members().find(({ id }) => id === member.id)?.peerUrls ?? []
-    if (urls.length === known.length && urls.every(url => known.includes(url))) return
+    if (urls.length === known.length && urls.every(url => hasUrl(known, url))) return
     member.updateMember(member.id, urls, refusal => {
       const { log } = this.#options
       if (refusal === undefined) log('info', 'etcdserver', `other members find this one at ${urls.join(' ')}`)
@@ -288,7 +290,7 @@ export class MemberServer {
     const { config, data, peerTls, log, onExit } = this.#options
     if (config.initialCluster === '' || config.forceNewCluster) return
     const urls = [...readInitialCluster(config.initialCluster).values()].flat()
-    const others = urls.filter(url => !config.initialAdvertisePeerUrls.includes(url))
+    const others = urls.filter(url => !hasUrl(config.initialAdvertisePeerUrls, url))
     const problem = await findForeignPeer(member, others, data.path, peerTls)
     if (problem === undefined || this.#isStopping) return
     log('critical', 'etcdmain', problem)

@@ -3,11 +3,13 @@ import { describeFailure } from '#lib/errors.ts'
 import { keepHeapSmall } from '#lib/host/heap.ts'
 import { bootstrap } from '../../cluster/host/bootstrap.ts'
 import { DataFolder } from '../../cluster/host/data.ts'
+import { mayForce } from '../../cluster/host/force.ts'
 import { makeResolver } from '../../cluster/host/names.ts'
 import type { Config, Notice } from '../../config/config.ts'
 import { versionText } from '../../config/help.ts'
+import { hideSecrets } from '../../config/secrets.ts'
 import { acquireLock, type Lock } from '../../host/lock.ts'
-import { serverOptions } from '../../peer/host/tls.ts'
+import { type PeerTls, serverOptions } from '../../peer/host/tls.ts'
 import { ProxyServer } from '../../proxy/host/server.ts'
 import { ExpiryWatch } from './expiry.ts'
 import { createLogger, type Log } from './logger.ts'
@@ -37,7 +39,8 @@ export async function runServer(config: Config, notices: readonly Notice[]): Pro
   keepHeapSmall()
   let log: Log = (_weight, from, text) => process.stderr.write(`${from}: ${text}\n`)
   try {
-    log = createLogger(config)
+    const logger = createLogger(config)
+    log = (weight, from, text) => logger(weight, from, hideSecrets(text, config.discovery))
     for (const line of versionText(`node ${process.version}`).trim().split('\n'))
       log('info', 'etcdmain', line)
     for (const { level, from, text } of notices) log(level, from, text)
@@ -104,6 +107,7 @@ class Run {
       log: line => log('notice', 'etcdmain', line),
       signal: this.#aborted.signal,
     })
+    if (role.kind === 'member') await this.#settleForce(peerTls)
     if (this.#isEnding) return
     const clientTls = clientPortOptions(client, config)
     if (role.kind === 'proxy') {
@@ -136,6 +140,8 @@ class Run {
     const server = new MemberServer({ ...options, onExit: status => this.#fail(status) })
     this.#service = server
     await server.start()
+    // No client is served yet, so no member can be added before the mark is on disk.
+    if (config.forceNewCluster) await this.#data.markForceSpent()
     this.#watch(clientPaths, 'client', client, material => {
       const options = clientPortOptions(material, config)
       if (options !== undefined) server.setCertificates('client', options)
@@ -149,6 +155,13 @@ class Run {
     server.whenReady(() => this.#ready())
   }
 
+  /** Turns `--force-new-cluster` off unless it may act. A start without the flag lets it act the next time. */
+  async #settleForce(tls: PeerTls | undefined): Promise<void> {
+    const config = this.#config
+    if (!config.forceNewCluster) return await this.#data.unmarkForceSpent()
+    config.forceNewCluster = await mayForce(this.#data, tls, line => this.#log('warn', 'etcdmain', line))
+  }
+
   #watch(
     paths: CertificatePaths | undefined,
     port: 'peer' | 'client',
@@ -160,7 +173,7 @@ class Run {
   }
 
   #ready(): void {
-    void notifyManager('READY=1', line => this.#log('warn', 'etcdmain', line))
+    void notifyManager('READY=1', line => this.#log('warn', 'etcdmain', line), this.#aborted.signal)
   }
 
   /** The process has to end now: nothing that is under way may be answered. */

@@ -6,8 +6,8 @@ export const BACKUP_COMMAND: Command = {
   name: 'backup',
   usage: 'copy the data directory of a member, for a new cluster to begin from',
   description: [
-    'The member may run meanwhile. The copy has new ids and no members: start an etcd with --force-new-cluster on it,',
-    'then add members.',
+    'The member may run meanwhile. The copy has new ids and no other members: give it to the user of etcd, start an',
+    'etcd on it, then add members.',
   ],
   flags: [
     textFlag('data-dir', 'the data directory'),
