@@ -1,11 +1,14 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto'
-import { readFileSync } from 'node:fs'
+import { readFileSync, statSync } from 'node:fs'
 import { createSecureContext, type SecureContextOptions } from 'node:tls'
 import { errorCode, UserError } from '../../errors.ts'
 import { decodeText } from '../../text/decode.ts'
 
 /** The kinds of files that one end of a TLS connection reads. */
 export const KINDS = ['cert', 'key', 'ca', 'crl'] as const
+
+/** The version of a pipe. */
+export const PIPE = 'pipe'
 
 /** `TlsPaths` names PEM files; '' or undefined for a file that is not given. */
 export type TlsPaths = { readonly [Kind in (typeof KINDS)[number]]?: string | undefined }
@@ -66,5 +69,15 @@ function readNamed(path: string): Buffer {
     if (code === 'ENOENT') throw new UserError(`open ${path}: no such file or directory`)
     const hint = code === 'EACCES' ? 'let the user of this program read it and enter its folders' : undefined
     throw new UserError(`open ${path}: ${hint ? 'permission denied' : (error as Error).message}`, hint)
+  }
+}
+
+/** `versionOf` changes when the file behind a path does. It has the ctime, since a copy may keep size and mtime. */
+export function versionOf(path: string): string {
+  try {
+    const stat = statSync(path, { bigint: true })
+    return stat.isFIFO() ? PIPE : `${stat.dev} ${stat.ino} ${stat.size} ${stat.mtimeNs} ${stat.ctimeNs}`
+  } catch (error) {
+    return errorCode(error) ?? 'unknown'
   }
 }

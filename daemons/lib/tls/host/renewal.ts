@@ -1,12 +1,10 @@
-import { statSync } from 'node:fs'
-import { describeFailure, errorCode, UserError } from '../../errors.ts'
-import { KINDS, readTlsFiles, type TlsContents, type TlsPaths } from './files.ts'
+import { describeFailure, UserError } from '../../errors.ts'
+import { KINDS, PIPE, readTlsFiles, type TlsContents, type TlsPaths, versionOf } from './files.ts'
 
 /** The interval between looks at the files. */
 const LOOK_MS = 1_000
 /** The most problems that are logged between two good states of the files. */
 const PROBLEMS_MAX = 16
-const PIPE = 'pipe'
 
 /** `RenewalOptions` configures a `Renewal`. */
 export interface RenewalOptions {
@@ -85,14 +83,4 @@ function isCut(pem: Buffer | undefined): boolean {
   const text = pem?.toString('latin1') ?? ''
   const last = text.lastIndexOf('-----BEGIN ')
   return last >= 0 && !/-----END [A-Z0-9 ]+-----/.test(text.slice(last))
-}
-
-/** The version follows links. It includes ctime, since tools that copy a file may keep its size and mtime. */
-function versionOf(path: string): string {
-  try {
-    const stat = statSync(path, { bigint: true })
-    return stat.isFIFO() ? PIPE : `${stat.dev} ${stat.ino} ${stat.size} ${stat.mtimeNs} ${stat.ctimeNs}`
-  } catch (error) {
-    return errorCode(error) ?? 'unknown'
-  }
 }

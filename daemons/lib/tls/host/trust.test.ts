@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { symlinkSync } from 'node:fs'
+import { symlinkSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:https'
 import type { AddressInfo } from 'node:net'
 import t from 'tap'
@@ -47,4 +47,9 @@ t.test('a server whose authority only the machine knows, beside a damaged file',
     )
   await refused({ isUnsigned: true }, /not taken: self-signed certificate/)
   await refused({ hosts: ['other.test'] }, /is not taken: Hostname.*127\.0\.0\.1/)
+  const late = testCertificate('late', { isUnsigned: true })
+  const url = await serve({ cert: late.cert, key: late.key })
+  await t.rejects(request({ url }), { kind: 'untrusted' })
+  writeFileSync(`${folder}/late.pem`, late.cert)
+  t.equal((await request({ url })).status, 200, 'an authority that is installed while the program runs')
 })

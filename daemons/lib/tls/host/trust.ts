@@ -2,6 +2,7 @@ import { X509Certificate } from 'node:crypto'
 import { type Dirent, readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { getCACertificates, setDefaultCACertificates } from 'node:tls'
+import { versionOf } from './files.ts'
 
 /** `FILE` and `FOLDERS` are OpenSSL's default locations. */
 const FILE = '/etc/ssl/cert.pem'
@@ -10,17 +11,20 @@ const FOLDERS = '/etc/ssl/certs'
 const FILES_MAX = 10_000
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[\s\S]+?-----END CERTIFICATE-----/g
 
-let isDone = false
+/** The state of the file and the folders when they were last read. */
+let readVersion: string | undefined
 
 /**
  * `trustMachine` makes this process trust the machine's certificate authorities as well as Node's, since a company has
  * its own. They are in /etc/ssl/certs, or where `SSL_CERT_FILE` and `SSL_CERT_DIR` say, as for OpenSSL.
  *
- * Call it just before connecting, not sooner: it costs a tenth of a program's start-up time.
+ * Call it just before connecting, not sooner: it costs a tenth of a program's start-up time. A later call adds the
+ * authorities that were installed meanwhile. None is dropped, since a folder may be empty while it is renewed.
  */
 export function trustMachine(): void {
-  if (isDone) return
-  isDone = true
+  const version = placesOf(process.env).map(versionOf).join()
+  if (version === readVersion) return
+  readVersion = version
   const own = getCACertificates('default')
   const known = new Set(own)
   for (const certificate of certificatesOf(process.env)) known.add(certificate)
@@ -35,9 +39,16 @@ export function trustMachine(): void {
 
 /** The authorities of a machine, as PEM; some may be there twice. */
 export function certificatesOf(env: Readonly<Record<string, string | undefined>>): string[] {
-  const folders = (env.SSL_CERT_DIR || FOLDERS).split(':').filter(folder => folder !== '')
-  const files = [env.SSL_CERT_FILE || FILE, ...folders.flatMap(filesIn)]
+  const [file, ...folders] = placesOf(env)
+  const files = [file, ...folders.flatMap(filesIn)]
   return files.flatMap(file => read(file).match(CERTIFICATE) ?? [])
+}
+
+function placesOf(env: Readonly<Record<string, string | undefined>>): [file: string, ...folders: string[]] {
+  return [
+    env.SSL_CERT_FILE || FILE,
+    ...(env.SSL_CERT_DIR || FOLDERS).split(':').filter(folder => folder !== ''),
+  ]
 }
 
 /** `filesIn` skips links within the folder, which are only hash names for its other files. */
