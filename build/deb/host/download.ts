@@ -9,6 +9,7 @@ import { errorCode, UserError } from '#lib/errors.ts'
 import type { Task } from '#lib/progress.ts'
 import type { Cache } from '../../cache/host/cache.ts'
 import type { LockedPackage } from '../lock.ts'
+import { withoutPassword } from '../mirrors.ts'
 import { asTransient, NotFoundError, type Transport } from './transport.ts'
 
 /** The transfer of one package. */
@@ -78,7 +79,7 @@ export class Download {
     if (resumed) return await this.#fetch(url, partial)
     throw new UserError(
       `package ${this.#item.name} ${this.#item.version}: ${problem}`,
-      `what ${url} gives is not what was locked: it was not used; try another mirror`,
+      `what ${withoutPassword(url)} gives is not what was locked: it was not used; try another mirror`,
     )
   }
 
@@ -110,7 +111,7 @@ export class Download {
       if (position > limit) {
         await rm(partial, { force: true })
         throw new UserError(
-          `package ${this.#item.name} ${this.#item.version}: ${url} has more than the ${limit} bytes that were locked`,
+          `package ${this.#item.name} ${this.#item.version}: ${withoutPassword(url)} has more than the ${limit} bytes that were locked`,
           'it was not used; try another mirror',
         )
       }

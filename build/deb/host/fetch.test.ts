@@ -277,7 +277,7 @@ t.test('redirects are followed', async t => {
   }
   await t.rejects(
     fetchPackages([{ ...packages[0]!, sha256: '0'.repeat(64) }], context),
-    /more than 5 redirects/,
+    /is redirected more than 5 times/,
   )
 })
 

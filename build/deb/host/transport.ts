@@ -1,14 +1,15 @@
-import { Agent as HttpAgent, request as httpRequest, type IncomingMessage } from 'node:http'
+import { Agent as HttpAgent, type IncomingMessage } from 'node:http'
 import { setTimeout as delay } from 'node:timers/promises'
 import { UserError } from '#lib/errors.ts'
+import { isTransient, retryAfterMs } from '#lib/http/download.ts'
+import { describeBreak, openDownload } from '#lib/http/host/download.ts'
 import { CERTIFICATE_HINT, certificateFault } from '#lib/tls/fault.ts'
-import { Agent as HttpsAgent, request as httpsRequest } from '#lib/tls/host/https.ts'
+import { Agent as HttpsAgent } from '#lib/tls/host/https.ts'
 import { DEFAULT_MIRRORS, withoutPassword } from '../mirrors.ts'
 import { proxySetting, proxyUrl } from '../proxy.ts'
 
 /** `STALL_MS_MAX` bounds how long a server may keep silent, in milliseconds, before the attempt counts as failed. */
 const STALL_MS_MAX = 30_000
-const REDIRECTS_MAX = 5
 /** The longest wait that a server can ask for with Retry-After. */
 const RETRY_AFTER_MS_MAX = 60_000
 /** Connections to one server. */
@@ -91,25 +92,25 @@ export class Transport {
     url: string,
     options: { from?: number; signal?: AbortSignal | undefined } = {},
   ): Promise<IncomingMessage> {
-    let target = url
-    for (let redirects = 0; redirects <= REDIRECTS_MAX; redirects += 1) {
-      const response = await this.#request(target, options)
-      const status = response.statusCode ?? 0
-      if (status === 200 || status === 206 || status === 416) return response
-      response.resume()
-      const location = response.headers.location
-      if ([301, 302, 303, 307, 308].includes(status) && location !== undefined) {
-        target = URL.parse(location, target)?.href ?? ''
-        if (!/^https?:/.test(target)) throw new UserError(`${url}: invalid redirect`, 'check the mirror')
-        continue
-      }
-      if (status === 404 || status === 410) throw new NotFoundError(`${url}: not found`)
-      const problem = `${url}: the server answers ${status} ${response.statusMessage ?? ''}`.trim()
-      if (status >= 500 || status === 408 || status === 429)
-        throw Object.assign(new TransientError(problem), { waitMs: retryAfterMs(response) })
-      throw new UserError(problem, 'check the mirror')
-    }
-    throw new UserError(`${url}: more than ${REDIRECTS_MAX} redirects`, 'check the mirror')
+    const { from = 0, signal } = options
+    const place = withoutPassword(url)
+    const download = await openDownload(url, {
+      headers: { Accept: '*/*', ...(from > 0 ? { Range: `bytes=${from}-` } : {}) },
+      agentFor: target => this.#agentFor(target),
+      silenceMs: this.#stallMs,
+      signal,
+    }).catch(error => {
+      if (error instanceof UserError) throw new UserError(`${place}: ${error.message}`, 'check the mirror')
+      throw asTransient(url, error, signal)
+    })
+    const { status, response, headers } = download
+    if (status === 200 || status === 206 || status === 416) return response
+    download.close()
+    if (status === 404 || status === 410) throw new NotFoundError(`${place}: not found`)
+    const problem = `${place}: the server answers ${status} ${response.statusMessage ?? ''}`.trim()
+    if (!isTransient(status)) throw new UserError(problem, 'check the mirror')
+    const waitMs = Math.min(retryAfterMs(headers, Date.now()), RETRY_AFTER_MS_MAX)
+    throw Object.assign(new TransientError(problem), { waitMs })
   }
 
   /**
@@ -126,7 +127,10 @@ export class Transport {
           chunks.push(chunk)
           size += chunk.length
           if (size > BODY_BYTES_MAX)
-            throw new UserError(`${url}: is larger than ${BODY_BYTES_MAX} bytes`, 'check the mirror')
+            throw new UserError(
+              `${withoutPassword(url)}: is larger than ${BODY_BYTES_MAX} bytes`,
+              'check the mirror',
+            )
         }
       } catch (error) {
         throw asTransient(url, error, signal)
@@ -160,43 +164,6 @@ export class Transport {
       )
     }
   }
-
-  async #request(
-    url: string,
-    options: { from?: number; signal?: AbortSignal | undefined },
-  ): Promise<IncomingMessage> {
-    const secure = url.startsWith('https:')
-    const headers: Record<string, string> = { 'user-agent': 'orlop', accept: '*/*' }
-    if (options.from !== undefined && options.from > 0) headers.range = `bytes=${options.from}-`
-    return await new Promise((resolve, reject) => {
-      let response: IncomingMessage | undefined
-      const request = (secure ? httpsRequest : httpRequest)(url, {
-        headers,
-        agent: this.#agentFor(new URL(url)),
-        timeout: this.#stallMs,
-        ...(options.signal === undefined ? {} : { signal: options.signal }),
-      })
-      // Stays on after the headers, so a body that stalls is cut off too.
-      request.on('timeout', () => {
-        const error = new Error(`the server sent nothing for ${this.#stallMs / 1000} s`)
-        if (response === undefined) request.destroy(error)
-        else response.destroy(error)
-      })
-      request.on('error', error => reject(asTransient(url, error, options.signal)))
-      request.on('response', message => {
-        response = message
-        resolve(message)
-      })
-      request.end()
-    })
-  }
-}
-
-/** Retry-After holds seconds or a date (RFC 9110, 10.2.3). */
-function retryAfterMs({ headers }: IncomingMessage): number {
-  const value = headers['retry-after'] ?? ''
-  const wanted = /^\d+$/.test(value) ? Number(value) * 1000 : Date.parse(value) - Date.now()
-  return wanted > 0 ? Math.min(wanted, RETRY_AFTER_MS_MAX) : 0
 }
 
 /**
@@ -208,8 +175,7 @@ export function asTransient(url: string, error: unknown, signal?: AbortSignal): 
   if (error instanceof UserError || error instanceof NotFoundError || error instanceof TransientError)
     return error
   const fault = certificateFault(error)
-  if (fault !== undefined) return new UserError(`${url}: ${fault}`, CERTIFICATE_HINT)
+  if (fault !== undefined) return new UserError(`${withoutPassword(url)}: ${fault}`, CERTIFICATE_HINT)
   if (!(error instanceof Error)) return error
-  const inner = error instanceof AggregateError ? error.errors[0] : error
-  return new TransientError(`${url}: ${inner.message || 'connection failed'}`)
+  return new TransientError(`${withoutPassword(url)}: ${describeBreak(error)}`)
 }

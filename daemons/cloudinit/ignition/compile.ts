@@ -1,3 +1,4 @@
+import { withoutSecrets } from '#lib/http/download.ts'
 import { decodeText } from '#lib/text/decode.ts'
 import { embedLocals, type Locals } from '../butane/local.ts'
 import { readDocument, type Value } from '../cloudconfig/document.ts'
@@ -240,10 +241,9 @@ function majorOf(raw: Value): number {
   return Number.parseInt(new View(raw).map('ignition').text('version') ?? '', 10)
 }
 
-/** A URL for messages: one line, without the password that may be in it. */
+/** A URL for messages: one line, without the password or the signed query that may be in it. */
 function shownUrl(url: string): string {
-  const text = url
-    .replace(/^([a-z][a-z0-9+.-]*:\/\/)[^/?#]*@/i, '$1')
+  const text = withoutSecrets(url)
     .slice(0, URL_SHOWN_MAX + 1)
     .replaceAll(/[^\x20-\x7e]/g, '?')
   return text.length > URL_SHOWN_MAX ? `${text.slice(0, URL_SHOWN_MAX)}…` : text

@@ -128,7 +128,7 @@ t.test('redirects', async t => {
   t.equal(await get(`${url}/count/5`, { headers }), 'here secret')
   t.equal(await get(`${url}/other`, { headers }), 'other undefined', 'headers are for one server')
   await t.rejects(get(`${url}/count/6`), { message: /redirected more than 5 times/ })
-  await t.rejects(get(`${url}/bad`), { message: /which is no URL/ })
+  await t.rejects(get(`${url}/bad`), { message: /an invalid URL/ })
   await t.rejects(get(`${url}/file`), { message: /file is not supported/ })
   await t.rejects(get(`${url}/none`), { message: /answers 302$/ })
 })
@@ -195,5 +195,6 @@ t.test('what can not be asked for', async t => {
     message: /Invalid character in header/,
   })
   t.equal(shownUrl('https://a:b@c/d@e'), 'https://c/d@e')
+  t.equal(shownUrl('https://c/d?X-Amz-Signature=e'), 'https://c/d')
   t.equal(shownUrl('https://c/\x1b[1m'), 'https://c/ [1m')
 })

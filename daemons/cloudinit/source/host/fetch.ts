@@ -1,12 +1,12 @@
 import { createHash } from 'node:crypto'
-import { type ClientRequest, request as requestHttp } from 'node:http'
 import type { LookupFunction } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { gunzip } from 'node:zlib'
 import { errorCode, UserError } from '#lib/errors.ts'
+import { withoutSecrets } from '#lib/http/download.ts'
+import { openDownload, StallError, TooLargeError } from '#lib/http/host/download.ts'
 import { CERTIFICATE_HINT, certificateFault } from '#lib/tls/fault.ts'
-import { type RequestOptions, request as requestHttps } from '#lib/tls/host/https.ts'
 import type { Remote } from '../../plan/plan.ts'
 import { shown } from '../shown.ts'
 
@@ -56,8 +56,6 @@ export const FETCH_TIMING: FetchTiming = {
   deadlineMs: 300_000,
 }
 const BYTES_MAX = 16 * 1024 * 1024
-const REDIRECTS_MAX = 5
-const REDIRECTS = new Set([301, 302, 303, 307, 308])
 const REASONS = new Map([
   ['ECONNREFUSED', 'the connection is refused'],
   ['ECONNRESET', 'the connection broke'],
@@ -87,7 +85,11 @@ export async function fetchUrl(url: string, options: FetchOptions = {}): Promise
       const bytes = await fetchOnce(start, options, timing, signal)
       return await check(bytes, options)
     } catch (error) {
-      if (error instanceof FetchError) throw new FetchError(`${place}: ${error.message}`, error.status)
+      if (error instanceof UserError)
+        throw new FetchError(
+          `${place}: ${error.message}`,
+          error instanceof FetchError ? error.status : undefined,
+        )
       const fault = certificateFault(error)
       if (fault !== undefined) throw new FetchError(`${place}: ${fault}; ${CERTIFICATE_HINT}`)
       if (options.signal?.aborted) throw new FetchError(`${place}: given up`)
@@ -95,7 +97,7 @@ export async function fetchUrl(url: string, options: FetchOptions = {}): Promise
         throw new FetchError(
           `${place}: not fetched in ${timing.deadlineMs / 1000} s${reason && `: ${reason}`}`,
         )
-      reason = reasonOf(error)
+      reason = error instanceof StallError ? `no answer for ${timing.silenceMs / 1000} s` : reasonOf(error)
     }
     if (attempt === timing.triesMax) break
     const waitMs = Math.min(timing.backoffMs * 2 ** (attempt - 1), timing.backoffMaxMs)
@@ -106,9 +108,9 @@ export async function fetchUrl(url: string, options: FetchOptions = {}): Promise
   throw new FetchError(`${place}: ${reason} (tried ${timing.triesMax} times)`)
 }
 
-/** A URL for messages: without the password that may be in it. */
+/** A URL for messages: without the password or the signed query that may be in it. */
 export function shownUrl(url: string): string {
-  return shown(url.replace(/^([a-z][a-z0-9+.-]*:\/\/)[^/?#]*@/i, '$1'))
+  return shown(withoutSecrets(url))
 }
 
 function parseUrl(url: string): URL {
@@ -120,101 +122,28 @@ function parseUrl(url: string): URL {
   )
 }
 
-/** One try with its redirects. A `FetchError` is final, any other is worth another try. */
+/** One try with its redirects. A `UserError` is final, any other is worth another try. */
 async function fetchOnce(
-  start: URL,
-  options: FetchOptions,
-  timing: FetchTiming,
+  url: URL,
+  { method = 'GET', bytesMax = BYTES_MAX, headers = [], ca, lookup }: FetchOptions,
+  { silenceMs }: FetchTiming,
   signal: AbortSignal,
 ): Promise<Buffer> {
-  let url = start
-  for (let redirects = 0; redirects <= REDIRECTS_MAX; redirects++) {
-    const answer = await exchange(url, start.origin === url.origin, options, timing, signal)
-    if (answer.body !== undefined) return answer.body
-    const next = URL.parse(answer.location, url.href)
-    if (next === null)
-      throw new FetchError(`is redirected to '${shownUrl(answer.location)}', which is no URL`)
-    if (url.protocol === 'https:' && next.protocol !== 'https:')
-      throw new FetchError(`is redirected from https to ${shownUrl(next.href)}`)
-    url = parseUrl(next.href)
-  }
-  throw new FetchError(`is redirected more than ${REDIRECTS_MAX} times`)
-}
-
-type Answer = { body: Buffer } | { body?: undefined; location: string }
-
-function exchange(
-  url: URL,
-  isSameServer: boolean,
-  options: FetchOptions,
-  timing: FetchTiming,
-  signal: AbortSignal,
-): Promise<Answer> {
-  const { method = 'GET', bytesMax = BYTES_MAX, ca, lookup } = options
-  const own = isSameServer ? (options.headers ?? []) : []
-  // The body is never decoded, because servers wrongly declare *.gz files as compressed in transit.
-  const headers = Object.fromEntries([
-    ['User-Agent', 'orlop-cloudinit'],
-    ['Accept-Encoding', 'identity'],
-    ['Content-Length', '0'],
-    ...own.map(({ name, value }) => [name, value] as const),
-  ])
-  if (method === 'GET') delete headers['Content-Length']
-  return new Promise((resolve, reject) => {
-    const call = openRequest(url, {
-      method,
-      headers,
-      signal,
-      agent: false,
-      ...(ca === undefined ? {} : { ca }),
-      ...(lookup === undefined ? {} : { lookup }),
-    })
-    const fail = (error: Error) => {
-      clearTimeout(silence)
-      reject(error)
-      call.destroy()
-    }
-    const silence = setTimeout(
-      () => fail(new Error(`no answer for ${timing.silenceMs / 1000} s`)),
-      timing.silenceMs,
-    )
-    call.on('error', fail)
-    call.on('response', response => {
-      const { statusCode: status = 0, headers } = response
-      silence.refresh()
-      if (status >= 500) return fail(new Error(`the server answers ${status}`))
-      if (REDIRECTS.has(status) && headers.location !== undefined && method === 'GET') {
-        resolve({ location: headers.location })
-        clearTimeout(silence)
-        return call.destroy()
-      }
-      if (status < 200 || status > 299) return fail(new FetchError(`the server answers ${status}`, status))
-      if (Number(headers['content-length'] ?? 0) > bytesMax) return fail(tooLong(bytesMax))
-      const parts: Buffer[] = []
-      let length = 0
-      response.on('data', (part: Buffer) => {
-        silence.refresh()
-        length += part.length
-        if (length > bytesMax) fail(tooLong(bytesMax))
-        else parts.push(part)
-      })
-      response.on('error', fail)
-      response.on('end', () => {
-        clearTimeout(silence)
-        resolve({ body: Buffer.concat(parts) })
-      })
-    })
-    call.end()
+  const download = await openDownload(url, {
+    method,
+    headers: { 'User-Agent': 'orlop-cloudinit' },
+    credentials: Object.fromEntries(headers.map(({ name, value }) => [name, value])),
+    followsRedirects: method === 'GET',
+    connection: { ca, lookup },
+    silenceMs,
+    signal,
   })
-}
-
-/** `openRequest` makes an invalid header a final error, since a retry cannot fix it. */
-function openRequest(url: URL, options: RequestOptions): ClientRequest {
-  try {
-    return url.protocol === 'https:' ? requestHttps(url, options) : requestHttp(url, options)
-  } catch (error) {
-    throw new FetchError(error instanceof Error ? error.message : String(error))
-  }
+  const { status } = download
+  // The body is never decoded, because servers wrongly declare *.gz files as compressed in transit.
+  if (status >= 200 && status <= 299) return await download.read(bytesMax)
+  download.close()
+  const problem = `the server answers ${status}`
+  throw status >= 500 ? new Error(problem) : new FetchError(problem, status)
 }
 
 async function check(
@@ -226,17 +155,13 @@ async function check(
     try {
       content = await promisify(gunzip)(bytes, { maxOutputLength: bytesMax })
     } catch (error) {
-      if (errorCode(error) === 'ERR_BUFFER_TOO_LARGE') throw tooLong(bytesMax)
+      if (errorCode(error) === 'ERR_BUFFER_TOO_LARGE') throw new TooLargeError(bytesMax)
       throw new FetchError('is no gzip')
     }
   if (hash === undefined) return content
   const digest = createHash(hash.algorithm).update(content).digest('hex')
   if (digest === hash.digest) return content
   throw new FetchError(`has ${hash.algorithm} ${digest}, not ${hash.digest}`)
-}
-
-function tooLong(bytesMax: number): FetchError {
-  return new FetchError(`is longer than ${bytesMax} bytes`)
 }
 
 function reasonOf(error: unknown): string {

@@ -6,9 +6,10 @@ import {
   request as requestPlain,
 } from 'node:http'
 import type { SecureContextOptions } from 'node:tls'
-import { errorCode } from '../../errors.ts'
+import { errorCode, UserError } from '../../errors.ts'
 import { certificateFault } from '../../tls/fault.ts'
 import { Agent as HttpsAgent, request as requestEncrypted } from '../../tls/host/https.ts'
+import { USER_AGENT } from '../download.ts'
 import { LineSplitter } from '../lines.ts'
 import { CERTIFICATE_HEADER, certificateRefused } from '../refusal.ts'
 
@@ -32,13 +33,24 @@ export class ClientAgent {
     const { socketsMax: maxSockets = SOCKETS_MAX, proxyEnvironment } = options
     const proxy = proxyEnvironment === undefined ? {} : { proxyEnv: proxyEnvironment }
     const pool = { keepAlive: true, noDelay: true, maxSockets, maxFreeSockets: FREE_SOCKETS_MAX, ...proxy }
-    this.plain = new HttpAgent(pool)
-    this.encrypted = new HttpsAgent({ ...pool, ...options.tls })
+    try {
+      this.plain = new HttpAgent(pool)
+      this.encrypted = new HttpsAgent({ ...pool, ...options.tls })
+    } catch (error) {
+      if (errorCode(error) !== 'ERR_PROXY_INVALID_CONFIG') throw error
+      // Node's message quotes the value, with its password.
+      throw new UserError('HTTP_PROXY or HTTPS_PROXY is an invalid URL', 'write it as http://10.0.0.1:3128')
+    }
   }
 
   /** Sets the certificates to present and trust on new connections. Pooled connections are no longer used. */
   setTls(tls: ClientTls): void {
     Object.assign(this.encrypted.options, tls)
+  }
+
+  /** `of` returns the pool for a URL's scheme. */
+  of(url: URL): HttpAgent {
+    return url.protocol === 'https:' ? this.encrypted : this.plain
   }
 
   close(): void {
@@ -154,8 +166,8 @@ class Call {
     const length = body === undefined ? {} : { 'Content-Length': Buffer.byteLength(body) }
     this.#request = (isEncrypted ? requestEncrypted : requestPlain)(url, {
       method,
-      headers: { ...headers, ...length },
-      agent: (isEncrypted ? agent?.encrypted : agent?.plain) ?? false,
+      headers: { 'User-Agent': USER_AGENT, ...headers, ...length },
+      agent: agent?.of(url) ?? false,
       ...(socketPath === undefined ? {} : { socketPath }),
     })
     this.#request.on('socket', socket => {
