@@ -11,6 +11,7 @@ import { checkArrows, checkDataFolders, checkPrograms } from './arrows.ts'
 import { checkManifest } from './manifest.ts'
 import { checkPurity } from './purity.ts'
 import { checkRaces } from './races.ts'
+import { checkRedirects } from './redirects.ts'
 import { checkReferences } from './references.ts'
 import { checkDocs, checkLength, checkMarks } from './shape.ts'
 import { listSources, ROOT, type Source } from './sources.ts'
@@ -113,6 +114,22 @@ t.test('nothing is read, waited over and written back', t => {
   for (const [text, isWrong] of planted)
     t.equal(checkRaces([file('build/a.ts', text)]).length, isWrong ? 1 : 0, text)
   t.same(checkRaces(sources), [])
+  t.end()
+})
+
+t.test('one rule decides on redirects', t => {
+  const planted: [text: string, isWrong: boolean][] = [
+    ['const moved = [301, 302, 303, 307, 308]', true],
+    ['if (status === 302 || status === 307) follow()', true],
+    ['switch (status) {\n  case 301:\n  case 302:\n}', true],
+    ['url = answer.headers.location', true],
+    ["runTool('curl', ['--fail', '--location', url])", true],
+    ['const reply = { status: 301, body }', false],
+    ['// 301, 302 and headers.location', false],
+  ]
+  for (const [text, isWrong] of planted)
+    t.equal(checkRedirects([file('build/a.ts', text)]).length, isWrong ? 1 : 0, text)
+  t.strictSame(checkRedirects(sources), [])
   t.end()
 })
 

@@ -6,7 +6,10 @@ import { DOCUMENT_BYTES_MAX } from '../release/json.ts'
 import { channelPath, RELEASE_FILE, releaseFolder, rootPath } from '../release/places.ts'
 import { BOOT_INTERFACE, decodeRelease, PRODUCT, RELEASE_TYPE, type Release } from '../release/release.ts'
 import { firstRoot, nextRoot, ROOTS_MAX, type Root } from '../release/root.ts'
-import type { Source } from './source.ts'
+import { checkCreated, expiredError, isFromFuture } from './dates.ts'
+import { fromAny, fromEach, type Source } from './source.ts'
+
+const STORED_FOLDER = '/var/lib/update_engine'
 
 /** The signed documents that a machine has seen: older ones are refused. */
 export interface Trust {
@@ -14,6 +17,8 @@ export interface Trust {
   readRoot(): Promise<Uint8Array>
   saveRoot(envelope: Uint8Array): Promise<void>
   readChannel(name: string): Promise<Uint8Array | undefined>
+  /** `storedAt` returns when a stored channel was saved, by the machine's clock of that moment. */
+  storedAt?(name: string): Promise<number>
   saveChannel(name: string, envelope: Uint8Array): Promise<void>
   /** `forgetChannels` runs after the channel keys change, since documents signed by the old keys no longer count. */
   forgetChannels(): Promise<void>
@@ -26,6 +31,8 @@ export interface Look {
   group: string
   /** Milliseconds since 1970: the clock, or the date of the running image when that is later. */
   now: number
+  /** The clock is before the date of the running image, so it cannot tell whether a document is from the future. */
+  isClockUnset?: boolean
   /** A folder supplied by hand may have an expired channel, which is accepted with a warning. */
   takesExpired: boolean
   warn: (line: string) => void
@@ -36,78 +43,137 @@ export interface Look {
   heard?: (channel: Channel) => void | Promise<void>
 }
 
-/** `followRoots` follows the chain from the trusted root to the newest, saving each before it fetches the next. */
-export async function followRoots({ source, trust, now, takesExpired, warn }: Look): Promise<Root> {
+/** `Signed` holds a verified channel, with its bytes and the mirror that gave them. */
+interface Signed {
+  channel: Channel
+  envelope: Uint8Array
+  what: string
+}
+
+/**
+ * `followRoots` follows the chain from the trusted root to the newest, saving each before it fetches the next. Every
+ * mirror is asked, since one that lacks a root would keep a replaced key alive.
+ */
+export async function followRoots(look: Look): Promise<Root> {
+  const { source, trust } = look
   const bytes = await trust.readRoot()
   let root = withCode('rootChain', () => firstRoot(bytes, 'the root document of this machine'))
   for (let count = 0; count < ROOTS_MAX; count++) {
     const path = rootPath(root.version + 1)
-    const envelope = await source.read(path, DOCUMENT_BYTES_MAX)
-    if (envelope === undefined) break
-    const next = withCode('rootChain', () => nextRoot(root, envelope, `${source.name}/${path}`))
+    const answers = await fromEach(source, async mirror => {
+      const envelope = await mirror.read(path, DOCUMENT_BYTES_MAX, { isOptional: true })
+      if (envelope === undefined) return undefined
+      return {
+        envelope,
+        next: withCode('rootChain', () => nextRoot(root, envelope, `${mirror.name}/${path}`)),
+      }
+    })
+    const found = answers.find(answer => answer !== undefined)
+    if (found === undefined) break
+    const { envelope, next } = found
     const [old, fresh] = [root, next].map(({ roles }) => [...roles.channel.keys.keys()].toSorted().join())
     if (old !== fresh) await trust.forgetChannels()
     await trust.saveRoot(envelope)
     root = next
   }
-  if (Date.parse(root.expires) <= now) expired(`root ${root.version}`, root.expires, takesExpired, warn)
+  checkExpiry(look, source, `root ${root.version}`, root.expires)
   return root
 }
 
-/** `readChannel` fetches and verifies the current channel document. */
+/**
+ * `readChannel` fetches and verifies the current channel document. It takes the newest of all mirrors, since an older
+ * one that is still valid would hide a revocation.
+ */
 export async function readChannel(look: Look, root: Root): Promise<Channel> {
   const { source, trust, group } = look
+  const stored = await trust.readChannel(group)
+  const last = stored && openStored(root, stored)
+  const storedAt = last && (await trust.storedAt?.(group))
+  const heard: Channel[] = []
+  const all = await fromEach(source, async mirror => {
+    const signed = await fetchChannel(mirror, root, group)
+    const { channel, what } = signed
+    if (last !== undefined) checkNumber(look, signed, last, storedAt)
+    heard.push(channel)
+    if (!look.isClockUnset) checkCreated(what, channel, look.now)
+    checkExpiry(look, mirror, what, channel.expires)
+    return signed
+  }).finally(async () => {
+    for (const channel of heard) await look.heard?.(channel)
+  })
+  const newest = all.reduce((best, one) => (one.channel.version > best.channel.version ? one : best))
+  const { channel, envelope } = newest
+  for (const { what } of all.filter(one => one.channel.version < channel.version))
+    look.warn(`${what} is ignored: ${newest.what} is newer`)
+  if (last !== undefined && channel.version < last.version)
+    look.warn(
+      `the stored channel ${group} is dated ${last.created}, in the future; ${newest.what} replaces it`,
+    )
+  const isNew = stored === undefined || !Buffer.from(envelope).equals(stored)
+  if (isNew && Date.parse(channel.expires) > look.now) await trust.saveChannel(group, envelope)
+  return channel
+}
+
+async function fetchChannel(mirror: Source, root: Root, group: string): Promise<Signed> {
   const path = channelPath(group)
-  const what = `${source.name}/${path}`
-  const envelope = await source.read(path, DOCUMENT_BYTES_MAX)
+  const what = `${mirror.name}/${path}`
+  const envelope = await mirror.read(path, DOCUMENT_BYTES_MAX)
   if (envelope === undefined)
     throw new UpdateError(
       'channelSignature',
       `${what} is missing`,
       'are GROUP and MIRROR in update.conf right?',
     )
-  const open = (bytes: Uint8Array): Channel =>
-    withCode('channelSignature', () =>
-      decodeChannel(openEnvelope(bytes, CHANNEL_TYPE, root.roles.channel, what), what),
-    )
-  const channel = open(envelope)
+  const channel = openChannel(root, envelope, what)
   if (channel.channel !== group)
     throw new UpdateError('channelSignature', `${what} is of the channel ${channel.channel}`)
   if (channel.arch !== ARCH) throw new UpdateError('channelSignature', `${what} is for ${channel.arch}`)
-  const stored = await trust.readChannel(group)
-  const last = stored === undefined ? undefined : openStored(open, stored)
-  if (last !== undefined && channel.version < last.version)
+  return { channel, envelope, what }
+}
+
+function openChannel(root: Root, envelope: Uint8Array, what: string): Channel {
+  return withCode('channelSignature', () =>
+    decodeChannel(openEnvelope(envelope, CHANNEL_TYPE, root.roles.channel, what), what),
+  )
+}
+
+/**
+ * `checkNumber` refuses a channel that is older than the stored one. Numbers follow the signer's clock, so a stored
+ * channel from the future would refuse every right one. It gives way only if it was already in the future when it was
+ * stored: otherwise, setting this machine's clock back would be enough to replay old channels.
+ */
+function checkNumber(look: Look, { channel, what }: Signed, last: Channel, storedAt = look.now): void {
+  if (channel.version >= last.version) return
+  const seen = `${what} has version ${channel.version}, and this machine has seen ${last.version}`
+  const forget = `run \`sudo rm ${STORED_FOLDER}/channel-${look.group}.json\``
+  if (!isFromFuture(last, look.now))
     throw new UpdateError(
       'channelWentBack',
-      `${what} has version ${channel.version}, and this machine has seen ${last.version}`,
-      'the mirror is behind, or somebody replays an old document',
+      seen,
+      `the mirror is behind, or somebody replays an old document; if the channel was made anew, ${forget}`,
     )
-  await look.heard?.(channel)
-  const now = Math.max(look.now, last === undefined ? 0 : Date.parse(last.created))
-  if (Date.parse(channel.expires) <= now) expired(what, channel.expires, look.takesExpired, look.warn)
-  else if (stored === undefined || !Buffer.from(envelope).equals(stored))
-    await trust.saveChannel(group, envelope)
-  return channel
+  if (!look.isClockUnset && isFromFuture(last, storedAt) && Date.parse(channel.expires) > storedAt) return
+  throw new UpdateError(
+    'clock',
+    `${seen}, which is dated ${last.created}, in the future`,
+    `set this machine's clock; if it is right, ${forget}`,
+  )
 }
 
 /** `openStored` ignores a stored channel whose keys are no longer trusted. */
-function openStored(open: (bytes: Uint8Array) => Channel, stored: Uint8Array): Channel | undefined {
+function openStored(root: Root, stored: Uint8Array): Channel | undefined {
   try {
-    return open(stored)
+    return openChannel(root, stored, 'the stored channel')
   } catch (error) {
     if (!(error instanceof UpdateError)) throw error
     return undefined
   }
 }
 
-function expired(what: string, since: string, isTaken: boolean, warn: (line: string) => void): void {
-  if (!isTaken)
-    throw new UpdateError(
-      'expired',
-      `${what} is stale since ${since}`,
-      'whoever makes the releases must sign it anew',
-    )
-  warn(`${what} is stale since ${since}; it is taken because it was brought by hand`)
+function checkExpiry({ now, takesExpired, warn }: Look, mirror: Source, what: string, expires: string): void {
+  if (Date.parse(expires) > now) return
+  if (!takesExpired) throw expiredError(what, expires, now, mirror.date)
+  warn(`${what} is stale since ${expires}; it is taken because it was brought by hand`)
 }
 
 /** `readRelease` fetches and verifies an offered release's document, which determines every byte of the release. */
@@ -118,14 +184,19 @@ export async function readRelease(
   arch: string,
 ): Promise<Release> {
   const path = `${releaseFolder(offered.version, arch)}/${RELEASE_FILE}`
-  const what = `${source.name}/${path}`
-  const envelope = await source.read(path, DOCUMENT_BYTES_MAX)
-  if (envelope === undefined)
-    throw new UpdateError('releaseSignature', `${what} is missing`, 'the channel names it')
+  const { payload, what } = await fromAny(source, async mirror => {
+    const what = `${mirror.name}/${path}`
+    const envelope = await mirror.read(path, DOCUMENT_BYTES_MAX)
+    if (envelope === undefined)
+      throw new UpdateError('releaseSignature', `${what} is missing`, 'the channel names it')
+    const payload = withCode('releaseSignature', () =>
+      openEnvelope(envelope, RELEASE_TYPE, root.roles.release, what),
+    )
+    if (createHash('sha256').update(payload).digest('hex') === offered.sha256) return { payload, what }
+    throw new UpdateError('releaseSignature', `${what} is not the document that the channel names`)
+  })
+  // From here on every mirror would give the same.
   return withCode('releaseSignature', () => {
-    const payload = openEnvelope(envelope, RELEASE_TYPE, root.roles.release, what)
-    if (createHash('sha256').update(payload).digest('hex') !== offered.sha256)
-      throw new UpdateError('releaseSignature', `${what} is not the document that the channel names`)
     const release = decodeRelease(payload, what)
     if (release.version !== offered.version || release.arch !== arch || release.product !== PRODUCT)
       throw new UpdateError('releaseSignature', `${what} is of ${release.version} for ${release.arch}`)

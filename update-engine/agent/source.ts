@@ -4,10 +4,43 @@ export interface Source {
   readonly name: string
   /** Bytes that came over the network. */
   readonly fetched: number
-  /** A whole file; undefined when there is none. @throws UpdateError also for more than `bytesMax` */
-  read(path: string, bytesMax: number): Promise<Buffer | undefined>
+  /** The time of its last answer by its own clock. Nobody has signed it, so it may only choose the words of a message. */
+  readonly date?: number | undefined
+  /**
+   * A whole file; undefined when there is none.
+   *
+   * @param options `isOptional`: the file is often absent, so 403 and a web page also mean that there is none
+   * @throws UpdateError also for more than `bytesMax`
+   */
+  read(path: string, bytesMax: number, options?: { isOptional: boolean }): Promise<Buffer | undefined>
   /** Exactly these bytes of a file. @throws UpdateError */
   range(path: string, range: ByteRange): Promise<Buffer>
+  /** A source with several mirrors has these two. Call them through `fromAny` and `fromEach`. */
+  any?<T>(use: Use<T>): Promise<T>
+  each?<T>(use: Use<T>): Promise<T[]>
+}
+
+/** `Use` fetches something from one mirror and verifies it. An UpdateError counts as that mirror's failure. */
+export type Use<T> = (mirror: Source) => Promise<T>
+
+/**
+ * `fromAny` returns the result of the first mirror at which `use` succeeds. A result of undefined, for an optional file
+ * that a mirror lacks, counts only if no other mirror has one.
+ *
+ * @throws UpdateError that names the failure of each mirror
+ */
+export async function fromAny<T>(source: Source, use: Use<T>): Promise<T> {
+  return await (source.any === undefined ? use(source) : source.any(use))
+}
+
+/**
+ * `fromEach` asks all mirrors at once, for documents of which one may have a newer version than another. It returns at
+ * least one result, in the order of the settings.
+ *
+ * @throws UpdateError that names the failure of each mirror
+ */
+export async function fromEach<T>(source: Source, use: Use<T>): Promise<T[]> {
+  return source.each === undefined ? [await use(source)] : await source.each(use)
 }
 
 /** Part of a file. */

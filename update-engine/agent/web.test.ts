@@ -1,53 +1,64 @@
 // A mirror over the network: servers that lie, stall, stumble or lead in circles.
-import { once } from 'node:events'
-import { createServer } from 'node:http'
+import { gzipSync } from 'node:zlib'
 import t from 'tap'
+import { describeFailure } from '#lib/errors.ts'
+import { testCertificate } from '../../test/lib/tls/certificates.ts'
+import { serveFiles, WELL } from '../../test/lib/update/web.ts'
+import { ReadAhead } from './host/ahead.ts'
 import { WebSource } from './host/web.ts'
+import { cutRange, fromEach } from './source.ts'
 import { readSettings } from './update-conf.ts'
 
-const FILE = Buffer.from(Array.from({ length: 100_000 }, (_, index) => index % 251))
-
-/** Answers as a good server does, unless `act` has done something else. */
-async function serve(t, act = () => false) {
-  const requests = []
-  const server = createServer((request, response) => {
-    requests.push(request)
-    if (act(request, response, requests.length)) return
-    if (request.url !== '/base/file') {
-      response.writeHead(404).end()
-      return
-    }
-    const [, from, to] = /^bytes=(\d+)-(\d+)$/.exec(request.headers.range ?? '') ?? []
-    if (from === undefined) response.writeHead(200, { ETag: '"1"' }).end(FILE)
-    else part(response, Number(from), Number(to))
-  })
-  server.listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  t.teardown(() => {
-    server.closeAllConnections()
-    server.close()
-  })
-  return { url: `http://127.0.0.1:${server.address().port}`, requests }
-}
-
-function part(response, from, to, headers = {}) {
-  response.writeHead(206, { ETag: '"1"', 'Content-Range': `bytes ${from}-${to}/${FILE.length}`, ...headers })
-  response.end(FILE.subarray(from, to + 1))
-}
-
-function sourceOf(t, mirrors, more = '') {
-  const text = `MIRROR="${mirrors.map(({ url }) => `${url}/base`).join(' ')}"\n${more}`
-  const waits = []
-  const signal = new AbortController().signal
-  const source = new WebSource(readSettings([{ path: 'update.conf', text }]), signal, async ms =>
-    waits.push(ms),
-  )
-  t.teardown(() => source.close())
-  return { source, waits }
-}
-
+const FILE = Buffer.alloc(100_000, Buffer.from(Array.from({ length: 251 }, (_, index) => index)))
+const LARGE = Buffer.alloc(8 << 20, FILE)
+const FILES = new Map([
+  ['base/file', FILE],
+  ['base/large', LARGE],
+])
 const PART = { offset: 1000, length: 5000 }
 const WANTED = FILE.subarray(1000, 6000)
+const GZIP = { 'Content-Encoding': 'gzip' }
+const OPTIONAL = { isOptional: true }
+
+const status =
+  (code, headers = {}) =>
+  ({ response }) =>
+    response.writeHead(code, headers).end()
+const whole = ({ response, file }) => response.writeHead(200).end(file)
+const until = (last, habit) => asked => (asked.count <= last ? habit : WELL)(asked)
+const lineOf = promise => promise.then(() => 'no failure', describeFailure)
+
+async function serve(t, habit = WELL, tls = undefined) {
+  const web = await serveFiles(FILES, habit, tls)
+  t.teardown(() => web.close())
+  return web
+}
+
+function sourceOf(t, mirrors, more = '', options = {}) {
+  const text = `MIRROR="${mirrors.map(({ url }) => `${url}/base`).join(' ')}"\n${more}`
+  const [waits, lines] = [[], []]
+  const stop = new AbortController()
+  const source = new WebSource(
+    readSettings([{ path: 'update.conf', text }]),
+    stop.signal,
+    async ms => waits.push(ms),
+    {
+      warn: line => lines.push(line),
+      environment: {},
+      ...options,
+    },
+  )
+  t.teardown(() => source.close())
+  return { source, waits, lines, stop }
+}
+
+/** Reads ranges as an update does, four at a time, and returns whether all are right. */
+async function readsAhead(source, ranges) {
+  const parts = new ReadAhead(source, 'large', ranges)
+  for (let part = parts.first; part !== undefined; parts.drop(), part = parts.first)
+    if (!(await part.bytes).equals(LARGE.subarray(part.offset, part.offset + part.length))) return false
+  return true
+}
 
 t.test('files and parts of them', async t => {
   const { source } = sourceOf(t, [await serve(t)])
@@ -56,73 +67,182 @@ t.test('files and parts of them', async t => {
   t.ok((await source.range('file', PART)).equals(WANTED))
   t.equal(source.fetched, FILE.length + PART.length)
   await t.rejects(source.read('file', 99_000), { message: /has more than 99000 bytes/ })
+  await t.rejects(source.range('none', PART), { message: /base\/none is missing$/ })
 })
 
-t.test('a server that stumbles is asked again, ever later, and then another one', async t => {
-  const bad = await serve(t, (_, response) => response.writeHead(503).end())
-  const good = await serve(t)
-  const { source, waits } = sourceOf(t, [bad, good])
-  t.ok((await source.range('file', PART)).equals(WANTED))
-  t.equal(bad.requests.length, 5)
-  t.equal(waits.length, 5)
-  t.ok(waits[4] > 4 * waits[0], String(waits))
+t.test('403 and a web page mean "none" only for an optional file', async t => {
+  const { source } = sourceOf(t, [await serve(t, status(403))])
+  t.equal(await source.read('file', 10, OPTIONAL), undefined)
+  await t.rejects(source.read('file', 10), { message: /403/, hint: /DOWNLOAD_USER/ })
+  await t.rejects(source.range('file', PART), { message: /403/, hint: /DOWNLOAD_USER/ })
+  const locked = sourceOf(t, [await serve(t, status(401))]).source
+  await t.rejects(locked.read('file', 10, OPTIONAL), { message: /401/, hint: /DOWNLOAD_USER/ })
+  const page = sourceOf(t, [await serve(t, ({ response }) => response.end('\n<html>Welcome</html>'))]).source
+  t.equal(await page.read('file', 10, OPTIONAL), undefined)
+  await t.rejects(page.read('file', 10), { message: /answers with a web page/ })
+  await t.rejects(page.range('file', PART), { message: /answers with a web page/ })
+})
+
+t.test('a server that stumbles gives way to the next at once, and alone is asked ever later', async t => {
+  const bad = await serve(t, status(503))
+  const { source, waits, lines } = sourceOf(t, [bad, await serve(t)])
+  for (let count = 0; count < 3; count++) t.ok((await source.range('file', PART)).equals(WANTED))
+  t.equal(bad.requests.length, 1)
+  t.strictSame(waits, [])
+  t.strictSame(lines, [`another mirror is used: ${bad.url}/base/file answers with 503`])
   const { source: alone, waits: all } = sourceOf(t, [bad])
   await t.rejects(alone.range('file', PART), { message: /answers with 503/, hint: /given up after 20/ })
   t.equal(all.length, 19)
-  t.ok(Math.max(...all) <= 75_000)
+  t.ok(all[4] > 4 * all[0] && Math.max(...all) <= 75_000, String(all))
+  await t.rejects(
+    fromEach(alone, mirror => mirror.read('file', 10)),
+    { hint: /given up after 5 / },
+    'a check',
+  )
+})
+
+t.test('when all fail, one line names the answer of each, without secrets', async t => {
+  const store = await serve(t, status(400))
+  const signed = await serve(t, status(302, { Location: `${store.url}/x?X-Amz-Signature=secret` }))
+  const unsigned = await serve(t, WELL, testCertificate('mirror', { isUnsigned: true }))
+  const dead = await serve(t, status(521))
+  const { source } = sourceOf(t, [signed, unsigned, { url: dead.url.replace('//', '//joe:secret@') }])
+  const line = await lineOf(source.range('file', PART))
+  const answers = [
+    `${signed.url}/base/file answers with 400 from ${store.url}`,
+    `${unsigned.url}/base/file: its certificate is not taken: self-signed certificate`,
+    `${dead.url}/base/file answers with 521`,
+  ]
+  t.ok(line.startsWith(`all 3 mirrors fail: ${answers.join('; ')}; `), line)
+  t.notMatch(line, /secret|\n/)
+  t.equal(signed.requests.length, 1, 'a final answer is not asked for again')
+})
+
+t.test('Retry-After is honoured within bounds, and parallel ranges do not use up the attempts', async t => {
+  const waitsFor = async headers => {
+    const { source, waits } = sourceOf(t, [await serve(t, until(1, status(429, headers)))])
+    await source.range('file', PART)
+    return waits
+  }
+  const isNear = ([wait, ...more], ms) => more.length === 0 && wait > ms / 2 && wait < ms + 1300
+  t.ok(isNear(await waitsFor({ 'Retry-After': '60' }), 60_000))
+  t.ok(isNear(await waitsFor({ 'Retry-After': '86400' }), 300_000))
+  const dates = { Date: 'Mon, 01 Jan 2001 00:00:00 GMT', 'Retry-After': 'Mon, 01 Jan 2001 00:02:00 GMT' }
+  t.ok(isNear(await waitsFor(dates), 120_000), 'by the clock of the server')
+  const never = sourceOf(t, [await serve(t, status(429, { 'Retry-After': '86400' }))])
+  await t.rejects(never.source.range('file', PART), { message: /429/ })
+  t.equal(never.waits.length, 3)
+  const busy = sourceOf(t, [await serve(t, until(40, status(429)))]).source
+  t.ok(await readsAhead(busy, cutRange(4000, 1000)), 'ten rounds of four requests')
+})
+
+t.test('a mirror that hangs costs one wait', async t => {
+  const silent = await serve(t, () => {})
+  const good = await serve(t)
+  const { source, lines } = sourceOf(t, [silent, good], '', { graceMs: 1 })
+  for (let count = 0; count < 2; count++)
+    t.strictSame(await fromEach(source, mirror => mirror.read('none', 10)), [undefined])
+  t.equal(await source.read('none', 10, OPTIONAL), undefined)
+  t.ok((await source.range('file', PART)).equals(WANTED))
+  t.ok(silent.requests.length <= 1)
+  t.match(lines.join('\n'), /^another mirror is used: \S+ no answer within 0.001 s of another mirror's$/)
+  const alone = sourceOf(t, [silent], '', { silenceMs: 10 }).source
+  await t.rejects(alone.range('file', PART), { message: /sent nothing for 0.01 s/, hint: /after 5 attempts/ })
+})
+
+t.test('a stop ends the attempts', async t => {
+  const { source, waits, stop } = sourceOf(t, [await serve(t, () => stop.abort())])
+  await t.rejects(source.range('file', PART), { codeName: 'transfer', message: /called off/ })
+  t.strictSame(waits, [])
 })
 
 t.test('a connection that breaks within an answer', async t => {
-  const mirror = await serve(t, (_, response, count) => {
-    if (count > 2) return false
+  const breaks = ({ response }) => {
     response.writeHead(206, { 'Content-Range': `bytes 1000-5999/${FILE.length}`, 'Content-Length': 5000 })
     response.write(FILE.subarray(1000, 2000), () => response.destroy())
-    return true
-  })
-  const { source } = sourceOf(t, [mirror])
-  t.ok((await source.range('file', PART)).equals(WANTED))
+  }
+  const mirror = await serve(t, until(2, breaks))
+  t.ok((await sourceOf(t, [mirror]).source.range('file', PART)).equals(WANTED))
   t.equal(mirror.requests.length, 3)
 })
 
 t.test('servers that give something else than was asked for', async t => {
-  const wrongPart = await serve(t, (_, response, count) => {
-    if (count < 3) part(response, 0, 4999)
-    return count < 3
+  const other = ({ response }) =>
+    response.writeHead(206, { 'Content-Range': `bytes 0-4999/${FILE.length}` }).end(FILE.subarray(0, 5000))
+  t.ok((await sourceOf(t, [await serve(t, until(2, other))]).source.range('file', PART)).equals(WANTED))
+  const short = FILE.subarray(0, 1500)
+  for (const habit of [({ give }) => give(short), ({ response }) => response.end(short)])
+    await t.rejects(
+      sourceOf(t, [await serve(t, habit)]).source.range('file', { offset: 1000, length: 1000 }),
+      {
+        message: /ends before byte 2000/,
+        hint: /copy it there again/,
+      },
+    )
+})
+
+t.test('200 for a range', async t => {
+  const ranges = cutRange(LARGE.length, 128 << 10).filter((_, index) => index % 2 === 1)
+  const far = [0, 3, 7].map(index => ({ offset: index << 20, length: 4096 }))
+  await t.test('costs the file once', async t => {
+    const mirror = await serve(t, whole)
+    const { source } = sourceOf(t, [mirror])
+    t.ok(await readsAhead(source, ranges))
+    t.strictSame([mirror.requests.length, source.fetched], [1, LARGE.length])
   })
-  t.ok((await sourceOf(t, [wrongPart]).source.range('file', PART)).equals(WANTED), 'asked again')
-  const whole = await serve(t, (_, response) => response.writeHead(200).end(FILE))
-  await t.rejects(sourceOf(t, [whole]).source.range('file', PART), { codeName: 'noRanges', hint: /nginx/ })
-  let tag = '"1"'
-  const replaced = await serve(t, (request, response) => {
-    if (request.headers['if-range'] === tag || request.headers['if-range'] === undefined) return false
-    response.writeHead(200, { ETag: tag }).end(FILE.subarray(0, 5000))
-    return true
+  await t.test('also when it begins amid parallel requests', async t => {
+    const { source } = sourceOf(t, [await serve(t, asked => (asked.count > 6 ? whole : WELL)(asked))])
+    t.ok(await readsAhead(source, ranges))
+    t.ok(source.fetched < 1.2 * LARGE.length, `${source.fetched} bytes`)
   })
-  const { source } = sourceOf(t, [replaced])
-  await source.range('file', PART)
-  tag = '"2"'
-  await t.rejects(source.range('file', PART), { message: /was replaced while it was being read/ })
-  const short = await serve(t, (request, response) => {
-    const [, start, end] = /(\d+)-(\d+)/.exec(request.headers.range).map(Number)
-    const bytes = FILE.subarray(0, 1500).subarray(start, end + 1)
-    const headers = { 'Content-Range': `bytes ${start}-${start + bytes.length - 1}/1500` }
-    response.writeHead(206, headers).end(bytes)
-    return true
+  await t.test('is left when a cold cache has become warm', async t => {
+    const { source, lines } = sourceOf(t, [await serve(t, until(1, whole))])
+    t.ok(await readsAhead(source, far))
+    t.ok(source.fetched < 1 << 20, `${source.fetched} bytes`)
+    t.strictSame(lines, [])
   })
-  await t.rejects(sourceOf(t, [short]).source.range('file', { offset: 1000, length: 1000 }), {
-    message: /ends before byte 2000/,
-    hint: /copy it there again/,
+  await t.test('is named in the journal, and keeps to DOWNLOAD_RATE and DOWNLOAD_MAX', async t => {
+    const mirror = await serve(t, whole)
+    const { source, lines, waits } = sourceOf(t, [mirror], 'DOWNLOAD_RATE=10k')
+    t.ok(await readsAhead(source, far))
+    t.strictSame(lines, [`${mirror.url}/base/large comes whole, since the server does not give parts of it`])
+    t.ok(waits.reduce((sum, ms) => sum + ms) > 600_000)
+    const limited = sourceOf(t, [mirror], 'DOWNLOAD_MAX=1M').source
+    await t.rejects(readsAhead(limited, far), {
+      codeName: 'noRanges',
+      message: /DOWNLOAD_MAX/,
+      hint: /nginx/,
+    })
+    t.ok(limited.fetched < 1e6)
   })
-  const forbidden = await serve(t, (_, response) => response.writeHead(403).end())
-  await t.rejects(sourceOf(t, [forbidden]).source.range('file', PART), {
-    message: /403/,
-    hint: /DOWNLOAD_USER/,
+  await t.test('is not begun again and again', async t => {
+    const mirror = await serve(t, whole)
+    const backwards = cutRange(50_000, 1000).reverse()
+    await t.rejects(readsAhead(sourceOf(t, [mirror]).source, backwards), { message: /was begun 10 times/ })
   })
+})
+
+t.test('gzip is not asked for, and is unpacked within bounds', async t => {
+  const sending = async bytes => {
+    const mirror = await serve(t, ({ response }) => response.writeHead(200, GZIP).end(bytes))
+    return { mirror, ...sourceOf(t, [mirror]) }
+  }
+  const { source, mirror } = await sending(gzipSync(FILE))
+  t.ok((await source.read('file', FILE.length)).equals(FILE))
+  t.equal(mirror.requests[0].headers['accept-encoding'], 'identity')
+  await t.rejects(source.read('file', 5000), { message: /has more than 5000 bytes/ })
+  const nothing = gzipSync('')
+  for (const bytes of [FILE, Buffer.alloc(nothing.length * 100_000, nothing)])
+    await t.rejects((await sending(bytes)).source.read('file', 10), { message: /comes as invalid gzip/ })
+  const stored = sourceOf(t, [await serve(t, ({ give, file }) => give(gzipSync(file), GZIP))]).source
+  t.ok((await stored.range('file', { offset: 0, length: 10 })).equals(FILE.subarray(0, 10)))
+  const late = { offset: 4 << 20, length: 10 }
+  t.ok(await readsAhead(stored, [late]), 'beyond the end of the packed file')
 })
 
 t.test('redirects', async t => {
   const target = await serve(t)
-  const redirect = to => serve(t, (_, response) => response.writeHead(302, { Location: to }).end())
+  const redirect = to => serve(t, status(302, { Location: to }))
   const login = 'DOWNLOAD_USER=joe\nDOWNLOAD_PASSWORD=secret\n'
   const first = await redirect(`${target.url}/base/file`)
   t.ok((await sourceOf(t, [first], login).source.range('file', PART)).equals(WANTED))
@@ -133,16 +253,28 @@ t.test('redirects', async t => {
       message: /is not followed/,
     })
   await t.rejects(sourceOf(t, [await redirect('/base/file')]).source.range('file', PART), {
-    message: /more than 5 redirects/,
+    message: /is redirected more than 5 times/,
+  })
+})
+
+t.test('proxies', async t => {
+  const [mirror, proxy] = [await serve(t, status(500)), await serve(t)]
+  const by = HTTP_PROXY => sourceOf(t, [mirror], '', { environment: { HTTP_PROXY } })
+  t.ok((await by(proxy.url).source.range('file', PART)).equals(WANTED))
+  t.equal(proxy.requests[0].url, `${mirror.url}/base/file`)
+  t.strictSame(by('127.0.0.1:3128').lines, ['HTTP_PROXY is ignored: it must begin with http:// or https://'])
+  t.throws(() => by('http://joe:secret@['), {
+    codeName: 'transfer',
+    message: 'HTTP_PROXY or HTTPS_PROXY is an invalid URL',
   })
 })
 
 t.test('rate', async t => {
-  const { source, waits } = sourceOf(t, [await serve(t)], 'DOWNLOAD_RATE=10k')
+  const { source, waits } = sourceOf(t, [await serve(t)], 'DOWNLOAD_RATE=100')
   await source.range('file', PART)
-  t.same(waits, [])
+  t.strictSame(waits, [])
   await source.range('file', PART)
-  t.ok(waits[0] > 400 && waits[0] <= 500, `${waits} ms for 5000 bytes at 10000 a second`)
+  t.ok(waits[0] > 40_000 && waits[0] <= 50_000, `${waits} ms for 5000 bytes at 100 a second`)
 })
 
 t.test('settings', async t => {

@@ -10,14 +10,18 @@ export interface Part extends ByteRange {
 
 /** `ReadAhead` prefetches parts of a file for a reader that consumes them in order. */
 export class ReadAhead {
-  readonly #source: Source
-  readonly #path: string
+  readonly #fetch: (range: ByteRange) => Promise<Buffer>
   readonly #ranges: ByteRange[]
   readonly #parts: Part[] = []
 
-  constructor(source: Source, path: string, ranges: readonly ByteRange[]) {
-    this.#source = source
-    this.#path = path
+  /** @param fetch fetches a range in a way of its own, so as to verify it */
+  constructor(
+    source: Source,
+    path: string,
+    ranges: readonly ByteRange[],
+    fetch = (range: ByteRange): Promise<Buffer> => source.range(path, range),
+  ) {
+    this.#fetch = fetch
     this.#ranges = [...ranges].reverse()
   }
 
@@ -26,7 +30,7 @@ export class ReadAhead {
     while (this.#parts.length < IN_FLIGHT_MAX) {
       const range = this.#ranges.pop()
       if (range === undefined) break
-      const bytes = this.#source.range(this.#path, range)
+      const bytes = this.#fetch(range)
       bytes.catch(() => {}) // The reader gets the error when it awaits the part.
       this.#parts.push({ ...range, bytes })
     }

@@ -1,4 +1,3 @@
-import { hash } from 'node:crypto'
 import { constants, type FileHandle, mkdir, open, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { UpdateError } from '../../release/failure.ts'
@@ -7,7 +6,8 @@ import type { Release } from '../../release/release.ts'
 import { decodeSums, type Piece, sumsBytesOf } from '../../release/sums.ts'
 import type { Esp } from '../../slots/host/esp.ts'
 import type { SlotName } from '../../slots/state.ts'
-import { type ByteRange, cutRange, joinRanges, type Source } from '../source.ts'
+import { REFILL, readOptional } from '../checked.ts'
+import { type ByteRange, cutRange, fromAny, joinRanges, type Source } from '../source.ts'
 import { ReadAhead } from './ahead.ts'
 import { writeFully } from './device.ts'
 import type { Machine } from './machine.ts'
@@ -19,7 +19,12 @@ export const BOOT_NAMES = ['vmlinuz', 'initrd'] as const
 /** `BootName` names one of them. */
 export type BootName = (typeof BOOT_NAMES)[number]
 
-const REFILL = 'the mirror has to be filled anew'
+/** `Gaps` lists the ranges that a file still lacks, and the hashes of its pieces if the mirror has them. */
+interface Gaps {
+  ranges: ByteRange[]
+  pieces: Piece[] | undefined
+  rangeBytesMax: number
+}
 
 /**
  * `BootSupply` fetches the kernel and initrd of a release. It assembles them in its own folder, so that the ESP is
@@ -31,7 +36,7 @@ export class BootSupply {
   readonly #folder: string
   /** The running slot has these files unchanged. */
   readonly #unchanged = new Map<BootName, string>()
-  readonly #missing = new Map<BootName, ByteRange[]>()
+  readonly #missing = new Map<BootName, Gaps>()
 
   constructor(release: Release, source: Source, folder: string) {
     this.#release = release
@@ -51,33 +56,28 @@ export class BootSupply {
       if (this.#unchanged.has(name) || (await holdsFile(this.pathOf(name), boot[name]))) continue
       const pieces = await this.#listPieces(name)
       const rest = pieces && (await machine.withEsp('ro', esp => this.#reuse(name, pieces, old(esp, name))))
-      this.#missing.set(
-        name,
-        rest ? joinRanges(rest, rangeBytesMax) : cutRange(boot[name].size, rangeBytesMax),
-      )
+      const ranges = rest ? joinRanges(rest, rangeBytesMax) : cutRange(boot[name].size, rangeBytesMax)
+      this.#missing.set(name, { ranges, pieces, rangeBytesMax })
     }
   }
 
   /** `fetch` will ask for this many bytes. */
   get bytesAhead(): number {
-    return [...this.#missing.values()].flat().reduce((sum, { length }) => sum + length, 0)
+    return [...this.#missing.values()]
+      .flatMap(({ ranges }) => ranges)
+      .reduce((sum, { length }) => sum + length, 0)
   }
 
   /** `fetch` completes the files, and checks each as a whole. @throws UpdateError */
   async fetch(): Promise<void> {
-    for (const [name, ranges] of this.#missing) {
-      const wanted = this.#release.boot[name]
-      const path = this.#remotePath(wanted.name)
-      const parts = new ReadAhead(this.#source, path, ranges)
-      await using file = await this.#open(name)
-      for (let part = parts.first; part !== undefined; part = parts.first) {
-        await writeFully(file, await part.bytes, part.offset)
-        parts.drop()
-      }
-      // An attempt at another release may have left a longer file.
-      await file.truncate(wanted.size)
-      if (!(await holdsFile(this.pathOf(name), wanted)))
-        throw new UpdateError('chunk', `${this.#source.name}/${path} is not the file of the release`, REFILL)
+    for (const [name, gaps] of this.#missing) {
+      if (await this.#fill(this.#source, name, gaps.ranges)) continue
+      // Some mirror has wrong bytes. Each is now asked alone, so that the failure names the right one.
+      await fromAny(this.#source, async mirror => {
+        if (await this.#fill(mirror, name, await this.#findWrong(name, gaps))) return true
+        const path = this.#remotePath(this.#release.boot[name].name)
+        throw new UpdateError('chunk', `${mirror.name}/${path} is not the file of the release`, REFILL)
+      })
     }
   }
 
@@ -95,12 +95,31 @@ export class BootSupply {
   async #listPieces(name: BootName): Promise<Piece[] | undefined> {
     const { sums, size } = this.#release.boot[name]
     if (sums === undefined) return undefined
-    const path = this.#remotePath(sums.name)
-    const bytes = await this.#source.read(path, sumsBytesOf(size))
-    if (bytes === undefined) return undefined
-    if (bytes.length !== sumsBytesOf(size) || hash('sha256', bytes) !== sums.sha256)
-      throw new UpdateError('index', `${this.#source.name}/${path} is damaged`, REFILL)
-    return decodeSums(bytes, size)
+    const file = { size: sumsBytesOf(size), sha256: sums.sha256 }
+    const bytes = await readOptional(this.#source, this.#remotePath(sums.name), file)
+    return bytes && decodeSums(bytes, size)
+  }
+
+  /** `#fill` fetches ranges into a file, and returns whether it is right then. */
+  async #fill(source: Source, name: BootName, ranges: readonly ByteRange[]): Promise<boolean> {
+    const wanted = this.#release.boot[name]
+    const parts = new ReadAhead(source, this.#remotePath(wanted.name), ranges)
+    await using file = await this.#open(name)
+    for (let part = parts.first; part !== undefined; part = parts.first) {
+      await writeFully(file, await part.bytes, part.offset)
+      parts.drop()
+    }
+    // An attempt at another release may have left a longer file.
+    await file.truncate(wanted.size)
+    return await holdsFile(this.pathOf(name), wanted)
+  }
+
+  /** `#findWrong` returns the ranges of a fetched file that may be wrong. */
+  async #findWrong(name: BootName, { ranges, pieces, rangeBytesMax }: Gaps): Promise<ByteRange[]> {
+    if (pieces === undefined) return ranges
+    const wrong = new Set(pieces)
+    for await (const { piece } of findPieces(this.pathOf(name), pieces)) wrong.delete(piece)
+    return joinRanges([...wrong], rangeBytesMax)
   }
 
   /** `#reuse` copies the pieces that the old file has, and gives those that are still missing. */

@@ -1,9 +1,10 @@
 import { hash } from 'node:crypto'
 import type { FileHandle } from 'node:fs/promises'
-import { UpdateError, withCode } from '../../release/failure.ts'
+import { withCode } from '../../release/failure.ts'
 import { applyPatch, decodePatch, PATCH_BYTES_MAX, PATCH_FORMAT } from '../../release/patch.ts'
 import type { Release } from '../../release/release.ts'
 import { VERITY_BLOCK } from '../../slots/verity.ts'
+import { readOptional } from '../checked.ts'
 import type { Source } from '../source.ts'
 import { readFully } from './device.ts'
 import type { Running } from './machine.ts'
@@ -33,11 +34,9 @@ export async function takePatch(
     return 0
   const path = `${rootOf(release).folder}/${file.name}`
   const what = `${source.name}/${path}`
-  const bytes = await source.read(path, file.size)
+  const bytes = await readOptional(source, path, file)
   // Mirrors that copy only known names lack the patch.
   if (bytes === undefined) return 0
-  if (hash('sha256', bytes) !== file.sha256)
-    throw new UpdateError('index', `${what} is damaged`, 'the mirror has to be filled anew')
   const patch = withCode('index', () => decodePatch(bytes, running.dataBlocks * VERITY_BLOCK, what))
   const old = patch.old.map(({ length }) => Buffer.alloc(length))
   for (const [index, { offset }] of patch.old.entries()) await readFully(own, old[index]!, offset)

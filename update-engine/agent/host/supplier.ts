@@ -56,13 +56,16 @@ export class Supplier {
     const { store, log, signal } = this.#agent
     const settings = this.#settings
     if (this.#from === undefined)
-      this.#web = new WebSource({ ...settings, mirrors: mirrorsOf(settings, base) }, signal)
+      this.#web = new WebSource({ ...settings, mirrors: mirrorsOf(settings, base) }, signal, undefined, {
+        warn: log,
+      })
     const source = this.#web ?? new FolderSource(this.#from!)
     const look: Look = {
       source,
       trust: store,
       group: settings.group,
       now: this.now,
+      isClockUnset: Date.now() < this.#builtAt,
       takesExpired: this.#from !== undefined,
       warn: log,
       heard,

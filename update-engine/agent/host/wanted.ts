@@ -1,4 +1,4 @@
-import { createHash, hash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import type { FileHandle } from 'node:fs/promises'
 import { type Chunk, CUT_RULE } from '../../release/chunks.ts'
 import { UpdateError, withCode } from '../../release/failure.ts'
@@ -6,6 +6,7 @@ import { decodeHead, decodePage, type IndexHead } from '../../release/pages.ts'
 import { releaseFolder } from '../../release/places.ts'
 import type { Release, ReleaseRoot } from '../../release/release.ts'
 import { VERITY_BLOCK } from '../../slots/verity.ts'
+import { fetchChecked, groupParts } from '../checked.ts'
 import { Seed } from '../seed.ts'
 import { joinRanges, type Source } from '../source.ts'
 import { readFully } from './device.ts'
@@ -53,9 +54,11 @@ async function readHead(source: Source, { folder, root }: Image): Promise<IndexH
   const { index } = root
   const path = `${folder}/${index.name}`
   const what = `${source.name}/${path}`
-  const bytes = await source.range(path, { offset: 0, length: index.headBytes })
-  if (createHash('sha256').update(bytes).digest('hex') !== index.headSha256)
-    throw new UpdateError('index', `${what}: the head is damaged`, 'the mirror has to be filled anew')
+  const part = { offset: 0, length: index.headBytes, sha256: Buffer.from(index.headSha256, 'hex') }
+  const bytes = await fetchChecked(source, path, [part], {
+    code: 'index',
+    describe: () => 'the head is damaged',
+  })
   const head = withCode('index', () => decodeHead(bytes, index.size, what))
   if (head.blocks !== root.verity.dataBlocks)
     throw new UpdateError(
@@ -69,15 +72,17 @@ async function readHead(source: Source, { folder, root }: Image): Promise<IndexH
 export async function listWanted(source: Source, image: Image, seed: Seed): Promise<Wanted[]> {
   const head = await readHead(source, image)
   const path = `${image.folder}/${image.root.index.name}`
-  const missing = head.pages.filter(({ sha256 }) => seed.page(sha256) === undefined)
+  const missing = head.pages
+    .filter(({ sha256 }) => seed.page(sha256) === undefined)
+    .map(({ offset, size, sha256 }) => ({ offset, length: size, sha256 }))
+  const describe = (offset: number): string => `the page at byte ${offset} is damaged`
   const fetched = new Map<number, Buffer>()
-  for (const range of joinRanges(missing.map(({ offset, size }) => ({ offset, length: size })))) {
-    const bytes = await source.range(path, range)
-    for (const { offset, size } of missing) {
+  for (const [range, pages] of groupParts(joinRanges(missing), missing)) {
+    const bytes = await fetchChecked(source, path, pages, { code: 'index', describe })
+    for (const { offset, length } of pages) {
       const at = offset - range.offset
       // The page is copied so that it does not keep the whole fetched range in memory.
-      if (at >= 0 && at + size <= bytes.length)
-        fetched.set(offset, Buffer.from(bytes.subarray(at, at + size)))
+      fetched.set(offset, Buffer.from(bytes.subarray(at, at + length)))
     }
   }
   const wanted: Wanted[] = []

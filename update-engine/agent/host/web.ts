@@ -1,206 +1,205 @@
-import { setTimeout as pause } from 'node:timers/promises'
-import { collectGarbage } from '#lib/host/collect.ts'
-import { ClientAgent, ClientError, type ClientResponse, request } from '#lib/http/host/client.ts'
-import { UpdateError } from '../../release/failure.ts'
-import type { ByteRange, Source } from '../source.ts'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { ClientAgent } from '#lib/http/host/client.ts'
+import { ignoredProxies } from '#lib/http/proxy.ts'
+import { UpdateError, withCode } from '../../release/failure.ts'
+import { describeBypass, joinFailures, Mishap } from '../mishap.ts'
+import type { ByteRange, Source, Use } from '../source.ts'
 import type { Settings } from '../update-conf.ts'
+import { Meter } from './meter.ts'
+import { WebMirror } from './mirror.ts'
 
-const REDIRECTS_MAX = 5
-/** Failures in a row before the next mirror is asked. */
-const FAILURES_OF_MIRROR_MAX = 5
-/** The update is abandoned after this many failures without progress. The next check resumes it. */
-const FAILURES_MAX = 20
+/** A round asks each mirror once. A download is abandoned after this many for one request; the next check resumes it. */
+const ROUNDS_MAX = 20
+/** A check has nothing to lose, and gives up sooner. So does a download at a mirror that has never answered. */
+const ROUNDS_OF_CHECK_MAX = 5
 const PAUSE_MS_MAX = 60_000
-/** A connection that is silent for this long counts as dead. */
+/** The pauses of one request, with those that mirrors ask for, take at most this long together. */
+const WAIT_MS_MAX = 20 * 60_000
 const SILENCE_MS_MAX = 60_000
-/** A response slower than this would practically never finish. */
-const BYTES_A_SECOND_MIN = 1024
-/** Garbage is collected each time this many bytes have been fetched, to free earlier buffers. */
-const COLLECT_BYTES = 8 * 1024 * 1024
-const STATUS_TO_TRY_AGAIN = new Set([408, 425, 429, 500, 502, 503, 504])
+/** When one mirror has given a document, the others have this long to give a newer one. */
+const GRACE_MS = 10_000
+/** The journal gets at most this many lines about mirrors in one check. */
+const WARNINGS_MAX = 20
 
 /** `Pause` waits for a given time. Tests supply their own to control the clock. */
 export type Pause = (ms: number) => Promise<unknown>
 
-/** `Answer` holds a server's response and the URL that it came from. */
-interface Answer extends ClientResponse {
-  url: string
+/** `WebOptions` holds the optional inputs of a `WebSource`. */
+export interface WebOptions {
+  /** `warn` gets a line for trouble that did not stop the work. */
+  warn?: (line: string) => void
+  /** The proxy variables; by default those of the process. */
+  environment?: NodeJS.ProcessEnv
+  /** Tests have less patience. */
+  silenceMs?: number
+  graceMs?: number
 }
 
-/** `WebSource` reads releases from the configured mirrors. All requests share one proxy, login and rate limit. */
-export class WebSource implements Source {
-  readonly #settings: Settings
-  readonly #agent: ClientAgent
-  readonly #signal: AbortSignal
-  readonly #pause: Pause
-  /** `#tags` holds the ETag of each file read in ranges, so that all ranges come from the same file version. */
-  readonly #tags = new Map<string, string>()
-  #mirror = 0
-  #failures = 0
-  /** The rate limit allows the next request at this time. */
-  #freeAt = 0
-  fetched = 0
+/** The last failure of each mirror at one request. */
+type Failures = Map<WebMirror, UpdateError>
 
-  constructor(settings: Settings, signal: AbortSignal, wait: Pause = ms => pause(ms, undefined, { signal })) {
-    this.#settings = settings
+/**
+ * `WebSource` reads releases from the configured mirrors, as docs/mirrors.md, "Several mirrors" describes. All requests
+ * share one proxy, login and rate limit.
+ */
+export class WebSource implements Source {
+  readonly #mirrors: readonly WebMirror[]
+  /** The mirrors in the order in which they are asked. One that fails goes to the end. */
+  readonly #queue: Set<WebMirror>
+  readonly #agent: ClientAgent
+  readonly #meter: Meter
+  readonly #closed = new AbortController()
+  readonly #signal: AbortSignal
+  readonly #options: WebOptions
+  readonly #warned = new Set<unknown>()
+
+  /** @throws UpdateError for an invalid proxy */
+  constructor(settings: Settings, stop: AbortSignal, wait?: Pause, options: WebOptions = {}) {
+    const { environment = process.env, silenceMs = SILENCE_MS_MAX } = options
+    const signal = AbortSignal.any([stop, this.#closed.signal])
+    const agent = withCode('transfer', () => new ClientAgent({ proxyEnvironment: environment }))
+    // The next attempt notices an abort.
+    const meter = new Meter(settings.rate, wait ?? (ms => sleep(ms, undefined, { signal }).catch(() => {})))
+    const line = { settings, agent, meter, signal, silenceMs, warn: (text: string) => this.#warn(text, text) }
+    this.#mirrors = settings.mirrors.map(base => new WebMirror(base, line))
+    this.#queue = new Set(this.#mirrors)
+    this.#agent = agent
+    this.#meter = meter
     this.#signal = signal
-    this.#pause = wait
-    this.#agent = new ClientAgent({ proxyEnvironment: process.env })
+    this.#options = options
+    for (const text of ignoredProxies(environment)) line.warn(text)
   }
 
   get name(): string {
-    return this.#settings.mirrors[this.#mirror]!
+    return this.#ranked()[0]!.name
   }
 
+  get fetched(): number {
+    return this.#meter.fetched
+  }
+
+  get date(): number | undefined {
+    return this.#ranked()[0]!.date
+  }
+
+  /** `close` also ends the retries of ranges that were read ahead. */
   close(): void {
+    this.#closed.abort()
+    for (const mirror of this.#mirrors) mirror.close()
     this.#agent.close()
   }
 
-  async read(path: string, bytesMax: number): Promise<Buffer | undefined> {
-    return await this.#insist(async () => {
-      const answer = await this.#ask(path, {}, bytesMax)
-      if (answer.status === 404 || answer.status === 410) return undefined
-      if (answer.status !== 200) throw statusError(answer)
-      return answer.body
-    })
+  async read(path: string, bytesMax: number, options?: { isOptional: boolean }): Promise<Buffer | undefined> {
+    return await this.any(mirror => mirror.read(path, bytesMax, options))
   }
 
-  async range(path: string, { offset, length }: ByteRange): Promise<Buffer> {
-    return await this.#insist(async () => {
-      const key = `${this.name} ${path}`
-      const tag = this.#tags.get(key)
-      const range = `bytes=${offset}-${offset + length - 1}`
-      const headers: Record<string, string> = { Range: range, 'Accept-Encoding': 'identity' }
-      if (tag !== undefined) headers['If-Range'] = tag
-      const answer = await this.#ask(path, headers, length)
-      const found = answer.headers['content-range'] ?? ''
-      const size = Number(/\/(\d+)$/.exec(found)?.[1] ?? Number.POSITIVE_INFINITY)
-      if (answer.status === 416 || (answer.status === 206 && size < offset + length)) {
-        this.#tags.delete(key)
-        throw new UpdateError(
-          'transfer',
-          `${answer.url} ends before byte ${offset + length}`,
-          'the mirror has a part of it only: copy it there again',
-        )
-      }
-      if (answer.status === 200 && tag !== undefined) {
-        this.#tags.delete(key)
-        throw new UpdateError(
-          'transfer',
-          `${answer.url} was replaced while it was being read`,
-          'the next check begins anew',
-        )
-      }
-      if (answer.status === 200) throw noRanges(answer.url)
-      if (answer.status !== 206) throw statusError(answer)
-      if (!found.startsWith(`bytes ${offset}-${offset + length - 1}/`) || answer.body.length !== length)
-        throw new Mistake(`${answer.url} was asked for ${range} and answers with '${found}'`)
-      const own = answer.headers.etag
-      if (own?.startsWith('"')) this.#tags.set(key, own)
-      return answer.body
-    })
+  async range(path: string, range: ByteRange): Promise<Buffer> {
+    return await this.any(mirror => mirror.range(path, range))
   }
 
-  /** `#insist` retries, on other mirrors too, until it gets an answer or fails too often without progress. */
-  async #insist<T>(ask: () => Promise<T>): Promise<T> {
-    for (let own = 1; ; own++) {
-      try {
-        const answer = await ask()
-        this.#failures = 0
-        return answer
-      } catch (error) {
-        if (!(error instanceof Mistake || error instanceof ClientError)) throw error
-        if (this.#signal.aborted || (error instanceof ClientError && error.kind === 'untrusted'))
-          throw new UpdateError('transfer', `${this.name}: ${error.message}`)
-        this.#failures++
-        if (this.#failures >= FAILURES_MAX)
-          throw new UpdateError(
-            'transfer',
-            `${this.name}: ${error.message}`,
-            `given up after ${FAILURES_MAX} attempts; the next check goes on from here`,
-          )
-        const { length } = this.#settings.mirrors
-        if (own % FAILURES_OF_MIRROR_MAX === 0) this.#mirror = (this.#mirror + 1) % length
-        const wait = Math.min(PAUSE_MS_MAX, 1000 * 2 ** Math.min(own - 1, 6))
-        await this.#pause(wait * (0.75 + Math.random() / 2))
+  async any<T>(use: Use<T>): Promise<T> {
+    const roundsMax = (mirror: WebMirror): number => (mirror.hasAnswered ? ROUNDS_MAX : ROUNDS_OF_CHECK_MAX)
+    const results = await this.#insist(roundsMax, async (mirrors, failures) => {
+      let lacking: T[] = []
+      for (const mirror of mirrors) {
+        // An optional file is not worth a timeout.
+        if (mirror.isDown && lacking.length > 0) continue
+        const found = await this.#try(mirror, use, failures)
+        if (found[0] !== undefined) return found
+        if (found.length > 0) lacking = found
       }
+      return lacking
+    })
+    return results[0]!
+  }
+
+  async each<T>(use: Use<T>): Promise<T[]> {
+    return await this.#insist(
+      () => ROUNDS_OF_CHECK_MAX,
+      async (mirrors, failures) => {
+        const asked = this.#mirrors.filter(mirror => mirrors.includes(mirror))
+        const down = asked.filter(({ isDown }) => isDown)
+        const found = await this.#together(
+          asked.filter(({ isDown }) => !isDown),
+          use,
+          failures,
+        )
+        return found.length > 0 ? found : await this.#together(down, use, failures)
+      },
+    )
+  }
+
+  /** `#insist` plays rounds until one has a result. Only mirrors whose failure may pass are asked again. */
+  async #insist<T>(
+    roundsMax: (mirror: WebMirror) => number,
+    play: (mirrors: WebMirror[], failures: Failures) => Promise<T[]>,
+  ): Promise<T[]> {
+    const failures: Failures = new Map()
+    let mirrors = this.#ranked()
+    let waitedMs = 0
+    for (let round = 1; ; round++) {
+      const results = await play(mirrors, failures)
+      if (results.length > 0) {
+        for (const [mirror, failure] of failures) this.#warn(mirror, describeBypass(failure))
+        return results
+      }
+      mirrors = this.#ranked().filter(one => failures.get(one) instanceof Mishap && round < roundsMax(one))
+      const backoffMs = Math.min(PAUSE_MS_MAX, 1000 * 2 ** (round - 1)) * (0.75 + Math.random() / 2)
+      const restMs = Math.min(...mirrors.map(({ rest }) => (rest?.until ?? 0) - this.#meter.now))
+      // Machines that were all sent away for the same time must not all come back at once.
+      const waitMs = Math.max(0, restMs) + backoffMs
+      waitedMs += waitMs
+      if (mirrors.length === 0 || waitedMs > WAIT_MS_MAX)
+        throw joinFailures(
+          this.#mirrors.flatMap(mirror => failures.get(mirror) ?? []),
+          round,
+        )
+      await this.#meter.pause(waitMs)
     }
   }
 
-  async #ask(path: string, headers: Record<string, string>, bytesMax: number): Promise<Answer> {
-    await this.#keepRate()
-    const { login } = this.#settings
-    let url = new URL(`${this.name}/${path}`)
-    const home = url.origin
-    for (let redirects = 0; redirects <= REDIRECTS_MAX; redirects++) {
-      // The password goes only to the configured server, never to another origin that it redirects to.
-      const authorization =
-        login === undefined || url.origin !== home
-          ? {}
-          : { Authorization: `Basic ${Buffer.from(`${login.user}:${login.password}`).toString('base64')}` }
-      const answer = await request({
-        url,
-        headers: { ...headers, ...authorization },
-        agent: this.#agent,
-        signal: this.#signal,
-        bodyBytesMax: Math.max(bytesMax, 64 * 1024),
-        silenceMs: SILENCE_MS_MAX,
-        timeoutMs: SILENCE_MS_MAX + (bytesMax / BYTES_A_SECOND_MIN) * 1000,
-      }).catch(error => {
-        if (!(error instanceof ClientError) || error.kind !== 'too large') throw error
-        if (headers.Range !== undefined) throw noRanges(url.href)
-        throw new UpdateError(
-          'transfer',
-          `${url.href} has more than ${bytesMax} bytes`,
-          'is it the right server?',
-        )
-      })
-      this.#count(answer.body.length)
-      if (![301, 302, 303, 307, 308].includes(answer.status)) return { ...answer, url: url.href }
-      url = followed(url, answer.headers.location)
+  async #together<T>(mirrors: readonly WebMirror[], use: Use<T>, failures: Failures): Promise<T[]> {
+    const { graceMs = GRACE_MS } = this.#options
+    const pending = new Set(mirrors)
+    const cut = (): void => {
+      for (const mirror of pending) mirror.cut(`no answer within ${graceMs / 1000} s of another mirror's`)
     }
-    throw new UpdateError('transfer', `${url.href}: more than ${REDIRECTS_MAX} redirects`)
+    let timer: NodeJS.Timeout | undefined
+    const asking = mirrors.map(async mirror => {
+      const found = await this.#try(mirror, use, failures)
+      pending.delete(mirror)
+      if (found.length > 0) timer ??= setTimeout(cut, graceMs).unref()
+      return found
+    })
+    return (await Promise.all(asking).finally(() => clearTimeout(timer))).flat()
   }
 
-  async #keepRate(): Promise<void> {
-    const wait = this.#freeAt - performance.now()
-    if (this.#settings.rate > 0 && wait > 0) await this.#pause(wait)
+  /** `#try` asks one mirror once, and returns its result in a list, which is empty after a failure. */
+  async #try<T>(mirror: WebMirror, use: Use<T>, failures: Failures): Promise<T[]> {
+    try {
+      if (mirror.rest !== undefined && mirror.rest.until > this.#meter.now) throw mirror.rest.failure
+      const result = await use(mirror)
+      failures.delete(mirror)
+      return [result]
+    } catch (error) {
+      if (!(error instanceof UpdateError)) throw error
+      if (this.#signal.aborted)
+        throw new UpdateError('transfer', `${mirror.name}: the request was called off`)
+      failures.set(mirror, error)
+      this.#queue.delete(mirror)
+      this.#queue.add(mirror)
+      return []
+    }
   }
 
-  #count(bytes: number): void {
-    if (Math.floor((this.fetched + bytes) / COLLECT_BYTES) > Math.floor(this.fetched / COLLECT_BYTES))
-      collectGarbage()
-    this.fetched += bytes
-    const { rate } = this.#settings
-    if (rate > 0) this.#freeAt = Math.max(this.#freeAt, performance.now()) + (bytes / rate) * 1000
+  #ranked(): WebMirror[] {
+    return [...this.#queue].sort((a, b) => Number(a.isDown) - Number(b.isDown))
   }
-}
 
-/** `Mistake` marks a transient failure, which a retry may fix. */
-class Mistake extends Error {}
-
-function statusError({ status, url }: Answer): Error {
-  if (STATUS_TO_TRY_AGAIN.has(status)) return new Mistake(`${url} answers with ${status}`)
-  const hint = status === 401 || status === 403 ? 'see DOWNLOAD_USER and DOWNLOAD_PASSWORD' : undefined
-  return new UpdateError('transfer', `${url} answers with ${status}`, hint)
-}
-
-function noRanges(url: string): UpdateError {
-  return new UpdateError(
-    'noRanges',
-    `${url}: the server does not give parts of files`,
-    'serve releases by one that knows ranges, such as nginx, Caddy or Apache',
-  )
-}
-
-/** `followed` returns a redirect's target. It rejects other schemes, such as file:, and HTTPS-to-HTTP downgrades. */
-function followed(from: URL, location: string | undefined): URL {
-  const to = location === undefined ? null : URL.parse(location, from.href)
-  if (
-    to === null ||
-    !/^https?:$/.test(to.protocol) ||
-    (from.protocol === 'https:' && to.protocol === 'http:')
-  )
-    throw new UpdateError('transfer', `${from.href} redirects to '${location ?? ''}', which is not followed`)
-  return to
+  /** `#warn` says one line for each subject. */
+  #warn(subject: unknown, line: string): void {
+    if (this.#warned.has(subject) || this.#warned.size >= WARNINGS_MAX) return
+    this.#warned.add(subject)
+    this.#options.warn?.(line)
+  }
 }
