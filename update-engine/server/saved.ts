@@ -192,7 +192,7 @@ function readReason(fields: Fields): Reason {
 }
 
 function readGrant(fields: Fields): Grant {
-  fields.only(['version', 'rollout', 'at', 'bootId', 'installedAt', 'trouble', ...GRANT_FLAGS])
+  fields.only(['version', 'rollout', 'at', 'bootId', 'installedAt', 'returns', 'trouble', ...GRANT_FLAGS])
   const grant: Grant = {
     version: fields.text('version', VERSION, A_VERSION),
     rollout: fields.text('rollout', VERSION, A_VERSION),
@@ -200,6 +200,7 @@ function readGrant(fields: Fields): Grant {
   }
   if (fields.has('bootId')) grant.bootId = fields.text('bootId', ANY, 'a text')
   if (fields.has('installedAt')) grant.installedAt = fields.integer('installedAt', 0, TIME_MAX)
+  if (fields.has('returns')) grant.returns = fields.integer('returns', 0)
   for (const name of GRANT_FLAGS) if (fields.has(name)) grant[name] = fields.truth(name)
   if (!fields.has('trouble')) return grant
   const trouble = fields.object('trouble').only(['code', 'text', 'since'])

@@ -1,6 +1,6 @@
 import { classOf } from '../../release/failure.ts'
 import type { Reason, ReasonCode } from '../api.ts'
-import { withWaiting } from './life.ts'
+import { type Heard, installed, type MachineEvent, type Report } from './life.ts'
 import { type Grant, hasReached, type Machine, type Rollout, UNDER_WAY } from './model.ts'
 import { productOfGroup } from './product.ts'
 
@@ -40,6 +40,36 @@ export function withReason(
   if (state === 'failed') return machine
   const keepsTurn = grant?.rollout === rollout.version && PASSING.has(reason.code)
   return { ...machine, state: 'waiting', reason, grant: keepsTurn ? grant : undefined }
+}
+
+/** The machine after it was offered a version in the roll-out of `rollout`. */
+export function withOffer(
+  before: Machine,
+  { offer: version, isBack }: { offer: string; isBack?: boolean },
+  rollout: string,
+  { told, now }: Omit<Report, 'news'>,
+): Heard {
+  const news: MachineEvent[] = []
+  if (before.sharedAt !== undefined) return { machine: before, news }
+  let machine = before
+  let grant = before.grant
+  if (grant?.version !== version || !UNDER_WAY.has(before.state)) {
+    grant = isBack ? { version, rollout, at: now, isBack } : { version, rollout, at: now }
+    machine = { ...before, state: 'offered', reason: undefined, grant }
+    news.push({ kind: 'offered', text: `was offered ${version}`, version })
+  } else if (grant.rollout !== rollout || (before.state === 'installed' && before.reason !== undefined))
+    machine = { ...before, reason: undefined, grant: { ...grant, rollout } }
+  if (told.waiting !== version) return { machine, news }
+  // The report of the installation was lost, or a person installed the version.
+  if (machine.state !== 'installed') machine = installed(machine, { told, now, news })
+  return { machine: withWaiting(machine, version), news }
+}
+
+/** Notes that the machine has named the version of its offer as waiting. */
+function withWaiting(machine: Machine, waiting: string | undefined): Machine {
+  const { grant } = machine
+  if (grant === undefined || grant.isNamed || grant.version !== waiting) return machine
+  return { ...machine, grant: { ...grant, isNamed: true } }
 }
 
 /** The machine after its group got another version. */

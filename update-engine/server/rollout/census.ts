@@ -20,6 +20,8 @@ export interface Some {
 export interface Census {
   /** Not heard for a day. They are in no other count. */
   retired: number
+  /** A machine that was last heard at this time or before is retired. */
+  retiredUntil: number
   /** They run the version or need none, and those that run exactly this one. */
   current: number
   exact: number
@@ -51,7 +53,7 @@ export interface Rules extends Pick<Question, 'obstacle'> {
 export function emptyCensus(): Census {
   const [absent, blocked, trouble, restart, slow] = [none(), none(), none(), none(), none()]
   const numbers = { retired: 0, current: 0, exact: 0, able: 0, unreachable: 0, lastSeen: 0 }
-  return { ...numbers, absent, blocked, trouble, restart, slow }
+  return { ...numbers, retiredUntil: Number.NEGATIVE_INFINITY, absent, blocked, trouble, restart, slow }
 }
 
 /** Takes the census of a group, and calls `onAble` for each machine that could take the version. */
@@ -61,7 +63,7 @@ export function takeCensus(
   rules: Rules,
   onAble: (machine: Machine) => void,
 ): Census {
-  const census = emptyCensus()
+  const census = { ...emptyCensus(), retiredUntil: rules.heardUntil - LIVE_MS }
   const reasonOf = rollout === undefined ? undefined : reasons(rollout, rules)
   for (const machine of members) {
     const quietMs = rules.heardUntil - machine.lastSeen
@@ -101,7 +103,8 @@ function reasons(rollout: Rollout, rules: Rules): (machine: Machine) => Reason |
     const { version, pin, left, failed, state, grant } = machine
     if (machine.sharedAt !== undefined) return sharedReason(machine)
     // An agent that only pings while another version waits does not ask again before its restart.
-    if ((state === 'installed' || state === 'silent') && !grant?.isNamed && grant !== undefined)
+    const isInstalled = grant !== undefined && (state === 'installed' || state === 'silent')
+    if (isInstalled && !grant.isNamed && rules.now - (grant.installedAt ?? grant.at) >= ROUND_MS)
       return (
         ask(machine) ?? {
           code: 'stage',

@@ -117,8 +117,7 @@ export class GroupCount {
 
   /** Tracks the first machine in line, but only until the first offer, because it costs a hash for each machine. */
   #findFirst({ rollout }: Group, machine: Machine): void {
-    const counts = { underWay: this.#underWay, good: this.#good, failed: this.#failed }
-    if (rollout?.state !== 'running' || !isUntried(rollout, counts)) return
+    if (rollout?.state !== 'running' || !isUntried({ underWay: this.#underWay, good: this.#good })) return
     const { id } = machine
     // A machine that kept its turn through a pause stays ahead, or two would go first.
     const place = hasTurn(machine, rollout.version) ? -1 : this.place(id, rollout.version)

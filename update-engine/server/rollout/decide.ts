@@ -138,12 +138,12 @@ export function isInStage(machineId: string, place: number, rollout: Rollout, ta
   const { permyriad } = rollout.stages[rollout.stage]!
   if (permyriad >= 10_000 || place < permyriad) return true
   // A small group may have nobody in the first stage: then one machine goes ahead of all.
-  return machineId === tally.first && isUntried(rollout, tally)
+  return machineId === tally.first && isUntried(tally)
 }
 
-/** `isUntried` tells whether no machine has tried the version, apart from failures that a person has excused. */
-export function isUntried({ excused }: Rollout, tally: Pick<Tally, 'underWay' | 'good' | 'failed'>): boolean {
-  return tally.underWay + tally.good === 0 && tally.failed <= excused
+/** `isUntried` tells whether no machine has proved the version, and none is about to. */
+export function isUntried({ underWay, good }: Pick<Tally, 'underWay' | 'good'>): boolean {
+  return underWay + good === 0
 }
 
 function limitReason({ policy }: Group, tally: Tally): Decision | undefined {

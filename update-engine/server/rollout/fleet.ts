@@ -1,14 +1,14 @@
 import { CHANNEL_NAME } from '../../release/channel.ts'
 import type { Policy, Reason } from '../api.ts'
 import { limitOf, nextStageAt } from './advance.ts'
-import { acquitted, forgiven, reconsidered, setBack, withReason } from './amend.ts'
+import { acquitted, forgiven, reconsidered, setBack, withOffer, withReason } from './amend.ts'
 import { CommandError } from './command.ts'
 import { GroupCount } from './count.ts'
 import { afterFalseAlarm, afterStall, nextTurn, type Turn } from './course.ts'
 import { type Decision, decide } from './decide.ts'
 import type { FleetEvent, FleetEvents } from './events.ts'
-import { Hearing, ROUND_MS } from './hearing.ts'
-import { afterSilence, hear, type MachineEvent, type Told, withOffer } from './life.ts'
+import { Hearing } from './hearing.ts'
+import { afterSilence, hear, type MachineEvent, type Told } from './life.ts'
 import {
   DEFAULT_POLICY,
   type Floors,
@@ -247,15 +247,12 @@ export class Fleet {
 
   #listen(now: number): void {
     const hearing = this.#hearing
+    hearing.consult(this.machines.values(), now)
     const time = { now: hearing.reachedAt(now), since: hearing.since(now) }
-    hearing.witnesses = 0
     for (const machine of this.machines.values()) {
-      const { state, lastSeen, group } = machine
-      if (!UNDER_WAY.has(state)) {
-        if (state !== 'silent' && hearing.heardAt - lastSeen < ROUND_MS) hearing.witnesses += 1
-        continue
-      }
-      const heard = afterSilence(machine, this.groups.get(group)!.policy.silentMinutes, time)
+      if (!UNDER_WAY.has(machine.state)) continue
+      const { silentMinutes } = this.groups.get(machine.group)!.policy
+      const heard = afterSilence(machine, hearing.patience(silentMinutes), time)
       if (heard === undefined) continue
       this.#put(heard.machine, machine, true)
       this.#tell(heard.machine, heard.news)

@@ -1,3 +1,5 @@
+import { type Machine, UNDER_WAY } from './model.ts'
+
 /** Every live machine checks in within this time. */
 export const ROUND_MS = 60 * 60_000
 /** A machine that has missed two checks is absent, and its turn passes on. */
@@ -8,6 +10,10 @@ export const LIVE_MS = 24 * ROUND_MS
 const BREAK_MS = 5 * 60_000
 /** If so many machines that are not updating all stop asking, the cause lies between them and the server. */
 const WITNESSES_MIN = 5
+/** Machines check every 40 to 50 minutes. */
+const MISSED_MS = 52 * 60_000
+/** If this share of those machines has missed a check, the server may have been out of reach for a moment. */
+const MISSED_RATIO = 0.01
 
 /**
  * `Hearing` knows when the server could not hear its machines: it was down, its clock stepped, or no request reached
@@ -15,7 +21,8 @@ const WITNESSES_MIN = 5
  */
 export class Hearing {
   /** How many machines that are not updating were heard in the last round of checks. */
-  witnesses = 0
+  #witnesses = 0
+  #isInDoubt = false
   #since = 0
   /** The last moment before the break that ended at `#since`. */
   #brokeAt = 0
@@ -46,6 +53,23 @@ export class Hearing {
     return true
   }
 
+  /** Learns from the machines that are not updating whether requests get through. */
+  consult(machines: Iterable<Machine>, now: number): void {
+    let [witnesses, missed] = [0, 0]
+    for (const { state, lastSeen } of machines) {
+      if (UNDER_WAY.has(state) || state === 'silent') continue
+      if (this.#heardAt - lastSeen < ROUND_MS) witnesses += 1
+      if (now - lastSeen >= MISSED_MS && now - lastSeen < ABSENT_MS) missed += 1
+    }
+    this.#witnesses = witnesses
+    this.#isInDoubt = Math.max(witnesses, missed) >= WITNESSES_MIN && missed > witnesses * MISSED_RATIO
+  }
+
+  /** After how many minutes a machine is silent. While others miss their checks too, it gets one more. */
+  patience(silentMinutes: number): number {
+    return this.#isInDoubt ? Math.max(silentMinutes, ABSENT_MS / 60_000) : silentMinutes
+  }
+
   /** Since when the server has listened without a break. */
   since(now: number): number {
     return this.#isCutOff(now) ? now : this.#since
@@ -53,17 +77,12 @@ export class Hearing {
 
   /** The last moment at which a request is known to have been able to arrive. */
   reachedAt(now: number): number {
-    return this.witnesses >= WITNESSES_MIN ? Math.min(this.#heardAt, now) : now
+    return this.#witnesses >= WITNESSES_MIN ? Math.min(this.#heardAt, now) : now
   }
 
   /** The time up to which a machine's absence counts. After a break, each gets one round to check in. */
   until(now: number): number {
     return now - this.#since < ROUND_MS ? Math.min(this.#brokeAt, now) : this.reachedAt(now)
-  }
-
-  /** The time of the last request. */
-  get heardAt(): number {
-    return this.#heardAt
   }
 
   /** For how long the server has run while no request could reach it; above 0 from a start until the first request. */

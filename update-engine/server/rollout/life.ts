@@ -62,10 +62,12 @@ const VERSIONS_MAX = 32
 const BOOTS_MAX = 4
 /** A machine says nothing while it downloads, which may take hours on a slow line. */
 const DOWNLOAD_MS = 6 * ROUND_MS
+/** A machine that returns to its old version so often has failed, even if it has lost its own record of that. */
+const RETURNS_MAX = 3
 const STEPS = ['offered', 'downloading', 'downloaded', 'installed'] as const
 
 /** One request while it is applied. */
-interface Report {
+export interface Report {
   told: Told
   now: number
   news: MachineEvent[]
@@ -156,37 +158,8 @@ function applyEvent(machine: Machine, event: OmahaEvent, report: Report): Machin
   return { ...machine, state: step, reason: undefined, grant }
 }
 
-/** The machine after it was offered a version in the roll-out of `rollout`. */
-export function withOffer(
-  before: Machine,
-  { offer: version, isBack }: { offer: string; isBack?: boolean },
-  rollout: string,
-  { told, now }: Omit<Report, 'news'>,
-): Heard {
-  const news: MachineEvent[] = []
-  if (before.sharedAt !== undefined) return { machine: before, news }
-  let machine = before
-  let grant = before.grant
-  if (grant?.version !== version || !UNDER_WAY.has(before.state)) {
-    grant = isBack ? { version, rollout, at: now, isBack } : { version, rollout, at: now }
-    machine = { ...before, state: 'offered', reason: undefined, grant }
-    news.push({ kind: 'offered', text: `was offered ${version}`, version })
-  } else if (grant.rollout !== rollout || (before.state === 'installed' && before.reason !== undefined))
-    machine = { ...before, reason: undefined, grant: { ...grant, rollout } }
-  if (told.waiting !== version) return { machine, news }
-  // The report of the installation was lost, or a person installed the version.
-  if (machine.state !== 'installed') machine = installed(machine, { told, now, news })
-  return { machine: withWaiting(machine, version), news }
-}
-
-/** Notes that the machine has named the version of its offer as waiting. */
-export function withWaiting(machine: Machine, waiting: string | undefined): Machine {
-  const { grant } = machine
-  if (grant === undefined || grant.isNamed || grant.version !== waiting) return machine
-  return { ...machine, grant: { ...grant, isNamed: true } }
-}
-
-function installed(machine: Machine, { told, now, news }: Report): Machine {
+/** The machine has installed the version of its offer. */
+export function installed(machine: Machine, { told, now, news }: Report): Machine {
   const { trouble: _, isVoid: __, ...rest } = machine.grant!
   const { version } = rest
   news.push({ kind: 'installed', text: `has installed ${version}, and waits for its restart`, version })
@@ -194,11 +167,7 @@ function installed(machine: Machine, { told, now, news }: Report): Machine {
   return { ...machine, state: 'installed', reason: undefined, grant }
 }
 
-function applyFailure(
-  machine: Machine,
-  event: OmahaEvent & { nextVersion?: string },
-  report: Report,
-): Machine {
+function applyFailure(machine: Machine, event: OmahaEvent, report: Report): Machine {
   const { news } = report
   const code = event.errorCode ?? 0
   const [first = '', ...rest] = (event.reason ?? '').split('\n')
@@ -215,8 +184,8 @@ function applyFailure(
   }
   const { version } = grant
   if (classOf(code) === 'trouble') {
-    // An installed version is still started, whatever a later check runs into.
-    if (machine.state === 'installed') return machine
+    // Older agents report the trouble of a check by hand, and still start the version that waits.
+    if (machine.state === 'installed' && !grant.isNamed && grant.bootId === report.told.bootId) return machine
     const how = code === CODES.transfer ? 'was interrupted while it took' : 'has trouble taking'
     const text = `${how} ${version} (${code})${why}`
     return troubled(machine, { kind: 'interrupted', text, version, ...said }, report)
@@ -277,12 +246,15 @@ function judge(machine: Machine, report: Report): Machine {
     return grant.isNamed ? cancelled(machine, '', news) : machine
   const fact = `installed ${version}, and runs ${machine.version} after a restart`
   // Flatcar's machines do not report a fallback. Orlop's do, so without that report the version was never started.
-  if (productOfGroup(machine.group) === 'flatcar') {
-    news.push({ kind: 'failed', text: fact, version, code: CODES.fellBack })
-    return failedBy(machine, grant, fact)
+  const returns = (grant.returns ?? 0) + 1
+  if (productOfGroup(machine.group) === 'flatcar' || returns >= RETURNS_MAX) {
+    const text = returns === 1 ? fact : `${fact}, ${returns} times in a row`
+    news.push({ kind: 'failed', text, version, code: CODES.fellBack })
+    return failedBy(machine, grant, text)
   }
   const text = `${fact}, with no failure: the update was reset, or another machine has the ID ${machine.id}`
-  return troubled(machine, { kind: 'interrupted', text, version, code: CODES.transfer }, report)
+  const event = { kind: 'interrupted', text, version, code: CODES.transfer } as const
+  return troubled({ ...machine, grant: { ...grant, returns } }, event, report)
 }
 
 function arrived(machine: Machine, grant: Grant, news: MachineEvent[]): Machine {

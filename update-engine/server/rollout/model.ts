@@ -51,6 +51,8 @@ export interface Grant {
   installedAt?: number
   /** The latest trouble, and the time of the first. It lasts until the version is installed. */
   trouble?: { code: number; text: string; since: number }
+  /** How often the machine has installed the version, and run the old one after a restart without saying why. */
+  returns?: number
   /** The version is lower than the one that the machine ran. */
   isBack?: boolean
   /** The machine has named the version as waiting in a check. So a check that does not name it means: withdrawn. */

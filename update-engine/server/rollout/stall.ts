@@ -1,4 +1,4 @@
-import { nextStageAt } from './advance.ts'
+import { advance, nextStageAt } from './advance.ts'
 import { type Census, OVERDUE_MS, type Some } from './census.ts'
 import { isUntried } from './decide.ts'
 import { ABSENT_MS, ROUND_MS } from './hearing.ts'
@@ -24,14 +24,15 @@ export function stallOf({ rollout, policy }: Group, standing: Standing): Cause |
   if (obstacle !== undefined) return { cause: 'unavailable', text: obstacle }
   const wasUnheard = rollout.stall?.cause === 'no-machines'
   if (standing.deafMs > (wasUnheard ? 0 : ABSENT_MS)) return noMachines(census)
-  if (nextStageAt(rollout, tally) !== undefined) return undefined
+  if (nextStageAt(rollout, tally) !== undefined || advance(rollout, tally, policy, standing.now))
+    return undefined
   const stuck = census.trouble.count + census.restart.count + census.slow.count
   // A machine that only begins is no progress yet: it may meet the same trouble, and the hook would hear of each.
   const isStill = stuck > 0 && rollout.stall !== undefined && rollout.goodAt <= rollout.stall.since
   if (tally.underWay > stuck && !isStill) return undefined
   const isLast = rollout.stage === rollout.stages.length - 1
   const hasRoom = tally.underWay < (policy.concurrentMax ?? Number.POSITIVE_INFINITY)
-  if (tally.waiting > 0 && hasRoom && !isStill && (isLast || isUntried(rollout, tally))) return undefined
+  if (tally.waiting > 0 && hasRoom && !isStill && (isLast || isUntried(tally))) return undefined
   const found =
     stuckCause(census, rollout.version, !isLast && tally.good > 0) ?? idleCause(census, rollout.version)
   // Absent machines get the same time from the moment when their turn comes.
