@@ -66,7 +66,10 @@ async function setUp(t) {
       .map(({ kind }) => kind)
       .reverse()
   }
+  const order = wanted =>
+    command(fleet, fleet.groups.get('stable'), wanted, undefined, { who: 'a test', now: Date.now() })
   return {
+    order,
     mirror,
     machine,
     server,
@@ -166,4 +169,67 @@ t.test('the server says when, and never what', async t => {
     { newVersion: '1.1.0' },
     'a disk needs no server',
   )
+})
+
+t.test('a halt reaches an update that waits, and Resume brings it back', async t => {
+  const { boot, check, target, order, known, kinds } = await setUp(t)
+  await check()
+  target('1.1.0')
+  await check()
+  t.match(await check(), { operation: 'UPDATED_NEED_REBOOT' })
+  order({ action: 'halt', why: 'it eats data' })
+  t.match(await check(), { operation: 'IDLE', reason: /withdrawn.*halted: it eats data/ })
+  t.match(known(), { state: 'waiting', reason: { code: 'halted' } })
+  t.equal(await boot(), '1.0.0')
+  order({ action: 'resume' })
+  await check()
+  t.equal(await boot(), '1.1.0')
+  await check()
+  const steps = ['offered', 'downloading', 'downloaded', 'installed']
+  t.strictSame(await kinds(), ['joined', ...steps, 'cancelled', ...steps, 'good'])
+})
+
+t.test('a reset is told as what it is, and lasts until a retry', async t => {
+  const { machine, boot, check, target, known, kinds } = await setUp(t)
+  await check()
+  target('1.1.0')
+  await check()
+  await (await machine.engine()).reset()
+  t.equal(await boot(), '1.0.0')
+  t.match(await check(), { operation: 'IDLE', reason: /1\.1\.0 was left by hand/ })
+  t.match(known(), { state: 'waiting', reason: { code: 'left' } })
+  t.notOk((await kinds()).includes('failed'))
+  await check({ isOnDemand: true, retries: true, target: '1.1.0' })
+  t.match(await check(), { operation: 'UPDATED_NEED_REBOOT' })
+  t.match(known(), { state: 'installed', left: undefined })
+})
+
+t.test('a small DOWNLOAD_MAX is trouble, and the update follows its cure', async t => {
+  const { configure, check, target, known } = await setUp(t)
+  await configure('DOWNLOAD_MAX=1\n')
+  await check()
+  target('1.1.0')
+  t.match(await check(), { hasFailed: true })
+  t.match(known(), { state: 'offered', reason: { text: /\(1114\).*DOWNLOAD_MAX/ } })
+  await configure('')
+  t.match(await check(), { operation: 'UPDATED_NEED_REBOOT', newVersion: '1.1.0' })
+})
+
+t.test('a group is taken back, and forward again', async t => {
+  const { boot, check, target, order, known } = await setUp(t)
+  for (const version of ['1.1.0', '1.2.0']) {
+    await check()
+    target(version)
+    await check()
+    t.equal(await boot(), version)
+  }
+  await check()
+  order({ action: 'back' })
+  t.match(await check(), { operation: 'UPDATED_NEED_REBOOT', newVersion: '1.1.0' })
+  t.match(await check(), { operation: 'UPDATED_NEED_REBOOT' }, 'it is kept while it waits')
+  t.equal(await boot(), '1.1.0')
+  await check()
+  t.match(known(), { state: 'current', left: undefined })
+  target('1.2.0')
+  t.match(await check(), { operation: 'UPDATED_NEED_REBOOT', newVersion: '1.2.0' })
 })

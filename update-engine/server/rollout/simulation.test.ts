@@ -1,10 +1,10 @@
 import t from 'tap'
-import { importPlanted } from '../../../test/lib/planted/plant.ts'
-import { ROLLOUT_BUGS } from '../../../test/lib/planted/rollout.ts'
 import { RolloutWorld } from '../../../test/lib/update/rollout.ts'
+import { Storm } from '../../../test/lib/update/storm.ts'
+import { findInStorm } from '../../../test/lib/update/storm-planted.ts'
 
-const play = (options, World = RolloutWorld) =>
-  new World({ seed: 1, machines: 400, hours: 24, fate: () => 'good', ...options }).run()
+const play = options =>
+  new RolloutWorld({ seed: 1, machines: 400, hours: 24, fate: () => 'good', ...options }).run()
 
 t.test('a good version reaches all machines, stage by stage', t => {
   const { broken, good, state, news } = play({
@@ -59,21 +59,13 @@ t.test('small groups and limits', t => {
   t.end()
 })
 
-t.test('planted mistakes are found', async t => {
-  const weather = {
-    haltIgnored: { fate: () => 'fell-back' },
-    failedAgain: { machines: 300, fate: drawn => (drawn < 0.03 ? 'fell-back' : 'good') },
-    silentForgotten: { fate: () => 'vanished' },
-    firstNotStrict: { machines: 100, fate: () => 'fell-back' },
-    periodIgnored: { machines: 100, policy: { periodLimit: { machines: 20, minutes: 60 } } },
-    concurrentIgnored: { machines: 100, policy: { concurrentMax: 5 } },
-  }
-  for (const { name } of ROLLOUT_BUGS) {
-    const planted = await importPlanted(name, import.meta.resolve('../../../test/lib/update/rollout.ts'))
-    const found = [1, 2, 3].some(
-      seed => play({ seed, ...weather[name] }, planted.RolloutWorld).broken.length > 0,
-    )
-    t.ok(found, name)
-    t.same(play(weather[name]).broken, [], `nothing without ${name}`)
-  }
+// test/release/storm.test.ts plays many more, and plants every mistake.
+t.test('the promises hold in a storm of faults', t => {
+  for (const seed of [1, 2, 3, 5, 9, 10])
+    t.strictSame([...new Storm(seed).run().broken.values()], [], `seed ${seed}`)
+  t.end()
+})
+
+t.test('a storm finds mistakes of the agent and of the server', async t => {
+  for (const name of ['haltUnheeded', 'troubleBlamed', 'troubleUntold']) t.ok(await findInStorm(name), name)
 })
