@@ -79,6 +79,8 @@ export interface BuildOptions {
    * does, and only with `quick`.
    */
   mayRefresh?: boolean
+  /** Packs no daemons, for a system that extensions are only checked against. Such a system cannot boot. */
+  isOutline?: boolean
 }
 
 /** The output of a build. */
@@ -176,7 +178,7 @@ export async function prepareSystem(options: Omit<BuildOptions, 'out'>): Promise
     : tracked
   const lock = variant ? variantLock(all, variant) : all
   const { context, ...parts } = await prepareParts(
-    { root, lock, inputs },
+    { root, lock, inputs, isOutline: options.isOutline === true },
     { cache, mirrors: supply(lock), progress, signal },
   )
   const composed = await composeSystem(root, lock, inputs, parts)

@@ -1,6 +1,6 @@
 import { UserError } from '#lib/errors.ts'
 import type { Progress } from '#lib/progress.ts'
-import { type Binary, buildBinary } from '../bundle/host/binary.ts'
+import { type Binary, buildBinary, outlineBinary } from '../bundle/host/binary.ts'
 import type { Cache } from '../cache/host/cache.ts'
 import { fetchPackages, type Servers } from '../deb/host/fetch.ts'
 import { XZ_ARGUMENTS } from '../deb/host/native-xz.ts'
@@ -40,7 +40,7 @@ export interface Parts {
 
 /** Fetches, unpacks and packs whatever the cache lacks of the parts. */
 export async function prepareParts(
-  request: { root: string; lock: Lock; inputs: Inputs },
+  request: { root: string; lock: Lock; inputs: Inputs; isOutline?: boolean },
   without: Omit<BuildContext, 'tools'>,
 ): Promise<Parts & { context: BuildContext }> {
   const { root, lock, inputs } = request
@@ -56,7 +56,7 @@ export async function prepareParts(
   const unpack = (group: string, title: string, signal: AbortSignal): Promise<PackageContents[]> =>
     unpackPackages(packagesOf(lock, group), debs, { ...context, xz, title, signal })
   const { binary, rest } = await together(without.signal, {
-    binary: signal => buildBinary({ root, ...context, signal }),
+    binary: signal => (request.isOutline ? outlineBinary(root) : buildBinary({ root, ...context, signal })),
     rest: async signal => {
       // The kernel goes first, because indexing its modules is the longest step and uses only one processor.
       const kernel = await unpack('kernel', 'the kernel', signal)

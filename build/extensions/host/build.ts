@@ -95,7 +95,7 @@ export async function buildExtensions(
   names: readonly string[],
   options: ExtensionOptions,
 ): Promise<BuiltExtension[]> {
-  const prepared = await prepareSystem({ ...options, quick: false })
+  const prepared = await prepareSystem({ ...options, quick: false, isOutline: true })
   const built: BuiltExtension[] = []
   for (const name of names) {
     const { extension, path: image, packages, supplied = '' } = await make(name, options, prepared)
@@ -115,7 +115,7 @@ export async function makeExtensions(
   options: ExtensionSources,
 ): Promise<MadeExtension[]> {
   if (names.length === 0) return []
-  const prepared = await prepareSystem({ ...options, quick: false })
+  const prepared = await prepareSystem({ ...options, quick: false, isOutline: true })
   const made: MadeExtension[] = []
   for (const name of names) made.push(await make(name, options, prepared))
   return made
