@@ -27,6 +27,7 @@ const FLEET = ['daemons/fleet', 'daemons/fleetctl', 'daemons/lib/fleet', 'daemon
 const IMAGE = ['image', 'kernel-config', 'build/rootfs', 'build/fs', 'build/disk', 'build/initrd']
 const EXTENSIONS = ['update-engine/extensions', 'build/extensions', 'image/extensions']
 const SLOTS = ['update-engine', 'image/boot', 'image/initrd', 'build/disk']
+const DOWNLOADS = ['update-engine', 'daemons/lib/http']
 const KITS = ['build/kits', 'build/formats', 'build/disk', 'image/vagrant']
 const CONFIGURATION = ['daemons/cloudinit']
 const HOST = ['build/vm', 'build/cli']
@@ -60,6 +61,7 @@ export const LISTED: readonly Listed[] = [
     seconds: 5,
     of: ['update-engine'],
   },
+  { path: 'test/release/mirrors.test.ts', needs: 'processes', tier: 'quick', seconds: 12, of: DOWNLOADS },
   {
     path: 'test/release/client.test.ts',
     needs: 'processes',
@@ -70,6 +72,14 @@ export const LISTED: readonly Listed[] = [
   { path: 'test/server/', needs: 'processes', tier: 'quick', seconds: 15, of: ['update-engine'] },
   { path: 'test/vm/demonstration.test.ts', needs: 'machines', tier: 'quick', seconds: 240, of: HOST },
 
+  { path: 'test/release/mirrors-real.test.ts', needs: 'processes', tier: 'long', seconds: 30, of: DOWNLOADS },
+  {
+    path: 'test/release/storm.test.ts',
+    needs: 'processor',
+    tier: 'long',
+    seconds: 60,
+    of: ['update-engine'],
+  },
   { path: 'test/release/', needs: 'processes', tier: 'long', seconds: 20, of: ['build/release'] },
   { path: 'test/cli/disk.test.ts', needs: 'processes', tier: 'long', seconds: 15, of: ['build/cache'] },
   { path: 'test/etcd/', needs: 'processes', tier: 'long', seconds: 15, of: STORE },

@@ -5,6 +5,7 @@ import type { Machine } from '../../build/vm/machine/host/machine.ts'
 import { checkHealthy } from './lib/checks.ts'
 import { FILE_TIMEOUT_MS, said } from './lib/guest.ts'
 import { keptMachine } from './lib/kept.ts'
+import { asRoot, once } from './lib/shell.ts'
 
 t.setTimeout(FILE_TIMEOUT_MS)
 
@@ -27,6 +28,7 @@ t.test('etcd on a machine', async t => {
   await t.test('is kept from all that it does not need', t => checkExposure(t, machine))
   await t.test('gives out tokens', t => checkDiscovery(t, machine))
   await t.test('is back with its data after kill -9', t => checkKill(t, machine))
+  await t.test('is restored from a backup as the manual says', t => checkRestore(t, machine))
   await t.test('stops in order, and starts as etcd2 with its drop-in', t => checkAlias(t, machine))
   await t.test('does not start on state that is not its own', t => checkLostState(t, machine))
 
@@ -36,7 +38,44 @@ t.test('etcd on a machine', async t => {
     t.equal(await said(machine, 'systemctl is-enabled etcd'), 'enabled')
     await checkHealthy(t, machine)
   })
+  await t.test('passwords of its clients reach them, and nobody else', t => checkPasswords(t, machine))
 })
+
+async function checkRestore(t: Test, machine: Machine): Promise<void> {
+  await said(
+    machine,
+    `set -e; etcdctl set /saved kept
+     sudo etcdctl backup --data-dir /var/lib/etcd --backup-dir /var/backup/etcd; etcdctl rm /saved
+     sudo systemctl stop etcd; sudo mv /var/lib/etcd/member /var/backup/member.old
+     sudo cp -a /var/backup/etcd/. /var/lib/etcd/; sudo chown etcd: /var/lib/etcd
+     sudo systemctl --no-block start etcd`,
+  )
+  t.match(
+    await asRoot(machine, once('journalctl -u etcd -o cat | grep EACCES')),
+    /sudo chown -R etcd: \/var\/lib\/etcd/,
+    'a forgotten step is named',
+  )
+  const restore = 'sudo chown -R etcd: /var/lib/etcd && sudo systemctl restart etcd'
+  t.equal(await said(machine, `${restore} && etcdctl get /saved`), 'kept')
+}
+
+async function checkPasswords(t: Test, machine: Machine): Promise<void> {
+  const seen = await asRoot(
+    machine,
+    `cat > /run/secret.yml <<'END'
+#cloud-config
+coreos:
+  fleet: {etcd-username: joe, etcd-password: 's3cret "$b"'}
+  locksmith: {etcd-password: s3cret}
+END
+     coreos-cloudinit --from-file /run/secret.yml > /dev/null 2>&1; systemctl start fleet
+     ${once("tr '\\0' '\\n' < /proc/$(systemctl show -P MainPID fleet)/environ | grep PASSWORD")}
+     stat -c %a /etc/coreos/*.service.env
+     { systemctl show fleet locksmithd; systemctl cat fleet locksmithd; journalctl -u fleet -u locksmithd; } | grep -c s3cret
+     systemctl stop fleet; rm /etc/coreos/*.service.env /run/secret.yml`,
+  )
+  t.equal(seen, 'FLEET_ETCD_PASSWORD=s3cret "$b"\n600\n600\n0')
+}
 
 async function checkStart(t: Test, machine: Machine): Promise<void> {
   t.equal(await said(machine, 'sudo systemctl start etcd && curl -s http://127.0.0.1:2379/health'), HEALTHY)
