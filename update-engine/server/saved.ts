@@ -13,6 +13,7 @@ import {
   type Machine,
   type Rollout,
   type Stall,
+  SUSPECTS_MAX,
 } from './rollout/model.ts'
 
 // Groups and machines as exports and the database have them. An import refuses an invalid field. The database may
@@ -49,6 +50,7 @@ const ROLLOUT_KEYS = [
   'excused',
   'why',
   'isSelfHalted',
+  'suspects',
   'isBack',
   'before',
   'stall',
@@ -91,7 +93,8 @@ export function readGroup(value: unknown, where: string, onInvalid: OnInvalid): 
   if (rollout === undefined) return group
   if (policy !== undefined || rollout.state !== 'running') return { ...group, rollout }
   const why = 'the stored rules of the group were invalid; check them before you resume'
-  return { ...group, rollout: { ...rollout, state: 'paused', why } }
+  const { stall: _, ...unstalled } = rollout
+  return { ...group, rollout: { ...unstalled, state: 'paused', why } }
 }
 
 /** Reads a machine. A missing name or time of first contact is filled in. @throws UserError without a valid id */
@@ -170,11 +173,13 @@ function readRollout(fields: Fields, or: Or): Rollout {
   if (fields.has('why')) rollout.why = fields.text('why', ANY, 'a text')
   for (const name of ['isSelfHalted', 'isBack'] as const)
     if (fields.has(name)) rollout[name] = fields.truth(name)
+  if (fields.has('suspects')) rollout.suspects = fields.texts('suspects', SUSPECTS_MAX, ID, 'an id')
   if (fields.has('before')) rollout.before = fields.text('before', VERSION, A_VERSION)
   const stall = fields.has('stall')
     ? or(() => readStall(fields.object('stall')), undefined, 'ignored')
     : undefined
-  return stall === undefined ? rollout : { ...rollout, stall }
+  // An import, or an older server, may have stopped the roll-out and left its stall.
+  return stall === undefined || rollout.state !== 'running' ? rollout : { ...rollout, stall }
 }
 
 function readStall(fields: Fields): Stall {

@@ -13,6 +13,8 @@ export interface FakeSettings {
   downloadMs: number
   /** Until an installed version is started. */
   restartMs: number
+  /** The beginning of its boot IDs; by default the machine's ID. */
+  bootPrefix?: string
 }
 
 /** The next request of a fake machine. */
@@ -48,7 +50,8 @@ export class FakeMachine {
 
   request(): FakeRequest {
     const isCheck = this.#step === 'idle'
-    return { version: this.version, bootId: `${this.id}-${this.#boot}`, isCheck, events: this.#events }
+    const bootId = `${this.#settings.bootPrefix ?? this.id}-${this.#boot}`
+    return { version: this.version, bootId, isCheck, events: this.#events }
   }
 
   /** @param offer the version in the answer, if there was one */

@@ -5,9 +5,17 @@ import { chatLine } from '../chat.ts'
 import { lineOf } from './database.ts'
 
 const WAITING_MAX = 100
-const TRIES_MAX = 4
+/** The pauses double, so a message outlasts about 17 minutes of outage. A stall is told only once. */
+const TRIES_MAX = 10
 const TIMEOUT_MS = 10_000
 const PAUSE_MS = 2000
+/** Of the refusals, only a timeout and a rate limit pass by themselves. */
+const PASSING = [408, 429]
+
+interface Problem {
+  text: string
+  isFinal: boolean
+}
 
 /** `Hook` posts roll-out events to a web hook, each as a `Happening`. Chat servers display its `text`. */
 export class Hook {
@@ -16,9 +24,12 @@ export class Hook {
   readonly #agent = new ClientAgent({ proxyEnvironment: process.env })
   readonly #waiting: Happening[] = []
   readonly #ended = new AbortController()
-  #isSending = false
+  readonly #pauseMs: number
+  /** The message that is being sent. */
+  #sending: Happening | undefined
 
-  constructor(url: string, log: (line: string) => void) {
+  constructor(url: string, log: (line: string) => void, pauseMs = PAUSE_MS) {
+    this.#pauseMs = pauseMs
     this.#url = url
     this.#log = log
   }
@@ -30,35 +41,42 @@ export class Hook {
       return
     }
     this.#waiting.push(happening)
-    if (!this.#isSending) void this.#send()
+    if (this.#sending === undefined) void this.#send()
   }
 
   close(): void {
+    const unsent = [this.#sending ?? [], this.#waiting.splice(0)].flat()
+    for (const { text } of unsent) this.#log(`web hook: the server stops; left out: ${text}`)
+    this.#sending = undefined
     this.#ended.abort()
     this.#agent.close()
   }
 
   async #send(): Promise<void> {
-    this.#isSending = true
     for (let next = this.#waiting.shift(); next !== undefined; next = this.#waiting.shift()) {
+      this.#sending = next
       const problem = await this.#insist(JSON.stringify(next)).catch(lineOf)
       if (this.#ended.signal.aborted) return
       if (problem !== undefined) this.#log(`web hook: ${problem}; left out: ${next.text}`)
     }
-    this.#isSending = false
+    this.#sending = undefined
   }
 
   async #insist(body: string): Promise<string | undefined> {
-    let problem: string | undefined
-    for (let count = 0; count < TRIES_MAX && !this.#ended.signal.aborted; count++) {
-      if (count > 0) await pause(PAUSE_MS * count, undefined, { signal: this.#ended.signal }).catch(() => {})
+    let problem: Problem | undefined
+    for (let count = 0; count < TRIES_MAX; count++) {
+      if (count > 0)
+        await pause(this.#pauseMs * 2 ** (count - 1), undefined, { signal: this.#ended.signal }).catch(
+          () => {},
+        )
+      if (this.#ended.signal.aborted) break
       problem = await this.#post(body)
-      if (problem === undefined) return undefined
+      if (problem === undefined || problem.isFinal) break
     }
-    return problem
+    return problem?.text
   }
 
-  async #post(body: string): Promise<string | undefined> {
+  async #post(body: string): Promise<Problem | undefined> {
     try {
       const headers = { 'Content-Type': 'application/json' }
       const options = {
@@ -70,10 +88,11 @@ export class Hook {
         timeoutMs: TIMEOUT_MS,
       }
       const { status } = await request(options)
-      return status >= 200 && status < 300 ? undefined : `the server answered ${status}`
+      if (status >= 200 && status < 300) return undefined
+      return { text: `the server answered ${status}`, isFinal: status < 500 && !PASSING.includes(status) }
     } catch (error) {
       if (!(error instanceof ClientError)) throw error
-      return error.message
+      return { text: error.message, isFinal: false }
     }
   }
 }

@@ -64,7 +64,7 @@ export function command(
     return
   }
   if (group.rollout === undefined) throw new CommandError(`group ${group.id} has no roll-out`, 'action')
-  const { isSelfHalted, ...rollout } = group.rollout
+  const { isSelfHalted, suspects: _suspects, ...rollout } = group.rollout
   const { action, why } = wanted
   const { version } = rollout
   const said = why === undefined || why === '' ? '' : `: ${why}`

@@ -1,5 +1,5 @@
 import { advance, isTooMany, limitOf } from './advance.ts'
-import type { Group, Machine, Rollout, Stall, Tally } from './model.ts'
+import { type Group, type Machine, type Rollout, type Stall, SUSPECTS_MAX, type Tally } from './model.ts'
 import { named } from './stall.ts'
 
 const NAMES_MAX = 5
@@ -21,11 +21,7 @@ export function nextTurn(
   const { version, stage, stages } = rollout
   const next = advance(rollout, tally, group.policy, now)
   if (next === undefined) return undefined
-  if (next === 'halt') {
-    const why = whyHalted(rollout, tally, members)
-    const halted: Rollout = { ...rollout, state: 'halted', why, isSelfHalted: true }
-    return { rollout: halted, news: { kind: 'halted', text: `halted: ${why}` } }
-  }
+  if (next === 'halt') return halt(group, tally, members)
   if (next === 'done') {
     const text =
       tally.good > 0
@@ -39,29 +35,36 @@ export function nextTurn(
   return { rollout: { ...rollout, stage: stage + 1, stageAt: now }, news: { kind: 'stage', text } }
 }
 
-function whyHalted({ version, excused }: Rollout, tally: Tally, members: Iterable<Machine>): string {
-  const names: string[] = []
-  let last = ''
-  for (const { id, state, grant, alias, reason } of members) {
-    if (grant?.rollout !== version || (state !== 'failed' && state !== 'silent')) continue
-    names.push(alias || id)
-    // Those whose state changed last come last.
-    if (reason !== undefined) last = `; ${names.at(-1)} ${reason.text}`
-  }
+function halt(group: Group, tally: Tally, members: Iterable<Machine>): Turn {
+  const rollout = group.rollout!
+  const { version, excused } = rollout
+  // Those whose state changed last come last.
+  const lost = [...members].filter(
+    ({ state, grant }) => grant?.rollout === version && (state === 'failed' || state === 'silent'),
+  )
+  const names = lost.slice(-NAMES_MAX).map(({ alias, id }) => alias || id)
+  const reason = lost.at(-1)?.reason
+  const last = reason === undefined ? '' : `; ${names.at(-1)} ${reason.text}`
   const failed = tally.failed - excused
-  const shown = named({ count: names.length, names: names.slice(-NAMES_MAX) })
-  return `${failed} of ${failed + tally.good} machines failed with version ${version}: ${shown}${last}`
+  const why = `${failed} of ${failed + tally.good} machines failed with version ${version}: ${named({ count: lost.length, names })}${last}`
+  const halted: Rollout = { ...rollout, state: 'halted', why, isSelfHalted: true }
+  const suspects = lost.filter(({ state }) => state === 'silent').map(({ id }) => id)
+  const isProved = isTooMany(failed - suspects.length, tally.good, limitOf(rollout, group.policy))
+  if (!isProved && suspects.length <= SUSPECTS_MAX) halted.suspects = suspects
+  return { rollout: halted, news: { kind: 'halted', text: `halted: ${why}` } }
 }
 
-/** Ends the server's own halt, if it rested on the silence of a machine that never started the version. */
+/** A silent machine has turned up without having started the version. The last of the suspects ends the halt. */
 export function afterFalseAlarm(
   { rollout, policy }: Group,
   tally: Tally,
   { alias, id }: Machine,
 ): Turn | undefined {
-  if (rollout?.state !== 'halted' || !rollout.isSelfHalted) return undefined
-  if (isTooMany(tally.failed - rollout.excused, tally.good, limitOf(rollout, policy))) return undefined
-  const { why: _, isSelfHalted: __, ...rest } = rollout
+  if (rollout?.state !== 'halted' || !rollout.suspects?.includes(id)) return undefined
+  const suspects = rollout.suspects.filter(one => one !== id)
+  if (suspects.length > 0 || isTooMany(tally.failed - rollout.excused, tally.good, limitOf(rollout, policy)))
+    return { rollout: { ...rollout, suspects } }
+  const { why: _, isSelfHalted: __, suspects: ___, ...rest } = rollout
   const text = `the roll-out of ${rollout.version} goes on: ${alias || id} was only out of reach, and has not restarted`
   return { rollout: { ...rest, state: 'running' }, news: { kind: 'resumed', text } }
 }

@@ -180,8 +180,7 @@ export class Fleet {
     if (known?.group !== group.id && 'offer' in this.#decide(machine, now, { isOnDemand: true }))
       this.count(group.id).joined(machine, group)
     if (known?.state === 'silent' && machine.state === 'installed' && known.grant?.bootId === asked.bootId)
-      if (known.grant.rollout === group.rollout?.version)
-        this.#take(group.id, afterFalseAlarm(group, this.#tally(group.id, now), machine), now)
+      this.#take(group.id, afterFalseAlarm(group, this.#tally(group.id, now), machine), now)
     const { rollout } = this.groups.get(group.id)!
     if (rollout !== undefined && news.some(({ kind }) => kind === 'good'))
       this.#setRollout(group.id, { ...rollout, goodAt: now })
@@ -296,6 +295,7 @@ export class Fleet {
 
   #take(id: string, turn: Turn | undefined, now: number): void {
     if (turn?.news !== undefined) this.change(this.groups.get(id)!, turn.rollout, turn.news, now)
+    else if (turn !== undefined) this.#setRollout(id, turn.rollout)
   }
 
   *#members(id: string): Generator<Machine> {

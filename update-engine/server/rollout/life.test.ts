@@ -182,6 +182,21 @@ t.test('a halt for silence ends when the machine turns out not to have restarted
   t.end()
 })
 
+t.test('a machine that turns up does not end a halt that rests on another', t => {
+  for (const isSilent of [true, false]) {
+    const scene = new Scene(2, AT_ONCE)
+    scene.target()
+    for (const id of ['m0', 'm1']) scene.install(id)
+    if (!isSilent) scene.restart('m0', '1.0.0', [failure(44)])
+    const said = scene.says.get('m1')
+    scene.says.clear()
+    scene.pass(65)
+    scene.server.fleet.remove(['m0'], 'anna', scene.now)
+    t.equal(scene.check('m1', said), 'halted')
+  }
+  t.end()
+})
+
 t.test('a group goes back at once, to the version that most machines ran', t => {
   const scene = new Scene(4, AT_ONCE)
   scene.restart('m3', '0.9.0')

@@ -26,6 +26,8 @@ export interface Rollout {
   why?: string
   /** The server halted it, not a person. */
   isSelfHalted?: boolean
+  /** The silent machines on which that halt rests. It ends when each has turned up without having restarted. */
+  suspects?: string[]
   /** Machines with a higher version are taken back to this one. */
   isBack?: boolean
   /** The version that most machines ran when it began. */
@@ -118,6 +120,9 @@ export type Floors = ReadonlyMap<string, string | undefined>
 
 /** Returns a sentence if a version cannot be given out to a group now. */
 export type Obstacles = (group: string, version: string) => string | undefined
+
+/** A halt that rests on more silent machines waits for a person. */
+export const SUSPECTS_MAX = 100
 
 /** States of machines that have an offer and have not ended. */
 export const UNDER_WAY: ReadonlySet<MachineState> = new Set([

@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto'
+import { createHash, randomUUID } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
 import { UserError } from '#lib/errors.ts'
 import { ClientAgent, ClientError, request } from '#lib/http/host/client.ts'
@@ -83,6 +83,8 @@ function makeMachine(number: number, { failing, speed }: PlaySettings, random: (
   const [isFailing, which] = [random() < failing, random()]
   return new FakeMachine(id, FIRST_VERSION, {
     random,
+    // A second run has the same machine IDs. With the same boot IDs too, the server would take them for clones.
+    bootPrefix: randomUUID(),
     fate: () => (isFailing ? FATES[Math.floor(which * FATES.length)]! : 'good'),
     pollMs: POLL_MS / speed,
     downloadMs: DOWNLOAD_MS / speed,
