@@ -1,4 +1,5 @@
 import type {
+  ChannelList,
   Group,
   Happening,
   MachineLife,
@@ -66,6 +67,23 @@ export class MockFleet {
     return new Date(this.now - minutesAgo * MINUTE_MS).toISOString()
   }
 
+  channels(): ChannelList {
+    const channel = (name: string, days: number, versions: string[]) => ({
+      name,
+      created: this.time((7 - days) * 24 * 60),
+      expires: this.time(-days * 24 * 60),
+      state: 'valid' as const,
+      releases: versions.map(version => ({ version })),
+      revoked: [],
+    })
+    const channels = [
+      channel('beta', 6, ['0.3.0', '0.2.0']),
+      channel('edge', 6, ['0.2.0']),
+      channel('stable', 6, ['0.2.0']),
+    ]
+    return { channels: this.machines.length === 0 ? [] : channels, problems: [] }
+  }
+
   life(id: string): MachineLife | undefined {
     const row = this.machines.find(machine => machine.id === id)
     if (row === undefined) return undefined
@@ -126,6 +144,7 @@ export class MockFleet {
       state,
       ...(state === 'waiting' ? { reason: group === 'beta' ? HALTED : REASON } : {}),
       ...(state === 'failed' ? { reason: group === 'beta' ? FAILED : FETCH_FAILED } : {}),
+      address: `10.0.${Math.floor(at / 250)}.${(at % 250) + 1}`,
       lastSeen: this.time(state === 'silent' ? 95 : at % 45),
     }
   }
@@ -144,6 +163,7 @@ export class MockFleet {
       machines: machines.length,
       states: sum('state'),
       versions: sum('version'),
+      canGoBack: true,
       rollout,
     }
   }

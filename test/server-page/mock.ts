@@ -95,6 +95,7 @@ export class MockServer {
     if (kind === 'groups' && id !== undefined) return this.#command(id, body)
     if (kind === 'groups') return [200, { groups: this.fleet.groups }]
     if (kind === 'releases') return [200, { releases: [{ version: '0.3.0' }, { version: '0.2.0' }] }]
+    if (kind === 'channels') return [200, this.fleet.channels()]
     if (kind === 'activity') return [200, { events: this.fleet.activity }]
     if (kind === 'timeline') {
       const [by = '', from = '', to = ''] = ['by', 'from', 'to'].map(name => query.get(name) ?? '')

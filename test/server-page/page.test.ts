@@ -180,7 +180,7 @@ t.test('the keyboard alone is enough', async t => {
     'to the very end',
   )
   await press('/')
-  t.equal(await focused(), 'Search by name or id')
+  t.equal(await focused(), 'Search by name, id or address')
   await page.getByRole('button', { name: 'Pause: Stable' }).focus()
   await press('Enter', ...'why', 'Enter')
   await page.getByRole('dialog').waitFor({ state: 'detached' })

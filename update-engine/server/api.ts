@@ -87,6 +87,8 @@ export interface Rollout {
   limit: { failures: number; ratio: number }
   /** The sentence that says why it was halted, or who paused it. */
   why?: string
+  /** The server halted it, and resumes it if silent machines turn out not to have restarted. `halt` rules that out. */
+  mayResume?: true
   /** Present while a `running` roll-out cannot advance. The text names machines and cause. */
   stalled?: { cause: StallCause; text: string; since: string }
   /** Machines with a higher version are taken back to this one. */
@@ -106,7 +108,7 @@ export interface UpdateWindow {
   timeZone: string
 }
 
-/** The rules for every roll-out of a group. `GET` and `PUT /api/v1/groups/{id}/policy`. */
+/** The rules for every roll-out of a group. `GET`, `PUT` and `PATCH /api/v1/groups/{id}/policy`. */
 export interface Policy {
   /** The stages of future roll-outs. */
   stages: Stage[]
@@ -130,13 +132,15 @@ export interface Group {
   name: string
   channel: string
   machines: number
-  /** How many of them were not heard for a day. No roll-out waits for these. */
+  /** Machines that were not heard for a day. They are in no other count, and no roll-out waits for them. */
   retired?: number
   /** `states` counts the machines in each state, and with each version. */
   states: Partial<Record<MachineState, number>>
   versions: Record<string, number>
   /** The newest version that can be set, if it is above the one that is set or, without one, above that of a machine. */
   newer?: string
+  /** The server knows of a version to which the group could be taken back. */
+  canGoBack?: true
   /** Why the version that is set could not be set now, for example because it was revoked since. */
   obstacle?: string
   rollout?: Rollout
@@ -153,13 +157,21 @@ export interface MachineRow {
   reason?: Reason
   /** The address from which it last asked. */
   address?: string
+  /** The `TARGET` of its update.conf. */
+  pin?: string
+  /** Versions that a person left on it. */
+  left?: string[]
+  /** It was not heard for a day. */
+  isRetired?: true
   lastSeen: string
 }
 
 /**
- * `GET /api/v1/machines?group=&state=&version=&reason=&search=&sort=&after=&limit=`. `sort` is `name`, `version`,
+ * `GET /api/v1/machines?group=&state=&version=&reason=&search=&retired=&unseenDays=&sort=&after=&limit=`.
+ * `retired` is `true` or `false`, and `unseenDays` selects machines that were not heard for so long.
+ * `sort` is `name`, `version`,
  * `state` or `lastSeen`, with `-` before it to reverse the order; by state, failed machines come first, then silent
- * ones, then updating, waiting and current ones. `search` is part of a name or an id in any case. `limit` is 100 by
+ * ones, then updating, waiting and current ones. `search` is part of a name, id or address in any case. `limit` is 100 by
  * default, and 1,000 at most.
  */
 export interface MachineList {
@@ -280,4 +292,6 @@ export interface ChannelList {
  */
 export interface Session {
   role: 'admin' | 'viewer' | 'none'
+  /** In the answer to `GET`: the role comes from the cookie. */
+  isSignedIn?: true
 }

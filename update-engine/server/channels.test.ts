@@ -33,7 +33,7 @@ t.test("Set version offers and accepts only what the group's channel has", async
   for (const [group, version, error] of [
     ['stable', '1.4.0', /^version 1.4.0 is revoked in channel stable; set another/],
     ['stable', '1.5.0', /^channel stable does not offer version 1.5.0; run orlop channel stable --add 1.5.0/],
-    ['stable', '1.6.0', /^there is no release 1.6.0 in the folders of this server; copy it to \//],
+    ['stable', '1.6.0', /^there is no release 1.6.0 in the folders of this server; copy it to a folder/],
     ['stable', '1.0.1', /below the minimum rollback index/],
     ['beta', '1.3.0', /^there is no channel beta; run orlop channel beta --add 1.3.0/],
   ])

@@ -52,20 +52,29 @@ export function utcMinute(time: string): string {
   return `${new Date(time).toISOString().slice(0, 16).replace('T', ' ')} UTC`
 }
 
-/** Says why the machines of a group cannot have a version, and what to do. Undefined when nothing known prevents it. */
-export function obstacleOf(stock: Stock, group: string, version: string): string | undefined {
+/**
+ * Says why a version must not be offered to a group, even in a roll-out that has begun. A channel that merely lacks the
+ * version is no such reason: machines with a mirror may have a newer channel than this server.
+ */
+export function barOf(stock: Stock, group: string, version: string): string | undefined {
   const product = productOfGroup(group)
   if (stock.folders.length === 0)
     return product === 'flatcar'
       ? "this server needs --release with Flatcar's files to offer them"
       : undefined
-  const channel = product === 'orlop' ? stock.channels.get(group) : undefined
-  if (channel?.revoked.includes(version))
+  if (product === 'orlop' && stock.channels.get(group)?.revoked.includes(version))
     return `version ${version} is revoked in channel ${group}; set another version`
-  if (!stock.releases[product].has(version))
-    return `there is no release ${version} in the folders of this server; copy it to ${stock.folders.join(' or ')}`
+  if (stock.releases[product].has(version)) return undefined
+  return `there is no release ${version} in the folders of this server; copy it to a folder of --release`
+}
+
+/** Says why a version cannot be set for a group, and what to do. Undefined when nothing known prevents it. */
+export function obstacleOf(stock: Stock, group: string, version: string): string | undefined {
+  const bar = barOf(stock, group, version)
+  if (bar !== undefined) return bar
   // Without any channel here, machines get theirs from a mirror, and nothing can be checked.
-  if (product === 'flatcar' || stock.channels.size === 0) return undefined
+  if (productOfGroup(group) === 'flatcar' || stock.channels.size === 0) return undefined
+  const channel = stock.channels.get(group)
   const add = `run orlop channel ${group} --add ${version}, and copy ${channelPath(group)} to this server`
   if (channel === undefined) return `there is no channel ${group}; ${add}`
   const offered = channel.releases.find(release => release.version === version)

@@ -9,8 +9,11 @@ export interface Wanted {
   state?: string
   version?: string
   reason?: string
-  /** Part of a name or an id, in small letters. */
+  /** Part of a name, id or address, in small letters. */
   search?: string
+  retired?: string
+  /** The latest time at which a machine may have been heard. */
+  seenUntil?: number
   sort: 'name' | 'version' | 'state' | 'lastSeen'
   isReversed: boolean
   after?: Key
@@ -22,6 +25,8 @@ type Key = [value: string | number, name: string, id: string]
 
 const LIMIT = 100
 const LIMIT_MAX = 1000
+const UNSEEN_DAYS_MAX = 3650
+const DAY_MS = 86_400_000
 const SORTS = ['name', 'version', 'state', 'lastSeen'] as const
 /** The order of `sort=state`: machines that need a person come first. */
 export const STATES: readonly MachineState[] = [
@@ -53,8 +58,8 @@ export const REASON_CODES = Object.keys({
   interrupted: true,
 } satisfies Record<ReasonCode, true>) as readonly ReasonCode[]
 
-/** Reads the query of a list. @throws UserError */
-export function readWanted(query: URLSearchParams): Wanted {
+/** Reads the query of a list. @param now from which `unseenDays` counts. @throws UserError */
+export function readWanted(query: URLSearchParams, now = 0): Wanted {
   const text = (name: string) => query.get(name) || undefined
   const sort = text('sort') ?? 'name'
   const by = SORTS.find(name => name === sort.replace(/^-/, ''))
@@ -71,6 +76,8 @@ export function readWanted(query: URLSearchParams): Wanted {
     state: word('state', STATES),
     version: text('version'),
     reason: word('reason', REASON_CODES),
+    retired: word('retired', ['true', 'false']),
+    seenUntil: readSeenUntil(text('unseenDays'), now),
   }
   const search = text('search')?.toLowerCase()
   const given = Object.entries({ ...filters, search }).filter(([, value]) => value !== undefined)
@@ -81,6 +88,13 @@ export function readWanted(query: URLSearchParams): Wanted {
     ...(after === undefined ? {} : { after: readKey(after) }),
     limit: readLimit(query.get('limit')),
   }
+}
+
+/** Converts `unseenDays` to the latest time at which a machine may have been heard. @throws UserError */
+export function readSeenUntil(days: string | undefined, now: number): number | undefined {
+  if (days === undefined) return undefined
+  if (/^[1-9]\d*$/.test(days) && Number(days) <= UNSEEN_DAYS_MAX) return now - Number(days) * DAY_MS
+  throw new UserError(`unseenDays must be a whole number from 1 to ${UNSEEN_DAYS_MAX}`)
 }
 
 /** Reads `limit`. @throws UserError */
@@ -103,18 +117,23 @@ function readKey(text: string): Key {
 }
 
 /** The machines that fit, sorted, and how many there are. */
-export function listMachines(machines: Iterable<Machine>, wanted: Wanted): MachineList {
-  const { sort, isReversed, after, limit } = wanted
+export function listMachines(
+  machines: Iterable<Machine>,
+  wanted: Wanted,
+  isRetired: (machine: Machine) => boolean = () => false,
+): MachineList {
+  const { sort, isReversed, after, limit, retired } = wanted
   const fitting: Item[] = []
   for (const machine of machines)
-    if (fits(machine, wanted)) fitting.push({ key: keyOf(machine, sort), machine })
+    if (fits(machine, wanted) && (retired === undefined || isRetired(machine) === (retired === 'true')))
+      fitting.push({ key: keyOf(machine, sort), machine })
   const compare = comparator(sort === 'version' ? rankVersions(fitting, after) : undefined)
   const sign = isReversed ? -1 : 1
   const behind = after === undefined ? fitting : fitting.filter(({ key }) => compare(key, after) * sign > 0)
   const page = firstOf(behind, limit, (a, b) => compare(a.key, b.key) * sign)
   const last = behind.length > limit ? page.at(-1) : undefined
   return {
-    machines: page.map(({ machine }) => rowOf(machine)),
+    machines: page.map(({ machine }) => rowOf(machine, isRetired(machine))),
     total: fitting.length,
     ...(last === undefined ? {} : { after: Buffer.from(JSON.stringify(last.key)).toString('base64url') }),
   }
@@ -142,7 +161,8 @@ function firstOf(items: readonly Item[], count: number, compare: (a: Item, b: It
 }
 
 /** A machine as lists have it. */
-export function rowOf({ id, alias, group, version, state, reason, lastSeen }: Machine): MachineRow {
+export function rowOf(machine: Machine, isRetired = false): MachineRow {
+  const { id, alias, group, version, state, reason, address, pin, left, lastSeen } = machine
   return {
     id,
     name: alias || id,
@@ -150,16 +170,22 @@ export function rowOf({ id, alias, group, version, state, reason, lastSeen }: Ma
     version,
     state,
     ...(reason === undefined ? {} : { reason }),
+    ...(address === undefined ? {} : { address }),
+    ...(pin === undefined ? {} : { pin }),
+    ...(left?.length ? { left } : {}),
+    ...(isRetired === true ? { isRetired } : {}),
     lastSeen: new Date(lastSeen).toISOString(),
   }
 }
 
-function fits(machine: Machine, { group, state, version, reason, search }: Wanted): boolean {
+function fits(machine: Machine, { group, state, version, reason, search, seenUntil }: Wanted): boolean {
   if (group !== undefined && machine.group !== group) return false
   if (state !== undefined && machine.state !== state) return false
   if (version !== undefined && machine.version !== version) return false
   if (reason !== undefined && machine.reason?.code !== reason) return false
-  return search === undefined || machine.id.includes(search) || machine.alias.toLowerCase().includes(search)
+  if (seenUntil !== undefined && machine.lastSeen > seenUntil) return false
+  if (search === undefined) return true
+  return [machine.id, machine.alias, machine.address ?? ''].some(text => text.toLowerCase().includes(search))
 }
 
 function keyOf(machine: Machine, sort: Wanted['sort']): Key {

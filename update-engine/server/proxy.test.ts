@@ -93,6 +93,7 @@ t.test('the page signs in, acts and signs out through a proxy that hides its hos
   const cookie = set.split(';')[0]
   for (const [headers, status] of [
     [own, 200],
+    [{ ...own, cookie: `orlop-token=revoked; ${cookie}` }, 200],
     [{ origin: 'https://b.example', 'sec-fetch-site': 'same-origin' }, 200],
     [{ origin: 'http://b.example:81', 'x-forwarded-host': 'b.example:81' }, 200],
     [{ ...own, 'sec-fetch-site': 'same-site' }, 403],

@@ -3,11 +3,15 @@ import { describeUnknown } from '../release/fields.ts'
 
 /** The parameters of the paths that have any, for GET. */
 const PARAMETERS: ReadonlyMap<string, readonly string[]> = new Map([
-  ['machines', ['group', 'state', 'version', 'reason', 'search', 'sort', 'after', 'limit']],
+  [
+    'machines',
+    ['group', 'state', 'version', 'reason', 'search', 'retired', 'unseenDays', 'sort', 'after', 'limit'],
+  ],
   ['activity', ['after', 'limit']],
   ['timeline', ['by', 'from', 'to']],
   ['releases', ['group']],
 ])
+const REMOVAL = ['unseenDays', 'group']
 /** Empty, these have a meaning: the first page, and a text that every name contains. */
 const MAY_BE_EMPTY = ['after', 'search']
 
@@ -23,7 +27,9 @@ export function readQuery(
   path: string,
   text: string,
 ): { query: URLSearchParams; warnings: string[] } {
-  const known = (method === 'GET' || method === 'HEAD' ? PARAMETERS.get(path) : undefined) ?? []
+  const isRemoval = method === 'DELETE' && path === 'machines'
+  const known =
+    (method === 'GET' || method === 'HEAD' ? PARAMETERS.get(path) : undefined) ?? (isRemoval ? REMOVAL : [])
   const given = new URLSearchParams(text)
   const unknown = describeUnknown('parameter', [...new Set(given.keys())], known)
   if (unknown !== undefined) throw new UserError(`the query: ${unknown}`)
@@ -32,6 +38,8 @@ export function readQuery(
   for (const name of known) {
     const [value, ...more] = given.getAll(name)
     if (more.length > 0) throw new UserError(`the query: ${name} is given twice, and takes one value`)
+    // An unset variable must not turn the removal in one group into one in all.
+    if (value === '' && isRemoval) throw new UserError(`the query: ${name} is empty`)
     if (value) query.set(name, value)
     else if (value === '' && !MAY_BE_EMPTY.includes(name)) warnings.push(`${name} is empty, and was ignored`)
   }

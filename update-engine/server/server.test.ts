@@ -387,7 +387,8 @@ t.test('a stream ends with the right to read it', async t => {
   const local = await open()
   await makeToken(database, 'carol', 'admin')
   pass(1)
-  t.equal(await local.text(), 'retry: 2000\n\n', 'the first token shuts out local visitors')
+  await ask('late')
+  t.notMatch(await local.text(), 'name-of-late', 'the first token shuts out local visitors')
 })
 
 t.test('lists are read page by page', async t => {

@@ -1,8 +1,10 @@
 import { compareVersions } from '../release/version.ts'
 import type { Group as GroupView, Happening, Rollout as RolloutView, Timeline } from './api.ts'
 import { type ExpiryEvent, obstacleOf, type Stock, versionsFor } from './channels.ts'
+import { countGroup } from './retired.ts'
 import type { Fleet, FleetEvent } from './rollout/fleet.ts'
 import { type Group, type Machine, orderable } from './rollout/model.ts'
+import { productOfGroup } from './rollout/product.ts'
 
 /** More points than a page has room for say nothing more. */
 const POINTS_MAX = 300
@@ -18,12 +20,13 @@ export interface ServerEvent extends Omit<FleetEvent, 'kind' | 'group'> {
 
 /** A group as the API has it. */
 export function viewGroup(fleet: Fleet, group: Group, now: number, stock?: Stock): GroupView {
-  const count = fleet.count(group.id)
+  const count = countGroup(fleet, group.id)
   return {
     id: group.id,
     name: group.id,
     channel: group.id,
-    machines: count.machines.size,
+    machines: count.machines,
+    ...(count.retired === 0 ? {} : { retired: count.retired }),
     states: Object.fromEntries(count.states),
     versions: Object.fromEntries(count.versions),
     ...(group.rollout === undefined ? {} : { rollout: viewRollout(fleet, group, now) }),
@@ -31,23 +34,26 @@ export function viewGroup(fleet: Fleet, group: Group, now: number, stock?: Stock
   }
 }
 
-function viewStock(
-  stock: Stock,
-  { id, rollout }: Group,
-  running: ReadonlyMap<string, number>,
-): Pick<GroupView, 'newer' | 'obstacle'> {
-  const view: Pick<GroupView, 'newer' | 'obstacle'> = {}
-  const [newest] = versionsFor(stock, id)
+type StockView = Pick<GroupView, 'newer' | 'canGoBack' | 'obstacle'>
+
+function viewStock(stock: Stock, { id, rollout }: Group, running: ReadonlyMap<string, number>): StockView {
+  const view: StockView = {}
+  const versions = versionsFor(stock, id)
+  const [newest, oldest] = [versions[0], versions.at(-1)]
   const had = rollout === undefined ? [...running.keys()] : [rollout.version]
   if (newest !== undefined && had.some(version => compareVersions(orderable(version), newest) < 0))
     view.newer = newest
+  const floor = stock.folders.length === 0 ? '0.0.0' : oldest
+  const isAbove = (version: string) => floor !== undefined && compareVersions(orderable(version), floor) > 0
+  if (productOfGroup(id) === 'orlop' && [...running.keys(), ...had].some(isAbove)) view.canGoBack = true
   const obstacle = rollout && obstacleOf(stock, id, rollout.version)
   if (obstacle !== undefined) view.obstacle = obstacle
   return view
 }
 
 function viewRollout(fleet: Fleet, group: Group, now: number): RolloutView {
-  const { version, state, stages, stage, startedAt, why } = group.rollout!
+  const { version, state, stages, stage, startedAt, why, stall, isBack, before, isSelfHalted } =
+    group.rollout!
   const { tally, limit, nextAt } = fleet.outlook(group, now)!
   return {
     version,
@@ -60,6 +66,10 @@ function viewRollout(fleet: Fleet, group: Group, now: number): RolloutView {
     failed: tally.failed,
     limit,
     ...(why === undefined ? {} : { why }),
+    ...(isSelfHalted && fleet.count(group.id).states.has('silent') ? { mayResume: true } : {}),
+    ...(stall === undefined ? {} : { stalled: { ...stall, since: new Date(stall.since).toISOString() } }),
+    ...(isBack ? { isBack } : {}),
+    ...(before === undefined ? {} : { before }),
   }
 }
 
@@ -90,7 +100,7 @@ export function countFleet(fleet: Fleet): {
   const states = new Map<string, number>()
   const versions = new Map<string, number>()
   for (const id of fleet.groups.keys()) {
-    const count = fleet.count(id)
+    const count = countGroup(fleet, id)
     for (const [name, number] of count.states) states.set(name, (states.get(name) ?? 0) + number)
     for (const [name, number] of count.versions) versions.set(name, (versions.get(name) ?? 0) + number)
   }

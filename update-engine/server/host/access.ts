@@ -26,13 +26,15 @@ const LOOPBACK = /^(?:127\.\d+\.\d+\.\d+|::1|::ffff:127\.\d+\.\d+\.\d+)$/
  */
 export async function identify(request: Request, gate: TokenGate, url?: string): Promise<Visitor | 'busy'> {
   const bearer = /^Bearer\s+(\S+)$/i.exec(request.header('authorization') ?? '')?.[1]
-  const cookie = cookieOf(request)
-  const token = bearer ?? cookie
-  if (token === undefined)
+  const tokens = bearer === undefined ? cookiesOf(request) : [bearer]
+  if (tokens.length === 0)
     return url === undefined && gate.isOpen && isLocal(request) ? { ...NOBODY, role: 'viewer' } : NOBODY
-  const known = await gate.identify(token)
-  if (known === 'busy') return 'busy'
-  return known === undefined ? NOBODY : { ...known, hasCookie: bearer === undefined }
+  for (const token of tokens) {
+    const known = await gate.identify(token)
+    if (known === 'busy') return 'busy'
+    if (known !== undefined) return { ...known, hasCookie: bearer === undefined }
+  }
+  return NOBODY
 }
 
 /**
@@ -60,15 +62,16 @@ export function isOwnPage(request: Request, url?: string): boolean {
   return url !== undefined && origin.origin === new URL(url).origin
 }
 
-function cookieOf(request: Request): string | undefined {
-  const pairs = (request.header('cookie') ?? '').split(/;\s*/)
-  const found = pairs.find(pair => pair.startsWith(`${COOKIE}=`))?.slice(COOKIE.length + 1)
-  if (found === undefined) return undefined
-  try {
-    return decodeURIComponent(found)
-  } catch {
-    return undefined
-  }
+/** A browser may hold the cookie in both of its forms, and a revoked token in one must not hide the other. */
+function cookiesOf(request: Request): string[] {
+  const pairs = (request.header('cookie') ?? '').split(/;\s*/).filter(pair => pair.startsWith(`${COOKIE}=`))
+  return pairs.slice(0, 2).flatMap(pair => {
+    try {
+      return decodeURIComponent(pair.slice(COOKIE.length + 1))
+    } catch {
+      return []
+    }
+  })
 }
 
 /**

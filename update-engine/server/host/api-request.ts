@@ -21,10 +21,7 @@ export class ApiError extends Error {
 export function groupOf(fleet: Fleet, id: string): Group {
   const group = fleet.groups.get(id)
   if (group !== undefined) return group
-  throw new ApiError(
-    404,
-    `there is no group ${id}: it begins with its first machine, or with PUT groups/${id}`,
-  )
+  throw new ApiError(404, `there is no group ${id}: it begins with its first machine, or with POST groups`)
 }
 
 /** The machine that a path names. @throws ApiError */

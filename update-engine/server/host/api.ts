@@ -8,6 +8,7 @@ import { listChannels, listReleases } from '../channels.ts'
 import { listMachines, readLimit, readWanted, rowOf } from '../list.ts'
 import { isProxied } from '../proxy.ts'
 import { readQuery } from '../query.ts'
+import { isRetired } from '../retired.ts'
 import { CommandError } from '../rollout/command.ts'
 import type { Fleet } from '../rollout/fleet.ts'
 import { countFleet, viewGroup, viewHappening, viewTimeline } from '../views.ts'
@@ -78,7 +79,9 @@ function refusal(status: number, error: string, field?: string): Reply {
 
 async function answerSession(request: Request, visitor: Visitor, desk: ApiDesk): Promise<Reply> {
   readQuery(request.method, 'session', request.query)
-  if (request.method === 'GET') return json(200, { role: visitor.role } satisfies Session)
+  const { role, hasCookie } = visitor
+  if (request.method === 'GET')
+    return json(200, (hasCookie ? { role, isSignedIn: true } : { role }) satisfies Session)
   if (request.method !== 'POST' && request.method !== 'DELETE')
     throw new ApiError(405, 'a session is read by GET, begun by POST and ended by DELETE')
   if (!isOwnPage(request, desk.url))
@@ -103,7 +106,8 @@ function answerGet(path: string, query: URLSearchParams, { fleet, store, catalog
     return { groups: [...fleet.groups.values()].map(group => viewGroup(fleet, group, now, catalog)) }
   if (kind === 'groups' && part === 'policy') return groupOf(fleet, id!).policy
   if (kind === 'groups' && part === undefined) return viewGroup(fleet, groupOf(fleet, id!), now, catalog)
-  if (kind === 'machines' && id === undefined) return listMachines(fleet.machines.values(), readWanted(query))
+  if (kind === 'machines' && id === undefined)
+    return listMachines(fleet.machines.values(), readWanted(query, now), machine => isRetired(fleet, machine))
   if (kind === 'machines' && part === undefined) return lifeOf(id!, fleet, store)
   if (id !== undefined) throw unknown(path)
   if (kind === 'releases') return listReleases(catalog, query.get('group') ?? undefined, now)
@@ -116,7 +120,11 @@ function answerGet(path: string, query: URLSearchParams, { fleet, store, catalog
 function lifeOf(id: string, fleet: Fleet, store: Store): MachineLife {
   const machine = machineOf(fleet, id)
   const history = viewAll(store.history({ machine: id, limit: HISTORY_MAX }), fleet)
-  return { ...rowOf(machine), firstSeen: new Date(machine.firstSeen).toISOString(), history }
+  return {
+    ...rowOf(machine, isRetired(fleet, machine)),
+    firstSeen: new Date(machine.firstSeen).toISOString(),
+    history,
+  }
 }
 
 function viewAll(kept: readonly Kept[], { machines }: Fleet): Happening[] {

@@ -7,6 +7,7 @@ import {
   type Sample,
 } from '#lib/metrics/metrics.ts'
 import type { ChannelList } from '../api.ts'
+import { countGroup, isRetired } from '../retired.ts'
 import type { Fleet, FleetEvent } from '../rollout/fleet.ts'
 
 const SECONDS = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.02, 0.05, 0.1, 0.5, 1]
@@ -36,12 +37,23 @@ export class Numbers {
       'Time until a request was answered.',
       SECONDS,
     )
-    metrics.gauges('update_machines', 'Machines, by group, version and state.', () => countMachines(fleet))
+    metrics.gauges('update_machines', 'Machines that are not retired, by group, version and state.', () =>
+      countMachines(fleet),
+    )
     metrics.gauges('update_rollout_halted', 'Whether the roll-out of a group was halted.', () =>
       [...fleet.groups.values()].map(({ id, rollout }) => ({
         labels: { group: id },
         value: rollout?.state === 'halted' ? 1 : 0,
       })),
+    )
+    metrics.gauges('update_rollout_stalled', 'Whether the roll-out of a group runs and cannot advance.', () =>
+      [...fleet.groups.values()].map(({ id, rollout }) => ({
+        labels: { group: id },
+        value: rollout?.stall === undefined ? 0 : 1,
+      })),
+    )
+    metrics.gauges('update_machines_retired', 'Machines that were not heard for a day.', () =>
+      [...fleet.groups.keys()].map(group => ({ labels: { group }, value: countGroup(fleet, group).retired })),
     )
     if (channels !== undefined) addChannels(metrics, channels)
   }
@@ -77,7 +89,9 @@ export class Numbers {
 
 function countMachines(fleet: Fleet): Sample[] {
   const counts = new Map<string, Sample>()
-  for (const { group, version, state } of fleet.machines.values()) {
+  for (const machine of fleet.machines.values()) {
+    if (isRetired(fleet, machine)) continue
+    const { group, version, state } = machine
     const isKnown = counts.size < SERIES_MAX || counts.has(`${group}\n${version}\n${state}`)
     const shown = isKnown ? version : 'other'
     const key = `${group}\n${shown}\n${state}`

@@ -8,7 +8,7 @@ import type { Response } from '#lib/http/response.ts'
 import { METRICS_TYPE } from '#lib/metrics/metrics.ts'
 import { answerFile } from '../../files/host/answer.ts'
 import { REQUEST_BYTES_MAX } from '../../omaha/request.ts'
-import { baseOf, hostOf, isHttps, isLocalHost, prefixOf } from '../proxy.ts'
+import { addressOf, baseOf, hostOf, isHttps, isLocalHost, prefixOf } from '../proxy.ts'
 import { identify } from './access.ts'
 import { answerApi, json } from './api.ts'
 import { lineOf, lockFolder } from './database.ts'
@@ -185,6 +185,7 @@ export class UpdateServer {
       catalog: this.#shelf.catalog,
       now: this.#now(),
       base: this.#baseFor(request),
+      address: addressOf(request),
       checked: answer => numbers.checked(answer),
     })
   }

@@ -47,7 +47,12 @@ export class Shelf {
       const problems = [`the folders of releases cannot be read: ${lineOf(error)}`]
       this.catalog = { ...this.catalog, problems, warnings: problems }
     }
-    this.#onRead(this.catalog)
+    try {
+      this.#onRead(this.catalog)
+    } catch (error) {
+      // A rejection would end all further readings.
+      this.#log(`internal error: ${lineOf(error)}`)
+    }
     const { warnings } = this.catalog
     for (const line of warnings) if (!this.#logged.has(line)) this.#log(line)
     this.#logged = new Set(warnings)

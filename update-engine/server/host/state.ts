@@ -1,8 +1,9 @@
 import { printable } from '#lib/printable.ts'
-import { ExpiryWatch, listChannels } from '../channels.ts'
+import { barOf, ExpiryWatch, listChannels } from '../channels.ts'
 import { rowOf } from '../list.ts'
+import { isRetired } from '../retired.ts'
 import { Fleet, type FleetEvent } from '../rollout/fleet.ts'
-import type { Machine } from '../rollout/model.ts'
+import { isChanged, type Machine } from '../rollout/model.ts'
 import { countFleet, viewGroup, viewHappening } from '../views.ts'
 import { type Catalog, emptyCatalog } from './catalog.ts'
 import { Hook } from './hook.ts'
@@ -14,7 +15,16 @@ import type { Writing } from './writing.ts'
 
 const SAMPLE_MS = 5 * 60_000
 /** The kinds of event that are sent to a web hook. */
-const FOR_HOOK: ReadonlySet<string> = new Set(['began', 'stage', 'halted', 'done', 'paused', 'resumed'])
+const FOR_HOOK: ReadonlySet<string> = new Set([
+  'began',
+  'stage',
+  'halted',
+  'done',
+  'paused',
+  'resumed',
+  'stalled',
+  'moving',
+])
 
 /** The settings of a server's `State`. */
 export interface StateSettings {
@@ -58,6 +68,11 @@ export class State {
         this.#changed.add(group.id)
       },
       news: news => this.#tellNews(news),
+      removed: ({ id, group }) => {
+        this.store.removeMachine(id)
+        this.#changed.add(group)
+      },
+      removedGroup: ({ id }) => this.store.removeGroup(id),
     })
     this.numbers = new Numbers(this.fleet, () => listChannels(this.#catalog, now()))
     this.fleet.load(this.store.groups(), this.store.machines(), now())
@@ -67,6 +82,7 @@ export class State {
   setCatalog(catalog: Catalog): void {
     this.#catalog = catalog
     this.fleet.setFloors(catalog.floors)
+    this.fleet.setObstacles((group, version) => barOf(catalog, group, version))
     const now = this.#now()
     const channels = listChannels(catalog, now)
     for (const event of this.#expiries.look(channels)) {
@@ -108,12 +124,12 @@ export class State {
   }
 
   #tellMachine(machine: Machine, before: Machine | undefined, isDurable: boolean): void {
-    const isSeen = before !== undefined && !isSeenToChange(machine, before)
+    const isSeen = before !== undefined && !isChanged(machine, before)
     this.store.putMachine(machine, { isDurable, isSeen })
     if (isSeen) return
     this.#changed.add(machine.group)
     if (before !== undefined) this.#changed.add(before.group)
-    if (!this.streams.isEmpty) this.streams.send('machine', rowOf(machine))
+    if (!this.streams.isEmpty) this.streams.send('machine', rowOf(machine, isRetired(this.fleet, machine)))
   }
 
   #tellNews(news: FleetEvent): void {
@@ -125,15 +141,4 @@ export class State {
     this.#log(`group ${JSON.stringify(news.group)}: ${printable(news.text)}`)
     this.#hook?.tell(happening)
   }
-}
-
-function isSeenToChange(machine: Machine, before: Machine): boolean {
-  const { state, version, alias, group, reason } = machine
-  return (
-    state !== before.state ||
-    version !== before.version ||
-    alias !== before.alias ||
-    group !== before.group ||
-    reason?.text !== before.reason?.text
-  )
 }

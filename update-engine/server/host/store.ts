@@ -1,6 +1,7 @@
 import type { DatabaseSync } from 'node:sqlite'
 import { setTimeout as pause, setImmediate as turn } from 'node:timers/promises'
 import type { Group, Machine } from '../rollout/model.ts'
+import { ROUTINE } from '../routine.ts'
 import type { ServerEvent } from '../views.ts'
 import { databaseFile, openDatabase } from './database.ts'
 import { readGroups, readMachines } from './rows.ts'
@@ -17,19 +18,13 @@ export interface Sample {
   versions: Record<string, number>
 }
 
-/** Pending changes that must not be lost. */
+/** Pending changes that must not be lost. An id without a value is one to remove. */
 interface Urgent {
-  machines: Map<string, Machine>
-  groups: Map<string, Group>
+  machines: Map<string, Machine | undefined>
+  groups: Map<string, Group | undefined>
   happenings: Kept[]
 }
 
-/**
- * The events of normal operation. They appear only in a machine's own history, as they would swamp the activity feed.
- */
-const ROUTINE: ReadonlySet<string> = new Set([
-  ...['joined', 'moved', 'heard', 'offered', 'downloading', 'downloaded', 'installed', 'good'],
-])
 /** The size of one background write is limited, because later writes wait for it. */
 const SLICE_MAX = 500
 const SEEN_MAX = 2000
@@ -61,6 +56,7 @@ export class Store {
   #left: Promise<boolean> = Promise.resolve(true)
   #isLazyWritten = false
   #isFailing = false
+  #isBehind = false
   #isClosed = false
 
   constructor(folder: string, log: (line: string) => void, write = (): Writing => new WritingThread(folder)) {
@@ -72,7 +68,7 @@ export class Store {
     this.#writing = write()
   }
 
-  /** The last write failed. */
+  /** The disk refuses writes. */
   get isFailing(): boolean {
     return this.#isFailing
   }
@@ -107,6 +103,16 @@ export class Store {
 
   putGroup(group: Group): void {
     this.#urgent.groups.set(group.id, group)
+  }
+
+  removeMachine(id: string): void {
+    this.#lazy.delete(id)
+    this.#seen.delete(this.#numbers.get(id) ?? 0)
+    this.#urgent.machines.set(id, undefined)
+  }
+
+  removeGroup(id: string): void {
+    this.#urgent.groups.set(id, undefined)
   }
 
   /** Queues an event and returns its stored form. */
@@ -185,10 +191,13 @@ export class Store {
     if (machines.size + groups.size + happenings.length === 0) return true
     this.#leaving = leaving
     this.#urgent = nothing()
+    const removed = removedIn(machines)
     const isWritten = await this.#write({
       isDurable: true,
-      machines: this.#rowsOf(machines.values()),
-      groups: [...groups.values()].map(group => [group.id, JSON.stringify(group)]),
+      machines: this.#rowsOf(machines.values().filter(machine => machine !== undefined)),
+      groups: [...groups].filter(([, group]) => group).map(([id, group]) => [id, JSON.stringify(group)]),
+      removedMachines: removed.flatMap(id => this.#numbers.get(id) ?? []),
+      removedGroups: removedIn(groups),
       happenings: happenings.map(({ number, at, ...data }) => {
         const isNews = ROUTINE.has(data.kind) ? 0 : 1
         return [number, at, data.machine ?? null, isNews, JSON.stringify(data)]
@@ -196,6 +205,10 @@ export class Store {
     })
     this.#leaving = nothing()
     if (!isWritten) this.#takeBack(leaving)
+    // A machine that has joined again meanwhile keeps its number, under which its row may be on the way.
+    else
+      for (const id of removed)
+        if (!this.#lazy.has(id) && !this.#urgent.machines.has(id)) this.#numbers.delete(id)
     return isWritten
   }
 
@@ -252,6 +265,9 @@ export class Store {
 
   async #write(batch: Batch): Promise<boolean> {
     const problem = await this.#writing.write(batch)
+    // A small write may fit into a full disk. That is no recovery while durable changes still wait.
+    if (batch.isDurable) this.#isBehind = problem !== undefined
+    else if (this.#isBehind) return problem === undefined
     // A disk stays full for long: one line is enough.
     if (problem === undefined && this.#isFailing) this.#log(`${this.file} is written again`)
     if (problem !== undefined && !this.#isFailing) this.#log(problem)
@@ -263,6 +279,10 @@ export class Store {
 /** Sleeps without keeping the process alive. */
 function rest(ms: number): Promise<void> {
   return pause(ms, undefined, { ref: false })
+}
+
+function removedIn(changes: ReadonlyMap<string, unknown>): string[] {
+  return [...changes.keys()].filter(id => changes.get(id) === undefined)
 }
 
 function nothing(): Urgent {

@@ -10,6 +10,9 @@ export interface Batch {
   /** Last-seen times by row number. Most checks change nothing else. */
   seen?: [number: number, at: number][]
   groups?: [id: string, data: string][]
+  /** Rows of machines to delete, by number, and of groups, by id. */
+  removedMachines?: number[]
+  removedGroups?: string[]
   happenings?: [number: number, at: number, machine: string | null, isNews: number, data: string][]
   sample?: [at: number, data: string]
 }
@@ -33,6 +36,7 @@ export class Writer {
     const database = this.database
     try {
       database.exec(`PRAGMA synchronous = ${batch.isDurable ? 'FULL' : 'NORMAL'}; BEGIN IMMEDIATE`)
+      this.#remove(batch)
       this.#put(batch)
       if (batch.isDurable) failpoint('updates.beforeCommit')
       database.exec('COMMIT')
@@ -48,6 +52,14 @@ export class Writer {
 
   close(): void {
     this.database.close()
+  }
+
+  #remove({ removedMachines = [], removedGroups = [] }: Batch): void {
+    for (const number of removedMachines) {
+      this.#prepare('DELETE FROM machines WHERE number = ?').run(number)
+      this.#prepare('DELETE FROM seen WHERE number = ?').run(number)
+    }
+    for (const id of removedGroups) this.#prepare('DELETE FROM groups WHERE id = ?').run(id)
   }
 
   #put({ machines = [], seen = [], groups = [], happenings = [], sample }: Batch): void {

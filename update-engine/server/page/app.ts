@@ -1,16 +1,17 @@
 import type {
+  BackCommand,
+  ChannelList,
   Group,
   Happening,
   MachineLife,
   MachineList,
   MachineRow,
-  Release,
   RolloutCommand,
   Session,
   StreamEvents,
   Timeline,
 } from '../api.ts'
-import { ask, now, Refusal } from './ask.ts'
+import { ask, now, Refusal, sentenceOf } from './ask.ts'
 import { append, EMPTY, type Filter, placeOf, queryOf } from './list.ts'
 import { Live } from './live.ts'
 import { ACTIVITY_MAX, type Model, type Question, takeGroup, takeHappening, takeMachines } from './model.ts'
@@ -93,10 +94,11 @@ export class App {
 
   async #fetchAll(): Promise<void> {
     const session = await ask<Session>('session').catch((error: unknown) => void this.#failed(error))
-    if (session !== undefined) this.set({ role: session.role })
+    if (session !== undefined) this.set({ role: session.role, isSignedIn: session.isSignedIn === true })
     if (session?.role === 'none') return this.#live.close()
     await Promise.all([
       this.#pulse(),
+      this.#loadChannels(),
       this.list(),
       this.loadTimelines(),
       this.loadActivity(),
@@ -139,7 +141,8 @@ export class App {
       const life = await ask<MachineLife>(`machines/${encodeURIComponent(chosen)}`)
       if (this.model.chosen === chosen) this.set({ life })
     } catch (error) {
-      if (this.model.chosen === chosen) this.set({ lifeError: this.#failed(error) })
+      if (this.model.chosen === chosen)
+        this.set({ lifeError: this.#failed(error), ...(isGone(error) ? { life: undefined } : {}) })
     }
   }
 
@@ -172,27 +175,34 @@ export class App {
 
   /** Asks a person before a roll-out changes. */
   question(group: Group, action: Question['action']): void {
-    this.set({ question: { group, action, isSent: false } })
-    if (action !== 'target') return
-    ask<{ releases: Release[] }>(`releases?group=${encodeURIComponent(group.id)}`).then(
-      ({ releases }) => this.set({ releases }),
-      error => this.#failed(error),
-    )
+    this.set({ question: { group, action } })
   }
 
-  /** Does what the person decided. */
-  async command(command: RolloutCommand): Promise<void> {
-    const question = this.model.question
-    if (question === undefined || question.isSent) return
-    const { error: _, ...rest } = question
-    this.set({ question: { ...rest, isSent: true } })
+  /** Does what the person decided about the roll-out in question. */
+  async command(command: RolloutCommand | BackCommand): Promise<string | undefined> {
+    const id = this.model.question?.group.id ?? ''
+    return await this.change('POST', `groups/${encodeURIComponent(id)}/rollout`, command)
+  }
+
+  /** Sends a change. Returns an error message if it was refused or not answered. */
+  async change(method: string, path: string, body?: object): Promise<string | undefined> {
     try {
-      await ask(`groups/${encodeURIComponent(question.group.id)}/rollout`, command)
-      this.set({ question: undefined })
-      await this.#pulse()
+      await ask(path, body, undefined, method)
     } catch (error) {
       const doubt = error instanceof Refusal ? '' : '; look whether it was done before you try again'
-      this.set({ question: { ...rest, isSent: false, error: `${sentenceOf(error)}${doubt}` } })
+      return `${sentenceOf(error)}${doubt}`
+    }
+    await this.#pulse()
+    return undefined
+  }
+
+  /** Signs out, and starts afresh, so that nothing of the fleet stays in the page. */
+  async signOut(): Promise<void> {
+    try {
+      await ask('session', undefined, undefined, 'DELETE')
+      location.reload()
+    } catch (error) {
+      this.set({ signOutError: `Still signed in: ${this.#failed(error)}` })
     }
   }
 
@@ -200,7 +210,7 @@ export class App {
   async signIn(token: string): Promise<string | undefined> {
     try {
       const { role } = await ask<Session>('session', { token })
-      this.set({ role, isSigningIn: false })
+      this.set({ role, isSignedIn: true, isSigningIn: false })
       this.#refreshedAt = Number.NEGATIVE_INFINITY
       this.#live.open()
       return undefined
@@ -239,6 +249,13 @@ export class App {
     }
   }
 
+  async #loadChannels(): Promise<void> {
+    await ask<ChannelList>('channels').then(
+      channels => this.set({ channels }),
+      error => this.#failed(error),
+    )
+  }
+
   #renew(): void {
     if (this.model.role === 'none') return
     void this.loadTimelines()
@@ -249,7 +266,8 @@ export class App {
 
   #take<Name extends keyof StreamEvents>(name: Name, value: StreamEvents[Name]): void {
     this.model.heardAt = now()
-    if (name === 'missed') this.refresh()
+    if (name === 'missed' || (name === 'happening' && (value as Happening).kind === 'removed')) this.refresh()
+    if (name === 'channels') this.model.channels = value as ChannelList
     if (name === 'machine') this.#news.set((value as MachineRow).id, value as MachineRow)
     if (name === 'group') Object.assign(this.model, takeGroup(this.model, value as Group))
     if (name === 'happening') Object.assign(this.model, takeHappening(this.model, value as Happening))
@@ -270,7 +288,7 @@ export class App {
   #failed(error: unknown): string {
     if (error instanceof Refusal && error.status === 401) {
       this.#live.close()
-      this.set({ role: 'none' })
+      this.set({ role: 'none', question: undefined, panel: undefined })
     } else if (!(error instanceof Refusal)) this.set({ link: 'lost' })
     return sentenceOf(error)
   }
@@ -280,6 +298,6 @@ export class App {
   }
 }
 
-function sentenceOf(error: unknown): string {
-  return error instanceof Refusal ? error.message : 'the server does not answer'
+function isGone(error: unknown): boolean {
+  return error instanceof Refusal && error.status === 404
 }

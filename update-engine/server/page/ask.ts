@@ -26,15 +26,22 @@ export function now(): number {
  *
  * @param path below `/api/v1/`
  * @param body what is posted, as JSON; without it, it is a GET
+ * @param method in place of that
  * @throws Refusal when the server says no, TypeError or a DOMException when it does not answer
  */
-export async function ask<T>(path: string, body?: unknown, signal?: AbortSignal): Promise<T> {
+export async function ask<T>(
+  path: string,
+  body?: unknown,
+  signal?: AbortSignal,
+  method: string = body === undefined ? 'GET' : 'POST',
+): Promise<T> {
   const deadline = AbortSignal.timeout(ANSWER_MS)
   const answer = await fetch(`api/v1/${path}`, {
+    method,
     signal: signal === undefined ? deadline : AbortSignal.any([signal, deadline]),
     ...(body === undefined
       ? {}
-      : { method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) }),
+      : { headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) }),
   })
   const date = Date.parse(answer.headers.get('date') ?? '')
   if (!Number.isNaN(date)) setClock(date)
@@ -48,6 +55,11 @@ export async function ask<T>(path: string, body?: unknown, signal?: AbortSignal)
     answer.status,
     typeof sentence === 'string' ? sentence : `the server answered ${answer.status}`,
   )
+}
+
+/** The sentence for an error of `ask`. */
+export function sentenceOf(error: unknown): string {
+  return error instanceof Refusal ? error.message : 'the server does not answer'
 }
 
 /** Small differences are ignored, because the header only has whole seconds. */

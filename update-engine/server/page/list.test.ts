@@ -18,6 +18,7 @@ t.test('an address keeps the view', async t => {
   t.equal(placeOf(ALL, undefined), '', 'nothing is chosen, nothing is said')
   t.same(readPlace('constructor=1&nothing'), { filter: ALL, machine: undefined })
   t.equal(queryOf(filter, 100, '7'), 'state=failed&search=a%26b%3D%23%C3%BC&sort=state&after=7&limit=100')
+  t.equal(queryOf(ALL, 1), 'retired=false&sort=state&limit=1', 'only a search finds retired machines unasked')
 })
 
 t.test('pages follow one another, and nobody is listed twice', async t => {

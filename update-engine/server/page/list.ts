@@ -7,12 +7,22 @@ export interface Filter {
   version: string
   reason: ReasonCode | ''
   search: string
+  /** `true` lists the retired machines. Otherwise only a search finds them. */
+  retired: string
   /** `name`, or `-name` for the other way round. */
   sort: string
 }
 
 /** The list as it is when nobody has chosen anything. */
-export const ALL: Filter = { group: '', state: '', version: '', reason: '', search: '', sort: 'state' }
+export const ALL: Filter = {
+  group: '',
+  state: '',
+  version: '',
+  reason: '',
+  search: '',
+  retired: '',
+  sort: 'state',
+}
 
 /** The part of a list that has been fetched: always its beginning. */
 export interface Loaded {
@@ -29,8 +39,12 @@ export const EMPTY: Loaded = { rows: [], total: 0, after: undefined, isStale: fa
 
 /** The query for the machines that a filter means. */
 export function queryOf(filter: Filter, limit: number, after?: string): string {
-  const words = Object.entries({ ...filter, after, limit: String(limit) })
+  const words = Object.entries({ ...filter, retired: retiredOf(filter), after, limit: String(limit) })
   return new URLSearchParams(words.filter((word): word is [string, string] => !!word[1])).toString()
+}
+
+function retiredOf({ retired, search }: Filter): string {
+  return retired === '' && search === '' ? 'false' : retired
 }
 
 /** Encodes the view as a URL fragment, so that it can be reloaded or shared. */
@@ -63,7 +77,8 @@ export function fits(filter: Filter, row: MachineRow): boolean {
     (filter.state === '' || filter.state === row.state) &&
     (filter.version === '' || filter.version === row.version) &&
     (filter.reason === '' || filter.reason === row.reason?.code) &&
-    (search === '' || row.name.toLowerCase().includes(search) || row.id.toLowerCase().includes(search))
+    ['', String(row.isRetired === true)].includes(retiredOf(filter)) &&
+    (search === '' || [row.name, row.id, row.address ?? ''].some(text => text.toLowerCase().includes(search)))
   )
 }
 

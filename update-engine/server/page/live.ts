@@ -32,7 +32,7 @@ export class Live {
       this.#listener.lost()
       if (source.readyState === EventSource.CLOSED) this.#retry = setTimeout(() => this.open(), RETRY_MS)
     }
-    for (const name of ['group', 'machine', 'happening', 'missed'] as const)
+    for (const name of ['group', 'machine', 'happening', 'channels', 'missed'] as const)
       source.addEventListener(name, event =>
         this.#listener.event(name, parseVisible(event.data) as StreamEvents[typeof name]),
       )

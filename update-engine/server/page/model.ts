@@ -1,6 +1,17 @@
-import type { Group, Happening, MachineLife, MachineRow, Release, RolloutCommand, Session } from '../api.ts'
+import type {
+  BackCommand,
+  ChannelList,
+  Group,
+  Happening,
+  MachineLife,
+  MachineRow,
+  RolloutCommand,
+  Session,
+} from '../api.ts'
+import { ROUTINE } from '../routine.ts'
 import { EMPTY, type Filter, type Loaded, patch } from './list.ts'
 import type { Lines } from './series.ts'
+import { phaseOf } from './words.ts'
 
 /** With more events than that the newest are fetched anew: older ones come when somebody asks for them. */
 export const ACTIVITY_MAX = 1_000
@@ -11,15 +22,20 @@ const HISTORY_MAX = 1_000
 /** The confirmation shown before a roll-out changes. */
 export interface Question {
   group: Group
-  action: RolloutCommand['action']
-  /** The server's answer to the last try. */
-  error?: string
-  isSent: boolean
+  action: (RolloutCommand | BackCommand)['action']
+}
+
+/** A dialog that is not about a roll-out. `id` names its group, channel or machine. */
+export interface Panel {
+  kind: 'channel' | 'rules' | 'new-group' | 'remove-group' | 'remove-machine' | 'remove-unseen'
+  id: string
 }
 
 /** All that the page shows. */
 export interface Model {
   role: Session['role'] | undefined
+  /** The role comes from a token that was typed here. */
+  isSignedIn: boolean
   link: 'opening' | 'live' | 'lost'
   /** `heardAt` says when the server was last heard. */
   heardAt: number
@@ -39,10 +55,12 @@ export interface Model {
   hours: number
   versions: Lines | undefined
   states: Lines | undefined
-  releases: readonly Release[]
+  channels: ChannelList | undefined
   question: Question | undefined
+  panel: Panel | undefined
   /** A user with read-only access is signing in for more rights. */
   isSigningIn: boolean
+  signOutError?: string
   /** The latest roll-out change, announced to screen readers. */
   said: string
 }
@@ -51,6 +69,7 @@ export interface Model {
 export function newModel(filter: Filter, chosen: string | undefined, now: number): Model {
   return {
     role: undefined,
+    isSignedIn: false,
     link: 'opening',
     heardAt: now,
     groups: [],
@@ -66,8 +85,9 @@ export function newModel(filter: Filter, chosen: string | undefined, now: number
     hours: 24,
     versions: undefined,
     states: undefined,
-    releases: [],
+    channels: undefined,
     question: undefined,
+    panel: undefined,
     isSigningIn: false,
     said: '',
   }
@@ -79,8 +99,9 @@ export function takeGroup(model: Model, group: Group): Partial<Model> {
   const before = model.groups[at]?.rollout
   const now = group.rollout
   const groups = at < 0 ? [...model.groups, group] : model.groups.with(at, group)
-  if (now === undefined || (before?.state === now.state && before.version === now.version)) return { groups }
-  return { groups, said: `Roll-out of ${now.version} to ${group.name}: ${now.state}` }
+  if (now === undefined) return { groups }
+  if (before?.version === now.version && phaseOf(before) === phaseOf(now)) return { groups }
+  return { groups, said: `Roll-out of ${now.version} to ${group.name}: ${phaseOf(now)}` }
 }
 
 /** Takes machines as they are now. */
@@ -102,13 +123,10 @@ export function takeHappening(model: Model, event: Happening): Partial<Model> {
   return news
 }
 
-/** The events that machines report in normal operation. */
-const ROUTINE = ['joined', 'moved', 'heard', 'offered', 'downloading', 'downloaded', 'installed', 'good']
-
 /**
  * `isNotable` tells whether an event is for all to see: the routine of thousands of machines would bury the failure
  * among them.
  */
 export function isNotable({ machine, kind }: Happening): boolean {
-  return machine === undefined || !ROUTINE.includes(kind)
+  return machine === undefined || !ROUTINE.has(kind)
 }

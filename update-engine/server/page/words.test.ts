@@ -1,5 +1,17 @@
 import t from 'tap'
-import { ago, byNeed, judge, limitWords, many, nextWords, percent, span, when } from './words.ts'
+import {
+  ago,
+  byNeed,
+  countAbove,
+  judge,
+  limitWords,
+  many,
+  nextWords,
+  percent,
+  span,
+  stateWords,
+  when,
+} from './words.ts'
 
 const NOW = Date.parse('2026-12-22T12:00:00Z')
 const minutes = count => new Date(NOW + count * 60_000).toISOString()
@@ -16,6 +28,7 @@ const rollout = {
   failed: 0,
   limit: { failures: 2, ratio: 0.05 },
 }
+const done = { ...rollout, state: 'done' }
 const group = (more = {}) => ({
   id: 'a',
   name: 'Stable',
@@ -41,8 +54,11 @@ t.test('numbers and times read as people say them', async t => {
 
 t.test('the verdict begins with what is wrong', async t => {
   t.same(judge([]), { level: 'good', text: 'No machine has asked for updates yet' })
-  t.same(judge([group()]), { level: 'good', text: 'All machines are up to date' })
-  t.same(judge([group({ states: { waiting: 2 } })]), { level: 'good', text: '2 machines waiting' })
+  t.same(judge([group({ rollout: done })]), { level: 'good', text: 'All machines are up to date' })
+  t.same(judge([group({ states: { waiting: 2 }, rollout: done })]), {
+    level: 'good',
+    text: '2 machines waiting',
+  })
   t.same(judge([group({ states: { downloading: 2 }, rollout })]), {
     level: 'moving',
     text: 'Nothing failed · 1 roll-out running · 2 on their way',
@@ -74,4 +90,36 @@ t.test('a roll-out says when it goes on, and what stops it', async t => {
   t.equal(next({ state: 'halted', nextAt: minutes(25) }), 'Not by itself')
   t.equal(limitWords(rollout), 'halts at 2, if that is 5\u00a0%')
   t.equal(limitWords({ ...rollout, limit: { failures: 1, ratio: 0 } }), 'halts at the first failure')
+})
+
+t.test('the verdict claims no more than it knows', async t => {
+  const text = (more, documents) => judge([group(more)], documents).text
+  t.equal(text({}), 'No version is set: Stable')
+  t.equal(text({ newer: '0.3.0' }), 'No version is set: Stable · 0.3.0 is available for Stable')
+  t.equal(text({ rollout: done, newer: '0.3.0' }), '0.3.0 is available for Stable')
+  t.equal(text({ machines: 0, states: {}, retired: 3 }), 'No machine was heard for a day')
+  t.equal(text({ rollout: done, obstacle: 'it is revoked' }), 'Version unavailable: Stable')
+  const stalled = { ...rollout, stalled: { cause: 'trouble', text: '', since: minutes(-5) } }
+  t.strictSame(judge([group({ rollout: stalled })]), { level: 'warn', text: 'Roll-out stalled: Stable' })
+  t.equal(nextWords(stalled, NOW)[0], 'When the cause is gone')
+  const channels = state => ({ channels: ['a', 'unused'].map(name => ({ name, state })) })
+  t.strictSame(judge([group()], channels('expiring')), { level: 'warn', text: 'Channel expires soon: a' })
+  t.strictSame(judge([group()], channels('expired')), { level: 'bad', text: 'Channel expired: a' })
+  t.equal(text({}, { channels: [], root: { state: 'expired' } }), 'Root expired')
+})
+
+t.test('trouble, a pin and a version that was left show in the state of a machine', async t => {
+  const name = (code, more) => stateWords({ state: 'waiting', reason: { code }, ...more }).name
+  t.strictSame(
+    [name('interrupted'), name('pinned'), name('left'), name('stage'), name('left', { isRetired: true })],
+    ['Trouble', 'Pinned', 'Left by hand', 'Waiting', 'Retired'],
+  )
+})
+
+t.test('the machines that would go back are counted', async t => {
+  const one = group({ versions: { '0.1.0': 1, '0.1.5': 2, '0.1.10': 4, junk: 8 }, rollout })
+  t.strictSame(
+    ['0.1.0', '0.1.5', '0.1.10', '0.2.0', '0.'].map(version => countAbove(one, version)),
+    [6, 4, 0, undefined, undefined],
+  )
 })

@@ -1,4 +1,5 @@
-import type { Group, MachineState, ReasonCode, Rollout } from '../api.ts'
+import { compareVersions, VERSION } from '../../release/version.ts'
+import type { ChannelList, Expiry, Group, MachineRow, MachineState, ReasonCode, Rollout } from '../api.ts'
 
 /** `StateWords` says how a state is shown: its shape tells it from the others where colours do not. */
 export interface StateWords {
@@ -39,7 +40,36 @@ export const REASONS: Readonly<Record<ReasonCode, string>> = {
   stage: 'In a later stage',
   'period-limit': 'Limit per period',
   'concurrent-limit': 'Limit at the same time',
-  interrupted: 'Was interrupted',
+  interrupted: 'Trouble',
+}
+
+const RETIRED: StateWords = {
+  mark: '·',
+  name: 'Retired',
+  means: 'was not heard for a day, and is not counted',
+}
+/** Reasons that say more than the state that comes with them. */
+const SPECIAL: Readonly<Partial<Record<ReasonCode, StateWords>>> = {
+  interrupted: { mark: '!', name: 'Trouble', means: 'keeps its turn, and tries again' },
+  pinned: { mark: '–', name: 'Pinned', means: 'takes only the versions of its TARGET' },
+  left: {
+    mark: '–',
+    name: 'Left by hand',
+    means: 'takes the version again after update_engine_client -update -retry',
+  },
+}
+
+/** The words for the state of one machine. */
+export function stateWords({ state, reason, isRetired }: MachineRow): StateWords {
+  return isRetired ? RETIRED : ((reason && SPECIAL[reason.code]) ?? STATES[state])
+}
+
+/** The state of a roll-out as people see it. */
+export type Phase = Rollout['state'] | 'stalled'
+
+/** A running roll-out that cannot advance is shown as stalled. */
+export function phaseOf({ state, stalled }: Rollout): Phase {
+  return state === 'running' && stalled !== undefined ? 'stalled' : state
 }
 
 /** States of machines that are updating. */
@@ -108,45 +138,92 @@ export function sumStates(groups: readonly Group[]): Record<MachineState, number
 
 /** A one-line summary of the fleet. */
 export interface Verdict {
-  level: 'bad' | 'moving' | 'good'
+  level: 'bad' | 'warn' | 'moving' | 'good'
   text: string
 }
 
 /** Answers "is my fleet all right": what is wrong comes first, then what moves. */
-export function judge(groups: readonly Group[]): Verdict {
-  const all = groups.reduce((sum, group) => sum + group.machines, 0)
-  if (all === 0) return { level: 'good', text: 'No machine has asked for updates yet' }
+export function judge(groups: readonly Group[], documents?: ChannelList): Verdict {
   const states = sumStates(groups)
-  const withState = (state: Rollout['state']) => groups.filter(({ rollout }) => rollout?.state === state)
-  const halted = withState('halted').map(({ name }) => name)
-  const paused = withState('paused').map(({ name }) => name)
+  const named = (label: string, names: readonly string[]) =>
+    names.length > 0 ? [`${label}: ${names.join(', ')}`] : []
+  const inPhase = (phase: Phase) =>
+    groups
+      .filter(({ rollout }) => rollout !== undefined && phaseOf(rollout) === phase)
+      .map(({ name }) => name)
+  // A channel that no machine follows may expire.
+  const followed = documents?.channels.filter(({ name }) =>
+    groups.some(one => one.channel === name && one.machines > 0),
+  )
+  const expiries = (state: Expiry['state'], verb: string) => [
+    ...named(`Channel ${verb}`, followed?.filter(one => one.state === state).map(({ name }) => name) ?? []),
+    ...(documents?.root?.state === state ? [`Root ${verb}`] : []),
+  ]
+  const counted = (value: number, text: string) => (value > 0 ? [text] : [])
   const moving = MOVING.reduce((sum, state) => sum + states[state], 0)
   const wrong = [
-    halted.length > 0 ? `Roll-out halted: ${halted.join(', ')}` : '',
-    states.failed > 0 ? `${many(states.failed, 'machine')} failed` : '',
-    states.silent > 0 ? `${count(states.silent)} silent` : '',
-  ].filter(text => text !== '')
-  const rest = [
-    paused.length > 0 ? `paused: ${paused.join(', ')}` : '',
-    moving > 0 ? `${count(moving)} on their way` : '',
-  ].filter(text => text !== '')
-  if (wrong.length > 0) return { level: 'bad', text: [...wrong, ...rest].join(' · ') }
-  const running = withState('running').length
+    ...named('Roll-out halted', inPhase('halted')),
+    ...expiries('expired', 'expired'),
+    ...counted(states.failed, `${many(states.failed, 'machine')} failed`),
+    ...counted(states.silent, `${count(states.silent)} silent`),
+  ]
+  const doubtful = [
+    ...named('Roll-out stalled', inPhase('stalled')),
+    ...named(
+      'Version unavailable',
+      groups.filter(one => one.obstacle && !one.rollout?.stalled).map(({ name }) => name),
+    ),
+    ...expiries('expiring', 'expires soon'),
+  ]
+  const rest = [...named('paused', inPhase('paused')), ...counted(moving, `${count(moving)} on their way`)]
+  if (wrong.length + doubtful.length > 0)
+    return { level: wrong.length > 0 ? 'bad' : 'warn', text: [...wrong, ...doubtful, ...rest].join(' · ') }
+  const running = inPhase('running').length
   if (running > 0) rest.unshift(`${many(running, 'roll-out')} running`)
   if (rest.length > 0) return { level: 'moving', text: ['Nothing failed', ...rest].join(' · ') }
-  const text =
-    states.waiting > 0 ? `${many(states.waiting, 'machine')} waiting` : 'All machines are up to date'
-  return { level: 'good', text }
+  return judgeAtRest(groups, states.waiting)
+}
+
+function judgeAtRest(all: readonly Group[], waiting: number): Verdict {
+  const groups = all.filter(({ machines }) => machines > 0)
+  if (groups.length === 0)
+    return all.some(({ retired }) => retired)
+      ? { level: 'warn', text: 'No machine was heard for a day' }
+      : { level: 'good', text: 'No machine has asked for updates yet' }
+  const unset = groups.filter(({ rollout }) => rollout === undefined).map(({ name }) => name)
+  const parts = [
+    ...(waiting > 0 ? [`${many(waiting, 'machine')} waiting`] : []),
+    ...(unset.length > 0 ? [`No version is set: ${unset.join(', ')}`] : []),
+    ...groups.flatMap(({ name, newer }) => (newer === undefined ? [] : `${newer} is available for ${name}`)),
+  ]
+  return { level: 'good', text: parts.join(' · ') || 'All machines are up to date' }
 }
 
 /** Groups whose roll-out was halted come first, then those that move; among equals the server's order counts. */
 export function byNeed(groups: readonly Group[]): Group[] {
-  const order: (Rollout['state'] | undefined)[] = ['halted', 'paused', 'running']
+  const order: (Phase | undefined)[] = ['halted', 'stalled', 'paused', 'running']
   const need = ({ rollout }: Group) => {
-    const at = order.indexOf(rollout?.state)
+    const at = order.indexOf(rollout && phaseOf(rollout))
     return at < 0 ? order.length : at
   }
   return groups.toSorted((a, b) => need(a) - need(b))
+}
+
+/** The time that a signed document has left: `expires in 6 days`, `expired 2 h ago`. */
+export function expiryWords({ expires }: Expiry, now: number): string {
+  const left = Date.parse(expires) - now
+  return left > 0 ? `expires in ${span(left)}` : `expired ${span(-left)} ago`
+}
+
+/** Counts the machines of a group that run a version above this one. Undefined when there is nothing to go back from. */
+export function countAbove({ versions, rollout }: Group, version: string): number | undefined {
+  if (!VERSION.test(version)) return undefined
+  const isAbove = (one: string) => VERSION.test(one) && compareVersions(one, version) > 0
+  const above = Object.entries(versions).reduce(
+    (sum, [one, machines]) => sum + (isAbove(one) ? machines : 0),
+    0,
+  )
+  return above > 0 || isAbove(rollout?.version ?? '') ? above : undefined
 }
 
 /** Describes the failure limit at which a roll-out halts automatically. */
@@ -159,8 +236,11 @@ export function limitWords({ limit }: Rollout): string {
 /** `nextWords` tells when a roll-out goes on, in two lines: the answer, and more about it. */
 export function nextWords(rollout: Rollout, now: number): [string, string] {
   if (rollout.state === 'done') return ['Done', `began ${when(rollout.startedAt, now)}`]
+  if (rollout.mayResume) return ['If silence was the cause', 'and those machines did not restart']
   if (rollout.state === 'halted') return ['Not by itself', 'somebody has to resume it']
   if (rollout.state === 'paused') return ['Not while paused', '']
+  if (rollout.stalled !== undefined)
+    return ['When the cause is gone', `stalled since ${when(rollout.stalled.since, now)}`]
   if (rollout.stage >= rollout.stages.length - 1)
     return ['Last stage', `began ${when(rollout.startedAt, now)}`]
   if (rollout.nextAt === undefined) return ['After this one', 'machines are on their way']

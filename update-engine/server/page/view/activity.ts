@@ -58,7 +58,7 @@ interface EntryProps {
 /** An event: when, what, and the last lines of what failed. */
 export function Entry({ event, now, subject }: EntryProps): ComponentChild {
   const { at, kind, text, log } = event
-  const isBad = ['failed', 'silent', 'halted'].includes(kind)
+  const isBad = ['failed', 'silent', 'halted', 'expired'].includes(kind)
   return h(
     'li',
     { class: isBad ? 'bad' : '' },

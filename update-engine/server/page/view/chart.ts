@@ -110,7 +110,10 @@ function optionsOf(
     height: HEIGHT_PX,
     legend: { show: false },
     cursor: { y: false, drag: { x: false, y: false }, points: { size: 5 } },
-    scales: { y: { range: (_plot, _min, max) => uPlot.rangeNum(0, Math.max(1, max), 0.1, true) } },
+    scales: {
+      x: { range: timeRange },
+      y: { range: (_plot, _min, max) => uPlot.rangeNum(0, Math.max(1, max), 0.1, true) },
+    },
     axes: [
       { ...axis, size: 20, values: (_plot, times) => times.map(time => markOf(time, times)) },
       {
@@ -142,4 +145,10 @@ const day = new Intl.DateTimeFormat('en-GB', { day: 'numeric', month: 'short' })
 function markOf(seconds: number, all: number[]): string {
   const step = (all[1] ?? 0) - (all[0] ?? 0)
   return (step >= DAY_SECONDS ? day : clock).format(seconds * 1000)
+}
+
+/** The time axis shows an hour at least. Around the single point of a new server, uPlot would show years. */
+function timeRange({ data: [times] }: uPlot): uPlot.Range.MinMax {
+  const last = times[times.length - 1]
+  return last === undefined ? [null, null] : [Math.min(times[0]!, last - 3600), last]
 }

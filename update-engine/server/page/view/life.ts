@@ -1,7 +1,7 @@
 import { type ComponentChild, h } from 'preact'
 import { useLayoutEffect, useRef } from 'preact/hooks'
 import type { MachineLife } from '../../api.ts'
-import { ago, STATES, when } from '../words.ts'
+import { ago, stateWords, when } from '../words.ts'
 import { Entry, keyOf } from './activity.ts'
 import type { View } from './page.ts'
 
@@ -27,6 +27,13 @@ export function Life({ app, model, now }: View): ComponentChild {
       'div',
       { class: 'head' },
       h('h2', { id: 'life' }, life?.name ?? chosen),
+      life === undefined || model.role !== 'admin'
+        ? null
+        : h(
+            'button',
+            { type: 'button', onClick: () => app.set({ panel: { kind: 'remove-machine', id: life.id } }) },
+            'Remove',
+          ),
       h('button', { ref: close, type: 'button', onClick: leave }, 'Close'),
     ),
     lifeError === undefined ? null : h('p', { class: 'problem', role: 'alert' }, lifeError),
@@ -46,12 +53,15 @@ export function Life({ app, model, now }: View): ComponentChild {
 }
 
 function facts(life: MachineLife, group: string, now: number): ComponentChild {
-  const { mark, name, means } = STATES[life.state]
+  const { mark, name, means } = stateWords(life)
   const rows: [string, ComponentChild][] = [
     ['State', h('span', { title: means }, h('span', { 'aria-hidden': true }, `${mark} `), name)],
     ['Why', life.reason?.text ?? (life.state === 'current' ? '' : means)],
     ['Version', life.version],
+    ['Pinned to', life.pin ?? ''],
+    ['Left by hand', life.left?.join(', ') ?? ''],
     ['Group', group],
+    ['Address', life.address ?? ''],
     ['Last seen', `${ago(life.lastSeen, now)}, ${when(life.lastSeen, now)}`],
     ['First seen', when(life.firstSeen, now)],
     ['Id', h('code', null, life.id)],

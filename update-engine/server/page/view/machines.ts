@@ -31,8 +31,10 @@ export function Machines(view: View): ComponentChild {
 
 /** The totals double as filter buttons: clicking "12 failed" lists those machines. */
 function StateFilter({ app, model }: View): ComponentChild {
-  const { group, state } = model.filter
-  const sums = sumStates(model.groups.filter(({ id }) => group === '' || id === group))
+  const { group, state, retired } = model.filter
+  const groups = model.groups.filter(({ id }) => group === '' || id === group)
+  const sums = sumStates(groups)
+  const retirees = groups.reduce((sum, one) => sum + (one.retired ?? 0), 0)
   return h(
     'div',
     { class: 'states', role: 'group', 'aria-label': 'Machines by state' },
@@ -45,13 +47,33 @@ function StateFilter({ app, model }: View): ComponentChild {
           class: sums[name] === 0 ? `${name} zero` : name,
           title: STATES[name].means,
           'aria-pressed': state === name,
-          onClick: () => app.filter({ state: state === name ? '' : name }),
+          onClick: () => app.filter({ state: state === name ? '' : name, retired: '' }),
         },
         h('span', { 'aria-hidden': true }, `${STATES[name].mark} `),
         `${STATES[name].name} `,
         h('b', null, count(sums[name])),
       ),
     ),
+    retirees === 0 && retired === ''
+      ? null
+      : h(
+          'button',
+          {
+            type: 'button',
+            title: 'not heard for a day, and in no other count',
+            'aria-pressed': retired !== '',
+            onClick: () => app.filter({ state: '', retired: retired === '' ? 'true' : '' }),
+          },
+          'Retired ',
+          h('b', null, count(retirees)),
+        ),
+    retirees === 0 || model.role !== 'admin'
+      ? null
+      : h(
+          'button',
+          { type: 'button', onClick: () => app.set({ panel: { kind: 'remove-unseen', id: group } }) },
+          'Remove old machines',
+        ),
   )
 }
 
@@ -65,8 +87,8 @@ function Choices({ app, model }: View): ComponentChild {
     h('input', {
       id: 'search',
       type: 'search',
-      'aria-label': 'Search by name or id',
-      placeholder: 'Name or id  ( / )',
+      'aria-label': 'Search by name, id or address',
+      placeholder: 'Name, id or address  ( / )',
       value: filter.search,
       onInput: (event: Event) => app.filter({ search: textOf(event) }),
     }),

@@ -3,9 +3,12 @@ import type { App } from '../app.ts'
 import type { Model } from '../model.ts'
 import { judge, when } from '../words.ts'
 import { Activity } from './activity.ts'
+import { Channels } from './channels.ts'
 import { Chart } from './chart.ts'
+import { Problem } from './dialog.ts'
 import { Life } from './life.ts'
 import { Machines } from './machines.ts'
+import { PANELS } from './panels.ts'
 import { QuestionDialog } from './question.ts'
 import { Rollouts } from './rollouts.ts'
 import { SignIn } from './sign-in.ts'
@@ -19,12 +22,12 @@ export interface View {
   now: number
 }
 
-const MARKS = { bad: '✕', moving: '◔', good: '●' } as const
+const MARKS = { bad: '✕', warn: '!', moving: '◔', good: '●' } as const
 
 /** The title says the most important of it, for a tab that is in the background. */
-export function titleOf({ groups, isLoaded, link }: Model): string {
+export function titleOf({ groups, channels, isLoaded, link }: Model): string {
   if (link === 'lost') return '? Updates: connection lost'
-  const { level, text } = judge(groups)
+  const { level, text } = judge(groups, channels)
   return isLoaded ? `${MARKS[level]} ${text} – Updates` : 'Updates'
 }
 
@@ -41,6 +44,7 @@ export function Page(view: View): ComponentChild {
       'main',
       null,
       h(Rollouts, view),
+      h(Channels, view),
       h(Machines, view),
       h(
         'div',
@@ -52,6 +56,7 @@ export function Page(view: View): ComponentChild {
     ),
     h('p', { role: 'status', class: 'heard' }, model.said),
     model.question === undefined ? null : h(QuestionDialog, { ...view, question: model.question }),
+    model.panel === undefined ? null : h(PANELS[model.panel.kind], { ...view, id: model.panel.id }),
   )
 }
 
@@ -62,7 +67,7 @@ function toMachines(event: Event): void {
 }
 
 function Header({ app, model, now }: View): ComponentChild {
-  const { level, text } = judge(model.groups)
+  const { level, text } = judge(model.groups, model.channels)
   const since = when(new Date(model.heardAt).toISOString(), now)
   return h(
     'header',
@@ -74,6 +79,8 @@ function Header({ app, model, now }: View): ComponentChild {
     model.role === 'viewer'
       ? h('button', { type: 'button', onClick: () => app.set({ isSigningIn: true }) }, 'Sign in')
       : null,
+    h(Problem, { text: model.signOutError }),
+    model.isSignedIn ? h('button', { type: 'button', onClick: () => void app.signOut() }, 'Sign out') : null,
     h(
       'p',
       { class: `link ${model.link}`, role: 'status' },

@@ -1,20 +1,23 @@
 import { type ComponentChild, h } from 'preact'
-import { useLayoutEffect, useRef } from 'preact/hooks'
-import type { RolloutCommand } from '../../api.ts'
+import { useState } from 'preact/hooks'
+import type { BackCommand, Group, ReleaseList, RolloutCommand } from '../../api.ts'
 import type { Question } from '../model.ts'
-import { many } from '../words.ts'
+import { countAbove, many } from '../words.ts'
+import { Notes } from './channels.ts'
+import { Dialog, Problem, useAnswer } from './dialog.ts'
 import type { View } from './page.ts'
+import { textOf } from './value.ts'
 
 /** `TEXTS` explains each action, so that nobody has to find out by trying it. */
 const TEXTS: Record<Question['action'], { title: string; text: string; button: string }> = {
   pause: {
     title: 'Pause the roll-out',
-    text: 'No further machine is offered the version. Machines that have begun finish.',
+    text: 'No further machine is offered the version, and machines that wait for their restart withdraw it.',
     button: 'Pause',
   },
   halt: {
     title: 'Halt the roll-out',
-    text: 'The version is bad: no further machine is offered it, and only a person resumes it.',
+    text: 'The version is bad: no further machine is offered it, machines that wait for their restart withdraw it, and only a person resumes it.',
     button: 'Halt',
   },
   resume: {
@@ -27,71 +30,97 @@ const TEXTS: Record<Question['action'], { title: string; text: string; button: s
     text: 'A roll-out of this version begins with its first stage. Machines with a later version keep it.',
     button: 'Begin the roll-out',
   },
+  back: {
+    title: 'Take the group back',
+    text: 'The present roll-out ends. Every machine with a later version installs this one and restarts, without stages; the window and the limits of the group apply. A machine goes back only to the version that it ran before, unless the channel revokes the one that it runs.',
+    button: 'Take back',
+  },
 }
 
 /** Asks before a roll-out changes, and shows what the server says against it. */
 export function QuestionDialog({ app, model, question }: View & { question: Question }): ComponentChild {
-  const { action, isSent, error } = question
+  const { action } = question
   const group = model.groups.find(({ id }) => id === question.group.id) ?? question.group
-  const dialog = useRef<HTMLDialogElement>(null)
-  // The browser keeps the focus inside, and gives it back to the button.
-  useLayoutEffect(() => {
-    dialog.current?.showModal()
-    return () => dialog.current?.close()
-  }, [])
-  const submit = (event: SubmitEvent) => {
-    event.preventDefault()
-    const word = String(new FormData(event.currentTarget as HTMLFormElement).get('word')).trim()
-    const command: RolloutCommand =
-      action === 'target' ? { action, version: word } : { action, ...(word === '' ? {} : { why: word }) }
-    void app.command(command)
+  const hasVersion = action === 'target' || action === 'back'
+  const run = (form: FormData) => {
+    const [version, why] = ['version', 'why'].map(name => String(form.get(name) ?? '').trim())
+    const command = { action, ...(hasVersion ? { version } : {}), ...(why ? { why } : {}) } as
+      | RolloutCommand
+      | BackCommand
+    return app.command(command)
   }
   const { title, text, button } = TEXTS[action]
-  const close = () => app.set({ question: undefined })
-  const version = group.rollout === undefined || action === 'target' ? '' : ` of ${group.rollout.version}`
+  const version = group.rollout === undefined || hasVersion ? '' : ` of ${group.rollout.version}`
   return h(
-    'dialog',
-    { ref: dialog, onCancel: close, 'aria-labelledby': 'question' },
-    h(
-      'form',
-      { onSubmit: submit },
-      h('h2', { id: 'question' }, `${title}${version} – ${group.name}`),
-      h('p', null, `${text} The group has ${many(group.machines, 'machine')}.`),
-      action === 'target' ? versionField(model) : whyField(),
-      error === undefined ? null : h('p', { class: 'problem', role: 'alert' }, error),
-      h(
-        'p',
-        { class: 'buttons' },
-        h(
-          'button',
-          { type: 'submit', class: action === 'halt' ? 'grave' : 'main', disabled: isSent },
-          button,
+    Dialog,
+    {
+      app,
+      title: `${title}${version} – ${group.name}`,
+      action: { name: button, isGrave: action === 'halt' || action === 'back', run },
+    },
+    h('p', null, `${text} The group has ${many(group.machines, 'machine')}.`),
+    hasVersion ? h(VersionField, { group, isBack: action === 'back' }) : null,
+    action === 'target'
+      ? null
+      : h(
+          'label',
+          null,
+          'Why (all can read it)',
+          h('input', { name: 'why', maxLength: 500, autocomplete: 'off' }),
         ),
-        h('button', { type: 'button', onClick: close }, 'Cancel'),
+  )
+}
+
+function VersionField({ group, isBack }: { group: Group; isBack: boolean }): ComponentChild {
+  const [version, setVersion] = useState((isBack ? group.rollout?.before : undefined) ?? '')
+  const { value, error } = useAnswer<ReleaseList>(`releases?group=${encodeURIComponent(group.id)}`)
+  const releases = (value?.releases ?? []).filter(
+    one => !isBack || countAbove(group, one.version) !== undefined,
+  )
+  const above = countAbove(group, version.trim())
+  const onInput = (event: Event) => setVersion(textOf(event))
+  return [
+    h(
+      'label',
+      null,
+      'Version',
+      h('input', {
+        name: 'version',
+        required: true,
+        placeholder: '1.2.3',
+        autocomplete: 'off',
+        value: version,
+        onInput,
+      }),
+    ),
+    h(
+      'ul',
+      { class: 'releases', 'aria-label': 'Releases to choose from' },
+      releases.map(release =>
+        h(
+          'li',
+          { key: release.version },
+          h(
+            'button',
+            {
+              type: 'button',
+              'aria-pressed': release.version === version,
+              onClick: () => setVersion(release.version),
+            },
+            release.version,
+          ),
+          h(Notes, { release, isOpen: release.version === version }),
+        ),
       ),
     ),
-  )
+    value?.hint === undefined ? null : h('p', { class: 'hint' }, value.hint),
+    h(Problem, { text: error }),
+    h('p', { role: 'status', class: 'outcome' }, outcomeOf(above, isBack, version.trim())),
+  ]
 }
 
-function versionField({ releases }: View['model']): ComponentChild {
-  return h(
-    'label',
-    null,
-    'Version',
-    h('input', { name: 'word', required: true, list: 'releases', placeholder: '1.2.3', autocomplete: 'off' }),
-    h(
-      'datalist',
-      { id: 'releases' },
-      releases.map(({ version }) => h('option', { key: version, value: version })),
-    ),
-  )
-}
-
-function whyField(): ComponentChild {
-  return h(
-    'label',
-    null,
-    'Why (all can read it)',
-    h('input', { name: 'word', maxLength: 500, autocomplete: 'off' }),
-  )
+function outcomeOf(above: number | undefined, isBack: boolean, version: string): string {
+  if (above === undefined) return ''
+  if (isBack) return `${many(above, 'machine')} will go back to ${version}.`
+  return above === 0 ? '' : `${many(above, 'machine')} will keep a later version; "Take back" moves them too.`
 }

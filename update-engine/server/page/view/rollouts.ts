@@ -1,11 +1,12 @@
 import { type ComponentChild, h } from 'preact'
 import type { Group, Rollout } from '../../api.ts'
-import type { Question } from '../model.ts'
-import { byNeed, count, limitWords, many, nextWords, percent } from '../words.ts'
+import type { Panel, Question } from '../model.ts'
+import { byNeed, count, limitWords, many, nextWords, type Phase, percent, phaseOf } from '../words.ts'
 import type { View } from './page.ts'
 
-const STATES: Record<Rollout['state'], { mark: string; name: string }> = {
+const STATES: Record<Phase, { mark: string; name: string }> = {
   running: { mark: '◔', name: 'Running' },
+  stalled: { mark: '!', name: 'Stalled' },
   paused: { mark: '‖', name: 'Paused' },
   halted: { mark: '✕', name: 'Halted' },
   done: { mark: '●', name: 'Done' },
@@ -15,6 +16,7 @@ const ACTIONS: Record<Question['action'], string> = {
   resume: 'Resume',
   halt: 'Halt',
   target: 'Set version',
+  back: 'Take back',
 }
 /** The actions available for a roll-out in each state. */
 const POSSIBLE: Record<Rollout['state'], Question['action'][]> = {
@@ -60,20 +62,27 @@ function cell(name: string, first: string, second: string): ComponentChild {
 
 function GroupRows({ group, ...view }: View & { group: Group }): ComponentChild {
   const { rollout } = group
-  const below = rollout?.why
+  const below = new Set([rollout?.why, rollout?.stalled?.text])
+  if (!rollout?.stalled?.text.includes(group.obstacle ?? '')) below.add(group.obstacle)
+  const retired = group.retired ? `, ${count(group.retired)} retired` : ''
+  const newer = group.newer === undefined ? '' : ` ${group.newer} is available.`
   return h(
     'tbody',
-    { class: rollout?.state ?? 'none' },
+    { class: rollout === undefined ? 'none' : phaseOf(rollout) },
     h(
       'tr',
       null,
-      h('th', { scope: 'row' }, group.name, h('small', null, many(group.machines, 'machine'))),
+      h('th', { scope: 'row' }, group.name, h('small', null, `${many(group.machines, 'machine')}${retired}`)),
       rollout === undefined
-        ? h('td', { colSpan: 5, class: 'empty' }, 'No version is set: its machines keep what they have.')
+        ? h(
+            'td',
+            { colSpan: 5, class: 'empty' },
+            `No version is set: its machines keep what they have.${newer}`,
+          )
         : rolloutCells(group, rollout, view.now),
       h(Actions, { ...view, group }),
     ),
-    below === undefined ? null : h('tr', { class: 'why' }, h('td', { colSpan: 7 }, below)),
+    [...below].map(text => text && h('tr', { key: text, class: 'why' }, h('td', { colSpan: 7 }, text))),
   )
 }
 
@@ -81,7 +90,7 @@ function rolloutCells(group: Group, rollout: Rollout, now: number): ComponentChi
   const have = group.versions[rollout.version] ?? 0
   const part = group.machines === 0 ? 0 : have / group.machines
   const stage = rollout.stages[rollout.stage]
-  const { mark, name } = STATES[rollout.state]
+  const { mark, name } = STATES[phaseOf(rollout)]
   const [next, more] = nextWords(rollout, now)
   const ended = rollout.good + rollout.failed
   const failed = ended === 0 ? '0' : `${count(rollout.failed)} of ${count(ended)}`
@@ -89,8 +98,9 @@ function rolloutCells(group: Group, rollout: Rollout, now: number): ComponentChi
     h(
       'td',
       { 'data-name': 'Version' },
-      h('b', null, rollout.version),
+      h('b', null, rollout.isBack ? `Back to ${rollout.version}` : rollout.version),
       h('small', null, `on ${count(have)} (${percent(part)})`),
+      group.newer === undefined ? null : h('small', null, `${group.newer} is available`),
     ),
     h(
       'td',
@@ -113,23 +123,21 @@ function rolloutCells(group: Group, rollout: Rollout, now: number): ComponentChi
 }
 
 function Actions({ app, model, group }: View & { group: Group }): ComponentChild {
-  const actions = group.rollout === undefined ? (['target'] as const) : POSSIBLE[group.rollout.state]
+  const { id, rollout } = group
+  const button = (name: string, onClick: () => void) =>
+    h('button', { key: name, type: 'button', 'aria-label': `${name}: ${group.name}`, onClick }, name)
+  const open = (name: string, kind: Panel['kind']) => button(name, () => app.set({ panel: { kind, id } }))
+  if (model.role === 'viewer')
+    return h('td', { class: 'actions' }, open('Rules', 'rules'), h('small', null, 'You may only look'))
+  const isEmpty = group.machines + (group.retired ?? 0) === 0
+  const actions: Question['action'][] = rollout === undefined ? ['target'] : [...POSSIBLE[rollout.state]]
+  if (rollout?.mayResume) actions.splice(1, 0, 'halt')
+  if (group.canGoBack) actions.push('back')
   return h(
     'td',
     { class: 'actions' },
-    model.role === 'viewer'
-      ? h('small', null, 'You may only look')
-      : actions.map(action =>
-          h(
-            'button',
-            {
-              key: action,
-              type: 'button',
-              'aria-label': `${ACTIONS[action]}: ${group.name}`,
-              onClick: () => app.question(group, action),
-            },
-            ACTIONS[action],
-          ),
-        ),
+    actions.map(action => button(ACTIONS[action], () => app.question(group, action))),
+    isEmpty ? open('Remove', 'remove-group') : null,
+    open('Rules', 'rules'),
   )
 }

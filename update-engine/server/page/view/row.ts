@@ -1,6 +1,6 @@
 import { type ComponentChild, h } from 'preact'
 import type { MachineRow } from '../../api.ts'
-import { ago, STATES } from '../words.ts'
+import { ago, stateWords } from '../words.ts'
 
 interface RowProps {
   index: number
@@ -18,7 +18,8 @@ interface RowProps {
 
 /** A machine in the list. */
 export function Row({ index, top, row, group, now, isActive, isChosen, onOpen }: RowProps): ComponentChild {
-  const classes = ['row', row?.state, isActive && 'active', isChosen && 'chosen']
+  const state = row?.isRetired ? 'retired' : row?.reason?.code === 'interrupted' ? 'troubled' : row?.state
+  const classes = ['row', state, isActive && 'active', isChosen && 'chosen']
   return h(
     'div',
     {
@@ -36,10 +37,10 @@ export function Row({ index, top, row, group, now, isActive, isChosen, onOpen }:
 }
 
 function cells(row: MachineRow, group: string, now: number): ComponentChild[] {
-  const { mark, name, means } = STATES[row.state]
-  const why = row.reason?.text ?? (row.state === 'current' ? '' : means)
+  const { mark, name, means } = stateWords(row)
+  const why = row.isRetired ? means : (row.reason?.text ?? (row.state === 'current' ? '' : means))
   const texts: [title: string, content: ComponentChild][] = [
-    [row.name, row.name],
+    [row.address === undefined ? row.name : `${row.name} (${row.address})`, row.name],
     [name, [h('span', { class: 'mark', 'aria-hidden': true }, mark), h('span', null, ` ${name}`)]],
     [row.version, row.version],
     [why, why],
