@@ -1,6 +1,9 @@
 // The dates of channels, on machines and from signers whose clocks are wrong.
+import { utimes } from 'node:fs/promises'
+import { join } from 'node:path'
 import t from 'tap'
 import { describeFailure } from '#lib/errors.ts'
+import { blocksOf, TestMachine } from '../../test/lib/update/machine.ts'
 import { Mirror, seal } from '../../test/lib/update/mirror.ts'
 import { ARCH, CHANNEL_TYPE } from '../release/channel.ts'
 import { firstRoot } from '../release/root.ts'
@@ -70,6 +73,25 @@ t.test('a machine whose clock was never set goes on updating, and refuses a repl
   t.equal(await check(-300, signed(1), unset), 'taken')
   t.match(await check(-300, signed(0), unset), /^clock: .* this machine has seen/)
   t.match(await check(1, signed(0)), /^channelWentBack: /, 'also when the clock has been set')
+})
+
+t.test('a machine knows by the date of its image that its clock was never set', async t => {
+  const machine = await TestMachine.make(blocksOf([1]), {
+    slotBytes: 1 << 16,
+    trusted: signer.rootDocument(),
+  })
+  t.teardown(() => machine.remove())
+  const later = (days: number): Date => new Date(Date.now() + days * 86_400_000)
+  const check = async (days: number): Promise<string> => {
+    const dates = { created: later(days).toISOString(), expires: later(days + 7).toISOString() }
+    await machine.write('mirror/channel/amd64/stable.json', signed(days, dates))
+    const engine = await machine.engine()
+    await engine.check({ isOnDemand: true, from: join(machine.folder, 'mirror') })
+    return engine.status.reason
+  }
+  t.match(await check(130), /and this machine's clock says/)
+  await utimes(join(machine.folder, 'usr/lib/os-release'), later(100), later(100))
+  t.equal(await check(130), 'the channel offers no release')
 })
 
 t.test('a stored channel from the future', async t => {

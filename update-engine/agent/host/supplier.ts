@@ -1,9 +1,11 @@
+import { stat } from 'node:fs/promises'
 import { OEM_EXTENSIONS, OemExtensions } from '../../extensions/host/oem.ts'
 import { EXTENSIONS, EXTENSIONS_LOCK, ExtensionStore } from '../../extensions/host/store.ts'
 import { ARCH, type Channel, type Offered } from '../../release/channel.ts'
 import type { Release } from '../../release/release.ts'
 import type { Root } from '../../release/root.ts'
 import { withLock } from '../../slots/host/lock.ts'
+import { CLOCK_TOLERANCE_MS } from '../dates.ts'
 import { checkVariant, followRoots, type Look, readChannel, readRelease } from '../lookup.ts'
 import type { Source } from '../source.ts'
 import type { Settings } from '../update-conf.ts'
@@ -32,7 +34,9 @@ export class Supplier {
 
   /** @param from a folder with releases, in place of the mirrors */
   static async open(agent: Agent, settings: Settings, from: string | undefined): Promise<Supplier> {
-    const builtAt = Date.parse((await agent.machine.osRelease()).get('BUILD_TIME') ?? '') || 0
+    // os-release has no date, but every file of an image has that of its packages.
+    const builtAt =
+      (await stat(agent.machine.path('usr/lib/os-release')).catch(() => undefined))?.mtimeMs ?? 0
     return new Supplier(agent, settings, from, builtAt)
   }
 
@@ -65,7 +69,7 @@ export class Supplier {
       trust: store,
       group: settings.group,
       now: this.now,
-      isClockUnset: Date.now() < this.#builtAt,
+      isClockUnset: Date.now() + CLOCK_TOLERANCE_MS < this.#builtAt,
       takesExpired: this.#from !== undefined,
       warn: log,
       heard,
