@@ -126,7 +126,7 @@ export const STORM_BUGS: readonly StormBug[] = [
     // A retired machine keeps its offer.
     name: 'turnKept',
     breaks: 'unreached',
-    seed: 1,
+    seed: 21,
     edits: edits(LIFE, ['if (quietMs < limitMs) return', 'return']),
   },
   {
