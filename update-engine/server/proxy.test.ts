@@ -1,6 +1,7 @@
 import { connect } from 'node:net'
 import { text } from 'node:stream/consumers'
 import t from 'tap'
+import { blocksOf, TestMachine } from '../../test/lib/update/machine.ts'
 import { askApi, askAsMachine, requestOf, setUpServer } from '../../test/lib/update/server.ts'
 import { removeToken } from './host/tokens.ts'
 
@@ -115,4 +116,21 @@ t.test('the page signs in, acts and signs out through a proxy that hides its hos
     'orlop-token=; Max-Age=0',
     'orlop-token=; Path=/; Max-Age=0',
   ])
+})
+
+t.test('a real agent updates by a server without --release, from a --url with a path', async t => {
+  const files = await setUpServer(t, { url: 'http://a.example/updates' })
+  const { api, server } = await setUpServer(t, { releases: [], url: `${files.server().url}/updates` })
+  const machine = await TestMachine.make(blocksOf([1, 2]), {
+    slotBytes: 4 << 20,
+    trusted: files.mirror.rootDocument(),
+  })
+  t.teardown(() => machine.remove())
+  await machine.write('etc/coreos/update.conf', `SERVER=${server().url}/updates/v1/update/\n`)
+  await machine.write('proc/sys/kernel/random/boot_id', 'boot-1\n')
+  await machine.boot()
+  await api('groups', { body: { id: 'stable' } })
+  await api('groups/stable/rollout', TARGET)
+  await (await machine.engine()).check({ isOnDemand: true })
+  t.strictSame((await api('groups/stable')).body.states, { installed: 1 })
 })
