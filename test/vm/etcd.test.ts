@@ -72,7 +72,7 @@ END
      ${once("tr '\\0' '\\n' < /proc/$(systemctl show -P MainPID fleet)/environ | grep PASSWORD")}
      stat -c %a /etc/coreos/*.service.env
      { systemctl show fleet locksmithd; systemctl cat fleet locksmithd; journalctl -u fleet -u locksmithd; } | grep -c s3cret
-     systemctl stop fleet; rm /etc/coreos/*.service.env /run/secret.yml`,
+     systemctl stop fleet.socket fleet; rm /etc/coreos/*.service.env /run/secret.yml`,
   )
   t.equal(seen, 'FLEET_ETCD_PASSWORD=s3cret "$b"\n600\n600\n0')
 }
