@@ -72,7 +72,8 @@ function take(
   say: (what: string) => void,
 ): void {
   const requirement = requirementOf(key, value)
-  const problem = requirement && `${key} must be ${requirement}, not '${value.slice(0, SHOWN_MAX)}'`
+  const shown = key === 'MIRROR' || key === 'SERVER' ? withoutLogins(value) : value
+  const problem = requirement && `${key} must be ${requirement}, not '${shown.slice(0, SHOWN_MAX)}'`
   // Earlier releases ignored such a line, so its invalid value must not stop a machine's updates now.
   if (isLoose && problem !== undefined) {
     say(`ignored: ${problem}`)
@@ -87,6 +88,11 @@ function take(
     say(`${key} ends before the #; put it in quotes if the rest belongs to it`)
   if (before?.path === path) say(`${key} is repeated, and replaces line ${before.line}`)
   else if (value === '' && before === undefined) say(`${key} is empty, and has no effect`)
+}
+
+/** An invalid address may still hold a password or a signature, and every user can read the status. */
+function withoutLogins(addresses: string): string {
+  return addresses.replace(/(^|\/\/)[^@/][^@]*@/g, '$1').replace(/\?[^\s,]*/g, '')
 }
 
 function suggestion(key: string): string {

@@ -99,3 +99,11 @@ t.test('a file with a password is closed to other users, and stays so', async t 
   t.equal(await saveConf(path, password), true)
   t.equal(await mode(), 0o600)
 })
+
+t.test('a password in MIRROR is a secret too', async t => {
+  const path = join(t.testdir(), 'update.conf')
+  await saveConf(path, [{ name: 'MIRROR', value: 'https://a.example,https://joe:s3cret@b.example' }])
+  t.equal((await stat(path)).mode & 0o777, 0o600)
+  const { warnings } = readConf([{ path, text: 'MIRROR=htps://joe:s3cret@b.example/?sig=s3cret\n' }])
+  t.match(warnings, { length: 1, 0: /not 'htps:\/\/b\.example\/'/ })
+})

@@ -2,6 +2,7 @@ import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { errorCode, UserError } from '#lib/errors.ts'
+import { withoutSecrets } from '#lib/http/download.ts'
 import { fetchFile, isAddress } from './fetch.ts'
 import { tryTool } from './run.ts'
 import type { StateFile } from './state.ts'
@@ -20,8 +21,9 @@ interface Finding {
 }
 
 /** Reads a configuration and has it checked. @throws UserError that names the first mistake */
-export async function readConfig(place: string, warn: (line: string) => void): Promise<StateFile> {
-  const bytes = isAddress(place) ? await fetchFile(place, BYTES_MAX) : await readFile(place)
+export async function readConfig(from: string, warn: (line: string) => void): Promise<StateFile> {
+  const bytes = isAddress(from) ? await fetchFile(from, BYTES_MAX) : await readFile(from)
+  const place = isAddress(from) ? withoutSecrets(from) : from
   const folder = await mkdtemp(join(tmpdir(), 'orlop-install-'))
   try {
     const copy = join(folder, basename(USER_DATA))

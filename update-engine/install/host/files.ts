@@ -1,6 +1,7 @@
 import { mkdir, readFile, rmdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { errorCode, UserError } from '#lib/errors.ts'
+import { withoutSecrets } from '#lib/http/download.ts'
 import { decodeInstallList, type InstallList } from '../pieces.ts'
 import { fetchFile, isAddress } from './fetch.ts'
 import { runTool } from './run.ts'
@@ -46,7 +47,7 @@ export async function findPieces(
   if (base !== undefined) {
     if (!isAddress(base)) throw new UserError(`${base} is no address`, 'write it as http://10.0.0.2:8080')
     const url = `${base.replace(/\/+$/, '')}/${file.name}`
-    return { name: url, read: () => fetchFile(url, file.size) }
+    return { name: withoutSecrets(url), read: () => fetchFile(url, file.size) }
   }
   if (await hasMedium()) return { name: 'the medium', read: readMedium }
   throw new UserError(

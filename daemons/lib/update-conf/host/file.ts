@@ -60,5 +60,8 @@ export async function saveConf(
 }
 
 function hasSecret(text: string): boolean {
-  return readLines(text).some(one => one.key !== undefined && isSecret(one.key) && one.value !== '')
+  return readLines(text).some(one => {
+    if (one.key === undefined) return false
+    return one.key === 'MIRROR' ? /\/\/[^/\s]*@/.test(one.value) : isSecret(one.key) && one.value !== ''
+  })
 }
