@@ -1,4 +1,4 @@
-import { request as ask, type ClientAgent } from '#lib/http/host/client.ts'
+import { request as ask, type ClientAgent, type ClientError } from '#lib/http/host/client.ts'
 import type { Request } from '#lib/http/request.ts'
 import type { Response } from '#lib/http/response.ts'
 import { certificateFault } from '#lib/tls/fault.ts'
@@ -9,6 +9,7 @@ import { Pulse } from './pulse.ts'
 
 /** The timeout for `/version`, which a member answers without the others. */
 const SIGN_OF_LIFE_MS_MAX = 3_000
+const UNREACHABLE = new Set(['ECONNREFUSED', 'EHOSTUNREACH', 'EHOSTDOWN', 'ENETUNREACH', 'ETIMEDOUT'])
 
 /** Passes requests on to members, one after the other until one is reached, and their answers back piece by piece. */
 export class Forwarder {
@@ -24,7 +25,7 @@ export class Forwarder {
     this.#config = config
     this.#log = log
     this.#pulse = new Pulse({
-      ask: async url => void (await ask({ url: `${url}/version`, timeoutMs: SIGN_OF_LIFE_MS_MAX, agent })),
+      ask: url => probe(url, agent),
       isKnown: endpoint => director.has(endpoint),
       failed: endpoint => director.failed(endpoint, performance.now()),
       answered: endpoint => director.answered(endpoint),
@@ -56,4 +57,14 @@ export class Forwarder {
     this.#director.failed(endpoint, performance.now())
     this.#log(`failed to direct request to ${endpoint.url}: ${certificateFault(error) ?? error.message}`)
   }
+}
+
+/**
+ * `probe` rejects if a member is silent or out of reach. A member that only turns a new connection away, because it is
+ * full or refuses a certificate, still serves the watches that it holds.
+ */
+async function probe(url: string, agent: ClientAgent): Promise<void> {
+  await ask({ url: `${url}/version`, timeoutMs: SIGN_OF_LIFE_MS_MAX, agent }).catch((error: ClientError) => {
+    if (error.kind === 'timeout' || UNREACHABLE.has(error.code ?? '')) throw error
+  })
 }
