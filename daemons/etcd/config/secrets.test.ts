@@ -38,3 +38,8 @@ t.test('messages about a discovery URL', async t => {
   ])
     t.equal(hideSecrets(`${url} has expired`, url), `${shown} has expired`)
 })
+
+t.test('the token in an error of the discovery service', async t => {
+  const token = '3e86b59982e49066c5d813af1c2e2579'
+  t.equal(hideSecrets(`(/registry/${token}/_config)`, `http://d/${token}/`), '(/registry/(hidden)/_config)')
+})

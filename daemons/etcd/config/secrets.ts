@@ -25,5 +25,7 @@ export function hideSecrets(line: string, discovery = ''): string {
   // The URL that makes tokens is a common mistake, which the message has to show.
   const isToken = start !== undefined && !start.endsWith('//') && !/^(\/|new\b)/.test(rest)
   const shown = isToken ? line.replaceAll(discovery, () => start + HIDDEN) : line
-  return hideLogins(shown)
+  // The discovery service names the token in its errors, below a path of its own.
+  const [token] = /[\w-]{16,}(?=\/*$)/.exec(isToken ? rest : '') ?? []
+  return hideLogins(token === undefined ? shown : shown.replaceAll(token, HIDDEN))
 }
