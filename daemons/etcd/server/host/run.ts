@@ -81,8 +81,12 @@ class Run {
       // A signal may come before there is anything to stop.
       const status = await Promise.race([started.then(() => ended), ended])
       return status
+    } catch (error) {
+      // A signal aborts the start, which is not a failure.
+      if (this.#isEnding) return await ended
+      throw error
     } finally {
-      this.#lock.release()
+      await this.#lock.releaseSoon()
     }
   }
 
@@ -176,16 +180,14 @@ class Run {
     void notifyManager('READY=1', line => this.#log('warn', 'etcdmain', line), this.#aborted.signal)
   }
 
-  /** The process has to end now: nothing that is under way may be answered. */
+  /** The process has to end now: nothing that is under way may be answered. The next start takes the lock over. */
   #fail(status: number): void {
-    this.#lock?.release()
     process.exit(status)
   }
 
   async #stop(signal: NodeJS.Signals): Promise<void> {
     if (this.#isEnding) {
       this.#log('notice', 'pkg/osutil', `received ${signal} signal again, not waiting any longer`)
-      this.#lock?.release()
       dieBy(signal)
       return
     }
@@ -199,7 +201,7 @@ class Run {
     this.#aborted.abort(new Error('stopped'))
     await this.#service?.stop()
     await told
-    this.#lock?.release()
+    await this.#lock?.releaseSoon()
     dieBy(signal)
     // A signal does not terminate the first process of a container.
     this.#end(0)
