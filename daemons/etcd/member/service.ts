@@ -142,7 +142,7 @@ export interface ChangeRefusal {
 export interface PeerStatistics {
   id: MemberId
   isActive: boolean
-  /** `activeSinceMs` says when the current connection began, in milliseconds since 1970; 0 if there is none. */
+  /** `activeSinceMs` says when the current connection began, by the wall clock as it is now; 0 if there is none. */
   activeSinceMs: number
   /** The last measured offset of the peer's wall clock from this member's monotonic clock, in milliseconds. */
   clockAheadMs: number | undefined

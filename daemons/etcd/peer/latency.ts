@@ -26,3 +26,13 @@ export class Latency {
     return this.#count === 0 ? 0 : Math.sqrt(this.#squares / this.#count)
   }
 }
+
+/**
+ * `refineClock` updates how far a peer's wall clock is ahead of our monotonic one. The peer read its clock at some
+ * point of the round trip, so the known value stays if it fits. Otherwise a slow pong would look like a step.
+ *
+ * @param mostMs the peer's clock minus the time of the ping
+ */
+export function refineClock(knownMs: number, mostMs: number, tripMs: number): number {
+  return Math.min(Math.max(knownMs, mostMs - tripMs), mostMs)
+}

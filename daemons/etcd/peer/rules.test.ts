@@ -4,7 +4,7 @@ import t from 'tap'
 import { Backoff } from './backoff.ts'
 import { type Greeting, judgeGreeting } from './handshake.ts'
 import { clientOptions, isAllowed, serverOptions } from './host/tls.ts'
-import { Latency } from './latency.ts'
+import { Latency, refineClock } from './latency.ts'
 import { decodeMembers, decodeVersions, encodeMembers, encodeVersions } from './members.ts'
 
 t.test('who is let in', t => {
@@ -119,4 +119,11 @@ t.test('whose certificate is a member of ours', t => {
   t.equal(clientOptions(files).rejectUnauthorized, true)
   t.equal(clientOptions({ ...files, skipsVerification: true }).rejectUnauthorized, false)
   t.end()
+})
+
+t.test('a slow pong is not a step of the clock', async t => {
+  t.equal(refineClock(5000, 5001, 4000), 5000, 'read late here')
+  t.equal(refineClock(5000, 8999, 4000), 5000, 'answered late there')
+  t.equal(refineClock(5000, 65_001, 2), 64_999, 'a step forward')
+  t.equal(refineClock(5000, -55_000, 2), -55_000, 'a step back')
 })

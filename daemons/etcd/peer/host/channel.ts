@@ -8,7 +8,7 @@ import { Backoff } from '../backoff.ts'
 import { Batch } from '../batch.ts'
 import { decodePong, encodePing, FrameError, Kind } from '../frame.ts'
 import { STREAM_PATH, STREAM_PROTOCOL } from '../handshake.ts'
-import { Latency } from '../latency.ts'
+import { Latency, refineClock } from '../latency.ts'
 import { FrameReader } from '../reader.ts'
 import { type Dialled, dial } from './dial.ts'
 import type { ConnectionOwner } from './owner.ts'
@@ -298,7 +298,8 @@ export class Channel {
     this.#backoff.reset() // Only now: a greeting alone says little of a peer.
     if (this.#isSample) this.#latency.add(tripMs)
     this.#owner.roundTrip(this.id, tripMs)
-    this.#clockAheadMs = wallClockMs - (stamp + tripMs / 2)
+    const knownMs = this.#clockAheadMs ?? env.wallClock() - env.now()
+    this.#clockAheadMs = refineClock(knownMs, wallClockMs - stamp, tripMs)
     this.clockDifferenceMs = wallClockMs - (env.wallClock() - tripMs / 2)
     const isOff = Math.abs(this.clockDifferenceMs) > CLOCK_DIFFERENCE_MS_MAX + tripMs
     if (isOff && !this.#isClockOff)
