@@ -1,3 +1,4 @@
+import { TIME_BUGS } from '../lib/planted/etcd.ts'
 import type { RunOptions } from './options.ts'
 import type { SubjectOptions } from './subject.ts'
 import type { NetworkOptions } from './world/network.ts'
@@ -17,6 +18,7 @@ const STEADY: Partial<RunOptions> = {
   diskLossMsMean: 0,
   pauseMsMean: 0,
   fullMsMean: 0,
+  hangMsMean: 0,
   blackoutMsMean: 0,
 }
 const RESTLESS: Partial<NetworkOptions> = {
@@ -135,11 +137,13 @@ const CLIMATES: Record<string, Climate> = {
 /** The options of a run that looks for a planted bug. */
 export function inClimate(name: string, options: RunOptions): RunOptions {
   const climate = CLIMATES[name]
-  if (climate === undefined) return options
+  const hasEpisodes = TIME_BUGS.some(bug => bug.name === name)
+  if (climate === undefined) return { ...options, hasEpisodes }
   const { syncMsMean = options.disk.syncMsMean } = climate
   return {
     ...options,
     ...climate.run,
+    hasEpisodes,
     network: { ...options.network, ...climate.network },
     disk: { ...options.disk, syncMsMean },
     subject: { ...options.subject, ...climate.subject },

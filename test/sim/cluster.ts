@@ -107,6 +107,10 @@ export class Cluster {
       applied: (index, stateHash) => {
         if (alive()) this.safety.applied(node.id, index, stateHash())
       },
+      clockOf: id => {
+        const { machine } = this.nodes.get(id) ?? {}
+        return machine?.running === true && !machine.paused ? machine.clock.wallMs() : undefined
+      },
     })
     const { member } = node
     network.attach(node.id, (from, bytes) => {

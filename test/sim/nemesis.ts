@@ -1,6 +1,7 @@
 import type { Cluster, Node } from './cluster.ts'
 import type { RunOptions } from './options.ts'
 import type { Request } from './subject.ts'
+import { HANGS } from './world/disk.ts'
 import type { FaultCounts } from './world/faults.ts'
 import type { Network } from './world/network.ts'
 import type { Random } from './world/random.ts'
@@ -64,10 +65,12 @@ export class Nemesis {
     plan(options.transferMsMean, () => this.#transfer())
     plan(options.compactMsMean, () => this.#compact())
     plan(options.filterMsMean, () => this.#filter())
+    plan(options.hangMsMean, () => this.#hang())
     parts.cluster.onElected = node => this.#strike(node)
     this.#keepTidy()
     if (options.filterMsMean > 0) faults.enable('kind-filtered')
     if (options.strikeProbability > 0) faults.enable('leader-struck')
+    if (options.hangMsMean > 0) faults.enable('disk-hung')
     if (options.fullMsMean > 0) faults.enable('disk-full')
     if (flips && options.flipMsMean > 0) faults.enable('bit-flipped')
     if (options.diskLossMsMean > 0) faults.enable('member-replaced')
@@ -192,6 +195,16 @@ export class Nemesis {
     this.#later(options.downMsMean, () => {
       node.machine.disk.full = false
     })
+  }
+
+  #hang(): void {
+    const { options, random, log } = this.#parts
+    const node = this.#any()
+    if (node === undefined) return
+    const kinds = random.pick(HANGS)
+    log(() => `${node.id}: the disk hangs at ${kinds}`)
+    node.machine.disk.hang(kinds)
+    this.#later(options.hungMsMean, () => node.machine.disk.release())
   }
 
   #jump(): void {

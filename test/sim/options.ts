@@ -37,6 +37,11 @@ export interface RunOptions {
   downMsMean: number
   pausedMsMean: number
   subject: SubjectOptions
+  /** These say how often a disk stops answering, and for how long. */
+  hangMsMean: number
+  hungMsMean: number
+  /** The run has the episodes of `member/episodes.ts` in place of all other faults, if its subject is `member`. */
+  hasEpisodes: boolean
 }
 
 /**
@@ -84,6 +89,31 @@ export function chooseOptions(random: Random): RunOptions {
       segmentBytes: random.pick([8 * 1024, 64 * 1024]),
       appendBytesMax: random.pick([200, 1000, 512 * 1024]),
       inflightMessagesMax: random.pick([1, 2, 8, 256]),
+    },
+    hangMsMean: some(0.3, 3000, 20_000),
+    hungMsMean: some(1, 500, 10_000),
+    hasEpisodes: random.chance(0.2),
+  }
+}
+
+/** `forEpisodes` turns the faults of the nemesis off, because promises about time hold only in fair weather. */
+export function forEpisodes(options: RunOptions): RunOptions {
+  const never = Object.keys(options).filter(name => name.endsWith('MsMean'))
+  return {
+    ...options,
+    ...Object.fromEntries(never.map(name => [name, 0])),
+    clients: 2,
+    thinkMsMean: 400,
+    strikeProbability: 0,
+    clockDrift: Math.min(options.clockDrift, 0.001),
+    network: { ...CALM_NETWORK, delayMsMean: Math.min(options.network.delayMsMean, 5) },
+    disk: { ...CALM_DISK, syncMsMean: Math.min(options.disk.syncMsMean, 10) },
+    subject: {
+      ...options.subject,
+      preVote: true,
+      checkQuorum: true,
+      electionTicks: 10,
+      inflightMessagesMax: 256,
     },
   }
 }

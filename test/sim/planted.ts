@@ -1,5 +1,5 @@
 import { UserError } from '#lib/errors.ts'
-import { LOG_BUGS, MEMBER_BUGS, RAFT_BUGS } from '../lib/planted/etcd.ts'
+import { LOG_BUGS, MEMBER_BUGS, RAFT_BUGS, TIME_BUGS } from '../lib/planted/etcd.ts'
 import { importPlanted } from '../lib/planted/plant.ts'
 
 /** A bug that can be planted. */
@@ -17,7 +17,7 @@ export interface Planted {
 export function plantedBugs(name: string | undefined): Planted[] {
   const all: Planted[] = [
     ...[...RAFT_BUGS, ...LOG_BUGS].map(({ name }) => ({ name, subject: undefined })),
-    ...MEMBER_BUGS.map(({ name }) => ({ name, subject: 'member' as const })),
+    ...[...MEMBER_BUGS, ...TIME_BUGS].map(({ name }) => ({ name, subject: 'member' as const })),
   ]
   if (name === undefined) return all
   const found = all.filter(bug => bug.name === name)

@@ -2,8 +2,10 @@ import { checkHistories } from './check/histories.ts'
 import { Violation } from './check/violation.ts'
 import { inClimate } from './climate.ts'
 import { Cluster } from './cluster.ts'
+import { Episodes } from './member/episodes.ts'
+import { Leases } from './member/leases.ts'
 import { Nemesis } from './nemesis.ts'
-import { chooseOptions, type RunOptions } from './options.ts'
+import { chooseOptions, forEpisodes, type RunOptions } from './options.ts'
 import type { SubjectMaker } from './subject.ts'
 import { Workload } from './workload.ts'
 import { FaultCounts } from './world/faults.ts'
@@ -79,6 +81,8 @@ class Run {
   readonly #cluster: Cluster
   readonly #nemesis: Nemesis
   readonly #workload: Workload
+  readonly #leases: Leases | undefined
+  readonly #episodes: Episodes | undefined
   readonly #trace: string[] = []
   #undecided = 0
   #stranded = false
@@ -89,7 +93,10 @@ class Run {
     const random = new Random(request.seed)
     const chosen = chooseOptions(random.stream('options'))
     const climate = request.planted === undefined ? chosen : inClimate(request.planted, chosen)
-    const options = request.change?.(climate) ?? climate
+    const wanted = request.change?.(climate) ?? climate
+    const isMember = request.subject(wanted.subject).name === 'member'
+    const hasEpisodes = isMember && wanted.hasEpisodes
+    const options = hasEpisodes ? forEpisodes(wanted) : wanted
     const schedule = this.#schedule
     const faults = this.#faults
     const log = (line: () => string) => this.#log(line)
@@ -128,6 +135,19 @@ class Run {
       kindOf: bytes => subject.kindOf(bytes),
       log,
     })
+    if (!isMember) return
+    const cluster = this.#cluster
+    const leases = new Leases({ schedule, cluster, random: random.stream('leases'), isChecked: hasEpisodes })
+    this.#leases = leases
+    if (hasEpisodes)
+      this.#episodes = new Episodes({
+        schedule,
+        cluster,
+        random: random.stream('episodes'),
+        faults,
+        leases,
+        log,
+      })
   }
 
   run(): Outcome {
@@ -168,6 +188,8 @@ class Run {
   /** `#settle` runs the liveness phase: all faults end, and the cluster must elect, commit and converge. */
   #settle(): void {
     this.#log(() => 'all faults end')
+    this.#episodes?.end()
+    this.#leases?.stop()
     this.#network.heal()
     this.#nemesis.heal()
     this.#stranded = this.#isStranded()

@@ -14,7 +14,7 @@ const FIRST_SEED = Number(process.env.ORLOP_SIM_SEED ?? 1)
 /** `PLANTED_SEEDS_MAX` limits the search for one planted bug. Most are found in the first ten seeds. */
 const PLANTED_SEEDS_MAX = 500
 /** One of each layer. */
-const PLANTED = ['voteTwice', 'skipSync', 'countTwice']
+const PLANTED = ['voteTwice', 'skipSync', 'countTwice', 'timeSteps']
 const clock = () => performance.now() / 1000
 
 t.setTimeout(0)
@@ -59,6 +59,9 @@ for (const [subject, seeds] of [
       campaign.undecided * 20 <= campaign.seeds + 20,
       `${campaign.undecided} histories were too hard to decide`,
     )
+    if (subject === 'member' && FIRST_SEED === 1)
+      for (const fault of ['disk-hung', 'disks-slow', 'all-clocks-stepped', 'machine-suspended'] as const)
+        t.ok(campaign.faults.count(fault) > 0, `${fault} was felt`)
     if (campaign.seeds >= 50) t.same(campaign.faults.silent(), [])
     t.end()
   })

@@ -20,6 +20,8 @@ export interface Surroundings {
   exit(reason: ExitReason, message: string): void
   /** Called for each entry as it is applied, with the state that it has led to. */
   applied(index: number, stateHash: () => number): void
+  /** The wall clock of another member, or undefined while it does not answer. */
+  clockOf(id: string): number | undefined
 }
 
 /**

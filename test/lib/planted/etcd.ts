@@ -222,5 +222,47 @@ export const MEMBER_BUGS: readonly PlantedBug[] = [
   },
 ]
 
+/** `TIME_BUGS` concern disks that hang and clocks that step. The simulator's episodes find them. */
+export const TIME_BUGS: readonly PlantedBug[] = [
+  {
+    // A leader whose disk hangs stays leader.
+    name: 'leaderClings',
+    edits: edits(`${MEMBER}/upkeep.ts`, ['    this.#handOver(nowMs)\n', '']),
+  },
+  {
+    // A leader hands over whenever its disk is slow, though the others are no better.
+    name: 'leaderFlaps',
+    edits: edits(`${MEMBER}/stalls.ts`, [
+      '    const timeout = this.#electionTicks\n',
+      '    const timeout = this.#electionTicks\n    if (this.hangs) return true\n',
+    ]),
+  },
+  {
+    // Health is a read, which needs no disk.
+    name: 'healthReadsOnly',
+    edits: edits(`${MEMBER}/running.ts`, ['stalls.isStalled || proposer.isLate', 'false']),
+  },
+  {
+    // The store's time follows every step of the agreed wall clock.
+    name: 'timeSteps',
+    edits: edits(`${MEMBER}/store-clock.ts`, [' && this.#mayJump()', '']),
+  },
+  {
+    // A step is forgotten when all members restart.
+    name: 'stepUnread',
+    edits: edits(`${MEMBER}/store-clock.ts`, ['wallMs - recordedMs(record, timed.term)', 'wallMs']),
+  },
+  {
+    // Followers and new leaders go by the wall clocks and the record alone.
+    name: 'timeUnheard',
+    edits: edits(`${MEMBER}/core.ts`, ['    this.clock.hear(message)\n', '']),
+  },
+  {
+    // A new leader does not renew the record, which then looks like one that an older version has outdated.
+    name: 'stepUnrenewed',
+    edits: edits(`${MEMBER}/store-clock.ts`, [' && (aheadMs === 0 || term === before.term)', '']),
+  },
+]
+
 /** `ETCD_BUGS` are all of them. */
-export const ETCD_BUGS: readonly PlantedBug[] = [...RAFT_BUGS, ...LOG_BUGS, ...MEMBER_BUGS]
+export const ETCD_BUGS: readonly PlantedBug[] = [...RAFT_BUGS, ...LOG_BUGS, ...MEMBER_BUGS, ...TIME_BUGS]

@@ -5,7 +5,7 @@ import type { Network } from '../../../daemons/etcd/member/network.ts'
 import type { Probe } from '../../../daemons/etcd/member/options.ts'
 import type { WriteResult } from '../../../daemons/etcd/member/proposals.ts'
 import type { RunningMember } from '../../../daemons/etcd/member/running.ts'
-import { Failure, type MemberService } from '../../../daemons/etcd/member/service.ts'
+import { Failure, type MemberService, type PeerStatistics } from '../../../daemons/etcd/member/service.ts'
 import { decodeMessage, encodeMessage } from '../../../daemons/etcd/raft/codec.ts'
 import type { ChangeKind } from '../../../daemons/etcd/raft/membership.ts'
 import { isAnswer, type Message } from '../../../daemons/etcd/raft/message.ts'
@@ -32,6 +32,19 @@ const HASHED_ENTRIES = 32
 /** `UNUSABLE` lists the error codes after which a disk must not be used again. */
 const UNUSABLE = new Set(['ECORRUPT', 'EMARK', 'EVERSION'])
 
+const PING_MS = 1000
+const UNMEASURED: Omit<PeerStatistics, 'id'> = {
+  isActive: false,
+  activeSinceMs: 0,
+  clockAheadMs: undefined,
+  bytesSent: 0,
+  bytesReceived: 0,
+  sendFailures: 0,
+  latency: { current: 0, average: 0, standardDeviation: 0, minimum: 0, maximum: 0 },
+  failures: 0,
+  successes: 0,
+}
+
 type Changeable<T> = { -readonly [Name in keyof T]: T[Name] }
 
 /** The real member between the simulator's world and its clients. */
@@ -41,6 +54,7 @@ export class MemberHost implements Member {
   readonly #around: Surroundings
   /** `#callers` holds the members that have sent this one a message. */
   readonly #callers = new Set<string>()
+  readonly #measured = new Map<string, { atMs: number; statistics: PeerStatistics }>()
   #member: RunningMember | undefined
   #mirror = new Mirror(undefined, [])
   #durableTerm = 0
@@ -202,8 +216,20 @@ export class MemberHost implements Member {
       setPeers: others => {
         peers = others
       },
-      statistics: () => [],
+      statistics: () => [...peers.keys()].map(id => this.#statistics(id)),
     }
+  }
+
+  /** `#statistics` measures a peer's clock as rarely as the transport does, and keeps it when the peer is gone. */
+  #statistics(id: string): PeerStatistics {
+    const nowMs = this.#env.now()
+    const known = this.#measured.get(id)
+    if (known !== undefined && nowMs - known.atMs < PING_MS) return known.statistics
+    const wallMs = this.#around.clockOf(id)
+    if (wallMs === undefined) return known?.statistics ?? { ...UNMEASURED, id }
+    const statistics = { ...UNMEASURED, id, clockAheadMs: wallMs - nowMs }
+    this.#measured.set(id, { atMs: nowMs, statistics })
+    return statistics
   }
 
   #take(member: RunningMember, request: Request, done: (reply: Reply) => void): void {

@@ -17,6 +17,18 @@ export interface DiskOptions {
   syncFailProbability: number
 }
 
+/** `HANGS` lists the ways in which a disk hangs, by the kinds of calls that do not answer. */
+export const HANGS: readonly RegExp[] = [
+  /./,
+  /./,
+  /^sync$/,
+  /^sync$/,
+  /^write$/,
+  /^rename$/,
+  /^sync-folder$/,
+  /^open$/,
+]
+
 /** A disk that is fast and never fails. */
 export const CALM_DISK: DiskOptions = {
   latencyMsMin: 0.05,
@@ -43,6 +55,11 @@ export class SimulatedDisk {
   #options: DiskOptions
   readonly #root = new Folder()
   readonly #pending = new Set<Pending>()
+  /** The kinds of calls that do not answer, and those calls. */
+  #hanging: RegExp | undefined
+  readonly #hung: (() => void)[] = []
+  /** Each sync takes this much longer. */
+  slowSyncMs = 0
   /** No room: nothing that needs a new sector is written. */
   full = false
   /** A sync has failed and the disk has dropped what it was asked to keep: nothing of it survives the process. */
@@ -72,8 +89,26 @@ export class SimulatedDisk {
     this.#root.sync(this.#root.changes)
   }
 
+  /** `hang` holds all calls of these kinds, such as `sync` or `rename`, until `release`. */
+  hang(kinds: RegExp): void {
+    this.#hanging = kinds
+  }
+
+  /** `release` lets the calls that hang go on. */
+  release(): void {
+    this.#hanging = undefined
+    for (const goOn of this.#hung.splice(0)) goOn()
+  }
+
+  /** `isHolding` says whether a call hangs. */
+  get isHolding(): boolean {
+    return this.#hung.length > 0
+  }
+
   /** Fails no more. */
   heal(): void {
+    this.release()
+    this.slowSyncMs = 0
     this.full = false
     this.#options = { ...this.#options, stallProbability: 0, syncFailProbability: 0 }
     for (const [, content] of this.#root.files()) content.mend()
@@ -128,7 +163,7 @@ export class SimulatedDisk {
   run<T>(owner: Owner, kind: string, meanMs: number, effect: () => T | DiskError, done: Answer<T>): void {
     const pending: Pending = { apply: effect }
     this.#pending.add(pending)
-    this.#schedule.after(this.#latencyUs(meanMs), owner, kind, () => {
+    this.#answer(this.#latencyUs(meanMs), owner, kind, () => {
       this.#pending.delete(pending)
       const result = effect()
       if (isError(result)) done(result, undefined as T)
@@ -138,7 +173,9 @@ export class SimulatedDisk {
 
   /** `sync` makes durable the operations that had completed before it was called. */
   sync(owner: Owner, kind: string, effect: () => void, done: Answer): void {
-    this.#schedule.after(this.#latencyUs(this.#options.syncMsMean), owner, kind, () => {
+    if (this.slowSyncMs > 0) this.#faults.fired('disks-slow')
+    const delayUs = this.#latencyUs(this.#options.syncMsMean) + this.slowSyncMs * US_PER_MS
+    this.#answer(delayUs, owner, kind, () => {
       if (this.failed || (this.#random.chance(this.#options.syncFailProbability) && this.mayFail())) {
         this.failed = true
         this.#faults.fired('sync-failed')
@@ -197,6 +234,15 @@ export class SimulatedDisk {
 
   get options(): DiskOptions {
     return this.#options
+  }
+
+  #answer(delayUs: number, owner: Owner, kind: string, answer: () => void): void {
+    if (this.#hanging?.test(kind) === true) {
+      this.#faults.fired('disk-hung')
+      this.#hung.push(() => this.#answer(delayUs, owner, kind, answer))
+    } else {
+      this.#schedule.after(delayUs, owner, kind, answer)
+    }
   }
 
   #latencyUs(meanMs: number): number {

@@ -20,8 +20,12 @@ export const FAULTS = [
   'sync-failed',
   'disk-full',
   'disk-stalled',
+  'disk-hung',
+  'disks-slow',
   'clock-skewed',
   'wall-clock-jumped',
+  'all-clocks-stepped',
+  'machine-suspended',
   'member-replaced',
 ] as const
 

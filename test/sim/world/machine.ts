@@ -3,7 +3,7 @@ import { Clock } from './clock.ts'
 import { type DiskOptions, SimulatedDisk } from './disk.ts'
 import type { FaultCounts } from './faults.ts'
 import type { Random } from './random.ts'
-import type { Owner, Schedule } from './schedule.ts'
+import { type Owner, type Schedule, US_PER_MS } from './schedule.ts'
 
 /** One life of a process. */
 interface Process extends Owner {
@@ -79,6 +79,20 @@ export class Machine {
   /** The process stands still until `resume`. */
   pause(): void {
     if (this.process !== undefined) this.process.paused = true
+  }
+
+  /** `suspend` also stops the monotonic clock. The returned function resumes, with a wall clock that has gone on. */
+  suspend(): () => void {
+    const { clock } = this
+    const { rate } = clock
+    const sinceUs = this.#schedule.nowUs
+    this.pause()
+    clock.setRate(0)
+    return () => {
+      clock.setRate(rate)
+      clock.wallOffsetMs += (this.#schedule.nowUs - sinceUs) / US_PER_MS
+      this.resume()
+    }
   }
 
   resume(): void {
