@@ -72,6 +72,7 @@ t.test('mistakes in a channel say what to do, and change nothing', async t => {
   const before = await readFile(file, 'utf8')
   for (const [words, line] of [
     ['channel beta --add 1.0.0', /would offer 1\.0\.0, which is not in the folder; release it/],
+    ['channel stable', /there is no channel stable in .*, only beta; .* --add VERSION or --new/],
     ['channel beta --critical', /channel beta has no release yet/],
     ['push nobody --channel gamma', /there is no channel gamma in/],
     ['push nobody --channel beta', /does not offer anything/],
@@ -80,5 +81,8 @@ t.test('mistakes in a channel say what to do, and change nothing', async t => {
   saysOneLine(t, await orlop('channel beta --add 1.0', env), /--add must be a version like 1\.5\.0/, 2)
   saysOneLine(t, await orlop('channel beta --waves 10%,5%', env), /each wave must be larger and later/, 2)
   saysOneLine(t, await orlop('channel beta --days 8'), /--days must be a whole number from 1 to 7/, 2)
+  saysOneLine(t, await orlop('channel --all --revoke 1.0.0'), /--all does not go with --revoke/, 2)
+  saysOneLine(t, await orlop('channel --publish s3://bucket'), /takes a folder or HOST:FOLDER, not a URL/, 2)
+  saysOneLine(t, await orlop('release --notes-file /dev/zero'), /larger than the limit/)
   t.equal(await readFile(file, 'utf8'), before)
 })

@@ -172,3 +172,24 @@ t.test('the timer follows new keys, and signs nothing of a thief', async t => {
   t.strictSame([await offered(web), (await channelIn(web)).revoked], [['1.0.0', '1.1.0'], []])
   t.match(notes, [/^ignored: .* is signed by a retired key$/])
 })
+
+t.test('new keys that are used before they are published', async t => {
+  const { web, releaser, offline, timer, host, notes } = await setUp(t)
+  const wish = { add: ['release', 'channel'] as const, remove: ['release-1', 'channel-1'], days: 700 }
+  const { keyring } = await changeKeys(releaser.keyring, wish, passphrases)
+  await releaseTiny({ ...offline, keyring }, '1.3.0')
+  await publishRelease({ ...releaser, keyring }, '1.3.0')
+  await publishChannel(timer, 'stable', { days, revoke: ['1.1.0'] })
+  t.match(
+    notes.at(-1),
+    /^ignored: .*1\.3\.0.* is not signed by any of your release keys$/,
+    'the timer goes on',
+  )
+  await publishChannel({ ...offline, keyring }, 'stable', { days, add: ['1.3.0'] })
+  await t.rejects(publishChannels({ ...releaser, keyring }, undefined, { days }), {
+    message: /has edits that the local folder lacks$/,
+  })
+  await publishChannels({ ...host('empty'), keyring }, undefined, { days })
+  await publishChannels({ ...releaser, keyring }, undefined, { days })
+  t.strictSame([await offered(web), (await channelIn(web)).revoked], [['1.0.0', '1.3.0'], ['1.1.0']])
+})

@@ -41,20 +41,34 @@ export interface Documents {
   /** The channels whose documents are damaged, or signed by somebody else. */
   invalid: Map<string, UserError>
   changes: StoredChange[]
-  /** One line for each change that is invalid. */
+  /** One line for each change or release that is invalid. */
   ignored: string[]
 }
 
-/** Reads and verifies all documents of a folder, which may be missing. @throws UserError when it is of other keys */
-export async function readDocuments(folder: string, keyring: Keyring): Promise<Documents> {
+/**
+ * Reads and verifies all documents of a folder, which may be missing.
+ *
+ * @param isPublished an invalid release is ignored too, so that it cannot make the channels expire
+ * @throws UserError when the folder is of other keys
+ */
+export async function readDocuments(
+  folder: string,
+  keyring: Keyring,
+  isPublished = false,
+): Promise<Documents> {
   await checkRoots(folder, keyring)
+  const ignored: string[] = []
   const found: Documents = {
     roots: new Set(),
-    releases: await readReleases(folder, keyring),
+    releases: await readReleases(
+      folder,
+      keyring,
+      isPublished ? error => ignored.push(error.message) : undefined,
+    ),
     channels: new Map(),
     invalid: new Map(),
     changes: [],
-    ignored: [],
+    ignored,
   }
   for (const { root } of keyring.roots)
     if ((await readIfThere(join(folder, rootPath(root.version)))) !== undefined) found.roots.add(root.version)

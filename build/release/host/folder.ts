@@ -33,25 +33,40 @@ export interface StoredRelease {
 }
 
 /**
- * The releases in a folder, by rising version. Those are left out whose document no key of the operator ever signed.
+ * The releases in a folder, by rising version.
+ *
+ * @param onInvalid receives the error for a document that is damaged or that no key of the operator ever signed, which is
+ * then left out; by default the error is thrown
  */
-export async function readReleases(out: string, keyring: Keyring): Promise<StoredRelease[]> {
+export async function readReleases(
+  out: string,
+  keyring: Keyring,
+  onInvalid?: (error: UserError) => void,
+): Promise<StoredRelease[]> {
   const above = dirname(join(out, releaseFolder('0.0.0')))
   const versions = (await namesIn(above)).filter(name => VERSION.test(name)).sort(compareVersions)
   const found: StoredRelease[] = []
   for (const version of versions) {
     const file = join(out, releaseFolder(version), RELEASE_FILE)
     const bytes = await readIfThere(file)
-    if (bytes === undefined) continue
-    const envelope = decodeEnvelope(bytes, file)
-    if (envelope.payloadType !== RELEASE_TYPE) throw new UserError(`${file} is no release document`)
-    if (!keyring.roots.some(({ root }) => isSigned(envelope, root.roles.release)))
-      throw new UserError(`${file} is not signed by any of your release keys`, 'name another folder by --out')
-    const release = decodeRelease(envelope.payload, file)
-    if (release.version !== version) throw new UserError(`${file} is the document of ${release.version}`)
-    found.push({ release, envelope, file, sha256: sha256Of(envelope.payload) })
+    try {
+      if (bytes !== undefined) found.push(openRelease(bytes, file, version, keyring))
+    } catch (error) {
+      if (!(error instanceof UserError) || onInvalid === undefined) throw error
+      onInvalid(error)
+    }
   }
   return found
+}
+
+function openRelease(bytes: Uint8Array, file: string, version: string, keyring: Keyring): StoredRelease {
+  const envelope = decodeEnvelope(bytes, file)
+  if (envelope.payloadType !== RELEASE_TYPE) throw new UserError(`${file} is no release document`)
+  if (!keyring.roots.some(({ root }) => isSigned(envelope, root.roles.release)))
+    throw new UserError(`${file} is not signed by any of your release keys`, 'name another folder by --out')
+  const release = decodeRelease(envelope.payload, file)
+  if (release.version !== version) throw new UserError(`${file} is the document of ${release.version}`)
+  return { release, envelope, file, sha256: sha256Of(envelope.payload) }
 }
 
 /** The document of a channel that was published last, signed by a channel key that was valid at the time. */

@@ -29,7 +29,10 @@ export function remarksOn(
   )
   say(
     versions(channel).filter(version => !survey.releases.some(({ release }) => release.version === version)),
-    list => `offers ${list}, whose folder is missing: restore it, or take it out with --remove`,
+    list =>
+      survey.published === undefined
+        ? `offers ${list}, which this folder lacks: give --publish to check the published one`
+        : `offers ${list}, whose folder is missing: restore it, or take it out with --remove`,
   )
   if (
     channel.releases.length > 0 &&

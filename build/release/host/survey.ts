@@ -52,7 +52,7 @@ export class Survey {
     if (destination === undefined) return new Survey(keyring, await readDocuments(out, keyring), undefined)
     const fetched = await fetchPublished(destination, keyring)
     const local = await readDocuments(out, fetched.keyring)
-    ignoreRetired(fetched.documents, local)
+    ignoreRetired(fetched.documents, local, fetched.keyring)
     return new Survey(fetched.keyring, local, fetched.documents)
   }
 
@@ -131,7 +131,7 @@ async function fetchPublished(
     try {
       await destination.fetchDocuments(folder)
       const keyring = await own.followed(folder)
-      const documents = await readDocuments(folder, keyring)
+      const documents = await readDocuments(folder, keyring, true)
       for (const one of [...documents.releases, ...documents.channels.values(), ...documents.changes])
         one.file = named(one.file)
       for (const [name, { message }] of documents.invalid)
@@ -148,10 +148,19 @@ async function fetchPublished(
  * Drops what a retired channel key has signed, once its successor has signed a channel. Otherwise the timer would sign
  * whatever the thief of the old key puts on the web server.
  */
-function ignoreRetired(published: Documents, local: Documents): void {
+function ignoreRetired(published: Documents, local: Documents, { root }: Keyring): void {
   const current = [...published.channels.values(), ...local.channels.values()].filter(one => one.isCurrent)
   if (current.length === 0) return
   const reason = (file: string) => `${file} is signed by a retired key`
+  const known = new Set([...current.flatMap(({ listed }) => listed), ...local.changes.map(({ id }) => id)])
+  // The new key has signed only here, so the published edits may be the operator's, which must not get lost.
+  const hasNews = ({ listed }: StoredChannel) => listed.length === 0 || !listed.every(id => known.has(id))
+  const doubtful = [...published.channels.values()].find(one => !one.isCurrent && hasNews(one))
+  if (doubtful !== undefined && !published.roots.has(root.version))
+    throw new UserError(
+      `${reason(doubtful.file)}, and has edits that the local folder lacks`,
+      'look at it with --show and an empty folder as --out; if the edits are yours, sign it once with that --out',
+    )
   for (const [name, stored] of published.channels) {
     const own = local.channels.get(name)
     if (stored.isCurrent || (own !== undefined && Buffer.compare(own.bytes, stored.bytes) === 0)) continue
@@ -161,7 +170,6 @@ function ignoreRetired(published: Documents, local: Documents): void {
       published.invalid.set(name, new UserError(reason(stored.file)))
     }
   }
-  const known = new Set([...current.flatMap(({ listed }) => listed), ...local.changes.map(({ id }) => id)])
   const unknown = published.changes.filter(({ id, isCurrent }) => !isCurrent && !known.has(id))
   published.changes = published.changes.filter(one => !unknown.includes(one))
   // Changes that are too old to be listed are included anyway, and need no word.
