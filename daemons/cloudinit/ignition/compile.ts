@@ -243,7 +243,7 @@ function majorOf(raw: Value): number {
 
 /** A URL for messages: one line, without the password or the signed query that may be in it. */
 function shownUrl(url: string): string {
-  const text = withoutSecrets(url)
+  const text = withoutSecrets(url, { keepsPlainQuery: true })
     .slice(0, URL_SHOWN_MAX + 1)
     .replaceAll(/[^\x20-\x7e]/g, '?')
   return text.length > URL_SHOWN_MAX ? `${text.slice(0, URL_SHOWN_MAX)}…` : text

@@ -8,6 +8,8 @@ export const USER_AGENT = 'orlop'
 const REDIRECTS_MAX = 5
 const REDIRECTS = new Set([301, 302, 303, 307, 308])
 const SHOWN_MAX = 200
+/** The signed addresses of S3, CloudFront, Google and Azure, and tokens, have one of these in their query. */
+const SECRET_WORD = /sig|token|key|secret|pass|auth|credential|hmac/i
 
 /** `RedirectError` reports a redirect that is not followed. Its message follows the name of the requested file. */
 export class RedirectError extends UserError {}
@@ -37,9 +39,17 @@ export function redirectOf(
   return to
 }
 
-/** `withoutSecrets` makes a URL fit for messages. It drops the login, and the query, which may hold a signature. */
-export function withoutSecrets(url: string): string {
-  return printable(url.replace(/^((?:[a-z][a-z0-9+.-]*:)?\/\/)[^/?#]*@/i, '$1').replace(/[?#].*/s, ''))
+/**
+ * `withoutSecrets` makes a URL fit for messages. It drops the login, and the query, which may hold a signature.
+ *
+ * @param options `keepsPlainQuery`: a query such as `?mac=…` stays, since it says which configuration was asked for
+ */
+export function withoutSecrets(url: string, { keepsPlainQuery = false } = {}): string {
+  return printable(
+    url
+      .replace(/^((?:[a-z][a-z0-9+.-]*:)?\/\/)[^/?#]*@/i, '$1')
+      .replace(/[?#].*/s, query => (keepsPlainQuery && !SECRET_WORD.test(query) ? query : '')),
+  )
 }
 
 /** `isTransient` tells whether a later request may get a better status. CDNs have their own 5xx, such as 521. */

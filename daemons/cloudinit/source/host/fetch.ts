@@ -110,7 +110,7 @@ export async function fetchUrl(url: string, options: FetchOptions = {}): Promise
 
 /** A URL for messages: without the password or the signed query that may be in it. */
 export function shownUrl(url: string): string {
-  return shown(withoutSecrets(url))
+  return shown(withoutSecrets(url, { keepsPlainQuery: true }))
 }
 
 function parseUrl(url: string): URL {
