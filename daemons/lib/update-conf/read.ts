@@ -92,7 +92,7 @@ function take(
 
 /** An invalid address may still hold a password or a signature, and every user can read the status. */
 function withoutLogins(addresses: string): string {
-  return addresses.replace(/(^|\/\/)[^@/][^@]*@/g, '$1').replace(/\?[^\s,]*/g, '')
+  return addresses.replace(/(\/\/|^(?![^@]*\/\/))[^@]*@/g, '$1').replace(/\?[^\s,]*/g, '')
 }
 
 function suggestion(key: string): string {
