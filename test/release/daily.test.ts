@@ -13,6 +13,7 @@ import { DAY_MS } from '../../build/release/time.ts'
 import { saysOneLine } from '../cli/lib/answer.ts'
 import type { Said } from '../cli/lib/checkout.ts'
 import { temporaryFolder } from '../cli/lib/folder.ts'
+import { provideRsync } from '../lib/rsync.ts'
 import { channelIn, decisionsOf, documentsIn, releaseTiny } from '../lib/update/signer.ts'
 
 const checkout = resolve(import.meta.dirname, '../..')
@@ -21,6 +22,7 @@ const DAILY = /^(?:[\d*]+ ){5}(.*)$/m.exec(manual)![1]!
 const WAY_OUT = /^npm run .* --trust-clock .*$/m.exec(manual)![0]
 const YEAR_MS = 365 * DAY_MS
 
+await provideRsync(t)
 const folder = await temporaryFolder(t, tmpdir(), 'orlop-daily-')
 const [web, home, bin] = ['web', 'home', 'bin'].map(name => join(folder, name)) as [string, string, string]
 const timerFolder = join(home, 'orlop/out/releases')

@@ -12,8 +12,10 @@ import { planRelease } from '../../build/release/host/release.ts'
 import { Destination } from '../../build/release/host/rsync.ts'
 import { DAY_MS } from '../../build/release/time.ts'
 import { temporaryFolder } from '../cli/lib/folder.ts'
+import { provideRsync } from '../lib/rsync.ts'
 import { channelIn, decisionsOf, documentsIn, releaseTiny } from '../lib/update/signer.ts'
 
+await provideRsync(t)
 const days = 7
 const waves = [{ after: '2026-12-18T17:00:00Z', permyriad: 100 }]
 const STABLE = 'channel/amd64/stable.json'

@@ -15,9 +15,11 @@ import { runOrlop } from '../cli/lib/checkout.ts'
 import { temporaryFolder } from '../cli/lib/folder.ts'
 import { madeUpSlot } from '../lib/release.ts'
 import { layReleased, releasedIsMissing } from '../lib/released.ts'
+import { provideRsync } from '../lib/rsync.ts'
 import { channelIn, decisionsOf, releaseTiny } from '../lib/update/signer.ts'
 
 const PASSPHRASE = 'correct horse battery'
+await provideRsync(t)
 const folder = await temporaryFolder(t, tmpdir(), 'orlop released ')
 const [keys, web, today] = [join(folder, 'keys'), join(folder, 'web'), resolve(import.meta.dirname, '../..')]
 const out = join(folder, 'out/releases')

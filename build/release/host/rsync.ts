@@ -91,7 +91,8 @@ export class Destination {
       const child = execFile('rsync', all, { signal: this.#signal }, (cause, _output, stderr) => {
         if (cause === null) return done()
         if (this.#signal?.aborted) return fail(this.#signal.reason)
-        if (errorCode(cause) === 'ENOENT')
+        // A folder of PATH that this user cannot read turns a missing program into EACCES.
+        if (errorCode(cause) === 'ENOENT' || errorCode(cause) === 'EACCES')
           return fail(new UserError('--publish needs the program rsync', 'install it', { cause }))
         const lines = stderr
           .split(/\r?\n/)

@@ -132,7 +132,7 @@ export async function fetchExtension(
   } catch (error) {
     if (errorCode(error) !== 'ENOSPC') throw error
     throw new UpdateError(
-      'write',
+      'stateFull',
       `no room for extension ${extension.name}, which has ${Math.ceil(image.size / 1e6)} MB`,
       'free some space in /var',
       { cause: error },
