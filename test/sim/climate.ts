@@ -18,7 +18,6 @@ const STEADY: Partial<RunOptions> = {
   diskLossMsMean: 0,
   pauseMsMean: 0,
   fullMsMean: 0,
-  hangMsMean: 0,
   blackoutMsMean: 0,
 }
 const RESTLESS: Partial<NetworkOptions> = {
@@ -137,13 +136,14 @@ const CLIMATES: Record<string, Climate> = {
 /** The options of a run that looks for a planted bug. */
 export function inClimate(name: string, options: RunOptions): RunOptions {
   const climate = CLIMATES[name]
-  const hasEpisodes = TIME_BUGS.some(bug => bug.name === name)
-  if (climate === undefined) return { ...options, hasEpisodes }
+  // Only the bugs about time need disks that hang, and episodes have their own. For other bugs they waste events.
+  const timing = { hasEpisodes: TIME_BUGS.some(bug => bug.name === name), hangMsMean: 0 }
+  if (climate === undefined) return { ...options, ...timing }
   const { syncMsMean = options.disk.syncMsMean } = climate
   return {
     ...options,
     ...climate.run,
-    hasEpisodes,
+    ...timing,
     network: { ...options.network, ...climate.network },
     disk: { ...options.disk, syncMsMean },
     subject: { ...options.subject, ...climate.subject },
