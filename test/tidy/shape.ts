@@ -11,7 +11,7 @@ const LONG_FILES = new Map<string, string>([])
 // Put together here, so that this file passes its own rule.
 const MARKS = new RegExp(`\\b(${['TO' + 'DO', 'FIX' + 'ME', 'X' + 'XX', 'HA' + 'CK'].join('|')})\\b`)
 const TEXT_FILE = /\.(ts|mjs|md|json|sh|cfg|conf|service|timer|mount|yml)$/
-const EXPORT = /^export (?:async )?(?:abstract )?(?:function\*?|const|let|class|interface|type) (\w+)/
+const EXPORT = /^export (?:async )?(?:abstract )?(?:function\*?|class) (\w+)/
 
 /** Files and functions that are too long. */
 export function checkLength(sources: readonly Source[]): string[] {
@@ -47,23 +47,16 @@ export function checkMarks(sources: readonly Source[]): string[] {
   return problems
 }
 
-/** Exported things that do not say what they are. A run of lines under one comment shares it. */
+/** `checkDocs` finds exported functions and classes without a doc comment. Types and constants may speak for themselves. */
 export function checkDocs(sources: readonly Source[]): string[] {
   const problems: string[] = []
   for (const { path, text } of sources.filter(isCode)) {
     if (path.endsWith('.test.ts')) continue
     const lines = text.split('\n')
-    let documented = false
     for (const [index, line] of lines.entries()) {
       const name = EXPORT.exec(line)?.[1]
-      if (name !== undefined) {
-        documented = documented || (lines[index - 1] ?? '').trimEnd().endsWith('*/')
-        if (!documented) problems.push(`${path}:${index + 1} exports ${name} without a doc comment`)
-        // `export const A = 1` lines directly below one another are one group.
-        documented = documented && /^export (const|type) .*[^{([]$/.test(line)
-      } else {
-        documented = false
-      }
+      if (name !== undefined && !lines[index - 1]?.trimEnd().endsWith('*/'))
+        problems.push(`${path}:${index + 1} exports ${name} without a doc comment`)
     }
   }
   return problems

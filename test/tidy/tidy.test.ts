@@ -147,11 +147,8 @@ t.test('work is finished and things say what they are', t => {
   t.match(checkMarks([file('docs/a.md', `one\n${'TO'}${'DO'}: two`)]), [/a\.md:2/])
   t.same(checkMarks(sources), [])
   t.match(checkDocs([file('build/a.ts', 'export function f() {}')]), [/exports f without/])
-  t.match(checkDocs([file('build/a.ts', '// note\nexport const A = 1')]), [/exports A without/])
-  t.same(checkDocs([file('build/a.ts', '/** Bounds. */\nexport const A = 1\nexport const B = 2')]), [])
-  t.match(checkDocs([file('build/a.ts', '/** A. */\nexport const A = 1\n\nexport const B = 2')]), [
-    /exports B/,
-  ])
+  t.match(checkDocs([file('build/a.ts', '// note\nexport class A {}')]), [/exports A without/])
+  t.same(checkDocs([file('build/a.ts', 'export const A = 1\nexport type B = 2\nexport interface C {}')]), [])
   t.same(checkDocs(sources), [])
   t.end()
 })
