@@ -27,19 +27,19 @@ t.test('boxes that differ from the image in the OEM partition, which has the key
   const { tools } = await openLaboratory()
   const files = await make('vagrant')
   const names = ['orlop-virtualbox.box', 'orlop-libvirt.box', 'orlop.json', 'Vagrantfile', 'config.rb.sample']
-  t.same(
+  t.strictSame(
     files,
     [...names, 'user-data.sample'].map(name => join(out, 'vagrant', name)),
   )
 
   const virtualbox = await openArchive(t, files[0]!)
-  t.same(
+  t.strictSame(
     virtualbox.headers.map(({ name }) => name),
-    [...['metadata.json', 'Vagrantfile', 'box.ovf', 'box-disk001.vmdk']],
+    ['metadata.json', 'Vagrantfile', 'box.ovf', 'box-disk001.vmdk'],
   )
   t.match(await readFile(join(virtualbox.folder, 'Vagrantfile'), 'utf8'), /base_mac = '080027[0-9A-F]{6}'/)
   const libvirt = await openArchive(t, files[1]!)
-  t.same(
+  t.strictSame(
     libvirt.headers.map(({ name }) => name),
     ['metadata.json', 'Vagrantfile', 'box.img'],
   )
@@ -53,7 +53,7 @@ t.test('boxes that differ from the image in the OEM partition, which has the key
   const oem = await withDisk(raw, tools, async open => open.partition('OEM'))
   const different = await differences(raw, disk)
   t.ok(different.length > 0)
-  t.same(
+  t.strictSame(
     different.filter(at => at < oem.offset || at >= oem.offset + oem.size),
     [],
     'the rest is the image',
@@ -69,7 +69,7 @@ t.test('boxes that differ from the image in the OEM partition, which has the key
   const sums = await Promise.all(boxes.map(sha256File))
   await rm(boxes[0]!)
   await make('vagrant')
-  t.same(await Promise.all(boxes.map(sha256File)), sums, 'the same bytes twice')
+  t.strictSame(await Promise.all(boxes.map(sha256File)), sums, 'the same bytes twice')
 })
 
 t.test(

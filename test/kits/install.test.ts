@@ -25,7 +25,7 @@ t.test('the pieces and the root make the image again, and the medium has them', 
 
   const sums = await Promise.all([install, json].map(sha256File))
   await make('pxe', { key: 'two' })
-  t.same(await Promise.all([install, json].map(sha256File)), sums)
+  t.strictSame(await Promise.all([install, json].map(sha256File)), sums)
 
   // The medium has them too, and is the same twice.
   const [iso = ''] = await make('iso')

@@ -22,7 +22,10 @@ const ROOT = join(HOME, 'orlop')
 await copyCheckout(resolve(import.meta.dirname, '../..'), ROOT)
 const env = {
   ...process.env,
-  ...{ HOME, ORLOP_PASSPHRASE: 'correct horse battery', ORLOP_KEYS: undefined, XDG_CONFIG_HOME: undefined },
+  HOME,
+  ORLOP_PASSPHRASE: 'correct horse battery',
+  ORLOP_KEYS: undefined,
+  XDG_CONFIG_HOME: undefined,
   ORLOP_OUT: undefined,
   XDG_CACHE_HOME: process.env.XDG_CACHE_HOME || join(homedir(), '.cache'),
 }

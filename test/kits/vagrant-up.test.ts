@@ -31,7 +31,9 @@ t.test('three machines by vagrant up', { skip: await missing() }, async t => {
   await mkdir(join(home, 'boxes'), { recursive: true })
   const env = {
     ...process.env,
-    ...{ VAGRANT_HOME: home, VAGRANT_CHECKPOINT_DISABLE: '1', VAGRANT_DEFAULT_PROVIDER: 'libvirt' },
+    VAGRANT_HOME: home,
+    VAGRANT_CHECKPOINT_DISABLE: '1',
+    VAGRANT_DEFAULT_PROVIDER: 'libvirt',
   }
   const type = async (line: string): Promise<string> => {
     const begun = performance.now()

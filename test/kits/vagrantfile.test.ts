@@ -65,8 +65,8 @@ async function startDiscovery(
 t.test("without files of one's own: three machines that know one another", { skip }, async t => {
   const folder = await projectFolder(t)
   const { code, stderr, calls } = await loadVagrantfile(folder, ['up'])
-  t.same({ code, stderr }, { code: 0, stderr: '' })
-  t.same(
+  t.strictSame({ code, stderr }, { code: 0, stderr: '' })
+  t.strictSame(
     called(calls, 'vm.define').map(([name]) => name),
     ['core-01', 'core-02', 'core-03'],
   )
@@ -74,7 +74,7 @@ t.test("without files of one's own: three machines that know one another", { ski
   const steps = called(calls, 'vm.define.core-03.vm.provision').map(words => words.at(-1)) as {
     name?: string
   }[]
-  t.same(
+  t.strictSame(
     steps.map(({ name }) => name),
     ['address', undefined, 'user-data', 'wait'],
   )
@@ -86,9 +86,9 @@ t.test("without files of one's own: three machines that know one another", { ski
 t.test('an old config.rb with its user-data works, and its files stay as they are', { skip }, async t => {
   const folder = await projectFolder(t, { 'config.rb': OLD_CONFIG, 'user-data': OLD_USER_DATA })
   const { code, stderr, calls } = await loadVagrantfile(folder, ['up'])
-  t.same({ code, stderr }, { code: 0, stderr: '' })
+  t.strictSame({ code, stderr }, { code: 0, stderr: '' })
   t.equal(called(calls, 'vm.define').length, 2)
-  t.same(called(calls, 'vm.provider.virtualbox.memory='), [['2048', {}]])
+  t.strictSame(called(calls, 'vm.provider.virtualbox.memory='), [['2048', {}]])
   t.match(JSON.stringify(called(calls, 'vm.define.core-01.vm.provision')), 'echo GROUP=alpha')
   t.match(
     await given(folder, 'core-01'),
@@ -110,7 +110,7 @@ t.test('one token for a cluster, and a new one when no machine is left', { skip 
     return tokens[0]!
   }
   t.equal(await up(), 'http://disc.test/token1')
-  t.same(asked, ['/new?size=2'])
+  t.strictSame(asked, ['/new?size=2'])
   const machine = join(folder, '.vagrant/machines/core-01/libvirt')
   await mkdir(machine, { recursive: true })
   await writeFile(join(machine, 'id'), 'x')
@@ -157,7 +157,7 @@ t.test('what is wrong is told in one line, before anything is asked for', { skip
     t.equal(code, 1)
     t.match(stderr, pattern)
     t.equal(stderr.trimEnd().split('\n').length, 1, stderr)
-    t.same(
+    t.strictSame(
       called(calls, 'vm.define.core-01.vm.provision').filter(words => words[0] === 'file'),
       [],
     )

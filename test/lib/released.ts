@@ -12,8 +12,9 @@ const LOCK = 'image/packages.lock.json'
 const run = promisify(execFile)
 
 /** `releasedIsMissing` says why a test of the first release cannot run here, or false. */
+// biome-ignore format: each flag stands beside its value
 export const releasedIsMissing: string | false = await run('git', [
-  ...['-C', ROOT, 'cat-file', '-e', `${COMMIT}^{commit}`],
+  '-C', ROOT, 'cat-file', '-e', `${COMMIT}^{commit}`,
 ]).then(
   () => false,
   () => `this clone does not hold commit ${COMMIT}`,

@@ -1,6 +1,7 @@
 import { TapFile } from 'tap'
 import { type End, pause, type Start, startProgram, waitForEnd } from './group.ts'
-import { type Failure, failureText, type Outcome, type Part } from './outcome.ts'
+import { type Failure, failureText, type Outcome, type Totals } from './outcome.ts'
+import { Tally } from './tally.ts'
 
 /** `Result` has the fields of tap's assertions that the runner reads. */
 interface Result {
@@ -8,10 +9,6 @@ interface Result {
   diag: Record<string, unknown> | null
 }
 
-type Parser = TapFile['parser']
-type Counts = Pick<TapFile['counts'], 'pass' | 'fail' | 'skip'>
-
-/** `FileRun` says how a test file is run. */
 export interface FileRun extends Start {
   /** `name` is the file's path in the repository, which the report shows. */
   name: string
@@ -39,14 +36,13 @@ export async function runFile(run: FileRun): Promise<Outcome> {
   const output = new Tail(OUTPUT_BYTES_MAX)
   child.stderr.on('data', chunk => output.add(chunk))
   const reader = new TapFile({ name: run.name, filename: run.name, tapStream: child.stdout })
-  const parts: Part[] = []
-  collectParts(reader.parser, '', parts)
+  const { totals, parts } = new Tally(reader.parser)
   reader.parser.on('extra', (text: string) => output.add(text))
   const read = new Promise<void>(resolve => reader.main(resolve))
   const isShort = (run.leftMs ?? Number.POSITIVE_INFINITY) < run.timeoutMs
-  let before: Counts | undefined
+  let before: Totals | undefined
   const end = await waitForEnd(child, isShort ? run.leftMs! : run.timeoutMs, () => {
-    before = { ...reader.counts }
+    before = { ...totals }
   })
   if (isShort && before !== undefined) return cutOutcome(run.name, before, started)
   await Promise.race([read, pause(DRAIN_MS)])
@@ -60,9 +56,9 @@ export async function runFile(run: FileRun): Promise<Outcome> {
   if (details.length > 0 && output.text.trim() !== '') details.push(`output:\n${indent(output.text.trim())}`)
   return {
     name: run.name,
-    passed: pass,
-    failed: fail + (problem === undefined ? 0 : 1),
-    skipped: skip,
+    ...totals,
+    // An error in the TAP itself belongs to no test.
+    failed: Math.max(totals.failed, Math.min(fail, 1)) + (problem === undefined ? 0 : 1),
     seconds: (performance.now() - started) / 1000,
     details,
     parts,
@@ -70,22 +66,10 @@ export async function runFile(run: FileRun): Promise<Outcome> {
 }
 
 /** `cutOutcome` counts a file's results up to its stop, and ignores the failures that the stop causes. */
-function cutOutcome(name: string, { pass, fail, skip }: Counts, started: number): Outcome {
+function cutOutcome(name: string, totals: Totals, started: number): Outcome {
   const seconds = (performance.now() - started) / 1000
-  const details = fail > 0 ? ['✗ it had failed when it was stopped: run it alone to see where'] : []
-  return { name, passed: pass, failed: fail, skipped: skip, seconds, details, isCut: true }
-}
-
-/** Follows a file's TAP, and that of the tests within. */
-function collectParts(parser: Parser, name: string, parts: Part[]): void {
-  let hasChildren = false
-  parser.on('child', (child: Parser) => {
-    hasChildren = true
-    collectParts(child, name === '' ? child.name : `${name} > ${child.name}`, parts)
-  })
-  parser.on('complete', ({ time }: { time: number | null }) => {
-    if (!hasChildren && name !== '') parts.push({ name, seconds: (time ?? 0) / 1000 })
-  })
+  const details = totals.failed > 0 ? ['✗ it had failed when it was stopped: run it alone to see where'] : []
+  return { name, ...totals, seconds, details, isCut: true }
 }
 
 /** `fileProblem` tells why the file failed as a whole; undefined when its assertions say all. */

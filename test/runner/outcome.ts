@@ -1,7 +1,7 @@
 /** `Outcome` holds the result of one test file, or of one check that counts as a test. */
 export interface Outcome {
   name: string
-  /** Assertions. A file that fails as a whole (no plan, crash, time-out) counts as one failure more. */
+  /** Tests, not assertions. A file that fails as a whole (no plan, crash, time-out) counts as one failure more. */
   passed: number
   failed: number
   skipped: number
@@ -22,7 +22,6 @@ export interface Part {
   seconds: number
 }
 
-/** Sums over many outcomes. */
 export interface Totals {
   passed: number
   failed: number
@@ -37,7 +36,7 @@ export interface Failure {
 
 /** Lines of a diff or of an error that are shown; the rest is in the file's own output when it is run alone. */
 const DIAGNOSTIC_LINES_MAX = 40
-/** From here on a part is told of. */
+/** A test that takes this long is named in the report. */
 const SLOW_SECONDS = 20
 const SLOW_PARTS_MAX = 10
 /** Diagnostics that repeat the source or mean nothing to a reader. */

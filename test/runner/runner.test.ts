@@ -39,9 +39,9 @@ async function isGone(pid: number): Promise<boolean> {
   return false
 }
 
-t.test('a file that passes: assertions are counted, not files or subtests', async t => {
+t.test('a file that passes: tests are counted, not assertions', async t => {
   const outcome = await run('passes.ts')
-  t.match(outcome, { passed: 3, failed: 0, skipped: 0, details: [] })
+  t.strictSame([totalsOf([outcome]), outcome.details], [{ passed: 1, failed: 0, skipped: 0 }, []])
   t.match(outcome.parts, [{ name: 'outer > inner', seconds: Number }])
   t.equal(outcome.parts?.length, 1, 'what holds a test is no part')
   t.ok(outcome.parts?.every(({ seconds }) => seconds >= 0.05 && seconds < outcome.seconds))
@@ -51,9 +51,12 @@ t.test('a file that is stopped with the whole run has not failed', async t => {
   const outcome = await runFile({
     name: 'hangs.ts',
     command: [process.execPath, join(fixtures, 'hangs.ts')],
-    ...{ cwd: fixtures, env: process.env, timeoutMs: patience(20_000), leftMs: patience(1500) },
+    cwd: fixtures,
+    env: process.env,
+    timeoutMs: patience(20_000),
+    leftMs: patience(1500),
   })
-  t.match(outcome, { isCut: true, failed: 0, details: [] })
+  t.strictSame([outcome.isCut, outcome.failed, outcome.details], [true, 0, []])
   t.match(outcomeLine(outcome), /^cut {2}hangs\.ts/)
 })
 
@@ -79,22 +82,26 @@ t.test('the last commits say what they changed', async t => {
     const who = ['-c', 'user.name=x', '-c', 'user.email=x@example.org', '-c', 'commit.gpgsign=false']
     await promisify(execFile)('git', ['-C', folder, ...who, ...words])
   }
-  t.same(await recentChanges(join(folder, 'none')), { changes: [], count: 0 })
+  t.strictSame(await recentChanges(join(folder, 'none')), { changes: [], count: 0 })
   await git('init', '-q')
   await git('add', 'a')
   await git('commit', '-qm', 'One')
   await git('add', 'b')
   await git('commit', '-qm', 'Two')
-  t.same(await recentChanges(folder), { changes: [['b'], ['a']], count: 2 })
+  t.strictSame(await recentChanges(folder), { changes: [['b'], ['a']], count: 2 })
 })
 
 t.test('a file that fails shows the assertion, the difference and what it printed', async t => {
   const outcome = await run('fails.ts')
-  t.match(outcome, { passed: 1, failed: 1, skipped: 1 })
+  t.strictSame(totalsOf([outcome]), { passed: 0, failed: 1, skipped: 1 })
   const text = outcome.details.join('\n')
   t.match(text, /sums > one and one/)
   t.match(text, /-3\n\s+\+2/)
   t.match(text, /a hint on stdout/)
+})
+
+t.test('a test counts once, and one that holds others only if it fails by itself', async t => {
+  t.strictSame(totalsOf([await run('nested.ts')]), { passed: 3, failed: 4, skipped: 1 })
 })
 
 t.test('files that end in a wrong way have failed', async t => {
@@ -139,7 +146,7 @@ t.test('a process left behind neither blocks the run nor stays', async t => {
 })
 
 t.test('a file that yields has what others leave of the processors', async t => {
-  t.match(await run('yields.ts', 60_000, true), { failed: 0, details: [] })
+  t.strictSame((await run('yields.ts', 60_000, true)).details, [])
   if (getPriority() < constants.priority.PRIORITY_LOW)
     t.not((await run('yields.ts')).failed, 0, 'and no other one')
 })
@@ -164,7 +171,7 @@ t.test('jobs run in order, within the width, and every outcome is told', async t
   }
   const told: string[] = []
   const outcomes = await runJobs(['a', 'b', 'c', 'd', 'e'].map(job), 2, outcome => told.push(outcome.name))
-  t.same(told.toSorted(), ['a', 'b', 'c', 'd', 'e'])
+  t.strictSame(told.toSorted(), ['a', 'b', 'c', 'd', 'e'])
   t.equal(outcomes.length, 5)
   t.equal(most, 2)
 })
@@ -180,7 +187,7 @@ t.test('jobs fill the gaps beside other work, and those that find none are left'
   }
   const left = await fillGaps(['a', 'b', 'c', 'd'], main.promise, async job => void seen.push(job), hasGap)
   t.equal(seen.join(' '), 'look look a look look look b look look')
-  t.same(left, ['c', 'd'])
+  t.strictSame(left, ['c', 'd'])
 })
 
 t.test('what the report says', async t => {
@@ -188,11 +195,11 @@ t.test('what the report says', async t => {
   t.equal(outcomeLine(outcome), 'FAIL x.test.ts  3 passed, 1 FAILED, 2 skipped  1.3 s')
   t.equal(outcomeLine({ ...outcome, failed: 0, skipped: 0 }), 'ok   x.test.ts  3 passed  1.3 s')
   const totals = totalsOf([outcome, outcome])
-  t.same(totals, { passed: 6, failed: 2, skipped: 4 })
+  t.strictSame(totals, { passed: 6, failed: 2, skipped: 4 })
   t.equal(closingLine(totals), '6 passed, 2 failed')
   const parts = [19, 20, 300, 1, 25].map(seconds => ({ name: `of ${seconds}`, seconds }))
-  t.same(slowParts({ ...outcome, parts }), ['  300 s  of 300', '   25 s  of 25', '   20 s  of 20'])
-  t.same(slowParts(outcome), [])
+  t.strictSame(slowParts({ ...outcome, parts }), ['  300 s  of 300', '   25 s  of 25', '   20 s  of 20'])
+  t.strictSame(slowParts(outcome), [])
   t.equal(slowParts({ ...outcome, parts: Array(50).fill(parts[2]) }).length, 10)
   const long = failureText({ name: 'long', diagnostics: { diff: 'line\n'.repeat(500) } })
   t.match(long, /lines more$/)
@@ -206,16 +213,16 @@ t.test('every line of the table speaks of a test that is there', async t => {
       line.path,
     )
   const quick = files.filter(({ listed }) => listed?.tier !== 'long')
-  t.same(
+  t.strictSame(
     fillersOf(quick).map(({ path }) => path),
     FILLERS,
   )
-  t.same(fillersOf(quick.filter(({ listed }) => listed === undefined)), [], 'no machines, no gaps')
+  t.strictSame(fillersOf(quick.filter(({ listed }) => listed === undefined)), [], 'no machines, no gaps')
   t.equal(describe('build/vm/machine/plan.test.ts').listed, undefined, 'a unit test')
   t.equal(describe('test/vm/new.test.ts').listed?.needs, 'machine')
   const chosen = [describe('build/a.test.ts'), describe('build/b.test.ts')]
-  t.same(selectTests(chosen, []), chosen)
-  t.same(selectTests(chosen, ['b.t']), [chosen[1]])
+  t.strictSame(selectTests(chosen, []), chosen)
+  t.strictSame(selectTests(chosen, ['b.t']), [chosen[1]])
 })
 
 t.test('what is nearest to the last changes comes first, the others take turns', t => {
@@ -223,10 +230,10 @@ t.test('what is nearest to the last changes comes first, the others take turns',
   const files = names.map((path, at) => ({ path, listed: listed([['x'], ['y'], ['z'], ['y/deep']][at]) }))
   const order = (changes: Changes, turn: number) =>
     orderByNeed(files, changes, turn).map(({ path }) => path[5])
-  t.same(order([], 0), ['a', 'b', 'c', 'd'])
-  t.same(order([], 6), ['c', 'd', 'a', 'b'])
-  t.same(order([['z/file'], ['x/other', 'y/1']], 1), ['c', 'a', 'b', 'd'])
-  t.same(order([['README.md'], ['test/d.test.ts']], 0)[0], 'd', 'the test itself')
+  t.strictSame(order([], 0), ['a', 'b', 'c', 'd'])
+  t.strictSame(order([], 6), ['c', 'd', 'a', 'b'])
+  t.strictSame(order([['z/file'], ['x/other', 'y/1']], 1), ['c', 'a', 'b', 'd'])
+  t.strictSame(order([['README.md'], ['test/d.test.ts']], 0)[0], 'd', 'the test itself')
   t.equal(order([['yy/1']], 0)[0], 'a', 'a folder is no beginning of a name')
   t.end()
 })
@@ -238,10 +245,10 @@ t.test('what fits into a time is begun, in order', t => {
   })
   const files = [file('a', 100), file('b', 300), file('c', 100, 'processes'), file('d', 60)]
   const paths = (seconds: number, pace: number) => fitting(files, seconds, pace).map(({ path }) => path)
-  t.same(paths(1000, 1), ['a', 'b', 'c', 'd'])
-  t.same(paths(200, 1), ['a', 'c'], 'two processes share the cores')
-  t.same(paths(200, 2), ['a'])
-  t.same(paths(10, 1), [])
+  t.strictSame(paths(1000, 1), ['a', 'b', 'c', 'd'])
+  t.strictSame(paths(200, 1), ['a', 'c'], 'two processes share the cores')
+  t.strictSame(paths(200, 2), ['a'])
+  t.strictSame(paths(10, 1), [])
   t.end()
 })
 
@@ -249,9 +256,9 @@ t.test('tests of one machine go side by side, longest first, when there are enou
   const needs: Needs[] = ['machine', 'machines', 'processor', 'machine', 'processes', 'machine']
   const files = needs.map((needs, at) => ({ path: String(at), listed: { ...listed(), seconds: at, needs } }))
   const paths = (lanes: number) => sideBySide(files, lanes).map(({ path }) => path)
-  t.same(paths(2), ['5', '3', '2', '0'])
-  t.same(paths(3), [])
-  t.same(paths(1), [])
+  t.strictSame(paths(2), ['5', '3', '2', '0'])
+  t.strictSame(paths(3), [])
+  t.strictSame(paths(1), [])
   t.end()
 })
 

@@ -38,7 +38,7 @@ t.test('functions are found with their lines, control flow is not', t => {
       'const o = { k: 1 }',
     ].join('\n'),
   )
-  t.same(functionsOf(program), [
+  t.strictSame(functionsOf(program), [
     { first: 1, last: 7 },
     { first: 3, last: 5 },
     { first: 9, last: 10 },
@@ -62,7 +62,7 @@ t.test('imports are found in all their forms', t => {
     "// import k from './k.ts'",
     'const text = "from \'./l.ts\'"',
   ].join('\n')
-  t.same(importsOf(text), [
+  t.strictSame(importsOf(text), [
     { specifier: './a.ts', typeOnly: false },
     { specifier: './b.ts', typeOnly: true },
     { specifier: './c.ts', typeOnly: true },

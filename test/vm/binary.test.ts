@@ -28,7 +28,7 @@ function run(path: string, args: string[], env: Record<string, string> = {}) {
 }
 
 t.test('every program of the list is in it and explains itself', async t => {
-  t.same(binary.programs, names)
+  t.strictSame(binary.programs, names)
   for (const name of names) {
     const help = run(binary.path, [name, '--help'])
     t.match(help, { status: 0, stderr: '' }, name)
@@ -48,7 +48,7 @@ t.test('no option of Node gets in', async t => {
   writeFileSync(intruder, `require('fs').writeFileSync(${JSON.stringify(trace)}, 'was here')\n`)
   const env = { NODE_OPTIONS: `--require=${JSON.stringify(intruder)}` }
   for (const name of names) {
-    t.same(run(binary.path, [name, '--help'], env), run(binary.path, [name, '--help']), name)
+    t.strictSame(run(binary.path, [name, '--help'], env), run(binary.path, [name, '--help']), name)
     t.notOk(existsSync(trace))
   }
   t.equal(run(process.execPath, ['-e', ''], env).status, 0)

@@ -35,7 +35,7 @@ t.test('a machine with BIOS', async t => {
     await machine.ssh.copyIn(`${path}/in.bin`, '/root/in.bin', { sudo: true })
     await machine.ssh.copyOut('/root/in.bin', `${path}/out.bin`, { sudo: true })
     const { readFile } = await import('node:fs/promises')
-    t.same([...(await readFile(`${path}/out.bin`))], [0, 1, 2, 255])
+    t.strictSame([...(await readFile(`${path}/out.bin`))], [0, 1, 2, 255])
   })
 
   await t.test('is held and let go', async t => {
@@ -64,9 +64,9 @@ t.test('a machine with BIOS', async t => {
     )
     t.match(machine.boots[1], { slot: 'a', tries: 2 }, 'the try was refunded')
     const images = 'sudo cat /var/lib/docker/image/overlay2/repositories.json'
-    t.match(
-      JSON.parse(await said(machine, images)).Repositories,
-      { busybox: {} },
+    t.strictSame(
+      Object.keys(JSON.parse(await said(machine, images)).Repositories),
+      ['busybox'],
       'Docker has its image still',
     )
     await checkHealthy(t, machine)
@@ -74,7 +74,7 @@ t.test('a machine with BIOS', async t => {
 
   await t.test('shuts down at the power button', async t => {
     await machine.powerdown(SLOW_COMMAND_MS)
-    t.same(await machine.ended, { code: 0, signal: null })
+    t.strictSame(await machine.ended, { code: 0, signal: null })
     t.ok(machine.qmp.events.some(event => event.name === 'SHUTDOWN'))
   })
 })

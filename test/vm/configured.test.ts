@@ -58,9 +58,10 @@ t.test('from the first start to a change of mind', async t => {
   const machine = await startMachine(t, laboratory, {
     disk: { base: qcow2, format: 'qcow2' },
     firmwareFiles: { 'opt/io.orlop/config': '#cloud-config\nhostname: from-platform\n' },
+    // biome-ignore format: each flag stands beside its value
     extra: [
-      ...['-chardev', `socket,id=agent,path=${socket},server=on,wait=off`, '-device', 'virtio-serial'],
-      ...['-device', 'virtserialport,chardev=agent,name=org.qemu.guest_agent.0'],
+      '-chardev', `socket,id=agent,path=${socket},server=on,wait=off`, '-device', 'virtio-serial',
+      '-device', 'virtserialport,chardev=agent,name=org.qemu.guest_agent.0',
     ],
   })
   const checkAgent = async (when: string) => {

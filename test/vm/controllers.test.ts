@@ -106,11 +106,12 @@ async function boot({ devices, direct }: Controller, name: string, raw = images.
   const disk = join(work, `${name}.qcow2`)
   // The size of an SD card is a power of two.
   await laboratory.tools.run('qemu-img', ['create', '-q', '-f', 'qcow2', '-F', 'raw', '-b', raw, disk, '2G'])
+  // biome-ignore format: each flag stands beside its value
   const { file, args, env } = host.programs.command('qemu-system-x86_64', [
-    ...['-nodefaults', '-no-user-config', '-no-reboot', '-nographic', '-serial', 'stdio', '-m', '512'],
+    '-nodefaults', '-no-user-config', '-no-reboot', '-nographic', '-serial', 'stdio', '-m', '512',
     ...host.programs.dataFolders.flatMap(folder => ['-L', folder]),
-    ...['-machine', 'pc', '-accel', accelerator, '-cpu', cpuModel(accelerator)],
-    ...['-drive', `if=none,id=disk,format=qcow2,cache=unsafe,file=${comma(disk)}`],
+    '-machine', 'pc', '-accel', accelerator, '-cpu', cpuModel(accelerator),
+    '-drive', `if=none,id=disk,format=qcow2,cache=unsafe,file=${comma(disk)}`,
     ...devices.flatMap((device, at) => [
       '-device',
       at === devices.length - 1 ? `${device},drive=disk` : device,

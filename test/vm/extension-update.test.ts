@@ -25,9 +25,13 @@ const work = await mkdtemp(join(tmpdir(), 'orlop-extensions-'))
 t.teardown(() => rm(work, { recursive: true, force: true }))
 const { cache } = laboratory
 const { images } = await buildImage({
-  ...{ root: ROOT, out: join(work, 'out'), cache, progress: silent },
+  root: ROOT,
+  out: join(work, 'out'),
+  cache,
+  progress: silent,
   // A version of its own is compressed as the releases are: else a machine would find nothing of them in its slot.
-  ...{ quick: true, version: FIRST },
+  quick: true,
+  version: FIRST,
 })
 const releases = await Releases.open(join(work, 'releases'))
 t.teardown(() => releases.close())

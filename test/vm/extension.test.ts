@@ -36,7 +36,7 @@ t.test('what does not fit or is damaged is refused', async t => {
   await said(machine, `cp ${tree} bad.ext; printf x | dd of=bad.ext bs=1 seek=5000 conv=notrunc status=none`)
   t.match(await tried(`sudo extensionctl install ${nfs} bad.ext`), /bad\.ext.*\nstatus 1/)
   t.match(await tried(`extensionctl install ${tree}`), /root.*\nstatus 1/)
-  t.same(await list(), [], 'all of them or none')
+  t.strictSame(await list(), [], 'all of them or none')
   t.match(await tried('command -v tree'), /^status 1/)
 })
 
@@ -51,19 +51,19 @@ t.test('two are put in, and nothing else of the machine is restarted', async t =
   )
   t.match(await said(machine, 'tree --version'), /^tree v/)
   t.match(await tried('/usr/sbin/mount.nfs4 -V'), /nfs-utils/)
-  t.same(await states(), ['nfs used', 'tree used'])
+  t.strictSame(await states(), ['nfs used', 'tree used'])
   const after = await said(
     machine,
     'systemctl show -P MainPID containerd sshd systemd-networkd; cat /proc/uptime',
   )
-  t.same(after.split('\n').slice(0, -1), before.split('\n').slice(0, -1))
+  t.strictSame(after.split('\n').slice(0, -1), before.split('\n').slice(0, -1))
   t.match(await tried('sudo touch /usr/x'), 'Read-only file system')
 })
 
 t.test('they are there again at the first login after a restart', async t => {
   await restart(machine)
   t.match(await said(machine, 'tree --version'), /^tree v/)
-  t.same(await states(), ['nfs used', 'tree used'])
+  t.strictSame(await states(), ['nfs used', 'tree used'])
   t.equal(await said(machine, 'systemctl list-units --failed --no-legend'), '')
 })
 
@@ -81,9 +81,9 @@ t.test('one whose file was changed is left out, and the machine says so', async 
   )
   await restart(machine)
   t.match(await tried('tree --version'), /status 127/)
-  t.same(await states(), ['tree left-out'])
+  t.strictSame(await states(), ['tree left-out'])
   t.match(await said(machine, 'journalctl -b -o cat -u orlop-extensions'), /extension tree is left out: /)
   t.match(await said(machine, 'sudo slotctl status'), /good/)
   t.match(await tried(`sudo extensionctl install ${tree}`), /status 0/)
-  t.same(await states(), ['tree used'])
+  t.strictSame(await states(), ['tree used'])
 })

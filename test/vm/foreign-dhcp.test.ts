@@ -23,5 +23,5 @@ t.test('machines find the boot server, by BIOS and by UEFI', { skip }, async t =
   })
   const pieces = []
   for await (const piece of child.stdout) pieces.push(piece)
-  t.same(JSON.parse(Buffer.concat(pieces).toString()), { bios: 'core-07', uefi: 'core-07' })
+  t.strictSame(JSON.parse(Buffer.concat(pieces).toString()), { bios: 'core-07', uefi: 'core-07' })
 })

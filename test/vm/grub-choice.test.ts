@@ -40,7 +40,9 @@ t.test('GRUB decides as chooseSlot does', async t => {
   const chooser = /^# --- chooser begins$[\s\S]*^# --- chooser ends$/m.exec(config)?.[0]
   t.ok(chooser, 'grub.cfg has a chooser')
   const script = [
-    ...['serial --unit=0 --speed=115200', 'terminal_output serial', chooser],
+    'serial --unit=0 --speed=115200',
+    'terminal_output serial',
+    chooser,
     ...environments.map((environment, index) => {
       const names = ['order', 'a_tries', 'a_good', 'b_tries', 'b_good']
       const assignments = names.map(name => `set ${name}="${environment.get(name) ?? ''}"`)
@@ -112,22 +114,26 @@ t.test('tries are burnt on the disk over resets; then the other slot; then the l
     `slot=${slot} tries=${left}`,
     `quiet orlop.slot=${slot} orlop.tries=${left}${more}`,
   ]
-  t.same(story, [
+  t.strictSame(story, [
     ...[...boot('a', 2), ...boot('a', 1), ...boot('a', 0), ...boot('b', 1), ...boot('b', 0)],
     ...[...boot('b', 0, ' orlop.lastresort=1'), ...boot('b', 0, ' orlop.lastresort=1')],
   ])
-  t.same(decodeState(after), slotState('a', EMPTY_SLOT, { tries: 0, good: true }))
+  t.strictSame(decodeState(after), slotState('a', EMPTY_SLOT, { tries: 0, good: true }))
   t.equal(decodeEnvironment(after).get('saved_entry'), 'not\\ours', 'variables of others survive')
 })
 
 t.test('a slot that can not be loaded loses its tries', async t => {
   const grubenv = encodeState(slotState('a', { tries: 2, good: true }, GOOD_SLOT))
   const { story, block } = await boots(t, { ...whole, 'a/vmlinuz': '', 'grub/grubenv': grubenv }, 6)
-  t.same(story, [
-    ...['slot=a tries=1', 'can not load slot=a', 'slot=a tries=0', 'can not load slot=a'],
-    ...['slot=b tries=2', 'quiet orlop.slot=b orlop.tries=2'],
+  t.strictSame(story, [
+    'slot=a tries=1',
+    'can not load slot=a',
+    'slot=a tries=0',
+    'can not load slot=a',
+    'slot=b tries=2',
+    'quiet orlop.slot=b orlop.tries=2',
   ])
-  t.same(decodeState(block), slotState('a', { tries: 0, good: true }, { tries: 2, good: true }))
+  t.strictSame(decodeState(block), slotState('a', { tries: 0, good: true }, { tries: 2, good: true }))
 })
 
 t.test('what is damaged is not started; as the last resort the other slot is tried at once', async t => {
@@ -151,9 +157,9 @@ t.test('what is damaged is not started; as the last resort the other slot is tri
   const grubenv = encodeState(slotState('a', { tries: 0, good: true }, EMPTY_SLOT))
   for (const [fault, files] of Object.entries(faults)) {
     const { story } = await boots(t, { ...whole, ...files, 'grub/grubenv': grubenv }, 3)
-    t.same(
+    t.strictSame(
       story,
-      [...['slot=a tries=0', 'can not load slot=a'], 'quiet orlop.slot=b orlop.tries=0 orlop.lastresort=1'],
+      ['slot=a tries=0', 'can not load slot=a', 'quiet orlop.slot=b orlop.tries=0 orlop.lastresort=1'],
       fault,
     )
   }
@@ -163,7 +169,7 @@ t.test('a lost list of checksums does not keep a whole kernel from booting', asy
   const grubenv = encodeState(slotState('a', GOOD_SLOT, GOOD_SLOT))
   const files = { ...whole, 'a/checksums': undefined, 'grub/grubenv': grubenv }
   const { story } = await boots(t, files, 2)
-  t.same(story, ['slot=a tries=2', 'quiet orlop.slot=a orlop.tries=2'])
+  t.strictSame(story, ['slot=a tries=2', 'quiet orlop.slot=a orlop.tries=2'])
 })
 
 t.test('without a usable block the machine still comes up', async t => {
@@ -177,6 +183,6 @@ t.test('without a usable block the machine still comes up', async t => {
     'a block with nothing in it': encodeEnvironment(new Map()),
   })) {
     const { story } = await boots(t, { ...whole, 'grub/grubenv': block }, 2)
-    t.same(story, ['slot=a tries=0', 'quiet orlop.slot=a orlop.tries=0 orlop.lastresort=1'], name)
+    t.strictSame(story, ['slot=a tries=0', 'quiet orlop.slot=a orlop.tries=0 orlop.lastresort=1'], name)
   }
 })

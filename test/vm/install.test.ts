@@ -42,7 +42,8 @@ t.test('from memory to a disk, and from the disk to a configured machine', async
   const words = 'console=ttyS0,115200n8 panic=60 quiet loglevel=4 ro rootfstype=ramfs'
   const machine = await startMachine(t, laboratory, {
     folder,
-    ...{ disk: { blockdevs: log.blockdevs }, diskBus: 'ahci' },
+    disk: { blockdevs: log.blockdevs },
+    diskBus: 'ahci',
     unsafeFlush: true,
     kernel: { image: vmlinuz, initrd, commandLine: `${words} orlop.files=${server.url}` },
   })
@@ -112,7 +113,7 @@ async function provePartitionsLast(t: Test, path: string): Promise<void> {
   const flush = log.entries.findLastIndex((entry, index) => index < table && entry.flush)
   const late = writes.filter(index => index > flush && log.entries[index]!.sector >= HEAD_SECTORS)
   t.ok(flush > 0 && writes.filter(index => index < flush).length > WRITES_MIN, `${writes.length} writes`)
-  t.same(late, [], 'the table is written when all else is on the disk')
+  t.strictSame(late, [], 'the table is written when all else is on the disk')
 }
 
 async function writesTo(path: string): Promise<number[]> {
@@ -131,7 +132,8 @@ async function recordedDisk(folder: string) {
     laboratory.host.programs,
   )
   return {
-    ...{ path, disk },
+    path,
+    disk,
     blockdevs: [
       'driver=file,node-name=log,filename=writes.log',
       'driver=qcow2,node-name=written,file.driver=file,file.filename=disk.qcow2',

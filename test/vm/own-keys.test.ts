@@ -31,8 +31,13 @@ const passphrases = new Passphrases({ text: 'correct horse battery', source: 'th
 await makeOwner(join(work, 'keys'), 'Harbour', passphrases)
 const owner = await readOwner(join(work, 'keys'), passphrases)
 const { images } = await buildImage({
-  ...{ root: ROOT, out: join(work, 'out'), cache: laboratory.cache, progress: silent },
-  ...{ version: FIRST, quick: true, owner },
+  root: ROOT,
+  out: join(work, 'out'),
+  cache: laboratory.cache,
+  progress: silent,
+  version: FIRST,
+  quick: true,
+  owner,
 })
 const releases = await Releases.open(join(work, 'releases'))
 t.teardown(() => releases.close())
@@ -40,7 +45,8 @@ await releases.offer(SECOND, parts => parts, owner)
 
 const setUp = laboratory.tools.path('usr/share/OVMF/OVMF_VARS_4M.fd')
 const machine = await startMachine(t, withSecureBoot(laboratory, setUp), {
-  ...{ folder, disk: { base: images.raw, format: 'raw' } },
+  folder,
+  disk: { base: images.raw, format: 'raw' },
   ...SECURE_MACHINE,
 })
 

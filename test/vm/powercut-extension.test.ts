@@ -79,8 +79,8 @@ t.test(`every cut leaves the one set or the other (seed ${seed})`, async t => {
   const log = await openLog(recording.log)
   t.teardown(() => log.file.close())
   const { count, sets, problems } = await tryCuts(log, PARTIAL)
-  t.same(problems, [])
-  t.same([...sets.keys()].toSorted(), ['nfs,tree', 'tree'])
+  t.strictSame(problems, [])
+  t.strictSame([...sets.keys()].toSorted(), ['nfs,tree', 'tree'])
   t.comment(`cuts examined: ${count}, of which ${sets.get('tree')} old and ${sets.get('nfs,tree')} new`)
 })
 

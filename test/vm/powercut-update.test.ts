@@ -41,7 +41,8 @@ const { images } = await buildImage({
   cache: lab.cache,
   progress: silent,
   // A version of its own is compressed as the release is: else a machine would find nothing of it in its slot.
-  ...{ quick: true, version: '98.0.0' },
+  quick: true,
+  version: '98.0.0',
 })
 const releases = await Releases.open(join(work, 'releases'))
 t.teardown(() => releases.close())
@@ -76,19 +77,29 @@ const recording = await recordUpdate(
 const { log, size } = recording
 const endOf = (phase: string): number => recording.phases.find(({ name }) => name === phase)!.end
 const logged: LoggedUpdate = {
-  ...{ base: images.raw, size, verity: root.verity, slot: partitionOf(original.gpt, 'ROOT-B') },
-  ...{ begin: endOf('first boot'), end: endOf('installed') },
+  base: images.raw,
+  size,
+  verity: root.verity,
+  slot: partitionOf(original.gpt, 'ROOT-B'),
+  begin: endOf('first boot'),
+  end: endOf('installed'),
 }
 
 t.test(`every cut leaves the whole old or the whole new system (seed ${seed})`, async t => {
   const proof = await provePowerCuts({
-    ...{ base: images.raw, original, log, size, work, tools, seed },
+    base: images.raw,
+    original,
+    log,
+    size,
+    work,
+    tools,
+    seed,
     partialFlushes: 20,
     partialCuts: { state: 1, critical: PARTIAL },
     note: line => t.comment(line),
   })
   tried = proof.tried
-  for (const { cut, seen } of tried) if (seen.problems.length > 0) t.same(seen.problems, [], cut.name)
+  for (const { cut, seen } of tried) if (seen.problems.length > 0) t.strictSame(seen.problems, [], cut.name)
   const next = (slot: string): Tried[] => tried.filter(one => one.seen.next === slot)
   t.ok(next('a').length > 20 && next('b').length > 5, `${next('a').length} old, ${next('b').length} new`)
   t.comment(
@@ -96,7 +107,7 @@ t.test(`every cut leaves the whole old or the whole new system (seed ${seed})`, 
   )
 
   const written = await openLog(log)
-  t.same(await slotProblems(logged, written, tried, work), [])
+  t.strictSame(await slotProblems(logged, written, tried, work), [])
   await written.file.close()
 })
 
@@ -104,7 +115,14 @@ for (const mistake of MISTAKES)
   t.test(`a planted mistake is found: ${mistake.name}`, async t => {
     const change = async (written: WriteLog) => await mistake.plant(logged, written)
     const proof = await provePowerCuts({
-      ...{ base: images.raw, original, log, size, work, tools, seed, change },
+      base: images.raw,
+      original,
+      log,
+      size,
+      work,
+      tools,
+      seed,
+      change,
       partialFlushes: 0,
       partialCuts: { state: 0, critical: 0 },
     })

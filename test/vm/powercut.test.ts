@@ -98,14 +98,14 @@ t.test('a superblock torn at unmount costs no state', async t => {
   await rm(once)
 
   const { problems } = await examineDisk(files, original, { esp: true, state: true }, tools)
-  t.same(problems, [])
+  t.strictSame(problems, [])
   const { slot, system, failedUnits, stateLost } = await bootOnce(
     cut,
     join(work, 'boot-torn'),
     files.disk,
     lab.host,
   )
-  t.same({ slot, system, failedUnits, stateLost }, healthy)
+  t.strictSame({ slot, system, failedUnits, stateLost }, healthy)
   await replay.close()
   await log.file.close()
 })
@@ -117,7 +117,7 @@ async function record(t: Test) {
   let made: Awaited<ReturnType<typeof recordFirstBoots>> | undefined
   await t.test('two boots and a shutdown are recorded', async t => {
     made = await recordFirstBoots(image, join(work, 'machine'), lab.host, line => t.comment(line))
-    t.same(
+    t.strictSame(
       made.phases.map(phase => phase.name),
       ['first boot', 'settled', 'second boot', 'shutdown'],
     )
@@ -127,7 +127,13 @@ async function record(t: Test) {
 
 async function proveAndBoot({ log, size }: { log: string; size: number }): Promise<void> {
   const options: ProofOptions = {
-    ...{ base: image, original, log, size, work, tools, seed },
+    base: image,
+    original,
+    log,
+    size,
+    work,
+    tools,
+    seed,
     partialFlushes: 40,
     partialCuts: { state: 1, critical: 8 },
   }
@@ -136,7 +142,7 @@ async function proveAndBoot({ log, size }: { log: string; size: number }): Promi
     const proof = await provePowerCuts({ ...options, note: line => t.comment(line) })
     tried = proof.tried
     for (const { cut, seen } of tried) {
-      t.same(seen.problems, [], cut.name)
+      t.strictSame(seen.problems, [], cut.name)
     }
     // The faults have fired: there were many flush points, and they left different disks.
     t.ok(proof.flushes >= FLUSHES_MIN, `${proof.flushes} flush points, ${tried.length} cuts`)
@@ -167,7 +173,7 @@ async function proveAndBoot({ log, size }: { log: string; size: number }): Promi
     )
     t.ok(booted.length > 0)
     for (const { cut, slot, system, failedUnits, stateLost, stateMiB } of booted) {
-      t.same({ slot, system, failedUnits, stateLost }, healthy, cut.name)
+      t.strictSame({ slot, system, failedUnits, stateLost }, healthy, cut.name)
       t.ok(stateMiB > 1024, `STATE has grown: ${stateMiB} MiB`)
     }
   })

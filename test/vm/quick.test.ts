@@ -30,7 +30,7 @@ t.test('without a released image a larger one is made, and it boots', async t =>
     cache: await Cache.open(cacheFolder),
   })
   t.match(images.raw, /-quick\.raw$/)
-  t.same(twins, [images.raw])
+  t.strictSame(twins, [images.raw])
   t.ok(sizes.root > released.sizes.root)
   for (const { name, problem } of await verifyDisk(images.raw, laboratory.tools))
     t.equal(problem, undefined, name)
@@ -45,5 +45,5 @@ t.test('when the released one is built it is taken, and both are known for the s
   t.notMatch(images.raw, /-quick\.raw$/)
   t.equal(rootHash, released.rootHash)
   t.equal((await stat(images.raw)).size, released.sizes.raw)
-  t.same(twins, [images.raw, images.raw.replace('.raw', '-quick.raw')])
+  t.strictSame(twins, [images.raw, images.raw.replace('.raw', '-quick.raw')])
 })

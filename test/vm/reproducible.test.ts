@@ -87,27 +87,27 @@ async function checkInterrupted(t: Test, said: Said, tookMs: number): Promise<vo
   else saysOneLine(t, said, /interrupted; run the same command again/)
   t.ok(tookMs < STOP_MS_MAX, 'it stops soon')
   const left = existsSync(out) ? await readdir(out) : []
-  t.same(
+  t.strictSame(
     left.filter(name => name.endsWith('.raw') || name.endsWith('.json')),
     [],
     'no image',
   )
   const partial = existsSync(join(cache, 'partial')) ? await readdir(join(cache, 'partial')) : []
-  t.same(said.code === null ? [] : partial, [], 'no work under way is left')
+  t.strictSame(said.code === null ? [] : partial, [], 'no work under way is left')
 }
 
 t.test('goes on to bytes that are identical to those of another place', async t => {
   const said = await build(['--json'])
   t.equal(said.stderr, '')
   if (!t.equal(said.code, 0)) return
-  t.same(
+  t.strictSame(
     (await readdir(out)).filter(name => name.startsWith('.') || name.includes('partial')),
     [],
   )
   const there: BuildResult = JSON.parse(said.stdout)
   t.equal(await sha256File(there.binary.path), await sha256File(here.binary.path), 'the binary')
   t.equal(there.rootHash, here.rootHash, 'the root hash')
-  t.same(there.sizes, here.sizes)
+  t.strictSame(there.sizes, here.sizes)
   t.equal(await sha256File(there.sbom), await sha256File(here.sbom), 'the bill of materials')
   const same = (await sha256File(there.images.raw)) === (await sha256File(here.images.raw))
   t.ok(same, 'the raw image')

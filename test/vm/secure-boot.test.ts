@@ -49,6 +49,6 @@ t.test(
       ...SECURE_MACHINE,
     })
     await machine.console.waitFor('Access Denied', { timeoutMs: GRUB_MS })
-    t.same(machine.boots, [])
+    t.strictSame(machine.boots, [])
   },
 )

@@ -30,14 +30,15 @@ const machine = await startMachine(t, laboratory, {
   folder: join(home, 'machines/test'),
   disk: { base: images.raw, format: 'raw' },
   firmware: 'uefi',
+  // biome-ignore format: each flag stands beside its value
   extra: [
-    ...['-chardev', `socket,id=agent,path=${agentSocket},server=on,wait=off`, '-device', 'virtio-serial-pci'],
-    ...['-device', 'virtserialport,chardev=agent,name=org.qemu.guest_agent.0'],
-    ...['-device', 'ipmi-bmc-sim,id=bmc', '-device', 'isa-ipmi-kcs,bmc=bmc'],
-    ...['-blockdev', `driver=file,node-name=data,filename=${await emptyDisk('data')}`],
-    ...['-device', 'nvme,drive=data,serial=data'],
-    ...['-blockdev', 'driver=null-co,node-name=swap,size=16777216,read-zeroes=on'],
-    ...['-device', 'virtio-blk-pci,drive=swap,serial=scratch'],
+    '-chardev', `socket,id=agent,path=${agentSocket},server=on,wait=off`, '-device', 'virtio-serial-pci',
+    '-device', 'virtserialport,chardev=agent,name=org.qemu.guest_agent.0',
+    '-device', 'ipmi-bmc-sim,id=bmc', '-device', 'isa-ipmi-kcs,bmc=bmc',
+    '-blockdev', `driver=file,node-name=data,filename=${await emptyDisk('data')}`,
+    '-device', 'nvme,drive=data,serial=data',
+    '-blockdev', 'driver=null-co,node-name=swap,size=16777216,read-zeroes=on',
+    '-device', 'virtio-blk-pci,drive=swap,serial=scratch',
   ],
 })
 const servers = await buildServers(laboratory, await machineFolder(t))

@@ -52,7 +52,7 @@ t.test('one flipped bit in the active slot', async t => {
   )
   const machine = await startMachine(t, laboratory, { folder, disk })
   const last = await machine.waitBoot({ count: 4 })
-  t.same(
+  t.strictSame(
     machine.boots.map(boot => [boot.slot, boot.tries, boot.version !== undefined]),
     [
       ['a', 2, false],
@@ -84,13 +84,14 @@ t.test('a slot that does not become healthy', async t => {
   const check = (slots: string) => `#!/bin/sh\n! grep -q 'orlop.slot=[${slots}]' /proc/cmdline\n`
   const path = '/etc/orlop/health.d/50-test'
   const machine = await startMachine(t, laboratory, {
-    ...{ folder, disk },
+    folder,
+    disk,
     credentials: { 'tmpfiles.extra': `d /etc/orlop/health.d 0755 root root -\n` },
     guestFiles: [{ path, mode: '0755', content: check('a') }],
   })
   t.match(await machine.waitBoot().catch((error: unknown) => error), /boot 1 failed/)
   await machine.waitBoot({ count: 2 })
-  t.same(
+  t.strictSame(
     machine.boots.map(boot => [
       boot.slot,
       boot.tries,

@@ -101,8 +101,18 @@ t.test('toolbox without Docker', async t => {
     ip -4 address | grep -o 10.0.2.15/; grep -o from-hosts /etc/hosts; grep -o -m 1 ^nameserver /etc/resolv.conf
     mount -t tmpfs none /tmp && echo privileged; cat; exit 7`
   t.strictSame((await tried(`echo input | toolbox sh -c '${look}'`)).split('\n'), [
-    ...['/one', '/two', 'systemd', 'patient', '/dev/vda', '/media/root/run/orlop/boot-complete'],
-    ...['10.0.2.15/', 'from-hosts', 'nameserver', 'privileged', 'input', 'status 7'],
+    '/one',
+    '/two',
+    'systemd',
+    'patient',
+    '/dev/vda',
+    '/media/root/run/orlop/boot-complete',
+    '10.0.2.15/',
+    'from-hosts',
+    'nameserver',
+    'privileged',
+    'input',
+    'status 7',
   ])
   t.equal(await tried('TOOLBOX_USER=nobody toolbox id -un'), 'nobody\nstatus 0')
   t.match(await tried(`printf 'tty; exit 5\\n' | script -qec toolbox /dev/null`), /\/dev\/pts\/0.*status 5$/s)

@@ -41,7 +41,7 @@ async function openPorts(machine: Machine): Promise<string[]> {
 async function checkPorts(t: Test, machine: Machine, by: RegExp, expected: string[]): Promise<void> {
   const open = await openPorts(machine)
   const documented = documentedPorts(by)
-  t.same(
+  t.strictSame(
     open.filter(port => !documented.includes(port)),
     [],
     `open, and not in docs/security.md: ${open}`,
@@ -92,7 +92,7 @@ t.test('a machine, and what it stands on', async t => {
     await said(machine, 'until journalctl -u update-server -o cat | grep -q "answers at"; do sleep 1; done')
     const token = await said(machine, make)
     const ask = (path: string) => `curl -sS -H 'Authorization: Bearer ${token}' localhost:8000${path}`
-    t.same(JSON.parse(await said(machine, ask('/api/v1/session'))), { role: 'admin' })
+    t.strictSame(JSON.parse(await said(machine, ask('/api/v1/session'))), { role: 'admin' })
     t.match(await said(machine, ask('/')), /<title>/)
     t.equal(await said(machine, 'ps -o user= -p $(systemctl show -P MainPID update-server)'), 'updates')
     t.equal(await said(machine, 'sudo stat -c "%U %a" /var/lib/update-server/updates.db'), 'updates 600')

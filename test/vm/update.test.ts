@@ -32,7 +32,8 @@ const { images, version: first } = await buildImage({
   cache,
   progress: silent,
   // A version of its own is compressed as the releases are: else a machine would find nothing of them in its slot.
-  ...{ quick: true, version: '89.0.0' },
+  quick: true,
+  version: '89.0.0',
 })
 const releases = await Releases.open(join(work, 'releases'))
 t.teardown(() => releases.close())
@@ -211,7 +212,7 @@ async function emptyRoot(): Promise<SlotParts['root']> {
 
 t.test('a good one', async t => {
   await offer('92.0.0')
-  t.same(await update(), { isInstalled: true, reason: '' })
+  t.strictSame(await update(), { isInstalled: true, reason: '' })
   const boots = machine.boots.length
   await machine.ssh.exec('sudo systemctl reboot')
   await machine.waitBoot({ count: boots + 1, timeoutMs: patience(BOOT_MS) })

@@ -13,8 +13,12 @@ t.setTimeout(FILE_TIMEOUT_MS)
 t.test('a machine of the variant minimal', async t => {
   const laboratory = await openLaboratory()
   const { images } = await buildImage({
-    ...{ root: ROOT, out: await machineFolder(t), cache: laboratory.cache, progress: silent },
-    ...{ variant: 'minimal', quick: true },
+    root: ROOT,
+    out: await machineFolder(t),
+    cache: laboratory.cache,
+    progress: silent,
+    variant: 'minimal',
+    quick: true,
   })
   const machine = await startMachine(t, laboratory, { disk: { base: images.raw, format: 'raw' } })
   t.match(await machine.waitBoot(), { slot: 'a', rooted: true })

@@ -30,8 +30,16 @@ async function written(folder: string, commands: readonly string[]) {
 t.test('the log replayed is the disk', async t => {
   const folder = t.testdir()
   const { disk, base, log } = await written(folder, [
-    ...['write -P 65 4k 1k', 'write -P 66 4608 512', 'flush', 'write -P 67 60k 300k', 'discard 128k 64k'],
-    ...['flush', 'write -z 512k 8k', 'write -P 68 1048064 512', 'write -f -P 69 0 512', 'write -P 70 512 1k'],
+    'write -P 65 4k 1k',
+    'write -P 66 4608 512',
+    'flush',
+    'write -P 67 60k 300k',
+    'discard 128k 64k',
+    'flush',
+    'write -z 512k 8k',
+    'write -P 68 1048064 512',
+    'write -f -P 69 0 512',
+    'write -P 70 512 1k',
   ])
   const opened = await openLog(log)
   const replay = await Replay.begin(base, SIZE, opened, join(folder, 'work'))

@@ -85,7 +85,7 @@ async function withEnv(t: Test, fleet: Fleet): Promise<void> {
 
 async function version(t: Test, fleet: Fleet): Promise<void> {
   const { out, status } = await spawnFleetctl(['version'], { env: fleet.env() })
-  t.same({ out, status }, { out: `fleetctl version ${FLEET_VERSION}\n`, status: 0 })
+  t.strictSame({ out, status }, { out: `fleetctl version ${FLEET_VERSION}\n`, status: 0 })
   t.match((await spawnFleetctl(['help'], { env: fleet.env() })).out, FLEET_VERSION)
 }
 

@@ -123,8 +123,9 @@ export class Guest {
   async #open(): Promise<ChildProcessWithoutNullStreams> {
     const { folder, sshPort, socketPath } = this.place
     await rm(socketPath, { force: true })
+    // biome-ignore format: each flag stands beside its value
     const words = [
-      ...['-o', 'ExitOnForwardFailure=yes', '-L', `${socketPath}:${API_SOCKET}`],
+      '-o', 'ExitOnForwardFailure=yes', '-L', `${socketPath}:${API_SOCKET}`,
       ...sshArguments({ user: 'core', port: sshPort }, 'exec sudo bash', false),
     ]
     const { file, args, env } = this.#programs.command('ssh', words)

@@ -42,7 +42,7 @@ async function list(t: Test, fleet: Fleet): Promise<void> {
   const { status, type, body } = await ask(fleet, MACHINES)
   t.equal(status, 200)
   t.match(type, JSON_TYPE)
-  t.same(
+  t.strictSame(
     (JSON.parse(body) as { machines: { id: string }[] }).machines.map(({ id }) => id).sort(),
     fleet.members.map(({ id }) => id).sort(),
   )
@@ -82,7 +82,7 @@ async function patch(t: Test, fleet: Fleet): Promise<void> {
     { hostname: names[2] },
   ]
   await fleet.until('the new metadata', async () => (await metadata(fleet))[1]?.ping === 'pong')
-  t.same(await metadata(fleet), merged)
+  t.strictSame(await metadata(fleet), merged)
   const paths = [one, two].flatMap(({ id }) => [`/${id}/metadata/foo`, `/${id}/metadata/ping`])
   const removed = await ask(
     fleet,
@@ -92,7 +92,7 @@ async function patch(t: Test, fleet: Fleet): Promise<void> {
   t.equal(removed.status, 204)
   t.match(removed.type, JSON_TYPE)
   await fleet.until('no such metadata', async () => (await metadata(fleet))[1]?.ping === undefined)
-  t.same(
+  t.strictSame(
     await metadata(fleet),
     names.map(hostname => ({ hostname })),
   )

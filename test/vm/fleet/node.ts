@@ -103,7 +103,7 @@ async function connectivityLoss(t: Test, fleet: Fleet): Promise<void> {
         return err.includes('unable to communicate with etcd')
       })
     await setTimeout(OUTAGE_SECONDS * 1000)
-    t.same(await statesOf(fleet, "'loss-*'"), states, what)
+    t.strictSame(await statesOf(fleet, "'loss-*'"), states, what)
   }
   await fleet.everywhere(() => `iptables -I ${RULE} REJECT --reject-with tcp-reset`)
   try {
@@ -116,7 +116,7 @@ async function connectivityLoss(t: Test, fleet: Fleet): Promise<void> {
     for (const count of counts) t.ok(Number(count) > 0, `${count} packets were refused`)
   }
   await fleet.untilMachines(fleet.members.length)
-  t.same(await statesOf(fleet, "'loss-*'"), states, 'when it is back')
+  t.strictSame(await statesOf(fleet, "'loss-*'"), states, 'when it is back')
   await fleet.everywhere(() => 'systemctl stop etcd2')
   try {
     await outage('while the store is down')
@@ -125,7 +125,7 @@ async function connectivityLoss(t: Test, fleet: Fleet): Promise<void> {
   }
   await fleet.untilMachines(fleet.members.length)
   await setTimeout(AFTER_SECONDS * 1000)
-  t.same(await statesOf(fleet, "'loss-*'"), states, 'and after')
+  t.strictSame(await statesOf(fleet, "'loss-*'"), states, 'and after')
   await fleet.until('the lists as they were', () => isListed(text => text === listed), {
     seen: () => `\n${now}\ninstead of\n${listed}`,
   })

@@ -74,14 +74,14 @@ async function oneWayConflict(t: Test, fleet: Fleet): Promise<void> {
     'oneway-second.service': sleeper([FIRST]),
   })
   await fleet.said('start', paths[0]!)
-  t.same([...(await fleet.untilRunning(1)).keys()], [first])
+  t.strictSame([...(await fleet.untilRunning(1)).keys()], [first])
   await fleet.said('start', '--no-block', paths[1]!)
   await fleet.until('a reason', async () =>
     /conflict/.test((await fleet.unit('oneway-second.service')).reason ?? ''),
   )
-  t.same([...(await fleet.untilRunning(1)).keys()], [first], 'the one that was there stays')
+  t.strictSame([...(await fleet.untilRunning(1)).keys()], [first], 'the one that was there stays')
   await fleet.said('destroy', first)
-  t.same([...(await fleet.untilRunning(1)).keys()], ['oneway-second.service'])
+  t.strictSame([...(await fleet.untilRunning(1)).keys()], ['oneway-second.service'])
 }
 
 async function multipleConflicts(t: Test, fleet: Fleet): Promise<void> {
@@ -166,7 +166,7 @@ async function globalUnits(t: Test, fleet: Fleet): Promise<void> {
       .map(({ machineID }) => machineID)
       .sort()
   const ids = fleet.members.map(({ id }) => id).sort()
-  t.same(await machines(), ids)
+  t.strictSame(await machines(), ids)
   t.equal(
     (await fleet.said('status', 'global.everywhere.service')).match(/Active: active \(running\)/g)?.length,
     3,
@@ -177,7 +177,7 @@ async function globalUnits(t: Test, fleet: Fleet): Promise<void> {
   const restarted = await fleet.said('restart', '--rolling', 'global.everywhere.service')
   t.equal(restarted.match(/Unit global\.everywhere\.service launched on/g)?.length, 3)
   await fleet.untilRunning(5)
-  t.same(await machines(), ids)
+  t.strictSame(await machines(), ids)
   for (const [at, id] of (await show()).entries()) t.not(id, before[at], 'it was restarted')
 }
 
@@ -191,6 +191,6 @@ async function globalConflicts(t: Test, fleet: Fleet): Promise<void> {
   // The original exits silently with 0. Here fleetctl reports that the unit runs nowhere.
   t.match(await fleet.run(['start', second!]), { status: 1, err: /runs nowhere: .* conflicts/ })
   const states = await fleet.running()
-  t.same(new Set(states.map(({ name }) => name)), new Set(['global-conflict.0.service']))
+  t.strictSame(new Set(states.map(({ name }) => name)), new Set(['global-conflict.0.service']))
   t.equal(new Set(states.map(({ machineID }) => machineID)).size, 3)
 }

@@ -61,10 +61,10 @@ async function unitFlow(t: Test, fleet: Fleet): Promise<void> {
   t.equal(await show(), 'loaded\ninactive\ndead')
   t.equal(await guest.said('cat /run/fleet/units/flow.service'), text.trimEnd())
   await fleet.until('its state', async () => (await state()) !== undefined)
-  t.same(await state(), expected('inactive', 'dead', 'loaded'))
+  t.strictSame(await state(), expected('inactive', 'dead', 'loaded'))
   await fleet.said('start', 'flow.service')
   t.equal(await show(), 'loaded\nactive\nrunning')
-  t.same(await state(), expected('active', 'running', 'launched'))
+  t.strictSame(await state(), expected('active', 'running', 'launched'))
   await fleet.said('unload', 'flow.service')
   await fleet.until(
     'an empty folder',
@@ -139,8 +139,8 @@ async function jumpClock(t: Test, fleet: Fleet): Promise<void> {
       await guest.said(`date -s "$(date -d '${sign}1 hour')"`)
       t.equal(await skew(), hours, 'the clock has jumped')
       await guest.said(`sleep ${CALM_SECONDS}`)
-      t.same(await list(), listed, 'nothing has moved')
-      t.same(await states(), before, 'nothing was stopped or started')
+      t.strictSame(await list(), listed, 'nothing has moved')
+      t.strictSame(await states(), before, 'nothing was stopped or started')
       t.equal((await fleet.members[0]!.api.machines()).length, 3)
     }
   } finally {

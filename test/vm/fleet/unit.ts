@@ -54,7 +54,7 @@ export const UNIT_TESTS: readonly FleetTest[] = [
 
 async function runnable(t: Test, fleet: Fleet): Promise<void> {
   await fleet.said('start', await fleet.write('runnable.service', HELLO))
-  t.same([...(await fleet.untilRunning(1)).keys()], ['runnable.service'])
+  t.strictSame([...(await fleet.untilRunning(1)).keys()], ['runnable.service'])
 }
 
 /** `bringAndUndo` adds many units in one command and undoes them one by one. Round two undoes them in one command. */
@@ -68,7 +68,11 @@ async function bringAndUndo(
   for (let round = 1; round <= rounds; round++) {
     await fleet.said(command, ...names.map(name => `${fleet.folder}/${name}`))
     await fleet.until(`${count} units`, async () => (await counted(fleet)) === count)
-    t.same(await fleet.listed('list-unit-files', '--fields=unit'), names, `all are listed, round ${round}`)
+    t.strictSame(
+      await fleet.listed('list-unit-files', '--fields=unit'),
+      names,
+      `all are listed, round ${round}`,
+    )
     for (const words of round === 1 ? names.map(name => [name]) : [names]) await fleet.said(undo, ...words)
     await fleet.until('none', async () => (await counted(fleet)) === 0)
     t.equal(await counted(fleet), 0, `none is left, round ${round}`)
@@ -104,7 +108,7 @@ async function restart(t: Test, fleet: Fleet): Promise<void> {
     )
   const before = await invocations()
   await fleet.said('restart', ...names)
-  t.same(await fleet.untilRunning(3), places, 'where they were')
+  t.strictSame(await fleet.untilRunning(3), places, 'where they were')
   for (const [at, id] of (await invocations()).entries()) t.not(id, before[at], `${names[at]} was restarted`)
   await fleet.said('stop', ...names)
   await fleet.until('none that runs', async () => (await fleet.running()).length === 0)
@@ -142,5 +146,5 @@ async function listOrder(t: Test, fleet: Fleet): Promise<void> {
   await fleet.write('order@.service', sleeper())
   const names = Array.from({ length: 20 }, (_, at) => `order@${String(at + 1).padStart(2, '0')}.service`)
   await fleet.said('submit', ...[...names].reverse().map(name => `${fleet.folder}/${name}`))
-  t.same(await fleet.listed('list-unit-files', '--fields', 'unit'), names)
+  t.strictSame(await fleet.listed('list-unit-files', '--fields', 'unit'), names)
 }

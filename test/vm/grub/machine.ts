@@ -20,11 +20,12 @@ export async function bootUntil(
   enough: (lines: readonly string[]) => boolean,
 ): Promise<string[]> {
   const programs = choosePrograms(tools, process.env)
+  // biome-ignore format: each flag stands beside its value
   const command = programs.command('qemu-system-x86_64', [
     ...programs.dataFolders.flatMap(folder => ['-L', folder]),
-    ...['-no-user-config', '-nodefaults', '-machine', 'pc', '-accel', 'tcg', '-m', String(MEMORY_MIB)],
-    ...['-display', 'none', '-serial', 'stdio', '-boot', 'c'],
-    ...['-drive', `file=${disk.replaceAll(',', ',,')},format=raw,if=virtio,cache=unsafe`],
+    '-no-user-config', '-nodefaults', '-machine', 'pc', '-accel', 'tcg', '-m', String(MEMORY_MIB),
+    '-display', 'none', '-serial', 'stdio', '-boot', 'c',
+    '-drive', `file=${disk.replaceAll(',', ',,')},format=raw,if=virtio,cache=unsafe`,
   ])
   const child = spawn(command.file, command.args, { env: command.env, stdio: ['ignore', 'pipe', 'pipe'] })
   const transcript = new Transcript()

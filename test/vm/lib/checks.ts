@@ -18,16 +18,16 @@ export async function checkContainers(t: Test, machine: Machine): Promise<void> 
   const run = await machine.ssh.exec('docker run --rm busybox /bin/echo hello world', {
     timeoutMs: SLOW_COMMAND_MS,
   })
-  t.same({ code: run.code, stdout: run.stdout }, { code: 0, stdout: 'hello world\n' }, run.stderr)
+  t.strictSame({ code: run.code, stdout: run.stdout }, { code: 0, stdout: 'hello world\n' }, run.stderr)
   t.match(await said(machine, 'sudo ctr version'), /Server:\s+Version:/)
 }
 
 /** `checkRoot` asserts that the root is read through dm-verity and cannot be made writable. */
 export async function checkRoot(t: Test, machine: Machine): Promise<void> {
   const [source, type, options] = (await said(machine, 'findmnt -no SOURCE,FSTYPE,OPTIONS /')).split(/\s+/)
-  t.same([source, type, options?.split(',')[0]], ['/dev/mapper/root', 'erofs', 'ro'])
+  t.strictSame([source, type, options?.split(',')[0]], ['/dev/mapper/root', 'erofs', 'ro'])
   const device = `/sys/dev/block/${await said(machine, 'findmnt -no MAJ:MIN /')}`
-  t.same((await said(machine, `cat ${device}/dm/name ${device}/ro`)).split('\n'), ['root', '1'])
+  t.strictSame((await said(machine, `cat ${device}/dm/name ${device}/ro`)).split('\n'), ['root', '1'])
   t.match(await said(machine, 'sudo dmsetup table root'), / verity 1 /, 'mapped through verity')
   t.match(await said(machine, 'sudo dmsetup status root'), / verity V/, 'no corruption met')
   for (const command of [

@@ -85,11 +85,12 @@ export async function proxmoxHost(t: Test, laboratory: Laboratory, image: string
 function asProxmox(args: readonly string[], address: string, uuid: string): string[] {
   const replaced = ['-device', '-fw_cfg', '-cpu']
   const kept = args.filter((word, at) => !replaced.includes(word) && !replaced.includes(args[at - 1] ?? ''))
+  // biome-ignore format: each flag stands beside its value
   return [
     ...kept.map(word => word.replace('-:22', `-${address}:22,restrict=on`)),
-    ...['-cpu', 'kvm64', '-smbios', `type=1,uuid=${uuid}`],
-    ...['-chardev', `socket,id=qga0,path=${AGENT_SOCKET},server=on,wait=off`],
-    ...['-drive', `if=none,id=cloudinit,file=${DRIVE},format=raw,media=cdrom`],
+    '-cpu', 'kvm64', '-smbios', `type=1,uuid=${uuid}`,
+    '-chardev', `socket,id=qga0,path=${AGENT_SOCKET},server=on,wait=off`,
+    '-drive', `if=none,id=cloudinit,file=${DRIVE},format=raw,media=cdrom`,
     ...DEVICES.flatMap(device => ['-device', device]),
   ]
 }

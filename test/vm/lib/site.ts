@@ -87,10 +87,14 @@ async function startFrom(firmware: Firmware): Promise<string> {
   const rom = firmware === 'uefi' ? ',romfile=' : ''
   const machine = await Machine.start(
     {
-      ...{ name: firmware, folder: own, firmware, disk: { file: disk, format: 'raw' } },
+      name: firmware,
+      folder: own,
+      firmware,
+      disk: { file: disk, format: 'raw' },
+      // biome-ignore format: each flag stands beside its value
       extra: [
-        ...['-netdev', 'tap,id=site,ifname=tap0,script=no,downscript=no'],
-        ...['-device', `virtio-net-pci,netdev=site,mac=${MAC},bootindex=0${rom}`],
+        '-netdev', 'tap,id=site,ifname=tap0,script=no,downscript=no',
+        '-device', `virtio-net-pci,netdev=site,mac=${MAC},bootindex=0${rom}`,
       ],
     },
     host,
