@@ -4,7 +4,14 @@ export interface PlantedBug {
   edits: readonly Edit[]
 }
 
-/** One change. */
+/** A bug with the test that must find it. */
+export interface Mistake extends PlantedBug {
+  /** Path of the test file in the repository. */
+  test: string
+  /** `TAP_GREP`, to run only the subtests that find it. */
+  grep?: string
+}
+
 export interface Edit {
   /** Path in the repository. */
   file: string

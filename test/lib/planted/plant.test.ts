@@ -1,7 +1,7 @@
-import { readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { BUGS, importPlanted, plant } from './plant.ts'
+import { BUGS, importPlanted, MISTAKES, plant } from './plant.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')
 
@@ -12,6 +12,11 @@ t.test('the source has what each bug changes, once', t => {
       t.not(plant(bug, file, source), source, `${bug.name} in ${file}`)
     }
   t.equal(new Set(BUGS.map(({ name }) => name)).size, BUGS.length, 'no name stands for two')
+  t.strictSame(
+    MISTAKES.map(({ test }) => test).filter(test => !existsSync(join(ROOT, test))),
+    [],
+    'the tests that must find mistakes exist',
+  )
   t.throws(() => plant(BUGS[0], BUGS[0].edits[0].file, ''), /voteTwice looks for .* 0 times/)
   t.end()
 })

@@ -1,7 +1,9 @@
 import { registerHooks } from 'node:module'
 import { relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import type { PlantedBug } from './bug.ts'
+import { BUILDER_MISTAKES } from '../../planted/builder.ts'
+import { ENGINE_MISTAKES } from '../../planted/engine.ts'
+import type { Mistake, PlantedBug } from './bug.ts'
 import { ETCD_BUGS } from './etcd.ts'
 import { ROLLOUT_BUGS } from './rollout.ts'
 
@@ -9,14 +11,17 @@ import { ROLLOUT_BUGS } from './rollout.ts'
 const PARAMETER = 'planted'
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url))
 
+/** `MISTAKES` holds the bugs that ordinary test files must find. */
+export const MISTAKES: readonly Mistake[] = [...ENGINE_MISTAKES, ...BUILDER_MISTAKES]
+
 /** `BUGS` holds every bug that is planted by a change of the source. */
-export const BUGS: readonly PlantedBug[] = [...ETCD_BUGS, ...ROLLOUT_BUGS]
+export const BUGS: readonly PlantedBug[] = [...ETCD_BUGS, ...ROLLOUT_BUGS, ...MISTAKES]
 
 let isHooked = false
 
 /**
  * Imports a module as it would be with a bug in the product. The module and all that it imports from this repository are
- * loaded anew for it, so that the program itself needs no place where a bug could be switched on.
+ * loaded again for it, so that the program itself needs no place where a bug could be switched on.
  *
  * @param module address of the module, by `import.meta.resolve`
  * @throws Error when the bug's text is no longer in the source
@@ -35,11 +40,25 @@ export function plant({ name, edits }: PlantedBug, file: string, source: string)
     const parts = text.split(edit.from)
     if (parts.length !== 2)
       throw new Error(
-        `the planted bug ${name} looks for '${edit.from}' in ${file}, which has it ${parts.length - 1} times: write the edit anew`,
+        `the planted bug ${name} looks for '${edit.from}' in ${file}, which has it ${parts.length - 1} times: update the edit`,
       )
     text = parts.join(edit.to)
   }
   return text
+}
+
+/** `plantEverywhere` gives the bug to every module that this process loads from now on, and reports each edited file. */
+export function plantEverywhere(bug: PlantedBug, edited: (file: string) => void): void {
+  registerHooks({
+    load(url, context, next) {
+      const loaded = next(url, context)
+      const file = fileOf(url)
+      if (file === undefined || bug.edits.every(edit => edit.file !== file)) return loaded
+      const source = plant(bug, file, Buffer.from(loaded.source as Uint8Array).toString())
+      edited(file)
+      return { ...loaded, source }
+    },
+  })
 }
 
 function hook(): void {
