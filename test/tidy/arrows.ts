@@ -89,7 +89,13 @@ function problemOf(path: string, specifier: string): string | undefined {
  * Without dependencies of their own, and packed into the binary: YAML is too large a language to read by hand, and so
  * is what old journals are compressed with, which Node cannot decompress.
  */
-const BUNDLED = ['yaml', 'xz-decompress', '@rgrove/parse-xml', 'jsonc-parser']
+const BUNDLED = [
+  'yaml',
+  'xz-decompress',
+  '@rgrove/parse-xml',
+  'jsonc-parser',
+  'jsonc-parser/lib/esm/impl/scanner.js',
+]
 /** The page of the update server runs in browsers, and is bundled with what it imports. */
 const IN_BROWSER = /^update-engine\/server\/page\//
 

@@ -1,24 +1,23 @@
-import { Pieces } from './pieces.ts'
+// jsonc-parser reads the strings and numbers. Its parser is not used: it takes a lone CR for a line end and needs 32
+// bytes for each space. Its scanner is the one module that loads both in Node and in a bundle: the main file requires
+// its parts in a way that esbuild cannot follow, and the ES modules import each other without extensions.
+
+import type { JSONScanner } from 'jsonc-parser'
+// @ts-expect-error: only the main file has type declarations.
+import { createScanner } from 'jsonc-parser/lib/esm/impl/scanner.js'
 
 /** Far more than any schema has. */
 const DEPTH_MAX = 64
 /** A key becomes a part of the path of each value below it, and of messages. */
 const KEY_LENGTH_MAX = 4096
-/** `SHOWN_MAX` limits how much of the offending text a message shows. */
+/** How much of the offending text a message shows. */
 const SHOWN_MAX = 20
 
-const NUMBER = /-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y
 const WORD = /[A-Za-z0-9_$.+-]+/y
-const ESCAPES: Readonly<Record<string, string>> = {
-  '"': '"',
-  '\\': '\\',
-  '/': '/',
-  b: '\b',
-  f: '\f',
-  n: '\n',
-  r: '\r',
-  t: '\t',
-}
+const COMMENT = /#|\/[/*]/y
+const MANY_ESCAPES = /"(?:[^"\\]*\\.){8}/sy
+/** Valid content of a string. Without the bound, a long string would overflow the stack of the regular expression. */
+const CONTENT = /(?:[ !#-[\]-\uffff]+|\\["\\/bfnrt]|\\u[0-9a-fA-F]{4}){1,4096}/y
 
 /** Where a key or a value stands. Lines and columns count from 1. */
 export interface Place {
@@ -54,7 +53,7 @@ export function scanJson<V>(text: string, builder: Builder<V>, valuesMax: number
   return new Reader(text, builder, valuesMax).document()
 }
 
-/** `NotJson` says where and why a text is no JSON. */
+/** `NotJson` says where and why a text is not valid JSON. */
 export class NotJson extends Error {
   readonly line: number
   readonly column: number
@@ -68,6 +67,7 @@ export class NotJson extends Error {
 
 class Reader<V> {
   readonly #text: string
+  readonly #scanner: JSONScanner
   readonly #builder: Builder<V>
   readonly #valuesMax: number
   #at = 0
@@ -78,6 +78,7 @@ class Reader<V> {
 
   constructor(text: string, builder: Builder<V>, valuesMax: number) {
     this.#text = text
+    this.#scanner = createScanner(text)
     this.#builder = builder
     this.#valuesMax = valuesMax
   }
@@ -104,18 +105,13 @@ class Reader<V> {
       case '"':
         return this.#builder.scalar(this.#string(), true, origin)
     }
-    NUMBER.lastIndex = this.#at
-    const number = NUMBER.exec(this.#text)?.[0]
-    const word = this.#word()
-    if (number !== undefined && number.length >= word.length) {
-      this.#at += number.length
-      return this.#builder.scalar(number, false, origin)
-    }
+    const word = this.#match(WORD)
+    const isNumber = /^[-+.]?\d/.test(word)
+    // The scanner would read 0644 as two numbers.
+    const isValid = isNumber ? /^-?\d/.test(word) && this.#token() === word : /^(true|false|null)$/.test(word)
+    if (!isValid) this.#fail(this.#noValue(isNumber))
     this.#at += word.length
-    if (word === 'true' || word === 'false' || word === 'null')
-      return this.#builder.scalar(word, false, origin)
-    this.#at -= word.length
-    return this.#fail(this.#noValue(number !== undefined || /^[-+.]?\d/.test(word)))
+    return this.#builder.scalar(word, false, origin)
   }
 
   #noValue(isNumber: boolean): string {
@@ -124,100 +120,81 @@ class Reader<V> {
     const first = this.#text[this.#at]
     if (first === "'") return 'strings are in double quotes, not in single ones'
     if (first === '}' || first === ']') return `a value is missing before ${shown}`
-    if (this.#isComment()) return 'JSON has no comments'
+    if (this.#match(COMMENT)) return 'JSON has no comments'
     return `a value is wanted, not ${shown}`
   }
 
   #entries(path: string, depth: number): Member<V>[] {
     const entries = new Map<string, Member<V>>()
-    this.#at++
-    this.#space()
-    if (this.#take('}')) return []
-    for (;;) {
+    for (let more = this.#open('}'); more; more = this.#next('}')) {
       if (this.#text[this.#at] !== '"') this.#fail(this.#noKey())
       const place = this.#origin('')
       const key = this.#string()
       if (key.length > KEY_LENGTH_MAX)
         throw new NotJson(`a key is longer than ${KEY_LENGTH_MAX} characters`, place.line, place.column)
-      const inner = path === '' ? key : `${path}.${key}`
-      const origin = { ...place, path: inner }
-      this.#space()
+      const origin = { ...place, path: path === '' ? key : `${path}.${key}` }
       if (!this.#take(':'))
         this.#fail(`a colon is wanted behind the key "${printable(key)}", not ${this.#shown()}`)
-      this.#space()
-      const value = this.#value(inner, depth + 1)
+      const value = this.#value(origin.path, depth + 1)
       const before = entries.get(key)
       if (before === undefined) entries.set(key, { key, origin, value })
       else this.#builder.repeated(printable(key), before.origin, origin)
-      this.#space()
-      if (this.#take('}')) return [...entries.values()]
-      if (!this.#take(',')) this.#fail(`a comma or } is wanted, not ${this.#shown()}`)
-      this.#space()
-      if (this.#text[this.#at] === '}') this.#fail('no comma may stand before }')
     }
+    return [...entries.values()]
   }
 
   #noKey(): string {
     if (this.#text[this.#at] === "'") return 'keys are in double quotes, not in single ones'
-    if (this.#isComment()) return 'JSON has no comments'
+    if (this.#match(COMMENT)) return 'JSON has no comments'
     return `a key in double quotes is wanted, not ${this.#shown()}`
   }
 
   #items(path: string, depth: number): V[] {
     const items: V[] = []
-    this.#at++
-    this.#space()
-    if (this.#take(']')) return items
-    for (;;) {
+    for (let more = this.#open(']'); more; more = this.#next(']'))
       items.push(this.#value(`${path}[${items.length}]`, depth + 1))
-      this.#space()
-      if (this.#take(']')) return items
-      if (!this.#take(',')) this.#fail(`a comma or ] is wanted, not ${this.#shown()}`)
-      this.#space()
-      if (this.#text[this.#at] === ']') this.#fail('no comma may stand before ]')
-    }
+    return items
+  }
+
+  /** Enters an object or a list, and tells whether it has content. */
+  #open(close: string): boolean {
+    this.#at++
+    return !this.#take(close)
+  }
+
+  /** Skips the comma or the closing bracket, and tells whether more follows. */
+  #next(close: string): boolean {
+    if (this.#take(close)) return false
+    if (!this.#take(',')) this.#fail(`a comma or ${close} is wanted, not ${this.#shown()}`)
+    if (this.#text[this.#at] === close) this.#fail(`no comma may stand before ${close}`)
+    return true
+  }
+
+  /** The value of the string or number at the current offset; undefined if it is invalid. */
+  #token(): string | undefined {
+    this.#scanner.setPosition(this.#at)
+    this.#scanner.scan()
+    return this.#scanner.getTokenError() ? undefined : this.#scanner.getTokenValue()
   }
 
   #string(): string {
+    // The scanner takes up to 64 bytes for each escape, and does not say where in a string a mistake is.
+    const value = this.#match(MANY_ESCAPES) ? undefined : this.#token()
+    if (value !== undefined) {
+      this.#at = this.#scanner.getPosition()
+      return value
+    }
     const open = this.#at
-    let escaped: Pieces | undefined
-    let from = ++this.#at
-    for (;;) {
-      const code = this.#text.charCodeAt(this.#at)
-      // Past the end the code is NaN, which fails every comparison.
-      if (Number.isNaN(code) || code < 0x20) {
-        if (!Number.isNaN(code) && code !== 0x0a && code !== 0x0d)
-          this.#fail(`a control character stands in a string: write \\u${hex(code)}`)
-        this.#at = open
-        this.#fail('the string does not end in its line')
-      }
-      if (code === 0x22) {
-        const last = this.#text.slice(from, this.#at++)
-        escaped?.add(last)
-        return escaped?.text() ?? last
-      }
-      if (code === 0x5c) {
-        escaped ??= new Pieces()
-        escaped.add(this.#text.slice(from, this.#at))
-        escaped.add(this.#escape())
-        from = this.#at
-      } else this.#at++
-    }
-  }
-
-  #escape(): string {
-    const letter = this.#text[this.#at + 1] ?? ''
-    if (letter === 'u') {
-      const digits = this.#text.slice(this.#at + 2, this.#at + 6)
-      if (!/^[0-9a-fA-F]{4}$/.test(digits)) this.#fail('\\u is followed by four hexadecimal digits')
-      this.#at += 6
-      return String.fromCharCode(Number.parseInt(digits, 16))
-    }
-    const character = Object.hasOwn(ESCAPES, letter) ? ESCAPES[letter] : undefined
-    if (character === undefined)
-      return this.#fail(`\\${printable(letter)} means nothing in a string; a backslash is written \\\\`)
-    this.#at += 2
-    return character
+    for (let valid = '"'; valid !== ''; valid = this.#match(CONTENT)) this.#at += valid.length
+    const [stop = '\n', letter = ''] = [this.#text[this.#at], this.#text[this.#at + 1]]
+    if (stop === '"') return JSON.parse(this.#text.slice(open, ++this.#at))
+    if (stop === '\\' && letter === 'u') this.#fail('\\u is followed by four hexadecimal digits')
+    if (stop === '\\')
+      this.#fail(`\\${printable(letter)} means nothing in a string; a backslash is written \\\\`)
+    if (stop !== '\n' && stop !== '\r')
+      this.#fail(`a control character stands in a string: write ${printable(stop)}`)
+    this.#at = open
+    return this.#fail('the string does not end in its line')
   }
 
   #space(): void {
@@ -231,24 +208,24 @@ class Reader<V> {
     }
   }
 
+  /** Skips `character` if it comes next, and the white space around it. */
   #take(character: string): boolean {
+    this.#space()
     if (this.#text[this.#at] !== character) return false
     this.#at++
+    this.#space()
     return true
   }
 
-  #word(): string {
-    WORD.lastIndex = this.#at
-    return WORD.exec(this.#text)?.[0] ?? ''
-  }
-
-  #isComment(): boolean {
-    return /^(#|\/\/|\/\*)/.test(this.#text.slice(this.#at, this.#at + 2))
+  #match(sticky: RegExp): string {
+    sticky.lastIndex = this.#at
+    return sticky.exec(this.#text)?.[0] ?? ''
   }
 
   #shown(): string {
     if (this.#at >= this.#text.length) return 'the end'
-    const word = this.#word().slice(0, SHOWN_MAX) || String.fromCodePoint(this.#text.codePointAt(this.#at)!)
+    const word =
+      this.#match(WORD).slice(0, SHOWN_MAX) || String.fromCodePoint(this.#text.codePointAt(this.#at)!)
     return `'${printable(word)}'`
   }
 
@@ -262,9 +239,8 @@ class Reader<V> {
 }
 
 function printable(text: string): string {
-  return text.replaceAll(/[^\x20-\x7e]/gu, letter => `\\u${hex(letter.codePointAt(0)!)}`)
-}
-
-function hex(code: number): string {
-  return code.toString(16).padStart(4, '0')
+  return text.replaceAll(
+    /[^\x20-\x7e]/gu,
+    letter => `\\u${letter.codePointAt(0)!.toString(16).padStart(4, '0')}`,
+  )
 }
