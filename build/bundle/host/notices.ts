@@ -4,20 +4,38 @@ import { join } from 'node:path'
 const LICENCE_FILE = /^(licen[cs]e|copying|notice)/i
 const PACKAGE_FOLDER = /^.*node_modules\/(?:@[^/]+\/)?[^/]+/
 
+/** An npm package of which a bundle holds code. */
+export interface Library {
+  name: string
+  version: string
+  /** An SPDX expression. */
+  licence: string
+  /** The contents of its licence files. */
+  texts: string[]
+}
+
 /**
  * `noticesFor` collects the licences of the npm packages that `files` come from, since they must ship with a bundle.
  *
  * @param files paths below `root`; our own files are skipped
  */
 export async function noticesFor(files: readonly string[], root: string): Promise<string> {
-  const folders = new Set(files.flatMap(file => PACKAGE_FOLDER.exec(file) ?? []))
-  const notices = [...folders].sort().map(folder => noticeOf(join(root, folder)))
-  return (await Promise.all(notices)).join(`\n${'-'.repeat(80)}\n\n`)
+  const notices = (await librariesOf(files, root)).map(
+    ({ name, version, licence, texts }) =>
+      `${[`${name} ${version}, licence: ${licence}`, ...texts].join('\n\n')}\n`,
+  )
+  return notices.join(`\n${'-'.repeat(80)}\n\n`)
 }
 
-async function noticeOf(folder: string): Promise<string> {
+/** `librariesOf` returns the npm packages that `files`, paths below `root`, come from. */
+export async function librariesOf(files: readonly string[], root: string): Promise<Library[]> {
+  const folders = new Set(files.flatMap(file => PACKAGE_FOLDER.exec(file) ?? []))
+  return await Promise.all([...folders].sort().map(folder => libraryIn(join(root, folder))))
+}
+
+async function libraryIn(folder: string): Promise<Library> {
   const { name, version, license } = JSON.parse(await readFile(join(folder, 'package.json'), 'utf8'))
   const names = (await readdir(folder)).filter(file => LICENCE_FILE.test(file)).sort()
   const texts = await Promise.all(names.map(file => readFile(join(folder, file), 'utf8')))
-  return `${[`${name} ${version}, licence: ${license}`, ...texts.map(text => text.trim())].join('\n\n')}\n`
+  return { name, version, licence: license, texts: texts.map(text => text.trim()) }
 }

@@ -8,8 +8,8 @@ import { findCommit, PACKED_COMMIT } from '../../cli/host/version.ts'
 import { BUNDLES, DAEMONS, PROGRAMS, root } from '../../place.ts'
 import { parsePrograms } from '../programs.ts'
 import { threadInside } from '../thread.ts'
-import { bundleWithInputs } from './binary.ts'
-import { noticesFor } from './notices.ts'
+import { bundleWithInputs, DAEMON_LIBRARIES } from './binary.ts'
+import { librariesOf, noticesFor } from './notices.ts'
 import { pageInside } from './page.ts'
 
 /** The bundled CommonJS packages expect these variables. */
@@ -28,6 +28,7 @@ try {
   const programs = parsePrograms(await readFile(join(root, list), 'utf8'), list)
   const daemons = await bundleWithInputs(root, programs)
   await writeFile(join(work, DAEMONS), daemons.bundle)
+  await writeFile(join(work, DAEMON_LIBRARIES), JSON.stringify(await librariesOf(daemons.inputs, root)))
   const inputs = await bundleHost(work)
   await writeFile(join(work, 'LICENSES.txt'), await noticesFor([...daemons.inputs, ...inputs], root))
   await writeFile(join(work, PACKED_COMMIT), `${findCommit(root) ?? ''}\n`)
