@@ -11,7 +11,7 @@ t.test('work goes on side by side and gives its results by name', async t => {
       return 7
     },
   })
-  t.same(results, { waits: 'what the other waited for', helps: 7 })
+  t.strictSame(results, { waits: 'what the other waited for', helps: 7 })
 })
 
 t.test('the first failure stops the others, and is told when they have ended', async t => {

@@ -77,21 +77,21 @@ async function ends(process_: ChildProcess): Promise<number | null> {
 
 t.test('installs once, however many begin, and adds the packages for tests when they are wanted', async t => {
   const root = await makeCheckout(t.testdir())
-  t.same(missing(root, false), ['node_modules/run'])
+  t.strictSame(missing(root, false), ['node_modules/run'])
   const first = install(root, false)
   await readFile(join(root, 'running'))
   const second = install(root, false)
   await says(second, 'waits for another one')
   await writeFile(join(root, 'gate'), '')
-  t.same([await ends(first), await ends(second)], [0, 0])
-  t.same(missing(root, false), [])
-  t.same(missing(root, true), ['node_modules/try'])
+  t.strictSame([await ends(first), await ends(second)], [0, 0])
+  t.strictSame(missing(root, false), [])
+  t.strictSame(missing(root, true), ['node_modules/try'])
 
   const third = install(root, true)
   await readFile(join(root, 'running'))
   await writeFile(join(root, 'gate'), '')
   t.equal(await ends(third), 0)
-  t.same(missing(root, true), [])
+  t.strictSame(missing(root, true), [])
   t.equal(await readFile(join(root, 'npm.log'), 'utf8'), 'ci --omit=dev\ninstall --no-save --include=dev\n')
 })
 
@@ -112,14 +112,14 @@ t.test('what was killed holds nobody up, and is begun again', async t => {
 
   const list = join(root, 'node_modules/.package-lock.json')
   await rm(join(root, 'node_modules/run'), { recursive: true })
-  t.same(missing(root, false), ['node_modules/run'], 'a package that somebody removed')
+  t.strictSame(missing(root, false), ['node_modules/run'], 'a package that somebody removed')
   const repair = install(root, false)
   await readFile(join(root, 'running'))
   t.notOk(existsSync(list), 'what npm is about to remove is named by no list')
   await writeFile(join(root, 'gate'), '')
   t.equal(await ends(repair), 0)
   await writeFile(list, '{"pack')
-  t.same(missing(root, true), ['node_modules/run', 'node_modules/try'], 'a list that was cut short')
+  t.strictSame(missing(root, true), ['node_modules/run', 'node_modules/try'], 'a list that was cut short')
 })
 
 t.test('what npm says becomes one line', async t => {

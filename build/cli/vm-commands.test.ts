@@ -33,8 +33,8 @@ t.test('the shape of a machine: asked for, else as before, else default', async 
     }),
     'f',
   )
-  t.same(machineShape(parse(upCommand), undefined), {})
-  t.same(machineShape(parse(upCommand, '--memory', '512', '--firmware=bios'), before), {
+  t.strictSame(machineShape(parse(upCommand), undefined), {})
+  t.strictSame(machineShape(parse(upCommand, '--memory', '512', '--firmware=bios'), before), {
     memoryMiB: 512,
     cpus: 1,
     firmware: 'bios',
@@ -42,7 +42,7 @@ t.test('the shape of a machine: asked for, else as before, else default', async 
     networkCard: 'e1000',
   })
   const config = { vmMemory: 2048, vmCpus: 4 }
-  t.same(machineShape(parse(upCommand), undefined, config), { memoryMiB: 2048, cpus: 4 })
+  t.strictSame(machineShape(parse(upCommand), undefined, config), { memoryMiB: 2048, cpus: 4 })
   t.match(machineShape(parse(upCommand), before, config), { memoryMiB: 768, cpus: 1 })
   for (const words of [
     ['--memory', '1'],
@@ -62,7 +62,7 @@ t.test('the shape of a machine: asked for, else as before, else default', async 
 t.test('what the guest runs', async t => {
   t.equal(remoteCommand(['a b | c']), 'a b | c')
   t.equal(remoteCommand(['echo', 'a b', '$x']), "echo 'a b' '$x'")
-  t.same(parse(sshCommand, 'one', '--', 'ls', '--json').rest, ['ls', '--json'])
+  t.strictSame(parse(sshCommand, 'one', '--', 'ls', '--json').rest, ['ls', '--json'])
 })
 
 t.test('states', async t => {
@@ -76,7 +76,7 @@ t.test('states', async t => {
 
 t.test('the table', async t => {
   const one = { name: 'one', firmware: 'bios', memoryMiB: 1024, cpus: 2, folder: '/f' }
-  t.same(
+  t.strictSame(
     table([
       { ...one, state: 'up', address: '172.17.8.101', slot: 'a', version: '1', sshPort: 4022 },
       { ...one, name: 'another', state: 'stopped' },

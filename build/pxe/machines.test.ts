@@ -17,7 +17,7 @@ t.test('the first profile that fits a machine counts', t => {
   - boot: disk
 `)
   t.match(profiles[0], { mac: ONE, hostname: 'core-01', boot: 'diskless', userData: 'user-data', line: 2 })
-  t.same(Object.fromEntries(profiles[0]!.vars), { rack: 'a3', slots: '0644' })
+  t.strictSame(Object.fromEntries(profiles[0]!.vars), { rack: 'a3', slots: '0644' })
   t.equal(findProfile(profiles, { mac: ONE, uuid: UUID }), profiles[0])
   const other = readMac('52:54:00:00:00:01')!
   t.equal(findProfile(profiles, { mac: other, uuid: UUID })?.disk, 'smallest')

@@ -29,10 +29,10 @@ t.test('scripts', t => {
 t.test('requests', t => {
   const files = ['orlop-1.2.3.initrd']
   const route = (method: string, path: string, query = '') => routeOf(method, path, query, files)
-  t.same(route('GET', '/boot.ipxe'), { kind: 'first' })
-  t.same(route('GET', '/boot.ipxe', `mac=${MAC}&uuid=`), { kind: 'script', caller: CALLER })
-  t.same(route('HEAD', '/files/orlop-1.2.3.initrd'), { kind: 'file', name: 'orlop-1.2.3.initrd' })
-  t.same(route('POST', '/installed', `mac=${MAC}`), { kind: 'installed', caller: CALLER })
+  t.strictSame(route('GET', '/boot.ipxe'), { kind: 'first' })
+  t.strictSame(route('GET', '/boot.ipxe', `mac=${MAC}&uuid=`), { kind: 'script', caller: CALLER })
+  t.strictSame(route('HEAD', '/files/orlop-1.2.3.initrd'), { kind: 'file', name: 'orlop-1.2.3.initrd' })
+  t.strictSame(route('POST', '/installed', `mac=${MAC}`), { kind: 'installed', caller: CALLER })
   const refused: [string, string, string, number][] = [
     ['GET', '/files/../machines.yml', '', 404],
     ['GET', '/files/orlop-1.2.3.raw', '', 404],

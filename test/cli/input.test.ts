@@ -101,7 +101,7 @@ for (const [name, wrong, pattern] of cases) {
       env: { ORLOP_OUT: out, ORLOP_DEBIAN_MIRROR: NO_MIRROR, ORLOP_DEBIAN_SECURITY_MIRROR: NO_MIRROR },
     })
     saysOneLine(t, said, pattern)
-    t.same(existsSync(out) ? await readdir(out) : [], [], 'nothing was made')
+    t.strictSame(existsSync(out) ? await readdir(out) : [], [], 'nothing was made')
   })
 }
 

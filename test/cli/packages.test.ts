@@ -75,7 +75,7 @@ for (const [name, served, pattern] of cases) {
     saysOneLine(t, said, pattern)
     t.match(said.stderr, victim.name)
     t.notOk(existsSync(cached), 'it is not in the cache')
-    t.same(existsSync(out) ? await readdir(out) : [], [], 'no image')
+    t.strictSame(existsSync(out) ? await readdir(out) : [], [], 'no image')
   })
 }
 
@@ -94,5 +94,5 @@ t.test('a package that rotted in the cache', async t => {
   await writeFile(cached, tampered())
   const said = await build(undefined, NO_MIRROR)
   saysOneLine(t, said, new RegExp(victim.name.replaceAll('+', '\\+')))
-  t.same(existsSync(out) ? await readdir(out) : [], [], 'no image')
+  t.strictSame(existsSync(out) ? await readdir(out) : [], [], 'no image')
 })

@@ -19,7 +19,7 @@ t.test('help, version, and the launcher', async t => {
   const overview = await orlop('--help')
   t.match(overview, { code: 0, stderr: '' })
   for (const { name } of COMMANDS) t.match(overview.stdout, new RegExp(`^  ${name} `, 'm'))
-  t.same(await orlop(), overview, 'without words')
+  t.strictSame(await orlop(), overview, 'without words')
   t.match(await orlop('-v'), { code: 0, stdout: /^orlop \d+\.\d+\.\d+ \(commit \w+(, modified)?\)\n$/ })
   const launched = await new Promise<string>(resolve =>
     execFile(process.execPath, [join(ROOT, 'build/cli/orlop.mjs'), '--help'], (_error, stdout) =>

@@ -62,7 +62,7 @@ t.test('the packed package, where it is installed', async t => {
         name,
       )
     const packages = await readdir(join(place, 'node_modules'))
-    t.same(
+    t.strictSame(
       packages.filter(name => ['tap', 'typescript', 'esbuild', '@yao-pkg'].includes(name)),
       [],
     )
@@ -77,7 +77,7 @@ t.test('the packed package, where it is installed', async t => {
     t.match(build.stdout, /^ {2}npx orlop build$/m)
     t.notMatch(build.stdout, 'npm run')
     const status = await run(command, ['status'], place)
-    t.same(status, { status: 0, stdout: 'No machines. `npx orlop up` makes one.\n', stderr: '' })
+    t.strictSame(status, { status: 0, stdout: 'No machines. `npx orlop up` makes one.\n', stderr: '' })
     const wrong = await run(command, ['frobnicate'], place)
     t.match(wrong, { status: 2, stdout: '', stderr: /^orlop: orlop has no command 'frobnicate'; .*\n$/ })
   })

@@ -48,8 +48,8 @@ t.test('the host asks every member until all are healthy, and the guest runs not
     await askHealth(ssh, 2, PATIENT),
     `${first}member 2 is healthy: got healthy result from http://two\n${last}`,
   )
-  t.same(second, [], 'the unhealthy answer was not taken')
-  t.same(commands, [])
+  t.strictSame(second, [], 'the unhealthy answer was not taken')
+  t.strictSame(commands, [])
 })
 
 for (const [name, answer] of Object.entries({
@@ -62,7 +62,7 @@ for (const [name, answer] of Object.entries({
   t.test(`etcdctl in the guest decides where the local etcd ${name}`, async t => {
     const { ssh, commands } = await guest(t, (_, response) => answer(response))
     t.equal(await askHealth(ssh, 1, PATIENT), HEALTHY)
-    t.same(commands, ['etcdctl cluster-health'])
+    t.strictSame(commands, ['etcdctl cluster-health'])
   })
 }
 
@@ -102,5 +102,5 @@ t.test('an interruption ends etcdctl, and the answer before it is kept', async t
   }
   const ssh = new Ssh(t.testdir(), { command }, { user: 'core', port: 1 })
   t.equal(await askHealth(ssh, 1, { timeoutMs: HOUR_MS, signal: stop.signal }), 'cluster is degraded\n')
-  t.same(scripts, [])
+  t.strictSame(scripts, [])
 })

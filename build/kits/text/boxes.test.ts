@@ -2,8 +2,8 @@ import t from 'tap'
 import { baseMac, encodeCatalogue, encodeMetadata } from './boxes.ts'
 
 t.test('what Vagrant reads of a box', async t => {
-  t.same(JSON.parse(encodeMetadata('virtualbox', 1)), { provider: 'virtualbox', architecture: 'amd64' })
-  t.same(JSON.parse(encodeMetadata('libvirt', 16 * 1024 ** 3 + 1)), {
+  t.strictSame(JSON.parse(encodeMetadata('virtualbox', 1)), { provider: 'virtualbox', architecture: 'amd64' })
+  t.strictSame(JSON.parse(encodeMetadata('libvirt', 16 * 1024 ** 3 + 1)), {
     provider: 'libvirt',
     architecture: 'amd64',
     format: 'qcow2',

@@ -24,7 +24,7 @@ t.test('the hardware is what every importer takes, and nothing else', async t =>
   t.equal(items.length, 5)
   t.match(ovf, '<vssd:VirtualSystemType>vmx-13 virtualbox-2.2<')
   t.notMatch(ovf, /<vbox:Machine/)
-  for (const item of items) t.same(Object.keys(item), Object.keys(item).sort(), 'as the schema orders them')
+  for (const item of items) t.strictSame(Object.keys(item), Object.keys(item).sort(), 'as the schema orders them')
 })
 
 t.test('the disk is named with its sizes, and names stay text', async t => {

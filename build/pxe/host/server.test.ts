@@ -42,11 +42,11 @@ t.test('a machine gets its script, its files and its configuration', async t => 
   const base = server.url
   t.match((await ask('/boot.ipxe')).text, `chain --replace ${base}/boot.ipxe?mac=\${netX/mac:hexhyp}`)
   t.match((await ask('/boot.ipxe?mac=52-54-00-00-00-01')).text, `kernel ${base}/files/orlop-1.2.3.vmlinuz `)
-  t.same(await ask('/files/orlop-1.2.3.vmlinuz', { headers: { Range: 'bytes=1-2' } }), {
+  t.strictSame(await ask('/files/orlop-1.2.3.vmlinuz', { headers: { Range: 'bytes=1-2' } }), {
     status: 206,
     text: 'er',
   })
-  t.same(await ask('/user-data?mac=52-54-00-00-00-01'), {
+  t.strictSame(await ask('/user-data?mac=52-54-00-00-00-01'), {
     status: 200,
     text: '#cloud-config\nhostname: core-01\ncoreos:\n  fleet:\n    metadata: rack=a3\n',
   })
@@ -66,7 +66,7 @@ t.test('who is installed starts from disk, after a restart of the server too', a
   t.match((await ask(script)).text, 'sanboot')
   const again = await start(t, folder)
   t.match((await again.ask(script)).text, 'sanboot')
-  t.same(await readdir(join(folder, 'state/installed')), ['52-54-00-00-00-02'])
+  t.strictSame(await readdir(join(folder, 'state/installed')), ['52-54-00-00-00-02'])
   await rm(join(folder, 'state/installed/52-54-00-00-00-02'))
   t.match((await again.ask(script)).text, 'coreos.inst.install_dev=smallest', 'once more')
 })

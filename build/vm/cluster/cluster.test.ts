@@ -39,8 +39,8 @@ $user_data = "../user-data"
     updateChannel: 'beta',
     userData: '../user-data',
   }
-  for (const text of [yaml, ruby]) t.same(parseConfig(text, 'config'), { config: expected, notes: [] })
-  for (const text of ['', '# nothing\n']) t.same(parseConfig(text, 'config').config, DEFAULT_CONFIG)
+  for (const text of [yaml, ruby]) t.strictSame(parseConfig(text, 'config'), { config: expected, notes: [] })
+  for (const text of ['', '# nothing\n']) t.strictSame(parseConfig(text, 'config').config, DEFAULT_CONFIG)
   t.end()
 })
 
@@ -65,14 +65,14 @@ $forwarded_ports = {
     'c',
   )
   t.match(config, { numInstances: 5, instanceNamePrefix: 'node' })
-  t.same(
+  t.strictSame(
     [...config.forwardedPorts],
     [
       [80, 8080],
       [443, 8443],
     ],
   )
-  t.same(notes, [
+  t.strictSame(notes, [
     'c:4: new_discovery_url has no effect: the discovery service is built in',
     "c:5: if File.exist?('user-data') has no effect: the discovery service is built in",
   ])
@@ -90,7 +90,7 @@ $forwarded_ports = {
 })
 
 t.test('what has no meaning is told, and what is wrong is refused by its line', t => {
-  t.same(parseConfig('$num_instances=1\n$vm_gui = false\n$shared_folders = {}\n', 'c').notes, [
+  t.strictSame(parseConfig('$num_instances=1\n$vm_gui = false\n$shared_folders = {}\n', 'c').notes, [
     'c:2: vm_gui has no effect: machines have a serial console, see `orlop console`',
     'c:3: shared_folders has no effect: folders can not be shared yet',
   ])
@@ -139,7 +139,7 @@ t.test('what has no meaning is told, and what is wrong is refused by its line', 
 t.test('machines have the names and addresses that people know', t => {
   const config = { ...DEFAULT_CONFIG, forwardedPorts: new Map([[80, 8080]]), exposeDockerTcp: 2375 }
   const members = planMembers(config)
-  t.same(
+  t.strictSame(
     members.map(({ name, address, forwards }) => [name, address, forwards]),
     [1, 2, 3].map(n => [
       `core-0${n}`,
@@ -152,7 +152,7 @@ t.test('machines have the names and addresses that people know', t => {
   )
   t.equal(new Set(members.map(({ mac }) => mac)).size, 3)
   for (const { mac } of members) t.match(mac, /^[0-9a-f][26ae](:[0-9a-f]{2}){5}$/)
-  t.same(memberNamed(config, 'core-02'), members[1])
+  t.strictSame(memberNamed(config, 'core-02'), members[1])
   t.equal(memberNamed(config, 'core-09')?.address, '172.17.8.109', 'one that is still to come')
   for (const name of ['core-00', 'core-1', 'core-001', 'one', 'cores-01'])
     t.equal(memberNamed(config, name), undefined, name)

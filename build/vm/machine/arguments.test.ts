@@ -27,14 +27,14 @@ t.test('a plain machine', async t => {
   const args = qemuArguments(PLAN)
   t.match(values(args, '-machine'), [/^q35,sata=off/])
   t.match(values(args, '-accel')[0], /^tcg,thread=multi/)
-  t.same(values(args, '-m'), ['1024'])
+  t.strictSame(values(args, '-m'), ['1024'])
   t.match(values(args, '-blockdev')[0], 'filename=/a,,b/disk.qcow2,')
   t.match(values(args, '-blockdev')[0], 'cache.no-flush=off')
   t.ok(values(args, '-device').includes('virtio-blk-pci,drive=disk,bootindex=1'))
   t.ok(values(args, '-device').includes('i6300esb'))
-  t.same(values(args, '-netdev'), ['user,id=net,hostfwd=tcp:127.0.0.1:0-:22'])
+  t.strictSame(values(args, '-netdev'), ['user,id=net,hostfwd=tcp:127.0.0.1:0-:22'])
   t.equal(values(args, '-mon').length, 2)
-  t.same(values(args, '-drive'), [], 'no flash for BIOS')
+  t.strictSame(values(args, '-drive'), [], 'no flash for BIOS')
   t.notOk(args.includes('-kernel'))
 })
 
@@ -51,18 +51,18 @@ t.test('buses, cards, firmware', async t => {
   t.match(device({ diskBus: 'ahci' })[0], /^ide-hd,.*bus=ide\.0/)
   t.match(device({ diskBus: 'nvme' })[0], /^nvme,/)
   t.match(device({ networkCard: 'e1000e' })[1], /^e1000e,netdev=net/)
-  t.same(values(qemuArguments({ ...PLAN, diskBus: 'ide' }), '-machine'), ['pc'])
+  t.strictSame(values(qemuArguments({ ...PLAN, diskBus: 'ide' }), '-machine'), ['pc'])
   for (const change of [{ diskBus: 'ahci' }, { extra: ['-device', 'ide-cd'] }] as const)
-    t.same(values(qemuArguments({ ...PLAN, ...change }), '-machine'), ['q35'], 'SATA stays where it is used')
+    t.strictSame(values(qemuArguments({ ...PLAN, ...change }), '-machine'), ['q35'], 'SATA stays where it is used')
   const uefi = qemuArguments({ ...PLAN, firmware: 'uefi', ovmf: { code: '/o/code', variables: 'vars' } })
   t.equal(values(uefi, '-drive').length, 2)
   t.match(values(uefi, '-drive')[0], /readonly=on/)
-  t.same(values(qemuArguments({ ...PLAN, accelerator: 'kvm' }), '-cpu'), ['host'])
+  t.strictSame(values(qemuArguments({ ...PLAN, accelerator: 'kvm' }), '-cpu'), ['host'])
 })
 
 t.test('an own block graph replaces the disk', async t => {
   const blockdevs = ['driver=raw,node-name=disk,file.driver=file,file.filename=x']
-  t.same(values(qemuArguments({ ...PLAN, disk: { blockdevs } }), '-blockdev'), blockdevs)
+  t.strictSame(values(qemuArguments({ ...PLAN, disk: { blockdevs } }), '-blockdev'), blockdevs)
 })
 
 t.test('guest programs are quoted for the shell and for QEMU', async t => {
@@ -81,8 +81,8 @@ t.test('firmware files, kernel, extra', async t => {
     kernel: { image: 'k', commandLine: 'quiet' },
     extra: ['-S'],
   })
-  t.same(values(args, '-fw_cfg'), ['name=opt/x,file=fw,,1'])
-  t.same(values(args, '-append'), ['quiet'])
+  t.strictSame(values(args, '-fw_cfg'), ['name=opt/x,file=fw,,1'])
+  t.strictSame(values(args, '-append'), ['quiet'])
   t.equal(args.at(-1), '-S')
 })
 

@@ -6,7 +6,7 @@ t.test('credentials get the prefix that systemd reads', async t => {
     { 'agetty.autologin': 'core', a: new Uint8Array([0, 255]) },
     { 'opt/org.x/y': 'é' },
   )
-  t.same(
+  t.strictSame(
     files.map(file => [file.name, [...file.content]]),
     [
       ['opt/io.systemd.credentials/a', [0, 255]],

@@ -14,8 +14,8 @@ const OPTIONS: MachineOptions = { name: 'a', folder: '/f', disk: { base: '/b', f
 t.test('defaults', async t => {
   const plan = planMachine(OPTIONS, HOST)
   t.match(plan, { memoryMiB: 1024, cpus: 2, firmware: 'bios', diskBus: 'virtio', networkCard: 'virtio' })
-  t.same(plan.forwards, [{ guest: 22, host: 0 }])
-  t.same(plan.guestPrograms, [])
+  t.strictSame(plan.forwards, [{ guest: 22, host: 0 }])
+  t.strictSame(plan.guestPrograms, [])
   t.equal(plan.ovmf, undefined)
   t.equal(plan.durable, false, 'attached')
   t.equal(planMachine({ ...OPTIONS, lifetime: 'detached' }, HOST).durable, true)
@@ -27,18 +27,18 @@ t.test('what is asked for', async t => {
     { ...OPTIONS, firmware: 'uefi', registry: '/r', forwards: [{ guest: 80 }, { guest: 443, host: 8443 }] },
     HOST,
   )
-  t.same(plan.ovmf, HOST.ovmf)
-  t.same(plan.forwards.slice(1), [
+  t.strictSame(plan.ovmf, HOST.ovmf)
+  t.strictSame(plan.forwards.slice(1), [
     { guest: 80, host: 0 },
     { guest: 443, host: 8443 },
   ])
-  t.same(plan.guestPrograms, [{ address: '10.0.2.100', port: 80, command: ['node', 'main.ts', '/r'] }])
+  t.strictSame(plan.guestPrograms, [{ address: '10.0.2.100', port: 80, command: ['node', 'main.ts', '/r'] }])
   for (const bad of [{ memoryMiB: 0 }, { memoryMiB: 512.5 }, { cpus: 0 }, { cpus: 65 }])
     t.throws(() => planMachine({ ...OPTIONS, ...bad }, HOST), RangeError)
 })
 
 t.test('credentials', async t => {
-  t.same(machineCredentials(OPTIONS, 'ssh-ed25519 AAA'), { 'ssh.authorized_keys.core': 'ssh-ed25519 AAA\n' })
+  t.strictSame(machineCredentials(OPTIONS, 'ssh-ed25519 AAA'), { 'ssh.authorized_keys.core': 'ssh-ed25519 AAA\n' })
   const all = machineCredentials(
     { ...OPTIONS, registry: '/r', credentials: { 'tmpfiles.extra': 'd /x\n', 'agetty.autologin': 'core' } },
     'k',
@@ -56,7 +56,7 @@ t.test('forwarded ports as QEMU lists them', async t => {
     '  TCP[HOST_FORWARD]  13       127.0.0.1 40124       10.0.2.15    80     0     0\r',
     '  UDP[236 sec]       14               * 54321        10.0.2.3    53     0     0',
   ].join('\n')
-  t.same(
+  t.strictSame(
     [...parseForwards(text)],
     [
       [22, 40123],

@@ -16,9 +16,9 @@ const RECORD: MachineRecord = {
 }
 
 t.test('there and back', async t => {
-  t.same(parseRecord(formatRecord(RECORD), 'f'), RECORD)
+  t.strictSame(parseRecord(formatRecord(RECORD), 'f'), RECORD)
   const { process: _, sshPort: __, consoleStart: ___, ...stopped } = RECORD
-  t.same(parseRecord(formatRecord(stopped), 'f'), stopped)
+  t.strictSame(parseRecord(formatRecord(stopped), 'f'), stopped)
 })
 
 t.test('bad records name the file and the field', async t => {

@@ -3,7 +3,7 @@ import { splitSshWords, sshArguments, sshConfig } from './ssh-arguments.ts'
 
 t.test('nothing of the user is used', async t => {
   const args = sshArguments({ user: 'core', port: 4022 }, 'echo hi', false)
-  t.same(args.slice(0, 2), ['-F', 'none'])
+  t.strictSame(args.slice(0, 2), ['-F', 'none'])
   for (const option of [
     'IdentitiesOnly=yes',
     'IdentityAgent=none',
@@ -11,11 +11,11 @@ t.test('nothing of the user is used', async t => {
     'BatchMode=yes',
   ])
     t.ok(args.includes(option), option)
-  t.same(args.slice(-4), ['-T', 'core@127.0.0.1', '--', 'echo hi'])
+  t.strictSame(args.slice(-4), ['-T', 'core@127.0.0.1', '--', 'echo hi'])
 })
 
 t.test('a login shell on a terminal', async t => {
-  t.same(sshArguments({ user: 'core', port: 1 }, undefined, true).slice(-2), ['-t', 'core@127.0.0.1'])
+  t.strictSame(sshArguments({ user: 'core', port: 1 }, undefined, true).slice(-2), ['-t', 'core@127.0.0.1'])
 })
 
 t.test('the agent, when it is asked for', async t => {
@@ -35,9 +35,9 @@ t.test('words that begin with a dash are for ssh, as far as the command', async 
     [['ls', '-A'], [], '', ['ls', '-A']],
   ]
   for (const [words, options, letters, command] of cases)
-    t.same(splitSshWords(words), { options, letters, command }, words.join(' '))
+    t.strictSame(splitSshWords(words), { options, letters, command }, words.join(' '))
   const args = sshArguments({ user: 'core', port: 1, options: ['-t', '-p', '2'] }, 'top', false)
-  t.same(args.slice(0, 4), ['-t', '-p', '2', '-F'], 'they come first, so that they count')
+  t.strictSame(args.slice(0, 4), ['-t', '-p', '2', '-F'], 'they come first, so that they count')
   t.notOk(args.includes('-T'))
 })
 

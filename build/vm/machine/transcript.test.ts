@@ -25,17 +25,17 @@ t.test('boots are read from a console, however it is cut', async t => {
   for (const size of [1, 2, 3, 7, 64, bytes.length]) {
     const transcript = new Transcript()
     for (let at = 0; at < bytes.length; at += size) transcript.append(bytes.subarray(at, at + size))
-    t.same(transcript.boots, expected, `pieces of ${size}`)
+    t.strictSame(transcript.boots, expected, `pieces of ${size}`)
     t.notMatch(transcript.text, /\x1b|\r/, `plain in pieces of ${size}`)
   }
 })
 
 t.test('lines', async t => {
-  t.same(parseMarker('orlop login: '), { kind: 'login' })
+  t.strictSame(parseMarker('orlop login: '), { kind: 'login' })
   t.equal(parseMarker('Last login: Monday'), undefined)
   t.equal(parseMarker('ORLOP: boot'), undefined)
   t.equal(parseMarker('echo slot=a tries=2'), undefined)
-  t.same(parseMarker('core@orlop:~$ ORLOP: boot complete slot=b version=1'), {
+  t.strictSame(parseMarker('core@orlop:~$ ORLOP: boot complete slot=b version=1'), {
     kind: 'complete',
     slot: 'b',
     version: '1',
@@ -49,11 +49,11 @@ t.test('control sequences', async t => {
 t.test('joined in the middle', async t => {
   const transcript = new Transcript()
   transcript.append(Buffer.from('ORLOP: boot complete slot=a version=1\n'))
-  t.same(transcript.boots, [])
+  t.strictSame(transcript.boots, [])
 })
 
 t.test('tail', async t => {
   const transcript = new Transcript()
   transcript.append(Buffer.from('one\n\n  \ntwo\nthree'))
-  t.same(transcript.tail(2), ['two', 'three'])
+  t.strictSame(transcript.tail(2), ['two', 'three'])
 })

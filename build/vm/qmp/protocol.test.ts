@@ -3,7 +3,7 @@ import { decodeMessage, encodeCommand, LINE_BYTES_MAX, LineSplitter } from './pr
 
 t.test('commands are one line of JSON with their number', async t => {
   t.equal(encodeCommand('stop', undefined, 7), '{"execute":"stop","id":7}\n')
-  t.same(JSON.parse(encodeCommand('eject', { force: true }, 8)), {
+  t.strictSame(JSON.parse(encodeCommand('eject', { force: true }, 8)), {
     execute: 'eject',
     arguments: { force: true },
     id: 8,
@@ -11,20 +11,20 @@ t.test('commands are one line of JSON with their number', async t => {
 })
 
 t.test('messages of QEMU', async t => {
-  t.same(
+  t.strictSame(
     decodeMessage(
       '{"QMP": {"version": {"qemu": {"micro": 13, "minor": 0, "major": 10}}, "capabilities": []}}',
     ),
     { kind: 'greeting', version: '10.0.13' },
   )
-  t.same(decodeMessage('{"return": {}, "id": 3}'), { kind: 'return', id: 3, value: {} })
-  t.same(decodeMessage('{"id": 4, "error": {"class": "GenericError", "desc": "no such device"}}'), {
+  t.strictSame(decodeMessage('{"return": {}, "id": 3}'), { kind: 'return', id: 3, value: {} })
+  t.strictSame(decodeMessage('{"id": 4, "error": {"class": "GenericError", "desc": "no such device"}}'), {
     kind: 'error',
     id: 4,
     class: 'GenericError',
     description: 'no such device',
   })
-  t.same(
+  t.strictSame(
     decodeMessage(
       '{"timestamp": {"seconds": 12, "microseconds": 500000}, "event": "RESET", "data": {"guest": true}}',
     ),
@@ -53,7 +53,7 @@ t.test('lines survive any cutting', async t => {
   for (let cut = 0; cut <= bytes.length; cut++) {
     const splitter = new LineSplitter()
     const lines = [...splitter.push(bytes.subarray(0, cut)), ...splitter.push(bytes.subarray(cut))]
-    t.same(lines, ['{"a":"ä"}', '{"b":1}'], `cut at ${cut}`)
+    t.strictSame(lines, ['{"a":"ä"}', '{"b":1}'], `cut at ${cut}`)
   }
 })
 

@@ -73,10 +73,10 @@ t.test('answers', async t => {
 })
 
 t.test('ranges', async t => {
-  t.same(parseRange('bytes=0-', 10), { start: 0, end: 10 })
-  t.same(parseRange('bytes=3-99', 10), { start: 3, end: 10 })
-  t.same(parseRange('bytes=-4', 10), { start: 6, end: 10 })
-  t.same(parseRange('bytes=-40', 10), { start: 0, end: 10 })
+  t.strictSame(parseRange('bytes=0-', 10), { start: 0, end: 10 })
+  t.strictSame(parseRange('bytes=3-99', 10), { start: 3, end: 10 })
+  t.strictSame(parseRange('bytes=-4', 10), { start: 6, end: 10 })
+  t.strictSame(parseRange('bytes=-40', 10), { start: 0, end: 10 })
   t.equal(parseRange('bytes=10-', 10), 'outside')
   t.equal(parseRange('bytes=-0', 10), 'outside')
   for (const header of ['bytes=-', 'bytes=4-2', 'bytes=0-1,3-4', 'lines=1-2', ''])

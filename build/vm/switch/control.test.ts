@@ -27,8 +27,8 @@ t.test('requests', async t => {
     ['{"do":"remove","port":"a"}', { do: 'remove', port: 'a' }],
     [' {"do":"stop"}\r', { do: 'stop' }],
   ]
-  for (const [line, request] of cases) t.same(parseRequest(line), request, line)
-  t.same(
+  for (const [line, request] of cases) t.strictSame(parseRequest(line), request, line)
+  t.strictSame(
     cases.flatMap(([line]) => portsOf(parseRequest(line))).join(' '),
     'core-01 core-02 core-03 a a a b a b a @host a',
   )

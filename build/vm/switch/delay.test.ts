@@ -16,12 +16,12 @@ t.test('frames arrive at their time, those due first before others', async t => 
   lines.push('a', 'b', Buffer.from('slow'), 30)
   lines.push('b', 'a', Buffer.from('fast'), 10)
   t.equal(lines.nextMs, 10)
-  t.same(takeAll(lines, 9.9), [])
-  t.same(takeAll(lines, 10), ['ba fast'])
+  t.strictSame(takeAll(lines, 9.9), [])
+  t.strictSame(takeAll(lines, 10), ['ba fast'])
   t.equal(lines.isBusy('b', 'a'), false)
   t.equal(lines.isBusy('a', 'b'), true)
   t.equal(lines.nextMs, 30)
-  t.same(takeAll(lines, 100), ['ab slow'])
+  t.strictSame(takeAll(lines, 100), ['ab slow'])
   t.equal(lines.nextMs, undefined)
 })
 
@@ -39,7 +39,7 @@ t.test('between two ports no frame overtakes another', async t => {
   t.equal(taken.length, 3000)
   for (const pair of pairs) {
     const numbers = taken.filter(text => text.startsWith(pair)).map(text => Number(text.slice(3)))
-    t.same(
+    t.strictSame(
       numbers,
       numbers.toSorted((a, b) => a - b),
     )
@@ -51,7 +51,7 @@ t.test('a frame is copied', async t => {
   const frame = Buffer.from('abc')
   lines.push('a', 'b', frame, 0)
   frame.fill(0)
-  t.same(takeAll(lines, 0), ['ab abc'])
+  t.strictSame(takeAll(lines, 0), ['ab abc'])
 })
 
 t.test('bounds: frames and bytes of a line, bytes of all', async t => {

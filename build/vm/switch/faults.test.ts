@@ -67,7 +67,7 @@ t.test('delay and jitter', async t => {
   faults.link(link('a', 'b', { delayMs: 1, jitterMs: 5 }))
   t.ok(Array.from({ length: 100 }, () => Number(faults.judge('a', 'b'))).every(delay => delay >= 0))
   faults.link(link('a', 'b', {}))
-  t.same(faults.state(), { ...noFaults(1), random: faults.state().random }, 'a rule without faults is none')
+  t.strictSame(faults.state(), { ...noFaults(1), random: faults.state().random }, 'a rule without faults is none')
 })
 
 t.test('loss has its ratio, and the same seed loses the same frames', async t => {
@@ -78,7 +78,7 @@ t.test('loss has its ratio, and the same seed loses the same frames', async t =>
   }
   const lost = fates(7, 0.2).filter(fate => fate === 'lost').length
   t.ok(lost > 1850 && lost < 2150, `${lost} of 10000`)
-  t.same(fates(7, 0.2), fates(7, 0.2))
+  t.strictSame(fates(7, 0.2), fates(7, 0.2))
   t.not(fates(7, 0.2).join(), fates(8, 0.2).join())
   t.ok(
     fates(1, 1).every(fate => fate === 'lost'),
@@ -94,7 +94,7 @@ t.test('the state goes through JSON, with where chance stands', async t => {
   faults.link(link('a', 'b', { delayMs: 2, jitterMs: 1, dropRatio: 0.5 }))
   for (let frame = 0; frame < 10; frame++) faults.judge('a', 'b')
   const again = new Faults(JSON.parse(JSON.stringify(faults.state())) as FaultState)
-  t.same(again.state(), faults.state())
+  t.strictSame(again.state(), faults.state())
   t.equal(open(again), 'ab bc cb')
   t.equal(open(faults), 'ab bc cb')
   for (let frame = 0; frame < 100; frame++) t.equal(faults.judge('a', 'b'), again.judge('a', 'b'))
@@ -117,5 +117,5 @@ t.test('a port that is gone takes its rules with it', async t => {
   faults.link(link('a', 'c', { delayMs: 1 }))
   faults.forget('a')
   t.equal(open(faults), 'ab ac ba ca cb')
-  t.same(faults.state(), { ...noFaults(1), groups: [['b', 'c']], cuts: [{ from: 'b', to: 'c' }] })
+  t.strictSame(faults.state(), { ...noFaults(1), groups: [['b', 'c']], cuts: [{ from: 'b', to: 'c' }] })
 })

@@ -24,7 +24,7 @@ t.test('frames are found wherever the stream is cut', async t => {
       t.fail(`cut at ${first}`)
   }
   const bytes = read([...stream].map(byte => Buffer.from([byte])))
-  t.same(bytes.frames, sent, 'byte by byte')
+  t.strictSame(bytes.frames, sent, 'byte by byte')
 })
 
 t.test('random frames in random pieces', async t => {
@@ -66,7 +66,7 @@ t.test('a length beyond the bound ends it, after the frames before', async t => 
     () => new FrameReader().push(Buffer.concat([good, bad]), take),
     new FramingError(`a frame of ${FRAME_BYTES_MAX + 1} bytes, more than ${FRAME_BYTES_MAX}`),
   )
-  t.same(frames, ['good'])
+  t.strictSame(frames, ['good'])
   const split = new FrameReader()
   split.push(Buffer.from('ff', 'hex'), take)
   t.throws(() => split.push(Buffer.from('ffffff', 'hex'), take), { name: 'FramingError' }, 'also in pieces')

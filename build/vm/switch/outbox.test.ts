@@ -6,7 +6,7 @@ import { Outbox, QUEUE_BYTES_MAX, QUEUE_FRAMES_MAX, WRITE_BYTES_MAX } from './ou
 
 t.test('what is taken are the frames with their headers', async t => {
   const outbox = new Outbox()
-  t.same(outbox.take(), [])
+  t.strictSame(outbox.take(), [])
   const frame = Buffer.from('one')
   outbox.push(frame)
   frame.fill(0)
@@ -14,12 +14,12 @@ t.test('what is taken are the frames with their headers', async t => {
   t.equal(outbox.frames, 2)
   t.equal(outbox.bytes, 17)
   const expected = ['one', 'second'].map(text => encodeFrame(Buffer.from(text)))
-  t.same(Buffer.concat(outbox.take()), Buffer.concat(expected))
+  t.strictSame(Buffer.concat(outbox.take()), Buffer.concat(expected))
   outbox.push(Buffer.from('later'))
-  t.same(outbox.take(), [], 'nothing while something is in flight')
+  t.strictSame(outbox.take(), [], 'nothing while something is in flight')
   t.equal(outbox.frames, 3, 'what is in flight counts')
   outbox.release()
-  t.same(Buffer.concat(outbox.take()), encodeFrame(Buffer.from('later')))
+  t.strictSame(Buffer.concat(outbox.take()), encodeFrame(Buffer.from('later')))
   outbox.release()
   t.equal(outbox.bytes, 0)
   t.equal(outbox.frames, 0)
@@ -72,7 +72,7 @@ t.test('against a list, in a ring small enough to go round all the time', async 
       } else drain()
     }
     while (outbox.frames > 0) drain()
-    t.same(got, expected)
+    t.strictSame(got, expected)
     t.equal(reader.held, 0)
   }
 })

@@ -16,7 +16,7 @@ const GOOD: SwitchSettings = {
 }
 
 t.test('settings go through their file', async t => {
-  t.same(parseSettings(formatSettings(GOOD)), GOOD)
+  t.strictSame(parseSettings(formatSettings(GOOD)), GOOD)
 })
 
 t.test('what is no settings is refused by name', async t => {

@@ -23,7 +23,7 @@ async function keepsTokens(t: Test, discovery: Discovery, folder: string): Promi
   t.equal(await discovery.start(), url, 'it runs already')
   const token = await discovery.token(3)
   t.match(token, /^[0-9a-f]{32}$/)
-  t.same(await discovery.members(token), [])
+  t.strictSame(await discovery.members(token), [])
   const local = url.replace('10.0.2.2', '127.0.0.1')
   const { status } = await request({
     url: `${local}/${token}/abc`,
@@ -32,12 +32,12 @@ async function keepsTokens(t: Test, discovery: Discovery, folder: string): Promi
     body: 'value=core-01=http://172.17.8.101:2380',
   })
   t.equal(status, 201)
-  t.same(await discovery.members(token), ['core-01=http://172.17.8.101:2380'])
+  t.strictSame(await discovery.members(token), ['core-01=http://172.17.8.101:2380'])
   const records = await readJson<{ etcd: Service; discovery: Service }>(join(folder, 'services.json'))
   await discovery.stop()
   for (const { process } of [records!.etcd, records!.discovery]) t.notOk(await isRunning(process))
   t.equal(await discovery.start(), url, 'at the same port')
-  t.same(await discovery.members(token), ['core-01=http://172.17.8.101:2380'])
+  t.strictSame(await discovery.members(token), ['core-01=http://172.17.8.101:2380'])
   t.equal(await discovery.members('0'.repeat(32)), undefined)
   await t.rejects(discovery.token(1000), /gave no token: /)
 }

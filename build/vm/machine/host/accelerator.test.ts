@@ -22,7 +22,7 @@ t.test('a kept answer counts only for its own question', async t => {
 t.test('the probe is a boot sector', async t => {
   const sector = probeSector()
   t.equal(sector.length, 512)
-  t.same([...sector.subarray(510)], [0x55, 0xaa])
+  t.strictSame([...sector.subarray(510)], [0x55, 0xaa])
   t.equal(sector[0], 0xfa)
   t.equal(PROBE_EXIT_STATUS, 33)
 })

@@ -48,7 +48,7 @@ t.test('boots are counted', async t => {
   say('ORLOP: grub slot=a tries=2\nORLOP: boot complete slot=a version=1\n')
   say('ORLOP: grub slot=b tries=1\nORLOP: boot complete slot=b version=2\n')
   t.match(await second, { slot: 'b', tries: 1, version: '2' })
-  t.same(kinds, ['grub', 'complete', 'grub', 'complete'])
+  t.strictSame(kinds, ['grub', 'complete', 'grub', 'complete'])
 })
 
 t.test('the end of the machine ends every wait, after the last words', async t => {

@@ -67,7 +67,7 @@ t.test('a person types, sees and leaves; the mode is restored', async t => {
   await terminal.waitFor('<one>', { timeoutMs: 5000 })
   input.emit('data', Buffer.from(`two\r${DETACH_KEY}never\r`))
   t.equal(await attached, undefined)
-  t.same(modes, [true, false])
+  t.strictSame(modes, [true, false])
   t.match(shown.join(''), '<one>')
   await terminal.ended
   t.notMatch(terminal.text, 'never')
@@ -76,5 +76,5 @@ t.test('a person types, sees and leaves; the mode is restored', async t => {
 t.test('the end of the program ends the session with its status', async t => {
   const { modes, input, output } = fakeScreen()
   t.equal(await attach(shell('exit 4'), input, output), 4)
-  t.same(modes, [true, false])
+  t.strictSame(modes, [true, false])
 })

@@ -47,7 +47,7 @@ t.test('commands are answered by number, in any order', async t => {
   const client = await QmpClient.connect(path, 2000)
   t.teardown(() => client.close())
   t.equal(client.version, '3.2.1')
-  t.same(await Promise.all([client.execute('one'), client.execute('two')]), ['one', 'two'])
+  t.strictSame(await Promise.all([client.execute('one'), client.execute('two')]), ['one', 'two'])
 })
 
 t.test('refusals, silence and a lost connection are errors', async t => {

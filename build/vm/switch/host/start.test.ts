@@ -54,7 +54,7 @@ t.test(
     const second = await startSwitch(folder, ['core-03', 'core-02'], NETWORK)
     t.equal(processOf(folder).pid, pid, 'the running one is taken')
     const status = await second.status()
-    t.same(Object.keys(status.ports), ['@host', 'core-01', 'core-02', 'core-03'])
+    t.strictSame(Object.keys(status.ports), ['@host', 'core-01', 'core-02', 'core-03'])
     t.equal(status.names['core-02'], '172.17.8.102', 'a name stays')
     t.equal(status.faults.cuts.length, 1, 'rules stay')
     first.close()

@@ -69,7 +69,7 @@ t.test('three machines speak', async t => {
   t.equal(textOf(await three.next()), 'who is there?')
   two.send(frameOf(ONE, TWO, 'two'))
   three.send(frameOf(ONE, THREE, 'three'))
-  t.same((await one.texts(2)).toSorted(), ['three', 'two'])
+  t.strictSame((await one.texts(2)).toSorted(), ['three', 'two'])
   one.send(frameOf(TWO, ONE, 'for two alone'))
   one.send(frameOf(THREE, ONE, 'for three alone'))
   t.equal(textOf(await two.next()), 'for two alone')
@@ -129,7 +129,7 @@ t.test('slow and lossy links', async t => {
   const startMs = performance.now()
   const texts = Array.from({ length: 200 }, (_, index) => String(index))
   for (const text of texts) one.send(frameOf(BROADCAST, ONE, text))
-  t.same(await two.texts(200), texts, 'all, in order')
+  t.strictSame(await two.texts(200), texts, 'all, in order')
   t.ok(performance.now() - startMs >= 30)
   await client.heal()
   one.send(frameOf(BROADCAST, ONE, 'end'))
@@ -157,7 +157,7 @@ t.test('a machine that does not read holds up nobody, and loses the newest', asy
   t.ok(dropped.full > 0 && out.frames + dropped.full === 2 * count, `${dropped.full} lost`)
   two.socket.resume()
   const first = await two.texts(100)
-  t.same(
+  t.strictSame(
     first.filter(text => text.length > 100).map(text => Number.parseInt(text, 10)),
     Array.from({ length: 50 }, (_, index) => index),
     'the oldest are there, in order',
@@ -175,7 +175,7 @@ t.test('a machine goes, comes again, and is found', async t => {
   await two.unplug()
   const gone = await connected(client, ['core-02'], false)
   t.equal(gone.ports['core-02']?.lastEnd, 'the machine ended the connection')
-  t.same(gone.addresses, [], 'what was behind the port is forgotten')
+  t.strictSame(gone.addresses, [], 'what was behind the port is forgotten')
   one.send(frameOf(TWO, ONE, 'nobody hears it'))
   const again = await Machine.plug(folder, 'core-02')
   t.teardown(() => again.unplug())
@@ -206,7 +206,7 @@ t.test('rubbish ends the connection that it came by, and no other', async t => {
   const status = await connected(client, ['core-01'], false)
   t.equal(status.ports['core-01']?.lastEnd, `a frame of ${0x47455420} bytes, more than ${FRAME_BYTES_MAX}`)
   two.send(frameOf(BROADCAST, TWO, 'well'))
-  t.same(await three.texts(2), ['last', 'well'])
+  t.strictSame(await three.texts(2), ['last', 'well'])
 })
 
 t.test('a new switch takes the place of one that is gone, and machines connect again', async t => {
@@ -255,8 +255,8 @@ t.test('ports come and go', async t => {
   await client.remove('core-04')
   await closed
   const { ports, faults, names } = await client.status()
-  t.same(Object.keys(ports), ['@host', ...PORTS])
-  t.same(faults.cuts, [])
+  t.strictSame(Object.keys(ports), ['@host', ...PORTS])
+  t.strictSame(faults.cuts, [])
   t.notOk('core-04' in names)
   t.equal(existsSync(join(folder, 'core-04.sock')), false)
   await t.rejects(client.remove('core-04'), { name: 'UserError', message: 'there is no port core-04' })
@@ -274,8 +274,8 @@ t.test('requests that are refused change nothing', async t => {
   ]
   for (const [promise, message] of bad) await t.rejects(promise, { name: 'UserError', message })
   const status = await client.status()
-  t.same(status.faults, before)
-  t.same(Object.keys(status.ports), ['@host', 'core-01'])
+  t.strictSame(status.faults, before)
+  t.strictSame(Object.keys(status.ports), ['@host', 'core-01'])
   mkdirSync(join(folder, 'core-05.sock'))
   await t.rejects(client.add('core-05'), { message: 'cannot listen on core-05.sock: ERR_FS_EISDIR' })
   t.notOk('core-05' in (await client.status()).ports)
@@ -293,7 +293,7 @@ t.test('control: line by line, in order, and rubbish is answered', async t => {
   socket.write('"heal"}\n')
   socket.write('x'.repeat(70_000))
   await ended
-  t.same(
+  t.strictSame(
     text
       .trim()
       .split('\n')
@@ -334,8 +334,8 @@ t.test('control: requests of several clients are done one after the other', asyn
     if (result.status === 'rejected') t.match(result.reason, { message: 'there is no port core-02' })
   await client.add('core-02')
   const { ports, faults } = await client.status()
-  t.same(Object.keys(ports), ['@host', 'core-01', 'core-02'])
-  t.same(faults.isolated, [])
+  t.strictSame(Object.keys(ports), ['@host', 'core-01', 'core-02'])
+  t.strictSame(faults.isolated, [])
 })
 
 t.test('control: a client that takes no answers does not keep the switch from ending', async t => {

@@ -52,43 +52,43 @@ function start(at: string): string {
 
 t.test('an address, by short name and by long', async t => {
   const rest = 'c00c00010001' + '0000003c' + '0004' + 'ac110865'
-  t.same(ask('core-01', A), { flags: '8500', counts: '1 0 0', rest })
-  t.same(ask('CORE-01.Orlop.internal', A), { flags: '8500', counts: '1 0 0', rest })
-  t.same(ask('core-01.orlop.internal', ANY), { flags: '8500', counts: '1 0 0', rest })
-  t.same(ask('core-01', A, { class: 255 }), { flags: '8500', counts: '1 0 0', rest })
+  t.strictSame(ask('core-01', A), { flags: '8500', counts: '1 0 0', rest })
+  t.strictSame(ask('CORE-01.Orlop.internal', A), { flags: '8500', counts: '1 0 0', rest })
+  t.strictSame(ask('core-01.orlop.internal', ANY), { flags: '8500', counts: '1 0 0', rest })
+  t.strictSame(ask('core-01', A, { class: 255 }), { flags: '8500', counts: '1 0 0', rest })
 })
 
 t.test('a name for an address', async t => {
   const name = nameOf('core-01.orlop.internal').toString('hex')
   const rest = `c00c000c00010000003c0018${name}`
-  t.same(ask('101.8.17.172.in-addr.arpa', PTR), { flags: '8500', counts: '1 0 0', rest })
+  t.strictSame(ask('101.8.17.172.in-addr.arpa', PTR), { flags: '8500', counts: '1 0 0', rest })
 })
 
 t.test('no such name, and no such record, with how long to remember it', async t => {
-  t.same(ask('core-09.orlop.internal', A), { flags: '8503', counts: '0 1 0', rest: start('14') })
-  t.same(ask('core-01.orlop.internal', AAAA), { flags: '8500', counts: '0 1 0', rest: start('14') })
-  t.same(ask('9.8.17.172.in-addr.arpa', PTR), { flags: '8503', counts: '0 1 0', rest: start('0e') })
-  t.same(ask('orlop.internal', A), { flags: '8500', counts: '0 1 0', rest: start('0c') })
-  t.same(ask('orlop.internal', SOA), { flags: '8500', counts: '1 0 0', rest: start('0c') })
-  t.same(ask('core-01', AAAA), { flags: '8500', counts: '0 0 0', rest: '' })
+  t.strictSame(ask('core-09.orlop.internal', A), { flags: '8503', counts: '0 1 0', rest: start('14') })
+  t.strictSame(ask('core-01.orlop.internal', AAAA), { flags: '8500', counts: '0 1 0', rest: start('14') })
+  t.strictSame(ask('9.8.17.172.in-addr.arpa', PTR), { flags: '8503', counts: '0 1 0', rest: start('0e') })
+  t.strictSame(ask('orlop.internal', A), { flags: '8500', counts: '0 1 0', rest: start('0c') })
+  t.strictSame(ask('orlop.internal', SOA), { flags: '8500', counts: '1 0 0', rest: start('0c') })
+  t.strictSame(ask('core-01', AAAA), { flags: '8500', counts: '0 0 0', rest: '' })
 })
 
 t.test('what is not ours is refused', async t => {
   for (const name of ['example.com', 'core-09', '', '1.2.0.10.in-addr.arpa'])
-    t.same(ask(name, A), { flags: '8105', counts: '0 0 0', rest: '' }, name)
-  t.same(ask('core-01', A, { class: 3 }), { flags: '8105', counts: '0 0 0', rest: '' }, 'class CH')
+    t.strictSame(ask(name, A), { flags: '8105', counts: '0 0 0', rest: '' }, name)
+  t.strictSame(ask('core-01', A, { class: 3 }), { flags: '8105', counts: '0 0 0', rest: '' }, 'class CH')
 })
 
 t.test('EDNS', async t => {
   const ours = '00002904d000000000' + '0000'
   const rest = `c00c000100010000003c0004ac110865${ours}`
-  t.same(ask('core-01', A, { options: '0000290200000000000000' }), { flags: '8500', counts: '1 0 1', rest })
+  t.strictSame(ask('core-01', A, { options: '0000290200000000000000' }), { flags: '8500', counts: '1 0 1', rest })
   const cookie = '000029020000000000000c000a00080102030405060708'
-  t.same(ask('core-01', A, { options: cookie }), { flags: '8500', counts: '1 0 1', rest }, 'an option')
+  t.strictSame(ask('core-01', A, { options: cookie }), { flags: '8500', counts: '1 0 1', rest }, 'an option')
   const dnssec = ask('core-01', A, { options: '0000290200000080000000' })
   t.equal(dnssec.rest.slice(-22), '00002904d0000080000000', 'what it wants is repeated')
   const newer = ask('core-01', A, { options: '0000290200000100000000' })
-  t.same(newer, { flags: '8100', counts: '0 0 1', rest: '00002904d0010000000000' }, 'another version')
+  t.strictSame(newer, { flags: '8100', counts: '0 0 1', rest: '00002904d0010000000000' }, 'another version')
 })
 
 t.test('malformed questions are told so', async t => {

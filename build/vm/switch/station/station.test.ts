@@ -205,7 +205,7 @@ t.test('packets of odd and even lengths are read as they were written', async t 
   for (let length = 0; length < 64; length++) {
     const payload = Buffer.alloc(length, 0xfe)
     const packet = encodeIpv4Packet({ source: 1, destination: 2, protocol: 17, payload })
-    t.same(parseIpv4Packet(packet), { source: 1, destination: 2, protocol: 17, payload })
+    t.strictSame(parseIpv4Packet(packet), { source: 1, destination: 2, protocol: 17, payload })
   }
 })
 
