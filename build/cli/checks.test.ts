@@ -18,6 +18,6 @@ t.test('folders on one disk add up', async t => {
   t.equal(judgeDisk(3e9, places).status, 'ok')
   t.strictSame(checkLines(judgeDisk(2.5e9, places)), [
     'failed   disk    2.5 GB free, about 3.0 GB needed in /a, /b',
-    '                 cure: free 500.0 MB, or move A, B to a larger disk',
+    '                 fix: free 500.0 MB, or move A, B to a larger disk',
   ])
 })

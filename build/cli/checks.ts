@@ -17,7 +17,7 @@ const BUILD_MIB = 1024
 export function checkLines(check: Check): string[] {
   const head = `${check.status.padEnd(7)}  ${check.name.padEnd(6)}  `
   const line = `${head}${printable(check.found)}`
-  return check.status === 'ok' ? [line] : [line, `${' '.repeat(head.length)}cure: ${printable(check.cure)}`]
+  return check.status === 'ok' ? [line] : [line, `${' '.repeat(head.length)}fix: ${printable(check.cure)}`]
 }
 
 /** Compares the available memory with the needs of a build and of the machines that are still to start. */

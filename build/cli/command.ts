@@ -92,7 +92,7 @@ export class UsageError extends UserError {}
 /** Flags that every command has. */
 export const COMMON_FLAGS: Record<string, Flag> = {
   help: { type: 'boolean', short: 'h', help: 'show this help' },
-  quiet: { type: 'boolean', short: 'q', help: 'no progress, only answers and errors' },
+  quiet: { type: 'boolean', short: 'q', help: 'print only results and errors, no progress' },
 }
 
 /** The advice for a word that is not among the known ones: the nearest, else all of them. */
@@ -240,7 +240,7 @@ export function flagsKeptByNpm(command: Command, environment: Record<string, str
 export function commandHelp(command: Command): string {
   const flags = Object.entries({ ...command.flags, ...COMMON_FLAGS }).map(([name, flag]) => {
     const head = `${flag.short ? `-${flag.short}, ` : '    '}--${name}${flag.type === 'string' ? ` ${flag.value ?? 'VALUE'}` : ''}`
-    return `  ${head.padEnd(26)} ${flag.help}${flag.default ? ` (default ${flag.default})` : ''}`
+    return `  ${head.padEnd(26)} ${flag.help}${flag.default ? ` (default: ${flag.default})` : ''}`
   })
   const examples = command.examples.map(([line, meaning]) => `  ${line}\n      ${meaning}`)
   return [

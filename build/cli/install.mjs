@@ -29,7 +29,7 @@ export function install(root, tests) {
   const folder = openSync(root, 'r')
   try {
     if (flock(folder, '-n') === 1) {
-      process.stderr.write('orlop: waits for another one that installs npm packages here\n')
+      process.stderr.write('orlop: waiting for another process that is installing npm packages here\n')
       flock(folder, '-x')
     }
     return missing(root, tests).length === 0 ? undefined : runNpm(root, tests, folder)
@@ -72,7 +72,7 @@ function flock(folder, how) {
 }
 
 function runNpm(root, tests, folder) {
-  process.stderr.write('orlop: installing npm packages by package-lock.json (once)\n')
+  process.stderr.write('orlop: installing npm packages from package-lock.json (once)\n')
   // Adding only the test packages leaves the rest in place, because a running build may be using it.
   const how = missing(root, false).length === 0 ? ['install', '--no-save'] : ['ci']
   // `npm ci` begins by removing everything. Should it be killed then, the list must not have outlived what it names.

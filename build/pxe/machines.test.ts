@@ -37,7 +37,7 @@ t.test('mistakes are told with line and key', t => {
     ['machines:\n  - disk: smallest\n', 'machines.yml:2: disk is for boot: install, and this is diskless'],
     ['machines:\n  - kernel: a && reboot\n', /^machines.yml:2: kernel has '&&'/],
     ['machines:\n  - hostname: "a b"\n', /^machines.yml:2: hostname must be/],
-    ['machines:\n  - vars: {a: [1]}\n', 'machines.yml:2: vars: a must be a text'],
+    ['machines:\n  - vars: {a: [1]}\n', 'machines.yml:2: vars: a must be a string'],
     [
       'machines:\n  - boot: disk\n  - mac: 52:54:00:12:34:56\n',
       /^machines.yml:3: this entry is never used.* line 2 /,
@@ -84,7 +84,7 @@ t.test('harmless oddities are warnings, each given once', t => {
     `warning: m:3: kernel: iPXE replaces \${net0/mac:hexhyp} by its value`,
     'warning: m:4: vars is ignored without user_data',
     "warning: m:4: vars: mac is ignored, because {{mac}} is the machine's own",
-    'warning: m:4: vars: rack has no value; write "" for an empty text',
+    'warning: m:4: vars: rack has no value; write "" for an empty string',
     'warning: m:5: kernel is ignored with boot: disk',
     'warning: m:5: this entry is never used: the one in line 4 matches its machines first',
     'warning: m:6: this entry has no mac or uuid: EVERY other machine that starts from this network installs itself (disk: smallest)',

@@ -169,11 +169,11 @@ class Reader {
     return {
       mac: this.#word('mac', readMac, 'an address such as 52:54:00:12:34:56'),
       uuid: this.#word('uuid', readUuid, 'a UUID such as 4c4c4544-0038-5210-8031-b4c04f4d3132'),
-      hostname: this.#text('hostname', HOSTNAME, 'the name of a host'),
+      hostname: this.#text('hostname', HOSTNAME, 'a host name'),
       boot,
       disk,
       line,
-      userData: this.#text('user_data', /^[^\0]+$/, 'the name of a file'),
+      userData: this.#text('user_data', /^[^\0]+$/, 'a file name'),
       vars: this.#vars(),
       kernel: this.#kernel(boot),
     }
@@ -195,15 +195,16 @@ class Reader {
     const value = this.#view.value('vars')
     if (value === undefined) return vars
     const { line } = this.#view.at('vars')
-    if (value.kind !== 'map') throw this.#error(line, 'vars must be names with values, such as {rack: a3}')
+    if (value.kind !== 'map')
+      throw this.#error(line, 'vars must be a map of names to values, such as {rack: a3}')
     if (!this.#view.has('user_data')) this.#warn(line, 'vars is ignored without user_data')
     for (const { name, value: inner, origin } of value.entries) {
       if (!NAME.test(name)) throw this.#error(origin.line, `vars: ${name} must be letters, digits and _`)
-      if (inner.kind !== 'text') throw this.#error(origin.line, `vars: ${name} must be a text`)
+      if (inner.kind !== 'text') throw this.#error(origin.line, `vars: ${name} must be a string`)
       if (name === 'mac' || (name === 'hostname' && this.#view.has(name)))
         this.#warn(origin.line, `vars: ${name} is ignored, because {{${name}}} is the machine's own`)
       else if (inner.text === '' && !inner.quoted)
-        this.#warn(origin.line, `vars: ${name} has no value; write "" for an empty text`)
+        this.#warn(origin.line, `vars: ${name} has no value; write "" for an empty string`)
       vars.set(name, inner.text)
     }
     return vars

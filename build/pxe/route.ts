@@ -39,6 +39,9 @@ function ofMachine(kind: 'script' | 'user-data' | 'installed', query: string): A
   if (caller !== undefined && (uuid === '' || caller.uuid !== undefined)) return { kind, caller }
   return {
     kind: 'refused',
-    reply: textError(400, 'ask with ?mac=52-54-00-12-34-56, and &uuid= where there is one'),
+    reply: textError(
+      400,
+      'the query needs a valid mac, as in ?mac=52-54-00-12-34-56, and may have a valid uuid',
+    ),
   }
 }

@@ -58,7 +58,7 @@ t.test('user-data is filled in, and templates of Go stay', t => {
   )
   t.throws(() => fillTemplate('a\nb: {{rack}}\n', values, 'u'), {
     message: 'u:2: {{rack}} has no value for this machine',
-    hint: 'there are hostname',
+    hint: 'defined names: hostname',
   })
   t.end()
 })

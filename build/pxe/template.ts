@@ -69,7 +69,7 @@ export class Template {
       const value = values.get(place.name)
       if (value === undefined) {
         const known = [...values.keys()].join(', ') || 'none'
-        throw this.#error(place, 'has no value for this machine', `there are ${known}`)
+        throw this.#error(place, 'has no value for this machine', `defined names: ${known}`)
       }
       length += value.length
       if (length > CHARACTERS_MAX)

@@ -49,12 +49,15 @@ t.test('wrong words get one line and status 2', async t => {
     [['build', '--frobnicate'], /build: Unknown option '--frobnicate'; see orlop build --help/],
     [['build', 'extra'], /build: wrong number of operands; usage: orlop build/],
     [['build', '--format'], /build: .*--format/],
-    [['build', '--url', 'https://a/b'], /build: --url is for boxes; add --format vagrant/],
-    [['build', '--format', 'vagrant', '--url', 'there'], /build: --url there is no address; write it whole/],
+    [['build', '--url', 'https://a/b'], /build: --url applies only to Vagrant boxes; add --format vagrant/],
+    [
+      ['build', '--format', 'vagrant', '--url', 'there'],
+      /build: --url must be .* URL, not 'there'; for example/,
+    ],
     [['inspect'], /inspect: wrong number of operands; usage: orlop inspect IMAGE/],
     [['diff', 'one'], /diff: wrong number of operands/],
     [['--', 'biuld'], /no command 'biuld'; did you mean 'build'\?$/],
-    [['destroy', '../one'], /destroy: '..\/one' cannot be a machine's name/],
+    [['destroy', '../one'], /destroy: invalid machine name '..\/one'/],
     [['network', 'slow', 'a', 'b', '--drop', '2'], /--drop must be a number from 0 to 1/],
     [['reload', '--memory', 'much'], /--memory must be a whole number/],
   ]

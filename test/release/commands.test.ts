@@ -24,9 +24,9 @@ const orlop = (words: string | readonly string[], env: Record<string, string> = 
   })
 
 t.test('keys, from the first hour to the day one is stolen', async t => {
-  saysOneLine(t, await orlop('keys show'), /has no keys; make them with `npm run orlop -- keys init`/)
+  saysOneLine(t, await orlop('keys show'), /has no keys; create them with `npm run orlop -- keys init`/)
   const made = await orlop('keys init')
-  t.match(made, { code: 0, stderr: '', stdout: /root-3 .* signs root \(2 together\) .* here/ })
+  t.match(made, { code: 0, stderr: '', stdout: /root-3 .* signs root \(threshold 2\) +here/ })
   saysOneLine(t, await orlop('keys init'), /has keys already/)
   t.equal((await orlop('keys rubbish')).code, 2)
 
@@ -35,7 +35,7 @@ t.test('keys, from the first hour to the day one is stolen', async t => {
   for (const name of ['root-2', 'root-3'])
     await rename(join(keys, `private/${name}.key`), join(usb, `${name}.key`))
   const begun = await orlop('keys rotate release-1')
-  t.match(begun, { code: 0, stdout: /root 2 waits in .*next\.json for 1 more signature:/ })
+  t.match(begun, { code: 0, stdout: /root 2 in .*next\.json needs 1 more signature:/ })
   const done = await orlop(['keys', 'sign', '--json', '--with', usb])
   t.same(JSON.parse(done.stdout), { version: 2, added: [], missing: 0 })
   const shown = JSON.parse((await orlop('keys --json')).stdout)
@@ -58,7 +58,7 @@ t.test('keys, from the first hour to the day one is stolen', async t => {
 
 t.test('the key that goes elsewhere gets a passphrase of its own', async t => {
   const changed = await orlop('keys passphrase channel-1', { ORLOP_NEW_PASSPHRASE: 'for the daily job' })
-  t.match(changed, { code: 0, stdout: 'channel-1: changed\n' })
+  t.match(changed, { code: 0, stdout: 'channel-1: passphrase changed\n' })
   const file = join(folder, 'passphrase')
   await writeFile(file, 'for the daily job\n')
   const signed = await orlop(['channel', 'beta', '--new', '--json', '--passphrase-file', file])
@@ -81,7 +81,7 @@ t.test('mistakes in a channel say what to do, and change nothing', async t => {
   saysOneLine(t, await orlop('channel beta --add 1.0', env), /--add must be a version like 1\.5\.0/, 2)
   saysOneLine(t, await orlop('channel beta --waves 10%,5%', env), /each wave must be larger and later/, 2)
   saysOneLine(t, await orlop('channel beta --days 8'), /--days must be a whole number from 1 to 7/, 2)
-  saysOneLine(t, await orlop('channel --all --revoke 1.0.0'), /--all does not go with --revoke/, 2)
+  saysOneLine(t, await orlop('channel --all --revoke 1.0.0'), /--all cannot be used with --revoke/, 2)
   saysOneLine(t, await orlop('channel --publish s3://bucket'), /takes a folder or HOST:FOLDER, not a URL/, 2)
   saysOneLine(t, await orlop('release --notes-file /dev/zero'), /larger than the limit/)
   t.equal(await readFile(file, 'utf8'), before)

@@ -38,7 +38,7 @@ export async function watchBoot(machine: Machine, beside: number, context: CliCo
 function leftBooting(name: string, reason: string): UserError {
   return new UserError(
     `machine ${name}: ${reason}`,
-    `it was left as it is: see \`npm run orlop -- console ${name}\`, or end it with \`npm run orlop -- destroy ${name}\``,
+    `it was not stopped: see \`npm run orlop -- console ${name}\`, or remove it with \`npm run orlop -- destroy ${name}\``,
   )
 }
 

@@ -14,14 +14,14 @@ import { findPassphrases, KEY_FLAGS } from './operator.ts'
 export const VERSION_FLAG = {
   type: 'string',
   value: 'X.Y.Z',
-  help: 'of the image (default that of package.json)',
+  help: 'version of the image (default: from package.json)',
 } as const
 
 /** The flag of commands that build one of several images. */
 export const VARIANT_FLAG = {
   type: 'string',
   value: 'NAME',
-  help: 'of image/variants/NAME.json (default the whole image)',
+  help: 'build image/variants/NAME.json (default: the full image)',
 } as const
 
 /** The flags of commands that build bootable files. */
@@ -29,7 +29,7 @@ export const OWNER_FLAGS: Record<string, Flag> = {
   'secure-boot': {
     type: 'string',
     value: 'DIR',
-    help: 'your keys for Secure Boot: machines that trust them start nothing else',
+    help: 'sign the boot files with your own Secure Boot keys in DIR',
   },
   'passphrase-file': KEY_FLAGS['passphrase-file']!,
 }
@@ -38,7 +38,7 @@ export const OWNER_FLAGS: Record<string, Flag> = {
 const WITHOUT_USER_DATA: Partial<Record<Format | Kit, [reason: string, instead: string]>> = {
   pxe: [
     'has no disk to hold it',
-    'serve it with `orlop pxe --machines FILE`, or name it by cloud-config-url=',
+    'serve it with `orlop pxe --machines FILE`, or boot with cloud-config-url=URL',
   ],
   iso: ['has no disk to hold it', 'give it to `orlop-install -c FILE` on the machine'],
   vagrant: ['gets its configuration from Vagrant', 'save it as user-data beside the Vagrantfile'],
@@ -59,13 +59,13 @@ export const buildCommand: Command = {
     version: VERSION_FLAG,
     variant: {
       ...VARIANT_FLAG,
-      help: 'of image/variants/NAME.json, or `default` (default: that, but metal for pxe and iso)',
+      help: 'build image/variants/NAME.json (default: the full image, `default`; metal for pxe and iso)',
     },
     format: {
       type: 'string',
       short: 'f',
       value: 'LIST',
-      help: 'formats beside raw; repeat it, or separate them by commas',
+      help: 'formats to write besides raw; repeatable or comma-separated',
       isList: true,
       choices: [...FORMATS, ...KITS],
       default: 'raw',
@@ -73,34 +73,40 @@ export const buildCommand: Command = {
     'user-data': {
       type: 'string',
       value: 'FILE',
-      help: 'cloud-config, Ignition, Butane or script to build in; the images go to out/configured',
+      help: 'embed a cloud-config, Ignition, Butane or script; the images go to out/configured',
     },
-    'no-agent': { type: 'boolean', help: 'no guest agent in the qcow2 (qemu-agent) and the OVA (vmware)' },
+    'no-agent': {
+      type: 'boolean',
+      help: 'leave the guest agent out of the qcow2 (qemu-agent) and the OVA (vmware)',
+    },
     url: {
       type: 'string',
       value: 'BASE',
-      help: 'folder of a server that Vagrant will fetch the boxes from (default the local one)',
+      help: 'base URL that Vagrant downloads the boxes from (default: the local folder)',
     },
     ...OWNER_FLAGS,
-    quick: { type: 'boolean', help: 'compress in seconds, as `up` does: larger, and not for release' },
-    'both-slots': { type: 'boolean', help: 'fill slot B too (for trying how a machine falls back)' },
-    json: { type: 'boolean', help: 'paths, sizes and hashes as JSON' },
+    quick: {
+      type: 'boolean',
+      help: 'compress faster, as `up` does; the image is larger and not for release',
+    },
+    'both-slots': { type: 'boolean', help: 'also fill slot B, to test the fallback' },
+    json: { type: 'boolean', help: 'print paths, sizes and hashes as JSON' },
   },
   operands: { min: 0, max: 0 },
   examples: [
     ['npm run build', 'builds out/orlop-VERSION.raw, a sparse raw disk image'],
-    ['npm run orlop -- build --quick', 'the image that `up` would make, without starting a machine'],
-    ['npm run orlop -- build --format qcow2,vmdk', 'also for QEMU and for VirtualBox or VMware'],
-    ['npm run orlop -- build --format qcow2 --user-data cluster.yml', 'with its configuration built in'],
-    ['npm run orlop -- build --format ova', 'a machine that VirtualBox and VMware import'],
-    ['npm run orlop -- build --format vagrant', 'boxes, and a folder for `vagrant up`'],
+    ['npm run orlop -- build --quick', 'builds the image that `up` uses, without starting a machine'],
+    ['npm run orlop -- build --format qcow2,vmdk', 'also writes disks for QEMU and for VirtualBox or VMware'],
+    ['npm run orlop -- build --format qcow2 --user-data cluster.yml', 'embeds the configuration'],
+    ['npm run orlop -- build --format ova', 'an appliance to import into VirtualBox or VMware'],
+    ['npm run orlop -- build --format vagrant', 'Vagrant boxes and a folder for `vagrant up`'],
     ['npm run orlop -- build --variant minimal', 'a smaller image: containerd without Docker'],
     [
       'npm run orlop -- build --secure-boot ~/.config/orlop/keys/secure-boot',
-      'for machines that trust your keys alone',
+      'for machines that trust only your Secure Boot keys',
     ],
     ['npm run orlop -- build --format pxe', 'kernel and initrd for machines without a disk'],
-    ['npm run orlop -- build --format iso', 'a disc or stick, to start from and to install'],
+    ['npm run orlop -- build --format iso', 'a live and installer image for a CD or USB stick'],
   ],
   async run(parsed, context) {
     const formats = parsed.text('format')!.split(',').map(parseFormat)
@@ -120,7 +126,7 @@ async function build(
   const foreign = BOOT_KITS.find(kit => formats.includes(kit))
   if (foreign !== undefined && parsed.text('secure-boot') !== undefined)
     throw new UsageError(
-      `build: --format ${foreign} starts by what Microsoft and Debian have signed`,
+      `build: --format ${foreign} uses boot files that Microsoft and Debian have signed`,
       'leave --secure-boot out, and install from it with Secure Boot off',
     )
   const url = boxUrl(parsed.text('url'), formats.includes('vagrant'))
@@ -153,7 +159,10 @@ async function userDataOf(
   for (const format of formats) {
     const [reason, instead] = WITHOUT_USER_DATA[format] ?? []
     if (reason !== undefined)
-      throw new UsageError(`build: --user-data is not for --format ${format}, which ${reason}`, instead)
+      throw new UsageError(
+        `build: --user-data cannot be used with --format ${format}, which ${reason}`,
+        instead,
+      )
   }
   return await unlessAborted(
     readUserData(path, line => progress.note(line)),
@@ -164,11 +173,11 @@ async function userDataOf(
 /** @throws UsageError when Vagrant could not fetch from the URL, or there will be no boxes */
 function boxUrl(text: string | undefined, hasBoxes: boolean): string | undefined {
   if (text === undefined) return undefined
-  if (!hasBoxes) throw new UsageError('build: --url is for boxes', 'add --format vagrant')
+  if (!hasBoxes) throw new UsageError('build: --url applies only to Vagrant boxes', 'add --format vagrant')
   if (/^(https?|file):\/\//.test(text) && URL.canParse(text)) return text
   throw new UsageError(
-    `build: --url ${text} is no address`,
-    'write it whole, such as https://boxes.example.org/orlop',
+    `build: --url must be an http, https or file URL, not '${text}'`,
+    'for example https://boxes.example.org/orlop',
   )
 }
 

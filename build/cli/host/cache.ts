@@ -19,22 +19,19 @@ export const cacheCommand: Command = {
     max: {
       type: 'string',
       value: 'SIZE',
-      help: 'prune: only down to this size, and downloads too if that takes them',
+      help: 'prune: shrink the cache to this size, removing downloads if necessary',
       check: parseSize,
       actions: ['prune'],
     },
-    'dry-run': { type: 'boolean', help: 'prune: say what it would free', actions: ['prune'] },
-    json: { type: 'boolean', help: 'the answer as JSON, with sizes in bytes' },
+    'dry-run': { type: 'boolean', help: 'prune: only report what would be freed', actions: ['prune'] },
+    json: { type: 'boolean', help: 'print the result as JSON, with sizes in bytes' },
   },
   operands: { min: 0, max: 1 },
   actions: ['show', 'prune'],
   defaultAction: 'show',
   examples: [
-    ['npm run orlop -- cache', 'sizes by kind, and the bound that builds keep'],
-    [
-      'npm run orlop -- cache prune',
-      'removes all that can be built again without a network and is not in use',
-    ],
+    ['npm run orlop -- cache', 'shows the sizes by kind, and the size limit'],
+    ['npm run orlop -- cache prune', 'removes unused entries that can be rebuilt offline'],
     ['npm run orlop -- cache prune --max 2G', 'removes the least recently used entries, downloads last'],
   ],
   async run(parsed, context) {
@@ -65,7 +62,7 @@ async function show({ root }: Cache, parsed: Arguments, { print, out }: CliConte
         out: { folder: out, bytes: outBytes },
       }),
     )
-  const limit = bytesMax === null ? 'no bound' : `builds keep it below ${formatBytes(bytesMax)}`
+  const limit = bytesMax === null ? 'no limit' : `builds keep it below ${formatBytes(bytesMax)}`
   print(`${root}: ${formatBytes(bytes)}; ${limit} (ORLOP_CACHE_MAX)`)
   for (const one of kinds)
     print(`  ${formatBytes(one.bytes).padStart(9)}  ${KINDS[one.kind]} (${one.entries})`)
@@ -93,7 +90,7 @@ async function prune(cache: Cache, parsed: Arguments, { print }: CliContext): Pr
 }
 
 function describePruned({ freedBytes, removedDownloads, bytes }: Pruned): string {
-  const downloads = removedDownloads === 0 ? '' : ` (downloaded packages among it: ${removedDownloads})`
+  const downloads = removedDownloads === 0 ? '' : ` (downloaded packages removed: ${removedDownloads})`
   return `${formatBytes(freedBytes)}${downloads}, which leaves ${formatBytes(bytes)}`
 }
 

@@ -13,20 +13,20 @@ export const OFFER_FLAGS: Record<string, Flag> = {
   waves: {
     type: 'string',
     value: 'LIST',
-    help: 'such as 1%,10%+4h,100%+2d; none: everybody at once',
+    help: 'roll out in waves, such as 1%,10%+4h,100%+2d; `none` updates all machines at once',
     check: text => parseWaves(text, Date.now()),
   },
-  critical: { type: 'boolean', help: 'machines pass over the waves: for holes that are being used' },
+  critical: { type: 'boolean', help: 'skip the waves, for a vulnerability that is being exploited' },
   from: {
     type: 'string',
     value: 'VERSION',
-    help: 'older machines take another release first',
+    help: 'oldest version that may update to this release directly',
     check: checkVersion,
   },
   days: {
     type: 'string',
     value: 'N',
-    help: 'how long the channel is good without being signed anew',
+    help: 'days until the channel expires unless it is signed again',
     default: String(CHANNEL_DAYS_MAX),
   },
 }
@@ -43,46 +43,46 @@ const EDITS = ['new', 'add', 'remove', 'revoke', 'version', 'min-rollback-index'
 /** `orlop channel`. */
 export const channelCommand: Command = {
   name: 'channel',
-  summary: 'sign a channel anew, and say which machines may take what',
+  summary: 'choose which releases a channel offers and when, and sign it',
   usage: '[NAME | --all] [--publish HOST:DIR] [--add VERSION] [--waves LIST] [--revoke VERSION] [--show]',
   flags: {
     out: OUT_FLAG,
     ...PUBLISH_FLAGS,
-    all: { type: 'boolean', help: 'sign or show every channel, and change none' },
-    new: { type: 'boolean', help: 'make the channel if it does not exist, even without a release' },
-    add: { ...VERSIONS_FLAG, help: 'offer these releases of the folder too' },
-    remove: { ...VERSIONS_FLAG, help: 'offer these no more' },
-    revoke: { ...VERSIONS_FLAG, help: 'take these out of every channel, for good' },
+    all: { type: 'boolean', help: 're-sign or show all channels without changing them' },
+    new: { type: 'boolean', help: 'create the channel if it does not exist, even without a release' },
+    add: { ...VERSIONS_FLAG, help: 'offer these releases from the release folder' },
+    remove: { ...VERSIONS_FLAG, help: 'stop offering these releases' },
+    revoke: { ...VERSIONS_FLAG, help: 'permanently revoke these releases in all channels' },
     version: {
       type: 'string',
       value: 'VERSION',
-      help: 'what --waves, --critical and --from are about (default the highest)',
+      help: 'release that --waves, --critical and --from apply to (default: the highest)',
       check: checkVersion,
     },
     ...OFFER_FLAGS,
     'min-rollback-index': {
       type: 'string',
       value: 'N',
-      help: 'machines never go back below this index of releases',
+      help: 'machines refuse releases with a lower rollback index',
     },
-    show: { type: 'boolean', help: 'only show the channel as it is' },
+    show: { type: 'boolean', help: 'show the channel without changing or signing it' },
     ...KEY_FLAGS,
-    json: { type: 'boolean', help: 'the document as JSON; with --all, one line for each channel' },
+    json: { type: 'boolean', help: 'print the channel as JSON; with --all, one line per channel' },
   },
   operands: { min: 0, max: 1 },
   examples: [
     [
       'npm run orlop -- channel --all --publish web:/srv/orlop',
-      'signs the published channels for seven more days: have a timer do that each day',
+      'signs the published channels for seven more days; run it daily from a timer',
     ],
     [
       'npm run orlop -- channel stable --add 1.5.0 --waves 1%,10%+4h,100%+2d',
-      'what was good in beta, in three waves',
+      'promotes 1.5.0 to stable, in three waves',
     ],
-    ['npm run orlop -- channel stable --revoke 1.4.1', 'nobody takes that version any more'],
+    ['npm run orlop -- channel stable --revoke 1.4.1', 'stops machines from installing 1.4.1'],
     [
       'npm run orlop -- channel stable --version 1.6.0 --from 1.5.0',
-      'machines before 1.5.0 take that one first',
+      'machines older than 1.5.0 update to 1.5.0 first',
     ],
   ],
   async run(parsed, context) {
@@ -98,7 +98,7 @@ export const channelCommand: Command = {
       )
     const single = operand ?? edits.filter(flag => flag !== 'days').map(flag => `--${flag}`)[0]
     if (name === undefined && single !== undefined)
-      throw new UsageError(`channel: --all does not go with ${single}`, 'name one channel to change it')
+      throw new UsageError(`channel: --all cannot be used with ${single}`, 'name one channel to change it')
     const publisher = await openPublisher(parsed, context)
     const channels = parsed.set('show')
       ? await readShown(publisher, name)
@@ -112,7 +112,9 @@ export const channelCommand: Command = {
           isNew: parsed.set('new'),
         })
     if (channels.length === 0)
-      context.print(`no channel ${name ?? 'is'} in ${publisher.destination?.name ?? publisher.out}`)
+      context.print(
+        `no ${name === undefined ? 'channels' : `channel ${name}`} in ${publisher.destination?.name ?? publisher.out}`,
+      )
     // Programs get one document for one name.
     const shown = name !== undefined && parsed.set('json') ? channels.slice(0, 1) : channels
     for (const channel of shown) showChannel(channel, publisher, parsed, context)
@@ -160,11 +162,11 @@ export function showChannel(
     return
   }
   context.print(
-    `channel ${channel.channel} in ${destination?.name ?? out}, good until ${channel.expires.slice(0, 10)}`,
+    `channel ${channel.channel} in ${destination?.name ?? out}, expires on ${channel.expires.slice(0, 10)}`,
   )
   for (const { version, waves, critical, from, rollbackIndex } of channel.releases.toReversed()) {
-    const facts = [critical ? 'everybody, now: critical' : describeWaves(waves, Date.now())]
-    if (from !== undefined) facts.push(`from ${from} on`)
+    const facts = [critical ? 'critical: all machines at once' : describeWaves(waves, Date.now())]
+    if (from !== undefined) facts.push(`requires ${from} or later`)
     if (rollbackIndex > 0) facts.push(`rollback index ${rollbackIndex}`)
     context.print(`  ${version.padEnd(12)} ${facts.join('; ')}`)
   }

@@ -74,7 +74,7 @@ t.test('ssh-config, up --json and destroy', async t => {
 
   const up = await orlop('up', 'one', '--json', '--memory', '512')
   t.match(JSON.parse(up.lines.join('\n')), { machines: [{ name: 'one', sshPort: 4022, memoryMiB: 1024 }] })
-  t.match(up.notes.join('\n'), /^Machine one runs already.\n--memory: ignored for one; .*reload/)
+  t.match(up.notes.join('\n'), /^Machine one is already running.\n--memory: ignored for one; .*reload/)
 
   await t.rejects(orlop('destroy', 'one', 'core-09'), {
     message: 'there is no machine core-09',

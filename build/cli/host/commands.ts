@@ -27,14 +27,17 @@ import { versionCommand } from './version.ts'
 /** `orlop completion`. It is here because its scripts are made from the table below. */
 const completionCommand: Command = {
   name: 'completion',
-  summary: 'print the script by which a shell completes commands, flags and machines',
+  summary: 'print the completion script for a shell',
   usage: SHELLS.join('|'),
   flags: {},
   operands: { min: 1, max: 1 },
   actions: SHELLS,
   examples: [
-    ['source <(npm run -s orlop -- completion bash)', 'for this shell, or in ~/.bashrc; zsh likewise'],
-    ['npm run -s orlop -- completion fish > ~/.config/fish/completions/orlop.fish', 'for every fish'],
+    [
+      'source <(npm run -s orlop -- completion bash)',
+      'enables it in this shell, or put it in ~/.bashrc; the same works for zsh',
+    ],
+    ['npm run -s orlop -- completion fish > ~/.config/fish/completions/orlop.fish', 'installs it for fish'],
   ],
   async run(parsed) {
     // Not through `print`, which rewrites advice without regard to the shell's quotes.

@@ -11,16 +11,16 @@ import { lookUp, namedMachine, notRunning, openMachine } from './machines.ts'
 /** `orlop console`. */
 export const consoleCommand: Command = {
   name: 'console',
-  summary: 'sit at the serial console of a machine',
+  summary: 'attach to the serial console of a machine',
   usage: '[NAME] [--log]',
   flags: {
-    log: { type: 'boolean', help: 'print what the console has said since the machine was made, and end' },
+    log: { type: 'boolean', help: 'print all console output since the machine was created, and exit' },
   },
   operands: { min: 0, max: 1 },
   completes: 'machines',
   examples: [
-    ['npm run orlop -- console', 'Ctrl-] leaves it; the machine goes on'],
-    ['npm run orlop -- console --log', 'also of a machine that does not run any more'],
+    ['npm run orlop -- console', 'Ctrl-] detaches; the machine keeps running'],
+    ['npm run orlop -- console --log', 'also works for a stopped machine'],
   ],
   async run(parsed, context) {
     const named = await namedMachine(parsed, context)
@@ -48,7 +48,8 @@ async function refuseSecondSeat(machine: Machine): Promise<void> {
   const taken =
     Array.isArray(devices) &&
     devices.some(device => device.label === 'console' && !String(device.filename).startsWith('disconnected:'))
-  if (taken) throw new UserError(`somebody else sits at the console of ${machine.name}`, 'use `orlop ssh`')
+  if (taken)
+    throw new UserError(`the console of ${machine.name} is in use by another session`, 'use `orlop ssh`')
 }
 
 async function sit(folder: string, name: string, signal: AbortSignal): Promise<number> {
@@ -64,7 +65,7 @@ async function sit(folder: string, name: string, signal: AbortSignal): Promise<n
   const { attach, DETACH_HINT, DETACH_KEY } = await import('../../vm/machine/host/attach.ts')
   const { Terminal } = await import('../../vm/machine/host/terminal.ts')
   if (!process.stdin.isTTY || !process.stdout.isTTY) {
-    throw new UserError('orlop console: needs a terminal', 'in a script use `orlop ssh NAME -- COMMAND`')
+    throw new UserError('console: needs a terminal', 'in a script use `orlop ssh NAME -- COMMAND`')
   }
   process.stderr.write(`Console of ${name}. ${DETACH_HINT}; Enter shows the prompt.\n`)
   const terminal = Terminal.spawn(relay)

@@ -9,14 +9,17 @@ import { existingMachines, NAMES_MAX } from './power.ts'
 /** `orlop destroy`. */
 export const destroyCommand: Command = {
   name: 'destroy',
-  summary: 'cut the power of machines and remove them with their disks',
+  summary: 'power machines off and delete them with their disks',
   usage: '[NAME]...',
-  flags: { force: { type: 'boolean', help: 'accepted for older scripts: the power is always cut' } },
+  flags: { force: { type: 'boolean', help: 'ignored; accepted for older scripts' } },
   operands: { min: 0, max: NAMES_MAX },
   completes: 'machines',
   examples: [
-    ['npm run orlop -- destroy core-02', '`up core-02` then begins with a fresh disk, and joins the others'],
-    ['npm run orlop -- destroy', 'all machines, and the cluster with them'],
+    [
+      'npm run orlop -- destroy core-02',
+      '`up core-02` then recreates it with a fresh disk, and it rejoins the cluster',
+    ],
+    ['npm run orlop -- destroy', 'deletes all machines and the cluster'],
   ],
   async run(parsed, context) {
     if (parsed.operands.length === 0 && (await machineNames()).length === 0)

@@ -25,12 +25,12 @@ const MACHINE_BYTES = 0.2e9
 /** `orlop doctor`. */
 export const doctorCommand: Command = {
   name: 'doctor',
-  summary: 'check whether this host can build and run machines, and say how to cure what is wrong',
+  summary: 'check whether this host can build and run machines, and say how to fix each problem',
   usage: '[--config FILE] [--json]',
-  flags: { config: CONFIG_FLAG, json: { type: 'boolean', help: 'an array of checks as JSON' } },
+  flags: { config: CONFIG_FLAG, json: { type: 'boolean', help: 'print the checks as a JSON array' } },
   operands: { min: 0, max: 0 },
   examples: [
-    ['npm run orlop -- doctor', 'KVM, memory, disk, ports and mirrors; exit status 1 when one fails'],
+    ['npm run orlop -- doctor', 'checks KVM, memory, disk, ports and mirrors; exits with 1 if a check fails'],
   ],
   async run(parsed, context) {
     const checks: Check[] = []
@@ -70,7 +70,7 @@ function failure(name: string, error: unknown): Check {
     name,
     status: 'failed',
     found,
-    cure: (error instanceof UserError && error.hint) || 'correct what it names, and run doctor again',
+    cure: (error instanceof UserError && error.hint) || 'correct this and run doctor again',
   }
 }
 
@@ -100,7 +100,7 @@ async function checkKvm(): Promise<Check> {
       cure: `unset it, or ${device.cure}`,
     }
   const result = device ?? (chosen === 'kvm' ? undefined : await lastProbe(defaultCacheFolder()))
-  if (result === 'kvm') return { name, status: 'ok', found: 'KVM runs guests' }
+  if (result === 'kvm') return { name, status: 'ok', found: 'KVM works' }
   if (result === undefined)
     return {
       name,

@@ -7,7 +7,7 @@ import type { Tools } from '../../tools/host/tools.ts'
 import type { CliContext, Command, Flag } from '../command.ts'
 import { formatBytes } from '../terminal.ts'
 
-const JSON_FLAG: Record<string, Flag> = { json: { type: 'boolean', help: 'the answer as JSON' } }
+const JSON_FLAG: Record<string, Flag> = { json: { type: 'boolean', help: 'print the result as JSON' } }
 
 /** The tools that look into images are those that make them. */
 async function openTools(context: CliContext): Promise<Tools> {
@@ -18,11 +18,13 @@ async function openTools(context: CliContext): Promise<Tools> {
 /** `orlop inspect`. */
 export const inspectCommand: Command = {
   name: 'inspect',
-  summary: 'show what an image holds',
+  summary: 'show the partitions and slots of an image',
   usage: 'IMAGE [--json]',
   flags: JSON_FLAG,
   operands: { min: 1, max: 1 },
-  examples: [['npm run orlop -- inspect out/orlop-0.1.0.raw', 'partitions, slots, versions, root hashes']],
+  examples: [
+    ['npm run orlop -- inspect out/orlop-0.1.0.raw', 'lists partitions, slots, versions and root hashes'],
+  ],
   async run(parsed, context) {
     const info = await inspectDisk(parsed.operands[0]!, await openTools(context))
     if (parsed.set('json')) context.print(JSON.stringify(info))
@@ -41,7 +43,7 @@ function infoLines(info: DiskInfo): string[] {
   for (const name of ['a', 'b'] as const) {
     const slot = info.slots[name]
     const state = info.state?.[name]
-    const standing = state ? `, tries ${state.tries}, ${state.good ? 'good' : 'not proved yet'}` : ''
+    const standing = state ? `, tries ${state.tries}, ${state.good ? 'good' : 'not yet marked good'}` : ''
     if (slot === undefined) lines.push(`slot ${name}: empty`)
     else {
       lines.push(
@@ -60,9 +62,7 @@ export const verifyCommand: Command = {
   usage: 'IMAGE [--json]',
   flags: JSON_FLAG,
   operands: { min: 1, max: 1 },
-  examples: [
-    ['npm run orlop -- verify out/orlop-0.1.0.raw', 'exit status 1 when a single bit of a slot is wrong'],
-  ],
+  examples: [['npm run orlop -- verify out/orlop-0.1.0.raw', 'exits with 1 if any bit of a slot is wrong']],
   async run(parsed, context) {
     const checks = await verifyDisk(parsed.operands[0]!, await openTools(context))
     const broken = checks.filter(check => check.problem !== undefined)
@@ -86,7 +86,7 @@ export const diffCommand: Command = {
   examples: [
     [
       'npm run orlop -- diff old.raw out/orlop-0.1.0.raw',
-      'by partition, and by file in the roots; exit status 1 when they differ',
+      'compares partitions and the files of the roots; exits with 1 if they differ',
     ],
   ],
   async run(parsed, context) {

@@ -79,7 +79,7 @@ async function chooseMachines(parsed: Arguments, context: CliContext): Promise<s
       'no machine is running',
       'start them with `npm start`, or make a file for other machines with `npm run orlop -- extension build NAME`',
     )
-  if (halted.length > 0) context.progress.note(`skipped, since not running: ${halted.join(', ')}`)
+  if (halted.length > 0) context.progress.note(`skipped stopped machines: ${halted.join(', ')}`)
   return running
 }
 

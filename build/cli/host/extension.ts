@@ -19,59 +19,59 @@ import { type Arguments, asUsage, type CliContext, type Command, suggest, UsageE
 import { type Job, onMachines, reportOutcomes } from './extension-machines.ts'
 import { findPassphrases, KEY_FLAGS, keyFolders } from './operator.ts'
 
-const UNDONE = 'not done, since no script runs'
+const UNDONE = 'skipped, because package scripts do not run'
 
 /** `orlop extension`. */
 export const extensionCommand: Command = {
   name: 'extension',
-  summary: 'add Debian packages to machines: install an extension on local ones, or build its file',
+  summary: 'install, remove or build extensions, which add Debian packages to machines',
   usage: 'install|remove NAME... [--machine NAME]... | build NAME [--package PACKAGE]... [--version X.Y.Z]',
   flags: {
     machine: {
       type: 'string',
       value: 'NAME',
-      help: 'only this machine; again for each further one (default all that run)',
+      help: 'change only this machine; repeatable (default: all running machines)',
       multiple: true,
       actions: ['install', 'remove'],
     },
     package: {
       type: 'string',
       value: 'PACKAGE',
-      help: 'for a new extension; again for each further one',
+      help: 'Debian package for a new extension; repeatable',
       multiple: true,
       actions: ['build', 'install'],
     },
     version: {
       type: 'string',
       value: 'X.Y.Z',
-      help: 'of the system that it fits (default that of package.json)',
+      help: 'Orlop version to build it for (default: from package.json)',
       actions: ['build'],
     },
     out: {
       type: 'string',
       value: 'DIR',
-      help: 'where the file goes (default out/extensions)',
+      help: 'output folder (default: out/extensions)',
       actions: ['build'],
     },
     ...KEY_FLAGS,
-    json: { type: 'boolean', help: 'the result for each machine, or path and document, as JSON' },
+    json: { type: 'boolean', help: 'print the result per machine, or the built extension, as JSON' },
   },
   actions: ['install', 'remove', 'build'],
   operands: { min: 2, max: Number.POSITIVE_INFINITY },
   examples: [
     [
       'npm run orlop -- extension install compose',
-      'on all running machines; also shipped: cifs, hardware, iscsi, nfs, nfs-server, qemu-agent, tree, vmware',
+      'installs it on all running machines; also available: cifs, hardware, iscsi, nfs, nfs-server, qemu-agent, tree, vmware',
     ],
-    ['npm run orlop -- extension install iscsi hardware --machine core-01', 'two of them, on one machine'],
+    ['npm run orlop -- extension install iscsi hardware --machine core-01', 'installs two on one machine'],
     ['npm run orlop -- extension remove compose', 'stops its services, and keeps its data in /etc and /var'],
     [
       'npm run orlop -- extension install tools --package htop',
-      'your own: writes image/extensions/tools.json first',
+      'creates image/extensions/tools.json, and installs that extension',
     ],
     [
       'npm run orlop -- extension build nfs',
-      'a file to copy to other machines, for `sudo extensionctl install FILE`',
+      'builds a file to install on other machines with `sudo extensionctl install FILE`',
     ],
   ],
   async run(parsed, context) {
@@ -101,7 +101,7 @@ async function noteReleases({ extension }: BuiltExtension, { out, progress }: Cl
   const newest = released.sort(compareVersions).at(-1)
   if (newest === undefined || newest === extension.version) return
   progress.note(
-    `Only machines that run ${extension.version} take this file. For those that run your release ${newest}: ` +
+    `Only machines that run ${extension.version} accept this file. For those that run your release ${newest}: ` +
       `npm run orlop -- extension build ${extension.name} --version ${newest}`,
   )
 }
@@ -218,7 +218,7 @@ async function withRecipe<T>(
     if (known.wanted.toSorted().join() === packages.toSorted().join()) return await build()
     throw new UserError(
       `${path} has other packages: ${known.wanted.join(', ')}`,
-      'change that file, or take another name',
+      'change that file, or choose another name',
     )
   }
   const file = join(ownFolder(root), path)

@@ -26,7 +26,7 @@ const NEW_ROOT = ['init', 'add', 'rotate', 'revoke', 'renew']
 /** `orlop keys`. */
 export const keysCommand: Command = {
   name: 'keys',
-  summary: 'make, list and change the keys that sign releases',
+  summary: 'create, list and rotate the keys that sign releases',
   usage:
     '[show | init | secure-boot | add ROLE | rotate KEY|ROLE | revoke KEY | renew | sign | passphrase [KEY]...]',
   flags: {
@@ -34,24 +34,24 @@ export const keysCommand: Command = {
     'root-keys': {
       type: 'string',
       value: 'N',
-      help: 'init: keys that say who may sign',
+      help: 'init: number of root keys, which authorize the other keys',
       default: '3',
       actions: ['init'],
     },
     threshold: {
       type: 'string',
       value: 'N',
-      help: 'so many of them together (default 2, or as it was)',
+      help: 'root signatures needed to change the keys (default: 2, or unchanged)',
       actions: NEW_ROOT,
     },
     days: {
       type: 'string',
       value: 'N',
-      help: 'how long the new root document is good',
+      help: 'days until the new root document expires',
       default: '730',
       actions: NEW_ROOT,
     },
-    json: { type: 'boolean', help: 'the answer as JSON' },
+    json: { type: 'boolean', help: 'print the result as JSON' },
   },
   operands: { min: 0, max: 33 },
   get actions() {
@@ -61,24 +61,24 @@ export const keysCommand: Command = {
   examples: [
     [
       'npm run orlop -- keys init',
-      'once, before the first release: three root keys, one for releases, one for channels',
+      'creates three root keys, a release key and a channel key; run it before the first release',
     ],
-    ['npm run orlop -- keys show', 'who may sign until when, and which private keys are here'],
+    ['npm run orlop -- keys show', 'lists the keys, their expiry, and which private keys are on this host'],
     [
       'npm run orlop -- keys rotate release-1',
-      'it was stolen: a new key in its place; machines follow by themselves',
+      'replaces a stolen key; machines switch to the new one automatically',
     ],
-    ['npm run orlop -- keys add channel', 'one more, such as for another host that signs channels'],
-    [
-      'npm run orlop -- keys sign --with /media/usb',
-      'a second person adds the signature that a change waits for',
-    ],
+    ['npm run orlop -- keys add channel', 'adds a channel key, for example for another host'],
+    ['npm run orlop -- keys sign --with /media/usb', 'adds a second root signature to a pending change'],
     [
       'npm run orlop -- keys secure-boot',
-      'keys by which firmware starts your images and nothing else; see `orlop build --secure-boot`',
+      'creates your own Secure Boot keys; see `orlop build --secure-boot`',
     ],
-    ['npm run orlop -- keys renew', 'the same keys for two more years'],
-    ['npm run orlop -- keys passphrase channel-1', 'another passphrase, before that key goes to CI'],
+    ['npm run orlop -- keys renew', 'extends the same keys by two years'],
+    [
+      'npm run orlop -- keys passphrase channel-1',
+      'changes the passphrase of one key, for example before it goes to CI',
+    ],
   ],
   async run(parsed, context) {
     const [name = 'show', ...words] = parsed.operands
@@ -96,7 +96,7 @@ const ACTIONS: Readonly<Record<string, Action>> = {
     const development = join(folder, FOLDERS.development)
     const keyring = (await openOwn(parsed)) ?? (await Keyring.read(development))
     if (keyring === undefined)
-      throw new UserError(`${folder} has no keys`, 'make them with `npm run orlop -- keys init`')
+      throw new UserError(`${folder} has no keys`, 'create them with `npm run orlop -- keys init`')
     await show(keyring, parsed, context)
   },
 
@@ -111,8 +111,8 @@ const ACTIONS: Readonly<Record<string, Action>> = {
     if (parsed.set('json')) return
     for (const line of [
       '',
-      'Images built from now on take releases signed by these keys, and no others. Next:',
-      `  copy ${join(folder, FOLDERS.private)} to two places that do not burn together`,
+      'Images built from now on accept only releases signed by these keys. Next:',
+      `  back up ${join(folder, FOLDERS.private)} in two separate locations`,
       `  keep the root keys offline, apart from each other: ${threshold} of them are needed only to change this list`,
       '  npm run orlop -- release --version 1.0.0',
     ])
@@ -121,15 +121,12 @@ const ACTIONS: Readonly<Record<string, Action>> = {
 
   async add(words, parsed, context) {
     if (words.length === 0 || !words.every(isRole))
-      throw new UsageError(
-        'orlop keys add: name what the new key is to sign',
-        `one of ${ROLE_NAMES.join(', ')}`,
-      )
+      throw new UsageError('keys add: name the role of the new key', `one of ${ROLE_NAMES.join(', ')}`)
     await change({ add: words }, parsed, context)
   },
 
   async rotate(words, parsed, context) {
-    if (words.length === 0) throw new UsageError('orlop keys rotate: name a key, or all of a role')
+    if (words.length === 0) throw new UsageError('keys rotate: name a key or a role')
     const { text } = await demandOwn(parsed)
     const add: RoleName[] = []
     const remove: string[] = []
@@ -144,13 +141,13 @@ const ACTIONS: Readonly<Record<string, Action>> = {
   },
 
   async revoke(words, parsed, context) {
-    if (words.length === 0) throw new UsageError('orlop keys revoke: name a key')
+    if (words.length === 0) throw new UsageError('keys revoke: name a key')
     await change({ remove: words }, parsed, context)
   },
 
   async 'secure-boot'(words, parsed, context) {
     if (words.length > 1)
-      throw new UsageError('orlop keys secure-boot: give one name at most', 'quote it when it has blanks')
+      throw new UsageError('keys secure-boot: give at most one name', 'quote it if it contains spaces')
     const folder = join(keyFolders(parsed).folder, SECURE_BOOT)
     await makeOwner(folder, words[0] ?? 'Orlop', await findPassphrases(parsed))
     if (parsed.set('json')) {
@@ -160,8 +157,8 @@ const ACTIONS: Readonly<Record<string, Action>> = {
     for (const line of [
       `Keys for Secure Boot are in ${folder}. Next:`,
       `  npm run orlop -- build --secure-boot ${folder}`,
-      '  sudo enroll-secure-boot        on each machine that runs it: its firmware then starts nothing else',
-      `  copy the folder to a place that does not burn with this one: without db.key nobody can sign an update`,
+      '  sudo enroll-secure-boot        on each machine; its firmware then boots only your images',
+      '  back up the folder in another location: updates cannot be signed without db.key',
     ])
       context.print(line)
   },
@@ -176,7 +173,7 @@ const ACTIONS: Readonly<Record<string, Action>> = {
     const keyring = await demandOwn(parsed)
     const draft = await readDraft(keyring.folder)
     if (draft !== undefined) {
-      context.progress.note(`Root ${draft.root.version} says, when you sign it:`)
+      context.progress.note(`You are signing root ${draft.root.version}:`)
       for (const line of describeChange(keyring.text, textOf(draft.bytes))) context.progress.note(`  ${line}`)
     }
     report(await signDraft(keyring, await findPassphrases(parsed)), parsed, context)
@@ -187,7 +184,9 @@ const ACTIONS: Readonly<Record<string, Action>> = {
     const next = process.env.ORLOP_NEW_PASSPHRASE
     const fresh = next ? new Passphrases({ text: next, source: 'ORLOP_NEW_PASSPHRASE' }, undefined) : old
     const names = await closeAnew(await demandOwn(parsed), words, { old, new: fresh })
-    context.print(parsed.set('json') ? JSON.stringify({ changed: names }) : `${names.join(', ')}: changed`)
+    context.print(
+      parsed.set('json') ? JSON.stringify({ changed: names }) : `${names.join(', ')}: passphrase changed`,
+    )
   },
 }
 
@@ -210,11 +209,11 @@ function report({ keyring, version, added, missing }: Outcome, parsed: Arguments
   for (const name of added) context.print(`new key ${name} in ${join(keyring.folder, FOLDERS.private)}`)
   if (missing > 0) {
     const draft = join(keyring.folder, FOLDERS.root, DRAFT)
-    context.print(`root ${version} waits in ${draft} for ${missing} more signature${missing > 1 ? 's' : ''}:`)
+    context.print(`root ${version} in ${draft} needs ${missing} more signature${missing > 1 ? 's' : ''}:`)
     context.print('  npm run orlop -- keys sign --with FOLDER-OF-ANOTHER-ROOT-KEY')
     return
   }
-  context.print(`root ${version} is signed. Machines follow when it is published, with every channel:`)
+  context.print(`root ${version} is signed. Machines accept it once you publish it with all channels:`)
   context.print('  npm run orlop -- channel --all --publish HOST:FOLDER')
 }
 
@@ -234,9 +233,9 @@ async function show(keyring: Keyring, parsed: Arguments, context: CliContext): P
     context.print(JSON.stringify({ folder, version, expires, threshold, isForDevelopment, keys, ...waiting }))
     return
   }
-  context.print(`${folder}: root ${version}, good until ${expires.slice(0, 10)}`)
+  context.print(`${folder}: root ${version}, expires on ${expires.slice(0, 10)}`)
   for (const { name, signs, isHere, id } of keys) {
-    const what = signs.join(', ').replace('root', `root (${threshold} together)`)
+    const what = signs.join(', ').replace('root', `root (threshold ${threshold})`)
     context.print(
       `  ${name.padEnd(12)} ${id.slice(0, 8)}  signs ${what.padEnd(18)} ${isHere ? 'here' : 'elsewhere'}`,
     )
@@ -244,7 +243,7 @@ async function show(keyring: Keyring, parsed: Arguments, context: CliContext): P
   if (draft !== undefined)
     context.print(`root ${draft.root.version} waits for signatures: \`npm run orlop -- keys sign\``)
   if (isForDevelopment)
-    context.print('For development only. `npm run orlop -- keys init` makes yours, before machines matter.')
+    context.print('These are development keys. For production, run `npm run orlop -- keys init`.')
 }
 
 async function openOwn(parsed: Arguments): Promise<Keyring | undefined> {
@@ -256,8 +255,8 @@ async function demandOwn(parsed: Arguments): Promise<Keyring> {
   const keyring = await openOwn(parsed)
   if (keyring !== undefined) return keyring
   throw new UserError(
-    `${keyFolders(parsed).folder} has no keys of yours`,
-    'make them with `npm run orlop -- keys init`',
+    `${keyFolders(parsed).folder} has no production keys`,
+    'create them with `npm run orlop -- keys init`',
   )
 }
 
@@ -266,5 +265,5 @@ function isRole(word: string): word is RoleName {
 }
 
 function expectWords(words: readonly string[], count: number, action: string): void {
-  if (words.length !== count) throw new UsageError(`orlop keys ${action} takes no further words`)
+  if (words.length !== count) throw new UsageError(`keys ${action} takes no arguments`)
 }

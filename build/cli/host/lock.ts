@@ -10,14 +10,14 @@ import type { Command } from '../command.ts'
 /** `orlop lock`. */
 export const lockCommand: Command = {
   name: 'lock',
-  summary: 'refresh the list of Debian packages by which images are built',
+  summary: 'update the locked versions of the Debian packages in the image',
   usage: '[--json]',
-  flags: { json: { type: 'boolean', help: 'what changed as JSON' } },
+  flags: { json: { type: 'boolean', help: 'print the changes as JSON' } },
   operands: { min: 0, max: 0 },
   examples: [
     [
       'npm run orlop -- lock',
-      'after Debian released updates, or after a change of image/packages.json; commit image/packages.lock.json',
+      'run it after Debian updates or a change to image/packages.json, then commit image/packages.lock.json',
     ],
   ],
   async run(parsed, context) {
@@ -34,7 +34,7 @@ export const lockCommand: Command = {
     })
     for (const line of await ignoredFiles(context.root)) context.progress.note(line)
     if (own !== context.root && existsSync(join(own, LOCK)))
-      context.progress.note(`${join(own, LOCK)} applies to commands that are typed in ${own}`)
+      context.progress.note(`${join(own, LOCK)} applies to commands that are run in ${own}`)
     if (parsed.set('json')) {
       context.print(JSON.stringify({ date: lock.date, packages: lock.packages.length, changes }))
       return 0

@@ -45,7 +45,7 @@ export function machinesFolder(environment: Environment = process.env): string {
 export const CONFIG_FLAG = {
   type: 'string',
   value: 'FILE',
-  help: 'config of the cluster (default ~/.config/orlop/config, if it is there)',
+  help: 'cluster config (default: ~/.config/orlop/config, if it exists)',
 } as const
 
 /** The cluster of this user, by its config. */
@@ -143,7 +143,7 @@ export async function openMachine({ name, folder }: NamedMachine, context: CliCo
 /** The error for commands that need a running machine. */
 export function notRunning(name: string, exists: boolean): UserError {
   return new UserError(
-    exists ? `machine ${name} does not run` : `there is no machine ${name}`,
+    exists ? `machine ${name} is not running` : `there is no machine ${name}`,
     `start it with \`npm run orlop -- up ${name}\``,
   )
 }

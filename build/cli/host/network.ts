@@ -10,27 +10,27 @@ const ACTIONS = ['status', 'partition', 'cut', 'slow', 'heal'] as const
 /** `orlop network`. */
 export const networkCommand: Command = {
   name: 'network',
-  summary: 'the switch between the machines, and faults in it',
+  summary: 'show the network between the machines, or inject faults into it',
   usage:
     '[status [--json] | partition NAME... -- NAME... | cut FROM TO | slow FROM TO [--delay MS] [--jitter MS] [--drop RATIO] | heal]',
   flags: {
-    json: { type: 'boolean', help: 'all that the switch knows, as JSON', actions: ['status'] },
+    json: { type: 'boolean', help: 'print the full status of the switch as JSON', actions: ['status'] },
     delay: {
       type: 'string',
       value: 'MS',
-      help: 'milliseconds that each frame takes longer',
+      help: 'delay each frame by this many milliseconds',
       actions: ['slow'],
     },
     jitter: {
       type: 'string',
       value: 'MS',
-      help: 'up to so many more, different for each',
+      help: 'vary the delay at random by up to this many milliseconds',
       actions: ['slow'],
     },
     drop: {
       type: 'string',
       value: 'RATIO',
-      help: 'share of frames that are lost, from 0 to 1',
+      help: 'fraction of frames to drop, from 0 to 1',
       actions: ['slow'],
     },
   },
@@ -40,19 +40,16 @@ export const networkCommand: Command = {
   completes: 'machines',
   takesRest: true,
   examples: [
-    [
-      'npm run orlop -- network partition core-01 -- core-02 core-03',
-      'core-01 and the others hear nothing of each other',
-    ],
+    ['npm run orlop -- network partition core-01 -- core-02 core-03', 'separates core-01 from the other two'],
     [
       'npm run orlop -- network cut core-01 core-02',
-      'what core-01 sends to core-02 is lost, not the other way',
+      'drops the traffic from core-01 to core-02, in that direction only',
     ],
     [
       'npm run orlop -- network slow core-01 core-02 --delay 200 --drop 0.1',
-      'that way is slow, and loses a tenth',
+      'adds 200 ms and 10 % loss in that direction',
     ],
-    ['npm run orlop -- network heal', 'all is well again'],
+    ['npm run orlop -- network heal', 'removes all faults'],
   ],
   async run(parsed, context) {
     const act = plan(parsed, context)
@@ -70,14 +67,14 @@ function plan(parsed: Arguments, { print }: CliContext): (client: SwitchClient) 
       const groups = groupsOf(operands, parsed.rest)
       return async client => {
         await client.partition(groups)
-        print(`Parted: ${groups.map(group => group.join(' ')).join(' | ')}`)
+        print(`Partitioned: ${groups.map(group => group.join(' ')).join(' | ')}`)
       }
     }
     case 'cut': {
       const [from, to] = way(names, 'cut')
       return async client => {
         await client.cut(from, to)
-        print(`What ${from} sends to ${to} is lost.`)
+        print(`Traffic from ${from} to ${to} is dropped.`)
       }
     }
     case 'slow': {
@@ -85,14 +82,14 @@ function plan(parsed: Arguments, { print }: CliContext): (client: SwitchClient) 
       const link = linkOf(parsed)
       return async client => {
         await client.link({ from, to, ...link })
-        print(`The way from ${from} to ${to} is changed.`)
+        print(`The link from ${from} to ${to} is changed.`)
       }
     }
     case 'heal':
       expect(names.length === 0, 'heal takes no names')
       return async client => {
         await client.heal()
-        print('The network is whole.')
+        print('All network faults are removed.')
       }
     default:
       expect(names.length === 0, 'status takes no names')
@@ -129,12 +126,12 @@ export function describe(status: SwitchStatus, json: boolean): string[] {
 
 function faultLines({ groups, isolated, cuts, links }: SwitchStatus['faults']): string[] {
   return [
-    ...(groups.length > 0 ? [`parted: ${groups.map(group => group.join(' ')).join(' | ')}`] : []),
+    ...(groups.length > 0 ? [`partitioned: ${groups.map(group => group.join(' ')).join(' | ')}`] : []),
     ...isolated.map(({ port, direction }) => `${port}: isolated, ${direction}`),
     ...cuts.map(({ from, to }) => `${from} to ${to}: cut`),
     ...links.map(
       ({ from, to, delayMs, jitterMs, dropRatio }) =>
-        `${from} to ${to}: ${delayMs} ms, ${jitterMs} ms more or less, ${dropRatio * 100} % lost`,
+        `${from} to ${to}: delay ${delayMs} ms, jitter ${jitterMs} ms, loss ${dropRatio * 100} %`,
     ),
   ]
 }

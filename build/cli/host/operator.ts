@@ -13,21 +13,29 @@ const WARN_DAYS = 90
 
 /** Flags of all commands that sign. */
 export const KEY_FLAGS: Record<string, Flag> = {
-  keys: { type: 'string', value: 'DIR', help: 'your keys (default ORLOP_KEYS, else ~/.config/orlop/keys)' },
+  keys: {
+    type: 'string',
+    value: 'DIR',
+    help: 'folder of signing keys (default: ORLOP_KEYS or ~/.config/orlop/keys)',
+  },
   with: {
     type: 'string',
     value: 'DIRS',
     isList: true,
-    help: 'private keys elsewhere too, such as on a USB stick',
+    help: 'more folders with private keys, such as a USB stick',
   },
-  'passphrase-file': { type: 'string', value: 'FILE', help: 'instead of ORLOP_PASSPHRASE or of asking' },
+  'passphrase-file': {
+    type: 'string',
+    value: 'FILE',
+    help: 'read the passphrase from FILE, not from ORLOP_PASSPHRASE or a prompt',
+  },
 }
 
 /** The flag for the folder that machines and web servers get. */
 export const OUT_FLAG: Flag = {
   type: 'string',
   value: 'DIR',
-  help: 'the release folder (default out/releases)',
+  help: 'release folder (default: out/releases)',
 }
 
 /** Flags of the commands that sign channels. */
@@ -35,18 +43,18 @@ export const PUBLISH_FLAGS: Record<string, Flag> = {
   publish: {
     type: 'string',
     value: '[HOST:]DIR',
-    help: 'the folder that machines get: start from its channels, and copy the result there by rsync',
+    help: 'folder that machines download from: read its channels, and rsync the result to it',
     check(place, flag) {
       if (/^(?!rsync:)[a-z0-9]+:\/\//i.test(place))
         throw new UserError(
           `${flag} takes a folder or HOST:FOLDER, not a URL`,
-          'docs/releases.md has a way for buckets',
+          'for object storage, see docs/releases.md',
         )
     },
   },
   'trust-clock': {
     type: 'boolean',
-    help: "sign by this host's clock, although the channel or the web server differ",
+    help: "sign with this host's time even if the channel or the web server disagrees",
   },
 }
 
@@ -74,13 +82,11 @@ export async function openPublisher(parsed: Arguments, context: CliContext): Pro
   const { folder, others } = keyFolders(parsed)
   const keyring = await openKeys(folder, others)
   if (keyring.root.isForDevelopment)
-    context.progress.note(
-      'These are keys for development. `npm run orlop -- keys init` makes yours, before machines matter.',
-    )
+    context.progress.note('These are development keys. For production, run `npm run orlop -- keys init`.')
   const left = Math.floor((Date.parse(keyring.root.expires) - Date.now()) / DAY_MS)
   if (left >= 0 && left < WARN_DAYS)
     context.progress.note(
-      `The list of keys expires in ${left} days, and updates with it: \`npm run orlop -- keys renew\`.`,
+      `The root document expires in ${left} days, and updates stop then: run \`npm run orlop -- keys renew\`.`,
     )
   const place = parsed.text('publish')
   return {

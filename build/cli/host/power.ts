@@ -44,7 +44,7 @@ export async function shutDown(machine: Machine, context: CliContext): Promise<v
   } catch (error) {
     if (!(error instanceof TimeoutError)) throw error
     await machine.quit()
-    task.end('it did not react and was cut off')
+    task.end('no response, powered off')
   }
 }
 
@@ -74,7 +74,7 @@ async function halt(named: NamedMachine, force: boolean, context: CliContext): P
   if (found === undefined) throw notRunning(named.name, false)
   if (!found.running) {
     if (force) await forgetMemory(named.folder)
-    context.print(`Machine ${named.name} does not run.`)
+    context.print(`Machine ${named.name} is not running.`)
     return
   }
   await withMachine(named, context, async machine => {
@@ -89,12 +89,12 @@ export const haltCommand: Command = {
   name: 'halt',
   summary: 'shut machines down and keep their disks',
   usage: '[NAME]... [--force]',
-  flags: { force: { type: 'boolean', help: 'cut the power instead' } },
+  flags: { force: { type: 'boolean', help: 'power off without a clean shutdown' } },
   operands: { min: 0, max: NAMES_MAX },
   completes: 'machines',
   examples: [
     ['npm run orlop -- halt && npm run orlop -- up', 'stops all machines, and starts them again'],
-    ['npm run orlop -- halt core-02', 'one of them'],
+    ['npm run orlop -- halt core-02', 'stops one machine'],
   ],
   async run(parsed, context) {
     const status = await withEach(parsed, named => halt(named, parsed.set('force'), context))
@@ -106,19 +106,19 @@ export const haltCommand: Command = {
 /** `orlop suspend`. */
 export const suspendCommand: Command = {
   name: 'suspend',
-  summary: 'hold machines; they keep their memory',
+  summary: 'pause machines and keep their state',
   usage: '[NAME]... [--to-disk]',
   flags: {
     'to-disk': {
       type: 'boolean',
-      help: 'put their memory on the disk: they take none, and outlive a restart of this host',
+      help: 'save their memory to disk, which frees it and survives a reboot of this host',
     },
   },
   operands: { min: 0, max: NAMES_MAX },
   completes: 'machines',
   examples: [
-    ['npm run orlop -- suspend core-01', 'resume lets it go on'],
-    ['npm run orlop -- suspend --to-disk', 'all of them, until tomorrow'],
+    ['npm run orlop -- suspend core-01', 'pauses core-01 until `resume`'],
+    ['npm run orlop -- suspend --to-disk', 'saves all machines to disk'],
   ],
   async run(parsed, context) {
     const status = await withEach(parsed, named =>
@@ -137,17 +137,17 @@ export const suspendCommand: Command = {
 /** `orlop resume`. */
 export const resumeCommand: Command = {
   name: 'resume',
-  summary: 'let suspended machines go on',
+  summary: 'resume suspended machines',
   usage: '[NAME]...',
   flags: { config: CONFIG_FLAG },
   operands: { min: 0, max: NAMES_MAX },
   completes: 'machines',
-  examples: [['npm run orlop -- resume core-01', 'the machine goes on where it was held']],
+  examples: [['npm run orlop -- resume core-01', 'continues where it was suspended']],
   async run(parsed, context) {
     await shareForSaved(await existingMachines(parsed), await openCluster(parsed, context))
     return await withEach(parsed, async named => {
       await wake(named, context)
-      context.print(`Machine ${named.name} runs.`)
+      context.print(`Machine ${named.name} is running.`)
     })
   },
 }
@@ -159,7 +159,7 @@ async function wake(named: NamedMachine, context: CliContext): Promise<void> {
   await withMachine(named, context, async machine => {
     const status = await machine.status()
     if (status !== 'paused' && status !== 'running')
-      throw new UserError(`machine ${machine.name} cannot go on: QEMU calls it ${status}`)
+      throw new UserError(`cannot resume machine ${machine.name}: its state in QEMU is ${status}`)
     await machine.cont()
   })
 }
@@ -177,8 +177,8 @@ export async function wakeSaved({ name, folder }: NamedMachine, context: CliCont
   const { host } = await openTools(context)
   const machine = await Machine.resume(folder, host, 'detached').catch((error: unknown) => {
     if (!(error instanceof UserError)) throw error
-    const way = `\`npm run orlop -- halt --force ${name}\` gives its memory up, and \`up\` boots it`
-    throw new UserError(`machine ${name} cannot go on: ${error.message}`, way)
+    const way = `\`npm run orlop -- halt --force ${name}\` discards its saved memory, and \`up\` boots it`
+    throw new UserError(`cannot resume machine ${name}: ${error.message}`, way)
   })
   // The guest's clock stopped while it was suspended, and would next be synchronised with the host in half an hour.
   await machine.ssh.exec('sudo systemctl try-restart systemd-timesyncd').catch(() => undefined)

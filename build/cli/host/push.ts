@@ -27,30 +27,34 @@ const CONF_FILES = ['/etc/coreos/update.conf', '/usr/share/coreos/update.conf']
 /** `orlop push`. */
 export const pushCommand: Command = {
   name: 'push',
-  summary: 'copy a release to a machine and have it installed there',
+  summary: 'copy a release to a machine and install it',
   usage: 'NAME [--release DIR] [--channel NAME] [--version X.Y.Z]',
   flags: {
-    release: { type: 'string', value: 'DIR', help: 'the release folder (default out/releases)' },
+    release: { type: 'string', value: 'DIR', help: 'release folder (default: out/releases)' },
     channel: {
       type: 'string',
       value: 'NAME',
-      help: 'the channel that the machine follows',
+      help: 'channel that the machine follows',
       default: 'stable',
     },
-    version: { type: 'string', value: 'X.Y.Z', help: 'the release (default the highest of the channel)' },
-    whole: { type: 'boolean', help: 'copy all of it, not only what the machine lacks' },
-    retry: { type: 'boolean', help: 'also a version that failed on the machine, or that you went back from' },
-    json: { type: 'boolean', help: 'how it ended as JSON' },
+    version: {
+      type: 'string',
+      value: 'X.Y.Z',
+      help: 'release to install (default: the highest in the channel)',
+    },
+    whole: { type: 'boolean', help: 'copy the whole release, not only what the machine lacks' },
+    retry: { type: 'boolean', help: 'install a version that failed on the machine or was rolled back' },
+    json: { type: 'boolean', help: 'print the result as JSON' },
   },
   operands: { min: 1, max: 1 },
   examples: [
     [
       'npm run orlop -- release && npm run orlop -- push core-01',
-      'what is in this checkout now, on that machine',
+      'builds this checkout and installs it on core-01',
     ],
     [
       'npm run orlop -- push core-01 --release /media/usb/releases',
-      'a folder from elsewhere, for hosts without a network',
+      'installs from another release folder, for hosts without a network',
     ],
   ],
   async run(parsed, context) {
@@ -63,7 +67,7 @@ export const pushCommand: Command = {
       const running = await askRunning(ssh)
       if (running.version === version) {
         const answer = { machine: name, isInstalled: false, operation: 'IDLE', progress: 0, version }
-        context.print(parsed.set('json') ? JSON.stringify(answer) : `${name} runs ${version} already.`)
+        context.print(parsed.set('json') ? JSON.stringify(answer) : `${name} already runs ${version}.`)
         return 0
       }
       const { progress, signal } = context
@@ -95,7 +99,7 @@ async function chooseVersion(source: string, parsed: Arguments): Promise<string>
   if (bytes === undefined)
     throw new UserError(`there is no channel ${name} in ${source}`, 'make it with `npm run orlop -- release`')
   const envelope = decodeEnvelope(bytes, file)
-  if (envelope.payloadType !== CHANNEL_TYPE) throw new UserError(`${file} is no channel`)
+  if (envelope.payloadType !== CHANNEL_TYPE) throw new UserError(`${file} is not a channel document`)
   const versions = decodeChannel(envelope.payload, file).releases.map(({ version }) => version)
   const given = parsed.text('version')
   const highest = versions.sort(compareVersions).at(-1)
@@ -176,7 +180,7 @@ async function install(
     const { code, stderr } = await ssh.exec(command, { output, timeoutMs: INSTALL_MS_MAX })
     const reason = stderr.trim().split('\n').at(-1) || reader.others.at(-1)
     if (code === 0) return { status: reader.status, reason }
-    throw new UserError(`${name} did not take the release: ${reason ?? `status ${code}`}`)
+    throw new UserError(`${name} did not install the release: ${reason ?? `status ${code}`}`)
   } finally {
     task.end()
     await ssh.exec(`rm -rf ${PLACE}`)
@@ -199,6 +203,6 @@ function report(
   if (isInstalled) context.print(`${name} has installed ${version}.`)
   else context.print(`${name} did not install ${version}: ${reason ?? 'it runs a later version'}`)
   if (waiting === undefined) return
-  if (!isInstalled) context.print(`It has installed ${waiting} before.`)
+  if (!isInstalled) context.print(`Version ${waiting} is already installed and waits for a reboot.`)
   for (const line of describeRestart(restart, name)) context.print(line)
 }

@@ -18,41 +18,44 @@ import { homeFolder } from './machines.ts'
 const VERSION = /^\d+\.\d+\.\d+[0-9A-Za-z.+-]*$/
 const HOST_NAME = /^[a-z0-9][a-z0-9.-]*$/i
 const KERNEL = '.vmlinuz'
-const DNSMASQ_HINT = 'name one that machines reach: --listen 10.0.0.2:8080 --dnsmasq'
+const DNSMASQ_HINT = 'use one that machines can reach: --listen 10.0.0.2:8080 --dnsmasq'
 
 /** `orlop pxe`. */
 export const pxeCommand: Command = {
   name: 'pxe',
-  summary: 'start machines from the network: a boot server for iPXE',
+  summary: 'run an iPXE boot server for machines that boot from the network',
   usage:
     '--listen ADDRESS:PORT [--machines FILE] [--variant NAME] [--image VERSION] [--allow-host NAME]... [--dnsmasq]',
   flags: {
     listen: {
       type: 'string',
       value: 'ADDRESS:PORT',
-      help: 'where machines reach it',
+      help: 'address to listen on',
       default: '127.0.0.1:8080',
     },
     machines: {
       type: 'string',
       value: 'FILE',
-      help: 'what each machine does (default: all run from memory)',
+      help: 'how each machine boots and is configured (default: all run from memory)',
     },
-    variant: { ...VARIANT_FLAG, help: 'of image/variants/NAME.json, or `default` (default: metal)' },
+    variant: {
+      ...VARIANT_FLAG,
+      help: 'serve image/variants/NAME.json, or `default` for the full image (default: metal)',
+    },
     image: {
       type: 'string',
       value: 'VERSION',
-      help: 'one that was built with --format pxe (default: that of now)',
+      help: 'serve a version built with --format pxe (default: build the current one)',
     },
     'allow-host': {
       type: 'string',
       value: 'NAME',
       multiple: true,
-      help: 'accept only this host name in requests, beside addresses (default: none on loopback, else all)',
+      help: 'host name to accept besides IP addresses; repeatable (default: none on loopback, else any)',
     },
     dnsmasq: {
       type: 'boolean',
-      help: 'print the configuration of dnsmasq that sends machines here, and end',
+      help: 'print a dnsmasq configuration that sends machines to this server, and exit',
     },
   },
   operands: { min: 0, max: 0 },
@@ -60,7 +63,7 @@ export const pxeCommand: Command = {
     ['npm run orlop -- pxe --listen 10.0.0.2:8080 --machines machines.yml', 'serves until it is interrupted'],
     [
       'npm run orlop -- pxe --listen 10.0.0.2:8080 --dnsmasq > /etc/dnsmasq.d/orlop.conf',
-      'TFTP and DHCP are for dnsmasq',
+      'configures dnsmasq, which provides proxy DHCP and TFTP',
     ],
   ],
   async run(parsed, context) {
@@ -124,13 +127,15 @@ async function serve(
       const code = errorCode(error)
       if (code === undefined) throw error
       throw new UserError(
-        `${parsed.text('listen')} cannot be listened at (${code})`,
-        'choose another by --listen',
+        `cannot listen on ${parsed.text('listen')} (${code})`,
+        'choose another address with --listen',
       )
     },
   )
   if (path === undefined) log('no --machines: every machine starts without a configuration')
-  log(`${image} is served at ${server.url}/boot.ipxe; --dnsmasq prints how machines are sent there`)
+  log(
+    `${image} is served at ${server.url}/boot.ipxe; --dnsmasq prints the configuration that sends machines there`,
+  )
   if (!context.signal.aborted) await once(context.signal, 'abort')
   await server.close()
 }
@@ -166,20 +171,17 @@ async function filesOf(parsed: Arguments, context: CliContext): Promise<string[]
   const missing = files.find((_, index) => index < 2 && !there[index])
   if (missing === undefined) return files.filter((_, index) => there[index])
   const flags = `--version ${version}${variant === undefined ? '' : ` --variant ${variant}`}`
-  throw new UserError(`${missing} is not there`, `make it: orlop build --format pxe ${flags}`)
+  throw new UserError(`${missing} does not exist`, `build it: orlop build --format pxe ${flags}`)
 }
 
 /** Finds the network interface of this host that has the given address. */
 function cardOf(host: string): { name: string; address: string; netmask: string } {
   if (host.startsWith('127.'))
-    throw new UsageError('pxe: no machine reaches an address of loopback', DNSMASQ_HINT)
+    throw new UsageError('pxe: other machines cannot reach a loopback address', DNSMASQ_HINT)
   if (!isIPv4(host) || host === '0.0.0.0')
     throw new UsageError(`pxe: --dnsmasq needs an IPv4 address of this host, not ${host}`, DNSMASQ_HINT)
   for (const [name, addresses] of Object.entries(networkInterfaces()))
     for (const { address, netmask, family } of addresses ?? [])
       if (family === 'IPv4' && address === host) return { name, address, netmask }
-  throw new UserError(
-    `no card of this host has the address ${host}`,
-    'name it: --listen 10.0.0.2:8080 --dnsmasq',
-  )
+  throw new UserError(`no network interface of this host has the address ${host}`, DNSMASQ_HINT)
 }

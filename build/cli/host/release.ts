@@ -35,49 +35,49 @@ export const releaseCommand: Command = {
   usage:
     '[--version X.Y.Z] [--variant NAME] [--extension NAME]... [--channel NAME] [--publish HOST:DIR] [--waves LIST]',
   flags: {
-    version: { type: 'string', value: 'X.Y.Z', help: 'of the release (default that of package.json)' },
+    version: { type: 'string', value: 'X.Y.Z', help: 'version of the release (default: from package.json)' },
     variant: VARIANT_FLAG,
     extension: {
       type: 'string',
       value: 'NAME',
-      help: 'of image/extensions, that goes along; again for each (default all of them)',
+      help: 'include this extension from image/extensions; repeatable (default: all)',
       multiple: true,
     },
-    'no-extensions': { type: 'boolean', help: 'none goes along' },
+    'no-extensions': { type: 'boolean', help: 'include no extensions' },
     channel: {
       type: 'string',
       value: 'NAME',
-      help: 'the channel that offers it',
+      help: 'channel that offers the release',
       check: checkChannelName,
       default: 'stable',
     },
-    'no-channel': { type: 'boolean', help: 'offer it nowhere yet: `orlop channel --add` does' },
+    'no-channel': { type: 'boolean', help: 'add it to no channel; do that later with `orlop channel --add`' },
     out: OUT_FLAG,
     ...PUBLISH_FLAGS,
-    notes: { type: 'string', value: 'TEXT', help: 'what is new in it, for people' },
-    'notes-file': { type: 'string', value: 'FILE', help: 'the same from a file' },
+    notes: { type: 'string', value: 'TEXT', help: 'release notes' },
+    'notes-file': { type: 'string', value: 'FILE', help: 'read the release notes from FILE' },
     ...OFFER_FLAGS,
     'rollback-index': {
       type: 'string',
       value: 'N',
-      help: 'one more than before when older versions have a hole',
+      help: 'rollback index of the release; raise it when older versions are vulnerable',
     },
-    'allow-older': { type: 'boolean', help: 'a version below the newest one: for an older line' },
+    'allow-older': { type: 'boolean', help: 'allow a version below the newest, for a maintenance branch' },
     ...KEY_FLAGS,
     ...OWNER_FLAGS,
-    json: { type: 'boolean', help: 'the document of the release as JSON' },
+    json: { type: 'boolean', help: 'print the release document as JSON' },
   },
   operands: { min: 0, max: 0 },
   examples: [
-    ['npm run orlop -- release', 'for trying: with keys for development each one gets a version of its own'],
-    ['npm run orlop -- push core-01', 'and a machine takes it'],
+    ['npm run orlop -- release', 'builds a trial release; with development keys, each gets a unique version'],
+    ['npm run orlop -- push core-01', 'installs it on core-01'],
     [
       'npm run orlop -- release --version 1.5.0 --channel beta',
       'adds 1.5.0 to out/releases and to channel beta',
     ],
     [
       'npm run orlop -- release --version 1.5.0 --publish web:/srv/orlop',
-      'also copies it to a web server, whose address machines have as MIRROR',
+      'also copies it to the web server that machines use as MIRROR',
     ],
   ],
   async run(parsed, context) {
@@ -141,7 +141,7 @@ async function extensionsFor(parsed: Arguments, root: string): Promise<string[]>
   const fits = id === undefined || takesExtensions(await readVariant(root, id))
   if (named.length > 0 && (!fits || parsed.set('no-extensions')))
     throw new UsageError(
-      'release: --extension goes neither with --no-extensions nor with a --variant that drops something or adds packages',
+      'release: --extension cannot be used with --no-extensions, or with a --variant that drops something or adds packages',
     )
   if (!fits || parsed.set('no-extensions')) return []
   return named.length > 0 ? named : [...(await readRecipes(root)).keys()]
@@ -180,11 +180,11 @@ async function unusedTrials(publisher: Publisher, name: string, newest: string):
 async function notesOf(parsed: Arguments, { progress }: CliContext): Promise<string | undefined> {
   const [text, file] = [parsed.text('notes'), parsed.text('notes-file')]
   if (file !== undefined && text !== undefined)
-    throw new UsageError('release: --notes does not go with --notes-file', 'give one of them')
+    throw new UsageError('release: --notes cannot be used with --notes-file', 'give one of them')
   // A file in UTF-16 takes two bytes for a letter.
   if (file !== undefined) return (await readText(file, { bytesMax: 2 * NOTES_BYTES_MAX })).trimEnd()
   if (text !== undefined && /\.\w+$/.test(text) && existsSync(text))
-    progress.note(`the notes are the text '${text}'; --notes-file reads that file`)
+    progress.note(`--notes uses '${text}' as the text; to read that file, use --notes-file`)
   return text
 }
 

@@ -6,14 +6,14 @@ import { besideJson, checkStart, upCommand } from './up.ts'
 /** `orlop reload`. */
 export const reloadCommand: Command = {
   name: 'reload',
-  summary: 'shut machines down and start them again, with the config and user-data of now',
+  summary: 'restart machines with the current config and user-data',
   usage: '[NAME]... [--force]',
   flags: { ...upCommand.flags, ...haltCommand.flags },
   operands: { min: 0, max: NAMES_MAX },
   completes: 'machines',
   examples: [
-    ['npm run orlop -- reload core-02', 'after a change of the user-data'],
-    ['npm run orlop -- reload --memory 2048', 'all of them, with more memory'],
+    ['npm run orlop -- reload core-02', 'applies changed user-data to core-02'],
+    ['npm run orlop -- reload --memory 2048', 'restarts all machines with more memory'],
   ],
   async run(parsed, context) {
     // A mistake must not leave the machines halted.

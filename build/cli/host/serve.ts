@@ -5,7 +5,7 @@ import { type Command, UsageError } from '../command.ts'
 /** `orlop serve`. */
 export const serveCommand: Command = {
   name: 'serve',
-  summary: 'run an update server: who gets which version when, and a page that shows it',
+  summary: 'run an update server, which controls roll-outs and shows them on a web page',
   usage: '[token NAME | export [FILE] | import FILE | fake] [--data DIR] [--release DIR]...',
   flags: SERVE_FLAGS,
   operands: { min: 0, max: 2 },
@@ -13,14 +13,14 @@ export const serveCommand: Command = {
   completes: 'files',
   examples: [
     ['npm run orlop -- serve --data updates --release out/releases', 'http://127.0.0.1:8000 shows the fleet'],
-    ['npm run orlop -- serve token alice --role admin --data updates', 'who has it may steer roll-outs'],
     [
-      'npm run orlop -- serve fake --machines 10000 --failing 0.03',
-      'plays a fleet, to try what a roll-out does',
+      'npm run orlop -- serve token alice --role admin --data updates',
+      'creates a token that may control roll-outs',
     ],
+    ['npm run orlop -- serve fake --machines 10000 --failing 0.03', 'simulates a fleet, to try a roll-out'],
     [
       'npm run orlop -- serve export updates.json --data updates',
-      'groups and machines, while the server runs',
+      'exports groups and machines, also while the server runs',
     ],
   ],
   async run(parsed, context) {

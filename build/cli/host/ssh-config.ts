@@ -8,13 +8,16 @@ import { existingMachines, NAMES_MAX } from './power.ts'
 /** `orlop ssh-config`. */
 export const sshConfigCommand: Command = {
   name: 'ssh-config',
-  summary: 'print the settings by which your own ssh, scp, rsync or editor reaches machines',
+  summary: 'print an SSH configuration for your own ssh, scp, rsync or editor',
   usage: '[NAME]...',
   flags: {},
   operands: { min: 0, max: NAMES_MAX },
   completes: 'machines',
   examples: [
-    ['npm run -s orlop -- ssh-config > ssh.conf', 'all running machines; their ports change at each start'],
+    [
+      'npm run -s orlop -- ssh-config > ssh.conf',
+      'lists all running machines; their ports change at each start',
+    ],
     ['scp -F ssh.conf hello.service core-01:', 'copies a file to a machine'],
   ],
   async run(parsed, context) {
@@ -24,9 +27,9 @@ export const sshConfigCommand: Command = {
       const port = found?.running ? found.record.sshPort : undefined
       if (port !== undefined) blocks.push(sshConfig(name, resolve(folder), { user: 'core', port }))
       else if (parsed.operands.length > 0) throw notRunning(name, found !== undefined)
-      else context.progress.note(`${name} is left out, because it does not run`)
+      else context.progress.note(`skipped ${name}: it is not running`)
     }
-    if (blocks.length === 0) throw new UserError('no machine runs', 'start them with `npm start`')
+    if (blocks.length === 0) throw new UserError('no machine is running', 'start them with `npm start`')
     context.print(blocks.join('\n\n'))
     return 0
   },

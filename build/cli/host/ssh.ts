@@ -11,26 +11,29 @@ import { lookUp, namedMachine, notRunning, openTools } from './machines.ts'
 /** `orlop ssh`. */
 export const sshCommand: Command = {
   name: 'ssh',
-  summary: 'a shell or a command in a machine, by SSH',
-  usage: '[NAME] [-A] [-- [OPTION OF SSH]... [COMMAND [ARGUMENT]...]]',
+  summary: 'open a shell or run a command on a machine over SSH',
+  usage: '[NAME] [-A] [-- [SSH OPTION]... [COMMAND [ARGUMENT]...]]',
   flags: {
-    'forward-agent': { type: 'boolean', short: 'A', help: 'lets the machine use the keys of your ssh-agent' },
+    'forward-agent': { type: 'boolean', short: 'A', help: 'forward your ssh-agent to the machine' },
   },
   operands: { min: 0, max: 1 },
   completes: 'machines',
   takesRest: true,
   examples: [
-    ['npm run orlop -- ssh', 'a shell as user core on the first machine'],
-    ['npm run orlop -- ssh core-02 -A', 'on another one, from where `ssh core@core-03` works with your keys'],
+    ['npm run orlop -- ssh', 'opens a shell as user core on the first machine'],
+    ['npm run orlop -- ssh core-02 -A', 'with your agent, so that `ssh core@core-03` works from there'],
     [
       'npm run orlop -- ssh core-01 -- -L 8080:localhost:80',
-      'words that begin with a dash are options of ssh',
+      'arguments that begin with a dash are passed to ssh',
     ],
     [
       'npm run orlop -- ssh -- docker run busybox /bin/echo hello world',
-      'its exit status is that of the command',
+      'exits with the status of the command',
     ],
-    ["npm run orlop -- ssh two -- 'journalctl -b | grep -i verity'", 'one word is a line for the shell'],
+    [
+      "npm run orlop -- ssh two -- 'journalctl -b | grep -i verity'",
+      'a single argument is run as a shell command line',
+    ],
   ],
   async run(parsed, context) {
     const { name, folder } = await namedMachine(parsed, context)
@@ -59,7 +62,7 @@ function withAgent(program: ProgramCommand, forward: boolean): ProgramCommand {
   if (!forward) return program
   const socket = process.env.SSH_AUTH_SOCK
   if (socket === undefined)
-    throw new UserError('orlop ssh: -A: no ssh-agent runs', 'start one with `eval $(ssh-agent)`')
+    throw new UserError('ssh: -A needs a running ssh-agent', 'start one with `eval $(ssh-agent)`')
   return { ...program, env: { ...program.env, SSH_AUTH_SOCK: socket } }
 }
 

@@ -33,9 +33,9 @@ const ANSWER_TIMEOUT_MS = 2000
 /** `orlop status`. */
 export const statusCommand: Command = {
   name: 'status',
-  summary: 'the machines of this user',
+  summary: 'list your machines and their state',
   usage: '[NAME]... [--json]',
-  flags: { json: { type: 'boolean', help: 'an array of machines as JSON' } },
+  flags: { json: { type: 'boolean', help: 'print the machines as a JSON array' } },
   operands: { min: 0, max: NAMES_MAX },
   completes: 'machines',
   examples: [['npm run orlop -- status --json', 'for scripts: name, state, sshPort, slot, …']],

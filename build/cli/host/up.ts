@@ -26,38 +26,46 @@ const START_FLAGS = ['user-data', 'memory', 'cpus', 'firmware', 'disk', 'nic', '
 /** `orlop up`. */
 export const upCommand: Command = {
   name: 'up',
-  summary: 'build the image if needed and start the machines of the cluster, or those named',
+  summary: 'build the image if needed, and start the cluster or the named machines',
   usage: '[NAME]... [--instances N] [--config FILE] [--user-data FILE] [--memory MIB] [--cpus N] [--json]',
   flags: {
     instances: {
       type: 'string',
       value: 'N',
-      help: 'machines of the cluster (default 3, or as in the config)',
+      help: 'number of machines (default: from the config, else 3)',
     },
     config: CONFIG_FLAG,
-    'user-data': { type: 'string', value: 'FILE', help: 'cloud-config, Ignition, Butane or script for them' },
+    'user-data': {
+      type: 'string',
+      value: 'FILE',
+      help: 'configure the machines with a cloud-config, Ignition, Butane or script',
+    },
     memory: {
       type: 'string',
       value: 'MIB',
-      help: 'memory of each (default 1024, the config, or what it had)',
+      help: 'memory per machine (default: as last time, else from the config, else 1024)',
     },
-    cpus: { type: 'string', value: 'N', help: 'processors of each (default 1, the config, or what it had)' },
+    cpus: {
+      type: 'string',
+      value: 'N',
+      help: 'processors per machine (default: as last time, else from the config, else 1)',
+    },
     firmware: {
       type: 'string',
       value: 'KIND',
-      help: 'bios or uefi (default bios, or what it had)',
+      help: 'bios or uefi (default: as last time, else bios)',
       choices: FIRMWARES,
     },
     disk: {
       type: 'string',
       value: 'BUS',
-      help: 'virtio, ahci, nvme or ide (default virtio, or what it had)',
+      help: 'virtio, ahci, nvme or ide (default: as last time, else virtio)',
       choices: DISK_BUSES,
     },
     nic: {
       type: 'string',
       value: 'CARD',
-      help: 'virtio, e1000 or e1000e (default virtio, or what it had)',
+      help: 'virtio, e1000 or e1000e (default: as last time, else virtio)',
       choices: NETWORK_CARDS,
     },
     version: VERSION_FLAG,
@@ -66,17 +74,17 @@ export const upCommand: Command = {
       value: 'FILE',
       help: 'start from this .raw, .qcow2 or .vmdk instead of building',
     },
-    json: { type: 'boolean', help: 'the machines as JSON on stdout, and all other lines on stderr' },
+    json: { type: 'boolean', help: 'print the machines as JSON; all other output goes to stderr' },
   },
   operands: { min: 0, max: INSTANCES_MAX },
   completes: 'machines',
   examples: [
     ['npm start', 'builds, and starts core-01, core-02 and core-03, which form a cluster'],
-    ['npm start -- --instances 1', 'one machine is a cluster too'],
-    ['npm run orlop -- up core-02', 'that one again, after a halt or a destroy'],
+    ['npm start -- --instances 1', 'starts a cluster of one machine'],
+    ['npm run orlop -- up core-02', 'starts core-02 again after `halt` or `destroy`'],
     [
       'npm run orlop -- up two --memory 512 --firmware uefi',
-      'one of any other name is by itself, without user-data',
+      'any other name starts a standalone machine without user-data',
     ],
   ],
   async run(parsed, given) {
@@ -123,10 +131,10 @@ async function findStopped(
   const stopped: NamedMachine[] = []
   for (const machine of machines) {
     const found = await lookUp(machine.folder)
-    if (found?.running) context.print(`Machine ${machine.name} runs already.`)
+    if (found?.running) context.print(`Machine ${machine.name} is already running.`)
     else if (found?.record.isSaved) {
       await wakeSaved(machine, context)
-      context.print(`Machine ${machine.name} goes on where it was suspended.`)
+      context.print(`Machine ${machine.name} has resumed from disk.`)
     } else stopped.push(machine)
   }
   const others = machines.filter(machine => !stopped.includes(machine)).map(({ name }) => name)
@@ -218,7 +226,7 @@ class Start {
     const shape = machineShape(this.#parsed, before?.record, member === undefined ? {} : this.#cluster.config)
     if (hasDisk(folder) && !(await beganFromOneOf(folder, twins)))
       this.#context.progress.note(
-        `${name} goes on with its own disk, begun from another image; destroy it to begin anew`,
+        `${name} keeps its disk, which was created from another image; destroy it to use this image`,
       )
     const isNew = !existsSync(folder)
     const machine = await Machine.start({ ...options, name, folder, ...shape }, host).catch(

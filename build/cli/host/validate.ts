@@ -39,13 +39,17 @@ export const validateCommand: Command = {
   summary: 'check user-data as a machine does: cloud-config, Ignition, Butane or a script',
   usage: 'FILE... [--files-dir DIR] [--json]',
   flags: {
-    'files-dir': { type: 'string', value: 'DIR', help: 'folder of the files that a Butane config names' },
-    json: { type: 'boolean', help: 'format and findings of each file as JSON' },
+    'files-dir': {
+      type: 'string',
+      value: 'DIR',
+      help: 'folder of the local files that a Butane config refers to',
+    },
+    json: { type: 'boolean', help: 'print the format and findings of each file as JSON' },
   },
   operands: { min: 1, max: FILES_MAX },
   completes: 'files',
   examples: [
-    ['npm run orlop -- validate user-data', 'exit status 1 for any error or warning'],
+    ['npm run orlop -- validate user-data', 'exits with 1 on any error or warning'],
     ['npm run orlop -- validate - < config.bu', 'reads the standard input'],
   ],
   async run(parsed, context) {

@@ -17,9 +17,9 @@ export const versionCommand: Command = {
   name: 'version',
   summary: 'print the version of Orlop and its commit',
   usage: '[--json]',
-  flags: { json: { type: 'boolean', help: 'version and whole commit as JSON' } },
+  flags: { json: { type: 'boolean', help: 'print the version and the full commit as JSON' } },
   operands: { min: 0, max: 0 },
-  examples: [['npm run orlop -- version', 'the same as --version and -v; give it in a bug report']],
+  examples: [['npm run orlop -- version', 'the same as --version and -v; include it in bug reports']],
   async run(parsed, { root, print }) {
     const { version }: { version: string } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
     const [commit, modified] = findCommit(root)?.split('-') ?? []

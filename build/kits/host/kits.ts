@@ -106,7 +106,7 @@ export async function makeKits(
       .update(JSON.stringify([version, parts.key, await also?.()]))
       .digest('hex')
     await makeOnce({ folder: parts.out, note: `.${kit}.${parts.name}.json`, key, files }, async () => {
-      const task = context.progress.begin(`Making what --format ${kit} asks for`)
+      const task = context.progress.begin(`Writing the files for --format ${kit}`)
       await make(context)
       task.end()
     })

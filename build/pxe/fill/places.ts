@@ -61,7 +61,7 @@ export class Marked {
       const marked = source.replaceAll(PLACE, (found: string, name: string, at: number) => {
         if (OF_GO.has(name) && !names.has(name)) return found
         if (this.places.length === PLACES_MAX)
-          throw new UserError(`${path}:${index + 1}: more than ${PLACES_MAX} places for values`)
+          throw new UserError(`${path}:${index + 1}: more than ${PLACES_MAX} placeholders`)
         const marker = `zq${nonce}q${this.places.length}z`
         const begin = start + at + shift
         const isAlone = found.length === length

@@ -74,10 +74,10 @@ async function findWithin(path: string, { userData, line }: Profile): Promise<st
   try {
     file = await realpath(join(folder, userData!))
   } catch {
-    throw new UserError(`${place}${join(dirname(path), userData!)} is not there`)
+    throw new UserError(`${place}${join(dirname(path), userData!)} does not exist`)
   }
   if (/^(?:\.\.(?:\/|$)|\/)/.test(relative(folder, file)) || userData!.startsWith('/'))
-    throw new UserError(`${place}${userData} leads out of the folder of ${path}`, 'put the file beside it')
+    throw new UserError(`${place}${userData} is outside the folder of ${path}`, 'put the file beside it')
   return file
 }
 

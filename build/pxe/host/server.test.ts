@@ -81,12 +81,12 @@ t.test('user-data is checked before anything is served', async t => {
   const out = await folderOf(t, MACHINES.replace('sub/user-data', '../secret'), USER_DATA)
   await writeFile(join(out, '../secret'), 'a')
   t.teardown(() => rm(join(out, '../secret')))
-  await t.rejects(read(out), { message: /machines\.yml:2: user_data: \.\.\/secret leads out of/ })
+  await t.rejects(read(out), { message: /machines\.yml:2: user_data: \.\.\/secret is outside/ })
   const linked = await folderOf(t, MACHINES.replace('sub/user-data', 'link'), USER_DATA)
   await symlink('/etc/hostname', join(linked, 'link'))
-  await t.rejects(read(linked), { message: /link leads out of/ })
+  await t.rejects(read(linked), { message: /link is outside/ })
   await t.rejects(read(await folderOf(t, MACHINES.replace('sub/', ''), USER_DATA)), {
-    message: /is not there$/,
+    message: /does not exist$/,
   })
 })
 

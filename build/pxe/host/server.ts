@@ -109,7 +109,7 @@ async function sendFile(
 ): Promise<Reply | undefined> {
   request.path = `/${name}`
   if ((await answerFile(dirname(files[0]!), request, response)) !== undefined) return undefined
-  log(`${name} is asked for and is not there any more: build it again`)
+  log(`${name} was requested but no longer exists: build it again`)
   return notFound()
 }
 
@@ -150,7 +150,7 @@ async function noteInstalled(
   name: string,
 ): Promise<Reply> {
   if (boot !== 'install') return textError(409, `this machine has boot: ${boot}, not install`)
-  if (!(await installed.add(mac))) return textError(507, 'too many machines have said so')
+  if (!(await installed.add(mac))) return textError(507, 'too many machines are recorded as installed')
   log(`${name} is installed, and starts from its disk from now on`)
   return { status: 200, headers: TEXT, body: '' }
 }

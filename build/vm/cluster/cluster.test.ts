@@ -92,7 +92,7 @@ $forwarded_ports = {
 t.test('what has no meaning is told, and what is wrong is refused by its line', t => {
   t.strictSame(parseConfig('$num_instances=1\n$vm_gui = false\n$shared_folders = {}\n', 'c').notes, [
     'c:2: vm_gui has no effect: machines have a serial console, see `orlop console`',
-    'c:3: shared_folders has no effect: folders can not be shared yet',
+    'c:3: shared_folders has no effect: shared folders are not supported',
   ])
   const cases: [string, string][] = [
     ['num_instances: 0', 'c:1: num_instances must be a whole number from 1 to 50, not 0'],
@@ -107,12 +107,9 @@ t.test('what has no meaning is told, and what is wrong is refused by its line', 
       'instance_name_prefix: ../x',
       'c:1: instance_name_prefix must be up to 28 lower-case letters, digits and hyphens, not "../x"',
     ],
-    [
-      'forwarded_ports: 80',
-      'c:1: forwarded_ports must be pairs of a port of the guest and a port of this host',
-    ],
-    ['forwarded_ports: {80: 99999}', 'c:1: forwarded_ports has 99999, which is no port'],
-    ['speed: 3', 'c:1: speed is not an option; there are num_instances, '],
+    ['forwarded_ports: 80', 'c:1: forwarded_ports must map guest ports to host ports'],
+    ['forwarded_ports: {80: 99999}', 'c:1: forwarded_ports has an invalid port: 99999'],
+    ['speed: 3', 'c:1: speed is not an option; the options are num_instances, '],
     ['- 3', 'c: must be options and values, such as `num_instances: 3`'],
     ['a: [', 'c:1: '],
     [

@@ -64,14 +64,14 @@ const ALIASES: Readonly<Record<string, string>> = {
 const MEANINGLESS: Readonly<Record<string, string>> = {
   vm_gui: 'machines have a serial console, see `orlop console`',
   vb_gui: 'machines have a serial console, see `orlop console`',
-  vb_cpuexecutioncap: 'QEMU knows no such cap',
+  vb_cpuexecutioncap: 'QEMU has no such limit',
   enable_serial_logging: 'the console is always kept, see `orlop console NAME --log`',
   image_version: 'the image is built from this checkout',
   new_discovery_url: 'the discovery service is built in',
-  share_home: 'folders can not be shared yet',
-  shared_folders: 'folders can not be shared yet',
-  host_folder: 'folders can not be shared yet',
-  core_folder: 'folders can not be shared yet',
+  share_home: 'shared folders are not supported',
+  shared_folders: 'shared folders are not supported',
+  host_folder: 'shared folders are not supported',
+  core_folder: 'shared folders are not supported',
   ip_cnet: 'the network of the machines is 172.17.8.0/24',
   ip_base: 'the network of the machines is 172.17.8.0/24',
   [TOKEN_BLOCK]: 'the discovery service is built in',
@@ -155,7 +155,7 @@ function apply(
     default: {
       const meant = nearest(name, OPTIONS)
       throw value.error(
-        `is not an option; ${meant === undefined ? `there are ${OPTIONS.join(', ')}` : `did you mean ${meant}?`}`,
+        `is not an option; ${meant === undefined ? `the options are ${OPTIONS.join(', ')}` : `did you mean ${meant}?`}`,
       )
     }
   }
@@ -207,14 +207,13 @@ class Reader {
 
   ports(): Map<number, number> {
     const value = this.#value
-    if (!(value instanceof Map))
-      throw this.error('must be pairs of a port of the guest and a port of this host')
+    if (!(value instanceof Map)) throw this.error('must map guest ports to host ports')
     const ports = new Map<number, number>()
     for (const pair of value) {
       const [guest, host] = pair.map(port => {
         const number = integerOf(port)
         if (number !== undefined && number >= 1 && number <= PORT_MAX) return number
-        throw this.error(`has ${number ?? describe(port)}, which is no port`)
+        throw this.error(`has an invalid port: ${number ?? describe(port)}`)
       })
       ports.set(guest!, host!)
     }

@@ -86,8 +86,8 @@ export function adviseOnDevice({ code, cpuFlags, isWsl, isContainer, group }: Kv
 /** Explains why a test guest did not run under KVM. */
 export function adviseOnProbe({ stderr, timeoutMs, isKilled }: ProbeFailure): KvmProblem {
   if (BUSY.test(stderr)) {
-    const cause = 'another hypervisor holds the processor'
-    return { cause, cure: 'stop the machines of VirtualBox or VMware, then start again', isTemporary: true }
+    const cause = 'another hypervisor is using the processor'
+    return { cause, cure: 'stop your VirtualBox or VMware machines, then start again', isTemporary: true }
   }
   const stopped = STOPPED.exec(stderr)?.[0]
   if (timeoutMs !== undefined && stopped === undefined) {

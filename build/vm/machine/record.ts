@@ -39,7 +39,7 @@ export const NAME_PATTERN = /^[a-z][a-z0-9-]{0,31}$/
 export function checkMachineName(name: string): string {
   if (NAME_PATTERN.test(name)) return name
   throw new UserError(
-    `'${name}' cannot be a machine's name`,
+    `invalid machine name '${name}'`,
     'use up to 32 lower-case letters, digits and hyphens, beginning with a letter',
   )
 }
@@ -64,11 +64,11 @@ export function parseRecord(text: string, path: string): MachineRecord {
   }
   if (typeof value !== 'object' || value === null) throw bad('is not an object')
   const fields: Record<string, unknown> = { ...value }
-  if (fields.version !== 1) throw bad(`version is ${JSON.stringify(fields.version)}, this program knows 1`)
+  if (fields.version !== 1) throw bad(`version is ${JSON.stringify(fields.version)}, but only 1 is supported`)
   const words = (name: string) => {
     const found = fields[name]
     if (typeof found === 'string' && found !== '') return found
-    throw bad(`${name} must be a text`)
+    throw bad(`${name} must be a string`)
   }
   const count = (name: string, from: Record<string, unknown> = fields) => {
     const found = from[name]

@@ -87,7 +87,7 @@ async function layerTar(busybox: Uint8Array, applets: readonly string[], epoch: 
   add({ name: 'bin/busybox', type: 'file', mode: 0o755 }, busybox)
   for (const applet of [...new Set(applets)].sort()) {
     if (applet === 'busybox') continue
-    if (!/^[A-Za-z0-9._[\]-]+$/.test(applet)) throw new Error(`busybox: '${applet}' is no applet name`)
+    if (!/^[A-Za-z0-9._[\]-]+$/.test(applet)) throw new Error(`busybox: invalid applet name '${applet}'`)
     add({ name: `bin/${applet}`, type: 'symlink', linkname: 'busybox', mode: 0o777 })
   }
   tar.finalize()

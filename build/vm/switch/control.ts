@@ -75,7 +75,7 @@ export function parseRequest(line: string): Request {
   })
   unused.delete('do')
   const [unknown] = unused
-  if (unknown !== undefined) throw new UserError(`${request.do} knows no ${show(unknown)}`)
+  if (unknown !== undefined) throw new UserError(`${request.do}: unknown field ${show(unknown)}`)
   return request
 }
 
@@ -137,7 +137,7 @@ function checkWay(get: (key: string) => unknown): { from: string; to: string } {
 
 function checkText(name: string, value: unknown): string {
   if (typeof value === 'string' && value !== '') return value
-  throw new UserError(`${name} is ${show(value)}, must be a text`)
+  throw new UserError(`${name} is ${show(value)}, must be a string`)
 }
 
 function checkDirection(value: unknown): Direction {

@@ -111,7 +111,7 @@ t.test('an unplugged machine is looked for everywhere, and a removed port is gon
   fabric.input('a', frameOf(TWO, ONE, 'y'), 20)
   t.strictSame(got(), ['c y'])
   t.throws(() => fabric.input('b', frameOf(TWO, ONE, ''), 0), { message: 'there is no port b' })
-  t.throws(() => fabric.add('a', () => 'sent'), { message: 'the port a is there' })
+  t.throws(() => fabric.add('a', () => 'sent'), { message: 'the port a already exists' })
 })
 
 t.test('a port may answer while it is given a frame', async t => {

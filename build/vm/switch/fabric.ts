@@ -58,7 +58,7 @@ export class Fabric {
 
   /** Adds a port; one of this name must not be there. */
   add(name: string, output: Output): void {
-    if (this.#ports.has(name)) throw new Error(`the port ${name} is there`)
+    if (this.#ports.has(name)) throw new Error(`the port ${name} already exists`)
     this.#ports.set(name, { name, output, counters: newCounters() })
   }
 

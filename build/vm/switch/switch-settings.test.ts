@@ -22,16 +22,16 @@ t.test('settings go through their file', async t => {
 t.test('what is no settings is refused by name', async t => {
   const cases: [object, string][] = [
     [{ version: 2 }, 'version is 2, must be 1'],
-    [{ address: '1.2.3' }, '"1.2.3" is no address, such as \'172.17.8.101\''],
+    [{ address: '1.2.3' }, 'invalid address "1.2.3", must be like \'172.17.8.101\''],
     [{ domain: 'Orlop' }, 'domain is "Orlop", must be like \'orlop.internal\''],
     [{ domain: 'a..b' }, 'domain is "a..b", must be like \'orlop.internal\''],
     [{ seed: -1 }, 'seed is -1, must be a whole number up to 4294967295'],
     [{ ports: {} }, `ports must be a list of up to ${PORTS_MAX}`],
     [{ ports: Array(PORTS_MAX + 1).fill({ name: 'a' }) }, `ports must be a list of up to ${PORTS_MAX}`],
     [{ ports: ['a'] }, 'a port must be an object'],
-    [{ ports: [{ name: 'a' }, { name: 'a' }] }, 'the port a is there twice'],
-    [{ ports: [{ name: '../a' }] }, '"../a" cannot be a port'],
-    [{ ports: [{ name: 'a', address: 7 }] }, "7 is no address, such as '172.17.8.101'"],
+    [{ ports: [{ name: 'a' }, { name: 'a' }] }, 'the port a is listed twice'],
+    [{ ports: [{ name: '../a' }] }, 'invalid port name "../a"'],
+    [{ ports: [{ name: 'a', address: 7 }] }, "invalid address 7, must be like '172.17.8.101'"],
   ]
   for (const [change, message] of cases)
     t.throws(() => parseSettings(JSON.stringify({ ...GOOD, ...change })), { name: 'UserError', message })

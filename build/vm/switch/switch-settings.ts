@@ -38,7 +38,7 @@ const SEED_MAX = 2 ** 32 - 1
 export function checkPortName(name: unknown): string {
   if (typeof name === 'string' && PORT_NAME.test(name) && name !== CONTROL) return name
   throw new UserError(
-    `${show(name)} cannot be a port`,
+    `invalid port name ${show(name)}`,
     `use up to 32 lower-case letters, digits and hyphens, beginning with a letter, but not '${CONTROL}'`,
   )
 }
@@ -47,7 +47,7 @@ export function checkPortName(name: unknown): string {
 export function checkAddress(address: unknown): string {
   const number = typeof address === 'string' ? parseIpv4(address) : undefined
   if (number !== undefined) return formatIpv4(number)
-  throw new UserError(`${show(address)} is no address, such as '172.17.8.101'`)
+  throw new UserError(`invalid address ${show(address)}, must be like '172.17.8.101'`)
 }
 
 /** The text of settings, for their file. */
@@ -77,7 +77,7 @@ export function parseSettings(text: string): SwitchSettings {
     throw new UserError(`ports must be a list of up to ${PORTS_MAX}`)
   const checked = ports.map(port => checkPort(port))
   const twice = checked.find(({ name }, index) => checked.findIndex(port => port.name === name) !== index)
-  if (twice !== undefined) throw new UserError(`the port ${twice.name} is there twice`)
+  if (twice !== undefined) throw new UserError(`the port ${twice.name} is listed twice`)
   return { version: 1, address: checkAddress(address), domain, seed, ports: checked }
 }
 

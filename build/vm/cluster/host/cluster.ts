@@ -101,7 +101,7 @@ export class Cluster {
       const bytes = await readBounded(path, { bytesMax: USER_DATA_BYTES_MAX })
       return textOf(unpacked(bytes, path), path)
     } catch (error) {
-      if (errorCode(error) === 'ENOENT') throw new UserError(`${path}: there is no such user-data`)
+      if (errorCode(error) === 'ENOENT') throw new UserError(`${path}: no such user-data file`)
       throw error
     }
   }
@@ -203,7 +203,7 @@ function unpacked(bytes: Buffer, path: string): Buffer {
   try {
     return gunzipSync(bytes, { maxOutputLength: USER_DATA_BYTES_MAX })
   } catch {
-    throw new UserError(`${path}: can not be unpacked as gzip to at most ${USER_DATA_BYTES_MAX} bytes`)
+    throw new UserError(`${path}: is not valid gzip, or unpacks to more than ${USER_DATA_BYTES_MAX} bytes`)
   }
 }
 
@@ -212,7 +212,7 @@ async function readConfig(path: string, needed: boolean): Promise<string | undef
     return plainText(await readBounded(path, { bytesMax: CONFIG_BYTES_MAX }), path)
   } catch (error) {
     if (errorCode(error) !== 'ENOENT') throw error
-    if (needed) throw new UserError(`${path}: there is no such config`)
+    if (needed) throw new UserError(`${path}: no such config file`)
     return undefined
   }
 }

@@ -3,7 +3,7 @@ import type { Terminal } from './terminal.ts'
 
 /** The key that leaves a session without ending what is behind it, as telnet and virsh have it. */
 export const DETACH_KEY = '\x1d'
-export const DETACH_HINT = 'Ctrl-] leaves'
+export const DETACH_HINT = 'Ctrl-] detaches'
 /**
  * Switches off what a full-screen program may have left on: bracketed paste, mouse, alternate screen; shows the cursor.
  */

@@ -11,7 +11,10 @@ export class TimeoutError extends Error {
 export async function within<T>(promise: Promise<T>, timeoutMs: number, what: string): Promise<T> {
   let timer: NodeJS.Timeout | undefined
   const bound = new Promise<never>((_, reject) => {
-    timer = setTimeout(() => reject(new TimeoutError(`${what}: not within ${timeoutMs / 1000} s`)), timeoutMs)
+    timer = setTimeout(
+      () => reject(new TimeoutError(`${what}: timed out after ${timeoutMs / 1000} s`)),
+      timeoutMs,
+    )
   })
   try {
     return await Promise.race([promise, bound])

@@ -106,13 +106,13 @@ export class Emulator {
 /** `explain` says why QEMU ended so early: the end of its log. */
 export async function explain(folder: string): Promise<string> {
   const lines = (await lastLines(folder, LOG_LINES)).join('; ')
-  return `QEMU ended at once: ${lines || 'it said nothing'} (${join(folder, LOG)})`
+  return `QEMU exited at startup: ${lines || 'no output'} (${join(folder, LOG)})`
 }
 
 /** Describes an unexpected exit, distinguishing a failure of QEMU itself from one of the guest. */
 export async function explainEnd(folder: string, { signal }: Ended): Promise<string> {
   if (signal !== 'SIGABRT') return 'the machine ended'
-  return `the machine ended, as QEMU itself failed: ${(await lastLines(folder, 1)).join()}`
+  return `the machine ended because QEMU crashed: ${(await lastLines(folder, 1)).join()}`
 }
 
 async function lastLines(folder: string, count: number): Promise<string[]> {

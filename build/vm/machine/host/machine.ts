@@ -115,7 +115,8 @@ export class Machine {
   ): Promise<Machine> {
     return await withFolderLock(folder, async () => {
       const before = await readRecord(folder)
-      if (before === undefined || !before.isSaved) throw new UserError(`${folder}: no memory was put aside`)
+      if (before === undefined || !before.isSaved)
+        throw new UserError(`${folder}: the machine has no saved memory`)
       await checkIdle(folder, before.name)
       const args = JSON.parse(await readFile(join(folder, ARGUMENTS), 'utf8')) as string[]
       const attached = lifetime !== 'detached'
@@ -328,7 +329,7 @@ interface Launch {
 async function checkIdle(folder: string, name: string): Promise<void> {
   const before = await readRecord(folder)
   if (before?.process && (await isRunning(before.process)))
-    throw new UserError(`machine ${name} runs already (${folder})`)
+    throw new UserError(`machine ${name} is already running (${folder})`)
 }
 
 /** Chooses the accelerator for a machine with this disk. */

@@ -19,11 +19,11 @@ const BYTES_PER_SECOND = 2 ** 40
 export async function writeMemory(qmp: QmpClient, file: string): Promise<void> {
   await qmp.execute('migrate-set-parameters', { 'max-bandwidth': BYTES_PER_SECOND })
   await qmp.execute('migrate', { uri: `file:${file}` })
-  await until('the memory to be written', async () => {
+  await until('saving the memory', async () => {
     const answer = await qmp.execute('query-migrate')
     const { status, 'error-desc': reason } = answer as { status?: string; 'error-desc'?: string }
     if (status === 'failed' || status === 'cancelled')
-      throw new UserError(`its memory cannot be written: ${reason ?? status}`)
+      throw new UserError(`cannot save the machine's memory: ${reason ?? status}`)
     return status === 'completed'
   })
 }
@@ -35,7 +35,7 @@ export function memoryArguments(file: string): string[] {
 
 /** Waits until QEMU has read the memory; the machine is paused then. */
 export async function untilRead(qmp: QmpClient): Promise<void> {
-  await until('the memory to be read', async () => {
+  await until('restoring the memory', async () => {
     const { status } = (await qmp.execute('query-status')) as { status?: string }
     return status !== 'inmigrate'
   })
@@ -44,7 +44,7 @@ export async function untilRead(qmp: QmpClient): Promise<void> {
 async function until(what: string, holds: () => Promise<boolean>): Promise<void> {
   const endMs = performance.now() + TRANSFER_MS
   while (!(await holds())) {
-    if (performance.now() > endMs) throw new TimeoutError(`${what}: not within ${TRANSFER_MS / 1000} s`)
+    if (performance.now() > endMs) throw new TimeoutError(`${what}: timed out after ${TRANSFER_MS / 1000} s`)
     await new Promise(resolve => setTimeout(resolve, LOOK_MS))
   }
 }

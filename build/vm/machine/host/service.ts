@@ -56,7 +56,8 @@ export async function waitFor(
   const endMs = performance.now() + timeoutMs
   while (!(await holds())) {
     if (!(await isRunning(process))) throw new UserError(await explain([what], log))
-    if (performance.now() > endMs) throw new UserError(`${what}: not within ${timeoutMs / 1000} s (${log})`)
+    if (performance.now() > endMs)
+      throw new UserError(`${what} did not start within ${timeoutMs / 1000} s (${log})`)
     await new Promise(resolve => setTimeout(resolve, LOOK_MS))
   }
 }
@@ -94,5 +95,5 @@ export async function writeJson(path: string, value: unknown): Promise<void> {
 async function explain(words: readonly string[], log: string): Promise<string> {
   const text = await readFile(log, 'utf8').catch(() => '')
   const lines = text.trim().split('\n').slice(-LOG_LINES).join('; ')
-  return `${words[0]} ended at once: ${lines || 'it said nothing'} (${log})`
+  return `${words[0]} exited at startup: ${lines || 'no output'} (${log})`
 }

@@ -157,7 +157,7 @@ export class Ssh {
       if (code === 0) return
       if (code !== SSH_FAILED || performance.now() + RETRY_PAUSE_MS > deadline)
         throw new TimeoutError(
-          `ssh to port ${this.#target.port}: not within ${timeoutMs / 1000} s, last status ${code}: ${stderr.trim() || 'no message'}`,
+          `ssh to port ${this.#target.port}: timed out after ${timeoutMs / 1000} s, last status ${code}: ${stderr.trim() || 'no message'}`,
         )
       await new Promise(resolve => setTimeout(resolve, RETRY_PAUSE_MS))
     }
@@ -195,7 +195,7 @@ async function runProgram(program: ProgramCommand, cwd: string, options: ExecOpt
     const text = (name: 'stdout' | 'stderr') => Buffer.concat(collected[name]).toString('utf8')
     if (late)
       throw new TimeoutError(
-        `\`${program.args.at(-1)}\`: not within ${timeoutMs / 1000} s: ${text('stderr').trim()}`,
+        `\`${program.args.at(-1)}\`: timed out after ${timeoutMs / 1000} s: ${text('stderr').trim()}`,
       )
     const failed = others.find(other => other.status === 'rejected')
     if (failed && end.value === 0) throw failed.reason

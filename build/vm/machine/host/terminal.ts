@@ -106,7 +106,10 @@ export class Terminal {
           fail(new Error(`${pattern}: the program ended with status ${this.#status}\n${this.#tail()}`))
       }
       const timer = setTimeout(
-        () => fail(new TimeoutError(`${pattern}: not within ${options.timeoutMs / 1000} s\n${this.#tail()}`)),
+        () =>
+          fail(
+            new TimeoutError(`${pattern}: timed out after ${options.timeoutMs / 1000} s\n${this.#tail()}`),
+          ),
         options.timeoutMs,
       )
       this.#checks.add(check)

@@ -54,7 +54,9 @@ export class SwitchClient {
     } catch (error) {
       const code = errorCode(error)
       if (code === undefined || !ABSENT.includes(code)) throw error
-      throw new UserError(`no switch works in ${folder}`, undefined, { cause: error })
+      throw new UserError(`no switch is running in ${folder}`, 'start the machines with `npm start`', {
+        cause: error,
+      })
     }
   }
 
@@ -63,7 +65,10 @@ export class SwitchClient {
     // The switch is of the same checkout, or says which version it speaks.
     const status = (await this.request({ do: 'status' })) as unknown as SwitchStatus
     if (status.version === 1) return status
-    throw new UserError(`the switch speaks version ${status.version}, this program knows 1`, 'start it anew')
+    throw new UserError(
+      `the switch speaks version ${status.version}, but only 1 is supported`,
+      'halt all machines and start them again',
+    )
   }
 
   /** Parts machines into groups that do not reach each other. One in no group reaches all. */

@@ -71,7 +71,7 @@ async function answerLine(line: string, handle: Handler): Promise<object> {
   } catch (error) {
     const failure = describeFailure(error)
     if (failure === undefined) process.stderr.write(`${error instanceof Error ? error.stack : error}\n`)
-    return { error: failure ?? 'the switch failed, its log says how' }
+    return { error: failure ?? 'the switch failed; see its log' }
   }
 }
 

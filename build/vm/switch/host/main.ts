@@ -17,7 +17,7 @@ try {
   const settings = parseSettings(await readFile(join(folder, SETTINGS_FILE), 'utf8'))
   const log = (line: string) => process.stdout.write(`${new Date().toISOString()} ${line}\n`)
   const instance = await Switch.open(folder, settings, log)
-  log(`listening for ${settings.ports.map(({ name }) => name).join(', ') || 'nobody yet'}`)
+  log(`listening for ${settings.ports.map(({ name }) => name).join(', ') || 'no ports yet'}`)
   for (const signal of ['SIGTERM', 'SIGINT'] as const) process.on(signal, () => void instance.stop())
   await instance.ended
 } catch (error) {

@@ -102,12 +102,12 @@ t.test('what cannot be started says so', async t => {
   const folder = newFolder(t)
   await t.rejects(startSwitch(folder, ['a', 'a'], NETWORK), {
     name: 'UserError',
-    message: 'the port a is there twice',
+    message: 'the port a is listed twice',
   })
-  await t.rejects(startSwitch(folder, ['a'], { ...NETWORK, address: 'x' }), { message: /is no address/ })
+  await t.rejects(startSwitch(folder, ['a'], { ...NETWORK, address: 'x' }), { message: /invalid address/ })
   await t.rejects(SwitchClient.open(folder), { name: 'UserError' })
   writeFileSync(join(folder, 'switch.json'), '{"version":1,"proc')
   const client = await startSwitch(folder, ['a'], NETWORK)
   client.close()
-  t.ok(processOf(folder).pid, 'a damaged record is made anew')
+  t.ok(processOf(folder).pid, 'a damaged record is written again')
 })

@@ -227,7 +227,7 @@ t.test('a new switch takes the place of one that is gone, and machines connect a
   await connected(client, ['core-01', 'core-02'])
   again.send(frameOf(BROADCAST, ONE, 'again'))
   t.equal(textOf(await other.next()), 'again')
-  await t.rejects(open(t, folder), { name: 'UserError', message: `another switch works in ${folder}` })
+  await t.rejects(open(t, folder), { name: 'UserError', message: `another switch is running in ${folder}` })
 })
 
 t.test('sockets are for this user alone, and the folder may be deep', async t => {
@@ -238,7 +238,7 @@ t.test('sockets are for this user alone, and the folder may be deep', async t =>
     t.equal(statSync(join(folder, `${name}.sock`)).mode & 0o777, 0o600, name)
   const machine = await Machine.plug(folder, 'core-01')
   await machine.unplug()
-  await t.rejects(SwitchClient.open(newFolder(t)), { name: 'UserError', message: /^no switch works in/ })
+  await t.rejects(SwitchClient.open(newFolder(t)), { name: 'UserError', message: /^no switch is running in/ })
 })
 
 t.test('ports come and go', async t => {
@@ -269,8 +269,8 @@ t.test('requests that are refused change nothing', async t => {
     [client.cut('core-01', 'core-09'), 'there is no port core-09'],
     [client.partition([['core-01'], ['core-09']]), 'there is no port core-09'],
     [client.isolate('core-09'), 'there is no port core-09'],
-    [client.add('control'), /^"control" cannot be a port/],
-    [client.add('core-02', 'here'), /is no address/],
+    [client.add('control'), /^invalid port name "control"/],
+    [client.add('core-02', 'here'), /invalid address/],
   ]
   for (const [promise, message] of bad) await t.rejects(promise, { name: 'UserError', message })
   const status = await client.status()
@@ -301,7 +301,7 @@ t.test('control: line by line, in order, and rubbish is answered', async t => {
     [
       { ok: true },
       { error: 'not JSON: "nonsense"' },
-      { error: 'to is nothing, must be a text' },
+      { error: 'to is nothing, must be a string' },
       { ok: true },
       { error: 'a line of more than 65536 bytes' },
     ],
@@ -356,5 +356,5 @@ t.test('stop by request: answered, then all is closed', async t => {
   await instance.ended
   await closed
   t.equal(existsSync(join(folder, 'control.sock')), false)
-  await t.rejects(client.heal(), Error)
+  await t.rejects(client.heal(), /the switch closed the connection|EPIPE|ECONNRESET/)
 })

@@ -100,7 +100,7 @@ export class Switch {
     settings: SwitchSettings,
     log: (line: string) => void = () => undefined,
   ): Promise<Switch> {
-    if (await isServed(folder)) throw new UserError(`another switch works in ${folder}`)
+    if (await isServed(folder)) throw new UserError(`another switch is running in ${folder}`)
     const instance = new Switch(folder, settings, log)
     try {
       for (const { name, address } of settings.ports) await instance.#add(name, address)
@@ -125,7 +125,7 @@ export class Switch {
   async #do(request: Request): Promise<object> {
     const unknown = portsOf(request).find(port => !this.#fabric.has(port))
     if (unknown !== undefined) throw new UserError(`there is no port ${unknown}`)
-    if (this.#stopping !== undefined) throw new UserError('the switch is ending')
+    if (this.#stopping !== undefined) throw new UserError('the switch is stopping')
     const { faults } = this.#fabric
     if (request.do === 'status') return this.status()
     this.#log(`asked to ${JSON.stringify(request)}`)
@@ -237,7 +237,7 @@ export class Switch {
   #connect(name: string, socket: Socket): void {
     const port = this.#ports.get(name)
     if (port === undefined || port.link !== undefined) {
-      this.#log(`${name}: turned a second machine away`)
+      this.#log(`${name}: refused a second connection`)
       socket.destroy()
       return
     }
