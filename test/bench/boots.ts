@@ -4,12 +4,13 @@ import { join } from 'node:path'
 import { Machine, type MachineHost } from '../../build/vm/machine/host/machine.ts'
 import { median } from './timing.ts'
 
-/** Seconds from starting QEMU. */
+/** Times are seconds from starting QEMU. */
 export interface BootTimes {
   /** A login prompt stands on the console. */
   login: number
   /** All services are up, the health checks have passed, the slot is marked good. */
   complete: number
+  idleMemoryMiB?: number
 }
 
 /** For a start on a slow host. */
@@ -22,11 +23,11 @@ const SETTLED_SAMPLES = 6
 /** For the guest to have taken its samples. */
 const SAMPLING_TIMEOUT_MS = (SAMPLE_SECONDS * SAMPLES + 60) * 1000
 
-/** Boots a fresh disk and says when it got how far. */
+/** `measureBoot` boots a fresh disk. With `idle` the machine then stays up until its memory is measured. */
 export async function measureBoot(
   image: string,
   host: MachineHost,
-  options: { memoryMiB?: number },
+  { idle, ...options }: { memoryMiB?: number; idle?: boolean },
 ): Promise<BootTimes> {
   const folder = await mkdtemp(join(tmpdir(), 'orlop-bench-'))
   try {
@@ -40,7 +41,9 @@ export async function measureBoot(
       .waitBoot(1, boot => boot.login === true, { timeoutMs: BOOT_TIMEOUT_MS, what: 'a login prompt' })
       .then(since)
     const complete = machine.waitBoot({ timeoutMs: BOOT_TIMEOUT_MS, ssh: false }).then(since)
-    return { login: await login, complete: await complete }
+    const [loginSeconds, completeSeconds] = await Promise.all([login, complete])
+    const times = { login: loginSeconds, complete: completeSeconds }
+    return idle ? { ...times, idleMemoryMiB: await measureIdleMemory(machine) } : times
   } finally {
     await rm(folder, { recursive: true, force: true })
   }
@@ -55,7 +58,7 @@ export async function measureIdleMemory(machine: Machine): Promise<number> {
   const loop = `for i in $(seq ${SAMPLES}); do sleep ${SAMPLE_SECONDS}; cat /proc/meminfo; done`
   const script = `(${loop}) > /run/idle.part; mv /run/idle.part /run/idle`
   await machine.ssh.output(`sudo systemd-run --quiet --collect --unit=idle-memory sh -c '${script}'`)
-  // Not a wait for something to happen: the time of the measurement, during which we keep away.
+  // A fixed pause: polling by SSH would be counted in the samples.
   await new Promise(resolve => setTimeout(resolve, SAMPLE_SECONDS * SAMPLES * 1000))
   const text = await machine.ssh.output('until test -e /run/idle; do sleep 1; done; cat /run/idle', {
     timeoutMs: SAMPLING_TIMEOUT_MS,
@@ -63,7 +66,7 @@ export async function measureIdleMemory(machine: Machine): Promise<number> {
   return settledMemory(text)
 }
 
-/** The figure from what /proc/meminfo said again and again. */
+/** `settledMemory` returns the MiB in use, from repeated readings of /proc/meminfo. */
 export function settledMemory(text: string): number {
   const values = (key: string) =>
     [...text.matchAll(new RegExp(`^${key}:\\s+(\\d+) kB$`, 'gm'))].map(match => Number(match[1]))

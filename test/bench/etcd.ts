@@ -1,8 +1,6 @@
-import { mkdir, readFile } from 'node:fs/promises'
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { describeFailure, errorCode, UserError } from '#lib/errors.ts'
-import { replaceFile } from '#lib/host/durable.ts'
+import { UserError } from '#lib/errors.ts'
 import { ask } from '../cluster/lib/ask.ts'
 import { findServer, type ServerProgram } from '../cluster/lib/programs.ts'
 import { findOriginals } from '../compat/lib/programs.ts'
@@ -16,18 +14,19 @@ import { measureFsync } from './etcd/host/fsync.ts'
 import { measureLoads } from './etcd/host/load.ts'
 import { openStage } from './etcd/host/stage.ts'
 import { measureWatches } from './etcd/host/watch.ts'
-import { formatResults, missedGoals } from './etcd/report.ts'
-import { type CaseResult, type EtcdResults, mergeResults, type Pair } from './etcd/results.ts'
+import { etcdGoals, formatResults } from './etcd/report.ts'
+import type { CaseResult, EtcdResults, Pair } from './etcd/results.ts'
 import { describeHost } from './host.ts'
-import { replaceTable } from './report.ts'
+import { publish, runBench, saveResults } from './output.ts'
+import { formatGoals } from './tables.ts'
 
 const HELP = `Compares our etcd with Debian's, in turns on this machine with the same load. Takes about 15 minutes.
 
 usage: npm run bench:etcd [-- --only CASE] [-- --rounds N] [-- --seconds N] [-- --against REV] [-- --quick] [-- --json]
 
-  --only CASE   a case, or how cases begin (put, put-1, watch); again for more. Others keep their last values
-  --rounds N    turns of each, of which the median counts (3)
-  --seconds N   of each turn of a load (3)
+  --only CASE   a case, or a prefix of cases (put, put-1, watch); may be repeated; docs/numbers.md is not written
+  --rounds N    turns of each server; the median counts (3)
+  --seconds N   length of a turn of load (3)
   --against REV our own etcd of that commit takes the place of Debian's; a last table gives each case's cost with
                 its 95 % interval; nothing is written
   --quick       a first look in less than 3 minutes: the loads that decide, once; nothing is written
@@ -37,19 +36,15 @@ cases: ${CASE_IDS.join(' ')
   .replaceAll(/(.{1,104})(?: |$)/g, '$1\n       ')
   .trimEnd()}
 
-Writes bench-results/etcd.json and the table in docs/numbers.md. With the variable ORLOP_ETCD, the command of another
-server to be taken for ours (its words parted by spaces), nothing is written. Run it on an idle machine.
+Writes bench-results/etcd.json and its section of docs/numbers.md. ORLOP_ETCD names the command of another server
+to measure in place of ours (words separated by spaces); nothing is written then. Run it on an idle machine.
 `
-/** Starts and kills, of each: the first look's, and the others'. */
+/** Restarts and kills are counted for each server. */
 const QUICK = { rounds: 1, seconds: 2, restarts: 1, kills: 3 }
 const RESTARTS_PER_ROUND = 3
 const KILLS = 20
 const ROUNDS = { otherwise: 3, max: 100 }
 const SECONDS = { otherwise: 3, max: 600 }
-
-const root = resolve(import.meta.dirname, '../..')
-const resultsFile = join(root, 'bench-results/etcd.json')
-const page = join(root, 'docs/numbers.md')
 
 async function main(): Promise<void> {
   const { values } = parseArgs({
@@ -97,15 +92,14 @@ async function main(): Promise<void> {
   }
   const { versions, fsync, cases } = await measure(context, chosen)
   const { repeated } = context
-  const found: EtcdResults = { cases, fsync, rounds, seconds, versions, repeated, machine }
-  const isWritten = !isQuick && !theirs.isOurs && !process.env.ORLOP_ETCD
-  const results = isWritten ? mergeResults(await readResults(), found) : found
+  const results: EtcdResults = { cases, fsync, rounds, seconds, versions, repeated, machine }
   const table = formatResults(results)
-  if (isWritten) await writeResults(results, table)
   process.stdout.write(values.json ? `${JSON.stringify(results, undefined, 2)}\n` : `${table}\n`)
-  if (theirs.isOurs && !values.json) process.stdout.write(`\n${formatCosts(results.cases)}\n`)
-  if (!theirs.isOurs) for (const line of missedGoals(results)) process.stderr.write(`missed: ${line}\n`)
-  if (isWritten) process.stderr.write('bench-results/etcd.json and docs/numbers.md are written\n')
+  if (theirs.isOurs && !values.json) process.stdout.write(`\n${formatCosts(cases)}\n`)
+  if (!theirs.isOurs) process.stderr.write(`\n${formatGoals(etcdGoals(results))}\n`)
+  if (isQuick || theirs.isOurs || process.env.ORLOP_ETCD) return
+  await saveResults('etcd', results)
+  if (chosen.size === CASE_IDS.length) await publish({ etcd: table })
 }
 
 async function measure(
@@ -160,25 +154,11 @@ async function readVersions(context: BenchContext): Promise<Pair<string>> {
   })
 }
 
-async function readResults(): Promise<EtcdResults | undefined> {
-  try {
-    return JSON.parse(await readFile(resultsFile, 'utf8')) as EtcdResults
-  } catch (error) {
-    if (errorCode(error) === 'ENOENT') return undefined
-    throw error
-  }
-}
-
-async function writeResults(results: EtcdResults, table: string): Promise<void> {
-  await mkdir(join(root, 'bench-results'), { recursive: true })
-  await replaceFile(resultsFile, `${JSON.stringify(results, undefined, 2)}\n`)
-  await replaceFile(page, replaceTable(await readFile(page, 'utf8'), table, 'etcd'))
-}
-
 function countOf(flag: string, text: string | undefined, { otherwise, max }: typeof ROUNDS): number {
   if (text === undefined) return otherwise
   const count = /^\d{1,6}$/.test(text) ? Number(text) : 0
-  if (count < 1 || count > max) throw new UserError(`${flag} is ${text}, not a whole number from 1 to ${max}`)
+  if (count < 1 || count > max)
+    throw new UserError(`invalid ${flag} '${text}'`, `give a whole number from 1 to ${max}`)
   return count
 }
 
@@ -187,12 +167,4 @@ function clock(ms: number): string {
   return `${String(Math.floor(seconds / 60)).padStart(2, '0')}:${String(seconds % 60).padStart(2, '0')}`
 }
 
-try {
-  await main()
-} catch (error) {
-  const line = describeFailure(error)
-  if (line === undefined) console.error(error)
-  else process.stderr.write(`bench:etcd: ${line}\n`)
-  process.exitCode = 1
-}
-process.exit(process.exitCode)
+await runBench('etcd', main)

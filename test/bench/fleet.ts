@@ -1,18 +1,17 @@
 import { execFile } from 'node:child_process'
-import { mkdir, readFile } from 'node:fs/promises'
-import { join, resolve } from 'node:path'
+import { resolve } from 'node:path'
 import { parseArgs, promisify } from 'node:util'
-import { describeFailure, UserError } from '#lib/errors.ts'
-import { replaceFile } from '#lib/host/durable.ts'
+import { UserError } from '#lib/errors.ts'
 import { startServer } from '../compat/lib/server.ts'
 import { timeDecisions } from './fleet/decisions.ts'
 import { countIdle, originalHeartbeats } from './fleet/idle.ts'
 import { measureLive } from './fleet/live.ts'
 import { measureMachines } from './fleet/machines.ts'
-import { type FleetCase, type FleetResults, formatFleet, missedFleetGoals } from './fleet/report.ts'
+import { type FleetCase, type FleetResults, fleetGoals, formatFleet } from './fleet/report.ts'
 import { UNITS } from './fleet/synthetic.ts'
 import { describeHost } from './host.ts'
-import { replaceTable } from './report.ts'
+import { publish, runBench, saveResults } from './output.ts'
+import { formatGoals, isMissed } from './tables.ts'
 
 const HELP = `Measures how fleet grows: 3, 100 and 1,000 machines with 10,000 units. Takes about 8 minutes.
 
@@ -21,19 +20,14 @@ usage: npm run bench:fleet [-- --no-machines] [-- --json]
   --no-machines   without the part that boots virtual machines
   --json          prints the results as JSON
 
-Of each size: the engine's own time to place all units and to react to the loss of a machine, the same through a real
+For each size: the engine's own time to place all units and to react to the loss of a machine, the same through a real
 etcd, the requests of a machine while nothing changes, and the memory of the daemon that leads. Then the machines of
 \`npm start\` are booted, and a hundred units are started on them.
-Writes bench-results/fleet.json and the table in docs/numbers.md. Run it on an idle machine.
+Writes bench-results/fleet.json and its section of docs/numbers.md. Run it on an idle machine.
 `
 const SIZES = [3, 100, 1000]
-const TABLE = 'fleet'
 const OUTPUT_BYTES_MAX = 1 << 20
 const ETCD = resolve(import.meta.dirname, '../../daemons/etcd/main.ts')
-
-const root = resolve(import.meta.dirname, '../..')
-const resultsFile = join(root, 'bench-results/fleet.json')
-const page = join(root, 'docs/numbers.md')
 
 /** `PARTS` lists the measurements of a size. Each has its own process, so that none warms or fills another's memory. */
 const PARTS = {
@@ -51,32 +45,30 @@ const PARTS = {
 }
 type Part = keyof typeof PARTS
 
-async function main(words: string[]): Promise<number> {
+async function main(): Promise<void> {
   const options = {
     json: { type: 'boolean' },
     help: { type: 'boolean', short: 'h' },
     'no-machines': { type: 'boolean' },
     part: { type: 'string' },
   } as const
-  const { values, positionals } = parseArgs({ args: words, options, allowPositionals: true })
+  const { values, positionals } = parseArgs({ options, allowPositionals: true })
   if (values.help) return print(HELP.trimEnd())
   if (values.part !== undefined) {
     const [machines = '', endpoint = ''] = positionals
     return print(JSON.stringify(await PARTS[values.part as Part](Number(machines), endpoint)))
   }
-  if (positionals.length > 0) throw new UserError(`${positionals[0]}: not understood`, 'see --help')
+  if (positionals.length > 0) throw new UserError(`unexpected argument '${positionals[0]}'`, 'see --help')
   const machine = await describeHost('tcg')
   const cases: FleetCase[] = []
   for (const machines of SIZES) cases.push(await measureSize(machines))
   const cluster = values['no-machines'] ? undefined : await measureMachines()
-  const results: FleetResults = { cases, machine, ...(cluster === undefined ? {} : { cluster }) }
-  await mkdir(join(root, 'bench-results'), { recursive: true })
-  await replaceFile(resultsFile, `${JSON.stringify(results, undefined, 2)}\n`)
-  await replaceFile(page, replaceTable(await readFile(page, 'utf8'), formatFleet(results), TABLE))
+  const results: FleetResults = { cases, machine, cluster }
   print(values.json ? JSON.stringify(results) : formatFleet(results))
-  const missed = missedFleetGoals(results)
-  for (const sentence of missed) process.stderr.write(`missed: ${sentence}\n`)
-  return missed.length > 0 ? 1 : 0
+  process.stderr.write(`\n${formatGoals(fleetGoals(results))}\n`)
+  if (fleetGoals(results).some(isMissed)) process.exitCode = 1
+  await saveResults('fleet', results)
+  await publish({ fleet: formatFleet(results) })
 }
 
 async function measureSize(machines: number): Promise<FleetCase> {
@@ -108,16 +100,8 @@ function rounded(item: FleetCase): FleetCase {
   return Object.fromEntries(entries) as FleetCase
 }
 
-function print(text: string): number {
+function print(text: string): void {
   process.stdout.write(`${text}\n`)
-  return 0
 }
 
-try {
-  process.exitCode = await main(process.argv.slice(2))
-} catch (error) {
-  const line = describeFailure(error)
-  if (line === undefined) throw error
-  process.stderr.write(`bench:fleet: ${line}\n`)
-  process.exitCode = 1
-}
+await runBench('fleet', main)

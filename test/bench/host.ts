@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises'
 import { cpus, loadavg, release, totalmem } from 'node:os'
 
-/** The machine that numbers were measured on. No names: what it is, not whose. */
+/** The machine that numbers were measured on. It holds nothing that identifies the host. */
 export interface HostFacts {
   cpu: string
   cores: number
@@ -27,10 +27,16 @@ export async function describeHost(accelerator: string): Promise<HostFacts> {
   }
 }
 
+/** `cpuMicros` returns the processor time that a process has used, in steps of a hundredth of a second. */
+export async function cpuMicros(pid: number): Promise<number> {
+  const fields = (await readFile(`/proc/${pid}/stat`, 'utf8')).replace(/^.*\) /s, '').split(' ')
+  return (Number(fields[11]) + Number(fields[12])) * 10_000
+}
+
 /** Some clouds hide the model's name; family and model say then what it is. */
 async function processorName(name: string | undefined): Promise<string> {
   if (name !== undefined && name !== '' && name !== 'unknown') return name.trim()
-  const text = await readFile('/proc/cpuinfo', 'utf8').catch(() => '')
+  const text = await readFile('/proc/cpuinfo', 'utf8')
   const field = (key: string) => new RegExp(`^${key}\\s*: (.*)$`, 'm').exec(text)?.[1]?.trim() ?? '?'
   return `${field('vendor_id')} family ${field('cpu family')} model ${field('model')}`
 }

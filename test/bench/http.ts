@@ -1,140 +1,85 @@
-// `node test/bench/http.ts`: requests a second of our HTTP server and of node:http, in turns, one core each, with wrk.
-// A measurement, not a test: run it on a quiet machine. The servers do next to nothing, so what differs is HTTP.
-
-import { type ChildProcess, execFile, spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
-import { createServer as createNodeServer } from 'node:http'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { promisify } from 'node:util'
-import { headerBlock } from '#lib/http/header.ts'
-import { createServer } from '#lib/http/host/server.ts'
+import { createInterface } from 'node:readline'
+import { parseArgs } from 'node:util'
+import { UserError } from '#lib/errors.ts'
+import { findOriginals } from '../compat/lib/programs.ts'
+import type { Operation } from './etcd/cases.ts'
+import { runWrk } from './etcd/host/load.ts'
+import { spawnHelper } from './etcd/host/stage.ts'
+import { type Pair, type Side, turnsOf } from './etcd/results.ts'
+import { cpuMicros, describeHost } from './host.ts'
+import { formatHttp, type HttpResults, type HttpTurn, httpGoals } from './http/report.ts'
+import { publish, runBench, saveResults } from './output.ts'
+import { formatGoals } from './tables.ts'
 
-const CONNECTIONS = 64
-const ROUND_SECONDS = 1
-const ROUNDS = 3
-const VALUE_BYTES = 256
-const BODY = `{"action":"get","node":{"key":"/foo","value":"${'x'.repeat(VALUE_BYTES)}","modifiedIndex":4,"createdIndex":4}}\n`
-const HEADERS: [string, string][] = [
-  ['Content-Type', 'application/json'],
-  ['X-Etcd-Cluster-Id', 'cdf818194e3a8c32'],
-]
-const GET = ''
-const PUT = `wrk.method = "PUT"
-wrk.headers["Content-Type"] = "application/x-www-form-urlencoded"
-wrk.body = "value=${'x'.repeat(VALUE_BYTES)}"
+const HELP = `Compares our HTTP server with node:http, in turns, with wrk. Takes about 80 seconds.
+
+usage: npm run bench:http [-- --quick]
+
+  --quick   one round of one second; writes nothing
+
+Writes bench-results/http.json and its section of docs/numbers.md. Run it on an idle machine.
 `
+const CONNECTIONS = 64
+const OPERATIONS: readonly Operation[] = ['get', 'put']
 
-const kind = process.argv[2]
-if (kind === 'ours') await serveOurs()
-else if (kind === 'node') serveNode()
-else await compare()
-
-/** Reads the parameters as the keys API would, and answers 400 bytes with three headers that change. */
-async function serveOurs(): Promise<void> {
-  const block = headerBlock(HEADERS)
-  let index = 0
-  const server = createServer({
-    onRequest(request, response) {
-      if (request.method === 'PUT' && request.header('content-type') === undefined) throw new Error('no form')
-      if (request.method === 'PUT' && request.bodyLatin1().length !== VALUE_BYTES + 6)
-        throw new Error('no body')
-      response.end(
-        200,
-        `${block}X-Etcd-Index: ${++index}\r\nX-Raft-Index: ${index}\r\nX-Raft-Term: 2\r\n`,
-        BODY,
-      )
-    },
-  })
-  const address = await server.listen({ host: '127.0.0.1', port: 0 })
-  if ('port' in address) console.log(address.port)
+interface Server extends Disposable {
+  pid: number
+  url: string
 }
 
-function serveNode(): void {
-  let index = 0
-  const server = createNodeServer((request, response) => {
-    const answer = () => {
-      index++
-      const headers = { 'X-Etcd-Index': index, 'X-Raft-Index': index, 'X-Raft-Term': 2 }
-      const length = Buffer.byteLength(BODY)
-      response.writeHead(200, { ...Object.fromEntries(HEADERS), ...headers, 'Content-Length': length })
-      response.end(BODY)
-    }
-    if (request.method !== 'PUT') {
-      answer()
-      return
-    }
-    let body = ''
-    request.setEncoding('latin1')
-    request.on('data', piece => (body += piece))
-    request.on('end', () => {
-      if (request.headers['content-type'] === undefined || body.length !== VALUE_BYTES + 6)
-        throw new Error('no form')
-      answer()
-    })
+async function main(): Promise<void> {
+  const { values } = parseArgs({
+    options: { quick: { type: 'boolean' }, help: { type: 'boolean', short: 'h' } },
   })
-  server.listen(0, '127.0.0.1', () => {
-    const address = server.address()
-    if (address !== null && typeof address !== 'string') console.log(address.port)
-  })
-}
-
-async function compare(): Promise<void> {
-  const folder = await mkdtemp(join(tmpdir(), 'bench-http-'))
-  const servers = { ours: start('ours'), node: start('node') }
-  try {
-    const ports = { ours: await portOf(servers.ours), node: await portOf(servers.node) }
-    console.log(`${CONNECTIONS} connections, medians of ${ROUNDS} rounds of ${ROUND_SECONDS} s\n`)
-    console.log('case           ours req/s   node:http req/s   ratio')
-    for (const [name, script] of [
-      ['GET', GET],
-      ['PUT 256 B', PUT],
-    ] as const) {
-      const file = join(folder, 'load.lua')
-      await writeFile(file, script)
-      const rates: { ours: number[]; node: number[] } = { ours: [], node: [] }
-      for (let round = 0; round < ROUNDS; round++) {
-        rates.ours.push(await load(ports.ours, file))
-        rates.node.push(await load(ports.node, file))
-      }
-      const [ours, node] = [median(rates.ours), median(rates.node)]
-      console.log(
-        `${name.padEnd(12)} ${ours.toFixed(0).padStart(12)} ${node.toFixed(0).padStart(17)} ${(ours / node).toFixed(2).padStart(7)}`,
-      )
-    }
-  } finally {
-    servers.ours.kill()
-    servers.node.kill()
-    await rm(folder, { recursive: true })
+  if (values.help) {
+    process.stdout.write(HELP)
+    return
   }
+  const { rounds, seconds } = values.quick ? { rounds: 1, seconds: 1 } : { rounds: 5, seconds: 3 }
+  const machine = await describeHost('none')
+  const { wrk } = await findOriginals(process.env)
+  await using ours = await start('ours')
+  await using theirs = await start('theirs')
+  const servers = { ours, theirs }
+  const results: HttpResults = { cases: [], connections: CONNECTIONS, rounds, seconds, machine }
+  for (const operation of OPERATIONS) {
+    // These turns do not count: the servers compile their code in them.
+    for (const server of [ours, theirs]) await takeTurn(wrk, server, operation, seconds)
+    const turns: Pair<HttpTurn[]> = { ours: [], theirs: [] }
+    for (const { side } of turnsOf(rounds)) {
+      const turn = await takeTurn(wrk, servers[side], operation, seconds)
+      process.stderr.write(`${operation}, ${side}: ${turn.requestsPerSecond.toFixed(0)} req/s\n`)
+      turns[side].push(turn)
+    }
+    results.cases.push({ method: operation.toUpperCase(), turns })
+  }
+  process.stdout.write(`${formatHttp(results)}\n\n${formatGoals(httpGoals(results))}\n`)
+  if (values.quick) return
+  await saveResults('http', results)
+  await publish({ http: formatHttp(results) })
 }
 
-function start(which: string): ChildProcess {
-  return spawn(process.execPath, [...process.execArgv, import.meta.filename, which], {
-    stdio: ['ignore', 'pipe', 'inherit'],
-  })
+async function start(side: Side): Promise<Server> {
+  const program = join(import.meta.dirname, 'http/server.ts')
+  const child = spawnHelper(process.execPath, [...process.execArgv, program, side])
+  child.stderr!.pipe(process.stderr)
+  for await (const port of createInterface(child.stdout!))
+    return { pid: child.pid!, url: `http://127.0.0.1:${port}`, [Symbol.dispose]: () => void child.kill() }
+  throw new Error(`the server (${side}) did not start`)
 }
 
-async function portOf(server: ChildProcess): Promise<number> {
-  const [line] = await once(server.stdout!, 'data')
-  return Number(String(line))
+async function takeTurn(
+  wrk: string,
+  server: Server,
+  operation: Operation,
+  seconds: number,
+): Promise<HttpTurn> {
+  const before = await cpuMicros(server.pid)
+  const load = await runWrk(wrk, server.url, operation, CONNECTIONS, seconds)
+  if (load.errors > 0) throw new UserError(`${load.errors} requests to ${server.url} failed`)
+  const { requestsPerSecond, p99Ms, requests } = load
+  return { requestsPerSecond, p99Ms, cpuMicros: ((await cpuMicros(server.pid)) - before) / requests }
 }
 
-async function load(port: number, script: string): Promise<number> {
-  const words = [
-    '-t1',
-    `-c${CONNECTIONS}`,
-    `-d${ROUND_SECONDS}s`,
-    '-s',
-    script,
-    `http://127.0.0.1:${port}/v2/keys/foo`,
-  ]
-  const { stdout } = await promisify(execFile)('wrk', words)
-  if (/Non-2xx|Socket errors/.test(stdout)) throw new Error(stdout)
-  return Number(/Requests\/sec:\s*([\d.]+)/.exec(stdout)?.[1])
-}
-
-function median(numbers: readonly number[]): number {
-  return numbers.toSorted((a, b) => a - b)[Math.floor(numbers.length / 2)]!
-}
+await runBench('http', main)

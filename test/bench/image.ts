@@ -1,9 +1,7 @@
-import { mkdir, mkdtemp, readFile, rm, stat } from 'node:fs/promises'
+import { mkdtemp, rm, stat } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { describeFailure } from '#lib/errors.ts'
-import { replaceFile } from '#lib/host/durable.ts'
 import type { Progress } from '#lib/progress.ts'
 import { measureBinary } from '../../build/bundle/host/measure.ts'
 import { Cache } from '../../build/cache/host/cache.ts'
@@ -15,32 +13,38 @@ import { Tools } from '../../build/tools/host/tools.ts'
 import { chooseAccelerator } from '../../build/vm/machine/host/accelerator.ts'
 import type { MachineHost } from '../../build/vm/machine/host/machine.ts'
 import { choosePrograms } from '../../build/vm/machine/host/programs.ts'
-import { measureBoot } from './boots.ts'
+import { type BootTimes, measureBoot } from './boots.ts'
 import { describeHost } from './host.ts'
-import { formatResults, type ImageResults, mergeResults, replaceTable } from './report.ts'
+import { publish, ROOT as root, runBench, saveResults } from './output.ts'
+import { formatResults, type ImageResults, imageGoals, imageSections } from './report.ts'
+import { formatGoals } from './tables.ts'
 import { median, type Phase, timedProgress } from './timing.ts'
 import { measureVariants } from './variants.ts'
 
 const HELP = `Measures the image: building it, its size, its boots, its memory, and its variants. Takes about 25 minutes on
 two cores.
 
-usage: npm run bench:image [-- --no-cold] [-- --no-zstd] [-- --no-boot]
+usage: npm run bench:image [-- FLAG...]
 
-What is left out keeps its last value. Run it on an idle machine: boots under TCG take all cores.
-Writes bench-results/image.json and the table in docs/numbers.md.
+  --no-cold       skip the build with an empty cache
+  --no-variants   measure the default image alone
+  --no-zstd       skip the compressed sizes
+  --no-boot       boot no machine
+
+With --no-cold --no-variants it refreshes sizes, boot and memory of the default image in a few minutes.
+Writes bench-results/image.json, and the sections of docs/numbers.md that it measured completely.
+Run it on an idle machine: boots under TCG take all cores.
 `
 const BOOTS = 3
 const SMALL_MEMORY_MIB = 512
 
-const root = resolve(import.meta.dirname, '../..')
-const resultsFile = join(root, 'bench-results/image.json')
-const page = join(root, 'docs/numbers.md')
 const progress: Progress = terminalProgress(process.stderr, () => performance.now())
 
 async function main(): Promise<void> {
   const { values } = parseArgs({
     options: {
       'no-cold': { type: 'boolean' },
+      'no-variants': { type: 'boolean' },
       'no-zstd': { type: 'boolean' },
       'no-boot': { type: 'boolean' },
       help: { type: 'boolean', short: 'h' },
@@ -57,20 +61,22 @@ async function main(): Promise<void> {
   const work = await mkdtemp(join(tmpdir(), 'orlop-bench-'))
   try {
     const { result, ...times } = await measureBuilds(work, cache, values['no-cold'] !== true)
-    const variants = await measureVariants({
-      ...{ root, work, cache, host, progress, boots: values['no-boot'] !== true },
-      ...(values['no-zstd'] ? {} : { sizeOf: raw => compressedSize(raw, work, tools) }),
-    })
-    const { name: _name, sshSeconds: _sshSeconds, ...ofDefault } = variants[0]!
+    const boots = values['no-boot'] !== true
+    const sizeOf = async (raw: string) =>
+      values['no-zstd'] ? undefined : await compressedSize(raw, work, tools)
     const results: ImageResults = {
       ...(await measureSizes(result)),
       ...times,
-      ...ofDefault,
-      ...(values['no-boot'] ? {} : await measureBoots(result.images.raw, host)),
-      variants,
+      imageBytesZstd: await sizeOf(result.images.raw),
+      ...(boots ? await measureBoots(result.images.raw, host) : {}),
+      variants: values['no-variants']
+        ? undefined
+        : await measureVariants({ root, work, cache, host, progress, boots, sizeOf }),
       machine,
     }
-    await report(mergeResults(await readResults(), results))
+    process.stdout.write(`${formatResults(results)}\n\n${formatGoals(imageGoals(results))}\n`)
+    await saveResults('image', results)
+    await publish(imageSections(results))
   } finally {
     await rm(work, { recursive: true, force: true })
   }
@@ -120,9 +126,9 @@ async function compressedSize(raw: string, work: string, tools: Tools): Promise<
 
 async function measureBoots(image: string, host: MachineHost) {
   const task = progress.begin('Booting', { total: BOOTS + 1, unit: 'items' })
-  const boots: { login: number; complete: number }[] = []
+  const boots: BootTimes[] = []
   for (let boot = 1; boot <= BOOTS; boot++) {
-    const times = await measureBoot(image, host, {})
+    const times = await measureBoot(image, host, { idle: boot === BOOTS })
     progress.note(`boot ${boot}: login ${times.login.toFixed(1)} s, complete ${times.complete.toFixed(1)} s`)
     boots.push(times)
     task.advance(1)
@@ -134,29 +140,9 @@ async function measureBoots(image: string, host: MachineHost) {
     boots,
     bootToLoginSeconds: median(boots.map(({ login }) => login)),
     bootCompleteSeconds: median(boots.map(({ complete }) => complete)),
+    idleMemoryMiB: boots.at(-1)!.idleMemoryMiB!,
     bootComplete512MiBSeconds: small.complete,
   }
 }
 
-async function readResults(): Promise<Partial<ImageResults> | undefined> {
-  const text = await readFile(resultsFile, 'utf8').catch(() => undefined)
-  return text === undefined ? undefined : JSON.parse(text)
-}
-
-async function report(results: ImageResults): Promise<void> {
-  await mkdir(join(root, 'bench-results'), { recursive: true })
-  await replaceFile(resultsFile, `${JSON.stringify(results, null, 2)}\n`)
-  const table = formatResults(results)
-  await replaceFile(page, replaceTable(await readFile(page, 'utf8'), table))
-  process.stdout.write(`${table}\n\nbench-results/image.json and docs/numbers.md are written\n`)
-}
-
-try {
-  await main()
-} catch (error) {
-  const line = describeFailure(error)
-  if (line === undefined) console.error(error)
-  else process.stderr.write(`bench:image: ${line}\n`)
-  process.exitCode = 1
-}
-process.exit(process.exitCode)
+await runBench('image', main)

@@ -1,9 +1,25 @@
+import { readFile } from 'node:fs/promises'
+import { join } from 'node:path'
 import t from 'tap'
 import { settledMemory } from './boots.ts'
-import { formatResults, type ImageResults, mergeResults, replaceTable } from './report.ts'
+import { withFigures, withHeadlines } from './headlines.ts'
+import { formatHttp, httpGoals } from './http/report.ts'
+import { publish, ROOT } from './output.ts'
+import {
+  formatResults,
+  type ImageResults,
+  imageGoals,
+  imageSections,
+  replaceTable,
+  sectionOf,
+} from './report.ts'
+import { formatServer, serverGoals } from './server/report.ts'
+import { formatGoals, isMissed } from './tables.ts'
 import { median, type Phase, timedProgress } from './timing.ts'
+import { formatUpdates, updateGoals } from './update/report.ts'
 
-const results: ImageResults = {
+/** Of a run with --no-cold --no-variants --no-zstd --no-boot. */
+const bare: ImageResults = {
   imageBytesRaw: 1_496_317_952,
   imageBytesAllocated: 200e6,
   rootBytes: 150e6,
@@ -13,7 +29,6 @@ const results: ImageResults = {
   bundleBytes: 12_345,
   binaryStartMs: { min: 40.2, median: 41.7 },
   buildWarmSeconds: 3.21,
-  bootToLoginSeconds: 22.04,
   components: Object.fromEntries(Array.from({ length: 20 }, (_, index) => [`part${index}`, 1e6 * index])),
   machine: {
     cpu: 'A processor',
@@ -26,42 +41,164 @@ const results: ImageResults = {
   },
 }
 
-t.test('the table says what was measured and what was not', t => {
-  const table = formatResults(results)
-  t.match(table, '| raw image | 1496.3 MB |  |')
-  t.match(table, '| raw image, zstd -19 | – | ≤ 174 MB |')
-  t.match(table, '| boot to login | 22.0 s | ≤ 24 s |')
-  t.match(table, '| 6 others | 15.0 |')
-  t.match(table, '| together | 190.0 |')
-  t.notMatch(table, 'undefined')
+const { machine } = bare
+const defaultAlone: ImageResults = {
+  ...bare,
+  imageBytesZstd: 180.6e6,
+  bootToLoginSeconds: 22.04,
+  bootCompleteSeconds: 25.6,
+  idleMemoryMiB: 99.2,
+  bootComplete512MiBSeconds: 20,
+}
+const whole: ImageResults = {
+  ...defaultAlone,
+  buildColdSeconds: 100,
+  buildColdPhases: [
+    { title: 'Unpacking', seconds: 6 },
+    { title: 'Choosing', seconds: 0.4 },
+    { title: 'Unpacking', seconds: 15 },
+  ],
+  variants: [
+    { name: 'default', idleMemoryMiB: 103.2, sshSeconds: 18 },
+    { name: 'minimal', imageBytesZstd: 117e6, idleMemoryMiB: 100, sshSeconds: 23 },
+  ],
+}
+const server = {
+  machines: 10_000,
+  checksPerSecond: 7465,
+  p99Ms: 47.6,
+  listMs: 81.8,
+  rssMiB: 219,
+  steady: { rate: 5000, reached: 5000, p50Ms: 1.1 },
+  cpuMicrosPerCheck: 129,
+  listMedianMs: 20,
+  machine,
+}
+const turn = (requestsPerSecond: number) => ({
+  requestsPerSecond,
+  p99Ms: 2,
+  cpuMicros: 1e6 / requestsPerSecond,
+})
+const http = {
+  cases: [{ method: 'GET', turns: { ours: [90_000, 10_000, 80_000].map(turn), theirs: [turn(40_000)] } }],
+  connections: 64,
+  rounds: 3,
+  seconds: 1,
+  machine: { ...machine, accelerator: 'none' },
+}
+const oneLine = {
+  id: 'daemon-change',
+  what: 'one more line in a daemon',
+  goal: { bytes: 400_000, ofCasync: 1 / 4 },
+  bytes: 160_400,
+  chunkBytes: 200_000,
+  casyncBytes: 600_000,
+  fullBytes: 170e6,
+  seconds: 2,
+  hashSeconds: 6,
+  memoryMiB: 40,
+  compressSeconds: 11,
+}
+const updates = {
+  cases: [oneLine],
+  compressSeconds: 160,
+  resumed: { bytes: 106, wholeBytes: 100 },
+  twice: undefined,
+  machine,
+}
+const [page, readme] = await Promise.all([
+  readFile(join(ROOT, 'docs/numbers.md'), 'utf8'),
+  readFile(join(ROOT, 'README.md'), 'utf8'),
+])
+
+t.test('the headlines and the README agree with the tables', t => {
+  t.equal(page, withHeadlines(page), 'docs/numbers.md')
+  t.equal(readme, withFigures(readme, page), 'README.md')
+  t.throws(() => withHeadlines(replaceTable(page, 'another form', 'boot')), /bench:boot has no row 'memory/)
+  t.throws(
+    () => withFigures('## Figures\n\n| a | b |\n|---|---|\n| speed | 1 |\n', page),
+    /'speed' is not a headline/,
+  )
+  t.throws(() => withFigures('## Figures\n\n## Limits\n\n| a |\n|---|\n| b |\n', page), /no table/)
+  t.end()
+})
+
+t.test('a bench refreshes its sections, the headlines and the README, and writes no goal', async t => {
+  const root = t.testdir({ 'README.md': readme, docs: { 'numbers.md': page } })
+  const others = {
+    'update-server': formatServer(server),
+    http: formatHttp(http),
+    update: formatUpdates(updates),
+  }
+  await publish({ ...imageSections(whole), ...others }, root)
+  const fresh = await readFile(join(root, 'docs/numbers.md'), 'utf8')
+  const headlines = sectionOf(fresh, 'headlines')
+  for (const figure of [
+    '181 MB,',
+    '99 MiB |',
+    '26 s |',
+    '100 s |',
+    '160 kB |',
+    '7,500 a',
+    '80,000 a second; 40,000',
+  ])
+    t.match(headlines, `| ${figure}`)
+  t.match(headlines, /^On .*2 cores of A processor/)
+  t.equal(sectionOf(fresh, 'etcd'), sectionOf(page, 'etcd'))
+  t.notMatch(fresh, /goal|reached|missed|undefined|NaN/)
+  t.match(await readFile(join(root, 'README.md'), 'utf8'), '| memory of an idle machine | 99 MiB |')
+})
+
+t.test('a run replaces only the sections that it measured completely', t => {
+  const written = (results: ImageResults) => Object.keys(imageSections(results))
+  t.strictSame(written(bare), [])
+  t.strictSame(written(defaultAlone), ['image', 'boot'])
+  const variants = [{ name: 'default' }, { name: 'minimal', imageBytesZstd: 1 }]
+  t.strictSame(written({ ...bare, imageBytesZstd: 1, variants }), ['image', 'variant-sizes'])
+  t.strictSame(written(whole), ['image', 'boot', 'build', 'variant-sizes', 'variant-boots'])
+  t.match(formatResults(bare), '| raw image, zstd -19 | – |', 'the terminal shows the rest')
+  t.end()
+})
+
+t.test('each figure of the image stands once', t => {
+  const sections = imageSections(whole)
+  t.match(sections.image, '| 6 others | 15.0 MB |\n| together | 190.0 MB |')
+  t.match(sections.boot, '| boot to login | 22.0 s |')
+  t.match(sections.build, /---:\|\n\| Unpacking \| 21 s \|$/, 'a phase that ran twice is one row')
+  t.match(sections['variant-sizes'], /---:\|\n\| minimal \| 117\.0 MB \|$/)
+  t.match(sections['variant-boots'], /---:\|\n\| minimal \| −3 MiB \| \+5 s \|$/)
+  t.end()
+})
+
+t.test('the other tables', t => {
+  t.match(formatHttp(http), '| GET | 80000 | 40000 | 2.00 | 12.5 | 25.0 | 2.00 | 2.00 |')
+  t.match(
+    formatHttp(http),
+    'by `npm run bench:http` on 2 cores of A processor, 8000 MiB of memory, Linux 6.12.1, Node',
+  )
+  t.match(formatServer(server), '| latency at 5000 checks a second, p99 | 47.6 ms |')
+  t.match(formatUpdates(updates), '| one more line in a daemon | 0.160 | 0.200 | 0.600 | 170.000 | 40 |')
+  t.end()
+})
+
+t.test('goals are reached or missed, if they were measured', t => {
+  t.strictSame(formatGoals(imageGoals(defaultAlone)).split('\n'), [
+    'missed: image, zstd -19, bytes: 180600000, goal ≤ 174000000',
+    'reached: boot to login, s: 22.04, goal ≤ 24',
+    'reached: memory when idle, MiB: 99.2, goal ≤ 103',
+  ])
+  t.strictSame(serverGoals(server).map(isMissed), [false, true, false])
+  t.strictSame(httpGoals(http).map(isMissed), [false])
+  t.strictSame(updateGoals(updates).map(isMissed), [true, false, true, false])
   t.end()
 })
 
 t.test('only what stands between the markers is replaced', t => {
-  const page = 'a\n<!-- bench:image -->\nold\n<!-- /bench:image -->\nb\n'
+  const old = 'a\n<!-- bench:image -->\nold\n<!-- /bench:image -->\nb\n'
   const expected = 'a\n<!-- bench:image -->\n\nnew\n\n<!-- /bench:image -->\nb\n'
-  t.equal(replaceTable(page, 'new'), expected)
+  t.equal(replaceTable(old, 'new'), expected)
   t.equal(replaceTable(expected, 'new'), expected)
-  t.throws(() => replaceTable('a\n', 'new'), /lacks/)
-  t.end()
-})
-
-t.test('variants stand side by side', t => {
-  const variants = [
-    { name: 'default', imageBytesZstd: 171_000_000, idleMemoryMiB: 103.2, sshSeconds: 18 },
-    { name: 'minimal' },
-  ]
-  const table = formatResults({ ...results, variants })
-  t.match(table, '| default | 171.0 MB | ≤ 174 MB | 103 MiB | 18.0 s |\n| minimal | – | ≤ 122 MB | – | – |\n')
-  t.end()
-})
-
-t.test('what is left out keeps its value, on the same machine only', t => {
-  const before = { ...results, imageBytesZstd: 5, buildWarmSeconds: 9 }
-  t.match(mergeResults(before, results), { imageBytesZstd: 5, buildWarmSeconds: 3.21 })
-  const other = { ...before, machine: { ...before.machine, cores: 64 } }
-  t.equal(mergeResults(other, results).imageBytesZstd, undefined)
-  t.equal(mergeResults(undefined, results), results)
+  t.throws(() => replaceTable(old, 'new', 'fleet'), /lacks <!-- bench:fleet -->/)
   t.end()
 })
 
@@ -76,7 +213,7 @@ t.test('medians, phases, memory', t => {
   const task = progress.begin('work')
   now = 1500
   task.end()
-  t.same(phases, [{ title: 'work', seconds: 1.5 }])
+  t.strictSame(phases, [{ title: 'work', seconds: 1.5 }])
   const sample = (available: number) => `MemTotal: 1048576 kB\nMemFree: 1 kB\nMemAvailable: ${available} kB\n`
   t.equal(settledMemory([1, 1, 1, 1, 524288, 524288, 524288, 524288, 0, 0].map(sample).join('')), 512)
   t.throws(() => settledMemory(''), RangeError)

@@ -1,13 +1,14 @@
 import type { HostFacts } from './host.ts'
+import { measuredBy, paragraphs, type Target, table } from './tables.ts'
 import type { Phase } from './timing.ts'
 
-/** `ImageResults` is bench-results/image.json, from `npm run bench:image`. An absent field was not measured. */
+/** `ImageResults` is bench-results/image.json: one run of `npm run bench:image`. An absent field was not measured. */
 export interface ImageResults {
   imageBytesRaw: number
   /** Bytes that the sparse file takes on disk. */
   imageBytesAllocated: number
-  imageBytesZstd?: number
-  /** Of the compressed root with its hash tree, kernel, initrd. */
+  imageBytesZstd?: number | undefined
+  /** The compressed root with its hash tree. */
   rootBytes: number
   kernelBytes: number
   initrdBytes: number
@@ -15,123 +16,163 @@ export interface ImageResults {
   bundleBytes: number
   binaryStartMs: { min: number; median: number }
   buildColdSeconds?: number
-  /** Of the cold build, in the order in which they ended. */
+  /** In the order in which they ended. */
   buildColdPhases?: Phase[]
   buildWarmSeconds: number
-  /** Medians; the single boots beside them. */
+  /** This and `bootCompleteSeconds` are medians of `boots`. */
   bootToLoginSeconds?: number
   bootCompleteSeconds?: number
   boots?: { login: number; complete: number }[]
   idleMemoryMiB?: number
-  /** Seconds to boot-complete with 512 MiB of memory. */
+  /** A single boot, which shows that the memory is enough. It is too noisy to stand beside the medians. */
   bootComplete512MiBSeconds?: number
   /** Uncompressed bytes in the root by component. */
   components: Record<string, number>
-  /** The default image and each variant of it, side by side. */
-  variants?: VariantResults[]
+  /** The default image first, then each variant. */
+  variants?: VariantResults[] | undefined
   machine: HostFacts
 }
 
-/** One image of several. Absent: not measured. */
 export interface VariantResults {
   name: string
-  imageBytesZstd?: number
+  imageBytesZstd?: number | undefined
   idleMemoryMiB?: number
   /** From power on to an answer by SSH, median. */
   sshSeconds?: number
 }
 
-/** Bounds that the image is built to. */
-export const GOALS = { zstdBytes: 174e6, idleMemoryMiB: 103, bootToLoginSeconds: 24 }
-/** Bytes of an image, zstd -19, by variant. */
-const VARIANT_GOALS: Record<string, number> = { default: GOALS.zstdBytes, minimal: 122e6 }
+export const GOALS = { zstdBytes: 174e6, minimalZstdBytes: 122e6, idleMemoryMiB: 103, bootToLoginSeconds: 24 }
 
 /** Components shown by name; the rest is one line. */
 const COMPONENTS_MAX = 14
+/** Sizes follow from the sources and the lock, so they name no host. */
+const SIZES_BY = 'Measured by `npm run bench:image`.'
 
-/** The tables for docs/numbers.md. */
-export function formatResults(results: ImageResults): string {
-  const { machine } = results
-  const lines = [
-    `Measured on ${machine.cores} cores of ${machine.cpu}, ${machine.memoryMiB} MiB of memory, Linux ${machine.kernel}, ` +
-      `guests under ${machine.accelerator.toUpperCase()}, Node ${machine.node}; load before the measurement ${machine.loadBefore}.`,
-    '',
-    '| what | measured | goal |',
-    '|---|---:|---:|',
-    ...rows(results).map(([what, measured, goal]) => `| ${what} | ${measured} | ${goal ?? ''} |`),
-    '',
-    ...variantTable(results.variants ?? []),
-    '| in the root, uncompressed | MB |',
-    '|---|---:|',
-    ...componentRows(results.components).map(([name, bytes]) => `| ${name} | ${(bytes / 1e6).toFixed(1)} |`),
-  ]
-  if (results.buildColdPhases !== undefined) {
-    lines.push('', '| phase of the cold build | s |', '|---|---:|')
-    for (const { title, seconds } of results.buildColdPhases)
-      if (seconds >= 1) lines.push(`| ${title} | ${seconds.toFixed(0)} |`)
+/**
+ * `imageSections` returns the sections of docs/numbers.md that the run measured completely. The others keep their
+ * figures, and with them the line that says where those were measured.
+ */
+export function imageSections(results: ImageResults): Record<string, string> {
+  const sections = {
+    image: results.imageBytesZstd === undefined ? '' : sizeSection(results),
+    boot: bootSection(results),
+    build: buildSection(results),
+    'variant-sizes': variantSizeSection(results),
+    'variant-boots': variantBootSection(results),
   }
-  return lines.join('\n')
+  return Object.fromEntries(Object.entries(sections).filter(([, text]) => text !== ''))
 }
 
-/** Replaces what stands between the markers of a bench; the rest of the page is written by people. */
-export function replaceTable(page: string, table: string, bench = 'image'): string {
+/** `formatResults` returns the tables for the terminal, which has the sizes even without zstd. */
+export function formatResults(results: ImageResults): string {
+  return paragraphs(...Object.values({ image: sizeSection(results), ...imageSections(results) }))
+}
+
+/** `imageGoals` returns the limits that the image is built to. */
+export function imageGoals(results: ImageResults): Target[] {
+  const minimal = results.variants?.find(({ name }) => name === 'minimal')
+  return [
+    ['image, zstd -19, bytes', results.imageBytesZstd, '≤', GOALS.zstdBytes],
+    ['minimal image, zstd -19, bytes', minimal?.imageBytesZstd, '≤', GOALS.minimalZstdBytes],
+    ['boot to login, s', results.bootToLoginSeconds, '≤', GOALS.bootToLoginSeconds],
+    ['memory when idle, MiB', results.idleMemoryMiB, '≤', GOALS.idleMemoryMiB],
+  ]
+}
+
+/** `sectionOf` returns the text between the markers of a bench. */
+export function sectionOf(page: string, bench: string): string {
+  return page.slice(...boundsOf(page, bench)).trim()
+}
+
+/** `replaceTable` replaces the text between the markers of a bench, and leaves the rest of the page alone. */
+export function replaceTable(page: string, text: string, bench = 'image'): string {
+  const [begin, end] = boundsOf(page, bench)
+  return `${page.slice(0, begin)}\n\n${text}\n\n${page.slice(end)}`
+}
+
+function boundsOf(page: string, bench: string): [begin: number, end: number] {
   const [first, last] = [`<!-- bench:${bench} -->`, `<!-- /bench:${bench} -->`]
-  const begin = page.indexOf(first)
-  const end = page.indexOf(last)
+  const [begin, end] = [page.indexOf(first), page.indexOf(last)]
   if (begin < 0 || end < begin) throw new Error(`docs/numbers.md lacks ${first} … ${last}`)
-  return `${page.slice(0, begin + first.length)}\n\n${table}\n\n${page.slice(end)}`
+  return [begin + first.length, end]
 }
 
-/** A run that left parts out keeps what an earlier one found for them on the same kind of machine. */
-export function mergeResults(before: Partial<ImageResults> | undefined, now: ImageResults): ImageResults {
-  if (before?.machine?.cpu !== now.machine.cpu || before.machine.cores !== now.machine.cores) return now
-  return { ...before, ...now }
-}
-
-type Row = [what: string, measured: string, goal?: string]
-
-function rows(results: ImageResults): Row[] {
-  const table: Row[] = [
+function sizeSection(results: ImageResults): string {
+  const sizes = [
     ['raw image', megabytes(results.imageBytesRaw)],
     ['raw image on disk (sparse)', megabytes(results.imageBytesAllocated)],
-    ['raw image, zstd -19', megabytes(results.imageBytesZstd), `≤ ${GOALS.zstdBytes / 1e6} MB`],
+    ['raw image, zstd -19', megabytes(results.imageBytesZstd)],
     ['root (erofs and hash tree)', megabytes(results.rootBytes)],
-    ['kernel, initrd', `${megabytes(results.kernelBytes)}, ${megabytes(results.initrdBytes)}`],
-    [
-      'our binary, JavaScript in it',
-      `${megabytes(results.binaryBytes)}, ${(results.bundleBytes / 1000).toFixed(0)} kB`,
-    ],
-    [
-      'start of our binary (`slotctl --help`), fastest and median',
-      `${results.binaryStartMs.min.toFixed(0)} ms, ${results.binaryStartMs.median.toFixed(0)} ms`,
-    ],
-    ['build, nothing cached (with downloads)', seconds(results.buildColdSeconds)],
-    ['build, nothing changed', seconds(results.buildWarmSeconds)],
-    ['boot to login', seconds(results.bootToLoginSeconds), `≤ ${GOALS.bootToLoginSeconds} s`],
-    ['boot to all services up and slot marked good', seconds(results.bootCompleteSeconds)],
-    ['the same with 512 MiB of memory', seconds(results.bootComplete512MiBSeconds), 'boots'],
-    [
-      'memory in use when idle (1 GiB machine)',
-      results.idleMemoryMiB === undefined ? '–' : `${results.idleMemoryMiB.toFixed(0)} MiB`,
-      `≤ ${GOALS.idleMemoryMiB} MiB`,
-    ],
+    ['kernel', megabytes(results.kernelBytes)],
+    ['initrd', megabytes(results.initrdBytes)],
+    ['JavaScript in the orlop binary', `${(results.bundleBytes / 1000).toFixed(0)} kB`],
   ]
-  return table
+  const components = componentRows(results.components).map(([name, bytes]) => [name, megabytes(bytes)])
+  return paragraphs(
+    SIZES_BY,
+    table(['what', 'size'], sizes),
+    table(['in the root, uncompressed', 'size'], components),
+  )
 }
 
-function variantTable(variants: readonly VariantResults[]): string[] {
-  if (variants.length === 0) return []
-  return [
-    '| variant | image, zstd -19 | goal | memory when idle | SSH answers |',
-    '|---|---:|---:|---:|---:|',
-    ...variants.map(({ name, imageBytesZstd, idleMemoryMiB, sshSeconds }) => {
-      const goal = VARIANT_GOALS[name]
-      const memory = idleMemoryMiB === undefined ? '–' : `${idleMemoryMiB.toFixed(0)} MiB`
-      const bound = goal === undefined ? '' : `≤ ${goal / 1e6} MB`
-      return `| ${name} | ${megabytes(imageBytesZstd)} | ${bound} | ${memory} | ${seconds(sshSeconds)} |`
-    }),
-    '',
+function bootSection(results: ImageResults): string {
+  const { bootToLoginSeconds, bootCompleteSeconds, idleMemoryMiB, binaryStartMs } = results
+  if (bootToLoginSeconds === undefined || bootCompleteSeconds === undefined || idleMemoryMiB === undefined)
+    return ''
+  const rows = [
+    ['boot to login', seconds(bootToLoginSeconds)],
+    ['boot until the slot is marked good', seconds(bootCompleteSeconds)],
+    ['memory in use when idle, of 1 GiB', `${idleMemoryMiB.toFixed(0)} MiB`],
+    [
+      'start of the orlop binary on the host (`slotctl --help`), median',
+      `${binaryStartMs.median.toFixed(0)} ms`,
+    ],
   ]
+  return paragraphs(
+    measuredBy('image', results.machine),
+    table(['what', 'measured'], rows),
+    results.bootComplete512MiBSeconds === undefined ? '' : 'The image also boots with 512 MiB of memory.',
+  )
+}
+
+function buildSection({
+  buildColdSeconds,
+  buildColdPhases = [],
+  buildWarmSeconds,
+  machine,
+}: ImageResults): string {
+  if (buildColdSeconds === undefined) return ''
+  const phases = [...Map.groupBy(buildColdPhases, ({ title }) => title)]
+    .map(([title, runs]) => ({ title, sum: runs.reduce((sum, run) => sum + run.seconds, 0) }))
+    .filter(({ sum }) => sum >= 1)
+    .map(({ title, sum }) => [title, `${sum.toFixed(0)} s`])
+  const builds = [
+    ['nothing cached, with downloads', seconds(buildColdSeconds)],
+    ['nothing changed', seconds(buildWarmSeconds)],
+  ]
+  return paragraphs(
+    measuredBy('image', machine),
+    table(['build', 'takes'], builds),
+    table(['phase of a build with nothing cached', 'takes'], phases),
+  )
+}
+
+function variantSizeSection({ variants: [, ...variants] = [] }: ImageResults): string {
+  const rows = variants.flatMap(({ name, imageBytesZstd }) =>
+    imageBytesZstd === undefined ? [] : [[name, megabytes(imageBytesZstd)]],
+  )
+  return rows.length === 0 ? '' : paragraphs(SIZES_BY, table(['variant', 'raw image, zstd -19'], rows))
+}
+
+/** Only differences: the default image's own figures stand in the section of boots, which may be of another run. */
+function variantBootSection({ variants: [base, ...variants] = [], machine }: ImageResults): string {
+  const rows = variants.flatMap(({ name, idleMemoryMiB, sshSeconds }) => {
+    if (idleMemoryMiB === undefined || sshSeconds === undefined) return []
+    const [memory, time] = [idleMemoryMiB - base!.idleMemoryMiB!, sshSeconds - base!.sshSeconds!]
+    return [[name, `${signed(memory)} MiB`, `${signed(time)} s`]]
+  })
+  const headings = ['variant, compared with the default image', 'memory when idle', 'boot until SSH answers']
+  return rows.length === 0 ? '' : paragraphs(measuredBy('image', machine), table(headings, rows))
 }
 
 function componentRows(components: Record<string, number>): [string, number][] {
@@ -146,6 +187,11 @@ function megabytes(bytes: number | undefined): string {
   return bytes === undefined ? '–' : `${(bytes / 1e6).toFixed(1)} MB`
 }
 
-function seconds(value: number | undefined): string {
-  return value === undefined ? '–' : `${value.toFixed(1)} s`
+function seconds(value: number): string {
+  return `${value.toFixed(1)} s`
+}
+
+function signed(value: number): string {
+  const rounded = Math.round(value)
+  return `${rounded < 0 ? '−' : '+'}${Math.abs(rounded)}`
 }

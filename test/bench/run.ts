@@ -1,20 +1,17 @@
-// `npm run bench`: what can be measured.
+// `npm run bench` lists the benches.
 
-const BENCHES: [command: string, measures: string][] = [
-  [
-    'npm run bench:etcd',
-    'our etcd beside the original: requests, watchers, memory, failover (about 15 minutes, 3 with `-- --quick`)',
-  ],
-  ['npm run bench:fleet', 'fleet of 3, 100 and 1,000 machines with 10,000 units: placing, requests, memory'],
-  ['npm run bench:update-server', 'the update server with 10,000 machines: checks a second, lists, memory'],
-  [
-    'npm run bench:user-data',
-    'reading user data: cost by size, peak memory for 8 MB of each shape (3 minutes)',
-  ],
-  ['npm run bench:image', 'building the image, its size, boot time, memory when idle (about 15 minutes)'],
+const BENCHES: [name: string, measures: string, takes: string][] = [
+  ['etcd', 'our etcd beside the original: requests, watchers, memory, failover', '15 minutes'],
+  ['fleet', '3, 100 and 1,000 machines with 10,000 units: placing, requests, memory', '8 minutes'],
+  ['http', 'our HTTP server beside node:http', '80 seconds'],
+  ['image', 'build time, sizes, boot time and idle memory of the image and its variants', '25 minutes'],
+  ['update', 'bytes and memory of updates, beside casync', '12 minutes'],
+  ['update-server', 'the update server with 10,000 machines: checks a second, lists, memory', '1 minute'],
+  ['user-data', 'reading user-data: cost by size, peak memory of the worst shapes', '3 minutes'],
 ]
 
 console.log(
-  'Each bench prints its table; most write bench-results/NAME.json and the table in docs/numbers.md.\n',
+  'Each bench prints its tables and goals. All but the last refresh their part of docs/numbers.md.\n',
 )
-for (const [command, measures] of BENCHES) console.log(`  ${command.padEnd(24)} ${measures}`)
+for (const [name, measures, takes] of BENCHES)
+  console.log(`  npm run bench:${name.padEnd(14)} ${measures} (about ${takes})`)

@@ -1,12 +1,11 @@
 import type { Progress } from '#lib/progress.ts'
 
-/** A phase of work and how long it took. */
 export interface Phase {
   title: string
   seconds: number
 }
 
-/** Keeps how long each phase took, and hands everything on. Phases may overlap. */
+/** `timedProgress` records in `phases` how long each took, and reports to `next` too. Phases may overlap. */
 export function timedProgress(phases: Phase[], now: () => number, next: Progress): Progress {
   return {
     begin: (title, options) => {
@@ -24,7 +23,7 @@ export function timedProgress(phases: Phase[], now: () => number, next: Progress
   }
 }
 
-/** The one in the middle; of an even number the higher of both. */
+/** `median` returns the higher of the two middle values if their number is even. */
 export function median(values: readonly number[]): number {
   const sorted = values.toSorted((a, b) => a - b)
   const middle = sorted[sorted.length >> 1]

@@ -1,28 +1,29 @@
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
-import { mkdir, mkdtemp, readFile, rm } from 'node:fs/promises'
+import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { parseArgs, promisify } from 'node:util'
-import { replaceFile } from '#lib/host/durable.ts'
 import { encodeRequest, ORLOP_APP } from '../../update-engine/omaha/request.ts'
 import { openDatabase } from '../../update-engine/server/host/database.ts'
 import { makeToken } from '../../update-engine/server/host/tokens.ts'
 import { blocksOf } from '../lib/update/machine.ts'
 import { Mirror } from '../lib/update/mirror.ts'
-import { describeHost } from './host.ts'
-import { replaceTable } from './report.ts'
+import { cpuMicros, describeHost } from './host.ts'
+import { publish, ROOT, saveResults } from './output.ts'
 import { load, percentile } from './server/load.ts'
-import { formatServer, type ServerResults } from './server/report.ts'
+import { formatServer, type ServerResults, serverGoals } from './server/report.ts'
+import { formatGoals } from './tables.ts'
+import { median } from './timing.ts'
 
-const HELP = `Measures the update server on one core: checks of machines a second, and what a page waits for meanwhile.
+const HELP = `Measures the update server on one core: update checks a second, and the latency of the page's lists meanwhile.
 
 usage: npm run bench:update-server [-- --machines 10000] [-- --seconds 20]
 
-First as fast as it answers, then at a steady 5,000 checks a second, while lists of machines are asked for.
-Writes bench-results/update-server.json and the table in docs/numbers.md. Run it on an idle machine.
+It runs at full load, then at a steady 5,000 checks a second while lists of machines are requested.
+Writes bench-results/update-server.json and, with 10,000 machines, its section of docs/numbers.md. Run it on an idle machine.
 `
 const RATE = 5000
 const CONNECTIONS = 32
@@ -34,10 +35,6 @@ const LISTS = [
   '?search=core-01',
   '?sort=version&limit=1000',
 ]
-const root = resolve(import.meta.dirname, '../..')
-const results = join(root, 'bench-results/update-server.json')
-
-const page = join(root, 'docs/numbers.md')
 const MACHINES = 10_000
 
 const { values } = parseArgs({
@@ -52,7 +49,7 @@ else await main(Number(values.machines), Number(values.seconds))
 
 async function main(machines: number, seconds: number): Promise<void> {
   const host = await describeHost('none')
-  // The server has its core for itself: what asks it must not take turns with it.
+  // The server gets core 0, and the load generator must not compete for it.
   await promisify(execFile)('taskset', ['--all-tasks', '--cpu-list', '--pid', '1', String(process.pid)])
   const folder = await mkdtemp(join(tmpdir(), 'orlop-bench-'))
   const mirror = new Mirror(join(folder, 'releases'))
@@ -100,17 +97,12 @@ async function main(machines: number, seconds: number): Promise<void> {
       },
       // Says what the server costs also where others work beside it.
       cpuMicrosPerCheck: Math.round(cpu / fastest.count),
-      listMedianMs: round(lists.toSorted((a, b) => a - b)[lists.length >> 1]!),
+      listMedianMs: round(median(lists)),
       machine: host,
     }
-    await mkdir(join(root, 'bench-results'), { recursive: true })
-    await replaceFile(results, `${JSON.stringify(found, undefined, 2)}\n`)
-    if (machines === MACHINES)
-      await replaceFile(
-        page,
-        replaceTable(await readFile(page, 'utf8'), formatServer(found), 'update-server'),
-      )
-    process.stdout.write(`${formatServer(found)}\n`)
+    process.stdout.write(`${formatServer(found)}\n\n${formatGoals(serverGoals(found))}\n`)
+    await saveResults('update-server', found)
+    if (machines === MACHINES) await publish({ 'update-server': formatServer(found) })
   } finally {
     server.child.kill()
     await once(server.child, 'exit')
@@ -118,15 +110,9 @@ async function main(machines: number, seconds: number): Promise<void> {
   }
 }
 
-/** `cpuMicros` returns the processor time of a process, in steps of a hundredth of a second. */
-async function cpuMicros(pid: number): Promise<number> {
-  const fields = (await readFile(`/proc/${pid}/stat`, 'utf8')).replace(/^.*\) /s, '').split(' ')
-  return (Number(fields[11]) + Number(fields[12])) * 10_000
-}
-
 /** A server on one core. */
 async function start(folder: string): Promise<{ child: ChildProcess; port: number }> {
-  const program = join(root, 'update-engine/server/main.ts')
+  const program = join(ROOT, 'update-engine/server/main.ts')
   const places = [
     '--data',
     join(folder, 'data'),
@@ -139,7 +125,7 @@ async function start(folder: string): Promise<{ child: ChildProcess; port: numbe
     stdio: ['ignore', 'inherit', 'pipe'],
   })
   for await (const line of createInterface(child.stderr)) {
-    const port = /^answers at http:\/\/127\.0\.0\.1:(\d+)$/.exec(line)?.[1]
+    const port = / http:\/\/127\.0\.0\.1:(\d+)$/.exec(line)?.[1]
     if (port === undefined) continue
     child.stderr.resume()
     return { child, port: Number(port) }
@@ -150,23 +136,19 @@ async function start(folder: string): Promise<{ child: ChildProcess; port: numbe
 function requestOf(number: number): Buffer {
   const machineId = createHash('md5').update(`bench ${number}`).digest('hex')
   const app = {
-    ...{
-      appId: ORLOP_APP,
-      version: '1.0.0',
-      track: 'stable',
-      board: 'amd64-usr',
-      machineId,
-      bootId: machineId,
-    },
-    ...{
-      alias: `core-${number}`,
-      oem: '',
-      oemVersion: '',
-      alephVersion: '1.0.0',
-      hasPing: true,
-      check: {},
-      events: [],
-    },
+    appId: ORLOP_APP,
+    version: '1.0.0',
+    track: 'stable',
+    board: 'amd64-usr',
+    machineId,
+    bootId: machineId,
+    alias: `core-${number}`,
+    oem: '',
+    oemVersion: '',
+    alephVersion: '1.0.0',
+    hasPing: true,
+    check: {},
+    events: [],
   }
   const body = encodeRequest({ client: 'update_engine', isOnDemand: false, apps: [app] })
   const head = [
@@ -182,7 +164,7 @@ async function ask(port: number, token: string, path: string, body?: object): Pr
   const answer = await fetch(`http://127.0.0.1:${port}/api/v1/${path}`, {
     method: body === undefined ? 'GET' : 'POST',
     headers: { authorization: `Bearer ${token}` },
-    ...(body === undefined ? {} : { body: JSON.stringify(body) }),
+    body: body === undefined ? null : JSON.stringify(body),
   })
   const text = await answer.text()
   if (answer.status !== 200) throw new Error(`${path}: ${text}`)

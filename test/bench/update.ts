@@ -1,9 +1,7 @@
-import { cp, mkdir, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises'
+import { cp, mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { describeFailure } from '#lib/errors.ts'
-import { replaceFile } from '#lib/host/durable.ts'
 import { buildBinary } from '../../build/bundle/host/binary.ts'
 import { Cache } from '../../build/cache/host/cache.ts'
 import { terminalProgress } from '../../build/cli/terminal.ts'
@@ -12,32 +10,42 @@ import { readLock } from '../../build/deb/host/repository.ts'
 import { buildSlot } from '../../build/host/image.ts'
 import { Tools } from '../../build/tools/host/tools.ts'
 import { describeHost } from './host.ts'
-import { replaceTable } from './report.ts'
+import { publish, ROOT as root, runBench, saveResults } from './output.ts'
+import { formatGoals, paragraphs } from './tables.ts'
 import { type Phase, timedProgress } from './timing.ts'
 import { CASES } from './update/cases.ts'
 import { casyncBytes } from './update/casync.ts'
-import { formatUpdates, type UpdateCase, type UpdateResults } from './update/report.ts'
+import {
+  formatTimes,
+  formatUpdates,
+  type UpdateCase,
+  type UpdateResults,
+  updateGoals,
+} from './update/report.ts'
 import { type Files, filesOf, tryUpdate } from './update/trial.ts'
 
 const HELP = `Measures what updates cost: bytes beside casync, time, memory.
 
 usage: npm run bench:update [-- --case ID]... [-- --quick]
 
---quick compresses by lz4: for trying, its numbers are not those of releases.
-Writes bench-results/update.json and, when all cases were measured, the table in docs/numbers.md.
+--quick compresses with lz4, for a trial run: its numbers are not those of releases.
+Writes bench-results/update.json and, when all cases were measured, its section of docs/numbers.md.
 `
 const SLOT_BYTES = 512 * 1024 * 1024
 /** The two steps in which a root is compressed. */
 const COMPRESSING = ['Compressing the root file system', 'Adding our programs to the root file system']
 const RUN = `${Date.now()}\n`
-const root = resolve(import.meta.dirname, '../..')
-const results = join(root, 'bench-results/update.json')
-const page = join(root, 'docs/numbers.md')
 const progress = terminalProgress(process.stderr, () => performance.now())
 /** `SOURCES` lists the paths that a build reads. */
 const SOURCES = [
-  ...['image', 'kernel-config', 'build', 'daemons', 'update-engine'],
-  ...['package.json', 'package-lock.json', 'tsconfig.json'],
+  'image',
+  'kernel-config',
+  'build',
+  'daemons',
+  'update-engine',
+  'package.json',
+  'package-lock.json',
+  'tsconfig.json',
 ]
 
 /** A version, and how long its root took to be compressed: 0 when it was there. */
@@ -58,7 +66,7 @@ async function main(): Promise<void> {
     process.stdout.write(HELP)
     return
   }
-  const host = await describeHost('tcg')
+  const host = await describeHost('none')
   const work = await mkdtemp(join(tmpdir(), 'orlop-bench-'))
   try {
     const cache = await Cache.open()
@@ -75,7 +83,10 @@ async function main(): Promise<void> {
     const old = await build('1.0.0')
     const found: UpdateResults = {
       cases: [],
-      ...{ compressSeconds: old.compressSeconds, resumed: undefined, twice: undefined, machine: host },
+      compressSeconds: old.compressSeconds,
+      resumed: undefined,
+      twice: undefined,
+      machine: host,
     }
     const chosen = CASES.filter(({ id }) => values.case?.includes(id) ?? true)
     for (const { base, change, isEmpty, ...one } of chosen) {
@@ -103,11 +114,10 @@ async function main(): Promise<void> {
       found.resumed = { bytes: again.bytes, wholeBytes: taken.bytes }
       found.twice = await tryTwice(old.files, place)
     }
-    await mkdir(join(root, 'bench-results'), { recursive: true })
-    await replaceFile(results, `${JSON.stringify(found, undefined, 2)}\n`)
-    if (chosen.length === CASES.length && !values.quick)
-      await replaceFile(page, replaceTable(await readFile(page, 'utf8'), formatUpdates(found), 'update'))
-    process.stdout.write(`${formatUpdates(found)}\n`)
+    const goals = formatGoals(updateGoals(found))
+    process.stdout.write(`${paragraphs(formatUpdates(found), formatTimes(found), goals)}\n`)
+    await saveResults('update', found)
+    if (chosen.length === CASES.length && !values.quick) await publish({ update: formatUpdates(found) })
   } finally {
     await rm(work, { recursive: true, force: true })
   }
@@ -157,8 +167,4 @@ async function copySources(folder: string): Promise<void> {
   await writeFile(join(folder, 'image/overlay/usr/lib/orlop/bench'), RUN)
 }
 
-main().catch((error: unknown) => {
-  const line = describeFailure(error) ?? (error instanceof Error ? error.stack : String(error))
-  process.stderr.write(`${line}\n`)
-  process.exitCode = 1
-})
+await runBench('update', main)

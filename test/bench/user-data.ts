@@ -3,6 +3,7 @@
 import { GCProfiler, getHeapStatistics } from 'node:v8'
 import { compileConfig } from '../../daemons/cloudinit/config.ts'
 import { describeHost } from './host.ts'
+import { formatGoals } from './tables.ts'
 import { median } from './timing.ts'
 import { SHAPES, USUAL } from './user-data/shapes.ts'
 import { CAP_MIB, HEAP_MIB, validate } from './user-data/validate.ts'
@@ -59,11 +60,14 @@ for (const [format, usual] of Object.entries(USUAL))
 console.log('')
 row('shape', 'MB', 'CPU s', 'peak, MiB', `with a heap of ${HEAP_MIB} MiB`, 'answer')
 console.log('|---|---:|---:|---:|---:|---|')
+let highest = 0
 for (const [shape, make] of Object.entries(SHAPES)) {
   const input = make()
   const [free, capped] = [validate(input), validate(input, HEAP_MIB)]
   const answer = free.line.replace(/^line [\d:]+ /, '').slice(0, ANSWER_SHOWN_MAX) || 'valid'
   const peaks = [free.peakMiB, capped.peakMiB].map(Math.round)
   row(shape, (input.length / 1e6).toFixed(1), free.cpuSeconds.toFixed(1), ...peaks, answer)
-  if (Math.max(...peaks) >= CAP_MIB) process.exitCode = 1
+  highest = Math.max(highest, ...peaks)
 }
+console.log(`\n${formatGoals([['highest peak, MiB', highest, '≤', CAP_MIB]])}`)
+if (highest > CAP_MIB) process.exitCode = 1

@@ -13,19 +13,17 @@ import { median } from './timing.ts'
 const BOOTS = 5
 /** The image without a variant has this name. */
 const DEFAULT = 'default'
-/** The first release is the yardstick for time and memory, which depend on the host and on the day's packages. */
+/** Time and memory depend on the host, so the first release boots too, as a baseline. Only the terminal shows it. */
 const RELEASED = 'first release'
 
-/** `VariantsContext` holds what the measurement needs. */
 export interface VariantsContext {
   root: string
   work: string
   cache: Cache
   host: MachineHost
   progress: Progress
-  /** Compresses an image; absent: sizes are left out. */
-  sizeOf?: (raw: string) => Promise<number>
-  /** `boots` says whether machines are started. */
+  /** Returns the compressed size of an image, unless sizes are left out. */
+  sizeOf: (raw: string) => Promise<number | undefined>
   boots: boolean
 }
 
@@ -34,14 +32,15 @@ interface Subject {
   results: VariantResults
 }
 
-/** `measureVariants` gives the same figures for the default image, which comes first, and for each variant of it. */
+/** `measureVariants` returns the default image first, without its size, and then each variant. */
 export async function measureVariants(context: VariantsContext): Promise<VariantResults[]> {
   const { root, work, cache, progress, sizeOf, boots } = context
   const subjects: Subject[] = []
   for (const name of [DEFAULT, ...(await readVariants(root)).map(({ id }) => id)]) {
     const variant = name === DEFAULT ? undefined : name
     const { raw } = (await buildImage({ root, cache, out: join(work, 'variants'), progress, variant })).images
-    subjects.push({ raw, results: { name, ...(sizeOf ? { imageBytesZstd: await sizeOf(raw) } : {}) } })
+    const imageBytesZstd = name === DEFAULT ? undefined : await sizeOf(raw)
+    subjects.push({ raw, results: { name, imageBytesZstd } })
   }
   if (boots && !releasedIsMissing) {
     const task = progress.begin('Building the first release')
@@ -49,7 +48,7 @@ export async function measureVariants(context: VariantsContext): Promise<Variant
     task.end()
   }
   if (boots) await measureMachines(subjects, context)
-  return subjects.map(({ results }) => results)
+  return subjects.map(({ results }) => results).filter(({ name }) => name !== RELEASED)
 }
 
 /** The images boot in turns, so that a slow minute of the host does not count against one of them. */
@@ -87,5 +86,8 @@ async function measureMachines(
   for (const [index, { results }] of subjects.entries()) {
     results.idleMemoryMiB = memory[index]!
     results.sshSeconds = median(seconds[index]!)
+    progress.note(
+      `${results.name}: SSH after ${results.sshSeconds.toFixed(1)} s, ${memory[index]} MiB when idle`,
+    )
   }
 }

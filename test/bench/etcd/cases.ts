@@ -13,7 +13,7 @@ export interface LoadCase {
   connections: number
 }
 
-/** Watchers of one key who are told of one change. */
+/** Watchers of one key that all get one event. */
 export interface WatchCase {
   id: string
   watchers: number
@@ -22,10 +22,8 @@ export interface WatchCase {
 /** A bound on a ratio (ours by theirs) or on our own value. */
 export interface Goal {
   of: 'ratio' | 'value'
-  /** `bound` says whether the bound is the least or the most. */
   bound: 'min' | 'max'
   limit: number
-  unit: string
 }
 
 const OPERATIONS: readonly Operation[] = ['put', 'get', 'qget']
@@ -40,7 +38,6 @@ export const LOAD_CASES: readonly LoadCase[] = [
   ...loads(3, 'follower', ['put']),
 ]
 
-/** All fan-outs. */
 export const WATCH_CASES: readonly WatchCase[] = [1_000, 10_000].map(watchers => ({
   id: `watch-1-${watchers}`,
   watchers,
@@ -64,18 +61,6 @@ export const QUICK_IDS: readonly string[] = [
   'failover',
 ]
 
-/** Ids of all results in the order in which they are shown. */
-export const RESULT_IDS: readonly string[] = [
-  ...LOAD_CASES.flatMap(({ id }) => [id, `${id}-p50`, `${id}-p99`]),
-  ...WATCH_CASES.flatMap(({ id }) => [id, `${id}-p50`]),
-  'memory',
-  'memory-pss',
-  'memory-restarted',
-  'restart',
-  'failover',
-  'failover-max',
-]
-
 /**
  * The cases that words of the command line name: an id, or how ids begin (`put`, `put-1`, `watch`).
  *
@@ -86,7 +71,7 @@ export function selectCases(words: readonly string[]): Set<string> {
   const chosen = new Set<string>()
   for (const word of words) {
     const found = CASE_IDS.filter(id => id === word || id.startsWith(`${word}-`))
-    if (found.length === 0) throw new UserError(`no case is named ${word}`, `cases: ${CASE_IDS.join(' ')}`)
+    if (found.length === 0) throw new UserError(`unknown case '${word}'`, `cases: ${CASE_IDS.join(' ')}`)
     for (const id of found) chosen.add(id)
   }
   return chosen
@@ -98,10 +83,10 @@ export function goalOf(resultId: string): Goal | undefined {
   const load = LOAD_CASES.find(({ id }) => resultId === id || resultId === `${id}-p99`)
   if (load !== undefined) {
     if (load.connections !== GOAL_CONNECTIONS || load.operation === 'qget') return undefined
-    return { of: 'ratio', bound: isLatency ? 'max' : 'min', limit: 1, unit: '' }
+    return { of: 'ratio', bound: isLatency ? 'max' : 'min', limit: 1 }
   }
-  if (/^memory(-pss)?$/.test(resultId)) return { of: 'ratio', bound: 'max', limit: 1.5, unit: '' }
-  if (/^failover(-max)?$/.test(resultId)) return { of: 'value', bound: 'max', limit: 2_000, unit: ' ms' }
+  if (/^memory(-pss)?$/.test(resultId)) return { of: 'ratio', bound: 'max', limit: 1.5 }
+  if (/^failover(-max)?$/.test(resultId)) return { of: 'value', bound: 'max', limit: 2_000 }
   return undefined
 }
 

@@ -1,8 +1,6 @@
 import type { HostFacts } from '../host.ts'
 import { median } from '../timing.ts'
-import { goalOf, RESULT_IDS } from './cases.ts'
 
-/** `Side` names one of the two servers. */
 export type Side = 'ours' | 'theirs'
 
 /** One of something for each server. */
@@ -19,9 +17,7 @@ export interface CaseResult {
   theirs: number
   /** Ours by theirs. */
   ratio: number
-  /** `reached` says whether the goal is reached; absent where none is set. */
-  reached?: boolean
-  /** Of the single rounds, of which the above are the medians. */
+  /** The single rounds; `ours` and `theirs` are their medians. */
   samples: Pair<number[]>
 }
 
@@ -31,22 +27,20 @@ export interface EtcdResults {
   /** A write of 512 bytes and its fdatasync on the disk that the servers write to. */
   fsync: { p50Ms: number; p99Ms: number; maxMs: number }
   rounds: number
-  /** Of each turn of a load. */
+  /** The length of a turn of load. */
   seconds: number
-  /** `versions` holds the version that each server reports. */
   versions: Pair<string>
-  /** Turns that were taken again since requests had failed in them. */
+  /** Turns that were repeated because requests failed in them. */
   repeated: Pair<number>
   machine: HostFacts
 }
 
-/** Whose turn it is. */
 export interface Turn {
   round: number
   side: Side
 }
 
-/** Both by turns, each first in every other round, so that what drifts hits both alike. */
+/** `turnsOf` alternates which server goes first, so that a drift of the host's speed hits both alike. */
 export function turnsOf(rounds: number): Turn[] {
   return Array.from({ length: rounds }, (_, round) => {
     const order: Side[] = round % 2 === 0 ? ['ours', 'theirs'] : ['theirs', 'ours']
@@ -54,7 +48,7 @@ export function turnsOf(rounds: number): Turn[] {
   }).flat()
 }
 
-/** The result of single rounds. */
+/** `resultOf` sums up the rounds of a case, by their medians unless `pick` is given. */
 export function resultOf(
   id: string,
   unit: Unit,
@@ -64,24 +58,7 @@ export function resultOf(
   const ours = pick(samples.ours)
   const theirs = pick(samples.theirs)
   const ratio = theirs === 0 ? Number.NaN : ours / theirs
-  const goal = goalOf(id)
-  const result: CaseResult = { id, unit, ours, theirs, ratio, samples }
-  if (goal === undefined) return result
-  const measured = goal.of === 'ratio' ? ratio : ours
-  return { ...result, reached: goal.bound === 'min' ? measured >= goal.limit : measured <= goal.limit }
-}
-
-/** A run of some cases keeps what an earlier one found for the others, if it was the same machine and the same rival. */
-export function mergeResults(before: EtcdResults | undefined, now: EtcdResults): EtcdResults {
-  const isComparable =
-    before !== undefined &&
-    before.machine.cpu === now.machine.cpu &&
-    before.machine.cores === now.machine.cores &&
-    before.versions.theirs === now.versions.theirs
-  const found = new Map((isComparable ? before.cases : []).map(result => [result.id, result]))
-  for (const result of now.cases) found.set(result.id, result)
-  const cases = RESULT_IDS.map(id => found.get(id)).filter(result => result !== undefined)
-  return { ...now, cases }
+  return { id, unit, ours, theirs, ratio, samples }
 }
 
 /** Quantile of times: the value that the given share of them does not exceed. */

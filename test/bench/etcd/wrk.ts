@@ -1,5 +1,6 @@
 /** `Load` holds the results of one run of wrk. */
 export interface Load {
+  requests: number
   requestsPerSecond: number
   p50Ms: number
   p99Ms: number
@@ -19,7 +20,7 @@ const ERRORS = ['status', 'connect', 'read', 'write', 'timeout'] as const
  */
 export function parseLoad(output: string): Load {
   const line = LINE.exec(output)?.[1]
-  if (line === undefined) throw new Error(`wrk said nothing of its load: ${output.slice(0, 400)}`)
+  if (line === undefined) throw new Error(`wrk printed no result: ${output.slice(0, 400)}`)
   const pairs = new Map(line.split(' ').map(word => word.split('=') as [string, string]))
   const numberOf = (name: string): number => {
     const text = pairs.get(name) ?? ''
@@ -27,8 +28,9 @@ export function parseLoad(output: string): Load {
     return Number(text)
   }
   const [requests, duration, p50, p99, max] = FIELDS.map(numberOf) as [number, number, number, number, number]
-  if (duration === 0) throw new Error(`wrk took no time: ${line}`)
+  if (duration === 0) throw new Error(`wrk reported a duration of 0: ${line}`)
   return {
+    requests,
     requestsPerSecond: (requests * 1e6) / duration,
     p50Ms: p50 / 1000,
     p99Ms: p99 / 1000,

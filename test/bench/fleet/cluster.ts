@@ -12,7 +12,7 @@ import { fleetctl } from '../../vm/fleet/fleetctl.ts'
 /** `LaunchTimes` says how long units took, from the start of the command on, seconds. */
 export interface LaunchTimes {
   units: number
-  /** Until fleetctl had handed all of them in. */
+  /** Until fleetctl had submitted all of them. */
   submittedSeconds: number
   /** Until all machines had asked their systemd to start them. */
   launchedSeconds: number
@@ -20,7 +20,6 @@ export interface LaunchTimes {
   activeSeconds: number
 }
 
-/** `LaunchOptions` says how units are started. */
 export interface LaunchOptions {
   units?: number
   timeoutMs?: number
@@ -29,7 +28,7 @@ export interface LaunchOptions {
 const UNITS = 100
 const LAUNCH_MS = 600_000
 const REQUEST_SECONDS = 60
-/** Each look costs a guest under emulation time that it then lacks for what is measured. */
+/** Each poll takes processor time from the emulated guests that are measured. */
 const LOOK_MS = 1000
 const TEXT = '[Service]\nExecStart=/bin/sleep infinity\n'
 
@@ -92,8 +91,7 @@ async function reach({ what, wanted, count, endMs }: Goal): Promise<void> {
   for (;;) {
     const found = await count()
     if (found === wanted) return
-    if (performance.now() > endMs)
-      throw new Error(`${found} units are ${what}, not ${wanted}, and time is over`)
+    if (performance.now() > endMs) throw new Error(`timed out: ${found} of ${wanted} units are ${what}`)
     await setTimeout(LOOK_MS)
   }
 }

@@ -54,7 +54,7 @@ export async function countIdle(machines: number, units: number): Promise<IdleCo
   const countOf = ({ id }: TestMachine): number => (etcd.requests.get(id) ?? 0) / (WINDOW_MS / MINUTE_MS)
   const before = { follower: countOf(follower), leader: countOf(leader) }
   await clock.advance(WINDOW_MS)
-  if (!leader.node?.engine?.isLeader) throw new Error('it does not lead any more')
+  if (!leader.node?.engine?.isLeader) throw new Error('the first machine lost the leadership')
   const after = { follower: countOf(follower), leader: countOf(leader) }
   await fleet.close()
   return { follower: after.follower - before.follower, leader: after.leader - before.leader }

@@ -14,7 +14,7 @@ import { machineOf, nameOf, UNIT_TEXT } from './synthetic.ts'
 export interface LiveResult {
   /** From the daemon's start until every unit has a machine in etcd. */
   placeThroughEtcdSeconds: number
-  /** From the end of a machine's sign of life until all its units have another machine in etcd. */
+  /** From the expiry of a machine's heartbeat until all its units have another machine in etcd. */
   reactThroughEtcdSeconds: number
   /** Of the daemon's process, with all units and machines in its registry. */
   rssMiB: number
@@ -107,7 +107,7 @@ async function timeUntil(begin: () => Promise<void>, holds: () => boolean): Prom
   await begin()
   while (!holds()) {
     if (performance.now() - began > WAIT_MS_MAX)
-      throw new Error(`not so after ${WAIT_MS_MAX / 1000} s: ${holds}`)
+      throw new Error(`timed out after ${WAIT_MS_MAX / 1000} s, waiting for ${holds}`)
     await pause(POLL_MS)
   }
   return (performance.now() - began) / 1000

@@ -1,5 +1,6 @@
 import t from 'tap'
-import { type FleetCase, formatFleet, missedFleetGoals } from './report.ts'
+import { isMissed } from '../tables.ts'
+import { type FleetCase, fleetGoals, formatFleet } from './report.ts'
 
 const machine = {
   cpu: 'a processor',
@@ -17,42 +18,44 @@ const LARGE: FleetCase = {
   reactSeconds: 0.042,
   placeThroughEtcdSeconds: 2.04,
   reactThroughEtcdSeconds: 0.31,
-  idleOpsPerMachinePerMinute: 78.04,
+  idleOpsPerMachinePerMinute: 6.84,
+  idleOpsOfLeaderPerMinute: 35.1,
+  idleOpsWithTenthOfUnits: 34.9,
   heartbeatsPerMachinePerMinute: 79,
   rssMiB: 200,
 }
 
-t.test('the table', t => {
+t.test('the tables', t => {
   const cluster = { machines: 3, units: 100, submittedSeconds: 1, launchedSeconds: 12.34, activeSeconds: 15 }
   const text = formatFleet({ cases: [LARGE], cluster, machine })
-  t.match(text, '| 1000 | 10000 | 54 ms, 2.0 s | 42 ms, 0.3 s | 78 reached | 79 | 200 |')
+  t.match(text, '\n| 1000 | 10000 | 54 ms | 2.0 s | 42 ms | 0.3 s | 200 MiB |\n')
+  t.match(text, '\n| 1000 | 6.8 | 35.1 | 34.9 | 79 |\n')
   t.match(
     text,
     '100 units on 3 virtual machines, from `fleetctl start`: submitted after 1.0 s, launched after 12.3 s',
   )
   t.match(text, 'guests under TCG')
   t.notMatch(formatFleet({ cases: [LARGE], machine }), 'virtual machines')
-  const worse = { ...LARGE, idleOpsPerMachinePerMinute: 79.1 }
-  t.match(formatFleet({ cases: [worse], machine }), '| 79.1 **missed** | 79 |')
   t.end()
 })
 
 t.test('goals', t => {
-  t.same(missedFleetGoals({ cases: [LARGE], machine }), [])
-  t.match(missedFleetGoals({ cases: [{ ...LARGE, scheduleSeconds: 10 }], machine }), [/placed in 10 s, not/])
-  t.match(missedFleetGoals({ cases: [{ ...LARGE, idleOpsPerMachinePerMinute: 80 }], machine }), [
-    /80 requests/,
+  const missed = (change: Partial<FleetCase>) =>
+    fleetGoals({ cases: [{ ...LARGE, ...change }], machine })
+      .filter(isMissed)
+      .map(([what]) => what.replace('1000 machines, ', ''))
+  t.strictSame(missed({}), [])
+  t.strictSame(missed({ scheduleSeconds: 10.1 }), ['placing all, s'])
+  t.strictSame(missed({ idleOpsPerMachinePerMinute: 80, idleOpsWithTenthOfUnits: 80 }), [
+    'idle requests a minute',
   ])
-  t.match(missedFleetGoals({ cases: [{ ...LARGE, machines: 999 }], machine }), [/no case of 1000/])
-  // With few machines and many units the original's heartbeats are no measure.
-  const small = { machines: 3, idleOpsPerMachinePerMinute: 7, heartbeatsPerMachinePerMinute: 25_000 }
-  const idle = { ...LARGE, ...small, idleOpsOfLeaderPerMinute: 35, idleOpsWithTenthOfUnits: 35 }
-  t.same(missedFleetGoals({ cases: [LARGE, idle], machine }), [])
-  t.match(
-    formatFleet({ cases: [idle], machine }),
-    'The machine that leads: 35; with a tenth of the units: 35.',
-  )
-  const busy = { ...idle, idleOpsOfLeaderPerMinute: 101 }
-  t.match(missedFleetGoals({ cases: [LARGE, busy], machine }), [/101 requests.*than 100/, /fewer with fewer/])
+  t.strictSame(missed({ idleOpsOfLeaderPerMinute: 37 }), ['their growth with ten times the units'])
+  // With few machines and many units the original's heartbeats are too lax a limit.
+  const busy = {
+    heartbeatsPerMachinePerMinute: 25_000,
+    idleOpsOfLeaderPerMinute: 101,
+    idleOpsWithTenthOfUnits: 101,
+  }
+  t.strictSame(missed(busy), ['idle requests a minute'])
   t.end()
 })

@@ -1,4 +1,5 @@
 import type { HostFacts } from '../host.ts'
+import { measuredBy, paragraphs, type Target, table } from '../tables.ts'
 
 /** `FleetCase` holds the results of one size. It is an entry of `cases` in bench-results/fleet.json. */
 export interface FleetCase {
@@ -14,9 +15,9 @@ export interface FleetCase {
   /** Requests to etcd of a machine that does not lead, while nothing changes, with its share of the units. */
   idleOpsPerMachinePerMinute: number
   /** The same of the machine that leads. */
-  idleOpsOfLeaderPerMinute?: number
+  idleOpsOfLeaderPerMinute: number
   /** The most of both kinds of machines with a tenth of the units. */
-  idleOpsWithTenthOfUnits?: number
+  idleOpsWithTenthOfUnits: number
   /** The same of the original's heartbeats alone: machine, and three keys for each unit. */
   heartbeatsPerMachinePerMinute: number
   /** Of the process of the daemon that leads. */
@@ -36,81 +37,74 @@ export interface FleetCluster {
 export interface FleetResults {
   cases: FleetCase[]
   /** Absent: not measured this time. */
-  cluster?: FleetCluster
+  cluster?: FleetCluster | undefined
   machine: HostFacts
 }
 
-/** `GOALS` sets the limits for a large fleet. */
-export const GOALS = { machines: 1_000, units: 10_000, scheduleSeconds: 10, idleOps: 100 }
-/** A look at a watch more or less in ten minutes is no growth. */
+export const GOALS = { scheduleSeconds: 10, idleOps: 100 }
+/** A watch that is renewed once more or less in the window does not count as growth. */
 const IDLE_OPS_NOISE = 1
 
-const HEAD = [
-  '| machines | units | place all: engine, through etcd | after the loss of one | idle etcd requests a machine and minute | heartbeats of the original | daemon, MiB |',
-  '|---:|---:|---:|---:|---:|---:|---:|',
+const PLACING = [
+  'machines',
+  'units',
+  'placing all, engine',
+  'placing all, through etcd',
+  'after losing a machine, engine',
+  'after losing a machine, through etcd',
+  "leader's memory",
+]
+const IDLE = [
+  'machines',
+  'idle etcd requests a minute: a follower',
+  'the leader',
+  'the busier one, with a tenth of the units',
+  "the original's heartbeats alone",
 ]
 
-/** The table for docs/numbers.md. */
+/** `formatFleet` returns the section of docs/numbers.md. */
 export function formatFleet({ cases, cluster, machine }: FleetResults): string {
-  const lines = [
-    `Measured on ${machine.cores} cores of ${machine.cpu}, ${machine.memoryMiB} MiB of memory, Linux ${machine.kernel}, ` +
-      `guests under ${machine.accelerator.toUpperCase()}, Node ${machine.node}; load before the measurement ${machine.loadBefore}.`,
-    '',
-    ...HEAD,
-    ...cases.map(rowOf),
-  ]
-  const led = cases.filter(item => item.idleOpsOfLeaderPerMinute !== undefined)
-  if (led.length > 0) {
-    const ofLeaders = led.map(item => number(item.idleOpsOfLeaderPerMinute!)).join(', ')
-    const ofFew = led.map(item => number(item.idleOpsWithTenthOfUnits!)).join(', ')
-    lines.push('', `The machine that leads: ${ofLeaders}; with a tenth of the units: ${ofFew}.`)
-  }
-  if (cluster !== undefined) {
-    const { machines, units, submittedSeconds, launchedSeconds, activeSeconds } = cluster
-    lines.push(
-      '',
-      `${units} units on ${machines} virtual machines, from \`fleetctl start\`: submitted after ${tenths(submittedSeconds)} s, ` +
-        `launched after ${tenths(launchedSeconds)} s, all of them running after ${tenths(activeSeconds)} s.`,
-    )
-  }
-  return lines.join('\n')
-}
-
-/** Goals that were not reached, one sentence each. */
-export function missedFleetGoals({ cases }: FleetResults): string[] {
-  const missed: string[] = []
-  for (const item of cases) {
-    const { machines, units, scheduleSeconds, idleOpsPerMachinePerMinute, heartbeatsPerMachinePerMinute } =
-      item
-    const size = `${machines} machines with ${units} units`
-    if (scheduleSeconds >= GOALS.scheduleSeconds)
-      missed.push(`${size}: placed in ${scheduleSeconds} s, not in less than ${GOALS.scheduleSeconds}`)
-    const most = Math.max(idleOpsPerMachinePerMinute, item.idleOpsOfLeaderPerMinute ?? 0)
-    const allowed = Math.min(heartbeatsPerMachinePerMinute, GOALS.idleOps)
-    if (most > allowed) missed.push(`${size}: ${most} requests a minute, more than ${allowed}`)
-    if (most > (item.idleOpsWithTenthOfUnits ?? most) + IDLE_OPS_NOISE)
-      missed.push(`${size}: ${most} requests a minute, and fewer with fewer units`)
-  }
-  if (!cases.some(({ machines, units }) => machines >= GOALS.machines && units >= GOALS.units))
-    missed.push(`no case of ${GOALS.machines} machines with ${GOALS.units} units`)
-  return missed
-}
-
-function rowOf(item: FleetCase): string {
-  const cells = [
-    String(item.machines),
-    String(item.units),
-    `${milliseconds(item.scheduleSeconds)}, ${tenths(item.placeThroughEtcdSeconds)} s`,
-    `${milliseconds(item.reactSeconds)}, ${tenths(item.reactThroughEtcdSeconds)} s`,
-    verdict(item.idleOpsPerMachinePerMinute, item.heartbeatsPerMachinePerMinute),
+  const placing = cases.map(item => [
+    item.machines,
+    item.units,
+    milliseconds(item.scheduleSeconds),
+    seconds(item.placeThroughEtcdSeconds),
+    milliseconds(item.reactSeconds),
+    seconds(item.reactThroughEtcdSeconds),
+    `${item.rssMiB} MiB`,
+  ])
+  const idle = cases.map(item => [
+    item.machines,
+    number(item.idleOpsPerMachinePerMinute),
+    number(item.idleOpsOfLeaderPerMinute),
+    number(item.idleOpsWithTenthOfUnits),
     number(item.heartbeatsPerMachinePerMinute),
-    String(item.rssMiB),
-  ]
-  return `| ${cells.join(' | ')} |`
+  ])
+  const launch =
+    cluster &&
+    `${cluster.units} units on ${cluster.machines} virtual machines, from \`fleetctl start\`: ` +
+      `submitted after ${seconds(cluster.submittedSeconds)}, launched after ${seconds(cluster.launchedSeconds)}, ` +
+      `all running after ${seconds(cluster.activeSeconds)}.`
+  return paragraphs(measuredBy('fleet', machine), table(PLACING, placing), table(IDLE, idle), launch ?? '')
 }
 
-function verdict(ours: number, theirs: number): string {
-  return ours <= Math.min(theirs, GOALS.idleOps) ? `${number(ours)} reached` : `${number(ours)} **missed**`
+/** `fleetGoals` asks for quick placing, and for idle requests that are few and do not grow with the units. */
+export function fleetGoals({ cases }: FleetResults): Target[] {
+  return cases.flatMap((item): Target[] => {
+    const size = `${item.machines} machines`
+    const most = Math.max(item.idleOpsPerMachinePerMinute, item.idleOpsOfLeaderPerMinute)
+    const allowed = Math.min(item.heartbeatsPerMachinePerMinute, GOALS.idleOps)
+    return [
+      [`${size}, placing all, s`, item.scheduleSeconds, '≤', GOALS.scheduleSeconds],
+      [`${size}, idle requests a minute`, most, '≤', allowed],
+      [
+        `${size}, their growth with ten times the units`,
+        most - item.idleOpsWithTenthOfUnits,
+        '≤',
+        IDLE_OPS_NOISE,
+      ],
+    ]
+  })
 }
 
 function number(value: number): string {
@@ -121,6 +115,6 @@ function milliseconds(seconds: number): string {
   return `${Math.round(seconds * 1000)} ms`
 }
 
-function tenths(seconds: number): string {
-  return seconds.toFixed(1)
+function seconds(value: number): string {
+  return `${value.toFixed(1)} s`
 }

@@ -2,9 +2,8 @@ import type { Machine } from '#lib/fleet/model.ts'
 
 /** Units that a benchmark's cluster runs. */
 export const UNITS = 10_000
-/** The text of each. */
 export const UNIT_TEXT = '[Service]\nExecStart=/bin/sleep 1\n'
-/** `TTL_MS` says how long signs of life and states live, as by default. */
+/** The default lifetime of heartbeats and unit states. */
 export const TTL_MS = 30_000
 
 /** The n-th machine. */

@@ -50,12 +50,12 @@ export async function load(options: {
   }
 }
 
-/** The time that so many of a hundred were below. */
+/** `percentile` returns the time that `share` percent of the requests stayed below. */
 export function percentile({ times }: LoadResult, share: number): number {
   return times[Math.min(times.length - 1, Math.floor((times.length * share) / 100))]!
 }
 
-/** A connection with one request at a time: less work for this side than a client of HTTP has. */
+/** A connection with one request at a time: it takes less processor time than an HTTP client. */
 class Line {
   readonly #socket: Socket
   #text = ''

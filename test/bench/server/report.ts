@@ -1,11 +1,12 @@
 import type { HostFacts } from '../host.ts'
+import { measuredBy, paragraphs, type Target, table } from '../tables.ts'
 
-/** `ServerResults` holds the results of `npm run bench:update-server`, as written to bench-results/update-server.json. */
+/** `ServerResults` is bench-results/update-server.json. */
 export interface ServerResults {
   machines: number
-  /** As fast as it answers. */
+  /** At full load. */
   checksPerSecond: number
-  /** Of checks at a steady rate, while lists are asked for. */
+  /** At the steady rate, while lists of machines are requested. */
   p99Ms: number
   /** The slowest list of machines meanwhile. */
   listMs: number
@@ -16,23 +17,29 @@ export interface ServerResults {
   machine: HostFacts
 }
 
-/** `GOALS` sets the rate and the latencies that the server must reach. */
-const GOALS = { checksPerSecond: 5000, p99Ms: 20, listMs: 100 }
-
-/** The table for docs/numbers.md. */
+/** `formatServer` returns the section of docs/numbers.md. */
 export function formatServer(results: ServerResults): string {
-  const { machine, steady, machines } = results
-  const { checksPerSecond, p99Ms, listMs, rssMiB, cpuMicrosPerCheck } = results
+  const { machine, steady, machines, checksPerSecond, p99Ms, listMs, rssMiB, cpuMicrosPerCheck } = results
+  const atRate = `at ${steady.rate} checks a second`
+  const rows = [
+    ['checks a second, at full load', checksPerSecond],
+    ['processor time of a check', `${cpuMicrosPerCheck} µs`],
+    [`latency ${atRate}, p50`, `${steady.p50Ms} ms`],
+    [`latency ${atRate}, p99`, `${p99Ms} ms`],
+    [`slowest list of machines ${atRate}`, `${listMs} ms`],
+    ['memory (RSS)', `${rssMiB} MiB`],
+  ]
+  return paragraphs(
+    measuredBy('update-server', machine),
+    table([`one core, ${machines} machines`, 'measured'], rows),
+  )
+}
+
+/** `serverGoals` returns the rate and the latencies that the server must reach. */
+export function serverGoals({ checksPerSecond, p99Ms, listMs }: ServerResults): Target[] {
   return [
-    `Measured on one of ${machine.cores} cores of ${machine.cpu}, Linux ${machine.kernel}, Node ${machine.node}, with ${machines} machines; load before the measurement ${machine.loadBefore}.`,
-    '',
-    '| what | measured | goal |',
-    '|---|---:|---:|',
-    `| checks a second, as fast as they are answered | ${checksPerSecond} | ≥ ${GOALS.checksPerSecond} |`,
-    `| processor time of a check | ${cpuMicrosPerCheck} µs | |`,
-    `| at ${steady.rate} checks a second: half are answered in | ${steady.p50Ms} ms | |`,
-    `| the same: 99 % are | ${p99Ms} ms | ≤ ${GOALS.p99Ms} ms |`,
-    `| the slowest list of machines meanwhile | ${listMs} ms | ≤ ${GOALS.listMs} ms |`,
-    `| memory (RSS) | ${rssMiB} MiB | |`,
-  ].join('\n')
+    ['checks a second', checksPerSecond, '≥', 5000],
+    ['p99 of a check, ms', p99Ms, '≤', 20],
+    ['slowest list, ms', listMs, '≤', 100],
+  ]
 }

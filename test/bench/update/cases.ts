@@ -8,7 +8,8 @@ import type { Lock } from '../../../build/deb/lock.ts'
 export interface Change {
   id: string
   what: string
-  goal: string
+  /** The most that a machine may fetch: in bytes, and as a share of casync's bytes or of all files. */
+  goal: { bytes?: number; ofCasync?: number; ofAll?: number }
   /** The slot that runs holds nothing of the new version. */
   isEmpty?: boolean
   /** Makes the old version, where that is not this checkout. */
@@ -27,8 +28,8 @@ const run = promisify(execFile)
 export const CASES: readonly Change[] = [
   {
     id: 'daemon-change',
-    what: 'a line more in a function of a daemon',
-    goal: '≤ 0.4 MB, ≤ ¼ of casync',
+    what: 'one more line in a daemon',
+    goal: { bytes: 0.4e6, ofCasync: 1 / 4 },
     change: async folder => {
       const path = join(folder, 'daemons/fleet/main.ts')
       const text = await readFile(path, 'utf8')
@@ -41,29 +42,29 @@ export const CASES: readonly Change[] = [
   {
     id: 'daemons-2000-lines',
     what: '2,000 lines across the daemons',
-    goal: '≤ 1 MB, ≤ ½ of casync',
+    goal: { bytes: 1e6, ofCasync: 1 / 2 },
     base: folder => takeDaemons(folder, EARLIER),
     change: folder => takeDaemons(folder, LATER),
   },
   {
     id: 'kernel-update',
     what: 'another kernel package',
-    goal: 'no more than casync',
+    goal: { ofCasync: 1 },
     change: folder => takeOldPackages(folder, /^linux-image-/),
   },
   {
     id: 'docker-update',
     what: 'another containerd package',
-    goal: 'no more than casync',
+    goal: { ofCasync: 1 },
     change: folder => takeOldPackages(folder, /^containerd$/),
   },
-  { id: 'full', what: 'an empty slot', goal: '≤ 1.01 of all files', isEmpty: true },
+  { id: 'full', what: 'an empty slot', goal: { ofAll: 1.01 }, isEmpty: true },
 ]
 
 /** Puts the programs of a commit in the place of today's. */
 async function takeDaemons(folder: string, commit: string): Promise<void> {
   await take(folder, commit, ['daemons', 'update-engine', 'image/programs.json'])
-  // Units of today start programs that there were not yet.
+  // Today's units start programs that did not exist yet.
   await take(folder, LATER, ['image/overlay'])
 }
 

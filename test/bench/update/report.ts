@@ -1,60 +1,86 @@
 import type { HostFacts } from '../host.ts'
+import { measuredBy, paragraphs, type Target, table } from '../tables.ts'
+import type { Change } from './cases.ts'
 import type { Taken } from './trial.ts'
 
 /** Cost of one update, beside that of other ways. */
 export interface UpdateCase extends Taken {
   id: string
   what: string
-  goal: string
+  goal: Change['goal']
   /** `chunkBytes` counts the bytes that a machine fetches without a patch. */
   chunkBytes: number
   /** `casyncBytes` counts the bytes that casync would fetch for the root. It is undefined for an empty slot. */
   casyncBytes: number | undefined
   /** Of root, kernel and initrd as they are in the release. */
   fullBytes: number
-  /** Seconds that the root took to be compressed. */
+  /** With the unchanged parts of the root in the cache. */
   compressSeconds: number
 }
 
 /** The text of bench-results/update.json. */
 export interface UpdateResults {
   cases: UpdateCase[]
-  /** Seconds that a root took to be compressed of which nothing was there. */
+  /** With nothing of the root in the cache. */
   compressSeconds: number
-  /** Bytes of an update that was killed at its half, and of the one that went on, beside those of a whole one. */
+  /** The bytes of an update that was killed halfway and resumed, and those of an uninterrupted one. */
   resumed: { bytes: number; wholeBytes: number } | undefined
   /** The agent's memory with a root of twice the size. */
   twice: { rootBytes: number; memoryMiB: number } | undefined
   machine: HostFacts
 }
 
-const mega = (bytes: number | undefined): string => (bytes === undefined ? '' : (bytes / 1e6).toFixed(2))
+const mega = (bytes: number | undefined): string => (bytes === undefined ? '–' : (bytes / 1e6).toFixed(3))
 const whole = (value: number): string => value.toFixed(0)
 
-/** The tables for docs/numbers.md. */
-export function formatUpdates({ cases, compressSeconds, resumed, twice, machine }: UpdateResults): string {
-  const lines = [
-    `Measured on ${machine.cores} cores of ${machine.cpu}, Node ${machine.node}; load before the measurement ${machine.loadBefore}.`,
-    '',
-    '| change | fetched, MB | without a patch, MB | casync, MB | all files, MB | goal | to "needs reboot", s | `sha256sum` of both slots, s | memory, MiB | compressing the root, s |',
-    '|---|---:|---:|---:|---:|---|---:|---:|---:|---:|',
-    ...cases.map(one => {
-      const sizes = [one.bytes, one.chunkBytes, one.casyncBytes, one.fullBytes].map(mega)
-      const costs = [one.seconds, one.hashSeconds, one.memoryMiB, one.compressSeconds].map(whole)
-      return `| ${[one.what, ...sizes, one.goal, ...costs].join(' | ')} |`
-    }),
-    '',
-    '| what | measured | goal |',
-    '|---|---:|---|',
-    `| compressing the whole root | ${whole(compressSeconds)} s | three times that of one line in a daemon |`,
+/** `formatUpdates` returns the section of docs/numbers.md. */
+export function formatUpdates({ cases, resumed, twice, machine }: UpdateResults): string {
+  const rows = cases.map(one => [
+    one.what,
+    ...[one.bytes, one.chunkBytes, one.casyncBytes, one.fullBytes].map(mega),
+    whole(one.memoryMiB),
+  ])
+  const headings = [
+    'change',
+    'fetched, MB',
+    'without a patch, MB',
+    'casync, MB',
+    'all files, MB',
+    'memory, MiB',
   ]
-  if (resumed !== undefined)
-    lines.push(
-      `| an update killed at its half, and the one that went on | ${(resumed.bytes / resumed.wholeBytes).toFixed(3)} of a whole one | ≤ 1.05 |`,
-    )
-  if (twice !== undefined)
-    lines.push(
-      `| the agent's memory with a root of ${mega(twice.rootBytes)} MB | ${whole(twice.memoryMiB)} MiB | ≤ 64 MiB |`,
-    )
-  return lines.join('\n')
+  const notes = [
+    resumed &&
+      `An update that is killed halfway and resumed fetches ${(resumed.bytes / resumed.wholeBytes).toFixed(3)} times the bytes of an uninterrupted one.`,
+    twice &&
+      `With a root of ${whole(twice.rootBytes / 1e6)} MB the agent takes ${whole(twice.memoryMiB)} MiB.`,
+  ].filter(note => note !== undefined)
+  return paragraphs(measuredBy('update', machine), table(headings, rows), notes.join('\n'))
+}
+
+/** `formatTimes` returns the seconds, for the terminal alone: they are single runs, and a real update waits for its network. */
+export function formatTimes({ cases }: UpdateResults): string {
+  return table(
+    ['change', 'to "needs reboot", s', '`sha256sum` of both slots, s', 'compressing the root, s'],
+    cases.map(one => [one.what, ...[one.seconds, one.hashSeconds, one.compressSeconds].map(whole)]),
+  )
+}
+
+/** `updateGoals` returns the limits on bytes, on memory, and on the time to build after a small change. */
+export function updateGoals({ cases, compressSeconds, resumed, twice }: UpdateResults): Target[] {
+  const fetched = cases.map(({ what, bytes, goal, casyncBytes = Infinity, fullBytes }): Target => {
+    const { bytes: most = Infinity, ofCasync = Infinity, ofAll = Infinity } = goal
+    return [`${what}, bytes`, bytes, '≤', Math.min(most, ofCasync * casyncBytes, ofAll * fullBytes)]
+  })
+  const small = cases.find(({ id }) => id === 'daemon-change')
+  return [
+    ...fetched,
+    ['compressing the root after a change of one line, s', small?.compressSeconds, '≤', compressSeconds / 3],
+    [
+      'bytes of a resumed update, by those of a whole one',
+      resumed && resumed.bytes / resumed.wholeBytes,
+      '≤',
+      1.05,
+    ],
+    ['memory with a root of twice the size, MiB', twice?.memoryMiB, '≤', 64],
+  ]
 }

@@ -2,27 +2,26 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtemp, open, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
+import { readFully } from '#lib/host/files.ts'
 import { serveFolder } from '../../../build/release/host/serve.ts'
 import type { SlotParts } from '../../../build/release/host/write.ts'
 import { TestMachine } from '../../lib/update/machine.ts'
 import { Mirror } from '../../lib/update/mirror.ts'
 
-/** Contents of a slot. */
 export interface Files {
   root: Buffer
   vmlinuz: Buffer
   initrd: Buffer
 }
 
-/** Cost of an update. */
 export interface Taken {
-  /** Fetched, of whatever kind. */
+  /** All bytes fetched: documents, index, patch and chunks. */
   bytes: number
   /** From the check to "needs reboot". */
   seconds: number
   /** `sha256sum` over both slots, on the same machine. */
   hashSeconds: number
-  /** Of its own, at most, beyond an idle Node: the program itself is mapped by etcd and fleet too, and costs nothing. */
+  /** Peak anonymous memory beyond that of an idle Node. The binary's pages are shared with etcd and fleet. */
   memoryMiB: number
 }
 
@@ -33,14 +32,10 @@ const NOTHING = Buffer.alloc(4096)
 
 /** Reads the files that a build made. */
 export async function filesOf({ root, vmlinuz, initrd }: SlotParts): Promise<Files> {
-  const file = await open(root.path)
-  try {
-    const bytes = Buffer.alloc(root.dataSize)
-    await file.read(bytes, 0, bytes.length, 0)
-    return { root: bytes, vmlinuz: await bytesOf(vmlinuz), initrd: await bytesOf(initrd) }
-  } finally {
-    await file.close()
-  }
+  await using file = await open(root.path)
+  const bytes = Buffer.alloc(root.dataSize)
+  await readFully(file, bytes, 0, root.path)
+  return { root: bytes, vmlinuz: await bytesOf(vmlinuz), initrd: await bytesOf(initrd) }
 }
 
 async function bytesOf(content: SlotParts['vmlinuz']): Promise<Buffer> {
@@ -125,6 +120,7 @@ async function watch(
   began?.(() => child.kill('SIGKILL'))
   let peakKiB = 0
   const timer = setInterval(async () => {
+    // The process may have ended meanwhile, which gives ENOENT or ESRCH.
     const text = await readFile(`/proc/${child.pid}/status`, 'utf8').catch(() => '')
     peakKiB = Math.max(peakKiB, Number(/RssAnon:\s+(\d+)/.exec(text)?.[1] ?? 0))
   }, LOOK_MS)

@@ -8,7 +8,7 @@ import { freePort } from './stage.ts'
 const LEADER_TIMEOUT_MS = 30_000
 const END_TIMEOUT_MS = 20_000
 
-/** Members on 127.0.0.1 who speak with one another directly, with the settings that nobody has changed. */
+/** `BenchCluster` runs members on 127.0.0.1 with default settings, and with no proxy between them. */
 export class BenchCluster {
   readonly members: readonly Member[]
   readonly #folder: string
@@ -59,18 +59,19 @@ export class BenchCluster {
     })
   }
 
-  /** Somebody who runs and does not lead. */
+  /** `follower` returns a running member that is not the leader. */
   async follower(): Promise<Member> {
     const leader = await this.leader()
     const found = this.members.find(member => member.isRunning && member !== leader)
-    if (found === undefined) throw new Error('nobody follows')
+    if (found === undefined) throw new Error('no follower is running')
     return found
   }
 
   /** The only member of a cluster of one. */
   get only(): Member {
     const [member, ...others] = this.members
-    if (member === undefined || others.length > 0) throw new Error(`${this.members.length} members`)
+    if (member === undefined || others.length > 0)
+      throw new Error(`expected one member, found ${this.members.length}`)
     return member
   }
 

@@ -7,9 +7,9 @@ import { type BenchContext, withClusters } from './context.ts'
 import { fillMany, put } from './keys.ts'
 
 const KEYS = 100_000
-/** Of a server that has nothing to do, before its memory is looked at: garbage may go, as it would. */
+/** The server idles this long before its memory is read, so that it can collect garbage. */
 const REST_MS = 5_000
-/** A write to one that starts is sent again after this time at the most. */
+/** A write to a starting server is retried after this time at most. */
 const TRY_TIMEOUT_MS = 2_000
 const TRY_PAUSE_MS = 2
 const RESTART_TIMEOUT_MS = 60_000

@@ -3,27 +3,25 @@ import type { ServerProgram } from '../../../cluster/lib/programs.ts'
 import type { Pair, Side } from '../results.ts'
 import { BenchCluster } from './cluster.ts'
 
-/** `BenchContext` holds the programs and settings that every measurement needs. */
 export interface BenchContext {
   programs: Pair<ServerProgram>
-  /** The load generator. */
   wrk: string
   /** On a real disk; each cluster has a folder in it. */
   folder: string
   rounds: number
-  /** Of each turn of a load. */
+  /** The length of a turn of load. */
   seconds: number
-  /** Starts with all keys, of each: elections begin at random moments, so single ones say little. */
+  /** Restarts of each server. Elections begin at random moments, so a single one says little. */
   restarts: number
-  /** Leaders killed, of each. */
+  /** Leaders to kill in each cluster. */
   kills: number
-  /** Turns that were taken again; counted here. */
+  /** Counts the turns that were repeated. */
   repeated: Pair<number>
-  /** Says how far it is. */
+  /** Reports progress. */
   note(line: string): void
 }
 
-/** One cluster of each, for as long as `use` takes. */
+/** `withClusters` runs a cluster of each server while `use` runs. */
 export async function withClusters<T>(
   context: BenchContext,
   size: number,

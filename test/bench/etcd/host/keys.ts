@@ -1,7 +1,6 @@
 import { ClientAgent } from '#lib/http/host/client.ts'
 import { ask, isAcknowledged } from '../../../cluster/lib/ask.ts'
 
-/** Of every value. */
 export const VALUE_BYTES = 256
 const VALUE = 'x'.repeat(VALUE_BYTES)
 const FILL_CONNECTIONS = 64
@@ -19,7 +18,7 @@ export async function fillMany(url: string, count: number): Promise<void> {
   await fill(url, count, number => `/v2/keys/fill/${Math.floor(number / DIRECTORY_KEYS)}/${number}`)
 }
 
-/** Writes a key, as `curl` would. Rejects when there is no answer within the time, or one that is no success. */
+/** Writes a key, as `curl` would. Rejects when there is no answer within the time, or an error. */
 export async function put(url: string, key: string, value: string, timeoutMs: number): Promise<void> {
   const told = await ask(url, { method: 'PUT', path: `/v2/keys/${key}`, form: { value }, timeoutMs })
   if (!isAcknowledged(told)) throw new Error(`PUT ${key} was answered ${told.status} ${told.text}`)

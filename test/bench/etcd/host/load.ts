@@ -14,10 +14,10 @@ const KEYS = 10_000
 const WARM_CONNECTIONS = 64
 /** `SETTLE_MS` is a pause, so that a turn does not pay for work left from the one before. */
 const SETTLE_MS = 300
-/** A turn in which requests failed is taken again, this often. */
+/** A turn in which requests failed is repeated, at most this often. */
 const REPEATS_MAX = 2
 /**
- * Clusters are started anew after `ROUNDS_PER_CLUSTER` rounds. One set of processes can be several percent slower than the
+ * Clusters are restarted after `ROUNDS_PER_CLUSTER` rounds. One set of processes can be several percent slower than the
  * next, and more rounds on the same set would only make that look certain.
  */
 const ROUNDS_PER_CLUSTER = 5
@@ -109,13 +109,13 @@ async function takeTurn(
     if (found.errors === 0) return found
     context.note(`${load.id}: ${found.errors} requests to ${side} failed`)
     if (repeats === REPEATS_MAX)
-      throw new UserError(`${load.id}: requests to ${side} fail again and again\n${member.log.slice(-2_000)}`)
+      throw new UserError(`${load.id}: requests to ${side} keep failing\n${member.log.slice(-2_000)}`)
     context.repeated[side] += 1
   }
 }
 
-/** One run of the load generator. */
-async function runWrk(
+/** `runWrk` runs the load generator once. */
+export async function runWrk(
   wrk: string,
   url: string,
   operation: Operation,

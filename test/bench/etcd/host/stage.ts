@@ -46,7 +46,7 @@ export function spawnHelper(file: string, words: readonly string[], hasChannel =
   return child
 }
 
-/** A port of 127.0.0.1 that nobody has, each time another. */
+/** `freePort` returns an unused port of 127.0.0.1, never the same one twice. */
 export async function freePort(): Promise<number> {
   while (portNext <= PORT_LAST) {
     const port = portNext++

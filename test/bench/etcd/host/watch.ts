@@ -13,7 +13,7 @@ const CLIENT = join(import.meta.dirname, 'watchers.ts')
 /** Files of client and server beside the connections. */
 const FILES_BESIDE = 500
 
-/** Measures how long it takes until watchers are told, with long polls on connections that stay open. */
+/** Measures how long it takes until watchers have an event, with long polls on connections that stay open. */
 export async function measureWatches(
   context: BenchContext,
   chosen: ReadonlySet<string>,
@@ -22,7 +22,7 @@ export async function measureWatches(
   const results: CaseResult[] = []
   for (const fanOut of WATCH_CASES.filter(({ id }) => chosen.has(id))) {
     if (fanOut.watchers + FILES_BESIDE > filesMax) {
-      context.note(`${fanOut.id} is left out: a process may open ${filesMax} files only (see ulimit -Hn)`)
+      context.note(`${fanOut.id} is skipped: a process may open only ${filesMax} files (see ulimit -Hn)`)
       continue
     }
     results.push(...(await withClusters(context, 1, clusters => measureFanOut(context, clusters, fanOut))))
@@ -82,7 +82,9 @@ async function measureFanOut(
 async function told(client: ChildProcess): Promise<unknown> {
   const stop = new AbortController()
   const { signal } = stop
-  const ended = once(client, 'exit', { signal }).then(() => Promise.reject(new Error('the watchers gave up')))
+  const ended = once(client, 'exit', { signal }).then(() =>
+    Promise.reject(new Error('the process of the watchers exited')),
+  )
   try {
     const [message] = await Promise.race([once(client, 'message', { signal }), ended])
     return message

@@ -15,7 +15,7 @@ export interface FanOut {
 }
 
 const KEY = 'fan/key'
-/** Connections that are made at a time: fewer than a listener lets wait. */
+/** Connections that are opened at a time: fewer than a listener's backlog. */
 const CONNECTING_MAX = 200
 /** After the last watch is accepted, so that nothing of that is left to do. */
 const SETTLE_MS = 300
@@ -74,7 +74,6 @@ class Watcher {
   }
 }
 
-/** All of them. */
 class Crowd {
   /** Shared: what is in it is read before the next takes it. */
   readonly buffer = Buffer.alloc(READ_BYTES)
