@@ -8,7 +8,7 @@ const ARROWS: Record<string, string[]> = {
   build: ['update-engine', 'daemons/lib', 'daemons/cloudinit'],
   'update-engine': ['daemons/lib'],
   'daemons/lib': [],
-  // This is a separate package that others use too, so it depends only on Node.
+  // This is a separate package that others use too, so it imports nothing of ours.
   'daemons/journald': [],
   test: ['build', 'update-engine', 'daemons'],
 }
@@ -17,7 +17,7 @@ const DAEMON_ARROWS = ['daemons/lib']
 const PUBLIC_OF_DAEMON = /^daemons\/[^/]+\/(client|types)\.ts$/
 /** `OWN_PACKAGES` maps each package of this repository, which any code may import, to its only entry point. */
 const OWN_PACKAGES = new Map([['systemd-journald-ts', 'daemons/journald/mod.ts']])
-/** Code that goes into the binary of the image: Node and what is here, nothing from npm. */
+/** Code that goes into the binary of the image: it may use Node and our code, and of npm only `BUNDLED`. */
 const IN_IMAGE = /^(daemons|update-engine)\//
 /** Only the host's command line and tests may draw in native code. */
 const NATIVE = new Map([['node-pty', /^(build\/vm|build\/cli|test)\//]])
@@ -86,8 +86,8 @@ function problemOf(path: string, specifier: string): string | undefined {
 }
 
 /**
- * Without dependencies of their own, and packed into the binary: YAML is too large a language to read by hand, and so
- * is what old journals are compressed with, which Node cannot decompress.
+ * The packages of npm that go into the binary; none has dependencies of its own. YAML and XML are too large to parse by
+ * hand, JSON.parse gives no line and column of a value, and Node cannot decompress the xz of old journals.
  */
 const BUNDLED = [
   'yaml',
