@@ -45,8 +45,8 @@ const REASON_CHARS_MAX = 400
 /** Writes that are under way at once. */
 const WRITES_MAX = 32
 /**
- * A key that lives longer is renewed after 0.8 of its life, and not after half (docs/protocols/fleet.md, "Signs of
- * life").
+ * A key that lives longer is renewed after 0.8 of its life, and not after half (docs/protocols/fleet.md,
+ * "Heartbeats").
  */
 const LONG_TTL_MS = 10_000
 /** The interval for checking that kept states still exist. They are not renewed, so a deletion goes unnoticed. */

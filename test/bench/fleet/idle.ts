@@ -5,7 +5,7 @@ import { machineOf, nameOf, TTL_MS, UNIT_TEXT } from './synthetic.ts'
 
 /**
  * The original renews a machine's key at half its life, and those of units at 0.8 of theirs (docs/protocols/fleet.md,
- * "Signs of life").
+ * "Heartbeats").
  */
 const MACHINE_RENEWAL_MS = TTL_MS / 2
 const UNIT_RENEWAL_MS = TTL_MS * 0.8
