@@ -32,7 +32,6 @@ const KITS = ['build/kits', 'build/formats', 'build/disk', 'image/vagrant']
 const CONFIGURATION = ['daemons/cloudinit']
 const HOST = ['build/vm', 'build/cli']
 
-/** Every test that is no unit test. */
 export const LISTED: readonly Listed[] = [
   { path: 'test/cli/usage.test.ts', needs: 'processes', tier: 'quick', seconds: 5, of: ['build/cli'] },
   { path: 'test/cli/input.test.ts', needs: 'processes', tier: 'quick', seconds: 15, of: ['build'] },
