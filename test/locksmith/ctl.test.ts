@@ -171,7 +171,7 @@ t.test('words and flags', async t => {
   t.match(await run('send-need-reboot'), { status: 0 })
   t.equal(state.signals, 1)
   const { traced } = await run('-endpoint', 'http://a,b:2', '--endpoint=https://c/', '-debug', 'status')
-  t.same(traced.settings.endpoints, ['http://a', 'http://b:2', 'https://c'])
+  t.strictSame(traced.settings.endpoints, ['http://a', 'http://b:2', 'https://c'])
   t.type(traced.trace, 'function')
   t.match(await run('-endpoint', 'ftp://a', 'status'), { status: 1, err: /is no http or https URL/ })
   t.match(await run('-etcd-certfile', 'c', 'status'), { status: 1, err: /belong together/ })

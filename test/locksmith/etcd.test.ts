@@ -126,7 +126,7 @@ t.test('locksmithd: two machines, one after the other, and a version that falls 
   a.bus.answers.set('Manager.SystemState', ['s', 'running'])
   const second = await a.start()
   await until('a is not good yet', () => second.lines.length > 0 || undefined)
-  t.same(second.lines, ['the reboot lock is kept: this start of the machine is not confirmed yet'])
+  t.strictSame(second.lines, ['the reboot lock is kept: this start of the machine is not confirmed yet'])
   const outcome = { outcome: 'fell-back', version: '1.5.0', reason: 'etcd did not come up', at: 't' }
   await writeFile(a.machine.files.outcome, JSON.stringify(outcome))
   await writeFile(a.bootComplete, '')

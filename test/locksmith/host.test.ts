@@ -36,13 +36,13 @@ t.test('the bus', async t => {
   bus.answers.set('Unit.ActiveState', ['s', 'activating'])
   bus.answers.set('Unit.Job', ['(uo)', [7, '/job/7']])
   bus.answers.set('Manager.SystemState', ['s', 'starting'])
-  t.same(await lookAtUnits(bus.env, ['a']), {
+  t.strictSame(await lookAtUnits(bus.env, ['a']), {
     isStarting: true,
     units: [{ state: 'activating', hasJob: true }],
   })
   bus.answers.set('Unit.Job', ['(uo)', [0, '/']])
   bus.answers.set('Manager.SystemState', ['s', 'running'])
-  t.same(await lookAtUnits(bus.env, ['a']), {
+  t.strictSame(await lookAtUnits(bus.env, ['a']), {
     isStarting: false,
     units: [{ state: 'activating', hasJob: false }],
   })
@@ -69,14 +69,14 @@ t.test('people', async t => {
   bus.answers.set('/session/2 Session.State', ['s', 'closing'])
   bus.answers.set('/session/3 Session.Class', ['s', 'manager'])
   bus.answers.set('/session/4 Session.Class', 'org.freedesktop.login1.NoSuchSession')
-  t.same(await findSessions(bus.env), [{ uid: 500, scope: 'session-1.scope', sinceMs: 1_797_614_764_000 }])
-  t.same(await findTerminals(bus.env, findSessions, folder), [], 'without processes')
+  t.strictSame(await findSessions(bus.env), [{ uid: 500, scope: 'session-1.scope', sinceMs: 1_797_614_764_000 }])
+  t.strictSame(await findTerminals(bus.env, findSessions, folder), [], 'without processes')
 
   const terminal = join(folder, 'terminal')
   await writeFile(terminal, '')
   await writeToTerminals([join(folder, 'none'), terminal], 'System reboot in 5 minutes!', 'noon')
   const lines = (await readFile(terminal, 'latin1')).split('\r\n').map(line => line.trim())
-  t.same(lines, [
+  t.strictSame(lines, [
     '',
     `${'Broadcast message from locksmithd at noon:'.padEnd(79)}\x07\x07`,
     'System reboot in 5 minutes!',
@@ -100,17 +100,17 @@ t.test('coordinator.conf is locked as long as somebody has it', async t => {
 t.test('files', async t => {
   const folder = await ownFolder(t)
   const machine = await machineIn(folder, {})
-  t.same(
+  t.strictSame(
     [await machine.need(), await machine.outcome(), await machine.holding()],
     [undefined, undefined, undefined],
   )
   await machine.setHolding(undefined)
   await writeFile(machine.files.need, '{"version":"1.5.0","slot":"b"}\n')
-  t.same(await machine.need(), { version: '1.5.0', slot: 'b' })
+  t.strictSame(await machine.need(), { version: '1.5.0', slot: 'b' })
   await writeFile(machine.files.need, '')
-  t.same(await machine.need(), { version: '', slot: '' }, 'it waits all the same')
+  t.strictSame(await machine.need(), { version: '', slot: '' }, 'it waits all the same')
   await writeFile(machine.files.outcome, '{"outcome":"fell-back","version":"1.5.0","reason":"r","at":"t"}')
-  t.same(await machine.outcome(), { isGood: false, version: '1.5.0', reason: 'r', at: 't' })
+  t.strictSame(await machine.outcome(), { isGood: false, version: '1.5.0', reason: 'r', at: 't' })
   const store = {
     endpoints: ['http://e'],
     caFile: '',
@@ -122,7 +122,7 @@ t.test('files', async t => {
   }
   const holding = { boot: 'first', at: 't', isByHand: true, need: undefined, outcomeBefore: 't', store }
   await machine.setHolding(holding)
-  t.same(await machine.holding(), holding)
+  t.strictSame(await machine.holding(), holding)
   await writeFile(machine.files.holding, '{')
   t.match(
     await machine.holding(),
@@ -212,7 +212,7 @@ t.test('one at a time changes the lock of a machine', async t => {
       told.push(`${name} ends`)
     })
   await Promise.all([turn('a'), turn('b')])
-  t.same(
+  t.strictSame(
     told.map(line => line.slice(2)),
     ['begins', 'ends', 'begins', 'ends'],
   )

@@ -22,18 +22,18 @@ function altered(bytes: Uint8Array, offset: number, value: bigint): Uint8Array {
 t.test('bytes that QEMU wrote', async t => {
   // qemu-io on blklogwrites: the head, a write of 1 KiB at 4 KiB, and a flush.
   const head = Buffer.from('7268737766736a00' + '0100000000000000' + '0800000000000000' + '00020000', 'hex')
-  t.same(decodeHead(head), { entries: 8, sectorSize: 512 })
+  t.strictSame(decodeHead(head), { entries: 8, sectorSize: 512 })
   const zero = '0000000000000000'
   const written = Buffer.from(`0800000000000000${'0200000000000000'}${zero}${zero}`, 'hex')
-  t.same(decodeEntry(written, 512), { ...nothing, sector: 8, sectors: 2, dataBytes: 1024 })
+  t.strictSame(decodeEntry(written, 512), { ...nothing, sector: 8, sectors: 2, dataBytes: 1024 })
   const flushed = Buffer.from(`${zero}${zero}${'0100000000000000'}${zero}`, 'hex')
-  t.same(decodeEntry(flushed, 512), { ...nothing, flush: true })
+  t.strictSame(decodeEntry(flushed, 512), { ...nothing, flush: true })
 })
 
 t.test('what is written is read', async t => {
   for (const sectorSize of [512, 4096]) {
     const head = { entries: 123_456, sectorSize }
-    t.same(decodeHead(encodeHead(head)), head)
+    t.strictSame(decodeHead(encodeHead(head)), head)
     t.equal(encodeHead(head).length, sectorSize)
     for (const entry of [
       { ...write, dataBytes: 9 * sectorSize },
@@ -43,7 +43,7 @@ t.test('what is written is read', async t => {
       { ...nothing, mark: true, dataBytes: 17 },
       { ...write, sector: 2 ** 40, flush: true, fua: true, dataBytes: 9 * sectorSize },
     ]) {
-      t.same(decodeEntry(encodeEntry(entry, sectorSize), sectorSize), entry, JSON.stringify(entry))
+      t.strictSame(decodeEntry(encodeEntry(entry, sectorSize), sectorSize), entry, JSON.stringify(entry))
     }
   }
 })

@@ -12,13 +12,13 @@ t.test('boots are chosen among all kinds of states, rare ones first', async t =>
     one(90, { table: 'backup' }),
     one(80, { fileSystemBytes: 4 }),
   ]
-  t.same(
+  t.strictSame(
     chooseBoots(tried, 3, 1)
       .map(cut => cut.durable)
       .slice(1),
     [80, 90],
   )
   t.equal(chooseBoots(tried, 99, 1).length, tried.length, 'all of them')
-  t.same(chooseBoots(tried, 5, 1), chooseBoots(tried, 5, 1))
-  t.same(chooseBoots([], 3, 1), [])
+  t.strictSame(chooseBoots(tried, 5, 1), chooseBoots(tried, 5, 1))
+  t.strictSame(chooseBoots([], 3, 1), [])
 })

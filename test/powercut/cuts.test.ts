@@ -18,22 +18,22 @@ const log = [
 ]
 
 t.test('windows are what lies between flushes', async t => {
-  t.same(windowsOf(log), [
+  t.strictSame(windowsOf(log), [
     { start: 0, end: 2 },
     { start: 3, end: 8 },
     { start: 8, end: 10 },
   ])
-  t.same(writesIn(log, 3, 8), [4, 5, 7], 'a discard changes the disk, a mark does not')
-  t.same(windowsOf([]), [])
-  t.same(windowsOf([flush, flush, mark]), [])
+  t.strictSame(writesIn(log, 3, 8), [4, 5, 7], 'a discard changes the disk, a mark does not')
+  t.strictSame(windowsOf([]), [])
+  t.strictSame(windowsOf([flush, flush, mark]), [])
 })
 
 t.test('a cut at each flush point, and with everything', async t => {
-  t.same(
+  t.strictSame(
     flushCuts(log).map(({ durable, landed }) => ({ durable, landed })),
     [0, 3, 8, 10].map(durable => ({ durable, landed: [] })),
   )
-  t.same(flushCuts([flush]), [])
+  t.strictSame(flushCuts([flush]), [])
 })
 
 /** Every sector that landed, as `entry:sector`. */
@@ -66,7 +66,7 @@ t.test('partial cuts are legal, and any legal one comes', async t => {
     if (sectors.some(sector => sector.startsWith('7:')) && !sectors.includes('5:0'))
       t.fail(`5 must have landed: ${JSON.stringify(cut)}`)
   }
-  t.same([...styles].toSorted(), [...STYLES].toSorted())
+  t.strictSame([...styles].toSorted(), [...STYLES].toSorted())
   // 2 sectors of entry 4 × (5 not yet, or there × any of the 3 sectors of 7)
   const expected = ['', '4:0', '4:1', '4:0 4:1'].flatMap(four =>
     [
@@ -75,7 +75,7 @@ t.test('partial cuts are legal, and any legal one comes', async t => {
       ...['7:0', '7:1', '7:2', '7:0 7:1', '7:0 7:2', '7:1 7:2', '7:0 7:1 7:2'].map(x => `5:0 ${x}`),
     ].map(rest => [four, rest].filter(Boolean).join(' ')),
   )
-  t.same([...seen].toSorted(), expected.toSorted())
+  t.strictSame([...seen].toSorted(), expected.toSorted())
 })
 
 t.test('a seed gives the same cuts again', async t => {
@@ -83,12 +83,12 @@ t.test('a seed gives the same cuts again', async t => {
     const random = new Random(seed)
     return Array.from({ length: 20 }, () => partialCut(log, { start: 8, end: 10 }, random))
   }
-  t.same(cuts(1), cuts(1))
-  t.notSame(cuts(1), cuts(2))
+  t.strictSame(cuts(1), cuts(1))
+  t.strictNotSame(cuts(1), cuts(2))
   const numbers = new Random(3)
   const drawn = Array.from({ length: 1000 }, () => numbers.below(10))
-  t.same([...new Set(drawn)].toSorted(), [0, 1, 2, 3, 4, 5, 6, 7, 8, 9])
-  t.same(numbers.sample([1, 2, 3], 5), [1, 2, 3])
+  t.strictSame([...new Set(drawn)].toSorted(), [0, 1, 2, 3, 4, 5, 6, 7, 8, 9])
+  t.strictSame(numbers.sample([1, 2, 3], 5), [1, 2, 3])
   t.equal(numbers.sample([1, 2, 3, 4], 2).length, 2)
   t.throws(() => numbers.pick([]), /nothing to pick/)
 })

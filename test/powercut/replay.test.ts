@@ -77,8 +77,8 @@ t.test('the disk at each point of a log', async t => {
     t.equal(disk.length, SIZE)
     return picture(disk)
   }
-  t.same(await at(0), base)
-  t.same(
+  t.strictSame(await at(0), base)
+  t.strictSame(
     await at(0, [
       { entry: 0, first: 1, sectors: 2 },
       { entry: 3, first: 0, sectors: 1 },
@@ -86,11 +86,11 @@ t.test('the disk at each point of a log', async t => {
     { ...base, 2: 'q', 3: 'z' },
     'part of a write; a later write of the same sector wins',
   )
-  t.same(await at(0), base, 'what landed in one cut is not in the next')
-  t.same(await at(3), { ...base, 1: 'x', 2: 'y', 3: 'z' }, 'the text of a mark is not data')
-  t.same(await at(3, [{ entry: 4, first: 0, sectors: 1 }]), { 1: 'x', 2: 'y', 3: 'z', 129: 'b' }, 'a discard')
+  t.strictSame(await at(0), base, 'what landed in one cut is not in the next')
+  t.strictSame(await at(3), { ...base, 1: 'x', 2: 'y', 3: 'z' }, 'the text of a mark is not data')
+  t.strictSame(await at(3, [{ entry: 4, first: 0, sectors: 1 }]), { 1: 'x', 2: 'y', 3: 'z', 129: 'b' }, 'a discard')
   const end = { 1: 'x', 2: 'q', 3: 'z', 129: 'b', 390: 's', 391: 't', 392: 'u', 393: 'v' }
-  t.same(await at(7), end, 'beyond the end of the base too')
+  t.strictSame(await at(7), end, 'beyond the end of the base too')
   t.equal(replay.applied, 7)
   await t.rejects(replay.advance(6), /does not go back/)
 })
@@ -102,11 +102,11 @@ t.test('a file of a part of the disk', async t => {
     offset: 129 * SECTOR,
     size: SIZE - 129 * SECTOR,
   })
-  t.same(picture(await readFile(path)), { 0: 'b', 261: 's', 262: 't', 263: 'u', 264: 'v' })
+  t.strictSame(picture(await readFile(path)), { 0: 'b', 261: 's', 262: 't', 263: 'u', 264: 'v' })
   await replay.make({ name: '', durable: 5, landed }, path, { offset: 2 * SECTOR, size: 390 * SECTOR })
-  t.same(picture(await readFile(path)), { 0: 'q', 1: 'z', 127: 'b', 388: 's', 389: 't' }, 'both ends cut off')
+  t.strictSame(picture(await readFile(path)), { 0: 'q', 1: 'z', 127: 'b', 388: 's', 389: 't' }, 'both ends cut off')
   await replay.make({ name: '', durable: 5, landed: [] }, path, undefined, [{ offset: 0, size: SECTOR }])
-  t.same(picture(await readFile(path)), { 1: 'x', 2: 'q', 3: 'z' }, 'only the blocks that were asked for')
+  t.strictSame(picture(await readFile(path)), { 1: 'x', 2: 'q', 3: 'z' }, 'only the blocks that were asked for')
 })
 
 t.test('broken logs', async t => {

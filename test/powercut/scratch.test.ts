@@ -16,7 +16,7 @@ t.test('scratch files are used by one piece of work at a time', async t => {
     })
   }
   await scratch.idle()
-  t.same([busy.size, most], [0, 2])
+  t.strictSame([busy.size, most], [0, 2])
   scratch.use(await scratch.take(), () => Promise.reject(new Error('broken')))
   await t.rejects(scratch.idle(), { message: 'broken' })
   await t.rejects(scratch.take(), { message: 'broken' })

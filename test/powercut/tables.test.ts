@@ -35,7 +35,7 @@ t.test('one good copy is enough', async t => {
   torn[SECTOR + 40]! ^= 1
   const found = await readTables(reader(torn), size)
   t.match(found, { ok: true, used: 'backup' })
-  t.same(found.ok && tableProblems(found.gpt, gpt), [])
+  t.strictSame(found.ok && tableProblems(found.gpt, gpt), [])
   torn.fill(0, size - SECTOR)
   t.match(await readTables(reader(torn), size), { ok: false, problem: /checksum.*at the end: no GPT/ })
 })
@@ -68,8 +68,8 @@ t.test('what may not change', async t => {
     ),
   })
   const at = (name: string) => gpt.partitions.find(partition => partition.name === name)!
-  t.same(tableProblems(gpt, gpt), [])
-  t.same(tableProblems(grown(gpt, (4 * size) / SECTOR), gpt), [], 'STATE may grow')
+  t.strictSame(tableProblems(gpt, gpt), [])
+  t.strictSame(tableProblems(grown(gpt, (4 * size) / SECTOR), gpt), [], 'STATE may grow')
   t.match(tableProblems(changed('STATE', { lastLba: at('STATE').lastLba - 1 }), gpt), [/STATE now ends/])
   t.match(tableProblems(changed('OEM', { lastLba: at('OEM').lastLba + 1 }), gpt), [/OEM now ends/])
   t.match(tableProblems(changed('ESP', { firstLba: at('ESP').firstLba + 8 }), gpt), [/ESP moved/])
@@ -79,7 +79,7 @@ t.test('what may not change', async t => {
 })
 
 t.test('places', async t => {
-  t.same(partitionOf(gpt, 'ROOT-B'), parts['ROOT-B'])
+  t.strictSame(partitionOf(gpt, 'ROOT-B'), parts['ROOT-B'])
   t.throws(() => partitionOf(gpt, 'HOME'), /no partition HOME/)
   const head = Buffer.alloc(EXT4_HEAD_BYTES)
   t.equal(ext4Size(head), undefined)

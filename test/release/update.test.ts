@@ -159,7 +159,7 @@ t.test('pushed by hand: only what the machine lacks is copied', async t => {
     { cache, progress: silent },
   )
   const files = await readdir(join(place, 'release/amd64/1.6.0'))
-  t.same(files.sort(), ['release.json', 'root.idx', 'root.img'], 'it has these boot files')
+  t.strictSame(files.sort(), ['release.json', 'root.idx', 'root.img'], 'it has these boot files')
   const { size, blocks } = await stat(join(place, 'release/amd64/1.6.0/root.img'))
   t.equal(size, 603 * 4096)
   t.ok(blocks * 512 < 40 * 4096, `${blocks * 512} bytes are on the disk, the rest are holes`)

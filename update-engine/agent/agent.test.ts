@@ -38,7 +38,7 @@ t.test('a release is installed, booted and found good', async t => {
   t.match(status, { operation: 'UPDATED_NEED_REBOOT', newVersion: '1.1.0', hasFailed: false }, status.reason)
   t.match(await machine.slots(), { order: ['b', 'a'], a: { good: true }, b: { tries: 3, good: false } })
   const waiting = join(machine.folder, 'run/update_engine/need-reboot')
-  t.same(JSON.parse(await readFile(waiting, 'utf8')), { version: '1.1.0', slot: 'b' })
+  t.strictSame(JSON.parse(await readFile(waiting, 'utf8')), { version: '1.1.0', slot: 'b' })
   t.ok(status.toFetch < 40 * 4096, `${status.toFetch} bytes are to be fetched`)
   t.match(
     await update(),
@@ -164,7 +164,7 @@ t.test('a kernel that was fetched before a cut is not fetched again', async t =>
     { operation: 'UPDATED_NEED_REBOOT', toFetch: initrd.length - 10 * PIECE_BYTES },
     status.reason,
   )
-  t.same(await readFile(join(machine.folder, 'esp/b/initrd')), initrd)
+  t.strictSame(await readFile(join(machine.folder, 'esp/b/initrd')), initrd)
   await t.rejects(readFile(join(machine.folder, 'var/lib/update_engine/boot/vmlinuz')), { code: 'ENOENT' })
   t.equal(await machine.boot(), '1.1.0')
 })

@@ -62,7 +62,7 @@ t.test('extensions come along, and the old ones stay for a way back', async t =>
   t.match(machine.lines, ['extension tree is here for version 1.1.0'])
   const sets = await store.read()
   for (const version of ['1.0.0', '1.1.0']) {
-    t.same(
+    t.strictSame(
       usedBy(sets, version).map(({ name }) => name),
       ['nfs', 'tree'],
       version,

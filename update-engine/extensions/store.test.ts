@@ -42,7 +42,7 @@ function make(folder: string, name: string, fill = 1): { path: string; extension
 
 t.test('a file is believed when it is whole and signed', async t => {
   const { path, extension } = make(t.testdir(), 'tools')
-  t.same(await readExtension(path, ROLE), extension)
+  t.strictSame(await readExtension(path, ROLE), extension)
   const stranger = generateKeyPairSync('ed25519').publicKey
   const other: Role = { keys: new Map([[keyIdOf(stranger), stranger]]), threshold: 1 }
   await t.rejects(readExtension(path, other), { name: 'UserError', message: /signed by 0 of the keys/ })
@@ -72,7 +72,7 @@ t.test('a damaged file never gets into the store', async t => {
   bytes[VERITY_BLOCK] ^= 1
   writeFileSync(path, bytes)
   await t.rejects(store.add(path, extension), { name: 'UserError', message: /it is damaged/ })
-  t.same(readdirSync(store.folder), [])
+  t.strictSame(readdirSync(store.folder), [])
 })
 
 t.test('what no set uses is swept away, and a damaged copy is replaced', async t => {
@@ -81,28 +81,28 @@ t.test('what no set uses is swept away, and a damaged copy is replaced', async t
   await store.add(path, extension)
   const sets = withSet(NO_SETS, '1.0.0', [extension])
   await store.write(sets)
-  t.same(await store.read(), sets)
+  t.strictSame(await store.read(), sets)
   truncateSync(store.pathOf(extension), 5)
   await store.add(path, extension)
-  t.same(readFileSync(store.pathOf(extension)), readFileSync(path))
+  t.strictSame(readFileSync(store.pathOf(extension)), readFileSync(path))
   writeFileSync(`${store.pathOf(extension)}.0123.new`, 'cut off')
   await store.sweep(sets)
-  t.same(readdirSync(store.folder).sort(), [`${extension.verity.rootHash}.ext`, 'sets.json'].sort())
+  t.strictSame(readdirSync(store.folder).sort(), [`${extension.verity.rootHash}.ext`, 'sets.json'].sort())
   await store.sweep(NO_SETS)
-  t.same(readdirSync(store.folder), ['sets.json'])
+  t.strictSame(readdirSync(store.folder), ['sets.json'])
 })
 
 t.test('each version of the system has its own set', async t => {
   const folder = t.testdir()
   const [{ extension: one }, { extension: two }] = [make(folder, 'one', 1), make(folder, 'two', 2)]
   const first = withSet(NO_SETS, '1.0.0', [two, one])
-  t.same(usedBy(first, '1.0.0'), [one, two])
-  t.same(missingIn(first, '1.1.0'), [one, two])
+  t.strictSame(usedBy(first, '1.0.0'), [one, two])
+  t.strictSame(missingIn(first, '1.1.0'), [one, two])
   const both = withSet(first, '1.1.0', [two])
-  t.same([usedBy(both, '1.0.0'), usedBy(both, '1.1.0'), missingIn(both, '1.1.0')], [[one, two], [two], []])
+  t.strictSame([usedBy(both, '1.0.0'), usedBy(both, '1.1.0'), missingIn(both, '1.1.0')], [[one, two], [two], []])
   const faulty = withFault(both, one, 'it is damaged')
-  t.same(usedBy(faulty, '1.0.0'), [two])
-  t.same(
+  t.strictSame(usedBy(faulty, '1.0.0'), [two])
+  t.strictSame(
     usedBy(withSet(faulty, '1.0.0', [{ ...one }, two]), '1.0.0'),
     [one, two],
     'put in anew, it is tried again',
@@ -115,12 +115,12 @@ t.test('a missing extension stays in the list until it is installed or removed',
   const stored = sets => decodeSets(Buffer.from(encodeSets(sets)), 'sets.json')
   const older = withSet(NO_SETS, '1.0.0', [one])
   const sets = stored(withChoice(older, '1.1.0', [two]))
-  t.same(missingIn(sets, '1.1.0'), [one], 'after another one was installed')
+  t.strictSame(missingIn(sets, '1.1.0'), [one], 'after another one was installed')
   t.strictSame(missingIn(withChoice(sets, '1.1.0', [two], ['one']), '1.1.0'), [])
   t.strictSame(missingIn(withChoice(sets, '1.1.0', [two, one]), '1.1.0'), [])
   const waiting = stored(withChoice(withSet(older, '1.1.0', [one]), '1.0.0', [one, two]))
-  t.same(missingIn(waiting, '1.1.0'), [two], 'installed while the update waited')
-  t.same(usedBy(withChoice(waiting, '1.0.0', [one, two], ['one']), '1.1.0'), [], 'removed while it waited')
+  t.strictSame(missingIn(waiting, '1.1.0'), [two], 'installed while the update waited')
+  t.strictSame(usedBy(withChoice(waiting, '1.0.0', [one, two], ['one']), '1.1.0'), [], 'removed while it waited')
 })
 
 t.test('a start that failed speaks against the extensions of its version alone', async t => {

@@ -18,6 +18,6 @@ t.test('ranges of a file of 100 bytes', async t => {
     ['bytes=-', undefined],
     ['items=0-1', undefined],
   ]
-  for (const [header, expected] of cases) t.same(parseRange(header, 100), expected, header)
+  for (const [header, expected] of cases) t.strictSame(parseRange(header, 100), expected, header)
   t.equal(parseRange('bytes=0-', 0), 'unsatisfiable', 'an empty file')
 })

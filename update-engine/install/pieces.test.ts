@@ -13,8 +13,8 @@ const list: InstallList = {
 }
 
 t.test('a list is read as it was written', async t => {
-  t.same(decodeInstallList(Buffer.from(encodeInstallList(list)), 'list'), list)
-  t.same(
+  t.strictSame(decodeInstallList(Buffer.from(encodeInstallList(list)), 'list'), list)
+  t.strictSame(
     list.pieces.map((_, index) => originOf(list, index)),
     ['file', 'zeros', 'root', 'zeros', 'file'],
   )

@@ -75,7 +75,7 @@ t.test('a power cut after any write leaves the whole system or none', async t =>
         seen.add(stateOf(disk, before))
       }
     }
-    t.same([...seen].sort(), ['new', 'none', 'old'], `${size} bytes`)
+    t.strictSame([...seen].sort(), ['new', 'none', 'old'], `${size} bytes`)
   }
 })
 

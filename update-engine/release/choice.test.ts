@@ -46,7 +46,7 @@ t.test('versions', async t => {
     '1.2.0',
     '1.10.0',
   ]
-  t.same(sorted.toReversed().toSorted(compareVersions), sorted)
+  t.strictSame(sorted.toReversed().toSorted(compareVersions), sorted)
   for (const no of [
     '1.0',
     '01.0.0',
@@ -70,11 +70,11 @@ t.test('places in the line are those of the specification', async t => {
 t.test('the highest release that a machine may take', async t => {
   const two = [{ version: '1.5.0' }, { version: '1.10.0' }]
   t.match(choose(two), { offered: { version: '1.10.0' } })
-  t.same(choose([]), { obstacle: 'empty' })
-  t.same(choose([{ version: '1.4.0' }]), { obstacle: 'current', version: '1.4.0' })
-  t.same(choose([{ version: '1.3.0' }]), { obstacle: 'current', version: '1.3.0' }, 'never back by itself')
+  t.strictSame(choose([]), { obstacle: 'empty' })
+  t.strictSame(choose([{ version: '1.4.0' }]), { obstacle: 'current', version: '1.4.0' })
+  t.strictSame(choose([{ version: '1.3.0' }]), { obstacle: 'current', version: '1.3.0' }, 'never back by itself')
   t.match(choose(two, { failed: new Set(['1.10.0']) }), { offered: { version: '1.5.0' } })
-  t.same(choose(two, { failed: new Set(['1.10.0', '1.5.0']) }), {
+  t.strictSame(choose(two, { failed: new Set(['1.10.0', '1.5.0']) }), {
     obstacle: 'failed-before',
     version: '1.10.0',
   })
@@ -87,16 +87,16 @@ t.test('the highest release that a machine may take', async t => {
   t.match(choose([{ version: '2.0.0', from: '1.5.0' }], { running: '1.5.0' }), {
     offered: { version: '2.0.0' },
   })
-  t.same(choose([{ version: '1.5.0', rollbackIndex: 1 }], { rollbackIndex: 2 }), {
+  t.strictSame(choose([{ version: '1.5.0', rollbackIndex: 1 }], { rollbackIndex: 2 }), {
     obstacle: 'rollback-index',
     version: '1.5.0',
   })
-  t.same(choose([{ version: '1.5.0' }], {}, { minRollbackIndex: 2 }), {
+  t.strictSame(choose([{ version: '1.5.0' }], {}, { minRollbackIndex: 2 }), {
     obstacle: 'rollback-index',
     version: '1.5.0',
   })
   t.match(choose(two, { target: '1.5.' }), { offered: { version: '1.5.0' } })
-  t.same(choose([{ version: '1.3.0' }], { allowsDowngrade: true }), { obstacle: 'current', version: '1.3.0' })
+  t.strictSame(choose([{ version: '1.3.0' }], { allowsDowngrade: true }), { obstacle: 'current', version: '1.3.0' })
   t.match(choose([{ version: '1.3.0' }], { allowsDowngrade: true, target: '1.3.0' }), {
     offered: { version: '1.3.0' },
   })
@@ -108,9 +108,9 @@ t.test('waves', async t => {
   const wave = (permyriad, after = '2026-12-18T11:00:00Z') => [
     { version: '1.5.0', waves: [{ permyriad, after }] },
   ]
-  t.same(choose(wave(place)), { obstacle: 'wave', version: '1.5.0' })
+  t.strictSame(choose(wave(place)), { obstacle: 'wave', version: '1.5.0' })
   t.match(choose(wave(place + 1)), { offered: { version: '1.5.0' } })
-  t.same(
+  t.strictSame(
     choose(wave(10_000, '2026-12-18T13:00:00Z')),
     { obstacle: 'wave', version: '1.5.0' },
     'not begun yet',

@@ -28,7 +28,7 @@ t.test('chunks and index of the specification', async t => {
   t.equal(crc32(BLOCKS[0]).toString(16), '18c0f4d7')
   const chunks = chunksOf(BLOCKS)
   t.equal(chunks.length, 474)
-  t.same(
+  t.strictSame(
     chunks.slice(0, 10).map(({ blocks }) => blocks),
     [4, 6, 1, 2, 1, 3, 1, 1, 1, 1],
   )
@@ -42,14 +42,14 @@ t.test('chunks and index of the specification', async t => {
   t.equal(file.length, 15_950)
   t.equal(sha256(file).toString('hex'), '93f4d35da97ea3c1d3df785489c0643570817f2d93d0b408e6ab1db680b6664b')
   const read = decodeHead(head, file.length, 'root.idx')
-  t.same(
+  t.strictSame(
     read.pages.map(page => page.chunks),
     [18, 49, 52, 93, 131, 67, 54, 10],
   )
   const back = read.pages.flatMap(page =>
     decodePage(file.subarray(page.offset, page.offset + page.size), page, 'root.idx'),
   )
-  t.same(back, chunks)
+  t.strictSame(back, chunks)
 })
 
 t.test('data that moved is found again', async t => {

@@ -47,8 +47,8 @@ t.test('who has signed', async t => {
       roleOf([a, b], threshold),
       'release.json',
     )
-  t.same(open([a], 1), PAYLOAD)
-  t.same(open([stranger, a, b], 2), PAYLOAD)
+  t.strictSame(open([a], 1), PAYLOAD)
+  t.strictSame(open([stranger, a, b], 2), PAYLOAD)
   const one = /^release.json is signed by 1 of the keys that may, and needs 2$/
   t.throws(() => open([a], 2), { message: one })
   t.throws(() => open([a, a], 2), { message: one }, 'one key twice is one')

@@ -10,7 +10,7 @@ const config: SlotConfig = {
 
 t.test('comes back as written, in a form that GRUB sources', async t => {
   const text = encodeSlotConfig(config)
-  t.same(decodeSlotConfig(text, 'slot.cfg'), config)
+  t.strictSame(decodeSlotConfig(text, 'slot.cfg'), config)
   t.match(text, /^set slotversion="1\.2\.3"\nset slotargs="console=ttyS0,115200n8 panic=5 orlop\.slot=b /)
 })
 

@@ -41,7 +41,7 @@ t.test('mark-good refunds the tries of the running slot, in place', async t => {
   )
   const inode = statSync(vm.block).ino
   await printed(t, () => vm.run('mark-good'))
-  t.same(vm.state(), slotState('b', GOOD_SLOT, GOOD_SLOT))
+  t.strictSame(vm.state(), slotState('b', GOOD_SLOT, GOOD_SLOT))
   t.equal(statSync(vm.block).ino, inode, 'the file did not move')
 })
 
@@ -55,12 +55,12 @@ t.test('mark-good writes an unusable block anew, trusting only this boot', async
     const vm = machine(t.testdir(), block, 'orlop.slot=a')
     const complaints = t.capture(process.stderr, 'write', () => true)
     await printed(t, () => vm.run('mark-good'))
-    t.same(vm.state(), slotState('a', GOOD_SLOT, EMPTY_SLOT), what)
+    t.strictSame(vm.state(), slotState('a', GOOD_SLOT, EMPTY_SLOT), what)
     t.match(complaints()[0]?.args[0], /^slotctl: GRUB environment block: .*; written anew\n$/)
   }
   const longer = machine(t.testdir(), Buffer.concat([whole, Buffer.from('#')]), 'orlop.slot=a')
   await printed(t, () => longer.run('mark-good'))
-  t.same(
+  t.strictSame(
     longer.state(),
     slotState('a', GOOD_SLOT, GOOD_SLOT),
     'what GRUB can read is kept, whatever its length',
@@ -69,13 +69,13 @@ t.test('mark-good writes an unusable block anew, trusting only this boot', async
   const vm = machine(t.testdir(), whole, 'orlop.slot=b')
   rmSync(vm.block)
   await printed(t, () => vm.run('mark-good'))
-  t.same(vm.state(), slotState('b', EMPTY_SLOT, GOOD_SLOT), 'a missing file is made')
+  t.strictSame(vm.state(), slotState('b', EMPTY_SLOT, GOOD_SLOT), 'a missing file is made')
 })
 
 t.test('a machine without slots has nothing to mark', async t => {
   const vm = machine(t.testdir(), slotState('a', EMPTY_SLOT, EMPTY_SLOT), 'quiet')
   t.match(await printed(t, () => vm.run('mark-good')), /runs from memory/)
-  t.same(vm.state(), slotState('a', EMPTY_SLOT, EMPTY_SLOT), 'the block is left alone')
+  t.strictSame(vm.state(), slotState('a', EMPTY_SLOT, EMPTY_SLOT), 'the block is left alone')
 })
 
 t.test('status for people and for programs', async t => {
@@ -96,9 +96,9 @@ t.test('status for people and for programs', async t => {
 t.test("an operator's choice", async t => {
   const vm = machine(t.testdir(), slotState('a', GOOD_SLOT, { tries: 0, good: true }), 'orlop.slot=a')
   await printed(t, () => vm.run('set-active', 'b'))
-  t.same(vm.state(), slotState('b', GOOD_SLOT, GOOD_SLOT))
+  t.strictSame(vm.state(), slotState('b', GOOD_SLOT, GOOD_SLOT))
   await printed(t, () => vm.run('mark-bad', 'b'))
-  t.same(vm.state(), slotState('b', GOOD_SLOT, EMPTY_SLOT))
+  t.strictSame(vm.state(), slotState('b', GOOD_SLOT, EMPTY_SLOT))
 })
 
 t.test('an empty slot is not made active', async t => {
@@ -111,7 +111,7 @@ t.test('an empty slot is not made active', async t => {
       message: 'slot b holds no system to boot',
     })
   }
-  t.same(vm.state(), slotState('a', GOOD_SLOT, EMPTY_SLOT))
+  t.strictSame(vm.state(), slotState('a', GOOD_SLOT, EMPTY_SLOT))
 })
 
 t.test('bad input', async t => {

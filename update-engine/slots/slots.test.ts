@@ -39,10 +39,10 @@ t.test('the choice, for every state', async t => {
       t.equal(choice.after[choice.slot].tries, state[choice.slot].tries - 1, `one try is burnt: ${label}`)
       if (choice.slot !== state.order[0]) t.equal(state[state.order[0]].tries, 0, `order is kept: ${label}`)
     } else {
-      t.same(choice.after, state, `nothing changes: ${label}`)
+      t.strictSame(choice.after, state, `nothing changes: ${label}`)
       t.ok(state[choice.slot].good || !(state.a.good || state.b.good), `a good slot is preferred: ${label}`)
     }
-    t.same(
+    t.strictSame(
       choice.after[otherSlot(choice.slot)],
       state[otherSlot(choice.slot)],
       `the other is left alone: ${label}`,
@@ -63,7 +63,7 @@ t.test('a slot that never becomes healthy hands over after its tries, from every
     }
     const [first, second] = start.order
     const expected = [...Array(start[first].tries).fill(first), ...Array(start[second].tries).fill(second)]
-    t.same(boots, expected, JSON.stringify(start))
+    t.strictSame(boots, expected, JSON.stringify(start))
   }
 })
 
@@ -72,23 +72,23 @@ t.test('operations, for every state and slot', async t => {
     for (const name of NAMES) {
       const other = otherSlot(name)
       const label = `${JSON.stringify(state)} ${name}`
-      t.same(markGood(state, name)[name], { tries: 3, good: true }, label)
-      t.same(markBad(state, name)[name], { tries: 0, good: false }, label)
-      t.same(
+      t.strictSame(markGood(state, name)[name], { tries: 3, good: true }, label)
+      t.strictSame(markBad(state, name)[name], { tries: 0, good: false }, label)
+      t.strictSame(
         prefer(state, name),
         slotState(name, ...slots(state, name, { tries: 3, good: state[name].good })),
         label,
       )
       const writing = beginInstall(state, name)
-      t.same(writing[name], { tries: 0, good: false }, label)
+      t.strictSame(writing[name], { tries: 0, good: false }, label)
       t.equal(chooseSlot(writing).slot, other, `a half-written slot is never chosen: ${label}`)
       const written = finishInstall(writing, name)
       t.equal(chooseSlot(written).slot, name, `a new slot is booted next: ${label}`)
-      t.same(written[other], state[other], `the other is left alone: ${label}`)
+      t.strictSame(written[other], state[other], `the other is left alone: ${label}`)
     }
   }
-  t.same(initialState({ b: false }), slotState('a', { tries: 3, good: false }, { tries: 0, good: false }))
-  t.same(repairedState('b'), slotState('b', { tries: 0, good: false }, { tries: 3, good: true }))
+  t.strictSame(initialState({ b: false }), slotState('a', { tries: 3, good: false }, { tries: 0, good: false }))
+  t.strictSame(repairedState('b'), slotState('b', { tries: 0, good: false }, { tries: 3, good: true }))
 })
 
 function slots(state: SlotState, name: SlotName, slot: Slot): [Slot, Slot] {
@@ -99,7 +99,7 @@ t.test('the environment block', async t => {
   for (const state of everyState()) {
     const block = encodeState(state)
     t.equal(block.length, BLOCK_BYTES)
-    t.same(decodeState(block), state, JSON.stringify(state))
+    t.strictSame(decodeState(block), state, JSON.stringify(state))
     t.match(Buffer.from(block).subarray(ATOMIC_BYTES).toString(), /^#+$/, 'all within the first sector')
   }
   const others = new Map([
@@ -109,7 +109,7 @@ t.test('the environment block', async t => {
   const state = initialState({ b: true })
   const block = encodeState(state, others)
   t.equal(decodeEnvironment(block).get('strange'), 'a\\b\nc=d', 'variables of others survive, escapes too')
-  t.same(decodeState(block), state, 'ours are not taken from others')
+  t.strictSame(decodeState(block), state, 'ours are not taken from others')
   t.match(Buffer.from(block).toString(), 'strange=a\\\\b\\\nc=d\n#', "the bytes are GRUB's")
 })
 
@@ -118,9 +118,9 @@ t.test('broken blocks are refused with the reason', async t => {
   t.throws(() => decodeState(good.subarray(1)), /1023 bytes instead of 1024/)
   t.throws(() => decodeState(new Uint8Array(BLOCK_BYTES)), /header is missing/)
   const long = Buffer.concat([good, Buffer.alloc(3 * BLOCK_BYTES, '#')])
-  t.same(decodeState(long), decodeState(good), 'a longer one is read, as GRUB does')
+  t.strictSame(decodeState(long), decodeState(good), 'a longer one is read, as GRUB does')
   const warned = good.toString().replace('\n', '\n# WARNING: do not edit\n')
-  t.same(decodeState(Buffer.from(warned)), decodeState(good), 'and one with a comment')
+  t.strictSame(decodeState(Buffer.from(warned)), decodeState(good), 'and one with a comment')
   const stray = Uint8Array.from(good)
   stray[1000] = 65
   t.throws(() => decodeState(stray), /byte 1000 is not padding/)

@@ -4,7 +4,7 @@ import { readConfig } from './config.ts'
 import { FLAGS, isSameStore, readStore } from './locksmith-flags.ts'
 
 t.test('when the machine may restart', t => {
-  t.same(readConfig({}), { strategy: 'reboot', window: undefined })
+  t.strictSame(readConfig({}), { strategy: 'reboot', window: undefined })
   t.match(readConfig({ REBOOT_STRATEGY: 'etcd-lock' }), { strategy: 'etcd-lock' })
   const old = { REBOOT_WINDOW_START: 'Thu 04:00', REBOOT_WINDOW_LENGTH: '1h' }
   t.match(readConfig(old).window, { day: 4, hour: 4, lengthMs: 3_600_000 })
@@ -21,7 +21,7 @@ t.test('when the machine may restart', t => {
 t.test('where the lock is: a flag before its variable', t => {
   const read = (words, env = {}) => readStore(parseFlags(FLAGS, words).flags, words, env, 'LOCKSMITHD')
   const standard = read([])
-  t.same(standard.endpoints, ['http://127.0.0.1:2379', 'http://127.0.0.1:4001'])
+  t.strictSame(standard.endpoints, ['http://127.0.0.1:2379', 'http://127.0.0.1:4001'])
   const env = {
     LOCKSMITHD_ENDPOINT: 'https://a:1, b:2',
     LOCKSMITHD_ETCD_CAFILE: '/ca',
@@ -31,7 +31,7 @@ t.test('where the lock is: a flag before its variable', t => {
     LOCKSMITHD_ETCD_PASSWORD: 'p',
     LOCKSMITHD_GROUP: 'web',
   }
-  t.same(read([], env), {
+  t.strictSame(read([], env), {
     endpoints: ['https://a:1', 'http://b:2'],
     caFile: '/ca',
     certFile: '/cert',

@@ -162,7 +162,7 @@ t.test('locksmithctl reboot has its time', t => {
 })
 
 t.test('tries: 5 s, doubled up to 5 minutes', t => {
-  t.same(
+  t.strictSame(
     [0, 1, 2, 6, 7, 1000].map(tries => backoff(tries)),
     [5_000, 10_000, 20_000, 300_000, 300_000, 300_000],
   )

@@ -26,7 +26,7 @@ t.test('the value is the original’s, to the byte', t => {
     '{"semaphore":0,"max":1,"holders":["\\u003c\\u0026\\u003e"]}',
   )
   for (const state of [NEW_SEMAPHORE, held, wide, free])
-    t.same(decodeSemaphore(encodeSemaphore(state), KEY), state)
+    t.strictSame(decodeSemaphore(encodeSemaphore(state), KEY), state)
   t.end()
 })
 
@@ -54,7 +54,7 @@ t.test('what is no lock is named with its key', t => {
     '{"holders":"a"}',
   ])
     t.throws(() => decodeSemaphore(text, KEY), /^\/k holds no reboot lock/, text)
-  t.same(decodeSemaphore('{}', KEY), { semaphore: 0, max: 0, holders: null })
+  t.strictSame(decodeSemaphore('{}', KEY), { semaphore: 0, max: 0, holders: null })
   t.end()
 })
 
