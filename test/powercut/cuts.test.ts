@@ -4,16 +4,23 @@ import type { LogEntry } from './blklog.ts'
 import { type Cut, flushCuts, partialCut, STYLES, windowsOf, writesIn } from './cuts.ts'
 
 const write = (sector: number, sectors: number, more: Partial<LogEntry> = {}): LogEntry => ({
-  ...{ sector, sectors, dataBytes: sectors * 512 },
-  ...{ flush: false, fua: false, discard: false, mark: false, ...more },
+  sector,
+  sectors,
+  dataBytes: sectors * 512,
+  flush: false,
+  fua: false,
+  discard: false,
+  mark: false,
+  ...more,
 })
 const flush: LogEntry = write(0, 0, { flush: true })
 const mark: LogEntry = write(0, 0, { mark: true, dataBytes: 3 })
 
 /** 0 and 1, flush, nothing, flush, 4 to 6 of which 5 is forced, flush, 8. */
+// biome-ignore format: a line for each window
 const log = [
-  ...[write(0, 1), write(10, 4), flush, flush],
-  ...[write(20, 2), write(0, 1, { fua: true }), mark, write(30, 3, { discard: true, dataBytes: 0 }), flush],
+  write(0, 1), write(10, 4), flush, flush,
+  write(20, 2), write(0, 1, { fua: true }), mark, write(30, 3, { discard: true, dataBytes: 0 }), flush,
   write(50, 8),
 ]
 

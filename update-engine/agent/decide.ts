@@ -24,8 +24,8 @@ export interface Request {
   /** A user requested the check, so it ignores waves and `SERVER=disabled`. */
   isOnDemand: boolean
   /** A folder with releases, in place of the mirrors. */
-  from?: string
-  target?: string
+  from?: string | undefined
+  target?: string | undefined
   allowsDowngrade?: boolean
   /** A version that failed here, or that a person left, may be tried again. */
   retries?: boolean
@@ -234,8 +234,8 @@ function choose(
       // An offer skips the waves, because the server has already decided that it is this machine's turn.
       isOnDemand: request.isOnDemand || isOffered,
       allowsDowngrade,
-      ...(target === undefined ? {} : { target }),
-      ...(isNamed || left.length === 0 ? {} : { left: left.at(-1)! }),
+      target,
+      left: isNamed ? undefined : left.at(-1),
     },
   )
 }

@@ -13,7 +13,7 @@ export interface Installed {
   /** The hash by which the channel names the release. */
   sha256?: string
   /** Undefined if the timer installed it. */
-  wish?: Wish
+  wish?: Wish | undefined
 }
 
 /** `Wish` says what a person asked for: an update `now`, or this very `version`, whatever the server says. */

@@ -3,7 +3,7 @@ import { FlagError, type FlagSpec, parseFlags } from '#lib/cli/flags.ts'
 import { describeFlags } from '#lib/cli/help.ts'
 import { describeFailure, UserError } from '#lib/errors.ts'
 import { armFailpoints } from '#lib/host/failpoint.ts'
-import { Engine, type Request } from './host/engine.ts'
+import { Engine } from './host/engine.ts'
 import { judgeBoot } from './host/judge.ts'
 import { Machine } from './host/machine.ts'
 import { UpdateService } from './host/service.ts'
@@ -69,7 +69,11 @@ export async function main(args: string[]): Promise<number> {
       ended.abort()
     })
   if (isAlone) {
-    await engine.check(requestOf(flags.text('from'), flags.text('target')))
+    await engine.check({
+      isOnDemand: true,
+      from: flags.text('from') || undefined,
+      target: flags.text('target') || undefined,
+    })
     return engine.status.hasFailed ? 1 : 0
   }
   service = await UpdateService.start(engine, log, process.env)
@@ -78,10 +82,6 @@ export async function main(args: string[]): Promise<number> {
   if (process.env.TRIGGER_UNIT?.endsWith('.timer')) service.begin({ isOnDemand: false })
   await service.untilIdle(ended.signal)
   return 0
-}
-
-function requestOf(from: string, target: string): Request {
-  return { isOnDemand: true, ...(from === '' ? {} : { from }), ...(target === '' ? {} : { target }) }
 }
 
 function readFlags(args: readonly string[]) {

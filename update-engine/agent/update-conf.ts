@@ -16,7 +16,7 @@ export interface Settings {
   /** `target` pins an exact version, or a version prefix if it ends with a dot. */
   target: string | undefined
   /** Only releases of this variant are taken; `default` is the image without one. Absent: any. */
-  variant?: string
+  variant?: string | undefined
   login: { user: string; password: string } | undefined
   /** The update server decides when to update and receives the result. Without one, the channel alone decides. */
   server: string | undefined
@@ -59,7 +59,7 @@ export function readSettings(files: readonly SettingsFile[]): Settings {
     rate: bytesIn(get('DOWNLOAD_RATE')) ?? 0,
     downloadMax: bytesIn(get('DOWNLOAD_MAX')) ?? 0,
     target: get('TARGET') || undefined,
-    ...(get('VARIANT') === '' ? {} : { variant: get('VARIANT') }),
+    variant: get('VARIANT') || undefined,
     login: user === '' ? undefined : { user, password: get('DOWNLOAD_PASSWORD') },
     server: server === '' ? undefined : updateAddress(server),
     appId: get('APPID') || ORLOP_APP,

@@ -20,15 +20,13 @@ function make(folder: string, name: string, fill = 1): { path: string; extension
   hasher.update(data)
   const { tree, rootHash, dataBlocks } = hasher.finish()
   const extension: Extension = {
-    ...{
-      type: 'extension',
-      name,
-      version: '1.0.0',
-      arch: 'amd64',
-      summary: 's',
-      units: [],
-      packages: ['pp 1'],
-    },
+    type: 'extension',
+    name,
+    version: '1.0.0',
+    arch: 'amd64',
+    summary: 's',
+    units: [],
+    packages: ['pp 1'],
     verity: { rootHash, salt: 'ab'.repeat(32), dataBlocks },
   }
   const payload = Buffer.from(JSON.stringify(extension))
@@ -99,7 +97,10 @@ t.test('each version of the system has its own set', async t => {
   t.strictSame(usedBy(first, '1.0.0'), [one, two])
   t.strictSame(missingIn(first, '1.1.0'), [one, two])
   const both = withSet(first, '1.1.0', [two])
-  t.strictSame([usedBy(both, '1.0.0'), usedBy(both, '1.1.0'), missingIn(both, '1.1.0')], [[one, two], [two], []])
+  t.strictSame(
+    [usedBy(both, '1.0.0'), usedBy(both, '1.1.0'), missingIn(both, '1.1.0')],
+    [[one, two], [two], []],
+  )
   const faulty = withFault(both, one, 'it is damaged')
   t.strictSame(usedBy(faulty, '1.0.0'), [two])
   t.strictSame(
@@ -120,7 +121,11 @@ t.test('a missing extension stays in the list until it is installed or removed',
   t.strictSame(missingIn(withChoice(sets, '1.1.0', [two, one]), '1.1.0'), [])
   const waiting = stored(withChoice(withSet(older, '1.1.0', [one]), '1.0.0', [one, two]))
   t.strictSame(missingIn(waiting, '1.1.0'), [two], 'installed while the update waited')
-  t.strictSame(usedBy(withChoice(waiting, '1.0.0', [one, two], ['one']), '1.1.0'), [], 'removed while it waited')
+  t.strictSame(
+    usedBy(withChoice(waiting, '1.0.0', [one, two], ['one']), '1.1.0'),
+    [],
+    'removed while it waited',
+  )
 })
 
 t.test('a start that failed speaks against the extensions of its version alone', async t => {

@@ -4,8 +4,16 @@ import { describeDisk, parseDisks, takeDisk, takeSmallest } from './disks.ts'
 const GIB = 2 ** 30
 const none = { model: null, serial: null, fstype: null, label: null, partlabel: null, pttype: null }
 const device = (name: string, type: string, more: object = {}) => ({
-  ...{ name, path: `/dev/${name}`, type, size: 8 * GIB, ro: false, rm: false, 'log-sec': 512 },
-  ...{ ...none, mountpoints: [null], ...more },
+  name,
+  path: `/dev/${name}`,
+  type,
+  size: 8 * GIB,
+  ro: false,
+  rm: false,
+  'log-sec': 512,
+  ...none,
+  mountpoints: [null],
+  ...more,
 })
 const disksOf = (...blockdevices: object[]) => parseDisks(JSON.stringify({ blockdevices }))
 const need = { size: 2 * GIB, overwrites: false }

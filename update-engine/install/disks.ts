@@ -2,9 +2,10 @@ import { UserError } from '#lib/errors.ts'
 import { LARGE_SECTOR, SMALL_SECTOR } from './large-table.ts'
 
 /** Columns of lsblk for each device. */
+// biome-ignore format: short words
 export const COLUMNS: readonly string[] = [
-  ...['NAME', 'PATH', 'TYPE', 'SIZE', 'RO', 'RM', 'LOG-SEC', 'MODEL', 'SERIAL'],
-  ...['FSTYPE', 'LABEL', 'PARTLABEL', 'PTTYPE', 'MOUNTPOINTS'],
+  'NAME', 'PATH', 'TYPE', 'SIZE', 'RO', 'RM', 'LOG-SEC', 'MODEL', 'SERIAL',
+  'FSTYPE', 'LABEL', 'PARTLABEL', 'PTTYPE', 'MOUNTPOINTS',
 ]
 
 /** A disk of this machine. */

@@ -32,16 +32,18 @@ t.test("without a person the kernel's words count, and only then", async t => {
     'ro coreos.inst.install_dev=smallest coreos.inst.user_data_url=http://a/u?mac=1 orlop.files=http://a/files orlop.overwrite\n',
   )
   t.match(readSettings(['--unattended'], words), {
-    ...{
-      disk: 'smallest',
-      config: 'http://a/u?mac=1',
-      base: 'http://a/files',
-      overwrites: true,
-      restarts: true,
-    },
+    disk: 'smallest',
+    config: 'http://a/u?mac=1',
+    base: 'http://a/files',
+    overwrites: true,
+    restarts: true,
   })
   t.match(readSettings(['-d', 'vda'], words), {
-    ...{ disk: '/dev/vda', config: undefined, base: 'http://a/files', overwrites: false, restarts: false },
+    disk: '/dev/vda',
+    config: undefined,
+    base: 'http://a/files',
+    overwrites: false,
+    restarts: false,
   })
   t.throws(() => readSettings(['--unattended'], nothing), /-d is missing/)
 })

@@ -10,21 +10,22 @@ const SIGNATURE = 0xaa55
  * device. It has no partitions, so firmware of UEFI finds nothing on the disk.
  */
 export function stubSector(text: string): Buffer {
+  // biome-ignore format: a line for each instruction
   const code = [
-    ...[0x31, 0xc0], // xor ax, ax
-    ...[0x8e, 0xd8], // mov ds, ax
-    ...[0xbe, 0, 0], // mov si, TEXT
+    0x31, 0xc0, // xor ax, ax
+    0x8e, 0xd8, // mov ds, ax
+    0xbe, 0, 0, // mov si, TEXT
     0xfc, // cld
     0xac, // next: lodsb
-    ...[0x84, 0xc0], // test al, al
-    ...[0x74, 0x09], // jz done
-    ...[0xb4, 0x0e], // mov ah, 14: a character on the screen
-    ...[0xbb, 0x07, 0x00], // mov bx, 7
-    ...[0xcd, 0x10], // int 0x10
-    ...[0xeb, 0xf2], // jmp next
-    ...[0xcd, 0x18], // done: int 0x18, nothing to start here
+    0x84, 0xc0, // test al, al
+    0x74, 0x09, // jz done
+    0xb4, 0x0e, // mov ah, 14: a character on the screen
+    0xbb, 0x07, 0x00, // mov bx, 7
+    0xcd, 0x10, // int 0x10
+    0xeb, 0xf2, // jmp next
+    0xcd, 0x18, // done: int 0x18, nothing to start here
     0xf4, // halt: hlt
-    ...[0xeb, 0xfd], // jmp halt
+    0xeb, 0xfd, // jmp halt
   ]
   const sector = Buffer.alloc(SECTOR)
   sector.set(code)

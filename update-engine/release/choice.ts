@@ -13,9 +13,9 @@ export interface Chooser {
   /** Versions that failed on this machine, or elsewhere in the cluster. */
   failed: ReadonlySet<string>
   /** The highest version that a person left here. The machine stays where it was put until a higher one appears. */
-  left?: string
+  left?: string | undefined
   /** `target` pins an exact version, or a version prefix if it ends with a dot. */
-  target?: string
+  target?: string | undefined
   /** A user requested the check, so waves are ignored. */
   isOnDemand: boolean
   /** A version lower than the running one may be taken, when `target` names it. */

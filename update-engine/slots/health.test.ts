@@ -32,7 +32,10 @@ function machine(t: Test, cmdline = 'quiet orlop.slot=b') {
     sys: { class: { tty: { console: { active: 'tty0 ttyS0\n' } } } },
     etc: { orlop: { 'health.d': {} } },
     proc: { cmdline: `${cmdline}\n` },
-    ...{ home: {}, root: {}, var: {}, inactive: '' },
+    home: {},
+    root: {},
+    var: {},
+    inactive: '',
     run: { containerd: { 'containerd.sock': '' } },
     usr: {
       lib: {

@@ -36,15 +36,13 @@ const RULES: readonly Partial<Policy>[] = [
 /** Everything that a campaign of storms has to see happen. */
 export const HAPPENINGS: readonly string[] = [
   ...Object.keys(FAULTS),
-  ...[
-    'lostRequest',
-    'lostAnswer',
-    'oldAgentPings',
-    'fallback',
-    'restartWithoutServer',
-    'withdrawal',
-    'takenBack',
-  ],
+  'lostRequest',
+  'lostAnswer',
+  'oldAgentPings',
+  'fallback',
+  'restartWithoutServer',
+  'withdrawal',
+  'takenBack',
   ...['unavailable', 'trouble', 'restart', 'blocked', 'no-machines'].map(cause => `stalled: ${cause}`),
 ]
 

@@ -302,7 +302,7 @@ export class Check {
       at: new Date().toISOString(),
       previous: running.version,
       sha256: offered.sha256,
-      ...(wish === undefined ? {} : { wish }),
+      wish,
     }
     const memory = await store.readMemory()
     const failed = memory.failed.filter(one => one.version !== version)

@@ -16,13 +16,11 @@ export function readRequest({ signature, body }: Message): Request | string {
       return `${name} must be true or false`
     words.set(name, value)
   }
-  const from = words.get('from')
-  const target = words.get('target')
   return {
     isOnDemand: true,
     allowsDowngrade: words.get('allow-downgrade') === 'true',
     retries: words.get('retry') === 'true',
-    ...(from === undefined ? {} : { from }),
-    ...(target === undefined ? {} : { target }),
+    from: words.get('from'),
+    target: words.get('target'),
   }
 }
