@@ -2,8 +2,8 @@ import { constants } from 'node:fs'
 import { type FileHandle, mkdir, open } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { UserError } from '#lib/errors.ts'
+import { lockFile } from '#lib/host/flock.ts'
 import type { CoordinatorState } from '../core/world.ts'
-import { lockFile } from './flock.ts'
 
 const FILE = '/run/update-engine/coordinator.conf'
 
@@ -24,7 +24,7 @@ export class Coordinator {
   static async open(strategy: string, path = FILE): Promise<Coordinator> {
     await mkdir(dirname(path), { recursive: true })
     const file = await open(path, constants.O_RDWR | constants.O_CREAT, 0o644)
-    if (!(await lockFile(file, 0))) {
+    if (!(await lockFile(file, 0, path))) {
       await file.close()
       throw new UserError(
         `${path} is locked: another program restarts this machine for updates`,

@@ -1,7 +1,8 @@
-import { readFile, stat } from 'node:fs/promises'
+import { readFile } from 'node:fs/promises'
 import { hostname, networkInterfaces, uptime } from 'node:os'
 import type { EtcdClient } from '#lib/etcd/host/client.ts'
 import { jsonRequest } from '#lib/etcd/request.ts'
+import { isThere } from '#lib/host/files.ts'
 import { request } from '#lib/http/host/client.ts'
 import { fieldsOf } from '../core/failure.ts'
 import { lookAtUnits, type UnitLook } from './bus.ts'
@@ -108,11 +109,4 @@ function isLocal(url: string): boolean {
   const own = Object.values(networkInterfaces()).flatMap(addresses => addresses ?? [])
   if (host === 'localhost' || host === hostname() || host.startsWith('127.')) return true
   return own.some(({ address }) => address === host)
-}
-
-async function isThere(path: string): Promise<boolean> {
-  return await stat(path).then(
-    () => true,
-    () => false,
-  )
 }

@@ -2,6 +2,8 @@ import { mkdir, open, readFile, unlink } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { errorCode, UserError } from '#lib/errors.ts'
 import { replaceFile, syncDirectory } from '#lib/host/durable.ts'
+import { readIfThere } from '#lib/host/files.ts'
+import { lockFile } from '#lib/host/flock.ts'
 import {
   encodeHolding,
   type Holding,
@@ -13,7 +15,6 @@ import {
 } from '../core/holding.ts'
 import type { RestartingMachine } from '../core/world.ts'
 import { reboot } from './bus.ts'
-import { lockFile } from './flock.ts'
 
 /** The longest wait for the file lock. It exceeds the time in which a request to etcd completes or times out. */
 const ALONE_SECONDS_MAX = 60
@@ -47,7 +48,7 @@ export class LocalMachine implements RestartingMachine {
 
   /** ID of this machine. @throws UserError without one */
   async id(): Promise<string> {
-    const id = ((await readIfThere(this.files.machineId)) ?? '').trim()
+    const id = (await readIfThere(this.files.machineId))?.toString().trim() ?? ''
     if (id === '') throw new UserError('Cannot read machine-id', 'systemd-machine-id-setup makes one')
     return id
   }
@@ -57,18 +58,18 @@ export class LocalMachine implements RestartingMachine {
   }
 
   async need(): Promise<Need | undefined> {
-    const text = await readIfThere(this.files.need)
-    return text === undefined ? undefined : parseNeed(text)
+    const bytes = await readIfThere(this.files.need)
+    return bytes && parseNeed(bytes.toString())
   }
 
   async outcome(): Promise<Outcome | undefined> {
-    const text = await readIfThere(this.files.outcome)
-    return text === undefined ? undefined : parseOutcome(text)
+    const bytes = await readIfThere(this.files.outcome)
+    return bytes && parseOutcome(bytes.toString())
   }
 
   async holding(): Promise<Holding | undefined> {
-    const text = await readIfThere(this.files.holding)
-    return text === undefined ? undefined : parseHolding(text)
+    const bytes = await readIfThere(this.files.holding)
+    return bytes && parseHolding(bytes.toString())
   }
 
   async setHolding(holding: Holding | undefined): Promise<void> {
@@ -90,27 +91,13 @@ export class LocalMachine implements RestartingMachine {
   async alone<T>(work: () => Promise<T>): Promise<T> {
     const folder = dirname(this.files.holding)
     await mkdir(folder, { recursive: true, mode: 0o700 })
-    const file = await open(`${folder}/lock`, 'a', 0o600)
-    try {
-      if (!(await lockFile(file, ALONE_SECONDS_MAX)))
-        throw new UserError('another locksmith takes or frees the lock of this machine', 'try again')
-      return await work()
-    } finally {
-      await file.close()
-    }
+    await using file = await open(`${folder}/lock`, 'a', 0o600)
+    if (!(await lockFile(file, ALONE_SECONDS_MAX)))
+      throw new UserError('another locksmith takes or frees the lock of this machine', 'try again')
+    return await work()
   }
 
   async reboot(): Promise<void> {
     await reboot(this.#env)
-  }
-}
-
-/** Text of a file; undefined when there is none. */
-async function readIfThere(path: string): Promise<string | undefined> {
-  try {
-    return await readFile(path, 'utf8')
-  } catch (error) {
-    if (errorCode(error) === 'ENOENT') return undefined
-    throw error
   }
 }

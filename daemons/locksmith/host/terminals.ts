@@ -38,7 +38,7 @@ async function isUsed(name: string, sinceMs: number): Promise<boolean> {
   if (name.startsWith('pts/')) return true
   const typed = await stat(`${DEVICES}/${name}`).then(
     ({ atimeMs }) => atimeMs,
-    () => 0,
+    () => 0, // The terminal has gone.
   )
   return typed > sinceMs + LOGIN_MS_MAX
 }
@@ -50,8 +50,8 @@ export async function writeToTerminals(paths: readonly string[], line: string, n
   const text = `${blank}${title.padEnd(WIDTH)}\x07\x07\r\n${line.padEnd(WIDTH)}\r\n${blank}`
   for (const path of paths) {
     try {
-      const terminal = await open(path, OPEN_FLAGS)
-      await terminal.write(text).finally(() => terminal.close())
+      await using terminal = await open(path, OPEN_FLAGS)
+      await terminal.write(text)
     } catch {
       // Its user has gone meanwhile, or has stopped the output.
     }

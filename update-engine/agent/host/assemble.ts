@@ -1,8 +1,9 @@
 import type { FileHandle } from 'node:fs/promises'
 import { failpoint } from '#lib/failpoint.ts'
+import { writeFully } from '#lib/host/files.ts'
 import { UpdateError } from '../../release/failure.ts'
 import { VERITY_BLOCK, VerityHasher, type VerityParameters } from '../../slots/verity.ts'
-import { readFully, writeFully } from './device.ts'
+import { readFully } from './device.ts'
 import type { ChunkStream } from './stream.ts'
 import type { Wanted } from './wanted.ts'
 

@@ -78,17 +78,13 @@ async function writePieces(
 ): Promise<{ sha256: string; crc: number }> {
   const hash = createHash('sha256')
   let crc = 0
-  const file = await open(path, 'w')
-  try {
-    for await (const piece of pieces) {
-      hash.update(piece)
-      crc = crc32(piece, crc)
-      await file.writeFile(piece)
-    }
-    await file.sync()
-  } finally {
-    await file.close()
+  await using file = await open(path, 'w')
+  for await (const piece of pieces) {
+    hash.update(piece)
+    crc = crc32(piece, crc)
+    await file.writeFile(piece)
   }
+  await file.sync()
   return { sha256: hash.digest('hex'), crc }
 }
 

@@ -1,26 +1,14 @@
-import { execFile } from 'node:child_process'
 import type { FileHandle } from 'node:fs/promises'
-import { promisify } from 'node:util'
-import { UserError } from '#lib/errors.ts'
+import { readFully as readAll } from '#lib/host/files.ts'
+import { runTool } from '#lib/host/run.ts'
 
-const run = promisify(execFile)
+export { writeFully } from '#lib/host/files.ts'
+
 const FLUSH_TIMEOUT_MS = 300_000
 
-/** `readFully` fills the whole buffer, or throws. */
+/** `readFully` fills the buffer from a slot. @throws UserError if the slot ends first */
 export async function readFully(file: FileHandle, bytes: Buffer, position: number): Promise<void> {
-  for (let done = 0; done < bytes.length; ) {
-    const { bytesRead } = await file.read(bytes, done, bytes.length - done, position + done)
-    if (bytesRead === 0) throw new UserError(`the slot ends at byte ${position + done}, too early`)
-    done += bytesRead
-  }
-}
-
-/** Writes all of the bytes. */
-export async function writeFully(file: FileHandle, bytes: Uint8Array, position: number): Promise<void> {
-  for (let done = 0; done < bytes.length; ) {
-    const { bytesWritten } = await file.write(bytes, done, bytes.length - done, position + done)
-    done += bytesWritten
-  }
+  await readAll(file, bytes, position, 'the slot')
 }
 
 /** `sizeOf` returns the size in bytes of a block device, or of the file that replaces it in tests. */
@@ -44,5 +32,5 @@ export async function sizeOf(file: FileHandle): Promise<number> {
 export async function forgetBuffers(path: string, file: FileHandle): Promise<void> {
   await file.sync()
   if ((await file.stat()).isBlockDevice())
-    await run('blockdev', ['--flushbufs', path], { timeout: FLUSH_TIMEOUT_MS })
+    await runTool('blockdev', ['--flushbufs', path], { timeoutMs: FLUSH_TIMEOUT_MS })
 }

@@ -1,6 +1,7 @@
-import { type FileHandle, open, rename, stat } from 'node:fs/promises'
+import { constants, open, rename } from 'node:fs/promises'
 import { errorCode } from '#lib/errors.ts'
 import { syncDirectory } from '#lib/host/durable.ts'
+import { isThere, unlessAbsent } from '#lib/host/files.ts'
 import type { Extension } from '../../extensions/document.ts'
 import { faultOf } from '../../extensions/host/open.ts'
 import type { ExtensionStore } from '../../extensions/host/store.ts'
@@ -114,11 +115,11 @@ export async function fetchExtension(
   old: Extension | undefined,
 ): Promise<void> {
   const path = store.pathOf(extension)
-  if ((await isThere(path)) && (await faultOf(path, extension)) === undefined) return
+  if ((await faultOf(path, extension)) === undefined) return
   await store.prepare()
   const partial = `${path}.partial`
-  const target = await open(partial, (await isThere(partial)) ? 'r+' : 'w+')
-  const seedFile = old === undefined ? undefined : await openIfThere(store.pathOf(old))
+  await using target = await open(partial, constants.O_RDWR | constants.O_CREAT)
+  await using seedFile = old && (await unlessAbsent(open(store.pathOf(old))))
   try {
     await target.truncate(image.size + treeBytes(image.verity.dataBlocks))
     const folder = releaseFolder(release.version, release.arch)
@@ -137,9 +138,6 @@ export async function fetchExtension(
       'free some space in /var',
       { cause: error },
     )
-  } finally {
-    await target.close()
-    await seedFile?.close()
   }
   await rename(partial, path)
   await syncDirectory(store.folder)
@@ -149,20 +147,4 @@ function emptySeed(): Seed {
   const seed = new Seed(CUT_RULE)
   seed.finish()
   return seed
-}
-
-async function openIfThere(path: string): Promise<FileHandle | undefined> {
-  try {
-    return await open(path)
-  } catch (error) {
-    if (errorCode(error) !== 'ENOENT') throw error
-    return undefined
-  }
-}
-
-async function isThere(path: string): Promise<boolean> {
-  return await stat(path).then(
-    () => true,
-    () => false,
-  )
 }

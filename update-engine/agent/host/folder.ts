@@ -1,6 +1,6 @@
 import { open } from 'node:fs/promises'
 import { join } from 'node:path'
-import { errorCode } from '#lib/errors.ts'
+import { readUpTo, unlessAbsent } from '#lib/host/files.ts'
 import { UpdateError } from '../../release/failure.ts'
 import type { ByteRange, Source } from '../source.ts'
 
@@ -14,48 +14,23 @@ export class FolderSource implements Source {
   }
 
   async read(path: string, bytesMax: number): Promise<Buffer | undefined> {
-    const file = await this.#open(path)
+    const place = join(this.name, path)
+    await using file = await unlessAbsent(open(place))
     if (file === undefined) return undefined
-    try {
-      const { size } = await file.stat()
-      if (size > bytesMax)
-        throw new UpdateError(
-          'transfer',
-          `${join(this.name, path)} has ${size} bytes, and may have ${bytesMax}`,
-        )
-      return await file.readFile()
-    } finally {
-      await file.close()
-    }
+    const { size } = await file.stat()
+    if (size > bytesMax)
+      throw new UpdateError('transfer', `${place} has ${size} bytes, and may have ${bytesMax}`)
+    return await file.readFile()
   }
 
   async range(path: string, { offset, length }: ByteRange): Promise<Buffer> {
-    const file = await this.#open(path)
-    if (file === undefined) throw new UpdateError('transfer', `${join(this.name, path)} is missing`)
-    try {
-      const bytes = Buffer.alloc(length)
-      for (let done = 0; done < length; ) {
-        const { bytesRead } = await file.read(bytes, done, length - done, offset + done)
-        if (bytesRead === 0)
-          throw new UpdateError(
-            'transfer',
-            `${join(this.name, path)} ends at byte ${offset + done}`,
-            'copy it again',
-          )
-        done += bytesRead
-      }
-      return bytes
-    } finally {
-      await file.close()
-    }
-  }
-
-  async #open(path: string) {
-    try {
-      return await open(join(this.name, path))
-    } catch (error) {
-      if (errorCode(error) !== 'ENOENT') throw error
-      return undefined
-    }
+    const place = join(this.name, path)
+    await using file = await unlessAbsent(open(place))
+    if (file === undefined) throw new UpdateError('transfer', `${place} is missing`)
+    const bytes = Buffer.alloc(length)
+    const done = await readUpTo(file, bytes, offset)
+    if (done < length)
+      throw new UpdateError('transfer', `${place} ends at byte ${offset + done}`, 'copy it again')
+    return bytes
   }
 }

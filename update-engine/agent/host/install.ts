@@ -46,43 +46,38 @@ export interface Installation {
 export async function install(installation: Installation): Promise<void> {
   const { machine, running, release } = installation
   const slot = otherSlot(running.slot)
-  const target = await open(machine.slotDevice(slot), 'r+')
-  const own = await open(machine.slotDevice(running.slot), 'r')
-  try {
-    await checkRoom(target, slot, release)
-    const supply = new BootSupply(release, installation.source, join(machine.stateFolder, 'boot'))
-    const plan = await planDownload(installation, own, target, supply)
-    await changeState(machine, running.slot, state => beginInstall(state, slot))
-    failpoint('update.begun')
-    await assemble({
-      ...plan,
-      running: own,
-      target,
-      verity: release.root.verity,
-      progress: part => installation.progress('downloading', part),
-    })
-    await supply.fetch()
-    await machine.repairEsp()
-    const files = await machine.withEsp('rw', esp => writeBootFiles(esp, slot, { release, supply }))
-    await supply.clear()
-    installation.progress('verifying', 0)
-    await forgetBuffers(machine.slotDevice(slot), target)
-    const problem = await verifyRange(target, 0, release.root.verity)
-    if (problem !== undefined)
-      throw new UpdateError(
-        'readBack',
-        `slot ${slot} reads back otherwise than it was written: ${problem}`,
-        'the disk is failing',
-      )
-    await machine.withEsp('ro', esp => checkBootFiles(esp, slot, files))
-    installation.progress('finalizing', 0)
-    await installation.remember(slot)
-    failpoint('update.remembered')
-    await changeState(machine, running.slot, state => finishInstall(state, slot))
-  } finally {
-    await target.close()
-    await own.close()
-  }
+  await using target = await open(machine.slotDevice(slot), 'r+')
+  await using own = await open(machine.slotDevice(running.slot), 'r')
+  await checkRoom(target, slot, release)
+  const supply = new BootSupply(release, installation.source, join(machine.stateFolder, 'boot'))
+  const plan = await planDownload(installation, own, target, supply)
+  await changeState(machine, running.slot, state => beginInstall(state, slot))
+  failpoint('update.begun')
+  await assemble({
+    ...plan,
+    running: own,
+    target,
+    verity: release.root.verity,
+    progress: part => installation.progress('downloading', part),
+  })
+  await supply.fetch()
+  await machine.repairEsp()
+  const files = await machine.withEsp('rw', esp => writeBootFiles(esp, slot, { release, supply }))
+  await supply.clear()
+  installation.progress('verifying', 0)
+  await forgetBuffers(machine.slotDevice(slot), target)
+  const problem = await verifyRange(target, 0, release.root.verity)
+  if (problem !== undefined)
+    throw new UpdateError(
+      'readBack',
+      `slot ${slot} reads back otherwise than it was written: ${problem}`,
+      'the disk is failing',
+    )
+  await machine.withEsp('ro', esp => checkBootFiles(esp, slot, files))
+  installation.progress('finalizing', 0)
+  await installation.remember(slot)
+  failpoint('update.remembered')
+  await changeState(machine, running.slot, state => finishInstall(state, slot))
 }
 
 async function checkRoom(target: FileHandle, slot: SlotName, { root, version }: Release): Promise<void> {

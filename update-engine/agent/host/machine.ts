@@ -1,6 +1,7 @@
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { errorCode, UserError } from '#lib/errors.ts'
+import { UserError } from '#lib/errors.ts'
+import { readIfThere } from '#lib/host/files.ts'
 import { parseKernelCommandLine } from '../../slots/boot.ts'
 import { type Esp, repairEsp, withEsp, withEspFolder } from '../../slots/host/esp.ts'
 import type { SlotName } from '../../slots/state.ts'
@@ -83,11 +84,6 @@ export class Machine {
 
   /** A text file; undefined when there is none. */
   async read(path: string): Promise<string | undefined> {
-    try {
-      return await readFile(this.path(path), 'utf8')
-    } catch (error) {
-      if (errorCode(error) !== 'ENOENT') throw error
-      return undefined
-    }
+    return (await readIfThere(this.path(path)))?.toString()
   }
 }

@@ -9,15 +9,11 @@ const READ_BYTES = 256 * 1024
 /** `readPieces` yields a file's content. Each buffer is valid only until the next one is requested. */
 export async function* readPieces(path: string): AsyncGenerator<Buffer> {
   const buffer = Buffer.alloc(READ_BYTES)
-  const file = await open(path)
-  try {
-    for (;;) {
-      const { bytesRead } = await file.read(buffer, 0, READ_BYTES)
-      if (bytesRead === 0) return
-      yield buffer.subarray(0, bytesRead)
-    }
-  } finally {
-    await file.close()
+  await using file = await open(path)
+  for (;;) {
+    const { bytesRead } = await file.read(buffer, 0, READ_BYTES)
+    if (bytesRead === 0) return
+    yield buffer.subarray(0, bytesRead)
   }
 }
 

@@ -1,7 +1,8 @@
-import { mkdir, readdir, readFile, rm, stat } from 'node:fs/promises'
+import { mkdir, readdir, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
-import { errorCode, UserError } from '#lib/errors.ts'
+import { UserError } from '#lib/errors.ts'
 import { replaceFile, syncDirectory } from '#lib/host/durable.ts'
+import { isThere, readIfThere } from '#lib/host/files.ts'
 import { firstRoot } from '../../release/root.ts'
 import type { Trust } from '../lookup.ts'
 import { decodeMemory, encodeMemory, type Memory, NO_MEMORY } from '../memory.ts'
@@ -149,7 +150,7 @@ export class Store implements Trust {
 
   /** `needsReboot` tells whether an update was installed during this boot, and has asked for the restart. */
   async needsReboot(): Promise<boolean> {
-    return (await readIfThere(join(this.#machine.runFolder, 'need-reboot'))) !== undefined
+    return await isThere(join(this.#machine.runFolder, 'need-reboot'))
   }
 
   /** `setTold` records that this boot has been reported to the update server. */
@@ -159,7 +160,7 @@ export class Store implements Trust {
 
   /** `isTaking` returns whether the server believes that this machine is updating. The flag survives a power cut. */
   async isTaking(): Promise<boolean> {
-    return (await readIfThere(this.#path('taking'))) !== undefined
+    return await isThere(this.#path('taking'))
   }
 
   async setTaking(isTaking: boolean): Promise<void> {
@@ -173,9 +174,8 @@ export class Store implements Trust {
   }
 
   async readCancelled(): Promise<Cancellation | undefined> {
-    const [version = '', ...why] = ((await readIfThere(this.#path('taking')))?.toString('utf8') ?? '').split(
-      '\n',
-    )
+    const text = (await readIfThere(this.#path('taking')))?.toString('utf8') ?? ''
+    const [version = '', ...why] = text.split('\n')
     return version === '' ? undefined : { version, why: why.join('\n') }
   }
 
@@ -190,14 +190,5 @@ function versionOf(envelope: Buffer | undefined): number {
     return firstRoot(envelope, 'root').version
   } catch {
     return 0 // The error is reported when the root is used.
-  }
-}
-
-async function readIfThere(path: string): Promise<Buffer | undefined> {
-  try {
-    return await readFile(path)
-  } catch (error) {
-    if (errorCode(error) !== 'ENOENT') throw error
-    return undefined
   }
 }

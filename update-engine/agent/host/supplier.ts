@@ -1,10 +1,11 @@
 import { stat } from 'node:fs/promises'
+import { unlessAbsent } from '#lib/host/files.ts'
+import { withLock } from '#lib/host/flock.ts'
 import { OEM_EXTENSIONS, OemExtensions } from '../../extensions/host/oem.ts'
 import { EXTENSIONS, EXTENSIONS_LOCK, ExtensionStore } from '../../extensions/host/store.ts'
 import { ARCH, type Channel, type Offered } from '../../release/channel.ts'
 import type { Release } from '../../release/release.ts'
 import type { Root } from '../../release/root.ts'
-import { withLock } from '../../slots/host/lock.ts'
 import { CLOCK_TOLERANCE_MS } from '../dates.ts'
 import { checkVariant, followRoots, type Look, readChannel, readRelease } from '../lookup.ts'
 import type { Source } from '../source.ts'
@@ -35,8 +36,7 @@ export class Supplier {
   /** @param from a folder with releases, in place of the mirrors */
   static async open(agent: Agent, settings: Settings, from: string | undefined): Promise<Supplier> {
     // os-release has no date, but every file of an image has that of its packages.
-    const builtAt =
-      (await stat(agent.machine.path('usr/lib/os-release')).catch(() => undefined))?.mtimeMs ?? 0
+    const builtAt = (await unlessAbsent(stat(agent.machine.path('usr/lib/os-release'))))?.mtimeMs ?? 0
     return new Supplier(agent, settings, from, builtAt)
   }
 

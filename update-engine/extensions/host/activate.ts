@@ -57,6 +57,7 @@ export async function activate({ added, gone, wanted, isBooting }: Change, warn:
   const modules = await confNamesIn(added, 'modules-load.d')
   if (modules.length > 0) await attempt(warn, '/usr/lib/systemd/systemd-modules-load', ...modules)
   // All files are applied, but for these keys only: the administrator's files still win, and other values stay.
+  // systemd-sysctl reports a file that cannot be read.
   const texts = await Promise.all(
     (await filesIn(added, 'sysctl.d')).map(path => readFile(path, 'utf8').catch(() => '')),
   )
@@ -85,6 +86,7 @@ export async function unlinkEtc(gone: readonly Extension[]): Promise<void> {
   for (const extension of gone) {
     const etc = etcFolder(extension.name)
     const folder = join(folderOf(extension), etc)
+    // Errors are ignored: the extension may be damaged, and a path in /etc may be absent or not a link.
     for (const entry of await readdir(folder, { recursive: true, withFileTypes: true }).catch(() => [])) {
       const path = relative(folder, join(entry.parentPath, entry.name))
       const link = join('/etc', path)

@@ -1,12 +1,13 @@
 import { lstat, readdir, readFile, readlink } from 'node:fs/promises'
 import { join } from 'node:path'
+import { unlessAbsent } from '#lib/host/files.ts'
 
 const UNIT = /\.(service|socket|target|timer|path|mount|automount)$/
 /** The same licence may be a file in one extension, and a link to an equal one in another. */
 const LICENCES = 'usr/share/licenses'
 const UNITS = 'usr/lib/systemd/system'
 
-/** Names in a folder; none when it is not there. */
+/** Lists a folder of a mounted extension. Any error gives no names, since a damaged extension must stay removable. */
 export async function namesIn(folder: string): Promise<string[]> {
   return (await readdir(folder).catch(() => [])).sort()
 }
@@ -18,9 +19,10 @@ export async function unitsIn(folder: string): Promise<string[]> {
 
 /** The first path at which two extensions bring different things, or undefined. */
 export async function clashOf(one: string, other: string, below = 'usr'): Promise<string | undefined> {
-  for (const name of await namesIn(join(one, below))) {
+  for (const name of (await unlessAbsent(readdir(join(one, below))))?.sort() ?? []) {
     const path = join(below, name)
     if (path === LICENCES) continue
+    // `one` was just verified. `other` may be damaged, which must not block the installation.
     const [mine, its] = [await lstat(join(one, path)), await lstat(join(other, path)).catch(() => undefined)]
     if (its === undefined) continue
     const clash = mine.isDirectory() && its.isDirectory() ? await clashOf(one, other, path) : undefined
@@ -51,8 +53,9 @@ export interface Runner {
 /** Processes that run programs of an extension. Containers have other roots, and programs of their own. */
 export async function runnersOf(folder: string): Promise<Runner[]> {
   const found: Runner[] = []
+  // Errors are ignored: processes end while they are read, and kernel threads have no program.
   const root = await lstat('/proc/1/root/').catch(() => undefined)
-  for (const pid of (await namesIn('/proc')).filter(name => /^\d+$/.test(name))) {
+  for (const pid of (await readdir('/proc')).filter(name => /^\d+$/.test(name))) {
     const program = await readlink(`/proc/${pid}/exe`).catch(() => undefined)
     if (program === undefined) continue
     const own = await lstat(`/proc/${pid}/root/`).catch(() => undefined)

@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs'
 import { mkdir, readdir, readFile, readlink, rename, rm, symlink, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { namesIn, readIfThere } from '#lib/host/files.ts'
 import { VERITY_BLOCK } from '../../slots/verity.ts'
 import type { Extension } from '../document.ts'
 import { run, tryRun } from './run.ts'
@@ -51,8 +52,8 @@ export async function attach(extension: Extension, file: string): Promise<void> 
 async function detach(folder: string): Promise<void> {
   await tryRun('umount', '--lazy', folder)
   await tryRun('dmsetup', 'remove', '--deferred', deviceOf(folder))
-  const loop = await readFile(`${folder}.loop`, 'utf8').catch(() => '')
-  if (loop !== '') await tryRun('losetup', '--detach', loop)
+  const loop = (await readIfThere(`${folder}.loop`))?.toString()
+  if (loop) await tryRun('losetup', '--detach', loop)
   await rm(`${folder}.loop`, { force: true })
   await rm(folder, { recursive: false, force: true }).catch(() => tryRun('rmdir', folder))
 }
@@ -62,7 +63,7 @@ export async function layOver(set: readonly Extension[]): Promise<void> {
   await mkdir(NAMES, { recursive: true })
   const wanted = new Map(set.map(extension => [extension.name, folderOf(extension)]))
   for (const name of await readdir(NAMES)) {
-    const target = await readlink(join(NAMES, name)).catch(() => '')
+    const target = await readlink(join(NAMES, name)).catch(() => '') // Not a link, so not ours.
     if (target.startsWith(MOUNTS) && !wanted.has(name)) await rm(join(NAMES, name))
   }
   for (const [name, folder] of wanted) {
@@ -76,7 +77,7 @@ export async function layOver(set: readonly Extension[]): Promise<void> {
 /** Detaches all that is not in the set. */
 export async function tidyUp(set: readonly Extension[]): Promise<void> {
   const used = new Set(set.map(folderOf))
-  for (const name of await readdir(MOUNTS).catch(() => []))
+  for (const name of await namesIn(MOUNTS))
     if (!name.includes('.') && !used.has(join(MOUNTS, name))) await detach(join(MOUNTS, name))
 }
 

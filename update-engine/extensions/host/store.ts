@@ -3,6 +3,7 @@ import { mkdir, readdir, readFile, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { errorCode, UserError } from '#lib/errors.ts'
 import { replaceFile } from '#lib/host/durable.ts'
+import { readIfThere } from '#lib/host/files.ts'
 import type { Extension } from '../document.ts'
 import { decodeSets, encodeSets, hashesOf, NO_SETS, type Sets } from '../sets.ts'
 import { faultOf } from './open.ts'
@@ -21,12 +22,8 @@ export class ExtensionStore {
 
   async read(): Promise<Sets> {
     const path = join(this.folder, 'sets.json')
-    try {
-      return decodeSets(await readFile(path), path)
-    } catch (error) {
-      if (errorCode(error) !== 'ENOENT') throw error
-      return NO_SETS
-    }
+    const bytes = await readIfThere(path)
+    return bytes === undefined ? NO_SETS : decodeSets(bytes, path)
   }
 
   /** Replaces the sets atomically, so that a power cut leaves either the old or the new ones. */
@@ -54,7 +51,7 @@ export class ExtensionStore {
   async add(source: string, extension: Extension): Promise<void> {
     const path = this.pathOf(extension)
     await this.prepare()
-    if ((await exists(path)) && (await faultOf(path, extension)) === undefined) return
+    if ((await faultOf(path, extension)) === undefined) return
     const { size } = await stat(source)
     try {
       await replaceFile(path, async file => {
@@ -91,6 +88,7 @@ export class ExtensionStore {
    * nothing about the current extensions: the machine has rolled back to a set that worked.
    */
   async suspicionOf(version: string): Promise<string | undefined> {
+    // An unreadable note counts as none, so that the boot still gets its extensions.
     const text = await readFile(join(this.folder, 'suspect'), 'utf8').catch(() => '')
     const [, failed, reason] = /^(\S+) (.*)$/s.exec(text.trim()) ?? []
     return failed === version ? reason : undefined
@@ -99,11 +97,4 @@ export class ExtensionStore {
   async forgetSuspicion(): Promise<void> {
     await rm(join(this.folder, 'suspect'), { force: true })
   }
-}
-
-async function exists(path: string): Promise<boolean> {
-  return await stat(path).then(
-    () => true,
-    () => false,
-  )
 }

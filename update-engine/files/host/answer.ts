@@ -27,13 +27,9 @@ export async function answerFile(
   response: Response,
 ): Promise<Sent | undefined> {
   const path = request.decodedPath
-  const file = PATH.test(path) ? await openFile(join(folder, path)) : undefined
-  if (file === undefined) return undefined
-  try {
-    return await sendFile(file, request, response)
-  } finally {
-    await file.close()
-  }
+  await using file = PATH.test(path) ? await openFile(join(folder, path)) : undefined
+  if (file === undefined || !(await file.stat()).isFile()) return undefined
+  return await sendFile(file, request, response)
 }
 
 async function sendFile(file: FileHandle, request: Request, response: Response): Promise<Sent> {
@@ -100,14 +96,10 @@ function hasRoom(response: Response): Promise<boolean> {
 }
 
 async function openFile(path: string): Promise<FileHandle | undefined> {
-  let file: FileHandle
   try {
-    file = await open(path, 'r')
+    return await open(path, 'r')
   } catch (error) {
     if (['ENOENT', 'ENOTDIR', 'ELOOP'].includes(errorCode(error) ?? '')) return undefined
     throw error
   }
-  if ((await file.stat()).isFile()) return file
-  await file.close()
-  return undefined
 }

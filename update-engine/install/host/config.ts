@@ -1,10 +1,11 @@
-import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
-import { errorCode, UserError } from '#lib/errors.ts'
+import { UserError } from '#lib/errors.ts'
+import { namesIn } from '#lib/host/files.ts'
+import { tryTool } from '#lib/host/run.ts'
 import { withoutSecrets } from '#lib/http/download.ts'
 import { fetchFile, isAddress } from './fetch.ts'
-import { tryTool } from './run.ts'
 import type { StateFile } from './state.ts'
 
 /** The same limit as for user data from any other source. */
@@ -50,10 +51,7 @@ function judge(place: string, findings: readonly Finding[], warn: (line: string)
 
 /** The files that this system was given or made for its network. */
 export async function readNetworkFiles(): Promise<StateFile[]> {
-  const names = await readdir(NETWORK.from).catch((error: unknown) => {
-    if (errorCode(error) !== 'ENOENT') throw error
-    return []
-  })
+  const names = await namesIn(NETWORK.from)
   if (names.length === 0) throw new UserError(`-n: ${NETWORK.from} has no files`, 'leave -n away')
   return await Promise.all(
     names.map(async name => ({

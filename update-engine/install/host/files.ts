@@ -1,10 +1,11 @@
-import { mkdir, readFile, rmdir, stat } from 'node:fs/promises'
+import { mkdir, readFile, rmdir } from 'node:fs/promises'
 import { join } from 'node:path'
-import { errorCode, UserError } from '#lib/errors.ts'
+import { UserError } from '#lib/errors.ts'
+import { isThere, readIfThere } from '#lib/host/files.ts'
+import { runTool } from '#lib/host/run.ts'
 import { withoutSecrets } from '#lib/http/download.ts'
 import { decodeInstallList, type InstallList } from '../pieces.ts'
 import { fetchFile, isAddress } from './fetch.ts'
-import { runTool } from './run.ts'
 
 /** The initrd leaves the install list here when the system runs from memory. */
 const LIST = '/run/orlop/install.json'
@@ -13,16 +14,13 @@ const MEDIUM = { device: '/dev/disk/by-label/ORLOP', file: 'orlop/install.zst' }
 const MOUNT_POINT = '/run/orlop/medium'
 
 /** The list of the system that this one can install: itself. @throws UserError when it runs from a disk */
-export async function readOwnList(): Promise<InstallList> {
-  try {
-    return decodeInstallList(await readFile(LIST), LIST)
-  } catch (error) {
-    if (errorCode(error) !== 'ENOENT') throw error
-    throw new UserError(
-      'this system does not run from memory',
-      'start the machine from the network or from the disc of Orlop, and install from there',
-    )
-  }
+export async function readOwnList(path = LIST): Promise<InstallList> {
+  const bytes = await readIfThere(path)
+  if (bytes !== undefined) return decodeInstallList(bytes, path)
+  throw new UserError(
+    'this system does not run from memory',
+    'start the machine from the network or from the disc of Orlop, and install from there',
+  )
 }
 
 /** `Place` says where the file with the pieces is. */
@@ -65,11 +63,4 @@ async function readMedium(): Promise<Buffer> {
     await runTool('umount', [MOUNT_POINT])
     await rmdir(MOUNT_POINT)
   }
-}
-
-async function isThere(path: string): Promise<boolean> {
-  return await stat(path).then(
-    () => true,
-    () => false,
-  )
 }

@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { describeFailure, UserError } from '#lib/errors.ts'
+import { runTool } from '#lib/host/run.ts'
 import { describeDisk } from '../disks.ts'
 import type { Settings } from '../install-flags.ts'
 import { type Image, withLargeSectors } from '../large-sectors.ts'
@@ -11,7 +12,6 @@ import { type Job, writeDisk } from '../write.ts'
 import { readConfig, readNetworkFiles } from './config.ts'
 import { post } from './fetch.ts'
 import { findPieces, readOwnList } from './files.ts'
-import { runTool } from './run.ts'
 import { addToState, type StateFile } from './state.ts'
 import { findDisk, readFully, withTarget } from './target.ts'
 
@@ -29,11 +29,18 @@ export interface Output {
 }
 
 /**
- * Checks all, and then writes the disk unless only a plan was asked for. @throws UserError with nothing half-written
+ * Checks everything, and then writes the disk unless only a plan was asked for.
+ *
+ * @param memory files that replace those of the running system, for tests
+ * @throws UserError
  */
-export async function install(settings: Settings, output: Output): Promise<void> {
+export async function install(
+  settings: Settings,
+  output: Output,
+  memory: { list?: string; root?: string } = {},
+): Promise<void> {
   if (process.getuid?.() !== 0) throw new UserError('only root can write to disks', 'use sudo')
-  const own = await readOwnList()
+  const own = await readOwnList(memory.list)
   if (settings.version !== undefined && settings.version !== own.version)
     throw new UserError(
       `-V ${settings.version}: this system is version ${own.version}, and installs itself`,
@@ -59,10 +66,14 @@ export async function install(settings: Settings, output: Output): Promise<void>
     output.tell('nothing was written')
     return
   }
-  await withRoot(list, async readRoot => {
-    const read = async (index: number) => piece(index) ?? (await readRoot(index))
-    await withTarget(disk, target => writeDisk(target, { list, read, progress: output.progress }))
-  })
+  await using root = await open(memory.root ?? ROOT, 'r')
+  const read = async (index: number): Promise<Buffer> => {
+    const known = piece(index)
+    if (known !== undefined) return known
+    if (originOf(list, index) !== 'root') throw new Error(`piece ${index} has no source`)
+    return await readFully(root, index * PIECE_BYTES - list.root.offset, pieceSize(list, index))
+  }
+  await withTarget(disk, target => writeDisk(target, { list, read, progress: output.progress }))
   output.tell(`${disk.path} has the system now: restart the machine from it`)
   if (settings.report !== undefined)
     await post(settings.report).catch((error: unknown) =>
@@ -74,20 +85,4 @@ export async function install(settings: Settings, output: Output): Promise<void>
 function describeParts({ root, file }: InstallList): string {
   const mb = (bytes: number) => (bytes / 1e6).toFixed(1)
   return `${mb(root.size)} MB from memory, ${mb(file.size)} MB`
-}
-
-/** Gives a reader of the root's pieces for the time of `use`. */
-async function withRoot<T>(
-  list: InstallList,
-  use: (read: (index: number) => Promise<Buffer>) => Promise<T>,
-): Promise<T> {
-  const file = await open(ROOT, 'r')
-  try {
-    return await use(async index => {
-      if (originOf(list, index) !== 'root') throw new Error(`nobody brings piece ${index}`)
-      return await readFully(file, index * PIECE_BYTES - list.root.offset, pieceSize(list, index))
-    })
-  } finally {
-    await file.close()
-  }
 }

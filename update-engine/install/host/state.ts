@@ -2,9 +2,10 @@ import { mkdtemp, open, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { UserError } from '#lib/errors.ts'
+import { readFully, writeFully } from '#lib/host/files.ts'
+import { runTool } from '#lib/host/run.ts'
 import { type InstallList, PIECE_BYTES, pieceSize } from '../pieces.ts'
 import { isZeros, sha256 } from '../unpack.ts'
-import { runTool } from './run.ts'
 
 /** A file that the machine shall find at its first start. */
 export interface StateFile {
@@ -58,15 +59,11 @@ async function writeSparse(
   first: number,
   last: number,
 ): Promise<void> {
-  const file = await open(path, 'wx', 0o600)
-  try {
-    await file.truncate(size)
-    for (let index = first; index <= last; index++) {
-      const piece = pieces.get(index)
-      if (piece !== undefined) await file.write(piece, 0, piece.length, index * PIECE_BYTES)
-    }
-  } finally {
-    await file.close()
+  await using file = await open(path, 'wx', 0o600)
+  await file.truncate(size)
+  for (let index = first; index <= last; index++) {
+    const piece = pieces.get(index)
+    if (piece !== undefined) await writeFully(file, piece, index * PIECE_BYTES)
   }
 }
 
@@ -85,7 +82,7 @@ async function putFiles(device: string, files: readonly StateFile[], folder: str
     for (const [field, value] of Object.entries(fields))
       commands.push(`set_inode_field ${target} ${field} ${value}`)
   }
-  await runTool('debugfs', ['-w', '-f', '-', device], `${commands.join('\n')}\n`)
+  await runTool('debugfs', ['-w', '-f', '-', device], { input: `${commands.join('\n')}\n` })
   // The files are read back, because the exit status of debugfs does not show whether a command failed.
   for (const { path, bytes } of files) {
     const back = await runTool('debugfs', ['-R', `cat ${FOLDER}/${path}`, device])
@@ -106,17 +103,13 @@ async function readChanged(
   last: number,
 ): Promise<InstallList> {
   const sums = [...list.pieces]
-  const file = await open(image, 'r')
-  try {
-    for (let index = first; index <= last; index++) {
-      const piece = Buffer.alloc(pieceSize(list, index))
-      await file.read(piece, 0, piece.length, index * PIECE_BYTES)
-      if (sums[index] === undefined && isZeros(piece)) continue
-      sums[index] = sha256(piece)
-      pieces.set(index, piece)
-    }
-  } finally {
-    await file.close()
+  await using file = await open(image, 'r')
+  for (let index = first; index <= last; index++) {
+    const piece = Buffer.alloc(pieceSize(list, index))
+    await readFully(file, piece, index * PIECE_BYTES)
+    if (sums[index] === undefined && isZeros(piece)) continue
+    sums[index] = sha256(piece)
+    pieces.set(index, piece)
   }
   return { ...list, pieces: sums }
 }

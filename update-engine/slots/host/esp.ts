@@ -1,14 +1,12 @@
-import { execFile } from 'node:child_process'
-import { mkdir, open, readdir, readFile, realpath, stat, unlink } from 'node:fs/promises'
+import { mkdir, open, readdir, realpath, stat, unlink } from 'node:fs/promises'
 import { join } from 'node:path'
-import { promisify } from 'node:util'
-import { errorCode, UserError } from '#lib/errors.ts'
+import { UserError } from '#lib/errors.ts'
 import { replaceFile, syncDirectory } from '#lib/host/durable.ts'
+import { readIfThere, readUpTo, unlessAbsent, writeFully } from '#lib/host/files.ts'
+import { withLock } from '#lib/host/flock.ts'
+import { tryTool } from '#lib/host/run.ts'
 import { BLOCK_BYTES } from '../grubenv.ts'
 import type { SlotName } from '../state.ts'
-import { withLock } from './lock.ts'
-
-const run = promisify(execFile)
 
 /** The initrd leaves the partitions of the boot disk under these names. */
 const ESP_DEVICE = '/run/orlop/dev/esp'
@@ -76,12 +74,9 @@ export async function repairEsp(): Promise<void> {
 }
 
 async function findDevice(): Promise<string> {
-  try {
-    return await realpath(ESP_DEVICE)
-  } catch (error) {
-    if (errorCode(error) !== 'ENOENT') throw error
-    throw new UserError(`${ESP_DEVICE} is missing`, 'this machine was not started from an Orlop disk')
-  }
+  const device = await unlessAbsent(realpath(ESP_DEVICE))
+  if (device !== undefined) return device
+  throw new UserError(`${ESP_DEVICE} is missing`, 'this machine was not started from an Orlop disk')
 }
 
 /**
@@ -90,22 +85,15 @@ async function findDevice(): Promise<string> {
  * @throws UserError when nothing was published since the start
  */
 export async function readPublishedEnvironment(): Promise<Uint8Array> {
-  try {
-    return await readFile(PUBLISHED)
-  } catch (error) {
-    if (errorCode(error) !== 'ENOENT') throw error
-    throw new UserError('only root can look at the boot slots before this boot is marked good', 'use sudo')
-  }
+  const block = await readIfThere(PUBLISHED)
+  if (block !== undefined) return block
+  throw new UserError('only root can look at the boot slots before this boot is marked good', 'use sudo')
 }
 
 async function runTool(program: string, args: string[], accepted: readonly number[] = []): Promise<void> {
-  try {
-    await run(program, args, { timeout: MOUNT_TIMEOUT_MS })
-  } catch (error) {
-    if (accepted.some(status => (error as { code?: unknown }).code === status)) return
-    const stderr = typeof error === 'object' && error && 'stderr' in error ? String(error.stderr).trim() : ''
-    throw new UserError(`${program} ${args.join(' ')} failed: ${stderr || String(error)}`)
-  }
+  const { status, stderr } = await tryTool(program, args, { timeoutMs: MOUNT_TIMEOUT_MS })
+  if (status === 0 || accepted.includes(status)) return
+  throw new UserError(`${program} ${args.join(' ')} failed: ${stderr || `exit status ${status}`}`)
 }
 
 function espAt(folder: string): Esp {
@@ -118,21 +106,9 @@ function espAt(folder: string): Esp {
       else await replaceFile(path, block) // nothing that GRUB could read is lost if this is torn
     },
     holdsSystem: async slot => {
-      const sizes = BOOT_FILES.map(async name => (await stat(join(folder, slot, name))).size)
-      return await Promise.all(sizes).then(
-        all => all.every(size => size > 0),
-        () => false,
-      )
+      const files = await Promise.all(BOOT_FILES.map(name => unlessAbsent(stat(join(folder, slot, name)))))
+      return files.every(file => file !== undefined && file.size > 0)
     },
-  }
-}
-
-async function readIfThere(path: string): Promise<Buffer | undefined> {
-  try {
-    return await readFile(path)
-  } catch (error) {
-    if (errorCode(error) !== 'ENOENT') throw error
-    return undefined
   }
 }
 
@@ -141,15 +117,11 @@ async function readIfThere(path: string): Promise<Buffer | undefined> {
  * that moved; and on FAT a rename is no atomic step, a single sector is.
  */
 async function overwrite(path: string, block: Uint8Array): Promise<void> {
-  const file = await open(path, 'r+')
-  try {
-    await file.write(block, 0, block.length, 0)
-    await file.datasync()
-    const back = Buffer.alloc(BLOCK_BYTES)
-    await file.read(back, 0, back.length, 0)
-    if (!back.equals(block))
-      throw new UserError(`${path} reads back otherwise than it was written`, 'the disk is failing')
-  } finally {
-    await file.close()
-  }
+  await using file = await open(path, 'r+')
+  await writeFully(file, block, 0)
+  await file.datasync()
+  const back = Buffer.alloc(BLOCK_BYTES)
+  await readUpTo(file, back, 0)
+  if (!back.equals(block))
+    throw new UserError(`${path} reads back otherwise than it was written`, 'the disk is failing')
 }

@@ -1,4 +1,5 @@
 import type { FileHandle } from 'node:fs/promises'
+import { readFully } from '#lib/host/files.ts'
 import { VERITY_BLOCK, VerityHasher, type VerityParameters } from '../verity.ts'
 
 /** `READ_BYTES` is how much is read from the data at once. */
@@ -34,13 +35,4 @@ export async function verifyRange(
     }
   }
   return undefined
-}
-
-async function readFully(file: FileHandle, buffer: Buffer, position: number): Promise<void> {
-  for (let done = 0; done < buffer.length; ) {
-    const { bytesRead } = await file.read(buffer, done, buffer.length - done, position + done)
-    if (bytesRead === 0)
-      throw new Error(`the file ends at ${position + done}, ${buffer.length - done} bytes too early`)
-    done += bytesRead
-  }
 }
