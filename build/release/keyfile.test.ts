@@ -47,7 +47,7 @@ t.test('files that are none', async t => {
     decodeKeyFile(Buffer.from(JSON.stringify({ ...good, ...change })), 'a.key')
   t.ok(openKeyFile(decode({}), '', 'a.key'))
   t.throws(() => decode({ name: '../x' }), { message: /^a\.key: name must be the name of a key/ })
-  t.throws(() => decode({ spki: 'AAAA' }), { message: /^a\.key: spki is no public key of Ed25519/ })
+  t.throws(() => decode({ spki: 'AAAA' }), { message: /^a\.key: spki is not an Ed25519 public key/ })
   t.throws(() => decode({ plain: undefined }), { message: /^a\.key: scrypt is missing|must be an object/ })
   t.throws(() => decode({ plain: undefined, scrypt: { N: 2 ** 30, r: 8, p: 1, salt: 'AAAA' } }), {
     message: /^a\.key: scrypt: N must be/,

@@ -96,7 +96,7 @@ t.test('groups, and a store that has something else', async t => {
   etcd.write(KEY, 'x')
   t.match(await run('status'), {
     status: 1,
-    err: /^Error getting value: .*semaphore holds no reboot lock: "x"; remove it/,
+    err: /^Error getting value: .*semaphore is not a valid reboot lock: "x"; remove it/,
   })
   etcd.isDown = true
   const away = await run('status')
@@ -121,7 +121,7 @@ t.test('versions that fell back', async t => {
   })
   t.equal(state.reboots, 0)
   t.match(await run('retry', '1.5.0'), { status: 0, out: '' })
-  t.match(await run('retry', '1.5.0'), { status: 1, err: /version 1\.5\.0 fell back nowhere/ })
+  t.match(await run('retry', '1.5.0'), { status: 1, err: /no failure is recorded for version 1\.5\.0/ })
   t.match(await run('retry'), { status: 1, err: /retry needs one version/ })
   t.match(await run('reboot'), { status: 0 })
   t.equal(state.reboots, 1)
@@ -173,6 +173,6 @@ t.test('words and flags', async t => {
   const { traced } = await run('-endpoint', 'http://a,b:2', '--endpoint=https://c/', '-debug', 'status')
   t.strictSame(traced.settings.endpoints, ['http://a', 'http://b:2', 'https://c'])
   t.type(traced.trace, 'function')
-  t.match(await run('-endpoint', 'ftp://a', 'status'), { status: 1, err: /is no http or https URL/ })
+  t.match(await run('-endpoint', 'ftp://a', 'status'), { status: 1, err: /is not an http or https URL/ })
   t.match(await run('-etcd-certfile', 'c', 'status'), { status: 1, err: /belong together/ })
 })

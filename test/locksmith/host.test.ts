@@ -26,7 +26,7 @@ t.test('the bus', async t => {
   await reboot(bus.env)
   t.match(bus.heard, ['/org/freedesktop/login1 org.freedesktop.login1.Manager.Reboot [false]'])
   bus.answers.set('Reboot', 'org.freedesktop.login1.OperationInProgress')
-  await t.rejects(reboot(bus.env), { message: 'logind does not restart the machine: no' })
+  await t.rejects(reboot(bus.env), { message: 'cannot restart through logind: no' })
   await sendNeedReboot(bus.env)
   const signal =
     '/com/coreos/update1 com.coreos.update1.Manager.StatusUpdate [0,0,"UPDATE_STATUS_UPDATED_NEED_REBOOT","",0]'
@@ -69,7 +69,9 @@ t.test('people', async t => {
   bus.answers.set('/session/2 Session.State', ['s', 'closing'])
   bus.answers.set('/session/3 Session.Class', ['s', 'manager'])
   bus.answers.set('/session/4 Session.Class', 'org.freedesktop.login1.NoSuchSession')
-  t.strictSame(await findSessions(bus.env), [{ uid: 500, scope: 'session-1.scope', sinceMs: 1_797_614_764_000 }])
+  t.strictSame(await findSessions(bus.env), [
+    { uid: 500, scope: 'session-1.scope', sinceMs: 1_797_614_764_000 },
+  ])
   t.strictSame(await findTerminals(bus.env, findSessions, folder), [], 'without processes')
 
   const terminal = join(folder, 'terminal')

@@ -133,7 +133,11 @@ t.test('the release key is stolen: old machines follow, and the thief is not bel
   })
   await publishChannel(thief, 'stable', { days: 7, add: ['6.6.6'], remove: ['1.4.0'] })
   const refused = await check(machine, { isOnDemand: true, from: theirs })
-  t.match(refused, { operation: 'IDLE', hasFailed: true, reason: /signed by 0 of the keys/ }, refused.reason)
+  t.match(
+    refused,
+    { operation: 'IDLE', hasFailed: true, reason: /has 0 of the 1 required signatures/ },
+    refused.reason,
+  )
 })
 
 t.test('no way back behind a hole', async t => {

@@ -146,7 +146,7 @@ t.test('an initrd that has changed in part', async t => {
   await t.test('is refused with a wrong byte, and only that piece is fetched again', async t => {
     const { mirror, installs, refuses } = await prepare(t)
     await mirror.write(REMOTE, initrd.with(6 * PIECE_BYTES, initrd[6 * PIECE_BYTES] ^ 1))
-    await refuses(/initrd is not the file of the release/)
+    await refuses(/initrd does not match the release's hash/)
     await mirror.write(REMOTE, initrd)
     await installs(PIECE_BYTES)
   })
@@ -206,7 +206,7 @@ t.test('what is not as it was signed never reaches the boot loader', async t => 
         const other = new Mirror(mirror.folder)
         await other.channel(await good())
       },
-      /stable.json is signed by 0 of the keys that may/,
+      /stable.json has 0 of the 1 required signatures/,
     ],
     [
       'the release is another one than the channel names',
@@ -226,7 +226,7 @@ t.test('what is not as it was signed never reaches the boot loader', async t => 
         bytes[100 * 4096 + 7] ^= 1
         await writeFile(release('root.img'), bytes)
       },
-      /root.img: the bytes from \d+ on are not those of the release/,
+      /root.img: the chunk at byte \d+ does not match the release's hash/,
     ],
     [
       'the image is cut off',
@@ -252,7 +252,7 @@ t.test('what is not as it was signed never reaches the boot loader', async t => 
         await mirror.channel(await good())
         await flip(release('vmlinuz'))
       },
-      /vmlinuz is not the file of the release/,
+      /vmlinuz does not match the release's hash/,
     ],
     [
       'a file is missing',
@@ -273,7 +273,7 @@ t.test('what is not as it was signed never reaches the boot loader', async t => 
         t.ok(plain)
         await mirror.channel([await mirror.release({ version: '1.1.0', root }, { root: document.root })])
       },
-      /came out with the root hash/,
+      /assembled image has the root hash/,
     ],
     [
       'too large for the slot',
@@ -289,7 +289,7 @@ t.test('what is not as it was signed never reaches the boot loader', async t => 
           await mirror.release({ version: '1.1.0', root: blocksOf(NEW) }, { bootInterface: 2 }),
         ])
       },
-      /needs another boot loader than this disk has/,
+      /needs a different boot loader than this disk has/,
     ],
   ]
   for (const [name, damage, reason] of cases) {
@@ -322,7 +322,7 @@ t.test('an old channel is not taken again, a stale one only by hand', async t =>
   t.match(await update(), { operation: 'UPDATED_NEED_REBOOT' })
   t.match(
     machine.lines.join('\n'),
-    /stale since 2020-01-01T00:00:00Z; it is taken because it was brought by hand/,
+    /expired on 2020-01-01T00:00:00Z; it is accepted because it comes from a local folder/,
   )
 })
 
@@ -330,9 +330,9 @@ t.test('a rollback index that a channel asks for stays, whatever channel comes l
   const { mirror, update } = await setUp(t)
   const offered = await mirror.release({ version: '1.1.0', root: blocksOf(NEW) })
   await mirror.channel([offered], { minRollbackIndex: 3 })
-  t.match(await update(), { operation: 'IDLE', reason: /older than what is still let in/ })
+  t.match(await update(), { operation: 'IDLE', reason: /is below this machine's rollback index/ })
   await mirror.channel([offered], { minRollbackIndex: 0 })
-  t.match(await update(), { operation: 'IDLE', reason: /older than what is still let in/ })
+  t.match(await update(), { operation: 'IDLE', reason: /is below this machine's rollback index/ })
   await mirror.channel([offered], { arch: 'arm64' })
   t.match(await update(), { hasFailed: true, reason: /stable.json is for arm64/ })
 })
@@ -343,11 +343,11 @@ t.test('a stolen key is no use after a new root', async t => {
   const fresh = makeKey()
   await mirror.writeRoot(2, mirror.rootDocument(2, [fresh]))
   await mirror.channel([offered])
-  t.match(await update(), { hasFailed: true, reason: /stable.json is signed by 0/ })
+  t.match(await update(), { hasFailed: true, reason: /stable.json has 0 of the 1 required/ })
   await rm(join(mirror.folder, 'root'), { recursive: true })
   t.match(
     await update(),
-    { hasFailed: true, reason: /stable.json is signed by 0/ },
+    { hasFailed: true, reason: /stable.json has 0 of the 1 required/ },
     'the new root is remembered',
   )
 })

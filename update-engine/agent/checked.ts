@@ -4,7 +4,7 @@ import { type CodeName, UpdateError } from '../release/failure.ts'
 import { type ByteRange, fromAny, type Source } from './source.ts'
 
 /** `REFILL` is the advice for a mirror with a damaged file. */
-export const REFILL = 'the mirror has to be filled anew'
+export const REFILL = 'copy the release to the mirror again'
 /** Wrong bytes are fetched once more from the same mirror, since they may have been damaged on the way. */
 const TRIES = 2
 

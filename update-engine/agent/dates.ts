@@ -27,15 +27,15 @@ export function expiredError(
   now: number,
   mirrorTime: number | undefined,
 ): UpdateError {
-  const stale = `${what} is stale since ${expires}`
+  const expired = `${what} expired on ${expires}`
   const renew = 'sign it again and copy it to the mirror'
   if (mirrorTime !== undefined && mirrorTime >= Date.parse(expires))
-    return new UpdateError('expired', stale, renew)
+    return new UpdateError('expired', expired, renew)
   const hint =
     mirrorTime === undefined
       ? `set this clock if it is ahead; else ${renew}`
       : `the mirror's clock says ${timeText(mirrorTime)}, so this one is probably ahead: set it`
-  return new UpdateError('expired', `${stale} by this machine's clock, which says ${timeText(now)}`, hint)
+  return new UpdateError('expired', `${expired} by this machine's clock, which says ${timeText(now)}`, hint)
 }
 
 function timeText(ms: number): string {

@@ -105,7 +105,7 @@ t.test('a damaged part of an extension is not taken', async t => {
   const next = await release('1.1.0', { tree: blocksOf(range(600, 900)), nfs: blocksOf(NFS) })
   await mirror.channel([next.offered])
   await mirror.write('release/amd64/1.1.0/tree.img', blocksOf(range(601, 901)))
-  t.match(await update(), { operation: 'IDLE', hasFailed: true, reason: /tree\.img: the bytes from/ })
+  t.match(await update(), { operation: 'IDLE', hasFailed: true, reason: /tree\.img: the chunk at byte/ })
   t.match(await machine.slots(), { order: ['a', 'b'] })
 })
 

@@ -124,7 +124,7 @@ t.test('setting the clock back does not open a replay', async t => {
 
 t.test("an expired channel: the mirror's clock chooses the words, and nothing else", async t => {
   const { check, revoked } = machineWith()
-  const stale = 'expired: mirror/channel/amd64/stable.json is stale since 2027-01-08T00:00:00Z'
+  const stale = 'expired: mirror/channel/amd64/stable.json expired on 2027-01-08T00:00:00Z'
   const own = `${stale} by this machine's clock, which says 2027-01-31T00:00:00Z`
   t.equal(await check(30, signed(0), { date: at(30) }), `${stale}; sign it again and copy it to the mirror`)
   t.equal(

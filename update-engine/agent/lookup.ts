@@ -126,7 +126,7 @@ async function fetchChannel(mirror: Source, root: Root, group: string): Promise<
     )
   const channel = openChannel(root, envelope, what)
   if (channel.channel !== group)
-    throw new UpdateError('channelSignature', `${what} is of the channel ${channel.channel}`)
+    throw new UpdateError('channelSignature', `${what} belongs to the channel ${channel.channel}`)
   if (channel.arch !== ARCH) throw new UpdateError('channelSignature', `${what} is for ${channel.arch}`)
   return { channel, envelope, what }
 }
@@ -150,7 +150,7 @@ function checkNumber(look: Look, { channel, what }: Signed, last: Channel, store
     throw new UpdateError(
       'channelWentBack',
       seen,
-      `the mirror is behind, or somebody replays an old document; if the channel was made anew, ${forget}`,
+      `the mirror is behind, or an old document is being replayed; if the channel was recreated, ${forget}`,
     )
   if (!look.isClockUnset && isFromFuture(last, storedAt) && Date.parse(channel.expires) > storedAt) return
   throw new UpdateError(
@@ -173,7 +173,7 @@ function openStored(root: Root, stored: Uint8Array): Channel | undefined {
 function checkExpiry({ now, takesExpired, warn }: Look, mirror: Source, what: string, expires: string): void {
   if (Date.parse(expires) > now) return
   if (!takesExpired) throw expiredError(what, expires, now, mirror.date)
-  warn(`${what} is stale since ${expires}; it is taken because it was brought by hand`)
+  warn(`${what} expired on ${expires}; it is accepted because it comes from a local folder`)
 }
 
 /** `readRelease` fetches and verifies an offered release's document, which determines every byte of the release. */
@@ -199,14 +199,17 @@ export async function readRelease(
   return withCode('releaseSignature', () => {
     const release = decodeRelease(payload, what)
     if (release.version !== offered.version || release.arch !== arch || release.product !== PRODUCT)
-      throw new UpdateError('releaseSignature', `${what} is of ${release.version} for ${release.arch}`)
+      throw new UpdateError(
+        'releaseSignature',
+        `${what} describes version ${release.version} for ${release.arch}`,
+      )
     if (release.rollbackIndex !== offered.rollbackIndex)
-      throw new UpdateError('rollbackIndex', `${what} has another rollback index than the channel says`)
+      throw new UpdateError('rollbackIndex', `${what} and the channel disagree on the rollback index`)
     if (release.bootInterface !== BOOT_INTERFACE)
       throw new UpdateError(
         'bootInterface',
-        `version ${release.version} needs another boot loader than this disk has`,
-        'install this machine anew; its STATE can stay',
+        `version ${release.version} needs a different boot loader than this disk has`,
+        'reinstall this machine; its STATE can stay',
       )
     return release
   })
@@ -219,6 +222,6 @@ export function checkVariant(release: Release, wanted: string | undefined): void
   throw new UpdateError(
     'variant',
     `version ${version} is of the variant ${variant}, and this machine takes only ${wanted}`,
-    `point MIRROR and GROUP at releases of ${wanted}, or set VARIANT=${variant} in /etc/coreos/update.conf to change over`,
+    `point MIRROR and GROUP at releases of ${wanted}, or set VARIANT=${variant} in /etc/coreos/update.conf to switch`,
   )
 }

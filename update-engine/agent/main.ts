@@ -11,20 +11,20 @@ import { Store } from './host/store.ts'
 import { describeStatus, type Status } from './status.ts'
 
 const FLAGS: readonly FlagSpec[] = [
-  { names: ['judge'], type: 'bool', usage: 'find out what became of the last update, and end' },
-  { names: ['now'], type: 'bool', usage: 'look for an update without the bus, and end when it is installed' },
+  { names: ['judge'], type: 'bool', usage: 'record the outcome of the last update, and exit' },
+  { names: ['now'], type: 'bool', usage: 'check for an update without D-Bus, and exit when it is installed' },
   { names: ['from'], type: 'string', usage: 'with -now: a folder with releases, in place of MIRROR' },
   { names: ['target'], type: 'string', usage: 'with -now: this version' },
-  { names: ['root'], type: 'string', default: '/', usage: 'folder that stands for the machine, for tests' },
-  { names: ['esp'], type: 'string', usage: 'folder that stands for the boot partition, for tests' },
+  { names: ['root'], type: 'string', default: '/', usage: 'folder that replaces the machine, for tests' },
+  { names: ['esp'], type: 'string', usage: 'folder that replaces the boot partition, for tests' },
   { names: ['help', 'h'], type: 'bool', usage: 'this text' },
 ]
-const HELP = `update_engine: takes new versions of the system into the slot that does not run
+const HELP = `update_engine: installs new versions of the system into the inactive slot
 
 usage: update_engine [flags]
 
-It is started by a timer and by whoever calls it on the system bus, and ends when there is nothing to do. People use
-update_engine_client. Settings stand in /etc/coreos/update.conf.
+It is started by a timer and by calls on the system bus, and exits when it is idle. To control it, use
+update_engine_client. Settings are in /etc/coreos/update.conf.
 
 flags:
 `
@@ -46,7 +46,7 @@ export async function main(args: string[]): Promise<number> {
     process.stdout.write(`${HELP}${describeFlags(FLAGS).join('\n')}\n`)
     return 0
   }
-  if (rest.length > 0) throw new UserError(`'${rest[0]}' is no flag`, 'see update_engine -help')
+  if (rest.length > 0) throw new UserError(`unexpected argument '${rest[0]}'`, 'see update_engine -help')
   const log = (line: string): void => void process.stderr.write(`${line}\n`)
   const machine = new Machine(flags.text('root'), flags.text('esp') || undefined)
   const store = new Store(machine, log)

@@ -13,7 +13,7 @@ export function joinFailures(failures: readonly UpdateError[], rounds: number): 
   const { codeName } = failures.find(one => one.codeName !== 'transfer') ?? failures[0]!
   const hints = new Set(failures.flatMap(({ hint }) => hint ?? []))
   if (failures.some(one => one instanceof Mishap))
-    hints.add(`given up after ${rounds} attempts; the next check goes on from here`)
+    hints.add(`gave up after ${rounds} attempts; the next check resumes from here`)
   const messages = failures.map(({ message }) => message).join('; ')
   const message = failures.length === 1 ? messages : `all ${failures.length} mirrors fail: ${messages}`
   return new UpdateError(codeName, message, [...hints].join('; ') || undefined)

@@ -11,13 +11,13 @@ export function describeObstacle(choice: Exclude<Choice, { offered: unknown }>, 
     case 'current':
       return 'this is the newest version'
     case 'pinned':
-      return `version ${version} is there, and TARGET wants another one`
+      return `version ${version} is available, but does not match TARGET`
     case 'revoked':
       return `version ${version} is revoked`
     case 'rollback-index':
-      return `version ${version} is older than what is still let in`
+      return `version ${version} is below this machine's rollback index`
     case 'floor':
-      return `version ${version} wants a version between it and this one, which the channel does not offer`
+      return `version ${version} requires an intermediate version, which the channel does not offer`
     case 'failed-before': {
       const { reason = 'no reason is known', left } = memory.failed.find(one => one.version === version) ?? {}
       if (left !== undefined) return `version ${version} is not taken again: ${reason}; ${RETRY} takes it`
@@ -26,6 +26,6 @@ export function describeObstacle(choice: Exclude<Choice, { offered: unknown }>, 
     case 'left':
       return `version ${version} is not taken, because a higher one was left by hand; ${RETRY} takes it`
     case 'wave':
-      return `version ${version} is being given out, and this machine has its turn later`
+      return `version ${version} is being rolled out, and this machine's wave has not started`
   }
 }

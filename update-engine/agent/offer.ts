@@ -16,7 +16,7 @@ export function readOffer(bytes: Uint8Array): Offer {
   const [app] = decodeAnswer(bytes)
   const check = app?.check
   if (app === undefined || check === undefined)
-    throw new UserError(`the update server does not answer the question${describeStatus(app)}`)
+    throw new UserError(`the update server's response has no update check${describeStatus(app)}`)
   if (check.status === 'noupdate')
     return { reason: `the update server: ${plain(('reason' in check && check.reason) || 'no update now')}` }
   if (!('version' in check))
@@ -25,12 +25,12 @@ export function readOffer(bytes: Uint8Array): Offer {
       isRefusal: true,
     }
   if (!VERSION.test(check.version))
-    throw new UserError(`the update server offers version '${plain(check.version)}', which is none`)
+    throw new UserError(`the update server offers the invalid version '${plain(check.version)}'`)
   return { version: check.version, base: baseOf(check.codebases), ...(check.isBack ? { isBack: true } : {}) }
 }
 
 function describeStatus(app: AppAnswer | undefined): string {
-  return app === undefined || app.status === 'ok' ? '' : `: ${plain(app.status)}; look at GROUP and APPID`
+  return app === undefined || app.status === 'ok' ? '' : `: ${plain(app.status)}; check GROUP and APPID`
 }
 
 /** `baseOf` returns the part of a release URL before its last `release/`. Channels and roots have the same base. */

@@ -91,12 +91,12 @@ t.test('a server that stumbles gives way to the next at once, and alone is asked
   t.strictSame(waits, [])
   t.strictSame(lines, [`another mirror is used: ${bad.url}/base/file answers with 503`])
   const { source: alone, waits: all } = sourceOf(t, [bad])
-  await t.rejects(alone.range('file', PART), { message: /answers with 503/, hint: /given up after 20/ })
+  await t.rejects(alone.range('file', PART), { message: /answers with 503/, hint: /gave up after 20/ })
   t.equal(all.length, 19)
   t.ok(all[4] > 4 * all[0] && Math.max(...all) <= 75_000, String(all))
   await t.rejects(
     fromEach(alone, mirror => mirror.read('file', 10)),
-    { hint: /given up after 5 / },
+    { hint: /gave up after 5 / },
     'a check',
   )
 })
@@ -152,7 +152,7 @@ t.test('a mirror that hangs costs one wait', async t => {
 
 t.test('a stop ends the attempts', async t => {
   const { source, waits, stop } = sourceOf(t, [await serve(t, () => stop.abort())])
-  await t.rejects(source.range('file', PART), { codeName: 'transfer', message: /called off/ })
+  await t.rejects(source.range('file', PART), { codeName: 'transfer', message: /was cancelled/ })
   t.strictSame(waits, [])
 })
 
@@ -205,7 +205,9 @@ t.test('200 for a range', async t => {
     const mirror = await serve(t, whole)
     const { source, lines, waits } = sourceOf(t, [mirror], 'DOWNLOAD_RATE=10k')
     t.ok(await readsAhead(source, far))
-    t.strictSame(lines, [`${mirror.url}/base/large comes whole, since the server does not give parts of it`])
+    t.strictSame(lines, [
+      `${mirror.url}/base/large is downloaded in full, since the server ignores range requests`,
+    ])
     t.ok(waits.reduce((sum, ms) => sum + ms) > 600_000)
     const limited = sourceOf(t, [mirror], 'DOWNLOAD_MAX=1M').source
     await t.rejects(readsAhead(limited, far), {
@@ -218,7 +220,9 @@ t.test('200 for a range', async t => {
   await t.test('is not begun again and again', async t => {
     const mirror = await serve(t, whole)
     const backwards = cutRange(50_000, 1000).reverse()
-    await t.rejects(readsAhead(sourceOf(t, [mirror]).source, backwards), { message: /was begun 10 times/ })
+    await t.rejects(readsAhead(sourceOf(t, [mirror]).source, backwards), {
+      message: /was restarted 10 times/,
+    })
   })
 })
 
@@ -233,7 +237,7 @@ t.test('gzip is not asked for, and is unpacked within bounds', async t => {
   await t.rejects(source.read('file', 5000), { message: /has more than 5000 bytes/ })
   const nothing = gzipSync('')
   for (const bytes of [FILE, Buffer.alloc(nothing.length * 100_000, nothing)])
-    await t.rejects((await sending(bytes)).source.read('file', 10), { message: /comes as invalid gzip/ })
+    await t.rejects((await sending(bytes)).source.read('file', 10), { message: /has invalid gzip encoding/ })
   const stored = sourceOf(t, [await serve(t, ({ give, file }) => give(gzipSync(file), GZIP))]).source
   t.ok((await stored.range('file', { offset: 0, length: 10 })).equals(FILE.subarray(0, 10)))
   const late = { offset: 4 << 20, length: 10 }

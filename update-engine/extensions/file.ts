@@ -23,5 +23,5 @@ export function decodeTrailer(trailer: Buffer, what: string): number {
   const bytes = trailer.length === TRAILER_BYTES ? trailer.readUInt32LE(MAGIC.length) : 0
   if (trailer.subarray(0, MAGIC.length).equals(MAGIC) && bytes > 0 && bytes <= ENVELOPE_BYTES_MAX)
     return bytes
-  throw new UserError(`${what} is no extension, or not all of one`, 'copy it again')
+  throw new UserError(`${what} is not an extension, or is truncated`, 'copy it again')
 }

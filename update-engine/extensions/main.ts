@@ -10,15 +10,15 @@ import { Manager } from './host/manager.ts'
 import { EXTENSIONS_LOCK } from './host/store.ts'
 
 const LOCK = `/${EXTENSIONS_LOCK}`
-const HELP = `extensionctl: lays further packages over the system
+const HELP = `extensionctl: adds packages to the system as overlays
 
-usage: extensionctl list [--json]        what this machine has, and why something is not used
-       extensionctl install NAME|FILE... put extensions in: all of them or none
-       extensionctl remove NAME...       take them away, with their services
-       extensionctl explain NAME|FILE    what is in one
+usage: extensionctl list [--json]        list the extensions, and why any is not in use
+       extensionctl install NAME|FILE... install extensions: all of them or none
+       extensionctl remove NAME...       remove extensions and stop their services
+       extensionctl explain NAME|FILE    show an extension's packages and units
 
-An extension fits one version of the system. Its packages are in /usr as if the system had come with them. By its name it
-comes from where updates come from; an update brings it along.
+An extension fits one version of the system. Its packages are in /usr as if the system had come with them. A NAME is
+downloaded from the update mirror. A system update also updates the installed extensions.
 
 examples:
   sudo extensionctl install nfs
@@ -41,7 +41,7 @@ export async function main(args: string[]): Promise<number> {
   if (verb === 'restore' && operands.length === 0) return await change(() => manager.restore())
   if (verb === 'remove' && operands.length > 0) return await change(() => manager.remove(operands))
   if (verb === 'install' && operands.length > 0) return await install(manager, operands)
-  throw new UserError(`extensionctl does not know '${positionals.join(' ')}'`, 'see extensionctl --help')
+  throw new UserError(`unknown command '${positionals.join(' ')}'`, 'see extensionctl --help')
 }
 
 function parseWords(args: string[]) {

@@ -35,7 +35,7 @@ export function decodeSets(bytes: Uint8Array, what: string): Sets {
     ...(fields.has('chosen') ? { chosen: fields.list('chosen', SYSTEMS_MAX * LEFT_OUT_MAX, read) } : {}),
     systems: new Map(
       systems.names().map(version => {
-        if (!VERSION.test(version)) throw new UserError(`${what}: systems: ${version} is no version`)
+        if (!VERSION.test(version)) throw new UserError(`${what}: systems: invalid version '${version}'`)
         return [version, systems.list(version, LEFT_OUT_MAX, read)]
       }),
     ),

@@ -43,15 +43,18 @@ t.test('a file is believed when it is whole and signed', async t => {
   t.strictSame(await readExtension(path, ROLE), extension)
   const stranger = generateKeyPairSync('ed25519').publicKey
   const other: Role = { keys: new Map([[keyIdOf(stranger), stranger]]), threshold: 1 }
-  await t.rejects(readExtension(path, other), { name: 'UserError', message: /signed by 0 of the keys/ })
+  await t.rejects(readExtension(path, other), {
+    name: 'UserError',
+    message: /has 0 of the 1 required signatures/,
+  })
   const bytes = readFileSync(path)
   const refuse = async (changed: Buffer, message: RegExp) => {
     writeFileSync(path, changed)
     await t.rejects(readExtension(path, ROLE), { name: 'UserError', message })
   }
-  await refuse(Buffer.alloc(0), /is no extension, or not all of one/)
-  await refuse(bytes.subarray(0, -1), /is no extension, or not all of one/)
-  await refuse(bytes.subarray(VERITY_BLOCK), /another length than its document says/)
+  await refuse(Buffer.alloc(0), /is not an extension, or is truncated/)
+  await refuse(bytes.subarray(0, -1), /is not an extension, or is truncated/)
+  await refuse(bytes.subarray(VERITY_BLOCK), /size of .* does not match its document/)
   await refuse(
     Buffer.from(bytes.toString('latin1').replace('signatures', 'signaturez'), 'latin1'),
     /signatures/,

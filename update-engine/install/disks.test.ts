@@ -59,11 +59,11 @@ t.test('a disk that cannot be taken is told with the reason', async t => {
   t.equal(told(idle), 'taken', 'with --overwrite')
   t.match(
     refused(() => takeDisk(disksOf(idle), '/dev/sda3', all)),
-    '/dev/sda3 is a part of a disk',
+    '/dev/sda3 is a partition',
   )
   t.equal(
     refused(() => takeDisk(disksOf(idle), '/dev/sdb', all)),
-    '/dev/sdb is no disk',
+    '/dev/sdb is not a disk',
   )
 })
 
@@ -84,10 +84,10 @@ t.test('the smallest disk that will do is no stick, no disc, and large enough', 
   t.equal(takeSmallest(large, uefi).path, '/dev/nvme0n1')
   t.match(
     refused(() => takeSmallest(disksOf(device('sdc', 'disk', { size: GIB })), need)),
-    /no disk will do: .*sdc is too small/,
+    /no suitable disk: .*sdc is too small/,
   )
   t.match(
     refused(() => takeSmallest([], need)),
-    'there is none in this machine',
+    'disks found: none',
   )
 })

@@ -110,7 +110,7 @@ export function refusalOf(disk: Disk, { size, overwrites, isUefi }: Need): UserE
   if (sectorSize !== SMALL_SECTOR && sectorSize !== LARGE_SECTOR)
     return new UserError(
       `${path} has sectors of ${sectorSize} bytes`,
-      `only disks with sectors of ${SMALL_SECTOR} or ${LARGE_SECTOR} bytes can be started from; some can be set to that`,
+      `only disks with sectors of ${SMALL_SECTOR} or ${LARGE_SECTOR} bytes are bootable; some disks can be reformatted to these sizes`,
     )
   if (sectorSize === LARGE_SECTOR && !isUefi)
     return new UserError(
@@ -121,7 +121,7 @@ export function refusalOf(disk: Disk, { size, overwrites, isUefi }: Need): UserE
     return new UserError(`${path} is too small: it has ${mib(disk.size)} MiB, and ${mib(size)} are needed`)
   if (users.length > 0) return new UserError(`${path} is in use: ${users.join(', ')}`)
   if (holds.length > 0 && !overwrites)
-    return new UserError(`${path} is not empty: ${holds.join(', ')}`, 'to lose all of it say --overwrite')
+    return new UserError(`${path} is not empty: ${holds.join(', ')}`, 'use --overwrite to erase it')
   return undefined
 }
 
@@ -135,8 +135,9 @@ export function takeDisk(disks: readonly Disk[], path: string, need: Need): Disk
   const disk = disks.find(one => one.path === path)
   if (disk === undefined) {
     const whole = disks.find(({ parts }) => parts.includes(path))
-    if (whole !== undefined) throw new UserError(`${path} is a part of a disk`, `name ${whole.path}`)
-    throw new UserError(`${path} is no disk`, `there is ${listOf(disks)}`)
+    if (whole !== undefined)
+      throw new UserError(`${path} is a partition`, `use the whole disk, ${whole.path}`)
+    throw new UserError(`${path} is not a disk`, `disks found: ${listOf(disks)}`)
   }
   const refusal = refusalOf(disk, need)
   if (refusal !== undefined) throw refusal
@@ -156,7 +157,7 @@ export function takeSmallest(disks: readonly Disk[], need: Need): Disk {
     .sort((a, b) => a.sectorSize - b.sectorSize || a.size - b.size || (a.path < b.path ? -1 : 1))
   if (disk !== undefined) return disk
   const reasons = fixed.map(one => refusalOf(one, need)!.message)
-  throw new UserError(`no disk will do: ${reasons.join('; ') || `there is ${listOf(disks)}`}`)
+  throw new UserError(`no suitable disk: ${reasons.join('; ') || `disks found: ${listOf(disks)}`}`)
 }
 
 /** A disk as people recognize it. */
@@ -166,7 +167,7 @@ export function describeDisk({ path, size, identity, holds }: Disk): string {
 }
 
 function listOf(disks: readonly Disk[]): string {
-  return disks.map(({ path }) => path).join(', ') || 'none in this machine'
+  return disks.map(({ path }) => path).join(', ') || 'none'
 }
 
 function mib(bytes: number): number {

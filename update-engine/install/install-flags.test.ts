@@ -19,9 +19,9 @@ t.test('options that people know, and ours', async t => {
   t.strictSame(warnings, ['-d is given more than once; the last value is used'])
   for (const [words, message] of [
     [[], '-d is missing'],
-    [['-d', 'sda', '-c', 'a', '-i', 'b'], '-c and -i: only one'],
-    [['-d', 'sda', '-b', 'http://a', '-f', 'b'], '-b and -f: only one'],
-    [['/dev/sda'], "'/dev/sda' is no flag"],
+    [['-d', 'sda', '-c', 'a', '-i', 'b'], '-c and -i cannot be combined'],
+    [['-d', 'sda', '-b', 'http://a', '-f', 'b'], '-b and -f cannot be combined'],
+    [['/dev/sda'], "unexpected argument '/dev/sda'"],
     [['-d', 'sda', '-C', 'stable'], 'not defined: -C'],
   ] as const)
     t.throws(() => readSettings(words, nothing), { name: 'FlagError', message: new RegExp(message) })

@@ -1,7 +1,7 @@
 import { FlagError, type FlagSpec, parseFlags } from '#lib/cli/flags.ts'
 import { describeFlags } from '#lib/cli/help.ts'
 
-/** Stands for the smallest disk that will do. */
+/** Stands for the smallest suitable disk. */
 export const SMALLEST = 'smallest'
 
 /** The settings from the command line. */
@@ -35,28 +35,28 @@ const FLAGS: readonly FlagSpec[] = [
     names: ['d'],
     type: 'string',
     placeholder: 'DISK',
-    usage: 'the disk, such as /dev/sda; smallest: the smallest one that will do',
+    usage: 'the disk, such as /dev/sda; smallest: the smallest suitable one',
   },
-  { names: ['c'], type: 'string', placeholder: 'FILE', usage: 'its configuration: a file or an address' },
-  { names: ['i'], type: 'string', placeholder: 'FILE', usage: 'the same, as people know it for Ignition' },
+  { names: ['c'], type: 'string', placeholder: 'FILE', usage: 'its configuration: a file or a URL' },
+  { names: ['i'], type: 'string', placeholder: 'FILE', usage: 'the same as -c, for Ignition configs' },
   {
     names: ['b'],
     type: 'string',
     placeholder: 'URL',
     usage: 'folder of orlop-VERSION.install.zst (default: the disc, or orlop.files= of the kernel)',
   },
-  { names: ['f'], type: 'string', placeholder: 'FILE', usage: 'that file itself, when it is here' },
+  { names: ['f'], type: 'string', placeholder: 'FILE', usage: 'a local copy of that file' },
   {
     names: ['V'],
     type: 'string',
     placeholder: 'VERSION',
-    usage: 'ends unless this is the version that runs',
+    usage: 'fails unless this version is running',
   },
   { names: ['n'], type: 'bool', usage: 'copies the files for networkd in /run/systemd/network' },
-  { names: ['y'], type: 'bool', usage: 'checks everything, shows what would be done, and ends' },
-  { names: ['overwrite'], type: 'bool', usage: 'takes a disk that something is on' },
-  { names: ['json'], type: 'bool', usage: 'one object a line, for programs' },
-  { names: ['v'], type: 'bool', usage: 'tells more' },
+  { names: ['y'], type: 'bool', usage: 'checks everything, shows what would be done, and exits' },
+  { names: ['overwrite'], type: 'bool', usage: 'erases a disk that is not empty' },
+  { names: ['json'], type: 'bool', usage: 'prints one JSON object per line' },
+  { names: ['v'], type: 'bool', usage: 'prints more details' },
   { names: ['s'], type: 'bool', usage: '', hidden: true },
   { names: ['unattended'], type: 'bool', usage: '', hidden: true },
   { names: ['help', 'h'], type: 'bool', usage: '', hidden: true },
@@ -70,8 +70,8 @@ usage: sudo orlop-install -d DISK [-c FILE] [flags]
    sudo orlop-install -d /dev/sda -c user-data         does it; then restart
    sudo orlop-install -d smallest -c http://10.0.0.2/user-data
 
-Everything is checked before the first write. The partition table comes last: a disk whose installation was cut
-short starts nothing. coreos-install is the same program.
+Everything is checked before the first write. The partition table comes last: a disk whose installation was
+interrupted does not boot. coreos-install is the same program.
 
 flags:
 `
@@ -96,9 +96,9 @@ export function readSettings(
   const { flags, rest } = parseFlags(FLAGS, words)
   if (flags.on('help')) return undefined
   for (const line of flags.overridden()) warn(line)
-  if (rest.length > 0) throw new FlagError(`'${rest[0]}' is no flag; a disk is named by -d`)
-  if (flags.text('c') !== '' && flags.text('i') !== '') throw new FlagError('-c and -i: only one of them')
-  if (flags.text('b') !== '' && flags.text('f') !== '') throw new FlagError('-b and -f: only one of them')
+  if (rest.length > 0) throw new FlagError(`unexpected argument '${rest[0]}'; name the disk with -d`)
+  if (flags.text('c') !== '' && flags.text('i') !== '') throw new FlagError('-c and -i cannot be combined')
+  if (flags.text('b') !== '' && flags.text('f') !== '') throw new FlagError('-b and -f cannot be combined')
   const unattended = flags.on('unattended')
   const disk = (unattended ? kernel.disk : flags.text('d')) || (flags.on('s') ? SMALLEST : '')
   if (disk === '') throw new FlagError('-d is missing: which disk?')

@@ -33,10 +33,10 @@ t.test('a list that is wrong is told with the member', async t => {
       return (error as Error).message
     }
   }
-  t.match(told({ format: 2 }), 'list: format 2 is not known')
-  t.match(told({ pieces: [sum] }), 'list: 1 pieces do not make 9437184 bytes')
+  t.match(told({ format: 2 }), 'list: unknown format 2')
+  t.match(told({ pieces: [sum] }), 'list: 1 pieces do not add up to 9437184 bytes')
   t.match(told({ pieces: [sum, 7, sum, null, sum] }), 'list: pieces[1] must be')
-  t.match(told({ root: { offset: 5 * MIB, size: MIB } }), 'root does not begin with a piece')
+  t.match(told({ root: { offset: 5 * MIB, size: MIB } }), 'root is not aligned to a piece')
   t.match(told({ state: { offset: 6 * MIB, size: 4 * MIB } }), 'list: state: size must be')
   t.match(told({ file: { name: '../etc', size: 1, sha256: sum } }), 'file: name must be')
 })

@@ -61,10 +61,7 @@ export function decodeInstallList(bytes: Uint8Array, where: string): InstallList
   const fields = new Fields(parseStrict(bytes, where), where)
   const format = fields.integer('format', 1)
   if (format !== FORMAT)
-    throw new UserError(
-      `${where}: format ${format} is not known`,
-      'use the files of one and the same version',
-    )
+    throw new UserError(`${where}: unknown format ${format}`, 'use files of the same version')
   const size = fields.integer('size', PIECE_BYTES)
   const extent = (name: string): Extent => {
     const part = fields.object(name)
@@ -85,9 +82,9 @@ export function decodeInstallList(bytes: Uint8Array, where: string): InstallList
     pieces: fields.list('pieces', PIECES_MAX, readSum),
   }
   checkVersion(list.version, where)
-  if (list.root.offset % PIECE_BYTES !== 0) throw new UserError(`${where}: root does not begin with a piece`)
+  if (list.root.offset % PIECE_BYTES !== 0) throw new UserError(`${where}: root is not aligned to a piece`)
   if (list.pieces.length !== Math.ceil(size / PIECE_BYTES))
-    throw new UserError(`${where}: ${list.pieces.length} pieces do not make ${size} bytes`)
+    throw new UserError(`${where}: ${list.pieces.length} pieces do not add up to ${size} bytes`)
   return list
 }
 

@@ -23,7 +23,7 @@ export function isZeros(piece: Uint8Array): boolean {
 export function unpackPieces(list: InstallList, packed: Uint8Array): Map<number, Buffer> {
   const { name, size, sha256: sum } = list.file
   const wrong = (why: string) =>
-    new UserError(`${name} is not that of version ${list.version}: ${why}`, 'nothing was written')
+    new UserError(`${name} does not match version ${list.version}: ${why}`, 'nothing was written')
   if (packed.length !== size) throw wrong(`it has ${packed.length} bytes, not ${size}`)
   if (sha256(packed) !== sum) throw wrong('its SHA-256 sum differs')
   const indexes = list.pieces.keys().filter(index => originOf(list, index) === 'file')

@@ -103,7 +103,10 @@ function stateOf(disk: Buffer, before: Buffer): string {
 t.test('a piece that is not what the list says is not written', async t => {
   const { bytes, target } = diskOf(image.length)
   const read = async (index: number) => (index === 3 ? Buffer.alloc(PIECE_BYTES) : pieceOf(index))
-  await t.rejects(writeDisk(target, { ...job, read }), { name: 'UserError', message: /^piece 3 is not/ })
+  await t.rejects(writeDisk(target, { ...job, read }), {
+    name: 'UserError',
+    message: /^piece 3 does not match/,
+  })
   t.match(bytes.toString('latin1', 0, 512), 'was cut short. Install it again.')
   t.equal(bytes.readUInt16LE(510), 0xaa55)
 })

@@ -71,8 +71,8 @@ async function readPiece(list: Job['list'], read: Job['read'], index: number): P
   const piece = await read(index)
   if (sha256(piece) !== list.pieces[index])
     throw new UserError(
-      `piece ${index} is not what the list of this version says`,
-      'the disk holds no system now; start this machine again and install anew',
+      `piece ${index} does not match its hash in the install list`,
+      'the disk holds no system now; restart this machine and install again',
     )
   return piece
 }

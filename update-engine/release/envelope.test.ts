@@ -49,23 +49,23 @@ t.test('who has signed', async t => {
     )
   t.strictSame(open([a], 1), PAYLOAD)
   t.strictSame(open([stranger, a, b], 2), PAYLOAD)
-  const one = /^release.json is signed by 1 of the keys that may, and needs 2$/
+  const one = /^release.json has 1 of the 2 required signatures$/
   t.throws(() => open([a], 2), { message: one })
   t.throws(() => open([a, a], 2), { message: one }, 'one key twice is one')
   t.throws(() => open([a, stranger], 2), { message: one })
-  t.throws(() => open([], 1), { message: /signed by 0/ })
+  t.throws(() => open([], 1), { message: /has 0 of the 1 required/ })
   t.throws(() => open([a], 1, undefined, ROOT_TYPE), {
     message: /is of type .*release\+json, not .*root\+json/,
   })
   const otherPayload = Buffer.from('{"type":"release","version":"6.6.6"}').toString('base64')
   const changed = text => text.replace(PAYLOAD.toString('base64'), otherPayload)
-  t.throws(() => open([a], 1, changed), { message: /signed by 0/ })
-  t.throws(() => open([a], 1, text => text.slice(0, -9)), { message: /^release.json is no JSON/ })
+  t.throws(() => open([a], 1, changed), { message: /has 0 of the 1 required/ })
+  t.throws(() => open([a], 1, text => text.slice(0, -9)), { message: /^release.json is not valid JSON/ })
   t.throws(() => open([a], 1, text => text.replace('{', '{"payloadType":"x",')), {
     message: /"payloadType" twice/,
   })
   t.throws(() => open([a], 1, text => text.replace('{', '{"\\u0070ayload":"",')), { message: /twice/ })
-  t.throws(() => open([a], 1, text => text + ' '.repeat(300_000)), { message: /may have 262144/ })
+  t.throws(() => open([a], 1, text => text + ' '.repeat(300_000)), { message: /the limit is 262144/ })
   t.throws(() => open([a], 1, () => '['.repeat(17)), { message: /deeper than 16/ })
 })
 
@@ -90,19 +90,19 @@ t.test('roots follow one another', async t => {
   const first = firstRoot(seal(ROOT_TYPE, rootOf(1, { root: [a, b], threshold: 2 }), [a, b]), 'root 1')
   t.match(first, { version: 1, isForDevelopment: false })
   t.throws(() => firstRoot(seal(ROOT_TYPE, rootOf(1, { root: [a, b], threshold: 2 }), [a]), 'root 1'), {
-    message: /signed by 1 .* needs 2/,
+    message: /has 1 of the 2 required/,
   })
   const next = (version, keys, signers) =>
     nextRoot(first, seal(ROOT_TYPE, rootOf(version, { root: keys, threshold: 2 }), signers), 'root 2')
   t.equal(next(2, [b, c], [a, b, c]).version, 2, 'enough of the old, enough of the new')
-  t.throws(() => next(3, [b, c], [a, b, c]), { message: 'root 2 has version 3, and 2 comes next' })
+  t.throws(() => next(3, [b, c], [a, b, c]), { message: 'root 2 has version 3; expected 2' })
   t.throws(() => next(1, [a, b], [a, b]), { message: /has version 1/ })
   t.throws(
     () => next(2, [c, d], [c, d]),
-    { message: /signed by 0 of the keys that may/ },
+    { message: /has 0 of the 2 required signatures$/ },
     'nobody of the old',
   )
-  t.throws(() => next(2, [c, d], [a, b]), { message: /signed by 0 of its own keys, and needs 2/ })
+  t.throws(() => next(2, [c, d], [a, b]), { message: /has 0 of the 2 required signatures by its own keys/ })
   t.throws(() => firstRoot(seal(ROOT_TYPE, rootOf(1, { root: [a], threshold: 2 }), [a]), 'root 1'), {
     message: /roles: root: threshold must be a whole number from 1 to 1/,
   })
@@ -164,13 +164,13 @@ t.test('a release document names what is wrong in it', async t => {
     [copy => (copy.words = ['$x']), /words\[0\]/],
     [copy => (copy.root.name = '../x'), 'release 1.5.0: root: name must be the name of a file'],
     [copy => (copy.root.name = '..'), /root: name/],
-    [copy => (copy.root.size = 4096), 'release 1.5.0: root.size is not that of 2 blocks'],
+    [copy => (copy.root.size = 4096), 'release 1.5.0: root.size does not equal 2 blocks'],
     [copy => (copy.boot.initrd.size = 1.5), /boot: initrd: size must be a whole number/],
     [copy => (copy.extensions = [1]), 'release 1.5.0: extensions[0] must be an object'],
     [copy => (copy.extensions = [one, one]), 'release 1.5.0: an extension is named twice'],
     [
       copy => (copy.extensions = [{ ...one, extension: { ...extension, version: '1.4.0' } }]),
-      /extensions\[0\]: extension tree is not that of version 1\.5\.0/,
+      /extensions\[0\]: extension tree does not belong to version 1\.5\.0/,
     ],
     [copy => (copy.boot = []), 'release 1.5.0: boot must be an object'],
     [copy => (copy.type = 'channel'), /type must be "release"/],

@@ -39,7 +39,7 @@ export function publicKeyOf(spki: string, where: string): KeyObject {
   } catch {
     // The error is thrown below.
   }
-  throw new UserError(`${where} is no public key of Ed25519`)
+  throw new UserError(`${where} is not an Ed25519 public key`)
 }
 
 /** `signedBytes` returns the bytes to sign. Type and document have length prefixes, so no two pairs collide. */
@@ -101,6 +101,6 @@ export function openEnvelope(bytes: Uint8Array, payloadType: string, role: Role,
     throw new UserError(`${what} is of type ${envelope.payloadType}, not ${payloadType}`)
   const count = countSigners(envelope, role)
   if (count < role.threshold)
-    throw new UserError(`${what} is signed by ${count} of the keys that may, and needs ${role.threshold}`)
+    throw new UserError(`${what} has ${count} of the ${role.threshold} required signatures`)
   return envelope.payload
 }

@@ -101,7 +101,7 @@ export class Fields {
   /** A time in UTC, as text that `Date.parse` reads. */
   time(name: string): string {
     const text = this.text(name, TIME, 'a time in UTC, as 2026-12-18T17:00:00Z')
-    if (Number.isNaN(Date.parse(text))) throw this.#wrong(name, 'a time that there is')
+    if (Number.isNaN(Date.parse(text))) throw this.#wrong(name, 'a valid date and time')
     return text
   }
 

@@ -14,7 +14,7 @@ const DEPTH_MAX = 16
  */
 export function parseStrict(bytes: Uint8Array, what: string): unknown {
   if (bytes.length > DOCUMENT_BYTES_MAX)
-    throw new UserError(`${what} has ${bytes.length} bytes, and may have ${DOCUMENT_BYTES_MAX}`)
+    throw new UserError(`${what} has ${bytes.length} bytes; the limit is ${DOCUMENT_BYTES_MAX}`)
   let text: string
   try {
     text = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(bytes)
@@ -25,7 +25,7 @@ export function parseStrict(bytes: Uint8Array, what: string): unknown {
   try {
     return JSON.parse(text)
   } catch (error) {
-    throw new UserError(`${what} is no JSON: ${printable((error as Error).message)}`)
+    throw new UserError(`${what} is not valid JSON: ${printable((error as Error).message)}`)
   }
 }
 

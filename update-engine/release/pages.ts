@@ -97,11 +97,11 @@ export function encodeIndex(
 /** `decodeHead` parses a head whose hash the caller has verified, and computes page offsets. @throws UserError */
 export function decodeHead(head: Buffer, fileBytes: number, what: string): IndexHead {
   if (head.length < HEAD_BYTES || !head.subarray(0, MAGIC.length).equals(MAGIC))
-    throw new UserError(`${what} is no index of an image`)
+    throw new UserError(`${what} is not an image index`)
   const count = head.readUInt32LE(16)
   const rule = { cutBits: head.readUInt8(12), chunkBlocksMax: head.readUInt8(13) }
   if (rule.cutBits > 16 || rule.chunkBlocksMax === 0)
-    throw new UserError(`${what} cuts in a way that this program does not know`)
+    throw new UserError(`${what} uses an unknown chunking rule`)
   if (head.length !== HEAD_BYTES + count * PAGE_ENTRY_BYTES)
     throw new UserError(`${what} has a head of ${head.length} bytes for ${count} pages`)
   const pages: Page[] = []
@@ -131,7 +131,7 @@ export function decodePage(bytes: Buffer, page: Page, what: string): Chunk[] {
   for (let at = 0; at < bytes.length; at += CHUNK_BYTES)
     chunks.push({ blocks: bytes.readUInt8(at), sha256: bytes.subarray(at + 1, at + CHUNK_BYTES) })
   if (blocksOf(chunks) !== page.blocks || chunks.some(({ blocks }) => blocks === 0))
-    throw new UserError(`${what}: the page at byte ${page.offset} does not have the blocks that it should`)
+    throw new UserError(`${what}: the page at byte ${page.offset} has the wrong number of blocks`)
   return chunks
 }
 

@@ -60,11 +60,11 @@ export function encodePatch({ old, fresh, body }: Patch): Buffer {
 
 /** `decodePatch` reads a patch for an image of `oldBytes`, and checks all limits. @throws UserError */
 export function decodePatch(bytes: Buffer, oldBytes: number, what: string): Patch {
-  if (bytes.length < HEAD_BYTES) throw new UserError(`${what} ends within its head`)
+  if (bytes.length < HEAD_BYTES) throw new UserError(`${what} has a truncated header`)
   const [oldCount, freshCount] = [bytes.readUInt16LE(0), bytes.readUInt16LE(2)]
   const bodyAt = HEAD_BYTES + (oldCount + freshCount) * ROW_BYTES
   if (Math.max(oldCount, freshCount) > PARTS_MAX || bodyAt > bytes.length)
-    throw new UserError(`${what} counts too many parts`)
+    throw new UserError(`${what} has too many parts`)
   const patch: Patch = { old: [], fresh: [], body: bytes.subarray(bodyAt) }
   for (let at = HEAD_BYTES; at < bodyAt; at += ROW_BYTES) {
     const [first, length, kind] = [bytes.readUIntLE(at, 6), bytes.readUInt32LE(at + 6), bytes[at + 10]!]

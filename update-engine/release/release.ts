@@ -138,7 +138,7 @@ function readExtensions(fields: Fields, version: string, what: string): ReleaseE
     const image = readRoot(own.object('image'), where)
     if (extension.version === version && extension.verity.rootHash === image.verity.rootHash)
       return { extension, image }
-    throw new UserError(`${where}: extension ${extension.name} is not that of version ${version}`)
+    throw new UserError(`${where}: extension ${extension.name} does not belong to version ${version}`)
   }
   const extensions = fields.list('extensions', EXTENSIONS_MAX, read)
   const names = new Set(extensions.map(({ extension }) => extension.name))
@@ -165,7 +165,7 @@ function readRoot(fields: Fields, what: string): ReleaseRoot {
     },
   }
   if (root.size !== root.verity.dataBlocks * VERITY_BLOCK)
-    throw new UserError(`${what}: root.size is not that of ${root.verity.dataBlocks} blocks`)
+    throw new UserError(`${what}: root.size does not equal ${root.verity.dataBlocks} blocks`)
   return root
 }
 

@@ -55,7 +55,7 @@ export function decodeRoot(payload: Uint8Array, what: string): Root {
 
 function readKeys(fields: Fields, what: string): Map<string, KeyObject> {
   const ids = fields.names()
-  if (ids.length > KEYS_MAX) throw new UserError(`${what} lists ${ids.length} keys, and may list ${KEYS_MAX}`)
+  if (ids.length > KEYS_MAX) throw new UserError(`${what} lists ${ids.length} keys; the limit is ${KEYS_MAX}`)
   return new Map(
     ids.map(id => {
       const one = fields.object(id)
@@ -94,10 +94,10 @@ export function firstRoot(bytes: Uint8Array, what: string): Root {
 export function nextRoot(current: Root, bytes: Uint8Array, what: string): Root {
   const root = decodeRoot(openEnvelope(bytes, ROOT_TYPE, current.roles.root, what), what)
   if (root.version !== current.version + 1)
-    throw new UserError(`${what} has version ${root.version}, and ${current.version + 1} comes next`)
+    throw new UserError(`${what} has version ${root.version}; expected ${current.version + 1}`)
   const own = root.roles.root
   const count = countSigners(decodeEnvelope(bytes, what), own)
   if (count < own.threshold)
-    throw new UserError(`${what} is signed by ${count} of its own keys, and needs ${own.threshold}`)
+    throw new UserError(`${what} has ${count} of the ${own.threshold} required signatures by its own keys`)
   return root
 }

@@ -13,7 +13,7 @@ export function checkVersion(text: string, where: string): string {
 /** Below 0 when `a` comes before `b`, in the order of semantic versions: 1.5.0-beta.2, 1.5.0-beta.10, 1.5.0, 1.10.0. */
 export function compareVersions(a: string, b: string): number {
   const [x, y] = [VERSION.exec(a), VERSION.exec(b)]
-  if (x === null || y === null) throw new Error(`'${x === null ? a : b}' is no version`)
+  if (x === null || y === null) throw new Error(`invalid version '${x === null ? a : b}'`)
   for (const part of [1, 2, 3]) {
     if (x[part] !== y[part]) return Number(x[part]) - Number(y[part])
   }

@@ -266,7 +266,7 @@ export class Daemon {
       await this.#world.pause(endMs - now, this.#stopping.signal)
       if (this.#stopping.signal.aborted) return
     }
-    this.#refused('the machine was to restart and has not')
+    this.#refused('the requested restart did not happen')
   }
 
   /** Backs off after a refused restart, so that other machines go first. */

@@ -113,7 +113,7 @@ export function decide(facts: Facts): Step {
   const { strategy, need, holding, store, lock } = facts
   if (holding !== undefined && holding.boot !== facts.boot) return afterRestart(facts, holding)
   if (holding?.isByHand === true && isYoung(holding, facts.wallMs))
-    return tryAgain('somebody restarts this machine by locksmithctl')
+    return tryAgain('locksmithctl is restarting this machine')
   const free = (why: string): Step | undefined => holding && { do: 'free', holding, why }
   if (strategy === 'off') return free('the strategy is off') ?? { do: 'end', why: 'the strategy is off' }
   if (need === undefined) {
@@ -152,12 +152,12 @@ function tryAgain(why: string, ms = RETRY_MS_MAX): Wait {
 
 /** `afterRestart` decides the next step when `holding` dates from an earlier boot. */
 function afterRestart({ health, isNoted }: Facts, holding: Holding): Step {
-  if (health === undefined) throw new Error('how the machine is has to be known')
+  if (health === undefined) throw new Error('health is required after a restart')
   const keep = (why: string): Step => tryAgain(`the reboot lock is kept: ${why}`, HEALTH_MS_MAX)
   if (health.trouble !== undefined) return keep(health.trouble)
   const verdict = judge(health, holding)
   if (verdict === 'open') return keep('the update agent has not said yet whether the new version fell back')
-  if (verdict === 'good' || isNoted) return { do: 'free', holding, why: 'the machine is good again' }
+  if (verdict === 'good' || isNoted) return { do: 'free', holding, why: 'the machine is healthy again' }
   return { do: 'note', holding, ...verdict }
 }
 
@@ -195,7 +195,7 @@ function withPeople({ logins, warnedAtMs, nowMs, isUnconfirmed }: Facts, need: N
   const restart: Step = isUnconfirmed ? { do: 'confirm' } : { do: 'reboot', need }
   if (warnedAtMs === undefined) return logins === 0 ? restart : { do: 'warn' }
   const leftMs = warnedAtMs + GRACE_MS - nowMs
-  return leftMs > 0 ? wait(leftMs, 'people are logged in and have five minutes') : restart
+  return leftMs > 0 ? wait(leftMs, 'waiting five minutes for logged-in users') : restart
 }
 
 function isYoung({ at }: Holding, wallMs: number): boolean {

@@ -34,8 +34,8 @@ export const FLAGS: readonly FlagSpec[] = [
     placeholder: 'URL',
     default: DEFAULT_ENDPOINTS,
   }),
-  text('etcd-cafile', 'authorities whose servers are trusted (PEM)', { placeholder: 'file' }),
-  text('etcd-certfile', 'certificate to show to etcd (PEM)', { placeholder: 'file' }),
+  text('etcd-cafile', 'trusted CA certificates (PEM)', { placeholder: 'file' }),
+  text('etcd-certfile', 'client certificate for etcd (PEM)', { placeholder: 'file' }),
   text('etcd-keyfile', 'private key of that certificate (PEM)', { placeholder: 'file' }),
   text('etcd-username', 'user of etcd', { placeholder: 'name' }),
   text('etcd-password', 'its password'),
@@ -100,6 +100,6 @@ function parseEndpoint(word: string): string {
   const full = /^[a-z][a-z0-9+.-]*:\/\//i.test(trimmed) ? trimmed : `http://${trimmed}`
   const url = URL.parse(full)
   if (url === null || url.hostname === '' || !/^https?:$/.test(url.protocol))
-    throw new UserError(`-endpoint ${JSON.stringify(word)} is no http or https URL`)
+    throw new UserError(`-endpoint ${JSON.stringify(word)} is not an http or https URL`)
   return full.replace(/\/+$/, '')
 }

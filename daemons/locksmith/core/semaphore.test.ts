@@ -53,7 +53,7 @@ t.test('what is no lock is named with its key', t => {
     '{"holders":[1]}',
     '{"holders":"a"}',
   ])
-    t.throws(() => decodeSemaphore(text, KEY), /^\/k holds no reboot lock/, text)
+    t.throws(() => decodeSemaphore(text, KEY), /^\/k is not a valid reboot lock/, text)
   t.strictSame(decodeSemaphore('{}', KEY), { semaphore: 0, max: 0, holders: null })
   t.end()
 })

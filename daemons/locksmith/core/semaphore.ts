@@ -41,8 +41,8 @@ export function encodeSemaphore({ semaphore, max, holders }: Semaphore): string 
 export function decodeSemaphore(text: string, key: string): Semaphore {
   const wrong = (): UserError =>
     new UserError(
-      `${key} holds no reboot lock: ${JSON.stringify(text.slice(0, 80))}`,
-      `remove it by "etcdctl rm ${key}", and it is made anew`,
+      `${key} is not a valid reboot lock: ${JSON.stringify(text.slice(0, 80))}`,
+      `remove it with "etcdctl rm ${key}", and it is recreated`,
     )
   let value: unknown
   try {

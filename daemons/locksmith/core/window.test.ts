@@ -50,11 +50,11 @@ t.test('what is no window', t => {
     ['foo 14:00', '1h', /start/],
     ['sat 14:00 1', '1h', /start/],
     ['sat', '1h', /start/],
-    ['sat 14:00', '1j', /length "1j" is no duration/],
+    ['sat 14:00', '1j', /invalid length "1j", expected a duration/],
     ['sat 14:00', '-1h', /length/],
     ['14:00', '0', /length/],
-    ['14:00', '24h', /leaves no time outside/],
-    ['sat 14:00', '168h', /leaves no time outside/],
+    ['14:00', '24h', /would never close/],
+    ['sat 14:00', '168h', /would never close/],
   ]
   for (const [start, length, message] of wrong) t.throws(() => parseWindow(start, length), message, start)
   t.end()

@@ -34,14 +34,18 @@ const START = /^\s*(?:(sun|mon|tue|wed|thu|fri|sat)[a-z]*\s+)?0*(\d{1,2}):0*(\d{
 export function parseWindow(start: string, length: string): RebootWindow {
   const [, name, hour, minute] = START.exec(start) ?? []
   if (hour === undefined || Number(hour) > 23 || Number(minute) > 59)
-    throw new UserError(`reboot window: the start ${JSON.stringify(start)} is no "HH:MM" or "Thu HH:MM"`)
+    throw new UserError(
+      `reboot window: invalid start ${JSON.stringify(start)}, expected "HH:MM" or "Thu HH:MM"`,
+    )
   const lengthMs = parseDuration(length)
   if (lengthMs === undefined || !(lengthMs > 0))
-    throw new UserError(`reboot window: the length ${JSON.stringify(length)} is no duration such as 1h30m`)
+    throw new UserError(
+      `reboot window: invalid length ${JSON.stringify(length)}, expected a duration such as 1h30m`,
+    )
   const day = name === undefined ? undefined : DAYS.indexOf(name.toLowerCase())
   if (lengthMs >= (day === undefined ? DAY_MS : 7 * DAY_MS))
     throw new UserError(
-      `reboot window: a length of ${length} leaves no time outside`,
+      `reboot window: a length of ${length} would never close`,
       `it must be less than ${day === undefined ? 'a day' : 'a week'}`,
     )
   return { day, hour: Number(hour), minute: Number(minute), lengthMs }

@@ -40,12 +40,12 @@ export const COMMANDS: readonly Command[] = [
     name: 'reboot',
     summary: 'Restart this machine as soon as it has the reboot lock.',
     operands: '',
-    description: ['The lock is given back by locksmithd when the machine is good again.'],
+    description: ['locksmithd releases the lock when the machine is healthy again.'],
     run: reboot,
   },
   {
     name: 'retry',
-    summary: 'Let machines restart into a version again that fell back.',
+    summary: 'Allow restarts into a version that fell back.',
     operands: '<version>',
     description: ['A version that a machine fell back from is not tried on others; see status.'],
     run: retry,
@@ -76,7 +76,7 @@ export const COMMANDS: readonly Command[] = [
   },
   {
     name: 'unlock',
-    summary: 'Give the reboot lock of this machine or another one back.',
+    summary: 'Release the reboot lock of this machine or another one.',
     operands: '[machine-id]',
     description: ['For a machine that will not come back. One that does frees it by itself.'],
     run: call => holding(call, 'unlocking', (lock, id) => lock.unlock(id)),
@@ -135,8 +135,8 @@ async function retry(call: Call): Promise<number> {
   return await using(call, 'forgetting a failure', async lock => {
     if (!(await lock.retry(version)))
       throw new UserError(
-        `version ${version} fell back nowhere`,
-        '"locksmithctl status" lists those that did',
+        `no failure is recorded for version ${version}`,
+        '"locksmithctl status" lists the failed versions',
       )
   })
 }

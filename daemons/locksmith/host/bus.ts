@@ -49,7 +49,7 @@ async function onBus<T>(env: Environment, what: string, use: (bus: BusConnection
 
 /** `reboot` asks logind for a restart, without interactive authorization. */
 export async function reboot(env: Environment): Promise<void> {
-  await onBus(env, 'logind does not restart the machine', async bus => {
+  await onBus(env, 'cannot restart through logind', async bus => {
     await bus.call({ ...LOGIND, member: 'Reboot', signature: 'b', body: [NO_QUESTIONS] })
   })
 }

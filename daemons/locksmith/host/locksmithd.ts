@@ -17,7 +17,7 @@ const ALL_FLAGS: readonly FlagSpec[] = [
     names: ['update-conf'],
     type: 'string',
     placeholder: 'files',
-    usage: 'read settings from these files too; commas between, the first wins',
+    usage: 'read settings from these files too; comma-separated, the first wins',
   },
   { names: ['help', 'h'], type: 'bool', usage: 'this text' },
 ]
@@ -26,8 +26,8 @@ const HELP = `locksmithd: restarts this machine for an update when the others of
 usage: locksmithd [flags]
 
 It is started when an update waits for the restart, and ends when there is nothing to wait for. REBOOT_STRATEGY in
-/etc/coreos/update.conf says how; each flag can be set by a variable, -etcd-cafile by LOCKSMITHD_ETCD_CAFILE. People use
-locksmithctl.
+/etc/coreos/update.conf says how; each flag can be set by a variable, -etcd-cafile by LOCKSMITHD_ETCD_CAFILE. To manage
+the lock, use locksmithctl.
 
 flags:
 `
@@ -88,7 +88,7 @@ async function strategyOf({ strategy }: Config): Promise<Strategy> {
   if (strategy !== 'best-effort') return strategy
   const { units } = await lookAtUnits(process.env, ['etcd.service'])
   const found = units[0]?.state === 'inactive' ? 'reboot' : 'etcd-lock'
-  process.stderr.write(`locksmithd: the strategy best-effort is gone, and counts as ${found} here\n`)
+  process.stderr.write(`locksmithd: the strategy best-effort is obsolete, and is treated as ${found} here\n`)
   return found
 }
 

@@ -93,7 +93,7 @@ export class LocalMachine implements RestartingMachine {
     await mkdir(folder, { recursive: true, mode: 0o700 })
     await using file = await open(`${folder}/lock`, 'a', 0o600)
     if (!(await lockFile(file, ALONE_SECONDS_MAX)))
-      throw new UserError('another locksmith takes or frees the lock of this machine', 'try again')
+      throw new UserError("another locksmith process is changing this machine's lock", 'try again')
     return await work()
   }
 

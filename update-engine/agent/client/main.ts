@@ -10,8 +10,8 @@ import { BUS_NAME, INTERFACE, OBJECT } from '../bus.ts'
 import { describeStatus, type Status } from '../status.ts'
 
 const FLAGS: readonly FlagSpec[] = [
-  { names: ['status'], type: 'bool', usage: 'print what the agent does' },
-  { names: ['json'], type: 'bool', usage: 'with -status: all that is known, as JSON' },
+  { names: ['status'], type: 'bool', usage: "print the agent's status" },
+  { names: ['json'], type: 'bool', usage: 'with -status: all details, as JSON' },
   { names: ['check_for_update'], type: 'bool', usage: 'look for an update, and do not wait' },
   {
     names: ['scheduled'],
@@ -24,7 +24,7 @@ const FLAGS: readonly FlagSpec[] = [
     names: ['target'],
     type: 'string',
     placeholder: 'VERSION',
-    usage: 'with -update: this version, or 1.4. for those that begin so',
+    usage: 'with -update: this version, or a prefix such as 1.4.',
   },
   { names: ['allow-downgrade'], type: 'bool', usage: 'with -update and -target: a lower version too' },
   {
@@ -74,7 +74,8 @@ export async function main(args: string[]): Promise<number> {
     process.stdout.write(`${HELP}${describeFlags(FLAGS).join('\n')}\n`)
     return 0
   }
-  if (rest.length > 0) throw new UserError(`'${rest[0]}' is no flag`, 'see update_engine_client -help')
+  if (rest.length > 0)
+    throw new UserError(`unexpected argument '${rest[0]}'`, 'see update_engine_client -help')
   noteIgnored(flags)
   const places = busPlaces(process.env, process.getuid!(), false).filter(({ isPeer }) => !isPeer)
   const bus = await connectBus(places)
@@ -137,7 +138,7 @@ class Client {
           `update_engine does not answer: ${error.message}`,
           'see journalctl -u update-engine',
         )
-      if (error.errorName.endsWith('.AccessDenied')) throw new UserError('this is for root only', 'use sudo')
+      if (error.errorName.endsWith('.AccessDenied')) throw new UserError('only root can do this', 'use sudo')
       throw new UserError(error.message)
     }
   }
@@ -180,7 +181,7 @@ class Client {
       note(`Got status update: ${time}, ${Number(progress).toFixed(6)}, ${operation}, ${version}, ${size}`)
     })
     await new Promise<void>(resolve => this.#bus.onClose(resolve))
-    throw new UserError('the system bus has gone')
+    throw new UserError('the connection to the system bus was closed')
   }
 }
 

@@ -54,8 +54,8 @@ export async function assemble(assembly: Assembly): Promise<void> {
   if (rootHash !== verity.rootHash)
     throw new UpdateError(
       'readBack',
-      `the image came out with the root hash ${rootHash}, not ${verity.rootHash}`,
-      'the release is broken, and has to be made anew',
+      `the assembled image has the root hash ${rootHash}, not ${verity.rootHash}`,
+      'the release is broken and must be rebuilt',
     )
   await writeFully(target, tree, verity.dataBlocks * VERITY_BLOCK)
   await target.datasync()

@@ -87,7 +87,7 @@ export class Body {
       let received = 0
       for await (const piece of pieces) {
         received += piece.length
-        if (received > 2 * unpacked + PACKING_BYTES_MAX) throw new UserError('comes as invalid gzip')
+        if (received > 2 * unpacked + PACKING_BYTES_MAX) throw new UserError('has invalid gzip encoding')
         yield piece
       }
     }
@@ -98,7 +98,7 @@ export class Body {
         yield piece
       }
     } catch (error) {
-      throw errorCode(error)?.startsWith('Z_') ? new UserError('comes as invalid gzip') : error
+      throw errorCode(error)?.startsWith('Z_') ? new UserError('has invalid gzip encoding') : error
     }
   }
 }

@@ -47,7 +47,11 @@ export async function writeBootFiles(
   await write('initrd', readPieces(supply.pathOf('initrd')))
   for (const name of BOOT_NAMES)
     if (files.get(name) !== release.boot[name].sha256)
-      throw new UpdateError('readBack', `${supply.pathOf(name)} has changed meanwhile`, 'the disk is failing')
+      throw new UpdateError(
+        'readBack',
+        `${supply.pathOf(name)} changed after it was verified`,
+        'the disk is failing',
+      )
   await write('checksums', [Buffer.from(encodeChecksum(checksum))])
   await write('slot.cfg', [config])
   const { signatures } = release
@@ -68,7 +72,7 @@ async function checkRoom(folder: string, sizes: readonly number[]): Promise<void
     throw new UpdateError(
       'bootFull',
       `the boot partition has room for ${bavail * bsize} bytes, and ${needed} are needed`,
-      'somebody has put files there: take them away',
+      'remove the files that do not belong there',
     )
 }
 
@@ -94,7 +98,7 @@ export async function checkBootFiles({ folder }: Esp, slot: SlotName, files: Boo
     if ((await hashFile(join(folder, slot, name))) !== sha256)
       throw new UpdateError(
         'readBack',
-        `${name} of slot ${slot} reads back otherwise than it was written`,
+        `${name} of slot ${slot} differs from what was written`,
         'the disk is failing',
       )
   }

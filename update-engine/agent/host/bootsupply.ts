@@ -76,7 +76,7 @@ export class BootSupply {
       await fromAny(this.#source, async mirror => {
         if (await this.#fill(mirror, name, await this.#findWrong(name, gaps))) return true
         const path = this.#remotePath(this.#release.boot[name].name)
-        throw new UpdateError('chunk', `${mirror.name}/${path} is not the file of the release`, REFILL)
+        throw new UpdateError('chunk', `${mirror.name}/${path} does not match the release's hash`, REFILL)
       })
     }
   }

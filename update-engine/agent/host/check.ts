@@ -1,7 +1,7 @@
 import type { Release } from '../../release/release.ts'
 import { compareVersions } from '../../release/version.ts'
 import { chooseSlot } from '../../slots/choice.ts'
-import { beginInstall } from '../../slots/state.ts'
+import { beginInstall, otherSlot } from '../../slots/state.ts'
 import { decide, type Facts, type Request, type Step, type Trouble, wishOf } from '../decide.ts'
 import type { Installed } from '../judgement.ts'
 import { withRevoked } from '../revoked.ts'
@@ -243,7 +243,7 @@ export class Check {
     const [release, { source }] = [this.#release!, supplier]
     const { version } = release
     const begun = performance.now()
-    log(`installing version ${version} into the slot beside ${running.slot}`)
+    log(`installing version ${version} into slot ${otherSlot(running.slot)}`)
     await store.setNeedReboot(undefined)
     await board.set({
       operation: 'UPDATE_AVAILABLE',

@@ -39,7 +39,7 @@ export function extensionsFor(
     throw new UpdateError(
       'extension',
       `version ${version} waits: there is no extension ${names.join(', ')} for it, which this machine has`,
-      `it is taken when there is one, or after \`extensionctl remove ${names.join(' ')}\``,
+      `the update proceeds once it is released, or after \`extensionctl remove ${names.join(' ')}\``,
     )
   return extensions.filter(({ extension }) => set.some(({ name }) => name === extension.name))
 }

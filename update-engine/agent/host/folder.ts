@@ -19,7 +19,7 @@ export class FolderSource implements Source {
     if (file === undefined) return undefined
     const { size } = await file.stat()
     if (size > bytesMax)
-      throw new UpdateError('transfer', `${place} has ${size} bytes, and may have ${bytesMax}`)
+      throw new UpdateError('transfer', `${place} has ${size} bytes; the limit is ${bytesMax}`)
     return await file.readFile()
   }
 

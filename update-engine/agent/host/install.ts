@@ -70,7 +70,7 @@ export async function install(installation: Installation): Promise<void> {
   if (problem !== undefined)
     throw new UpdateError(
       'readBack',
-      `slot ${slot} reads back otherwise than it was written: ${problem}`,
+      `slot ${slot} differs from what was written: ${problem}`,
       'the disk is failing',
     )
   await machine.withEsp('ro', esp => checkBootFiles(esp, slot, files))
@@ -87,7 +87,7 @@ async function checkRoom(target: FileHandle, slot: SlotName, { root, version }: 
     throw new UpdateError(
       'tooSmall',
       `version ${version} needs ${needed} bytes, and slot ${slot} has ${room}`,
-      'install this machine anew; its STATE can stay',
+      'reinstall this machine; its STATE can stay',
     )
 }
 

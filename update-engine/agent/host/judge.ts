@@ -77,16 +77,16 @@ async function conclude(
     await store.saveMemory({ ...memory, rollbackIndex, installed: undefined, previous })
   } else if (verdict === 'fell-back') {
     const reason = (await readBootFailure(machine, version)) ?? 'it did not reach userspace'
-    log(`version ${version} was given up, and is not taken again: ${reason}`)
+    log(`version ${version} failed to boot, and is not installed again: ${reason}`)
     await store.saveOutcome({ outcome: 'fell-back', version, reason, at })
     await store.saveMemory(withFailed(memory, { version, at, reason }))
   } else if (verdict === 'unfinished') {
     await store.setNeedReboot(undefined)
-    log(`version ${version} was not installed to the end`)
+    log(`the installation of version ${version} was interrupted`)
     await store.saveMemory({ ...memory, installed: undefined })
   } else if (verdict === 'passed-over') {
     await store.setNeedReboot(undefined)
-    const why = `version ${version} is in slot ${installed.slot}; somebody chose the other one`
+    const why = `version ${version} is in slot ${installed.slot}; the other slot was chosen by hand`
     log(why)
     await store.saveMemory({ ...withLeft(memory, version, 'went-back', at), installed: undefined })
     await store.setCancelled({ version, why })

@@ -59,10 +59,7 @@ export class Machine {
     const boot = parseKernelCommandLine(await readFile(this.path('proc/cmdline'), 'utf8'))
     const { slot, rootHash, dataBlocks } = boot
     if (slot === undefined || rootHash === undefined || dataBlocks === undefined)
-      throw new UserError(
-        'this machine runs from memory',
-        'it gets another version by being started with one',
-      )
+      throw new UserError('this machine runs from memory', 'to update it, boot it with another version')
     return {
       slot,
       rootHash,

@@ -177,7 +177,7 @@ export class WebMirror implements Source {
     try {
       if (await body.isPage()) throw this.#page(reading.path)
       if (++reading.passes > PASSES_MAX)
-        throw this.#noRanges(reading.path, `and the whole file was begun ${PASSES_MAX} times`)
+        throw this.#noRanges(reading.path, `and the download was restarted ${PASSES_MAX} times`)
     } catch (error) {
       body.close()
       throw error
@@ -192,9 +192,9 @@ export class WebMirror implements Source {
     const end = range.offset + range.length
     const skip = range.offset - whole.position
     if (skip > 0 && settings.downloadMax > 0 && meter.fetched + skip + range.length > settings.downloadMax)
-      throw this.#noRanges(path, 'and whole files take more than DOWNLOAD_MAX')
+      throw this.#noRanges(path, 'and whole files exceed DOWNLOAD_MAX')
     if (skip > PROBE_SKIP_BYTES)
-      warn(`${this.name}/${path} comes whole, since the server does not give parts of it`)
+      warn(`${this.name}/${path} is downloaded in full, since the server ignores range requests`)
     try {
       const bytes = await whole.take(range)
       if (bytes === undefined) throw this.#short(path, end)
@@ -277,15 +277,15 @@ export class WebMirror implements Source {
   }
 
   #short(path: string, end: number): UpdateError {
-    const hint = 'the mirror has a part of it only: copy it there again'
+    const hint = "the mirror's copy is truncated: copy it there again"
     return new UpdateError('transfer', `${this.name}/${path} ends before byte ${end}`, hint)
   }
 
   #noRanges(path: string, consequence: string): UpdateError {
     return new UpdateError(
       'noRanges',
-      `${this.name}/${path}: the server does not give parts of files, ${consequence}`,
-      'serve releases by one that knows ranges, such as nginx, Caddy or Apache',
+      `${this.name}/${path}: the server does not support range requests, ${consequence}`,
+      'use a server that does, such as nginx, Caddy or Apache',
     )
   }
 }

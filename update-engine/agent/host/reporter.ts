@@ -117,7 +117,7 @@ export class Reporter {
       return true
     } catch (error) {
       if (!(error instanceof UserError || error instanceof ClientError)) throw error
-      this.#log(`${placeOf(this.#settings.server)} was not told: ${error.message}`)
+      this.#log(`cannot report to ${placeOf(this.#settings.server)}: ${error.message}`)
       return false
     }
   }
@@ -179,7 +179,10 @@ export class Reporter {
     if (cancelled !== undefined) return { events: [cancelEvent(cancelled)], told }
     // Some servers make no more offers to a machine that they believe is still updating.
     if (isTaking && memory.installed === undefined)
-      return { events: [eventOf('failed', { errorCode: CODES.transfer, reason: 'it was cut off' })], told }
+      return {
+        events: [eventOf('failed', { errorCode: CODES.transfer, reason: 'it was interrupted' })],
+        told,
+      }
     if ((await this.#machine.read(TOLD)) !== undefined) return { events: [], told: async () => {} }
     return { events: [eventOf('good', { previousVersion: NO_VERSION })], told }
   }

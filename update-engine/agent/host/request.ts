@@ -6,10 +6,10 @@ const OPTIONS = ['from', 'target', ...SWITCHES]
 
 /** `readRequest` parses the options of `AttemptUpdateWith`, which only root may call, or says why they are invalid. */
 export function readRequest({ signature, body }: Message): Request | string {
-  if (signature !== 'a{ss}') return 'a dictionary of texts is wanted'
+  if (signature !== 'a{ss}') return 'expected a dictionary of strings'
   const words = new Map<string, string>()
   for (const [name, value] of body[0] as [string, string][]) {
-    if (!OPTIONS.includes(name)) return `unknown option "${name}": there are ${OPTIONS.join(', ')}`
+    if (!OPTIONS.includes(name)) return `unknown option "${name}": expected ${OPTIONS.join(', ')}`
     if (words.has(name)) return `${name} is given twice`
     if (value === '') return `${name} is empty`
     if (SWITCHES.includes(name) && value !== 'true' && value !== 'false')

@@ -133,10 +133,10 @@ export class UpdateService {
       case 'ResetStatus':
         // A check beside a waiting update is short, and the reset runs after it.
         if (this.#engine.isBusy && this.#engine.status.operation !== 'UPDATED_NEED_REBOOT')
-          return { name: `${BUS_NAME}.Busy`, text: 'an update is being looked for or installed' }
+          return { name: `${BUS_NAME}.Busy`, text: 'a check or an installation is in progress' }
         return void (await this.#engine.reset())
       default:
-        return { name: `${BUS}.Error.UnknownMethod`, text: `there is no method ${message.member}` }
+        return { name: `${BUS}.Error.UnknownMethod`, text: `unknown method ${message.member}` }
     }
   }
 

@@ -100,7 +100,7 @@ export class Store implements Trust {
       return decodeMemory(bytes.toString('utf8'), path)
     } catch (error) {
       if (!(error instanceof UserError)) throw error
-      this.#warn(`${error.message}; begun anew`)
+      this.#warn(`${error.message}; starting with an empty state`)
       return NO_MEMORY
     }
   }

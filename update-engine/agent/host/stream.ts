@@ -21,7 +21,7 @@ export class ChunkStream {
     this.#parts = new ReadAhead(source, path, ranges, range =>
       fetchChecked(source, path, groups.get(range)!, {
         code: 'chunk',
-        describe: offset => `the bytes from ${offset} on are not those of the release`,
+        describe: offset => `the chunk at byte ${offset} does not match the release's hash`,
       }),
     )
     this.bytesAhead = ranges.reduce((sum, { length }) => sum + length, 0)
@@ -31,7 +31,7 @@ export class ChunkStream {
   async take(chunk: Wanted): Promise<Buffer> {
     let part = this.#parts.first
     for (; part !== undefined && !holds(part, chunk); part = this.#parts.first) this.#parts.drop()
-    if (part === undefined) throw new Error(`nobody has asked for byte ${chunk.offset}`)
+    if (part === undefined) throw new Error(`byte ${chunk.offset} was not requested`)
     const at = chunk.offset - part.offset
     return (await part.bytes).subarray(at, at + chunk.blocks * VERITY_BLOCK)
   }

@@ -63,7 +63,7 @@ async function readHead(source: Source, { folder, root }: Image): Promise<IndexH
   if (head.blocks !== root.verity.dataBlocks)
     throw new UpdateError(
       'index',
-      `${what} is of ${head.blocks} blocks, the release of ${root.verity.dataBlocks}`,
+      `${what} lists ${head.blocks} blocks, but the release has ${root.verity.dataBlocks}`,
     )
   return head
 }

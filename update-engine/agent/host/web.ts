@@ -99,7 +99,7 @@ export class WebSource implements Source {
 
   async any<T>(use: Use<T>): Promise<T> {
     const roundsMax = (mirror: WebMirror): number => (mirror.hasAnswered ? ROUNDS_MAX : ROUNDS_OF_CHECK_MAX)
-    const results = await this.#insist(roundsMax, async (mirrors, failures) => {
+    const results = await this.#withRetries(roundsMax, async (mirrors, failures) => {
       let lacking: T[] = []
       for (const mirror of mirrors) {
         // An optional file is not worth a timeout.
@@ -114,7 +114,7 @@ export class WebSource implements Source {
   }
 
   async each<T>(use: Use<T>): Promise<T[]> {
-    return await this.#insist(
+    return await this.#withRetries(
       () => ROUNDS_OF_CHECK_MAX,
       async (mirrors, failures) => {
         const asked = this.#mirrors.filter(mirror => mirrors.includes(mirror))
@@ -129,8 +129,8 @@ export class WebSource implements Source {
     )
   }
 
-  /** `#insist` plays rounds until one has a result. Only mirrors whose failure may pass are asked again. */
-  async #insist<T>(
+  /** `#withRetries` runs rounds until one has a result. Only mirrors whose failure may pass are asked again. */
+  async #withRetries<T>(
     roundsMax: (mirror: WebMirror) => number,
     play: (mirrors: WebMirror[], failures: Failures) => Promise<T[]>,
   ): Promise<T[]> {
@@ -183,8 +183,7 @@ export class WebSource implements Source {
       return [result]
     } catch (error) {
       if (!(error instanceof UpdateError)) throw error
-      if (this.#signal.aborted)
-        throw new UpdateError('transfer', `${mirror.name}: the request was called off`)
+      if (this.#signal.aborted) throw new UpdateError('transfer', `${mirror.name}: the request was cancelled`)
       failures.set(mirror, error)
       this.#queue.delete(mirror)
       this.#queue.add(mirror)

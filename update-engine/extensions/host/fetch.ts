@@ -41,7 +41,7 @@ export async function fetchByName(
   const mirrors = mirrorsOf(settings, undefined)
   if (mirrors.length === 0)
     throw new UserError(
-      `nobody says where extension ${names[0]} is`,
+      `no mirror is set for extension ${names[0]}`,
       'set MIRROR in /etc/coreos/update.conf, or name a file',
     )
   const { version } = await machine.running()
@@ -96,5 +96,8 @@ async function readOwnRelease(source: Source, root: Root, version: string): Prom
     decodeRelease(openEnvelope(envelope, RELEASE_TYPE, root.roles.release, what), what),
   )
   if (release.version === version && release.arch === ARCH) return release
-  throw new UpdateError('releaseSignature', `${what} is of version ${release.version} for ${release.arch}`)
+  throw new UpdateError(
+    'releaseSignature',
+    `${what} describes version ${release.version} for ${release.arch}`,
+  )
 }

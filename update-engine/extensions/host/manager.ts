@@ -134,7 +134,7 @@ export class Manager {
     }
     await this.#record(sets === stored ? undefined : sets)
     for (const { name } of missingIn(sets, version))
-      this.#warn(`extension ${name} is not here for version ${version}`)
+      this.#warn(`extension ${name} is not installed for version ${version}`)
     const set = usedBy(sets, version)
     if (set.length === 0) return
     const wanted = (await isEarlyBoot()) ? undefined : await listWanted()
@@ -230,7 +230,7 @@ export class Manager {
       for (const other of set) {
         const clash = one === other ? undefined : await clashOf(folderOf(one), folderOf(other))
         if (clash !== undefined)
-          throw new UserError(`extensions ${one.name} and ${other.name} bring different files /${clash}`)
+          throw new UserError(`extensions ${one.name} and ${other.name} conflict in /${clash}`)
       }
   }
 

@@ -14,7 +14,7 @@ export async function readExtension(path: string, role: Role): Promise<Extension
   const envelope = await readAt(file, size - TRAILER_BYTES - bytes, bytes)
   const extension = decodeExtension(openEnvelope(envelope, EXTENSION_TYPE, role, path), path)
   if (imageBytes(extension.verity) + bytes + TRAILER_BYTES === size) return extension
-  throw new UserError(`${path} has another length than its document says`, 'copy it again')
+  throw new UserError(`the size of ${path} does not match its document`, 'copy it again')
 }
 
 /** The fault in the content of an extension's file; undefined when it is whole. */

@@ -45,14 +45,14 @@ function judge(place: string, findings: readonly Finding[], warn: (line: string)
   for (const finding of findings) if (finding.severity === 'warning') warn(shown(finding))
   const [first, ...more] = errors
   if (first === undefined) return
-  const rest = more.length > 0 ? `, and ${more.length} more: coreos-cloudinit --validate tells them` : ''
+  const rest = more.length > 0 ? `, and ${more.length} more: coreos-cloudinit --validate lists them` : ''
   throw new UserError(`${shown(first)}${rest}`, 'nothing was written')
 }
 
 /** The files that this system was given or made for its network. */
 export async function readNetworkFiles(): Promise<StateFile[]> {
   const names = await namesIn(NETWORK.from)
-  if (names.length === 0) throw new UserError(`-n: ${NETWORK.from} has no files`, 'leave -n away')
+  if (names.length === 0) throw new UserError(`-n: ${NETWORK.from} has no files`, 'omit -n')
   return await Promise.all(
     names.map(async name => ({
       path: `${NETWORK.to}/${name}`,

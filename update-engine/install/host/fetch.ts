@@ -27,21 +27,21 @@ export function isAddress(word: string): boolean {
 
 /** Fetches a file into memory. The machine's own certificate authorities are trusted for https. @throws UserError */
 export async function fetchFile(url: string, bytesMax: number, pause: Pause = sleep): Promise<Buffer> {
-  return await insist(url, 'GET', bytesMax, pause)
+  return await withRetries(url, 'GET', bytesMax, pause)
 }
 
 /** Reports completion to a URL. @throws UserError */
 export async function post(url: string, pause: Pause = sleep): Promise<void> {
-  await insist(url, 'POST', ANSWER_BYTES_MAX, pause)
+  await withRetries(url, 'POST', ANSWER_BYTES_MAX, pause)
 }
 
-async function insist(url: string, method: string, bytesMax: number, pause: Pause): Promise<Buffer> {
+async function withRetries(url: string, method: string, bytesMax: number, pause: Pause): Promise<Buffer> {
   const place = withoutSecrets(url)
   if (!URL.canParse(url)) throw new UserError(`${place}: invalid URL`)
   const agent = new ClientAgent({ proxyEnvironment: proxiesOf(process.env) })
   try {
     for (let retries = 0; ; retries++) {
-      const answer = await ask(url, method, bytesMax, agent).catch((error: Error) => {
+      const answer = await attempt(url, method, bytesMax, agent).catch((error: Error) => {
         if (error instanceof UserError) throw new UserError(`${place}: ${error.message}`)
         const fault = certificateFault(error)
         if (fault !== undefined) throw new UserError(`${place}: ${fault}`, CERTIFICATE_HINT)
@@ -56,8 +56,8 @@ async function insist(url: string, method: string, bytesMax: number, pause: Paus
   }
 }
 
-/** `ask` makes one attempt. It returns the body, or a problem that may pass. */
-async function ask(
+/** `attempt` returns the body, or a problem that may pass. */
+async function attempt(
   url: string,
   method: string,
   bytesMax: number,

@@ -43,7 +43,7 @@ export async function findPieces(
 ): Promise<Place> {
   if (named !== undefined) return { name: named, read: () => readFile(named) }
   if (base !== undefined) {
-    if (!isAddress(base)) throw new UserError(`${base} is no address`, 'write it as http://10.0.0.2:8080')
+    if (!isAddress(base)) throw new UserError(`invalid URL '${base}'`, 'write it as http://10.0.0.2:8080')
     const url = `${base.replace(/\/+$/, '')}/${file.name}`
     return { name: withoutSecrets(url), read: () => fetchFile(url, file.size) }
   }

@@ -71,7 +71,8 @@ async function putFiles(device: string, files: readonly StateFile[], folder: str
   const commands: string[] = []
   const made = new Set<string>()
   for (const [index, { path, bytes, mode }] of files.entries()) {
-    if (!PATH.test(path)) throw new UserError(`${path}: no such name can be installed`, 'rename the file')
+    if (!PATH.test(path))
+      throw new UserError(`${path}: the name has unsupported characters`, 'rename the file')
     const target = `${FOLDER}/${path}`
     for (const above of foldersAbove(target)) if (!made.has(above)) commands.push(`mkdir ${above}`)
     for (const above of foldersAbove(target)) made.add(above)

@@ -24,7 +24,7 @@ export async function findDisk(wanted: string, need: Need): Promise<Disk> {
 export async function withTarget<T>({ path, size }: Disk, use: (target: Target) => Promise<T>): Promise<T> {
   await using file = await open(path, constants.O_RDWR | constants.O_EXCL).catch((error: unknown) => {
     if (errorCode(error) !== 'EBUSY') throw error
-    throw new UserError(`${path} is in use`, 'nothing was written; lsblk shows by what')
+    throw new UserError(`${path} is in use`, 'nothing was written; lsblk shows what uses it')
   })
   return await use({
     size,

@@ -122,6 +122,5 @@ async function overwrite(path: string, block: Uint8Array): Promise<void> {
   await file.datasync()
   const back = Buffer.alloc(BLOCK_BYTES)
   await readUpTo(file, back, 0)
-  if (!back.equals(block))
-    throw new UserError(`${path} reads back otherwise than it was written`, 'the disk is failing')
+  if (!back.equals(block)) throw new UserError(`${path} differs from what was written`, 'the disk is failing')
 }

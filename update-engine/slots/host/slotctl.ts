@@ -9,7 +9,7 @@ import { type Esp, readPublishedEnvironment, withEsp, withEspFolder } from './es
 
 const HELP = `slotctl: shows and sets which of the two system slots boots
 
-usage: slotctl status [--json]       what is known of each slot, and which boots next
+usage: slotctl status [--json]       the state of each slot, and which boots next
        slotctl mark-good             this boot is healthy: refund its tries (done by orlop-mark-good.service)
        slotctl mark-bad a|b          do not boot this slot again while there is another
        slotctl set-active a|b        boot this slot next, with all its tries
@@ -17,7 +17,7 @@ usage: slotctl status [--json]       what is known of each slot, and which boots
 options:
   --esp FOLDER      where the EFI system partition is mounted (default: mounted for the time needed)
   --cmdline FILE    kernel command line to read (default /proc/cmdline)
-  --json            for programs
+  --json            print JSON
   --help            this text
 
 A slot has up to three tries. The boot loader takes the first slot that has any and burns one before it starts it;
@@ -25,7 +25,7 @@ a boot whose health checks pass gets them back. So a slot that fails three times
 
 examples:
   slotctl status
-  sudo slotctl set-active b && sudo reboot       go back to what is in slot b
+  sudo slotctl set-active b && sudo reboot       go back to the system in slot b
 `
 
 interface Options {
@@ -44,12 +44,12 @@ export async function main(args: string[]): Promise<number> {
   const options = { esp: values.esp, cmdline: values.cmdline ?? '/proc/cmdline', json: values.json === true }
   const boot = parseKernelCommandLine(await readFile(options.cmdline, 'utf8'))
   const [verb, operand, ...more] = positionals
-  if (more.length > 0) throw new UserError(`too many words after ${verb}`, 'see slotctl --help')
+  if (more.length > 0) throw new UserError(`too many arguments after ${verb}`, 'see slotctl --help')
   if (verb === 'status' && operand === undefined) return await status(boot, options)
   if (verb === 'mark-good' && operand === undefined) return await markThisGood(boot, options)
   if (verb === 'mark-bad') return await change(operand, boot, options, markBad)
   if (verb === 'set-active') return await change(operand, boot, options, prefer)
-  throw new UserError(`slotctl does not know '${positionals.join(' ')}'`, 'see slotctl --help')
+  throw new UserError(`unknown command '${positionals.join(' ')}'`, 'see slotctl --help')
 }
 
 function parseWords(args: string[]) {
@@ -113,7 +113,7 @@ async function markThisGood(boot: Boot, options: Options): Promise<number> {
     await openEsp(options, 'rw', async esp => {
       const old = await esp.readEnvironment()
       const { state, environment, problem } = readOrRepair(old, slot)
-      if (problem !== undefined) process.stderr.write(`slotctl: ${problem}; written anew\n`)
+      if (problem !== undefined) process.stderr.write(`slotctl: ${problem}; rewritten\n`)
       const block = encodeState(markGood(state, slot), environment)
       if (!Buffer.from(old).equals(block)) await esp.writeEnvironment(block)
     })
