@@ -3,9 +3,7 @@ import type { Status } from './status.ts'
 
 /** Name of the agent on the system bus, as the original's. */
 export const BUS_NAME = 'com.coreos.update1'
-/** Path of its only object. */
 export const OBJECT = '/com/coreos/update1'
-/** `INTERFACE` names that object's D-Bus interface. */
 export const INTERFACE = 'com.coreos.update1.Manager'
 /** D-Bus signature of `GetStatus` and `StatusUpdate`. */
 export const STATUS_SIGNATURE = 'xdssx'

@@ -8,7 +8,6 @@ export const REFILL = 'copy the release to the mirror again'
 /** Wrong bytes are fetched once more from the same mirror, since they may have been damaged on the way. */
 const TRIES = 2
 
-/** `HashedPart` holds a part of a file with the hash that its bytes must have. */
 export interface HashedPart extends ByteRange {
   sha256: Buffer
 }

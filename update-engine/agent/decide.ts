@@ -19,7 +19,6 @@ import { codeOf, type Offer } from './offer.ts'
  * The caller runs one step, adds its result to the facts, and calls again, until a step ends the check.
  */
 
-/** `Request` holds the options of an update check. */
 export interface Request {
   /** A user requested the check, so it ignores waves and `SERVER=disabled`. */
   isOnDemand: boolean
@@ -40,7 +39,6 @@ export interface Trouble {
 /** `Facts` holds all inputs of `decide`. The last three are undefined until their step has run. */
 export interface Facts {
   request: Request
-  /** The version that runs. */
   running: string
   machineId: string
   /** Milliseconds since 1970. */
@@ -61,7 +59,6 @@ export interface Facts {
   prepared?: 'ready' | Trouble | undefined
 }
 
-/** `Step` names the agent's next action. */
 export type Step =
   /** Ask the update server. */
   | { do: 'ask' }

@@ -19,7 +19,6 @@ export interface Installed {
 /** `Wish` says what a person asked for: an update `now`, or this very `version`, whatever the server says. */
 export type Wish = 'now' | 'version'
 
-/** `Verdict` gives the state of an installed update, as seen from this boot. */
 export type Verdict =
   /** It runs, and is healthy. */
   | 'good'
@@ -34,7 +33,6 @@ export type Verdict =
   /** Somebody chose the other slot by hand. */
   | 'passed-over'
 
-/** `BootFacts` describes the current boot. */
 export interface BootFacts {
   slot: SlotName
   rootHash: string

@@ -24,7 +24,6 @@ export interface Trust {
   forgetChannels(): Promise<void>
 }
 
-/** `Look` holds the inputs of an update check. */
 export interface Look {
   source: Source
   trust: Trust

@@ -1,7 +1,7 @@
 import { describeFailure } from '#lib/errors.ts'
 import { UpdateError } from '../release/failure.ts'
 
-/** `Mishap` marks a failure of a mirror that may pass, so that it is asked again. */
+/** `Mishap` marks a transient failure of a mirror, which is retried. */
 export class Mishap extends UpdateError {
   constructor(message: string, hint?: string) {
     super('transfer', message, hint)

@@ -26,7 +26,6 @@ export class Seed {
     })
   }
 
-  /** Adds data, in order. */
   update(bytes: Uint8Array): void {
     this.#cutter.update(bytes)
   }

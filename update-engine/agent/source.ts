@@ -43,7 +43,6 @@ export async function fromEach<T>(source: Source, use: Use<T>): Promise<T[]> {
   return source.each === undefined ? [await use(source)] : await source.each(use)
 }
 
-/** Part of a file. */
 export interface ByteRange {
   offset: number
   length: number

@@ -5,7 +5,6 @@ import { ORLOP_APP } from '../omaha/request.ts'
 
 /** `Settings` merges the two `update.conf` files: the operator's in /etc/coreos, and the image's. */
 export interface Settings {
-  /** Name of the channel. */
   group: string
   /** Base URLs of releases, in order of preference. If the list is empty, the update server supplies them. */
   mirrors: string[]
@@ -31,7 +30,6 @@ export interface Settings {
 const DEFAULT_GROUP = 'stable'
 const UPDATE_PATH = '/v1/update/'
 
-/** A file of settings: where it is, and what is in it. */
 export interface SettingsFile {
   path: string
   text: string

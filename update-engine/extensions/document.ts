@@ -5,7 +5,6 @@ import { VERSION } from '../release/version.ts'
 import { treeBytes, VERITY_BLOCK, type VerityParameters } from '../slots/verity.ts'
 import { NEED } from './needs.ts'
 
-/** Type of the contents in an extension's envelope. */
 export const EXTENSION_TYPE = 'application/vnd.orlop.extension+json'
 /** An extension's name is used for a folder, a file and a part of a unit's state. */
 export const EXTENSION_NAME = /^[a-z0-9][a-z0-9-]{0,31}$/

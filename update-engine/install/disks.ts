@@ -1,14 +1,12 @@
 import { UserError } from '#lib/errors.ts'
 import { LARGE_SECTOR, SMALL_SECTOR } from './large-table.ts'
 
-/** Columns of lsblk for each device. */
 // biome-ignore format: short words
 export const COLUMNS: readonly string[] = [
   'NAME', 'PATH', 'TYPE', 'SIZE', 'RO', 'RM', 'LOG-SEC', 'MODEL', 'SERIAL',
   'FSTYPE', 'LABEL', 'PARTLABEL', 'PTTYPE', 'MOUNTPOINTS',
 ]
 
-/** A disk of this machine. */
 export interface Disk {
   path: string
   size: number
@@ -18,9 +16,9 @@ export interface Disk {
   sectorSize: number
   /** Model and serial number, as far as it has them. */
   identity: string
-  /** Contents, in words; empty for an empty disk. */
+  /** `holds` describes its partition table and file systems; empty for a blank disk. */
   holds: string[]
-  /** Users of it or of a part of it, in words. */
+  /** `users` says what holds the disk or a partition of it, such as a mount or swap. */
   users: string[]
   /** Paths of its partitions. */
   parts: string[]
@@ -47,9 +45,9 @@ interface Device {
 
 /** Mount points of the system of a machine. */
 const SYSTEM_MOUNTS = new Set(['/', '/state', '/oem', '/var', '/etc'])
-/** Kinds of devices that are parts of a disk, and nothing that uses one. */
+/** Any other type of device, such as lvm or raid1, is built on a disk and so holds it. */
 const PARTS = new Set(['disk', 'part'])
-/** Disks in memory, and drives for floppies. */
+/** RAM disks, network and loop devices, and floppy and optical drives. */
 const NO_DISK = /^(zram|ram|fd|nbd|loop|sr)\d/
 
 /** Reads the answer of `lsblk --json --bytes`. */
@@ -94,9 +92,7 @@ function usersOf({ type, name, mountpoints }: Device): string[] {
   return PARTS.has(type) ? mounted : [`${type} ${name} uses it`, ...mounted]
 }
 
-/** The requirements for the target disk. */
 export interface Need {
-  /** Bytes. */
   size: number
   overwrites: boolean
   /** The machine was started by UEFI. */
@@ -145,7 +141,7 @@ export function takeDisk(disks: readonly Disk[], path: string, need: Need): Disk
 }
 
 /**
- * The smallest one that can be taken; never a stick. Disks with large sectors come last, so that a command which
+ * Returns the smallest suitable fixed disk. Disks with large sectors come last, so that a command which
  * overwrites takes the same disk as with versions that refused them.
  *
  * @throws UserError that says why none can
@@ -160,7 +156,7 @@ export function takeSmallest(disks: readonly Disk[], need: Need): Disk {
   throw new UserError(`no suitable disk: ${reasons.join('; ') || `disks found: ${listOf(disks)}`}`)
 }
 
-/** A disk as people recognize it. */
+/** Describes a disk by path, size, model and contents. */
 export function describeDisk({ path, size, identity, holds }: Disk): string {
   const what = holds.length > 0 ? `now with ${holds.join(', ')}` : 'empty'
   return [path, `${mib(size)} MiB`, ...(identity === '' ? [] : [identity]), what].join(', ')

@@ -4,7 +4,6 @@ import { describeFlags } from '#lib/cli/help.ts'
 /** Stands for the smallest suitable disk. */
 export const SMALLEST = 'smallest'
 
-/** The settings from the command line. */
 export interface Settings {
   /** Path of the disk, or `smallest`. */
   disk: string
@@ -16,17 +15,14 @@ export interface Settings {
   file: string | undefined
   /** The version to install; undefined means the running one. */
   version: string | undefined
-  /** `copiesNetwork` says whether the files for networkd that this system has made go along. */
+  /** Copies this system's networkd files to the disk. */
   copiesNetwork: boolean
-  /** `overwrites` says whether a disk that holds data may be overwritten. */
   overwrites: boolean
-  /** `isPlanOnly` says whether to stop after the checks. */
   isPlanOnly: boolean
   json: boolean
   verbose: boolean
   /** The URL to notify once the system is on the disk. */
   report: string | undefined
-  /** `restarts` says whether the machine restarts then. */
   restarts: boolean
 }
 
@@ -84,7 +80,7 @@ export function helpText(): string {
 /**
  * Reads the command line.
  *
- * @param kernel what the kernel's command line says, which counts where nobody types anything
+ * @param kernel the kernel parameters, which configure an unattended installation
  * @returns undefined when help is asked for
  * @throws FlagError
  */
@@ -118,9 +114,8 @@ export function readSettings(
   }
 }
 
-/** The installation settings on the kernel command line. */
 export interface KernelWords {
-  /** `coreos.inst.install_dev=`: the disk of an installation without a person. */
+  /** `coreos.inst.install_dev=`: the disk of an unattended installation. */
   disk: string | undefined
   /** `coreos.inst.user_data_url=`, or `ignition_url` in its place. */
   config: string | undefined

@@ -2,7 +2,7 @@ import { UserError } from '#lib/errors.ts'
 import { LARGE_SECTOR, type Patch } from './large-table.ts'
 import type { Extent } from './pieces.ts'
 
-/** Gives bytes of the image, in as many parts as it likes, so that nothing has to be copied. */
+/** Returns bytes of the image in any number of parts, so that nothing has to be copied. */
 export type Slices = (at: number, size: number) => Buffer[]
 
 // Sizes and offsets are those of Microsoft's FAT specification 1.03.
@@ -19,7 +19,7 @@ const DELETED = 0xe5
 const ATTRIBUTE = { label: 0x08, directory: 0x10 }
 
 /**
- * Makes the ESP of an image anew for large sectors, with the same files, names and times. It becomes FAT16, because
+ * Rebuilds the ESP of an image for large sectors, with the same files, names and times. It becomes FAT16, because
  * FAT32 with such sectors needs more than 256 MiB.
  *
  * @param slices of an image whose pieces are verified

@@ -4,7 +4,6 @@ import { type Extent, type InstallList, PIECE_BYTES, pieceSize } from './pieces.
 import { isZeros, sha256 } from './unpack.ts'
 import { HEAD_BYTES } from './write.ts'
 
-/** An image as it goes onto a disk. */
 export interface Image {
   list: InstallList
   /** A piece that is not empty; undefined for those of the root. */

@@ -6,7 +6,6 @@ import { stubSector } from './stub.ts'
 export const SMALL_SECTOR = 512
 export const LARGE_SECTOR = 4096
 
-/** Bytes with their place on the disk. */
 export interface Patch {
   at: number
   bytes: Buffer

@@ -5,7 +5,6 @@ import { install, type Output } from './host/install.ts'
 import { helpText, readKernelWords, readSettings, type Settings } from './install-flags.ts'
 
 const EXIT_USAGE = 2
-/** The number of steps in which progress is reported. */
 const STEPS = 20
 
 /**

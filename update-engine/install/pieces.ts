@@ -34,7 +34,6 @@ export interface InstallList {
   pieces: (string | undefined)[]
 }
 
-/** `Origin` says where the bytes of a piece come from. */
 export type Origin = 'zeros' | 'root' | 'file'
 
 /** Returns the origin of the piece with this index. */

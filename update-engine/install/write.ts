@@ -8,7 +8,6 @@ export const HEAD_BYTES: number = 1 << 20
 const CUT_TEXT = 'Orlop: the installation on this disk was cut short. Install it again.'
 const ZEROS = Buffer.alloc(PIECE_BYTES)
 
-/** A disk that is written. */
 export interface Target {
   size: number
   read(at: number, size: number): Promise<Buffer>
@@ -17,7 +16,6 @@ export interface Target {
   flush(): Promise<void>
 }
 
-/** The data to write, and a callback for progress. */
 export interface Job {
   list: Pick<InstallList, 'size' | 'pieces'>
   /** Bytes of a piece that does not hold zeros alone. */
@@ -30,7 +28,7 @@ export interface Job {
  * The partition tables at both ends are erased first. The pieces are then verified, written and read back. The piece
  * with the backup table follows, and the primary table comes last.
  *
- * @throws UserError when a piece is not what the list says, or the disk does not hold what was written
+ * @throws UserError when a piece does not match its hash, or the disk does not hold what was written
  */
 export async function writeDisk(target: Target, { list, read, progress }: Job): Promise<void> {
   const head = Buffer.alloc(HEAD_BYTES)

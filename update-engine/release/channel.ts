@@ -3,7 +3,6 @@ import { Fields, SHA256 } from './fields.ts'
 import { parseStrict } from './json.ts'
 import { VERSION } from './version.ts'
 
-/** `CHANNEL_TYPE` names the payload type of a channel's envelope. */
 export const CHANNEL_TYPE = 'application/vnd.orlop.channel+json'
 export { CHANNEL_NAME }
 /** The architecture in paths and documents. */
@@ -22,7 +21,6 @@ export interface Wave {
   permyriad: number
 }
 
-/** A release that a channel offers. */
 export interface Offered {
   version: string
   /** Hash of the release document's payload. */

@@ -2,7 +2,6 @@ import { createHash } from 'node:crypto'
 import type { Channel, Offered } from './channel.ts'
 import { compareVersions } from './version.ts'
 
-/** `Chooser` holds the inputs for choosing among a channel's releases. */
 export interface Chooser {
   running: string
   machineId: string
@@ -22,7 +21,6 @@ export interface Chooser {
   allowsDowngrade: boolean
 }
 
-/** `Obstacle` says why a release is not taken now. */
 export type Obstacle =
   | 'current'
   | 'pinned'

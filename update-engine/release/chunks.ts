@@ -15,7 +15,6 @@ export interface CutRule {
 /** Chunks average 8 KiB. Smaller ones cost more index than they save, and larger ones carry more unchanged data. */
 export const CUT_RULE: CutRule = { cutBits: 1, chunkBlocksMax: 8 }
 
-/** `Chunk` describes consecutive blocks of an image. */
 export interface Chunk {
   blocks: number
   sha256: Buffer
@@ -46,7 +45,6 @@ export class Cutter {
     }
   }
 
-  /** Ends the last chunk. */
   finish(): void {
     if (this.#bytes === 0) return
     const blocks = this.#bytes / VERITY_BLOCK

@@ -32,7 +32,6 @@ export const CODES = {
   bootFull: 1120,
 } as const
 
-/** A kind of failure. */
 export type CodeName = keyof typeof CODES
 
 /**

@@ -29,7 +29,6 @@ export interface Page {
   size: number
 }
 
-/** `IndexHead` holds the decoded head of an index. */
 export interface IndexHead {
   blocks: number
   rule: CutRule

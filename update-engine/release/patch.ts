@@ -1,13 +1,12 @@
 import { constants, zstdCompressSync, zstdDecompressSync } from 'node:zlib'
 import { UserError } from '#lib/errors.ts'
 
-/** Agents pass over a patch of another format. See docs/protocols/update.md, "Patches". */
+/** Agents ignore a patch of another format. See docs/protocols/update.md, "Patches". */
 export const PATCH_FORMAT = 1
 /** `PATCH_BYTES_MAX` limits the file, which is fetched in one request. */
 export const PATCH_BYTES_MAX = 1024 * 1024
 /** `PLAIN_BYTES_MAX` limits the old and the new side of a patch, unpacked. The agent holds both in memory. */
 export const PLAIN_BYTES_MAX = 4 * 1024 * 1024
-/** `PARTS_MAX` limits the parts of each side. */
 export const PARTS_MAX = 4096
 /** Higher levels of zstd need much more memory. */
 export const LEVEL_MAX = 19
@@ -117,7 +116,7 @@ export function packFrame(plain: Buffer, level: number, more: { dictionary?: Buf
   return zstdCompressSync(plain, { pledgedSrcSize: plain.length, params, ...more })
 }
 
-/** `unpackFrame` returns undefined for bytes that are no zstd frame, or that unpack to more than a patch may hold. */
+/** `unpackFrame` returns undefined for bytes that are not a zstd frame, or that unpack to more than a patch may hold. */
 export function unpackFrame(
   frame: Buffer,
   more: { dictionary?: Buffer; chunkSize?: number } = {},

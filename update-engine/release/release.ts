@@ -6,7 +6,6 @@ import { FILE_NAME, Fields, SHA256 } from './fields.ts'
 import { parseStrict } from './json.ts'
 import { VERSION } from './version.ts'
 
-/** `RELEASE_TYPE` names the payload type of a release's envelope. */
 export const RELEASE_TYPE = 'application/vnd.orlop.release+json'
 /** `PRODUCT` identifies the product in its releases and to an Omaha server. */
 export const PRODUCT = '0f6b6c1e-5a3d-4a55-9c0a-2f6f1f0f7a11'
@@ -27,7 +26,6 @@ const INDEX_BYTES_MAX = 8 * 1024 * 1024
 const EXTENSIONS_MAX = 256
 const PATCHES_MAX = 64
 
-/** `ReleaseFile` describes the kernel or the initrd. */
 export interface ReleaseFile {
   name: string
   size: number

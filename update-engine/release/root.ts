@@ -5,7 +5,6 @@ import { countSigners, decodeEnvelope, keyIdOf, openEnvelope, publicKeyOf, type 
 import { Fields } from './fields.ts'
 import { parseStrict } from './json.ts'
 
-/** `ROOT_TYPE` names the payload type of a root's envelope. */
 export const ROOT_TYPE = 'application/vnd.orlop.root+json'
 /** One check follows up to `ROOTS_MAX` roots, enough for all that a machine can have missed. */
 export const ROOTS_MAX = 64
@@ -13,7 +12,6 @@ export const ROOTS_MAX = 64
 const KEYS_MAX = 32
 const KEY_ID = /^[0-9a-f]{64}$/
 
-/** `RoleName` names the kind of document that a key may sign. */
 export type RoleName = 'root' | 'release' | 'channel'
 export const ROLE_NAMES: readonly RoleName[] = ['root', 'release', 'channel']
 

@@ -7,7 +7,6 @@ import type { ReleaseFile } from './release.ts'
 export const PIECE_BYTES = 32 * 1024
 const SUM_BYTES = 32
 
-/** `Piece` names part of a file and the hash that this part must have. */
 export interface Piece {
   offset: number
   length: number

@@ -1,6 +1,5 @@
 import type { SlotName } from './state.ts'
 
-/** The facts about this boot from the kernel command line. */
 export interface Boot {
   /** Undefined on a machine that runs from memory (PXE). */
   slot: SlotName | undefined

@@ -1,6 +1,5 @@
 import { burnTry, type SlotName, type SlotState, type Tries } from './state.ts'
 
-/** The boot loader's decision for a state. */
 export interface Choice {
   slot: SlotName
   /** Tries of the slot after this boot began. */

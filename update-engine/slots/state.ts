@@ -7,7 +7,6 @@ export const TRIES_MAX = 3
 /** Boots left: 0 to `TRIES_MAX`. */
 export type Tries = 0 | 1 | 2 | 3
 
-/** The boot state of one slot. */
 export interface Slot {
   /** Boots left before the other slot is taken. Burnt before a boot, refunded by `markGood` alone. */
   readonly tries: Tries
@@ -46,7 +45,6 @@ export const EMPTY_SLOT: Slot = { tries: 0, good: false }
 /** A slot that was just written: all its tries, not yet proved. */
 export const NEW_SLOT: Slot = { tries: TRIES_MAX, good: false }
 
-/** A slot found healthy. */
 export const GOOD_SLOT: Slot = { tries: TRIES_MAX, good: true }
 
 /** The state of a fresh image: the filled slots have all their tries, A is preferred. */

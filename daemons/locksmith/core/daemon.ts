@@ -17,7 +17,6 @@ import { isHolder, LockError } from './semaphore.ts'
 import { lookAtWindow, type RebootWindow } from './window.ts'
 import type { CoordinatorState, World } from './world.ts'
 
-/** `DaemonSettings` holds the daemon's configuration. */
 export interface DaemonSettings {
   strategy: Strategy
   store: StoreSettings
@@ -48,7 +47,6 @@ export class Daemon {
   #tries = 0
   /** The state written to coordinator.conf. */
   #state: CoordinatorState = 'starting'
-  /** `#isRestarting` says whether the daemon has requested a restart. */
   #isRestarting = false
   readonly #stopping = new AbortController()
 

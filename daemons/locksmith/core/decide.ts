@@ -16,7 +16,6 @@ import type { WindowLook } from './window.ts'
  * The caller must run one step, discard the snapshot if that step took time or changed the lock, and call again.
  */
 
-/** `Strategy` says when machines restart. */
 export type Strategy = 'reboot' | 'etcd-lock' | 'off'
 
 /** `LockLook` is a snapshot of the reboot lock. */
@@ -28,7 +27,6 @@ export interface LockLook {
   failure: Failure | undefined
 }
 
-/** `Health` describes the machine's condition after a restart. */
 export interface Health {
   /** `trouble` says why the machine is not good yet; undefined when it is. */
   trouble: string | undefined
@@ -39,7 +37,6 @@ export interface Health {
   outcome: Outcome | undefined
 }
 
-/** `Facts` holds all inputs of `decide`. */
 export interface Facts {
   /** Monotonic time. */
   nowMs: number
@@ -79,7 +76,6 @@ export interface Wait {
   why: string
 }
 
-/** `Step` names the daemon's next action. */
 export type Step =
   | { do: 'end'; why: string }
   | Wait

@@ -1,7 +1,6 @@
 /** A version that a machine fell back from. */
 export interface Failure {
   version: string
-  /** ID of the machine. */
   machine: string
   /** ISO time. */
   at: string

@@ -20,7 +20,6 @@ export interface LockStore {
   delete(key: string, options?: RemoveOptions, signal?: AbortSignal): Promise<KeysResponse>
 }
 
-/** `Since` records when a holder took the lock. */
 export interface Since {
   machine: string
   /** ISO time. */

@@ -1,7 +1,6 @@
 import type { FlagSpec, Flags } from '#lib/cli/flags.ts'
 import { UserError } from '#lib/errors.ts'
 
-/** `StoreSettings` says how the reboot lock is reached. */
 export interface StoreSettings {
   /** Base URLs of members. */
   endpoints: readonly string[]
@@ -15,7 +14,6 @@ export interface StoreSettings {
   group: string
 }
 
-/** Environment variables. */
 export type Environment = Readonly<Record<string, string | undefined>>
 
 const DEFAULT_ENDPOINTS = 'http://127.0.0.1:2379,http://127.0.0.1:4001'
@@ -48,7 +46,7 @@ export const FLAGS: readonly FlagSpec[] = [
  *
  * @param words the flags as they appeared on the command line
  * @param prefix of the variables: `LOCKSMITHCTL` or `LOCKSMITHD`
- * @throws UserError for an endpoint that is no URL, or a certificate without its key
+ * @throws UserError for an endpoint that is not a URL, or a certificate without its key
  */
 export function readStore(
   flags: Flags,

@@ -24,7 +24,6 @@ export class LockError extends UserError {
   }
 }
 
-/** The initial value of the lock. */
 export const NEW_SEMAPHORE: Semaphore = { semaphore: 1, max: 1, holders: null }
 
 /** The value as it is written. */

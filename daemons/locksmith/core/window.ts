@@ -10,7 +10,6 @@ export interface RebootWindow {
   lengthMs: number
 }
 
-/** `WindowLook` holds the state of a window at one moment. */
 export interface WindowLook {
   /** The time left in the window, whose end is inclusive; undefined while it is closed. */
   leftMs: number | undefined

@@ -7,7 +7,6 @@ export interface World {
   machine: RestartingMachine
   /** Milliseconds of a monotonic clock. */
   now(): number
-  /** The wall-clock time. */
   date(): Date
   /** Resolves after the time, when the signal is aborted, or as soon as the pending update changes. */
   pause(ms: number, signal: AbortSignal): Promise<void>
@@ -19,7 +18,6 @@ export interface World {
    * @param store of the cluster that the machine is a part of
    */
   health(store: StoreSettings): Promise<{ trouble: string | undefined; slot: string; uptimeMs: number }>
-  /** `logins` tells how many terminals people are logged in on. */
   logins(): Promise<number>
   /** Writes a line to their terminals. */
   warn(line: string): Promise<void>

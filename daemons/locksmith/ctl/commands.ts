@@ -7,7 +7,6 @@ import { isHolder, LockError } from '../core/semaphore.ts'
 import type { Connection, Io } from './io.ts'
 import { describeStatus } from './status.ts'
 
-/** One call of a command. */
 export interface Call {
   operands: readonly string[]
   settings: StoreSettings
@@ -15,12 +14,10 @@ export interface Call {
   connect(): Promise<Connection>
 }
 
-/** A command of `locksmithctl`. */
 export interface Command {
   name: string
   /** One line for the help. */
   summary: string
-  /** The operands that follow the command's name. */
   operands: string
   description: readonly string[]
   /** @returns the status of the program @throws UserError */

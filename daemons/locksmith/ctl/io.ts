@@ -2,7 +2,6 @@ import type { RebootLock } from '../core/lock.ts'
 import type { StoreSettings } from '../core/locksmith-flags.ts'
 import type { RestartingMachine } from '../core/world.ts'
 
-/** A connection to the reboot lock. */
 export interface Connection {
   lock: RebootLock
   close(): void
@@ -11,9 +10,7 @@ export interface Connection {
 /** `Io` provides `locksmithctl`'s access to the outside, so that it runs the same as a process and in a test. */
 export interface Io {
   env: Readonly<Record<string, string | undefined>>
-  /** Writes to standard output. */
   out(text: string): void
-  /** Writes to standard error. */
   err(text: string): void
   /** ISO time. */
   now(): string

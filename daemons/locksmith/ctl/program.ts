@@ -9,7 +9,6 @@ import type { Io } from './io.ts'
 export const VERSION = '0.6.2'
 
 const NAME = 'locksmithctl'
-/** The exit status for wrong usage. */
 const USAGE_STATUS = 2
 
 /**

@@ -4,7 +4,6 @@ import { callPatiently } from '#lib/dbus/host/patient.ts'
 import { DBusError, type DBusValue, MessageType } from '#lib/dbus/types.ts'
 import { UserError } from '#lib/errors.ts'
 
-/** An interface of an object on the bus. */
 interface Target {
   destination: string
   path: string
@@ -104,7 +103,6 @@ export async function confirmUpdate(env: Environment): Promise<void> {
   })
 }
 
-/** `UnitLook` holds a unit's state in systemd. */
 export interface UnitLook {
   /** `active`, `inactive`, `activating`, … */
   state: string

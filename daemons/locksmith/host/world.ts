@@ -11,7 +11,6 @@ import { LocalMachine } from './machine.ts'
 import { connectStore, lockOf } from './store.ts'
 import { findTerminals, writeToTerminals } from './terminals.ts'
 
-/** `LocalWorldOptions` holds the dependencies of `LocalWorld`. */
 export interface LocalWorldOptions {
   env: NodeJS.ProcessEnv
   coordinator: Coordinator

@@ -19,7 +19,6 @@ import { ROLE_NAMES, ROOT_TYPE } from '../../../update-engine/release/root.ts'
 import { describeBootFile } from '../../../update-engine/release/sums.ts'
 import { VerityHasher } from '../../../update-engine/slots/verity.ts'
 
-/** A pair of keys, with the id of its public half. */
 export interface TestKey {
   id: string
   publicKey: KeyObject
@@ -43,7 +42,6 @@ export function seal(payloadType: string, document: object, keys: readonly TestK
   return Buffer.from(encodeEnvelope({ payloadType, payload, signatures }))
 }
 
-/** `Content` holds the files of a release. */
 export interface Content {
   version: string
   /** The length must be a multiple of the block size. */

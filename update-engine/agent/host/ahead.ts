@@ -3,7 +3,6 @@ import type { ByteRange, Source } from '../source.ts'
 /** `IN_FLIGHT_MAX` limits concurrent range requests, since each range stays in memory until it is consumed. */
 const IN_FLIGHT_MAX = 4
 
-/** `Part` holds a requested range of a file. */
 export interface Part extends ByteRange {
   bytes: Promise<Buffer>
 }

@@ -12,7 +12,6 @@ const BATCH_BYTES = 1024 * 1024
 /** `DIRTY_BYTES_MAX` limits unsynced data. More would only fill memory and delay other processes' writes. */
 const DIRTY_BYTES_MAX = 16 * 1024 * 1024
 
-/** `Assembly` holds the sources and the target for assembling an image. */
 export interface Assembly {
   wanted: readonly Wanted[]
   running: FileHandle

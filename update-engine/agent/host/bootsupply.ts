@@ -16,7 +16,6 @@ import { findPieces, holdsFile } from './pieces.ts'
 /** The boot loader starts these files of a release. They have the same names on the ESP. */
 export const BOOT_NAMES = ['vmlinuz', 'initrd'] as const
 
-/** `BootName` names one of them. */
 export type BootName = (typeof BOOT_NAMES)[number]
 
 /** `Gaps` lists the ranges that a file still lacks, and the hashes of its pieces if the mirror has them. */

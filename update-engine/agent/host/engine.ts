@@ -47,7 +47,7 @@ export class Engine {
     return this.#queue.size > 0
   }
 
-  /** `warnings` reads update.conf anew, so that a status shows the effect of an edit at once. */
+  /** `warnings` rereads update.conf, so that a status shows the effect of an edit at once. */
   warnings(): Promise<string[]> {
     return warningsOf(this.#agent.machine)
   }

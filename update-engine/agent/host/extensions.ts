@@ -17,7 +17,6 @@ import { assemble } from './assemble.ts'
 import { ChunkStream } from './stream.ts'
 import { findWritten, listWanted, missingOf, readSeed } from './wanted.ts'
 
-/** `Supply` says where extensions of a release come from, and how fast. */
 export interface Supply {
   source: Source
   release: Release

@@ -17,7 +17,6 @@ import { takePatch } from './patching.ts'
 import { ChunkStream } from './stream.ts'
 import { findWritten, listWanted, missingOf, readSeed, rootOf } from './wanted.ts'
 
-/** `Installation` holds the inputs and progress callbacks of `install`. */
 export interface Installation {
   machine: Machine
   running: Running

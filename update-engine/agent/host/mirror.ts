@@ -15,9 +15,9 @@ import type { Meter } from './meter.ts'
 const BYTES_A_SECOND_MIN = 1024
 /** The longest wait that a mirror can ask for with Retry-After. */
 const RETRY_AFTER_MS_MAX = 300_000
-/** A file that comes whole is started at most this often, which keeps the cost linear. */
+/** The download of a whole file restarts at most this often, which keeps the cost linear. */
 const PASSES_MAX = 10
-/** A cache that was cold may give parts by now. It is asked this often for each file, before a long skip. */
+/** A cache that was cold may serve ranges by now. It is asked this often for each file, before a long skip. */
 const PROBES_MAX = 3
 const PROBE_SKIP_BYTES = 1024 * 1024
 
@@ -32,7 +32,6 @@ export interface Line {
   warn: (line: string) => void
 }
 
-/** `Reading` tracks the file of which ranges are being read. */
 interface Reading {
   path: string
   /** The last answer was a range, so requests may run in parallel. */

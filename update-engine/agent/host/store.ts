@@ -10,7 +10,6 @@ import { decodeRevoked, encodeRevoked } from '../revoked.ts'
 import { FIRST_STATUS, type Status } from '../status.ts'
 import type { Machine } from './machine.ts'
 
-/** `Outcome` records how an update ended. */
 export interface Outcome {
   outcome: 'good' | 'fell-back'
   version: string
@@ -20,7 +19,6 @@ export interface Outcome {
   previous?: string | undefined
 }
 
-/** `Cancellation` says why an installed update will not be started. */
 export interface Cancellation {
   version: string
   why: string

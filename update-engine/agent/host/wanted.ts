@@ -49,7 +49,6 @@ export async function readSeed(slot: FileHandle, dataBlocks: number): Promise<Se
   return seed
 }
 
-/** The head of an image's index. */
 async function readHead(source: Source, { folder, root }: Image): Promise<IndexHead> {
   const { index } = root
   const path = `${folder}/${index.name}`

@@ -24,13 +24,12 @@ const WARNINGS_MAX = 20
 /** `Pause` waits for a given time. Tests supply their own to control the clock. */
 export type Pause = (ms: number) => Promise<unknown>
 
-/** `WebOptions` holds the optional inputs of a `WebSource`. */
 export interface WebOptions {
   /** `warn` gets a line for trouble that did not stop the work. */
   warn?: (line: string) => void
   /** The proxy variables; by default those of the process. */
   environment?: NodeJS.ProcessEnv
-  /** Tests have less patience. */
+  /** Tests use shorter timeouts. */
   silenceMs?: number
   graceMs?: number
 }
@@ -129,7 +128,7 @@ export class WebSource implements Source {
     )
   }
 
-  /** `#withRetries` runs rounds until one has a result. Only mirrors whose failure may pass are asked again. */
+  /** `#withRetries` runs rounds until one has a result. Only transient failures are retried. */
   async #withRetries<T>(
     roundsMax: (mirror: WebMirror) => number,
     play: (mirrors: WebMirror[], failures: Failures) => Promise<T[]>,

@@ -9,7 +9,6 @@ import { run, tryRun } from './run.ts'
 
 type Warn = (line: string) => void
 
-/** A change of the merged extensions on a running machine. */
 export interface Change {
   added: readonly Extension[]
   gone: readonly Extension[]

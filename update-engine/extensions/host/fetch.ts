@@ -21,7 +21,6 @@ import type { ExtensionStore } from './store.ts'
 /** The agent's unit reads its proxy from this file. */
 const AGENT_ENVIRONMENT = '/etc/default/update-engine'
 
-/** `Place` says whose extensions are fetched. */
 interface Place {
   machine: Machine
   store: ExtensionStore

@@ -20,7 +20,6 @@ import { settle, startUnits, stopUnits } from './units.ts'
 /** The agent names the version in this file while an update waits for the restart. */
 const NEED_REBOOT = 'run/update_engine/need-reboot'
 
-/** `ExtensionState` says how an extension is doing. */
 export interface ExtensionState {
   extension: Extension
   state: 'used' | 'left-out' | 'damaged' | 'missing'
@@ -28,7 +27,7 @@ export interface ExtensionState {
   reason: string
 }
 
-/** Changes which extensions a machine has. Only one at a time may: see `withLock`. */
+/** Changes which extensions a machine has. The caller holds `EXTENSIONS_LOCK`. */
 export class Manager {
   readonly #store: ExtensionStore
   readonly #oem: OemExtensions
@@ -42,7 +41,7 @@ export class Manager {
     this.#warn = warn
   }
 
-  /** The document of a file that a key of this machine's system has signed. */
+  /** Reads an extension's document, and verifies it against this machine's release keys. */
   async open(path: string): Promise<Extension> {
     const root = firstRoot(await new Store(this.#machine, this.#warn).readRoot(), 'the root document')
     return await readExtension(path, root.roles.release)

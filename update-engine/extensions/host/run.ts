@@ -4,7 +4,7 @@ import { tryTool } from '#lib/host/run.ts'
 /** Nothing that is called here may hold up a machine for longer. */
 const CALL_MS_MAX = 90_000
 
-/** Runs a program of the system. Gives what it prints. @throws UserError with its last line of errors */
+/** Runs a program and returns its output. @throws UserError with its last line of errors */
 export async function run(program: string, ...args: string[]): Promise<string> {
   const { status, stdout, stderr } = await tryTool(program, args, { timeoutMs: CALL_MS_MAX })
   if (status === 0) return stdout.toString()

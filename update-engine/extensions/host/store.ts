@@ -36,7 +36,6 @@ export class ExtensionStore {
     }
   }
 
-  /** Makes the folder. */
   async prepare(): Promise<void> {
     await mkdir(this.folder, { recursive: true, mode: 0o755 })
   }

@@ -6,10 +6,8 @@ import type { Request } from '#lib/http/request.ts'
 import type { Response } from '#lib/http/response.ts'
 import { type ByteRange, parseRange } from '../range.ts'
 
-/** `Sent` says how a file was answered. */
 export interface Sent {
   status: number
-  /** The size of the body. */
   bytes: number
 }
 

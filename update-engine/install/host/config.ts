@@ -14,7 +14,7 @@ const BYTES_MAX = 16 << 20
 const USER_DATA = 'var/lib/coreos-install/user_data'
 const NETWORK = { from: '/run/systemd/network', to: 'etc.upper/systemd/network' }
 
-/** Findings of coreos-cloudinit on a configuration, as far as they count here. */
+/** A finding of `coreos-cloudinit --validate --json`. */
 interface Finding {
   severity: 'error' | 'warning' | 'info'
   message: string

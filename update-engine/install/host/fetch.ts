@@ -20,7 +20,7 @@ const ANSWER_BYTES_MAX = 1 << 16
 /** `Pause` waits between attempts. Tests supply their own. */
 type Pause = (ms: number) => Promise<unknown>
 
-/** `isAddress` tells whether a word is an address, and no path. */
+/** `isAddress` tells a URL from a path. */
 export function isAddress(word: string): boolean {
   return /^https?:\/\//i.test(word)
 }

@@ -13,7 +13,7 @@ const LIST = '/run/orlop/install.json'
 const MEDIUM = { device: '/dev/disk/by-label/ORLOP', file: 'orlop/install.zst' }
 const MOUNT_POINT = '/run/orlop/medium'
 
-/** The list of the system that this one can install: itself. @throws UserError when it runs from a disk */
+/** Reads the install list of the running system. @throws UserError when it runs from a disk */
 export async function readOwnList(path = LIST): Promise<InstallList> {
   const bytes = await readIfThere(path)
   if (bytes !== undefined) return decodeInstallList(bytes, path)
@@ -23,9 +23,7 @@ export async function readOwnList(path = LIST): Promise<InstallList> {
   )
 }
 
-/** `Place` says where the file with the pieces is. */
 export interface Place {
-  /** The name shown to the user. */
   name: string
   read(): Promise<Buffer>
 }

@@ -20,7 +20,6 @@ const ROOT = '/run/orlop/dev/root'
 /** It exists when UEFI has started the machine. */
 const UEFI = '/sys/firmware/efi'
 
-/** The callbacks through which an installation reports. */
 export interface Output {
   /** Steps that are done, and decisions that were made. */
   tell(line: string): void

@@ -25,7 +25,7 @@ const PATH = /^[A-Za-z0-9._@:+/-]+$/
  * kernel that still knows old partitions would refuse.
  *
  * @param pieces those of the image that are not empty; they are replaced where the files change them
- * @returns the list that the disk will answer to
+ * @returns the list with the hashes of the changed pieces
  */
 export async function addToState(
   list: InstallList,

@@ -19,7 +19,7 @@ export async function findDisk(wanted: string, need: Need): Promise<Disk> {
 /**
  * Opens a disk exclusively, so that nobody can mount it or its partitions meanwhile.
  *
- * @throws UserError when somebody else has it
+ * @throws UserError when the disk is in use
  */
 export async function withTarget<T>({ path, size }: Disk, use: (target: Target) => Promise<T>): Promise<T> {
   await using file = await open(path, constants.O_RDWR | constants.O_EXCL).catch((error: unknown) => {

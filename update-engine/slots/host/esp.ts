@@ -23,7 +23,6 @@ const MOUNT_TIMEOUT_MS = 30_000
 
 /** An opened EFI system partition: a mounted one, or a folder in tests. */
 export interface Esp {
-  /** `folder` says where its files are. */
   readonly folder: string
   /** The environment block as it is; empty when there is none. */
   readEnvironment(): Promise<Uint8Array>
@@ -114,7 +113,7 @@ function espAt(folder: string): Esp {
 
 /**
  * Writes the block over the old one, in the same sectors. GRUB writes its tries there too and can not follow a file
- * that moved; and on FAT a rename is no atomic step, a single sector is.
+ * that moved; and on FAT a rename is not atomic, but a write of one sector is.
  */
 async function overwrite(path: string, block: Uint8Array): Promise<void> {
   await using file = await open(path, 'r+')

@@ -2,7 +2,6 @@ import type { FileHandle } from 'node:fs/promises'
 import { readFully } from '#lib/host/files.ts'
 import { VERITY_BLOCK, VerityHasher, type VerityParameters } from '../verity.ts'
 
-/** `READ_BYTES` is how much is read from the data at once. */
 const READ_BYTES = 1 << 20
 
 /** Hashes `bytes` of a file from `offset` on. */
