@@ -123,10 +123,14 @@ t.test('bad input', async t => {
   await t.rejects(vm.run('set-active', 'b', 'a'), { message: /too many arguments/ })
   await t.rejects(vm.run('polish'), { message: /unknown command 'polish'/ })
   await t.rejects(vm.run('status', '--frob'), { message: /--frob/ })
+  for (const option of ['--esp', '--cmdline'])
+    await t.rejects(vm.run('mark-bad', 'a', option, dirname(vm.block)), {
+      message: `${option} is given more than once`,
+    })
+  t.strictSame(readFileSync(vm.block), before, 'nothing was changed')
   writeFileSync(vm.block, 'short')
   await t.rejects(vm.run('set-active', 'b'), { message: /5 bytes instead of 1024/ })
   t.equal(readFileSync(vm.block, 'utf8'), 'short')
-  t.equal(before.length, 1024)
 })
 
 t.test('the kernel command line', async t => {

@@ -87,7 +87,10 @@ t.test('operations, for every state and slot', async t => {
       t.strictSame(written[other], state[other], `the other is left alone: ${label}`)
     }
   }
-  t.strictSame(initialState({ b: false }), slotState('a', { tries: 3, good: false }, { tries: 0, good: false }))
+  t.strictSame(
+    initialState({ b: false }),
+    slotState('a', { tries: 3, good: false }, { tries: 0, good: false }),
+  )
   t.strictSame(repairedState('b'), slotState('b', { tries: 0, good: false }, { tries: 3, good: true }))
 })
 

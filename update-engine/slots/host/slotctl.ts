@@ -36,7 +36,10 @@ interface Options {
 
 /** The program `slotctl`. Returns the exit status: 0 done, 2 wrong usage. */
 export async function main(args: string[]): Promise<number> {
-  const { values, positionals } = parseWords(args)
+  const { values, positionals, tokens } = parseWords(args)
+  for (const name of ['esp', 'cmdline'])
+    if (tokens.filter(token => token.kind === 'option' && token.name === name).length > 1)
+      throw new UserError(`--${name} is given more than once`, 'see slotctl --help')
   if (values.help || positionals.length === 0) {
     process.stdout.write(HELP)
     return values.help ? 0 : 2
@@ -57,6 +60,7 @@ function parseWords(args: string[]) {
     return parseArgs({
       args,
       allowPositionals: true,
+      tokens: true,
       options: {
         esp: { type: 'string' },
         cmdline: { type: 'string' },
