@@ -103,6 +103,7 @@ t.test('roots follow one another', async t => {
     'nobody of the old',
   )
   t.throws(() => next(2, [c, d], [a, b]), { message: /has 0 of the 2 required signatures by its own keys/ })
+  t.throws(() => next(2, [c, d], [a, b, c]), { message: /has 1 of the 2 required signatures by its own/ })
   t.throws(() => firstRoot(seal(ROOT_TYPE, rootOf(1, { root: [a], threshold: 2 }), [a]), 'root 1'), {
     message: /roles: root: threshold must be a whole number from 1 to 1/,
   })

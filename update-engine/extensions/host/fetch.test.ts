@@ -39,3 +39,19 @@ t.test("an extension comes through the agent's proxy, from the mirror that has i
   t.equal(direct.requests.length, 0)
   t.match(lines.join('\n'), /^another mirror is used: \S+\/bad\/release\/amd64\/1.0.0\/release.json[^\n]+$/)
 })
+
+t.test("a signed release of another version is refused in place of the running one's", async t => {
+  const mirror = new Mirror(t.testdir())
+  const root = blocksOf([1, 2])
+  await mirror.release({ version: '0.9.0', root, extensions: { nfs: blocksOf([3, 4]) } })
+  const disk = await TestMachine.make(root, { slotBytes: 1 << 16, trusted: mirror.rootDocument() })
+  const web = await serveFiles(new Map(), ({ path, give }) =>
+    give(readFileSync(join(mirror.folder, path.replace('1.0.0', '0.9.0')))),
+  )
+  t.teardown(() => Promise.all([web.close(), disk.remove()]))
+  await disk.write('etc/coreos/update.conf', `MIRROR=${web.url}\n`)
+  const store = new ExtensionStore(join(disk.folder, 'extensions'))
+  await t.rejects(fetchByName(['nfs'], { machine: new Machine(disk.folder), store, warn: () => {} }), {
+    message: /1\.0\.0\/release.json describes version 0\.9\.0/,
+  })
+})
