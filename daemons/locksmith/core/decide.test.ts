@@ -150,7 +150,7 @@ t.test('after a restart: freed when the machine is good, whatever window and upd
   )
   const plain = { ...BEFORE, need: undefined }
   t.match(next({ holding: plain, health: { ...WELL, slot: 'a' } }), { do: 'free' }, 'no update waited')
-  t.throws(() => next({ holding: BEFORE }), /has to be known/)
+  t.throws(() => next({ holding: BEFORE }), /health is required/)
   t.end()
 })
 

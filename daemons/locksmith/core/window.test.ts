@@ -44,7 +44,7 @@ t.test('summer time: by the clock on the wall', t => {
 
 t.test('what is no window', t => {
   const wrong = [
-    ['25:00', '1h', /start "25:00" is no/],
+    ['25:00', '1h', /invalid start "25:00"/],
     ['23:61', '1h', /start/],
     ['14', '1h', /start/],
     ['foo 14:00', '1h', /start/],
