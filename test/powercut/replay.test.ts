@@ -88,7 +88,11 @@ t.test('the disk at each point of a log', async t => {
   )
   t.strictSame(await at(0), base, 'what landed in one cut is not in the next')
   t.strictSame(await at(3), { ...base, 1: 'x', 2: 'y', 3: 'z' }, 'the text of a mark is not data')
-  t.strictSame(await at(3, [{ entry: 4, first: 0, sectors: 1 }]), { 1: 'x', 2: 'y', 3: 'z', 129: 'b' }, 'a discard')
+  t.strictSame(
+    await at(3, [{ entry: 4, first: 0, sectors: 1 }]),
+    { 1: 'x', 2: 'y', 3: 'z', 129: 'b' },
+    'a discard',
+  )
   const end = { 1: 'x', 2: 'q', 3: 'z', 129: 'b', 390: 's', 391: 't', 392: 'u', 393: 'v' }
   t.strictSame(await at(7), end, 'beyond the end of the base too')
   t.equal(replay.applied, 7)
@@ -104,9 +108,17 @@ t.test('a file of a part of the disk', async t => {
   })
   t.strictSame(picture(await readFile(path)), { 0: 'b', 261: 's', 262: 't', 263: 'u', 264: 'v' })
   await replay.make({ name: '', durable: 5, landed }, path, { offset: 2 * SECTOR, size: 390 * SECTOR })
-  t.strictSame(picture(await readFile(path)), { 0: 'q', 1: 'z', 127: 'b', 388: 's', 389: 't' }, 'both ends cut off')
+  t.strictSame(
+    picture(await readFile(path)),
+    { 0: 'q', 1: 'z', 127: 'b', 388: 's', 389: 't' },
+    'both ends cut off',
+  )
   await replay.make({ name: '', durable: 5, landed: [] }, path, undefined, [{ offset: 0, size: SECTOR }])
-  t.strictSame(picture(await readFile(path)), { 1: 'x', 2: 'q', 3: 'z' }, 'only the blocks that were asked for')
+  t.strictSame(
+    picture(await readFile(path)),
+    { 1: 'x', 2: 'q', 3: 'z' },
+    'only the blocks that were asked for',
+  )
 })
 
 t.test('broken logs', async t => {

@@ -72,7 +72,11 @@ t.test('the highest release that a machine may take', async t => {
   t.match(choose(two), { offered: { version: '1.10.0' } })
   t.strictSame(choose([]), { obstacle: 'empty' })
   t.strictSame(choose([{ version: '1.4.0' }]), { obstacle: 'current', version: '1.4.0' })
-  t.strictSame(choose([{ version: '1.3.0' }]), { obstacle: 'current', version: '1.3.0' }, 'never back by itself')
+  t.strictSame(
+    choose([{ version: '1.3.0' }]),
+    { obstacle: 'current', version: '1.3.0' },
+    'never back by itself',
+  )
   t.match(choose(two, { failed: new Set(['1.10.0']) }), { offered: { version: '1.5.0' } })
   t.strictSame(choose(two, { failed: new Set(['1.10.0', '1.5.0']) }), {
     obstacle: 'failed-before',
@@ -96,7 +100,10 @@ t.test('the highest release that a machine may take', async t => {
     version: '1.5.0',
   })
   t.match(choose(two, { target: '1.5.' }), { offered: { version: '1.5.0' } })
-  t.strictSame(choose([{ version: '1.3.0' }], { allowsDowngrade: true }), { obstacle: 'current', version: '1.3.0' })
+  t.strictSame(choose([{ version: '1.3.0' }], { allowsDowngrade: true }), {
+    obstacle: 'current',
+    version: '1.3.0',
+  })
   t.match(choose([{ version: '1.3.0' }], { allowsDowngrade: true, target: '1.3.0' }), {
     offered: { version: '1.3.0' },
   })

@@ -153,10 +153,7 @@ t.test('a release document names what is wrong in it', async t => {
   const tree = { type: 'extension', name: 'tree', version: '1.5.0', arch: 'amd64', summary: 'x', verity }
   const extension = { ...tree, units: [], packages: [] }
   const one = { extension, image: good.root }
-  t.strictSame(
-    read(copy => Object.assign(copy, { extensions: [one] })).extensions,
-    [one],
-  )
+  t.strictSame(read(copy => Object.assign(copy, { extensions: [one] })).extensions, [one])
   for (const [change, message] of [
     [copy => delete copy.version, 'release 1.5.0: version is missing: it must be a version'],
     [copy => (copy.words = ['orlop.slot=a']), /words\[0\] must be a kernel parameter/],

@@ -120,7 +120,7 @@ t.test('mistakes are refused, and nothing changes', async t => {
     message: 'ORLOP_PASSPHRASE must have 8 letters at least',
   })
   await writeFile(join(place, 'root/2.json'), await readFile(join(place, 'root/1.json')))
-  await t.rejects(Keyring.read(place), { message: /2\.json has version 1, and 2 comes next/ })
+  await t.rejects(Keyring.read(place), { message: /2\.json has version 1; expected 2/ })
 })
 
 t.test('a person types passphrases', async t => {
