@@ -30,7 +30,7 @@ function packageOf(names: string[]): Buffer {
 t.test('what is not needed becomes zeros, and the rest stays where it is', async t => {
   const before = packageOf(['de.res', 'en.res', 'lang/de.res', 'res_index.res', 'zone/zu.res'])
   const after = Buffer.from(before)
-  t.same(trimIcu(after), { items: 3, bytes: 32 })
+  t.strictSame(trimIcu(after), { items: 3, bytes: 32 })
   t.equal(after.length, before.length)
   const toc = after.subarray(20 + HEADER)
   t.equal(toc.readUInt32LE(0), 2)
@@ -39,7 +39,7 @@ t.test('what is not needed becomes zeros, and the rest stays where it is', async
     const content = toc.readUInt32LE(8 + 8 * index)
     return [toc.toString('latin1', name, toc.indexOf(0, name)), toc[content]]
   })
-  t.same(items, [
+  t.strictSame(items, [
     ['icudt78l/en.res', 2],
     ['icudt78l/res_index.res', 4],
   ])
@@ -53,8 +53,8 @@ t.test('a Node without such data is refused', async t => {
 
 t.test('English, the root of all languages and one code page are needed', async t => {
   const names = ['root.res', 'en_GB.res', 'curr/pool.res', 'coll/ucadata.icu', 'ibm-5348_P100-1997.cnv']
-  t.same(names.filter(isNeeded), names)
-  t.same(
+  t.strictSame(names.filter(isNeeded), names)
+  t.strictSame(
     ['zh_Hant_TW.res', 'coll/es__TRADITIONAL.res', 'brkitr/thaidict.dict', 'big5.cnv'].filter(isNeeded),
     [],
   )
@@ -83,7 +83,7 @@ t.test('Node answers as before, in English', async t => {
   await writeFile(node, bytes, { mode: 0o755 })
   const env = { TZ: 'America/New_York', LANG: 'C.UTF-8' }
   const { stdout } = await promisify(execFile)(node, ['-p', `JSON.stringify(${QUESTIONS})`], { env })
-  t.same(JSON.parse(stdout), [
+  t.strictSame(JSON.parse(stdout), [
     'http://xn--mller-kva.example/%C3%A4',
     true,
     true,

@@ -3,7 +3,7 @@ import { multicallSource, parsePrograms } from './programs.ts'
 
 t.test('the list of programs', async t => {
   const programs = parsePrograms('{ "slotctl": "update-engine/slots/host/slotctl.ts" }', 'p.json')
-  t.same([...programs], [['slotctl', 'update-engine/slots/host/slotctl.ts']])
+  t.strictSame([...programs], [['slotctl', 'update-engine/slots/host/slotctl.ts']])
   for (const [text, message] of [
     ['{', /^p\.json is not valid JSON/],
     ['[]', /must be an object/],

@@ -5,7 +5,7 @@ t.test('alternatives, versions, qualifiers', async t => {
   const parsed = parseDependencies(
     'libc6 (>= 2.38), default-logind | logind (<<2), perl:any,  , python3:amd64 ( = 3 )',
   )
-  t.same(parsed, [
+  t.strictSame(parsed, [
     [{ name: 'libc6', version: { relation: '>=', bound: '2.38' } }],
     [{ name: 'default-logind' }, { name: 'logind', version: { relation: '<<', bound: '2' } }],
     [{ name: 'perl', qualifier: 'any' }],
@@ -20,11 +20,11 @@ t.test('alternatives, versions, qualifiers', async t => {
 t.test('old relations and an absent field', async t => {
   t.equal(parseDependencies('a (> 1)')[0]![0]!.version!.relation, '>=')
   t.equal(parseDependencies('a (< 1)')[0]![0]!.version!.relation, '<=')
-  t.same(parseDependencies(undefined), [])
+  t.strictSame(parseDependencies(undefined), [])
 })
 
 t.test('provides', async t => {
-  t.same(parseProvides('mail-transport-agent, libfoo (= 2)'), [
+  t.strictSame(parseProvides('mail-transport-agent, libfoo (= 2)'), [
     { name: 'mail-transport-agent' },
     { name: 'libfoo', version: '2' },
   ])

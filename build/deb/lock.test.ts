@@ -24,7 +24,7 @@ t.test('survives writing and reading', async t => {
   const text = formatLock(LOCK)
   const lock = parseLock(text, 'lock.json')
   t.equal(formatLock(lock), text)
-  t.same(
+  t.strictSame(
     packagesOf(lock, 'root').map(item => item.name),
     ['bash', 'dash'],
   )
@@ -90,15 +90,15 @@ t.test('tells what changed', async t => {
     groups: { tools: [], root: ['bash', 'zsh'] },
     packages: [{ ...bash, version: '2' }, lockedAs('zsh', bytes('zsh'))],
   }
-  t.same(describeLockChange(LOCK, now), [
+  t.strictSame(describeLockChange(LOCK, now), [
     'changed bash 1 → 2',
     'removed dash 1',
     'added zsh 1',
     'group tools loses bash',
   ])
-  t.same(describeLockChange(LOCK, LOCK), [])
-  t.same(describeLockChange(undefined, { ...LOCK, packages: [dash] }), ['added dash 1'])
-  t.same(describeLockChange(LOCK, { ...LOCK, packages: [dash, { ...bash, sha256: '0' }] }), [
+  t.strictSame(describeLockChange(LOCK, LOCK), [])
+  t.strictSame(describeLockChange(undefined, { ...LOCK, packages: [dash] }), ['added dash 1'])
+  t.strictSame(describeLockChange(LOCK, { ...LOCK, packages: [dash, { ...bash, sha256: '0' }] }), [
     'changed bash 1: other content',
   ])
 })

@@ -17,7 +17,7 @@ Signed-By: /usr/share/keyrings/debian-archive-keyring.gpg
 `
 
 t.test('deb822 sources', async t => {
-  t.same(chooseMirrors(parseSources(DEBIAN), {}), {
+  t.strictSame(chooseMirrors(parseSources(DEBIAN), {}), {
     main: 'http://mirror.test/debian',
     security: 'http://mirror.test/debian-security',
   })
@@ -30,7 +30,7 @@ t.test('one-line sources', async t => {
     deb [arch=amd64 signed-by=/x/debian-archive-keyring.gpg] https://mirror.test/debian trixie main contrib # note
     deb http://mirror.test/security trixie-security main
   `)
-  t.same(chooseMirrors(sources, {}), {
+  t.strictSame(chooseMirrors(sources, {}), {
     main: 'https://mirror.test/debian',
     security: 'http://mirror.test/security',
   })
@@ -58,13 +58,13 @@ t.test('disabled sources are no mirrors', async t => {
     /cannot tell/,
   )
   for (const no of ['false', '0', 'Off', 'without', 'disable'])
-    t.same(parseSources(DEBIAN.replaceAll('Types:', `Enabled: ${no}\nTypes:`)), [], no)
+    t.strictSame(parseSources(DEBIAN.replaceAll('Types:', `Enabled: ${no}\nTypes:`)), [], no)
   t.equal(parseSources(DEBIAN.replaceAll('Types:', 'Enabled: on\nTypes:')).length, 2)
 })
 
 t.test("Ubuntu's security archive is none of Debian's", async t => {
   const ubuntu = parseSourcesList('deb http://archive.ubuntu.test/ubuntu noble-security main')
-  t.same(chooseMirrors(ubuntu, { ORLOP_DEBIAN_MIRROR: 'http://a.test/debian' }), {
+  t.strictSame(chooseMirrors(ubuntu, { ORLOP_DEBIAN_MIRROR: 'http://a.test/debian' }), {
     main: 'http://a.test/debian',
     security: 'http://a.test/debian-security',
   })
@@ -87,11 +87,11 @@ t.test('the environment wins', async t => {
     ORLOP_DEBIAN_MIRROR: 'http://a.test/d/',
     ORLOP_DEBIAN_SECURITY_MIRROR: 'http://b.test/s',
   }
-  t.same(chooseMirrors(parseSources(DEBIAN), environment), {
+  t.strictSame(chooseMirrors(parseSources(DEBIAN), environment), {
     main: 'http://a.test/d',
     security: 'http://b.test/s',
   })
-  t.same(chooseMirrors([], environment), { main: 'http://a.test/d', security: 'http://b.test/s' })
+  t.strictSame(chooseMirrors([], environment), { main: 'http://a.test/d', security: 'http://b.test/s' })
   t.throws(() => chooseMirrors([], { ORLOP_DEBIAN_MIRROR: '/srv/debian' }), {
     message: /ORLOP_DEBIAN_MIRROR is '\/srv\/debian'/,
     hint: /http:\/\//,

@@ -11,7 +11,7 @@ const parse = (data: unknown) => parseRequest(JSON.stringify(data), 'packages.js
 const withGroup = (group: unknown) => parse({ ...GOOD, groups: { root: group } })
 
 t.test('defaults', async t => {
-  t.same(parse(GOOD).groups.root, {
+  t.strictSame(parse(GOOD).groups.root, {
     wanted: ['bash', 'dash'],
     closure: true,
     follow: [],

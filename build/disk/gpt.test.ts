@@ -38,8 +38,8 @@ const gpt = (): Gpt => ({
 
 t.test('both copies come back as written', async t => {
   const bytes = encodeGpt(gpt())
-  t.same(decodePrimary(bytes.primary, SECTORS), { ok: true, gpt: gpt() })
-  t.same(decodeBackup(bytes.backup, SECTORS), { ok: true, gpt: gpt() })
+  t.strictSame(decodePrimary(bytes.primary, SECTORS), { ok: true, gpt: gpt() })
+  t.strictSame(decodeBackup(bytes.backup, SECTORS), { ok: true, gpt: gpt() })
 })
 
 t.test('bytes where the specification has them', async t => {
@@ -52,7 +52,7 @@ t.test('bytes where the specification has them', async t => {
   t.equal(header.toString('hex', SECTOR, SECTOR + 16), '28732ac11ff8d211ba4b00a0c93ec93b', 'type of the ESP')
   t.equal(header.toString('utf16le', SECTOR + 56, SECTOR + 62), 'ESP')
   t.equal(backup.length, 33 * SECTOR)
-  t.same([...mbrTail.subarray(70)], [0x55, 0xaa])
+  t.strictSame([...mbrTail.subarray(70)], [0x55, 0xaa])
   t.equal(mbrTail[6 + 4], 0xee)
 })
 
@@ -76,7 +76,7 @@ t.test('one good copy is enough', async t => {
   const primary = decodePrimary(bytes.primary, SECTORS)
   const backup = decodeBackup(bytes.backup, SECTORS)
   const torn = decodePrimary(Buffer.alloc(33 * SECTOR), SECTORS)
-  t.same(reconcileGpt(primary, backup, 'disk').warnings, [])
+  t.strictSame(reconcileGpt(primary, backup, 'disk').warnings, [])
   t.match(reconcileGpt(torn, backup, 'disk'), { gpt: gpt(), warnings: [/^primary partition table: no GPT/] })
   t.throws(() => reconcileGpt(torn, torn, 'disk.raw'), UserError)
   const other = { ...gpt(), diskUuid: '5B0B2F4A-0000-4000-8000-0000000000FF' }

@@ -9,7 +9,7 @@ const SIZES = { esp: 128 * MIB, slot: 512 * MIB, oem: 16 * MIB, state: 256 * MIB
 
 t.test('partitions follow each other on whole MiB, in order', async t => {
   const layout = planLayout(SIZES, 'seed')
-  t.same(
+  t.strictSame(
     layout.gpt.partitions.map(part => part.name),
     LABELS,
   )
@@ -29,7 +29,7 @@ t.test('partitions follow each other on whole MiB, in order', async t => {
 })
 
 t.test('identities follow from the seed alone', async t => {
-  t.same(planLayout(SIZES, 'seed'), planLayout(SIZES, 'seed'))
+  t.strictSame(planLayout(SIZES, 'seed'), planLayout(SIZES, 'seed'))
   t.not(planLayout(SIZES, 'seed').gpt.diskUuid, planLayout(SIZES, 'other').gpt.diskUuid)
   t.match(
     derivedUuid('seed', 'disk'),

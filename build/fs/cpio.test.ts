@@ -39,11 +39,11 @@ t.test('entries come back, sorted, with numbers of their own', async t => {
   const bytes = encodeCpio(items)
   t.equal(bytes.length % 512, 0)
   const found = decode(bytes)
-  t.same(
+  t.strictSame(
     found.map(({ name }) => name),
     ['bin', 'dev', 'dev/console', 'init', 'TRAILER!!!'],
   )
-  t.same(
+  t.strictSame(
     found.map(({ numbers }) => numbers[0]),
     [1, 2, 3, 4, 0],
     'inodes',
@@ -52,7 +52,7 @@ t.test('entries come back, sorted, with numbers of their own', async t => {
   t.match(found[1], { numbers: { 1: 0o040755, 4: 2 } })
   t.match(found[2], { numbers: { 1: 0o020600, 9: 5, 10: 1 } })
   t.match(found[3], { body: 'hello', numbers: { 1: 0o100755, 2: 3, 3: 4, 4: 1, 5: 77, 6: 5 } })
-  t.same(encodeCpio(items.toReversed()), bytes, 'the order of the entries given does not matter')
+  t.strictSame(encodeCpio(items.toReversed()), bytes, 'the order of the entries given does not matter')
 })
 
 t.test('what cannot be stored is refused', async t => {

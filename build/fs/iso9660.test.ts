@@ -19,7 +19,7 @@ function walk(sector: number, above = ''): [string, number[]][] {
   for (let here = 0, index = 0; folder[here] !== 0; here += folder[here]!, index++) {
     const name = folder.toString('latin1', here + 33, here + 33 + folder[here + 32]!)
     const [first, size] = [folder.readUInt32LE(here + 2), folder.readUInt32LE(here + 10)]
-    t.same([first, size], [folder.readUInt32BE(here + 6), folder.readUInt32BE(here + 14)])
+    t.strictSame([first, size], [folder.readUInt32BE(here + 6), folder.readUInt32BE(here + 14)])
     if (index < 2) continue // itself and the one above
     const path = above + name.replace(/;1$/, '').toLowerCase()
     if (folder[here + 25] === 2) found.push(...walk(first, `${path}/`))
@@ -34,8 +34,8 @@ t.test('a reader finds each file where it stands', async t => {
   t.equal(at(16).readUInt32LE(80), end)
   t.equal(at(16).toString('latin1', 813, 830), '2023111422132000\0')
   const found = new Map(walk(at(16).readUInt32LE(156 + 2)))
-  t.same([...found.keys()].sort(), [...files.keys()].sort())
-  for (const [path, size] of files) t.same(found.get(path), [sectors.get(path), size], path)
+  t.strictSame([...found.keys()].sort(), [...files.keys()].sort())
+  for (const [path, size] of files) t.strictSame(found.get(path), [sectors.get(path), size], path)
   const places = [...files].map(
     ([path, size]) => [sectors.get(path)!, Math.ceil(size / DISC_SECTOR)] as const,
   )
@@ -49,7 +49,7 @@ t.test('firmware of both kinds finds its image', async t => {
   let sum = 0
   for (let byte = 0; byte < 32; byte += 2) sum += catalogue.readUInt16LE(byte)
   t.equal(sum & 0xffff, 0)
-  t.same([catalogue[32], catalogue.readUInt32LE(40)], [0x88, sectors.get(boot.bios)])
-  t.same([catalogue[65], catalogue[96], catalogue.readUInt32LE(104)], [0xef, 0x88, sectors.get(boot.uefi)])
+  t.strictSame([catalogue[32], catalogue.readUInt32LE(40)], [0x88, sectors.get(boot.bios)])
+  t.strictSame([catalogue[65], catalogue[96], catalogue.readUInt32LE(104)], [0xef, 0x88, sectors.get(boot.uefi)])
   t.equal(catalogue.readUInt16LE(102), (8 << 20) / 512)
 })

@@ -14,13 +14,13 @@ const rules = parseOptionRules(
 const GOOD = 'CONFIG_NAMESPACES=y\nCONFIG_OVERLAY_FS=m\nCONFIG_DEVTMPFS=y\n# CONFIG_KASAN is not set\n'
 
 t.test('a kernel that keeps the rules passes', async t => {
-  t.same(findBrokenOptions(rules, parseKernelConfig(GOOD)), [])
+  t.strictSame(findBrokenOptions(rules, parseKernelConfig(GOOD)), [])
   t.doesNotThrow(() => checkKernelConfig(rules, GOOD, '6.12'))
 })
 
 t.test('each broken rule is named with its reason', async t => {
   const bad = 'CONFIG_NAMESPACES=y\nCONFIG_OVERLAY_FSX=m\nCONFIG_DEVTMPFS=m\nCONFIG_KASAN=y\n'
-  t.same(findBrokenOptions(rules, parseKernelConfig(bad)), [
+  t.strictSame(findBrokenOptions(rules, parseKernelConfig(bad)), [
     'CONFIG_OVERLAY_FS must be y or m but is not set, the nearest name is OVERLAY_FSX (containers)',
     'CONFIG_DEVTMPFS must be y but is m (before modules)',
     'CONFIG_KASAN must not be set but is y (slow)',

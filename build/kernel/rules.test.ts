@@ -27,18 +27,18 @@ const names = (modules: string[], except?: string[]) =>
   chooseModules(rule(modules, except), index, 'rules').map(moduleName).sort()
 
 t.test('a module brings what it depends on, hard and soft', async t => {
-  t.same(names(['ext4']), ['crc32c_generic', 'crc32c_intel', 'ext4', 'jbd2', 'mbcache'])
-  t.same(names(['ahci']), ['ahci', 'libata'], 'a soft dependency that this kernel lacks is none')
+  t.strictSame(names(['ext4']), ['crc32c_generic', 'crc32c_intel', 'ext4', 'jbd2', 'mbcache'])
+  t.strictSame(names(['ahci']), ['ahci', 'libata'], 'a soft dependency that this kernel lacks is none')
 })
 
 t.test('patterns: names with either dash, paths, exceptions', async t => {
-  t.same(names(['crc32c-intel']), ['crc32c_intel'])
-  t.same(names(['crc32c*']), ['crc32c_generic', 'crc32c_intel'])
-  t.same(names(['drivers/ata/*']), ['ahci', 'libata', 'pata_x'])
-  t.same(names(['drivers/ata/**']), ['ahci', 'libata', 'pata_x', 'z'])
-  t.same(names(['drivers/ata/*'], ['pata_x']), ['ahci', 'libata'])
-  t.same(names(['ahci'], ['libata']), ['ahci', 'libata'], 'an exception does not break what needs it')
-  t.same(names(['virtio_pci']), [], 'built in')
+  t.strictSame(names(['crc32c-intel']), ['crc32c_intel'])
+  t.strictSame(names(['crc32c*']), ['crc32c_generic', 'crc32c_intel'])
+  t.strictSame(names(['drivers/ata/*']), ['ahci', 'libata', 'pata_x'])
+  t.strictSame(names(['drivers/ata/**']), ['ahci', 'libata', 'pata_x', 'z'])
+  t.strictSame(names(['drivers/ata/*'], ['pata_x']), ['ahci', 'libata'])
+  t.strictSame(names(['ahci'], ['libata']), ['ahci', 'libata'], 'an exception does not break what needs it')
+  t.strictSame(names(['virtio_pci']), [], 'built in')
 })
 
 t.test('a name that matches nothing stops the build', async t => {
@@ -54,7 +54,7 @@ t.test('a name that matches nothing stops the build', async t => {
 
 t.test('a circle of dependencies ends', async t => {
   const circle = parseModuleIndex({ dep: 'a.ko: b.ko\nb.ko: a.ko\n', softdep: '', alias: '', builtin: '' })
-  t.same([...closeOverDependencies(circle, ['a.ko'])].sort(), ['a.ko', 'b.ko'])
+  t.strictSame([...closeOverDependencies(circle, ['a.ko'])].sort(), ['a.ko', 'b.ko'])
 })
 
 t.test('rules are read strictly', async t => {

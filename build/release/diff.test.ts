@@ -71,7 +71,7 @@ t.test('frames are found whatever their header, and among broken ones', async t 
     const broken = frames.at(-1).subarray(0, 100)
     const bytes = Buffer.concat([broken, ...frames, broken, broken.subarray(0, 4)])
     const stretches = [...splitFrames(bytes)]
-    t.same(
+    t.strictSame(
       stretches.flatMap(({ plain }) => plain?.toString() ?? []),
       texts,
     )

@@ -15,7 +15,7 @@ t.test('the vector of signed documents', async t => {
   const payloadType = 'application/vnd.orlop.release+json'
   const payload = Buffer.from('{"type":"release","version":"1.2.3"}')
   const { signatures } = signEnvelope({ payloadType, payload }, [signerOf(key)])
-  t.same(
+  t.strictSame(
     signatures.map(({ keyid, sig }) => [keyid, Buffer.from(sig).toString('base64')]),
     [
       [

@@ -23,14 +23,14 @@ const first = firstRootText([root, release, channel], { threshold: 1, expires, i
 t.test('a change, and what whoever signs it is shown', async t => {
   const second = changeRoot(first, { add: [next], remove: ['release-1'], expires: '2029-01-01T00:00:00Z' })
   t.equal(second.version, 2)
-  t.same(second.roles.release.keyids, [idOf(next)])
-  t.same(Object.keys(second.keys).sort(), [root, channel, next].map(idOf).sort())
-  t.same(describeChange(first, second), [
+  t.strictSame(second.roles.release.keyids, [idOf(next)])
+  t.strictSame(Object.keys(second.keys).sort(), [root, channel, next].map(idOf).sort())
+  t.strictSame(describeChange(first, second), [
     `release-2 (${idOf(next).slice(0, 8)}) may sign for release`,
     `release-1 (${idOf(release).slice(0, 8)}) may not sign for release any more`,
     'it is good until 2029-01-01',
   ])
-  t.same(first.roles.release.keyids, [idOf(release)], 'the root before stays as it was')
+  t.strictSame(first.roles.release.keyids, [idOf(release)], 'the root before stays as it was')
 })
 
 t.test('names of keys', async t => {

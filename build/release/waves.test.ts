@@ -5,13 +5,13 @@ import { describeWaves, parseWaves } from './waves.ts'
 const now = Date.parse('2026-12-18T17:00:00Z')
 
 t.test('waves as people write them', async t => {
-  t.same(parseWaves('1%, 10%+4h,100%+2d', now), [
+  t.strictSame(parseWaves('1%, 10%+4h,100%+2d', now), [
     { after: '2026-12-18T17:00:00Z', permyriad: 100 },
     { after: '2026-12-18T21:00:00Z', permyriad: 1000 },
     { after: '2026-12-20T17:00:00Z', permyriad: 10_000 },
   ])
-  t.same(parseWaves('0.25%@2026-12-24T08:00Z', now), [{ after: '2026-12-24T08:00:00Z', permyriad: 25 }])
-  t.same(parseWaves('none', now), [])
+  t.strictSame(parseWaves('0.25%@2026-12-24T08:00Z', now), [{ after: '2026-12-24T08:00:00Z', permyriad: 25 }])
+  t.strictSame(parseWaves('none', now), [])
   for (const text of ['', '1', '0%', '101%', '1%+2w', '1%@tomorrow', '10%,1%+1h', '1%+2h,10%+1h', '1%,,2%'])
     t.throws(() => parseWaves(text, now), { name: 'UserError', message: /^--waves/ }, text)
   t.equal(
@@ -28,6 +28,6 @@ t.test('versions for trying', async t => {
   t.equal(trialBase('0.1.0', []), '0.1.0')
   t.equal(trialBase('0.1.0', ['0.2.0', '0.2.1-dev.261218.170000', '0.0.9']), '0.2.0')
   const trials = ['0.1.1-dev.261218.171305', '0.1.0', '0.1.1-dev.261218.90000', '0.2.0-dev.1']
-  t.same(oldTrials(trials, 1), ['0.1.1-dev.261218.90000'])
-  t.same(oldTrials(trials, 2), [])
+  t.strictSame(oldTrials(trials, 1), ['0.1.1-dev.261218.90000'])
+  t.strictSame(oldTrials(trials, 2), [])
 })

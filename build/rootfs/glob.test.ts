@@ -29,8 +29,8 @@ t.test('an unclosed bracket or brace is refused', async t => {
 })
 
 t.test('braces stand for every choice, also within each other', async t => {
-  t.same(expandBraces('a{b,c{d,e}}{,x}'), ['ab', 'abx', 'acd', 'acdx', 'ace', 'acex'])
-  t.same(expandBraces('plain'), ['plain'])
+  t.strictSame(expandBraces('a{b,c{d,e}}{,x}'), ['ab', 'abx', 'acd', 'acdx', 'ace', 'acex'])
+  t.strictSame(expandBraces('plain'), ['plain'])
 })
 
 t.test('plain paths are told from patterns', async t => {

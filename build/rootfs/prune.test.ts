@@ -26,7 +26,7 @@ t.test('folders go with their content, exceptions stay, emptied folders go', asy
     ),
     'prune.json',
   )
-  t.same(files(tree), ['usr/bin/ls', 'usr/lib/gconv/UTF-16.so', 'usr/lib/gconv/sub/KEEP.so'])
+  t.strictSame(files(tree), ['usr/bin/ls', 'usr/lib/gconv/UTF-16.so', 'usr/lib/gconv/sub/KEEP.so'])
   t.notOk(tree.has('usr/share/man'))
   t.ok(tree.has('usr'))
 })

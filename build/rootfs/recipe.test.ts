@@ -35,7 +35,7 @@ t.test('without a version, images have that of package.json', async t => {
 t.test('the quick image is optional, and has one compressor', async t => {
   t.equal(parse(GOOD).quick, undefined)
   const quick = { why: 'somebody waits', compressor: 'lz4', clusterSize: '64 KiB' }
-  t.same(parse({ ...GOOD, quick }).quick, {
+  t.strictSame(parse({ ...GOOD, quick }).quick, {
     compressor: 'lz4',
     clusterSize: 65536,
     features: [],

@@ -4,12 +4,12 @@ import { Tree } from './tree.ts'
 
 t.test('folders above are made, entries are listed in order of their paths', async t => {
   const tree = treeOf(file('usr/bin/ls'), file('etc/b'), file('etc/a'), file('etc-x'))
-  t.same(
+  t.strictSame(
     tree.list().map(entry => entry.path),
     ['', 'etc', 'etc-x', 'etc/a', 'etc/b', 'usr', 'usr/bin', 'usr/bin/ls'],
   )
   t.match(tree.get('usr/bin'), { type: 'directory', mode: 0o755, uid: 0 })
-  t.same(
+  t.strictSame(
     tree.children('etc').map(entry => entry.path),
     ['etc/a', 'etc/b'],
   )
@@ -19,7 +19,7 @@ t.test('the order of putting does not matter', async t => {
   const entries = [file('b/x'), file('a'), directory('b', { mode: 0o700 }), link('c', 'a')]
   const forward = treeOf(...entries).list()
   const backward = treeOf(...entries.toReversed()).list()
-  t.same(forward, backward)
+  t.strictSame(forward, backward)
 })
 
 t.test('a link above is followed', async t => {
@@ -51,14 +51,14 @@ t.test('resolve follows links as the kernel does', async t => {
   t.equal(tree.resolve('etc/os-release').path, 'usr/lib/os-release')
   t.equal(tree.resolve('/abs').entry?.type, 'file')
   t.equal(tree.resolve('up').path, '')
-  t.same(tree.resolve('gone'), { path: 'run/x/y', entry: undefined })
+  t.strictSame(tree.resolve('gone'), { path: 'run/x/y', entry: undefined })
 })
 
 t.test('removing takes what is below, and only that', async t => {
   const tree = treeOf(file('usr/share/doc/a/copyright'), file('usr/share/docs'), file('usr/share/doc/b'))
   t.equal(tree.remove('usr/share/doc'), true)
   t.equal(tree.remove('usr/share/doc'), false)
-  t.same(
+  t.strictSame(
     tree.list().map(entry => entry.path),
     ['', 'usr', 'usr/share', 'usr/share/docs'],
   )
@@ -71,5 +71,5 @@ t.test('replacing a folder by a link forgets its children set', async t => {
   tree.put(directory('var/run'))
   tree.put(link('var/run', '../run'))
   t.equal(tree.get('var/run')?.type, 'symlink')
-  t.same(tree.children('var/run'), [])
+  t.strictSame(tree.children('var/run'), [])
 })

@@ -24,7 +24,7 @@ t.test('keys', async t => {
   t.ok(certificate.checkPrivateKey(owner.key))
   t.equal((await stat(join(folder, 'db.key'))).mode & 0o777, 0o600)
   t.match(await readFile(join(folder, 'PK.key'), 'utf8'), 'ENCRYPTED')
-  t.same([...owner.variables.keys()], ['PK', 'KEK', 'db'])
+  t.strictSame([...owner.variables.keys()], ['PK', 'KEK', 'db'])
 
   await t.rejects(makeOwner(folder, 'Harbour', passphrases), /has a key PK already/)
   const wrong = new Passphrases({ text: 'something else', source: '--passphrase-file' }, undefined)
@@ -41,7 +41,7 @@ t.test('signatures for GRUB are those of OpenPGP', async t => {
   const key = await read(openPgpKey(owner), PublicKeyPacket)
   const signed = randomBytes(100_000)
   const bytes = openPgpSignature(signed, owner)
-  t.same(openPgpSignature(signed, owner), bytes, 'the same each time')
+  t.strictSame(openPgpSignature(signed, owner), bytes, 'the same each time')
   const verify = async data => {
     const signature = await read(bytes, SignaturePacket)
     t.equal(signature.issuerKeyID.toHex(), key.getKeyID().toHex())
@@ -79,18 +79,18 @@ t.test('programs', t => {
   const once = signProgram(program, 'it', owner)
   const twice = signProgram(once, 'it', owner)
   t.equal(once.length % 8, 0)
-  t.same(
+  t.strictSame(
     authenticodeHash(twice, 'it'),
     authenticodeHash(once, 'it'),
     'a signature is not part of what is signed',
   )
-  t.same(twice.subarray(0x400, once.length), once.subarray(0x400), 'the first signature stays')
+  t.strictSame(twice.subarray(0x400, once.length), once.subarray(0x400), 'the first signature stays')
   const entry = 0x58 + 112 + 32
-  t.same([twice.readUInt32LE(entry), twice.readUInt32LE(entry + 4)], [0x708, twice.length - 0x708])
+  t.strictSame([twice.readUInt32LE(entry), twice.readUInt32LE(entry + 4)], [0x708, twice.length - 0x708])
   t.ok(once.includes(authenticodeHash(once, 'it')), 'the hash stands in the signature')
   const changed = Buffer.from(once)
   changed[0x701] ^= 1
-  t.notSame(
+  t.strictNotSame(
     authenticodeHash(changed, 'it'),
     authenticodeHash(once, 'it'),
     'what is behind all sections counts',
@@ -105,13 +105,13 @@ t.test('variables of the firmware', t => {
   const atMs = Date.UTC(2026, 11, 23, 4, 5, 6)
   const content = { certificate: owner.certificate, ownerId: '01234567-89ab-cdef-0123-456789abcdef', atMs }
   const bytes = encodeVariable('db', content, owner)
-  t.same([...bytes.subarray(0, 7)], [0xea, 0x07, 12, 23, 4, 5, 6])
+  t.strictSame([...bytes.subarray(0, 7)], [0xea, 0x07, 12, 23, 4, 5, 6])
   const length = bytes.readUInt32LE(16)
   const list = bytes.subarray(16 + length)
   t.equal(list.subarray(0, 16).toString('hex'), 'a159c0a5e494a74a87b5ab155c2bf072')
   t.equal(list.readUInt32LE(16), list.length)
   t.equal(list.subarray(28, 44).toString('hex'), '67452301ab89efcd0123456789abcdef')
-  t.same(list.subarray(44), owner.certificate)
+  t.strictSame(list.subarray(44), owner.certificate)
   // Firmware looks for the name of the hash at this very place, in a length of two bytes.
   const signature = bytes.subarray(40)
   t.equal(signature[1], 0x82)

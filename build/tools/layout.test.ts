@@ -23,7 +23,7 @@ t.test('folders that moved below usr, and links into them', async t => {
       ],
     },
   ])
-  t.same(
+  t.strictSame(
     [...tree.keys()],
     ['etc/alternatives/awk', 'usr/bin/awk', 'usr/bin/sh', 'usr/lib/x.so', 'usr/lib64', 'usr/lib64/ld.so'],
   )
@@ -34,5 +34,5 @@ t.test('folders that moved below usr, and links into them', async t => {
 
 t.test('what only people read is left out', async t => {
   const paths = ['usr/share/doc', 'usr/share/doc/x/copyright', 'usr/share/man/man1/x.1', 'usr/share/docbook']
-  t.same([...layOut([{ entries: paths.map(path => file(path)) }]).keys()], ['usr/share/docbook'])
+  t.strictSame([...layOut([{ entries: paths.map(path => file(path)) }]).keys()], ['usr/share/docbook'])
 })

@@ -29,6 +29,6 @@ t.test('kinds of programs', async t => {
 t.test('a program is told the name it was called by', async t => {
   const args = loaderArguments('/t', 'usr/bin/mcopy', ['-i', 'x'])
   t.equal(args[args.indexOf('--argv0') + 1], 'mcopy')
-  t.same(args.slice(-3), ['/t/usr/bin/mcopy', '-i', 'x'])
+  t.strictSame(args.slice(-3), ['/t/usr/bin/mcopy', '-i', 'x'])
   t.match(wrapperScript('usr/bin/mcopy', 'dynamic'), /--argv0 "mcopy" "\$tree\/usr\/bin\/mcopy" "\$@"/)
 })

@@ -48,10 +48,10 @@ const LOCK = { groups: { root: ['bash', 'docker.io'], 'variant small': ['bash', 
 
 t.test('packages go and come, by the lock', async t => {
   const small = variant({ drop: { packages: choice('docker.io') }, add: { packages: choice('htop') } })
-  t.same(variantLock(LOCK, small).groups.root, ['bash', 'htop'])
+  t.strictSame(variantLock(LOCK, small).groups.root, ['bash', 'htop'])
   const root = { wanted: ['bash'], closure: true, follow: [], exclude: { perl: 'x' } }
   const request = { groups: { root } } as unknown as Request
-  t.same(withVariants(request, [small, variant()]).groups, {
+  t.strictSame(withVariants(request, [small, variant()]).groups, {
     root,
     'variant small': { ...root, wanted: ['htop'] },
   })
@@ -74,9 +74,9 @@ t.test('modules go, unless another one needs them', async t => {
     const { image, drop } = variantModules(rules, variant(more))
     return chooseModules(image, INDEX, 'modules.json: image', drop).map(path => path[7])
   }
-  t.same(modules({}), ['a', 'b', 'c'])
-  t.same(modules({ drop: { modules: choice('c') }, add: { modules: choice('d') } }), ['a', 'b', 'd'])
-  t.same(modules({ drop: { modules: choice('[b-c]') } }), ['a', 'b'], 'a pattern takes what can go')
+  t.strictSame(modules({}), ['a', 'b', 'c'])
+  t.strictSame(modules({ drop: { modules: choice('c') }, add: { modules: choice('d') } }), ['a', 'b', 'd'])
+  t.strictSame(modules({ drop: { modules: choice('[b-c]') } }), ['a', 'b'], 'a pattern takes what can go')
   t.throws(() => modules({ drop: { modules: choice('b') } }), {
     message: /small\.json: "drop\.modules\[0\]": the module b is needed by a/,
   })
@@ -111,7 +111,7 @@ t.test('files and units go, and others start', async t => {
   )
   await changeTree(made, { ...small, drop: { ...small.drop, files: [] } }, '/nowhere')
   t.notOk(made.tree.has('usr/bin/tool'))
-  t.same(
+  t.strictSame(
     presetLinks(made.tree).map(link => link.unit),
     ['usr/lib/systemd/system/b.service', 'usr/lib/systemd/system/c.service'],
   )

@@ -37,10 +37,10 @@ t.test('keys, from the first hour to the day one is stolen', async t => {
   const begun = await orlop('keys rotate release-1')
   t.match(begun, { code: 0, stdout: /root 2 in .*next\.json needs 1 more signature:/ })
   const done = await orlop(['keys', 'sign', '--json', '--with', usb])
-  t.same(JSON.parse(done.stdout), { version: 2, added: [], missing: 0 })
+  t.strictSame(JSON.parse(done.stdout), { version: 2, added: [], missing: 0 })
   const shown = JSON.parse((await orlop('keys --json')).stdout)
   t.match(shown, { version: 2, threshold: 2, isForDevelopment: false })
-  t.same(
+  t.strictSame(
     shown.keys.map(({ name, isHere }: { name: string; isHere: boolean }) => `${name} ${isHere}`).sort(),
     ['channel-1 true', 'release-2 true', 'root-1 true', 'root-2 false', 'root-3 false'],
   )
@@ -63,7 +63,7 @@ t.test('the key that goes elsewhere gets a passphrase of its own', async t => {
   await writeFile(file, 'for the daily job\n')
   const signed = await orlop(['channel', 'beta', '--new', '--json', '--passphrase-file', file])
   t.match(JSON.parse(signed.stdout), { type: 'channel', channel: 'beta', releases: [] })
-  t.same((await readdir(join(folder, 'out/releases/root'))).sort(), ['1.json', '2.json'])
+  t.strictSame((await readdir(join(folder, 'out/releases/root'))).sort(), ['1.json', '2.json'])
 })
 
 t.test('mistakes in a channel say what to do, and change nothing', async t => {

@@ -80,6 +80,6 @@ for (const code of ['EIO', 'ENOSPC', undefined])
       if (fired === '') break
       if (at === WRITES_MAX) t.fail('the writes do not end')
     }
-    t.same([...kinds].sort(), ['datasync', 'sync', 'write', 'writeFile'])
+    t.strictSame([...kinds].sort(), ['datasync', 'sync', 'write', 'writeFile'])
     t.ok(refused > 5, `${refused} were noticed`)
   })

@@ -7,7 +7,7 @@ t.test('boot code points at the core, the core at the rest of itself', async t =
   const { bootCode, core } = placeBiosGrub({ boot, core: given }, 2048, 2048)
   t.equal(bootCode.length, 440, 'the partition table behind it is not touched')
   t.equal(bootCode.readBigUInt64LE(0x5c), 2048n)
-  t.same([...bootCode.subarray(0x66, 0x68)], [0x90, 0x90])
+  t.strictSame([...bootCode.subarray(0x66, 0x68)], [0x90, 0x90])
   t.equal(core.length, 3 * 512)
   t.equal(core.readBigUInt64LE(0x1f4), 2049n)
   t.equal(core.readUInt16LE(0x1fc), 2, 'sectors after the first')

@@ -72,7 +72,7 @@ t.test('the single binary', async t => {
   t.test('is what it says', async t => {
     t.equal((await stat(binary.path)).size, binary.size)
     t.ok((await stat(binary.path)).mode & 0o111, 'executable')
-    t.same(binary.programs, ['loud', 'talker'])
+    t.strictSame(binary.programs, ['loud', 'talker'])
     t.ok(binary.bundleBytes > 500 && binary.bundleBytes < 20_000, `${binary.bundleBytes} bytes of bundle`)
     t.notOk((await readFile(binary.path)).includes(folder), 'no path of the build in it')
   })
@@ -84,8 +84,8 @@ t.test('the single binary', async t => {
       run(binary.path, ['talker', 'x', '--y']),
       run(binary.path, ['x', '--y'], {}, 'talker'),
     ]) {
-      t.same({ stderr, status }, { stderr: '', status: 0 })
-      t.same(JSON.parse(stdout), expected, 'and the other program is not evaluated')
+      t.strictSame({ stderr, status }, { stderr: '', status: 0 })
+      t.strictSame(JSON.parse(stdout), expected, 'and the other program is not evaluated')
     }
     t.match(run(binary.path, ['loud']), { status: 0, stdout: 'loud was evaluated\n' })
     for (const unknown of [
@@ -98,7 +98,7 @@ t.test('the single binary', async t => {
 
   t.test('tells failures from bugs', async t => {
     t.match(run(link, ['seven']), { status: 7 })
-    t.same(run(link, ['user-error']), {
+    t.strictSame(run(link, ['user-error']), {
       status: 1,
       stdout: '',
       stderr: 'talker: no such thing; try another\n',
@@ -115,13 +115,13 @@ t.test('the single binary', async t => {
       NODE_OPTIONS: `--require ${evil} --max-old-space-size=20 --no-such-option`,
       NODE_EXTRA_CA_CERTS: '/etc/ssl/certs/ca-certificates.crt',
     })
-    t.same([JSON.parse(stdout).execArgv, stderr], [[], ''])
+    t.strictSame([JSON.parse(stdout).execArgv, stderr], [[], ''])
   })
 
   t.test('writes no coverage where its caller wants it', async t => {
     const coverage = join(folder, 'coverage')
     const plain = run(process.execPath, ['-e', ''], { NODE_V8_COVERAGE: coverage })
-    t.same([plain.status, (await readdir(coverage)).length], [0, 1], 'a plain Node does')
+    t.strictSame([plain.status, (await readdir(coverage)).length], [0, 1], 'a plain Node does')
     const { status, stdout } = run(link, [], { NODE_V8_COVERAGE: coverage })
     t.equal(status, 0)
     t.equal(JSON.parse(stdout).coverage, null, 'nor do its children inherit it')
@@ -135,7 +135,7 @@ t.test('the single binary', async t => {
       tools: { ...tools, run: async () => t.fail('packed again') as never },
       progress: silent,
     })
-    t.same(again, binary)
+    t.strictSame(again, binary)
     const other = (await buildIn(join(folder, 'another'))).binary
     t.equal(other.sha256, binary.sha256)
     t.ok((await readFile(other.path)).equals(await readFile(binary.path)), 'byte for byte')
@@ -143,7 +143,7 @@ t.test('the single binary', async t => {
 
   t.test('is measured', async t => {
     const { startMs, ...sizes } = await measureBinary(binary, 'talker')
-    t.same(sizes, { bundleBytes: binary.bundleBytes, binaryBytes: binary.size })
+    t.strictSame(sizes, { bundleBytes: binary.bundleBytes, binaryBytes: binary.size })
     t.ok(startMs.min > 1 && startMs.min <= startMs.median, JSON.stringify(startMs))
     await t.rejects(measureBinary(binary, 'nothing'), /nothing --help of .* ended with status 2/)
   })

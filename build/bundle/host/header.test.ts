@@ -53,7 +53,7 @@ t.test('a program of another length changes nothing before it', async t => {
   t.equal(short.length, NOTES_AT + LOADED)
   const differing = [...short.keys()].filter(at => short[at] !== long[at])
   const begin = long.indexOf('program that')
-  t.same(
+  t.strictSame(
     differing,
     [...differing.keys()].map(index => begin + 'program'.length + index),
   )

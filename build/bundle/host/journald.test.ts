@@ -33,7 +33,7 @@ console.log(JSON.stringify({ count, bytes, problems }))
 `,
   )
   const { stdout } = await promisify(execFile)(process.execPath, ['program.mjs'], { cwd: folder })
-  t.same(JSON.parse(stdout), { count: 100, bytes: 13_000, problems: [] })
+  t.strictSame(JSON.parse(stdout), { count: 100, bytes: 13_000, problems: [] })
   const types = await readFile(join(modules, 'systemd-journald-ts/mod.d.ts'), 'utf8')
   t.match(types, /Journal/)
 })

@@ -41,7 +41,7 @@ readPage().then(files => console.log(JSON.stringify([...files].map(([path, { typ
     Buffer.from(bytes).toString(),
   ])
   t.ok(expected.length >= 4 && expected.every(([, , text]) => text.length > 100))
-  t.same(JSON.parse(output.toString()), expected)
+  t.strictSame(JSON.parse(output.toString()), expected)
   const size = expected.reduce((sum, [, , text]) => sum + Buffer.byteLength(text), 0)
   t.ok(program.length < size, `${program.length} bytes for a page of ${size}`)
 })

@@ -56,21 +56,21 @@ async function whenKept({ cache }: FetchContext, bytes: number, act: () => void)
 function checkCache(test: Test, context: FetchContext, whole: LockedPackage[]): void {
   const folder = join(context.cache.root, 'debs')
   const names = existsSync(folder) ? readdirSync(folder).sort() : []
-  test.same(names, whole.map(item => item.sha256).sort())
+  test.strictSame(names, whole.map(item => item.sha256).sort())
   for (const item of whole) test.equal(readFileSync(join(folder, item.sha256)).length, item.size)
-  test.same(readdirSync(join(context.cache.root, 'partial')), [])
+  test.strictSame(readdirSync(join(context.cache.root, 'partial')), [])
 }
 
 t.test('fetches each once', async t => {
   const { mirror, packages, context } = await setUp(t)
   const paths = await fetchPackages(packages, context)
   for (const item of packages) {
-    t.same(readFileSync(paths.get(item.sha256)!), mirror.files.get(`/${item.path}`))
+    t.strictSame(readFileSync(paths.get(item.sha256)!), mirror.files.get(`/${item.path}`))
   }
   checkCache(t, context, packages)
   const asked = mirror.requests.length
   const unreachable = () => Promise.reject(new Error('a full cache needs no mirror'))
-  t.same(await fetchPackages(packages, { ...context, mirrors: unreachable }), paths)
+  t.strictSame(await fetchPackages(packages, { ...context, mirrors: unreachable }), paths)
   t.equal(mirror.requests.length, asked)
 })
 
@@ -209,7 +209,7 @@ t.test('content that is not what was locked', async t => {
     message: new RegExp(`package beta 1: its SHA-256 is [0-9a-f]{64}, the lock says ${bad.sha256}`),
   })
   checkCache(t, context, [])
-  t.same(readdirSync(join(context.cache.root, 'debs-partial')), [])
+  t.strictSame(readdirSync(join(context.cache.root, 'debs-partial')), [])
 })
 
 t.test('content that is too short or too long', async t => {
@@ -233,7 +233,7 @@ t.test('superseded packages are told all at once', async t => {
   t.equal(error.code, 'SUPERSEDED')
   t.equal(error.message, 'alpha 1, gamma 1 have left the mirror (superseded)')
   t.match(error.hint, /run `npm run orlop -- lock` to refresh/)
-  t.same(error.packages, [packages[0], packages[2]])
+  t.strictSame(error.packages, [packages[0], packages[2]])
   checkCache(t, context, [packages[1]!])
 })
 
@@ -245,7 +245,7 @@ t.test('a security update that a point release has taken over', async t => {
     path: packages[0]!.path.replace('pool/', 'pool/updates/'),
   }
   await fetchPackages([item], context)
-  t.same(mirror.requests, [`/security/${item.path}`, `/${packages[0]!.path}`])
+  t.strictSame(mirror.requests, [`/security/${item.path}`, `/${packages[0]!.path}`])
 })
 
 t.test('names with characters that a URL treats specially', async t => {

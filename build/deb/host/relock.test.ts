@@ -66,8 +66,8 @@ const validUntil = (seconds: number) => `Valid-Until: ${new Date((KEY_DATE + sec
 t.test('a lock of the newest versions', async t => {
   const { context } = await setUp(t, validUntil(2000))
   const lock = await makeLock(context)
-  t.same(lock.groups, { root: ['bash', 'libc6'], kernel: ['linux-6'] })
-  t.same(
+  t.strictSame(lock.groups, { root: ['bash', 'libc6'], kernel: ['linux-6'] })
+  t.strictSame(
     lock.packages.map(item => [item.name, item.version, item.suite]),
     [
       ['bash', '5.2-1', 'trixie'],
@@ -89,7 +89,7 @@ t.test('packages that a suite has to itself come from it alone, and nothing else
   ]
   const request = { ...REQUEST, suites }
   const lock = await makeLock({ ...context, request })
-  t.same(
+  t.strictSame(
     lock.packages.map(item => [item.name, item.version, item.suite]),
     [
       ['bash', '5.1-1', 'bookworm'],
@@ -128,10 +128,10 @@ t.test('an old suite that has left the mirrors holds nothing else up', async t =
   const notes: string[] = []
   const progress = { ...silent, note: (line: string) => void notes.push(line) }
   const lock = await makeLock({ ...context, request, previous, progress })
-  t.same(notes, [`${mirror.url}/dists/bookworm/InRelease: not found; etcd, libold stay as they are locked`])
-  t.same(lock.groups, previous.groups)
+  t.strictSame(notes, [`${mirror.url}/dists/bookworm/InRelease: not found; etcd, libold stay as they are locked`])
+  t.strictSame(lock.groups, previous.groups)
   const versions = new Map(lock.packages.map(({ name, version }) => [name, version]))
-  t.same([versions.get('etcd'), versions.get('libold'), versions.get('bash')], ['3.4', '1', '5.2-2'])
+  t.strictSame([versions.get('etcd'), versions.get('libold'), versions.get('bash')], ['3.4', '1', '5.2-2'])
 })
 
 t.test('an extension adds what the image lacks, and moves nothing else', async t => {
@@ -148,16 +148,16 @@ t.test('an extension adds what the image lacks, and moves nothing else', async t
   await publishMain([moved, stanza('tool', '1', { Depends: 'libtool, bash' }), stanza('libtool', '2')])
   const asking = (...wanted: string[]) => new Map([['tools', { wanted, exclude: {} }]])
   const longer = await extendLock(lock, { ...context, extensions: asking('tool') })
-  t.same(longer.groups, { ...lock.groups, 'extension-tools': ['libtool', 'tool'] })
-  t.same(
+  t.strictSame(longer.groups, { ...lock.groups, 'extension-tools': ['libtool', 'tool'] })
+  t.strictSame(
     longer.packages.filter(({ name }) => !/tool/.test(name)),
     lock.packages,
   )
   t.equal(longer.date, lock.date)
-  t.same(parseLock(formatLock(longer), 'lock'), longer)
+  t.strictSame(parseLock(formatLock(longer), 'lock'), longer)
   checkExtensionLock(longer, 'tools', { wanted: ['tool'], exclude: {} })
   t.throws(() => checkExtensionLock(longer, 'tools', { wanted: ['libtool'], exclude: {} }), /as it is now/)
-  t.same(await extendLock(longer, context), lock, 'and without its recipe it is gone')
+  t.strictSame(await extendLock(longer, context), lock, 'and without its recipe it is gone')
 
   const refuse = async (name: string, message: RegExp) =>
     await t.rejects(extendLock(lock, { ...context, extensions: asking(name) }), {
@@ -174,11 +174,11 @@ t.test('indexes come from the cache, unless they are damaged there', async t => 
   const { mirror, context } = await setUp(t)
   const lock = await makeLock(context)
   const fetched = mirror.requests.length
-  t.same(await makeLock(context), lock)
+  t.strictSame(await makeLock(context), lock)
   t.equal(mirror.requests.length, fetched + 2, 'only both InRelease again')
   const folder = join(context.cache.root, 'indexes')
   for (const name of readdirSync(folder)) writeFileSync(join(folder, name), 'rubbish')
-  t.same(await makeLock(context), lock)
+  t.strictSame(await makeLock(context), lock)
 })
 
 t.test('a stranger signed', async t => {
@@ -248,7 +248,7 @@ t.test('an index that is not what was signed', async t => {
   bytes[bytes.length - 30]! ^= 1
   mirror.files.set(path, bytes)
   await t.rejects(makeLock(context), /Packages.xz: its SHA-256 is [0-9a-f]{64}, the signed index says/)
-  t.same(readdirSync(join(context.cache.root, 'partial')), [])
+  t.strictSame(readdirSync(join(context.cache.root, 'partial')), [])
   t.notOk(readdirSync(join(context.cache.root, 'indexes')).length > 1, 'it is not kept')
 })
 

@@ -14,7 +14,7 @@ t.test('what the repository holds fits together', async t => {
     ...Object.keys((await readRequest(root)).groups),
     ...recipes.map(path => groupOfExtension(basename(path, '.json'))),
   ]
-  t.same(Object.keys(lock.groups).sort(), wanted.sort())
+  t.strictSame(Object.keys(lock.groups).sort(), wanted.sort())
   t.equal(
     readFileSync(join(root, 'image/packages.lock.json'), 'utf8'),
     formatLock(lock),

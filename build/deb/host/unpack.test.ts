@@ -70,16 +70,16 @@ t.test('every kind of entry, in every compression, fresh and from the cache', as
   const { cache, packages, unpack } = await setUp(t, debs)
   const fresh = await unpack()
   const warm = await unpack()
-  t.same(warm, fresh)
-  t.same(
+  t.strictSame(warm, fresh)
+  t.strictSame(
     warm.map(contents => contents.package),
     packages,
     'in the order given',
   )
   for (const { entries, control, conffiles, package: item } of warm) {
     const byPath = new Map(entries.map(entry => [entry.path, entry]))
-    t.same(control, { Package: item.name, Version: '1', Description: 'short\nlong' })
-    t.same(conffiles, ['etc/empty'])
+    t.strictSame(control, { Package: item.name, Version: '1', Description: 'short\nlong' })
+    t.strictSame(conffiles, ['etc/empty'])
     t.notOk(byPath.has(''), 'no entry for the root')
     t.match(byPath.get('usr'), { type: 'directory', mode: 0o755, origin: item.name })
     t.match(byPath.get('usr/bin/tool'), { mode: 0o755, uid: 0, gid: 0, mtime: 1_700_000_000 })
@@ -89,12 +89,12 @@ t.test('every kind of entry, in every compression, fresh and from the cache', as
     t.match(byPath.get('usr/bin/sudo'), { mode: 0o4755, uid: 3, gid: 4 })
     t.match(byPath.get('usr/bin/short'), { type: 'symlink', target: '/usr/bin/tool' })
     t.equal(contentOf(byPath.get('etc/empty')), '')
-    t.same(byPath.get('etc/empty')!.xattrs, { 'user.note': new TextEncoder().encode('hello') })
+    t.strictSame(byPath.get('etc/empty')!.xattrs, { 'user.note': new TextEncoder().encode('hello') })
     t.match(byPath.get('dev/null'), { type: 'character', major: 1, minor: 3 })
     t.equal(contentOf(byPath.get(LONG)), 'deep')
     t.equal(byPath.get(LONG)!.mtime, 1_600_000_000)
   }
-  t.same(readdirSync(join(cache.root, 'partial')), [])
+  t.strictSame(readdirSync(join(cache.root, 'partial')), [])
 })
 
 t.test('a blob that vanished or was cut short is made again', async t => {
@@ -117,7 +117,7 @@ t.test('an index that was cut short is made again', async t => {
   const fresh = await unpack()
   const folder = join(cache.root, 'unpacked')
   for (const name of readdirSync(folder)) truncateSync(join(folder, name), 100)
-  t.same(await unpack(), fresh)
+  t.strictSame(await unpack(), fresh)
 })
 
 t.test('a package that changed in the cache', async t => {
@@ -170,7 +170,7 @@ t.test('who is told of an interruption finds no work under way', async t => {
   })
   t.ok(begun > 0)
   t.equal(ended, begun, 'what was begun has ended')
-  t.same(readdirSync(join(cache.root, 'partial')), [])
+  t.strictSame(readdirSync(join(cache.root, 'partial')), [])
 })
 
 t.test('a cache that cannot be written to', async t => {

@@ -65,7 +65,7 @@ t.test('an extension has a usr alone, which makes what it needs elsewhere', asyn
     const entry = tree.get(path)
     return entry?.type === 'file' ? readText(entry.content) : undefined
   }
-  t.same(
+  t.strictSame(
     tree.children('').map(entry => entry.path),
     ['usr'],
   )
@@ -141,7 +141,7 @@ t.test('scripts are read for what they would do to the machine', async t => {
     '# End automatically added section',
     'echo done',
   ].join('\n')
-  t.same(deedsOf(script), ['adduser --system x', 'touch /a'])
+  t.strictSame(deedsOf(script), ['adduser --system x', 'touch /a'])
 })
 
 t.test('a recipe names what it cannot use', async t => {

@@ -32,6 +32,6 @@ t.test('a path that is not there is a mistake', async t => {
 t.test('what every release changes is put behind all else', async t => {
   const [early, late] = splitTree(tree, ['usr/bin/ctr'])
   const paths = (part: typeof tree) => part.list().map(({ path }) => path)
-  t.same(paths(early), ['', 'usr', 'usr/bin', 'usr/lib', 'usr/lib/libc++.so', 'usr/lib/libc++.so.1'])
-  t.same(paths(late), ['', 'usr', 'usr/bin', 'usr/bin/ctr'])
+  t.strictSame(paths(early), ['', 'usr', 'usr/bin', 'usr/lib', 'usr/lib/libc++.so', 'usr/lib/libc++.so.1'])
+  t.strictSame(paths(late), ['', 'usr', 'usr/bin', 'usr/bin/ctr'])
 })

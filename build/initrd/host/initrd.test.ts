@@ -27,7 +27,7 @@ const root = () =>
 
 t.test('programs come with their loader and libraries, under the names they are looked for', async t => {
   const found = programsWithLibraries(root(), ['usr/sbin/dmsetup'])
-  t.same(
+  t.strictSame(
     found.map(({ path }) => path),
     [
       `${LIB}/ld-linux-x86-64.so.2`,

@@ -29,9 +29,9 @@ t.test('whoever has no keys gets some for development, the same ones each time',
   const place = join(folder, 'development')
   const [one, two] = await Promise.all([openKeys(place), openKeys(place)])
   t.ok(one.root.isForDevelopment)
-  t.same(one.newest.bytes, two.newest.bytes, 'of two that begin at once')
-  t.same((await openKeys(place)).newest.bytes, one.newest.bytes)
-  t.same(await readdir(place), ['development'], 'nothing is left beside them')
+  t.strictSame(one.newest.bytes, two.newest.bytes, 'of two that begin at once')
+  t.strictSame((await openKeys(place)).newest.bytes, one.newest.bytes)
+  t.strictSame(await readdir(place), ['development'], 'nothing is left beside them')
   const signers = await one.signers(one.root.roles.release, 'x', new Passphrases(undefined, undefined))
   t.equal(signers.length, 1, 'without a passphrase')
 })
@@ -39,7 +39,7 @@ t.test('whoever has no keys gets some for development, the same ones each time',
 t.test('a life of keys', async t => {
   const place = join(folder, 'own')
   const first = await beginKeys(place, { rootKeys: 3, threshold: 2, days }, right)
-  t.same(rolesOf(first), {
+  t.strictSame(rolesOf(first), {
     root: ['root-1', 'root-2', 'root-3'],
     release: ['release-1'],
     channel: ['channel-1'],
@@ -59,9 +59,9 @@ t.test('a life of keys', async t => {
       { add: ['release'], remove: ['release-1'], days },
       right,
     )
-    t.same([missing, added], [0, ['release-2']])
+    t.strictSame([missing, added], [0, ['release-2']])
     t.equal(keyring.root.version, 2)
-    t.same(rolesOf(keyring).release, ['release-2'])
+    t.strictSame(rolesOf(keyring).release, ['release-2'])
   })
 
   await t.test('root keys apart: a change waits for the second signature', async t => {
@@ -87,7 +87,7 @@ t.test('a life of keys', async t => {
     const done = await signDraft((await Keyring.read(place, [two]))!, right)
     t.equal(done.missing, 0)
     t.equal(done.keyring.root.version, 3)
-    t.same(rolesOf(done.keyring).channel, ['channel-1', 'channel-2'])
+    t.strictSame(rolesOf(done.keyring).channel, ['channel-1', 'channel-2'])
     await t.rejects(signDraft(done.keyring, right), { message: 'no root waits for signatures' })
   })
 })
@@ -111,8 +111,8 @@ t.test('mistakes are refused, and nothing changes', async t => {
   await t.rejects(changeKeys(keyring, { add: ['release'], days }, new Passphrases(undefined, undefined)), {
     message: /root-1\.key is closed by a passphrase/,
   })
-  t.same(await readdir(join(place, 'private')), files)
-  t.same(await readdir(join(place, 'root')), ['1.json'])
+  t.strictSame(await readdir(join(place, 'private')), files)
+  t.strictSame(await readdir(join(place, 'root')), ['1.json'])
   await t.rejects(beginKeys(join(folder, 'x'), { rootKeys: 1, threshold: 2, days }, right), {
     hint: /--threshold/,
   })
@@ -136,7 +136,7 @@ t.test('a person types passphrases', async t => {
   const typed = asked()
   await keyring.signers(keyring.root.roles.release, 'release 1', typed)
   await keyring.signers(keyring.root.roles.channel, 'channel a', typed)
-  t.same(questions, [
+  t.strictSame(questions, [
     'New passphrase for the keys: ',
     'The same again: ',
     'Passphrase of release-1: ',
@@ -147,7 +147,7 @@ t.test('a person types passphrases', async t => {
     message: /8 letters/,
   })
   const other = given('another passphrase')
-  t.same(await closeAnew(keyring, ['channel-1'], { old: given('my new passphrase'), new: other }), [
+  t.strictSame(await closeAnew(keyring, ['channel-1'], { old: given('my new passphrase'), new: other }), [
     'channel-1',
   ])
   const after = (await Keyring.read(place))!

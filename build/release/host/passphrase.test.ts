@@ -23,7 +23,7 @@ t.test('what is typed is not shown', async t => {
   input.write('sechret')
   input.write('\x7f\x7f\x7f\x7f\x7fcret wörds\r')
   t.equal(await answer, 'secret wörds')
-  t.same(shown, ['Passphrase: ', '\n'])
+  t.strictSame(shown, ['Passphrase: ', '\n'])
   t.notOk(input.isRaw)
   const second = ask('Again: ')
   input.write('x\n')

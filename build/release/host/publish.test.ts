@@ -31,7 +31,7 @@ async function release(wish: ReleaseWish, changed = blocks, by = publisher) {
 
 t.test('a release as static files', async t => {
   const made = await release({ version: '1.0.0', notes: 'the first one' })
-  t.same((await readdir(join(out, 'release/amd64/1.0.0'))).sort(), [
+  t.strictSame((await readdir(join(out, 'release/amd64/1.0.0'))).sort(), [
     'initrd',
     'initrd.sums',
     'release.json',
@@ -40,7 +40,7 @@ t.test('a release as static files', async t => {
     'vmlinuz',
     'vmlinuz.sums',
   ])
-  t.same(await readdir(join(out, 'release/amd64')), ['1.0.0'], 'nothing half-made is left')
+  t.strictSame(await readdir(join(out, 'release/amd64')), ['1.0.0'], 'nothing half-made is left')
   const image = await readFile(join(out, 'release/amd64/1.0.0/root.img'))
   t.equal(image.length, 100 * 4096, 'without the hash tree')
   const index = await readFile(join(out, 'release/amd64/1.0.0/root.idx'))
@@ -62,18 +62,18 @@ t.test('a release as static files', async t => {
 t.test('a channel offers it', async t => {
   const channel = await publishChannel(publisher, 'beta', { days, add: ['1.0.0'] })
   t.match(channel, { channel: 'beta', releases: [{ version: '1.0.0', rollbackIndex: 0 }], revoked: [] })
-  t.same(await readdir(join(out, 'root')), ['1.json'])
-  t.same(await readChannel(out, 'beta', keyring), channel)
+  t.strictSame(await readdir(join(out, 'root')), ['1.json'])
+  t.strictSame(await readChannel(out, 'beta', keyring), channel)
   const again = await publishChannel(publisher, 'beta', { days })
   t.ok(again.version > channel.version, 'each document has a higher number')
-  t.same(again.releases, channel.releases)
+  t.strictSame(again.releases, channel.releases)
 })
 
 t.test('the same release again is the same', async t => {
   const file = join(out, 'release/amd64/1.0.0/release.json')
   const before = await readFile(file)
   await release({ version: '1.0.0' })
-  t.same(await readFile(file), before)
+  t.strictSame(await readFile(file), before)
 })
 
 t.test('mistakes, each with its line', async t => {
@@ -114,8 +114,8 @@ t.test('mistakes, each with its line', async t => {
   ]
   const before = await readFile(join(out, 'channel/amd64/beta.json'))
   for (const [what, act, message] of cases) await t.rejects(act(), { name: 'UserError', message }, what)
-  t.same(await readFile(join(out, 'channel/amd64/beta.json')), before)
-  t.same((await readdir(join(out, 'release/amd64'))).sort(), ['1.0.0', '1.2.0'])
+  t.strictSame(await readFile(join(out, 'channel/amd64/beta.json')), before)
+  t.strictSame((await readdir(join(out, 'release/amd64'))).sort(), ['1.0.0', '1.2.0'])
   await release({ version: '1.1.0', allowsOlder: true })
 })
 
@@ -165,11 +165,11 @@ t.test('the day a release key is stolen', async t => {
   await t.rejects(publishChannel(renewed, 'beta', { days, add: ['6.6.6'] }), {
     message: /6\.6\.6\/release\.json is signed by a key that counts no more, and was never in this channel/,
   })
-  t.same(await readdir(join(out, 'root')), ['1.json'], 'nothing was published')
+  t.strictSame(await readdir(join(out, 'root')), ['1.json'], 'nothing was published')
   await rm(join(out, 'release/amd64/6.6.6'), { recursive: true })
   const before = await readReleases(out, changed.keyring)
   await publishChannel(renewed, 'beta', { days })
-  t.same((await readdir(join(out, 'root'))).sort(), ['1.json', '2.json'])
+  t.strictSame((await readdir(join(out, 'root'))).sort(), ['1.json', '2.json'])
   const after = await readReleases(out, changed.keyring)
   for (const version of ['1.0.0', '1.2.0']) {
     const one = after.find(({ release }) => release.version === version)!
@@ -214,11 +214,11 @@ t.test('a release has patches from the last three whose images are still there',
   for (let minor = 0; minor < 5; minor++) made.push(await make(minor))
   const hashes = made.map(({ root }) => root.verity.rootHash)
   const sources = ({ patches = [] }) => patches.map(({ from }) => hashes.indexOf(from))
-  t.same(made.map(sources), [[], [0], [0, 1], [0, 1, 2], [1, 2, 3]])
+  t.strictSame(made.map(sources), [[], [0], [0, 1], [0, 1, 2], [1, 2, 3]])
   await rm(join(own.out, 'release/amd64/1.2.0/root.img'))
   await writeFile(join(own.out, 'release/amd64/1.3.0/root.img'), 'cut short')
   const last = await make(5)
-  t.same(sources(last), [4])
+  t.strictSame(sources(last), [4])
   const bytes = await readFile(join(own.out, 'release/amd64/1.5.0', last.patches[0].name))
   t.equal(createHash('sha256').update(bytes).digest('hex'), last.patches[0].sha256)
 })

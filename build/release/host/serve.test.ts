@@ -32,7 +32,7 @@ t.test('whole files and their heads', async t => {
   t.equal(head.headers.get('content-length'), '10')
   t.equal(head.headers.get('etag'), whole.headers.get('etag'))
   await answered(2)
-  t.same(
+  t.strictSame(
     answers.map(({ method, status, bytes }) => [method, status, bytes]),
     [
       ['GET', 200, 10],

@@ -16,7 +16,7 @@ t.test('links that lead nowhere are found, those out of the image are allowed by
     link('etc/mtab', '../proc/self/mounts'),
     link('usr/bin/indirect', 'awk'),
   )
-  t.same(brokenLinks(tree, ['proc/**']), ['usr/bin/perl (from test) links to perl5, which is not there'])
+  t.strictSame(brokenLinks(tree, ['proc/**']), ['usr/bin/perl (from test) links to perl5, which is not there'])
   t.equal(brokenLinks(tree, []).length, 2)
 })
 
@@ -35,7 +35,7 @@ t.test('libraries are found in the folders of the loader, the run path and besid
     ),
     program('usr/bin/bad', makeElf({ needed: ['liba.so.1', 'libp.so', 'libgone.so.2'] })),
   )
-  t.same(missingLibraries(tree, readElfFiles(tree)), [
+  t.strictSame(missingLibraries(tree, readElfFiles(tree)), [
     'usr/bin/bad (from test) needs the library libp.so',
     'usr/bin/bad (from test) needs the library libgone.so.2',
   ])
@@ -53,7 +53,7 @@ t.test('interpreters of scripts and loaders of programs', async t => {
     program('usr/bin/e', makeElf({ interpreter: '/lib/ld-musl.so' })),
     file('usr/share/not-executable', '#!/usr/bin/ruby\n'),
   )
-  t.same(missingInterpreters(tree, readElfFiles(tree)), [
+  t.strictSame(missingInterpreters(tree, readElfFiles(tree)), [
     'usr/bin/b (from test) needs the interpreter /usr/bin/perl',
     'usr/bin/c (from test) needs the interpreter /usr/bin/python3',
     'usr/bin/e (from test) needs the interpreter /lib/ld-musl.so',
@@ -71,7 +71,7 @@ t.test('programs that units start', async t => {
     unit('d.service', '[Service]\nExecStart=/usr/bin/gone\n'),
     file('etc/systemd/system/d.service.d/x.conf', '[Service]\nExecStart=\nExecStart=/usr/bin/good\n'),
   )
-  t.same(missingPrograms(tree), [
+  t.strictSame(missingPrograms(tree), [
     'usr/lib/systemd/system/b.service (from test) starts /usr/bin/gone',
     'usr/lib/systemd/system/b.service (from test) starts /usr/bin/data',
   ])

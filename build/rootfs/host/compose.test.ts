@@ -129,7 +129,7 @@ t.test('a whole root: everything that maintainer scripts would have made is ther
 
 t.test('var becomes a factory copy and lines for tmpfiles', async t => {
   const root = await composeRoot(input())
-  t.same(root.tree.children('var'), [])
+  t.strictSame(root.tree.children('var'), [])
   t.match(root.tree.get('usr/share/factory/var/lib/x'), { mode: 0o700, uid: 1 })
   const lines = text(root, 'usr/lib/tmpfiles.d/orlop-var.conf')
   t.match(lines, /^d \/var\/lib\/x 0700 daemon daemon -$/m)
@@ -141,7 +141,7 @@ t.test('the bill of materials names every package, in the image and beside it', 
   t.equal(text(root, 'usr/share/orlop/sbom.spdx.json'), root.sbom)
   const sbom = JSON.parse(root.sbom)
   t.equal(sbom.creationInfo.created, '2023-11-14T22:13:20Z')
-  t.same(
+  t.strictSame(
     sbom.packages.map((item: { name: string }) => item.name),
     ['orlop', 'base-files', 'base-passwd', 'bash'],
   )

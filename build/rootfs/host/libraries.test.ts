@@ -62,7 +62,7 @@ t.test('names are ordered as glibc orders them', async t => {
 t.test('a cache reads back, in falling order', async t => {
   const names = ['libc.so.6', 'libz.so.1', 'ld-linux-x86-64.so.2', 'libcap.so.2']
   const cache = encodeCache(names.map(name => ({ name, path: `/lib/${name}`, flags: 0x303 })))
-  t.same(
+  t.strictSame(
     decodeCache(cache).map(({ path }) => path),
     ['/lib/libz.so.1', '/lib/libcap.so.2', '/lib/libc.so.6', '/lib/ld-linux-x86-64.so.2'],
   )
@@ -82,14 +82,14 @@ t.test('the cache of a tree: sonames, first folder first, no development links',
     file('usr/lib/x86_64-linux-gnu/libscript.so', 'INPUT(x)'.padEnd(80)),
     file('usr/lib/libb.so', makeElf({})),
   )
-  t.same(libraryFolders(tree), [
+  t.strictSame(libraryFolders(tree), [
     'usr/local/lib',
     'lib/x86_64-linux-gnu',
     'usr/lib/x86_64-linux-gnu',
     'lib',
     'usr/lib',
   ])
-  t.same(
+  t.strictSame(
     decodeCache(libraryCache(tree, readElfFiles(tree))).map(({ name, path }) => [name, path]),
     [
       ['libb.so', '/lib/libb.so'],

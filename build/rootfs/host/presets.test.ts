@@ -11,7 +11,7 @@ const links = (...entries: Parameters<typeof treeOf>) =>
 const at = (name: string) => `usr/lib/systemd/system/${name}`
 
 t.test('the first preset that matches decides', async t => {
-  t.same(
+  t.strictSame(
     links(
       unit('a.service', 'WantedBy=multi-user.target'),
       unit('b.service', 'WantedBy=multi-user.target other.target\nRequiredBy=r.target\nUpheldBy=u.target'),
@@ -30,7 +30,7 @@ t.test('the first preset that matches decides', async t => {
 })
 
 t.test('aliases, Also, templates and drop-ins', async t => {
-  t.same(
+  t.strictSame(
     links(
       unit('ssh.service', 'Alias=sshd.service\nAlso=ssh.socket\n'),
       unit('ssh.socket', 'WantedBy=sockets.target'),
@@ -54,7 +54,7 @@ t.test('aliases, Also, templates and drop-ins', async t => {
 })
 
 t.test('masked units and aliases are not enabled', async t => {
-  t.same(
+  t.strictSame(
     links(
       unit('a.service', 'WantedBy=m.target'),
       link('etc/systemd/system/a.service', '/dev/null'),
@@ -70,14 +70,14 @@ t.test('a preset for a unit that is not there is an error, for a pattern it is n
     name: 'UserError',
     message: /enables gone.service/,
   })
-  t.same(links(preset('1', 'enable gone*.service\ndisable other.service')), [])
+  t.strictSame(links(preset('1', 'enable gone*.service\ndisable other.service')), [])
   t.throws(() => parsePresets('enabel x.service', 'f'), /f:1: a preset is/)
 })
 
 t.test('unit syntax: comments, continued lines, empty values', async t => {
   const parsed = parseUnit('[A]\nx=1\n# c\n; c\ny = a \\\n # inside\n  b\n[B]\nx=2\nx=\nx=3\nnonsense\n')
-  t.same(parsed.values('A', 'x'), ['1'])
-  t.same(parsed.words('A', 'y'), ['a', 'b'])
-  t.same(parsed.values('B', 'x'), ['3'])
-  t.same(parsed.values('B', 'none'), [])
+  t.strictSame(parsed.values('A', 'x'), ['1'])
+  t.strictSame(parsed.words('A', 'y'), ['a', 'b'])
+  t.strictSame(parsed.values('B', 'x'), ['3'])
+  t.strictSame(parsed.values('B', 'none'), [])
 })

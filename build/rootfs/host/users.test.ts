@@ -64,7 +64,7 @@ t.test('a sysusers file of ours reads back to the same accounts', async t => {
   const image = tree('g journal - -\n')
   const accounts = composeAccounts(image, own(), 'accounts.json')
   putAccounts(image, accounts, 7)
-  t.same(
+  t.strictSame(
     formatAccounts(composeAccounts(image, own({ ids: { ...OWN.ids, users: { core: 500 } } }), 'x')),
     formatAccounts(accounts),
   )
@@ -93,5 +93,5 @@ t.test('bad files are refused with their line', async t => {
   t.throws(() => parsePasswd('ro ot:x:1:0:::\n', 'p'), /"ro ot" is not a user or group name/)
   t.throws(() => parseGroup('a:x:65535:\n', 'g'), /g:1: "65535" is not an id/)
   t.throws(() => parseSysusers('u', 's'), /s:1/)
-  t.same(parseSysusers('# only\n\n  # comments\nr - 1-9\n', 's'), [])
+  t.strictSame(parseSysusers('# only\n\n  # comments\nr - 1-9\n', 's'), [])
 })

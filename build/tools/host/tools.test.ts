@@ -86,15 +86,15 @@ t.test('a program that fails is shown with its complaint', async t => {
 t.test('input and output', async t => {
   const { tools, folder } = await setUp(t)
   const bytes = Buffer.alloc(300_000, 'x\0\xff', 'latin1')
-  t.same((await tools.runBytes('copy', [], { input: bytes })).stdout, bytes)
-  t.same(
+  t.strictSame((await tools.runBytes('copy', [], { input: bytes })).stdout, bytes)
+  t.strictSame(
     (await tools.runBytes('copy', [], { input: Readable.from([bytes, bytes]) })).stdout,
     Buffer.concat([bytes, bytes]),
   )
   t.equal((await tools.run('copy', [])).stdout, '', 'nothing to read')
   const path = join(folder, 'out')
   await tools.run('copy', [], { input: bytes, stdout: { path } })
-  t.same(readFileSync(path), bytes)
+  t.strictSame(readFileSync(path), bytes)
   await tools.run('deaf', [], { input: Buffer.alloc(1_000_000) })
   const broken = Readable.from(
     (function* () {
