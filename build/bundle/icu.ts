@@ -6,7 +6,6 @@ interface Item {
   at: number
 }
 
-/** `Trimmed` counts the items and bytes that `trimIcu` removed. */
 export interface Trimmed {
   items: number
   bytes: number

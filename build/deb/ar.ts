@@ -1,4 +1,3 @@
-/** A file within an ar archive. */
 export interface ArMember {
   name: string
   /** First byte of its content in the archive. */
@@ -7,9 +6,7 @@ export interface ArMember {
   size: number
 }
 
-/** The first bytes of every ar archive. */
 export const AR_MAGIC = '!<arch>\n'
-/** Bytes of a member's header. */
 export const AR_HEADER_BYTES = 60
 
 /**

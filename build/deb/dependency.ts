@@ -1,4 +1,3 @@
-/** `Relation` says how the version must compare, as written in a control file. */
 export type Relation = '<<' | '<=' | '=' | '>=' | '>>'
 
 /** One package that would do: `libc6 (>= 2.38)`. */

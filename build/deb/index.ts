@@ -3,7 +3,6 @@ import { parseStanzas, type Stanza } from './control.ts'
 import { type Dependency, type Provided, parseDependencies, parseProvides } from './dependency.ts'
 import { compareVersions } from './version.ts'
 
-/** A package as an archive offers it. */
 export interface Candidate {
   name: string
   version: string
@@ -11,7 +10,6 @@ export interface Candidate {
   /** Bytes of the .deb. */
   size: number
   sha256: string
-  /** Suite that offers it. */
   suite: string
   /** Path of the .deb below the archive's base. */
   path: string

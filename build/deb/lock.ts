@@ -2,7 +2,6 @@ import { UserError } from '#lib/errors.ts'
 import { parseJson } from '#lib/text/json.ts'
 import { type Request, requestHash } from './request.ts'
 
-/** A package as the lock pins it. */
 export interface LockedPackage {
   name: string
   version: string
@@ -12,7 +11,7 @@ export interface LockedPackage {
   sha256: string
   /** The suite that had it, such as `trixie-security`. */
   suite: string
-  /** `path` is the .deb's path below the archive's base. */
+  /** Path of the .deb below the archive's base. */
   path: string
   /** Date of the index that had it, if that is not the suite's: an extension may be locked later than the image. */
   date?: number
@@ -23,7 +22,7 @@ export interface Lock {
   version: 1
   /** Date of the newest index, seconds since the epoch; also the SOURCE_DATE_EPOCH of what is built. */
   date: number
-  /** `request` identifies the request that was resolved; see `requestHash`. */
+  /** Identifies the request that was resolved; see `requestHash`. */
   request: string
   /** The indexes it was resolved from, each with its date. */
   suites: { name: string; archive: 'main' | 'security'; date: number }[]

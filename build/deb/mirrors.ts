@@ -12,7 +12,6 @@ export interface Mirrors {
   aptProxies?: Record<string, string>
 }
 
-/** One of Debian's two archives. */
 export type Archive = 'main' | 'security'
 
 /** Debian's own servers, for hosts whose apt names none. Like apt they use HTTP: signatures and hashes guard the content. */
@@ -38,7 +37,6 @@ export interface Source {
   signedBy: string
 }
 
-/** Environment variables that name the archives, for hosts that have no apt or whose apt does not know them. */
 export const MIRROR_VARIABLES = {
   main: 'ORLOP_DEBIAN_MIRROR',
   security: 'ORLOP_DEBIAN_SECURITY_MIRROR',

@@ -14,7 +14,6 @@ export interface Request {
 export interface SuiteRequest {
   /** Name below `dists/`, which is also the codename that its Release file must carry. */
   name: string
-  /** `archive` names the archive that holds the package. */
   archive: 'main' | 'security'
   components: string[]
   /** Only these come from it, and from no other suite; empty: all that it has. */
@@ -23,9 +22,8 @@ export interface SuiteRequest {
 
 /** Packages for one purpose. Two groups may share packages; each is complete in itself. */
 export interface GroupRequest {
-  /** Packages by name. */
   wanted: string[]
-  /** `closure` says whether the packages' dependencies are included. */
+  /** Includes the dependencies of the packages. */
   closure: boolean
   /**
    * Only without closure: a wanted package that depends on one of these (by name, or by the start of the name as in

@@ -8,7 +8,7 @@ import { satisfies } from './version.ts'
  * The packages of one group, sorted by name: those wanted and, for a closure, all that they depend on.
  *
  * - Of each name the newest version there is; recommended packages stay away; so do Essential packages that nobody
- *   names, because this is no system that installs packages later.
+ *   names, because the image never installs packages later.
  * - A dependency that something chosen already satisfies adds nothing. Else its first alternative that exists is
  *   taken; for a virtual package the provider with Debian's highest priority, then the first by name.
  * - An excluded package counts as present but is left out.

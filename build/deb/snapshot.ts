@@ -2,7 +2,6 @@ import { UserError } from '#lib/errors.ts'
 import type { Lock, LockedPackage } from './lock.ts'
 import { baseUrl, escapePath } from './mirrors.ts'
 
-/** The variable that holds the URL of the snapshot service, or `off`. */
 export const SNAPSHOT_VARIABLE = 'ORLOP_DEBIAN_SNAPSHOT'
 const DEFAULT_SNAPSHOT = 'https://snapshot.debian.org'
 const ARCHIVES = { main: 'debian', security: 'debian-security' } as const

@@ -34,7 +34,6 @@ export const SECTORS_BEHIND = 1 + ENTRY_SECTORS
 /** The end of the boot code in sector 0. The rest of the sector belongs to the partition table. */
 export const BOOT_CODE_BYTES = 440
 
-/** One entry of the table. */
 export interface GptPartition {
   /** Type and unique GUID in the usual text form, upper case. */
   type: string
@@ -46,7 +45,6 @@ export interface GptPartition {
   attributes: bigint
 }
 
-/** A partition table as people see it. */
 export interface Gpt {
   diskUuid: string
   /** Sectors of the whole disk. */

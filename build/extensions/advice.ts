@@ -1,6 +1,5 @@
 import { deedsOf } from './scripts.ts'
 
-/** An installation script of a package. */
 export interface Script {
   package: string
   text: string
@@ -59,7 +58,7 @@ export function adviceOn(scripts: readonly Script[], name: string, supplied: str
   return lines
 }
 
-/** Returns the words of a script's deeds, with its constants filled in. A redirection counts as `touch`. */
+/** Returns the words of a script's commands, with its constants filled in. A redirection counts as `touch`. */
 function commandsOf(script: string): string[][] {
   const constants = new Map([...script.matchAll(ASSIGNMENT)].map(([, key, value]) => [key, value!]))
   const written = [...script.matchAll(REDIRECTION)].map(([, path]) => `touch ${path}`)

@@ -19,7 +19,6 @@ const TYPE_BITS = {
 /** The archive's end is padded to this, as every other writer does. */
 const BLOCK = 512
 
-/** `CpioItem` pairs an entry with its content. */
 export interface CpioItem {
   entry: TreeEntry
   /** Only regular files have data. */

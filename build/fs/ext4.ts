@@ -4,7 +4,7 @@ import type { ToolRunner } from './runner.ts'
 export interface Ext4Request {
   /** The image; it must reach beyond the end of the file system already. */
   image: string
-  /** Bytes. */
+  /** In bytes, like `size`. */
   offset: number
   size: number
   label: string

@@ -23,18 +23,16 @@ const UEFI = 0xef
 /** A BIOS loads this many 512-byte sectors of its boot image. */
 const BIOS_SECTORS = 4
 
-/** Contents of a disc. */
 export interface DiscRequest {
   label: string
   /** Timestamp of everything on the disc, in seconds since the epoch. */
   time: number
-  /** `files` maps each path (with slashes) to its size in bytes, in disc order. */
+  /** Path (with slashes) → size in bytes, in disc order. */
   files: ReadonlyMap<string, number>
   /** Files that firmware starts. */
   boot: { bios: string; uefi: string }
 }
 
-/** `DiscLayout` says where everything is. */
 export interface DiscLayout {
   /** From sector 16 up to the first file. */
   head: Buffer
@@ -44,7 +42,6 @@ export interface DiscLayout {
   end: number
 }
 
-/** A folder with what is in it. */
 interface Folder {
   path: string
   sector: number

@@ -13,7 +13,6 @@ export interface ToolRunner {
   run(program: string, args: string[], options?: ToolOptions): Promise<{ stdout: string; stderr: string }>
 }
 
-/** `ToolOptions` says how a tool is run. */
 export interface ToolOptions {
   cwd?: string
   env?: Record<string, string>

@@ -10,7 +10,6 @@ import type { Tree } from '../rootfs/tree.ts'
 import type { Variant } from '../variants/variant.ts'
 import type { Inputs } from './inputs.ts'
 
-/** The firmware and microcode of an image. */
 export interface Firmware {
   /** The packages, cut down to what goes into the root. */
   packages: PackageContents[]

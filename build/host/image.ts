@@ -44,12 +44,10 @@ const ROOT_DOCUMENT_PATH = 'usr/share/orlop/root.json'
 /** The files that change between releases even when no package does. */
 const LATE_FILES = [BINARY_PATH, 'usr/lib/os-release', ROOT_DOCUMENT_PATH, SBOM_PATH]
 
-/** The settings and resources of a build. */
 export interface BuildOptions {
   /** The repository whose image/, kernel-config/, daemons/ and update-engine/ are built. */
   root: string
   cache: Cache
-  /** Folder for the finished images. */
   out: string
   progress: Progress
   signal?: AbortSignal | undefined
@@ -57,7 +55,7 @@ export interface BuildOptions {
   formats?: Exclude<Format, 'raw'>[]
   /** Kits to make out of the image, for other ways to start it. */
   kits?: readonly Kit[]
-  /** `boxUrl` says where Vagrant will fetch the boxes; by default from the folder they are made in. */
+  /** The URL from which Vagrant fetches the boxes; by default the folder they are made in. */
   boxUrl?: string | undefined
   /** Fills slot b with the same system too: for tests of falling back. */
   bothSlots?: boolean
@@ -83,7 +81,6 @@ export interface BuildOptions {
   isOutline?: boolean
 }
 
-/** The output of a build. */
 export interface BuildResult {
   version: string
   /** Path of each image; `raw` is sparse. */
@@ -121,7 +118,6 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
   return (await buildWithParts(options)).result
 }
 
-/** A built image, and what is needed to make further files of it. */
 export interface Built {
   result: BuildResult
   parts: KitParts
@@ -150,7 +146,6 @@ export async function buildSlot(options: Omit<BuildOptions, 'out'>): Promise<Slo
   return options.owner === undefined ? slot : { ...slot, signatures: signSlot(slot, options.owner) }
 }
 
-/** The result of `prepareSystem`. */
 export interface Prepared {
   system: System
   binary: Binary

@@ -16,7 +16,6 @@ import { Tools } from '../tools/host/tools.ts'
 import { type Firmware, prepareFirmware } from './firmware.ts'
 import type { Inputs } from './inputs.ts'
 
-/** The context that all build steps share. */
 export interface BuildContext {
   cache: Cache
   mirrors: () => Promise<Servers>
@@ -25,7 +24,6 @@ export interface BuildContext {
   tools: Tools
 }
 
-/** The parts from which an image is assembled. */
 export interface Parts {
   binary: Binary
   /** The unpacked packages of the lock's group `root`. */

@@ -6,7 +6,6 @@ import { mergePackages } from '../rootfs/merge.ts'
 import { Tree } from '../rootfs/tree.ts'
 import { moduleName } from './index.ts'
 
-/** The kernel loads firmware from this folder. */
 export const FIRMWARE_FOLDER = 'usr/lib/firmware'
 /** A message names this many modules, and this many files of each. */
 const NAMED_MAX = 3

@@ -7,7 +7,6 @@ export interface KernelPackage {
   entries: TreeEntry[]
 }
 
-/** The parts of a kernel package by their use. */
 export interface KernelParts {
   /** As `uname -r` will say, such as `6.12.48+deb13-amd64`. */
   version: string

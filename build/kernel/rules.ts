@@ -5,9 +5,8 @@ import type { FirmwareWaiver } from './firmware.ts'
 import { closeOverDependencies, type ModuleIndex, moduleName } from './index.ts'
 import { nearest } from './nearest.ts'
 
-/** One line of reasoning and the modules it asks for. */
 export interface ModuleRule {
-  /** `why` says why these are wanted; never empty. */
+  /** Never empty. */
   why: string
   /**
    * Names (`e1000e`, `xt_*`) or, with a slash, paths under `kernel/` without suffix (`drivers/ata/*`, `net/**`).
@@ -16,21 +15,18 @@ export interface ModuleRule {
   modules: string[]
   /** Patterns of the same form that this rule leaves out again, unless something else needs them. */
   except: string[]
-  /** Its modules go without a word when a variant drops by name one that they need. */
+  /** Its modules are skipped silently when a variant drops by name one that they need. */
   optional?: boolean
-  /** `place` says where the rule is defined, if not in the list of the kernel's configuration. */
+  /** Where the rule is defined, if not in the kernel's configuration. */
   place?: string
 }
 
-/** Modules that a variant of the image does without. */
 export interface ModuleDrop {
   names: string[]
   place: string
 }
 
-/** `ModuleRules` says which modules go where. */
 export interface ModuleRules {
-  /** Modules for the root file system. */
   image: ModuleRule[]
   /** Modules for the initrd, to find and mount the root. */
   initrd: ModuleRule[]

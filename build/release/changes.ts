@@ -14,7 +14,6 @@ import { parseStrict } from '../../update-engine/release/json.ts'
 import { compareVersions, VERSION } from '../../update-engine/release/version.ts'
 import { type ChannelEdit, withTerms } from './next-channel.ts'
 
-/** `CHANGE_TYPE` names the payload type of a change's envelope. */
 export const CHANGE_TYPE = 'application/vnd.orlop.change+json'
 /** The folder of a release folder that has the changes, by channel. Machines never read it. */
 export const CHANGES_FOLDER = `change/${ARCH}`
@@ -24,7 +23,6 @@ const LISTED_MAX = 256
 const VERSIONS_MAX = 4096
 const ID = /^\d{1,16}-[0-9a-f]{32}$/
 
-/** One edit of a channel. */
 export interface Change {
   type: 'change'
   channel: string
@@ -88,7 +86,7 @@ export function lackedBy<T extends NamedChange>(listed: readonly string[], chang
 
 /**
  * Returns a channel's releases with the changes that it lacks. The changes after those are applied again, so that the
- * latest word on a release holds in whatever order they were published.
+ * latest change of a release wins, in whatever order they were published.
  *
  * @param changes from the earliest to the latest
  */

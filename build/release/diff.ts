@@ -20,7 +20,6 @@ import { lackingPieces } from './pieces.ts'
 /** A patch that is larger than this share of its chunks is not worth a machine's work. */
 const SHARE_MAX = 0.75
 
-/** `ChunkedImage` gives access to one side of a comparison. */
 export interface ChunkedImage {
   chunks: readonly Chunk[]
   read(offset: number, length: number): Promise<Buffer>

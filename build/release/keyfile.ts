@@ -47,7 +47,6 @@ export const KEY_NAME = /^[a-z][a-z0-9-]{0,40}$/
 /** Bytes of the salt, which files of one passphrase may share, and of the nonce, which has to be new for each. */
 export const RANDOM_BYTES = { salt: 32, nonce: 12 } as const
 
-/** The parameters for encrypting a key. */
 export interface Seal {
   passphrase: string
   salt: Uint8Array
@@ -98,7 +97,7 @@ export function decodeKeyFile(bytes: Uint8Array, file: string): KeyFile {
   }
 }
 
-/** The private key, or undefined when the passphrase is not the one. @throws UserError when it is not the file's key */
+/** The private key, or undefined when the passphrase is wrong. @throws UserError when it is not the file's key */
 export function openKeyFile(
   { secret, spki, name }: KeyFile,
   passphrase: string,

@@ -11,13 +11,12 @@ import { compareVersions } from '../../update-engine/release/version.ts'
 import { checkNotBehind } from './clock.ts'
 import { DAY_MS, timeText } from './time.ts'
 
-/** Channels are signed anew each day, so that a machine that is shown an old one finds out within a week. */
+/** Channels are re-signed daily, so that a machine that is served an old one notices within a week. */
 export const CHANNEL_DAYS_MAX = 7
 
 /** A release that lies in the folder, as channels name it. */
 export type Available = Pick<Offered, 'version' | 'sha256' | 'rollbackIndex'>
 
-/** The changes to make in a channel's next document. */
 export interface ChannelEdit {
   days: number
   /** Versions to offer from now on. */
@@ -35,7 +34,7 @@ export interface ChannelEdit {
   minRollbackIndex?: number | undefined
   /** Makes the channel if it does not exist, even without a release. */
   isNew?: boolean | undefined
-  /** The operator says that this host's clock is right, whatever speaks against it. */
+  /** The operator vouches for this host's clock, so it is not checked. */
   trustsClock?: boolean | undefined
 }
 

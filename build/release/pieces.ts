@@ -2,7 +2,6 @@ import type { Chunk } from '../../update-engine/release/chunks.ts'
 
 /** A run of consecutive blocks of an image. */
 export interface Piece {
-  /** The first one. */
   start: number
   blocks: number
 }

@@ -6,19 +6,17 @@ import { KEY_NAME } from './keyfile.ts'
 /** The number of characters of an id that are shown and must be typed. */
 const ID_LETTERS_MIN = 8
 
-/** A public key that is to sign for a role. */
 export interface NamedKey {
   role: RoleName
   name: string
   spki: string
 }
 
-/** The changes from one root to the next. */
 export interface RootChange {
   add?: readonly NamedKey[]
   /** Names or ids of keys. */
   remove?: readonly string[]
-  /** `threshold` says how many root keys have to sign a new root. */
+  /** The number of root keys that must sign a new root. */
   threshold?: number
   expires: string
 }

@@ -1,13 +1,12 @@
 import { createPrivateKey, createPublicKey, type KeyObject, sign } from 'node:crypto'
 import { type Envelope, keyIdOf, signedBytes } from '../../update-engine/release/envelope.ts'
 
-/** A private key, and the id by which documents name it. */
 export interface Signer {
   keyid: string
   key: KeyObject
 }
 
-/** A key that is open, ready to sign. */
+/** Pairs a decrypted private key with its id. */
 export function signerOf(key: KeyObject): Signer {
   return { keyid: keyIdOf(createPublicKey(key)), key }
 }

@@ -1,4 +1,3 @@
-/** Milliseconds of a day. */
 export const DAY_MS = 86_400_000
 
 /** A time as documents have it: UTC, to the second. */

@@ -2,10 +2,9 @@ import type { ReadAt } from './content.ts'
 
 /** The fields of an ELF file that the dynamic loader needs. */
 export interface Elf {
-  /** 64 or 32. */
   bits: 64 | 32
   machine: number
-  /** `interpreter` names the loader of a dynamically linked program. */
+  /** The loader of a dynamically linked program. */
   interpreter: string | undefined
   soname: string | undefined
   needed: string[]
@@ -18,7 +17,7 @@ export const MACHINE_X86_64 = 62
 
 const HEADER_BYTES = 64
 const PROGRAM_HEADERS_MAX = 128
-/** The largest dynamic section or string table that is believed; beyond it a file is broken. */
+/** A file with a larger dynamic section or string table counts as broken. */
 const TABLE_BYTES_MAX = 16 * 1024 * 1024
 
 const SEGMENT = { load: 1, dynamic: 2, interpreter: 3 } as const

@@ -3,16 +3,14 @@ import { expandBraces } from './glob.ts'
 import { parseStrict } from './strict.ts'
 import { parentOf, type Tree } from './tree.ts'
 
-/** One rule of image/prune.json. */
 export interface PruneRule {
   /** Patterns of paths to remove. A folder is removed with its contents. */
   remove: string[]
   /** Patterns of paths to keep nevertheless. A folder is kept with its contents. */
   keep: string[]
   reason: string
-  /** `optional` says whether the rule may find nothing. */
   optional: boolean
-  /** `extensions` says whether the rule holds for extensions too. */
+  /** The rule applies to extensions too. */
   extensions?: boolean
 }
 
@@ -71,7 +69,7 @@ function removeExcept(tree: Tree, path: string, kept: Set<string>): void {
     for (const child of tree.children(path)) removeExcept(tree, child.path, kept)
   if (tree.children(path).length > 0) return
   tree.remove(path)
-  // a folder that lost its last entry would only puzzle: /usr/share/man without manuals
+  // An emptied folder, such as /usr/share/man without manuals, would only confuse.
   for (let above = parentOf(path); above.includes('/'); above = parentOf(above)) {
     if (tree.children(above).length > 0) break
     tree.remove(above)

@@ -23,7 +23,6 @@ export interface Recipe {
 /** A recipe as written in its file: without a version, images have that of package.json. */
 export type WrittenRecipe = Omit<Recipe, 'version'> & { version?: string }
 
-/** `ErofsSettings` says how a root file system is compressed. */
 export interface ErofsSettings {
   /** As `mkfs.erofs -z` takes it, such as `zstd,level=9`. */
   compressor: string
@@ -106,7 +105,7 @@ function versionIn(top: StrictObject): string {
   return top.text('version', VERSION, 'a version such as "1.2.3" or "1.2.3-rc.1"')
 }
 
-/** Nothing here is worth a second compressor. */
+/** A quick image uses one compressor for all files. */
 function quickIn(top: StrictObject): ErofsSettings {
   return { ...plainIn(top, 'quick'), features: [], special: [] }
 }
@@ -125,7 +124,6 @@ function compressorIn(object: StrictObject): string {
   return object.text('compressor', known, 'zstd, lzma, lz4 or lz4hc, with ",level=N"')
 }
 
-/** `COMPRESSORS_MAX` bounds how many compressors one file system can have. */
 const COMPRESSORS_MAX = 4
 
 function checkErofs(settings: ErofsSettings, key: string, file: string): void {

@@ -15,7 +15,6 @@ export interface BundledSoftware {
 /** Groups of the lock of which something is in the image. */
 const SHIPPED_GROUPS = ['root', 'kernel', 'initrd']
 
-/** The SBOM's inputs other than the lock. */
 export interface SbomFacts {
   recipe: Recipe
   /** Codename of the distribution, such as `trixie`. */

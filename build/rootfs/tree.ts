@@ -2,14 +2,12 @@ import { UserError } from '#lib/errors.ts'
 import type { DirectoryEntry, TreeEntry } from './entry.ts'
 import { compileGlob, isGlob } from './glob.ts'
 
-/** `LINKS_MAX` bounds how many symbolic links one path may lead through, as in the kernel. */
+/** The most symbolic links that one path may lead through, as in the kernel. */
 const LINKS_MAX = 40
 
-/** `Resolved` says where a path leads inside a tree. */
 export interface Resolved {
   /** The path without symbolic links. */
   path: string
-  /** The entry at that path, if there is one. */
   entry: TreeEntry | undefined
 }
 

@@ -28,7 +28,7 @@ const SHA256 = '2.16.840.1.101.3.4.2.1'
 /** No flags and an empty file name, as every tool writes them. */
 const NO_FILE = Buffer.from('3009030100a004a2028000', 'hex')
 
-/** `Parts` says where the parts are that a signature leaves out. */
+/** The positions of the parts that a signature leaves out. */
 interface Parts {
   checksum: number
   /** The entry that says where the certificates are. */
@@ -38,7 +38,7 @@ interface Parts {
   certificates: { offset: number; size: number }
 }
 
-/** Adds a signature to a program, behind those that it has. @throws UserError when it is no program of UEFI */
+/** Adds a signature to a program, behind those that it has. @throws UserError when it is not a UEFI program */
 export function signProgram(given: Uint8Array, what: string, owner: SigningKey): Buffer {
   const { certificates } = partsOf(Buffer.from(given), what)
   const program = certificates.size > 0 ? Buffer.from(given) : padded(given)

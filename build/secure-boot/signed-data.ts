@@ -13,7 +13,6 @@ const SET = 0x31
 const FIRST = 0xa0
 const VERSION = integer(Buffer.from([1]))
 
-/** The content to sign. */
 export interface SignedContent {
   /** Object identifier of its type. */
   type: string

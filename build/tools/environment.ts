@@ -7,7 +7,6 @@ export const USERS_LIBRARY = 'usr/lib/x86_64-linux-gnu/libnss_wrapper.so'
  */
 const NEEDS_USER = /(^|\/)(ssh(-[a-z]+)?|scp|sftp)$/
 
-/** The user who runs the tools. */
 export interface User {
   uid: number
   gid: number

@@ -10,7 +10,6 @@ const OWN_LIBRARY_FOLDERS = ['usr/lib/x86_64-linux-gnu/systemd'] as const
 /** Folders in which a program is looked for when it is named without one. */
 export const PROGRAM_FOLDERS = ['usr/bin', 'usr/sbin'] as const
 
-/** `ProgramKind` says how a program file has to be started. */
 export type ProgramKind =
   /** Needs the tree's own loader: the host's may be older or absent. */
   | 'dynamic'

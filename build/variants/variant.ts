@@ -22,7 +22,6 @@ export interface Changes {
   units: Choice[]
 }
 
-/** Support for hardware that a variant adds. */
 export interface Hardware {
   /** Modules for the initrd, and for the root too. */
   initrd?: Choice[]
@@ -32,7 +31,6 @@ export interface Hardware {
   microcode?: Choice[]
 }
 
-/** An image that differs from the default one. */
 export interface Variant {
   /** Name of its file, and part of the names of its images. */
   id: string

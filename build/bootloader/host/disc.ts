@@ -10,7 +10,7 @@ const MODULES = [
   ...['biosdisk', 'iso9660', 'part_gpt', 'part_msdos', 'normal', 'configfile', 'linux', 'linux16', 'test'],
   ...['true', 'echo', 'serial', 'terminal', 'sleep', 'reboot', 'search', 'search_label', 'boot', 'minicmd'],
 ]
-/** Sectors of 512 bytes in one of a disc. */
+/** 512-byte sectors in one sector of a disc. */
 const BLOCKS = DISC_SECTOR / 512
 /** Offsets in cdboot.img, of what mkisofs calls the boot information table. */
 const INFORMATION = { at: 8, summedFrom: 64 }

@@ -42,7 +42,7 @@ const MODULES = [
 
 const PLATFORM = 'i386-pc'
 
-/** `BIOS_PREFIX` is where grub.cfg is: on the second partition of the disk whose boot sector was started. */
+/** The folder of grub.cfg, on the second partition of the disk that booted. */
 const BIOS_PREFIX = '(,gpt2)/grub'
 
 /** The boot loader for machines that start by BIOS. */

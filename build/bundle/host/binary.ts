@@ -22,18 +22,15 @@ import { markModules, steadyBundle } from './steady.ts'
 
 const require = createRequire(import.meta.url)
 
-/** `BinaryContext` holds the inputs and tools for packing the binary. */
 export interface BinaryContext {
   /** The repository. */
   root: string
   cache: Cache
-  /** Packing runs `strip` from these tools. */
   tools: Pick<ToolRunner, 'folder' | 'run'>
   progress: Progress
   signal?: AbortSignal | undefined
 }
 
-/** The packed binary. */
 export interface Binary {
   path: string
   size: number
@@ -42,7 +39,6 @@ export interface Binary {
   bundleBytes: number
   /** The names it can be called by. */
   programs: string[]
-  /** Version of the Node binary that it is built on. */
   nodeVersion: string
   /** The npm packages in it; absent in an outline. */
   libraries?: Library[]
@@ -51,7 +47,7 @@ export interface Binary {
 /** The file beside the daemons' bundle in the npm package that lists the bundle's libraries. */
 export const DAEMON_LIBRARIES = 'daemons.libraries.json'
 
-/** Raise `FORMAT` when the packing method changes while the versions in the cache key stay the same. */
+/** Raise it when the packing method changes and the versions in the cache key do not. */
 const FORMAT = 5
 
 /**

@@ -4,7 +4,6 @@ import { join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 
-/** Folder of the package in the repository. */
 const FOLDER = 'daemons/journald'
 
 /**

@@ -1,7 +1,6 @@
 import { spawn } from 'node:child_process'
 import type { Binary } from './binary.ts'
 
-/** `BinaryMeasure` holds the size and start-up time of the single binary. */
 export interface BinaryMeasure {
   /** Bytes of JavaScript in it. */
   bundleBytes: number
@@ -11,7 +10,7 @@ export interface BinaryMeasure {
   startMs: { min: number; median: number }
 }
 
-/** `RUNS` sets the number of measured starts. One extra start before them warms the page cache. */
+/** One extra start before the measured ones warms the page cache. */
 const RUNS = 15
 
 /**

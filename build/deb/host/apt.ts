@@ -36,14 +36,13 @@ const CONFIGURATION = /^[^.]*$|\.conf$/
 const STALL_MS = 10_000
 const RETRIES = { attempts: 2, backoffMs: 200 }
 
-/** How `findMirrors` looks. */
 export interface FindOptions {
   /** The repository whose keys and suites count; by default this one. */
   root?: string
   signal?: AbortSignal | undefined
-  /** Hears that Debian's own servers are used. */
+  /** Receives the note that Debian's own servers are used. */
   note?: Warn
-  /** Hears of settings that are ignored. */
+  /** Receives a line for each ignored setting. */
   warn?: Warn
   stallMs?: number
 }
@@ -85,7 +84,6 @@ export async function findMirrors(
   return mirrors
 }
 
-/** The places of apt's files. */
 interface Places {
   sourceList: string
   sourceParts: string

@@ -15,7 +15,6 @@ import { type Asking, admitsKey, identify } from './identify.ts'
 /** A host has one or two mirrors of Debian. The bound is for those with dozens of vendors. */
 const ASKED_MAX = 6
 
-/** What `chooseArchives` goes by. */
 export interface ArchiveChoice extends Asking {
   sources: Source[]
   environment: Record<string, string | undefined>

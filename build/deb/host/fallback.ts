@@ -23,7 +23,6 @@ const LOCKS = 'locks'
 const REFRESHES_MAX = 4
 const IMAGE_GROUPS = ['root', 'kernel', 'initrd', 'tools']
 
-/** The context of the functions that fall back to a refreshed lock. */
 export interface FallbackContext {
   root: string
   cache: Cache
@@ -32,7 +31,6 @@ export interface FallbackContext {
   supply: Supply
 }
 
-/** One use of a lock. */
 interface Need {
   tracked: Lock
   /** Tells this stand-in from others for the same lock. */
@@ -44,7 +42,7 @@ interface Need {
   /** Gets what is needed into the cache. @throws SupersededError */
   fetch(lock: Lock): Promise<unknown>
   refresh(context: RelockContext): Promise<Lock>
-  /** Says nothing when it takes the stand-in of an earlier run. */
+  /** Prints no note when it reuses the stand-in of an earlier run. */
   isQuiet?: boolean
 }
 

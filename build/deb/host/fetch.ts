@@ -15,13 +15,12 @@ const NAMED_MAX = 3
 const SNAPSHOT_PARALLEL_MAX = 2
 /** A service that hangs costs a minute, once: the first failure ends all requests to it. */
 const SNAPSHOT_TRANSPORT = { retries: { attempts: 3, backoffMs: 1000 }, stallMs: 20_000 }
-/** A package may take this long, and the time of its bytes at the lowest rate. So a trickle ends too. */
+/** A package may take this long plus the time of its bytes at the lowest rate, so that a trickle ends too. */
 const SNAPSHOT_MS_MAX = 180_000
 const SNAPSHOT_BYTES_PER_MS_MIN = 50
 
 const RELOCK = 'run `npm run orlop -- lock` to refresh image/packages.lock.json'
 
-/** The places that packages come from. */
 export interface Servers extends Mirrors {
   /** Has the packages that have left the mirrors. */
   snapshot?: Snapshot | undefined
@@ -29,7 +28,6 @@ export interface Servers extends Mirrors {
   check?(archive: Archive, suite: string, transport: Transport): Promise<void>
 }
 
-/** The context of `fetchPackages`. */
 export interface FetchContext {
   cache: Cache
   /** A function is asked only when something must be fetched: a full cache needs no mirror. */
@@ -43,7 +41,6 @@ export interface FetchContext {
 /** Locked packages are no longer on the mirror: a newer version has taken their place. */
 export class SupersededError extends UserError {
   readonly code = 'SUPERSEDED'
-  /** All packages that are missing. */
   readonly packages: LockedPackage[]
 
   /** @param reason why the snapshot service did not supply them */

@@ -7,7 +7,6 @@ import { NotFoundError, type Transport } from './transport.ts'
 /** The result of asking a server. `problem` completes a sentence that begins with its URL. */
 export type Identity = { kind: 'debian' } | { kind: 'lacking' | 'foreign' | 'unreachable'; problem: string }
 
-/** The means to ask a server. */
 export interface Asking {
   keys: Key[]
   transport: Transport

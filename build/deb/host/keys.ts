@@ -7,7 +7,6 @@ import type { Archive } from '../mirrors.ts'
 import { parseRequest } from '../request.ts'
 import { readTrustedKeys } from './release.ts'
 
-/** The list of wanted packages. */
 export const REQUEST = 'image/packages.json'
 const KEYS = 'image/keys'
 

@@ -6,7 +6,7 @@ import { identify } from './identify.ts'
 import { readArchiveTrust } from './keys.ts'
 import { NotFoundError, Transport } from './transport.ts'
 
-/** Somebody waits for the answer. */
+/** Short, because a user waits for the answer. */
 const STALL_MS = 5_000
 
 /** A server that a build would use. `problem` is undefined when it answers as it should. */

@@ -5,7 +5,7 @@ import { parseStanzas } from '../control.ts'
 /** The verified table of contents of a suite. */
 export interface Release {
   codename: string
-  /** `date` is the time at which the archive signed the release, in seconds since the epoch. */
+  /** When the archive signed it, in seconds since the epoch. */
   date: number
   components: string[]
   /**
@@ -16,7 +16,6 @@ export interface Release {
   files: Map<string, { size: number; sha256: string }>
 }
 
-/** The criteria for accepting a Release file. */
 export interface ReleaseTrust {
   /** The expected suite. */
   codename: string

@@ -15,12 +15,10 @@ import { unxz } from './compression.ts'
 import { openRelease, type Release } from './release.ts'
 import { NotFoundError, Transport } from './transport.ts'
 
-/** The context of `makeLock` and `extendLock`. */
 export interface RelockContext {
   request: Request
   /** The name of the request in messages. */
   requestName: string
-  /** The keys that may sign an index. */
   keys: Key[]
   mirrors: Mirrors
   cache: Cache
@@ -28,7 +26,6 @@ export interface RelockContext {
   signal?: AbortSignal | undefined
   /** Seconds since the epoch; the host's clock when absent. */
   now?: number
-  /** Takes an index that has expired. */
   acceptExpired?: boolean
   /** Tests set this to avoid waiting. */
   transport?: Transport
@@ -43,7 +40,7 @@ export interface RelockContext {
 /**
  * Fetches and verifies the indexes of all suites and resolves every group of the request.
  *
- * @throws UserError when an index cannot be had or trusted, or a package cannot be resolved
+ * @throws UserError when an index cannot be fetched or verified, or a package cannot be resolved
  */
 export async function makeLock(context: RelockContext): Promise<Lock> {
   const { request } = context
@@ -153,7 +150,7 @@ function addSuite(
 /**
  * An old release that serves a few packages leaves the mirrors one day. That must not keep the others from moving on.
  *
- * @throws the reason, when it is another one or the lock of before has nothing of the suite
+ * @throws the reason, unless it says that the suite is gone and the previous lock has that suite
  */
 function keptSuite(suite: SuiteRequest, reason: unknown, context: RelockContext): Lock['suites'][number] {
   const before = context.previous?.suites.find(({ name }) => name === suite.name)

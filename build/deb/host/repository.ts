@@ -38,7 +38,6 @@ async function readBaseRequest(root: string): Promise<Request> {
   return parseRequest(await readData(root, REQUEST), REQUEST)
 }
 
-/** How `readLock` reads. */
 export interface LockOptions {
   /** The lock must cover this variant too. Other variants do not matter. */
   variant?: Variant | undefined
@@ -125,7 +124,6 @@ export async function lockRecipes(root: string, context: RefreshContext): Promis
   return lock
 }
 
-/** The context of `refreshLock` and `lockRecipes`. */
 export interface RefreshContext {
   cache: Cache
   progress: Progress
@@ -135,7 +133,7 @@ export interface RefreshContext {
 }
 
 /**
- * Makes the lock anew and writes it if it changed: the `lock` command.
+ * Resolves the lock again and writes it if it changed: the `lock` command.
  *
  * @returns the lock and what changed, one line for each package
  */

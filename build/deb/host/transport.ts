@@ -8,16 +8,14 @@ import { Agent as HttpsAgent } from '#lib/tls/host/https.ts'
 import { DEFAULT_MIRRORS, withoutPassword } from '../mirrors.ts'
 import { proxySetting, proxyUrl } from '../proxy.ts'
 
-/** `STALL_MS_MAX` bounds how long a server may keep silent, in milliseconds, before the attempt counts as failed. */
+/** An attempt fails when the server is silent for this long. */
 const STALL_MS_MAX = 30_000
 /** The longest wait that a server can ask for with Retry-After. */
 const RETRY_AFTER_MS_MAX = 60_000
-/** Connections to one server. */
 export const PARALLEL_MAX = 6
 /** The size limit for a file that is kept in memory. */
 const BODY_BYTES_MAX = 64 * 1024 * 1024
 
-/** `Retries` says how often a failed transfer is tried again. */
 export interface Retries {
   attempts: number
   /** Wait before the second attempt; doubles each time. */
@@ -34,17 +32,15 @@ export class NotFoundError extends Error {
 /** A failure that may pass: worth another attempt. */
 export class TransientError extends Error {
   override readonly name = 'TransientError'
-  /** The wait that the server asks for. */
   waitMs = 0
 }
 
-/** `TransportOptions` says how to reach servers; the defaults are for real ones. */
 export interface TransportOptions {
   /** HTTP proxy, beyond what the environment says. */
   proxy?: string | undefined
   /** apt's proxy settings, which take the place of `proxy`. */
   aptProxies?: Record<string, string> | undefined
-  /** `environment` says where `http_proxy`, `https_proxy` and `no_proxy` are looked up. */
+  /** Holds `http_proxy`, `https_proxy` and `no_proxy`. */
   environment?: Record<string, string | undefined>
   retries?: Retries
   stallMs?: number
@@ -116,7 +112,7 @@ export class Transport {
   /**
    * A whole file in memory.
    *
-   * @throws NotFoundError; UserError when it cannot be had
+   * @throws NotFoundError; UserError when it cannot be fetched
    */
   async read(url: string, signal?: AbortSignal): Promise<Buffer> {
     return await this.withRetries(signal, async () => {

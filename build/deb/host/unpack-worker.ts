@@ -7,7 +7,6 @@ import { keepBlob } from './blobs.ts'
 import { type Extracted, extractDeb } from './extract.ts'
 import type { XzCommand } from './native-xz.ts'
 
-/** A request to a worker to unpack one .deb. */
 export interface UnpackOrder {
   path: string
   name: string
@@ -16,7 +15,6 @@ export interface UnpackOrder {
   xz?: XzCommand | undefined
 }
 
-/** A worker's reply. */
 export type UnpackAnswer =
   | { extracted: Extracted }
   /** The .deb is not what it should be. */

@@ -13,25 +13,23 @@ import type { Extracted } from './extract.ts'
 import type { XzCommand } from './native-xz.ts'
 import type { UnpackAnswer, UnpackOrder } from './unpack-worker.ts'
 
-/** The contents of an unpacked package. */
 export interface PackageContents extends Extracted {
   package: LockedPackage
 }
 
-/** The context of `unpackPackages`. */
 export interface UnpackContext {
   cache: Cache
   progress: Progress
   signal?: AbortSignal | undefined
   /** The xz of the tools. The tools themselves are unpacked without it. */
   xz?: XzCommand
-  /** `title` names the packages in the progress line. */
+  /** Names the packages in the progress line. */
   title?: string
 }
 
 /** Kind of cache entries that tell what a .deb holds, by its SHA-256 and the version of this format. */
 const UNPACKED = 'unpacked'
-/** To be raised with every change of what an entry says or how. */
+/** Raise it when the content or format of an entry changes. */
 const FORMAT = 1
 /** Each worker holds a decompressor and the largest file of a package in memory. */
 const WORKERS_MAX = 8
@@ -65,7 +63,7 @@ function readUnpacked(cache: Cache, item: LockedPackage): PackageContents | unde
   try {
     stored = JSON.parse(readFileSync(cache.path(UNPACKED, unpackedKey(item)), 'utf8'))
   } catch {
-    return undefined // absent, or cut short by a power cut: it is made anew
+    return undefined // absent, or cut short by a power cut: it is unpacked again
   }
   for (const entry of stored.entries) {
     if (entry.type !== 'file' || entry.content.kind !== 'blob') continue

@@ -10,9 +10,7 @@ import type { ToolRunner } from '../../fs/runner.ts'
 import { type DiskInfo, inspectDisk } from './inspect.ts'
 import { type OpenDisk, withDisk } from './read.ts'
 
-/** `DiskDiff` says how two disks differ. */
 export interface DiskDiff {
-  /** True when nothing differs in any byte. */
   identical: boolean
   a: DiskInfo
   b: DiskInfo
@@ -26,11 +24,10 @@ export interface DiskDiff {
   roots: RootDiff[]
 }
 
-/** `RootDiff` says how the root file systems of a slot differ. */
 export interface RootDiff {
   slot: 'a' | 'b'
   files: FileChange[]
-  /** `problem` says why the files could not be compared: one of the roots is damaged. */
+  /** Why the files could not be compared: one of the roots is damaged. */
   problem?: string
 }
 

@@ -25,7 +25,6 @@ import { BOOT_CODE_BYTES, encodeGpt, SECTOR } from '../gpt.ts'
 import { checkEspSize, checkSlotSize, GROWTH_FACTOR, type Layout, planLayout } from '../layout.ts'
 import { derivedUuid } from '../uuid.ts'
 
-/** The content of one slot. */
 export interface SlotContent {
   version: string
   root: RootImage
@@ -37,7 +36,7 @@ export interface SlotContent {
 
 /** Everything that decides the bytes of a disk, beside the tools. */
 export interface DiskRequest {
-  /** `out` is the path of the raw image. */
+  /** Path of the raw image. */
   out: string
   sizes: Recipe['sizes']
   /** An empty slot b is what is shipped; tests fill both. */
@@ -54,7 +53,6 @@ export interface DiskRequest {
   owner?: Owner | undefined
 }
 
-/** The context for writing a disk. */
 export interface DiskContext {
   tools: ToolRunner
   progress: Progress

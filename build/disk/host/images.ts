@@ -10,9 +10,7 @@ import { composeDisk, type DiskContext, type DiskRequest } from './disk.ts'
 /** Images as files: paths by format; `raw` is sparse. */
 export type ImageFiles = { raw: string } & Partial<Record<Format, string>>
 
-/** The images to write. */
 export interface ImagesRequest {
-  /** Folder of the finished images. */
   out: string
   /** The name of the image, without a file extension. */
   name: string

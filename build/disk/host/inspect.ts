@@ -9,7 +9,7 @@ import { extent, type OpenDisk, withDisk } from './read.ts'
 
 /** The metadata read from a disk. None of it is verified. */
 export interface DiskInfo {
-  /** Bytes. */
+  /** In bytes. */
   size: number
   diskUuid: string
   warnings: string[]
@@ -19,7 +19,6 @@ export interface DiskInfo {
   slots: Record<SlotName, SlotInfo | undefined>
 }
 
-/** The metadata of a filled slot. */
 export interface SlotInfo {
   version: string
   verity: VerityParameters

@@ -5,10 +5,8 @@ import { LABELS } from '../layout.ts'
 import { type DiskInfo, describeDisk } from './inspect.ts'
 import { type OpenDisk, withDisk } from './read.ts'
 
-/** The result of one check. */
 export interface Check {
   name: string
-  /** The problem found, or undefined if the check passed. */
   problem: string | undefined
 }
 

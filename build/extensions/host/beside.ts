@@ -10,7 +10,6 @@ import {
 import { readElfFiles } from '../../rootfs/host/libraries.ts'
 import { Tree } from '../../rootfs/tree.ts'
 
-/** `FINDINGS_SHOWN_MAX` bounds how many findings one message lists. */
 const FINDINGS_SHOWN_MAX = 12
 
 /**

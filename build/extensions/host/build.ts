@@ -40,7 +40,6 @@ import { composeExtension, releasePath } from './compose.ts'
 /** A larger file is no script or configuration. */
 const SUPPLIED_BYTES_MAX = 64 * 1024
 
-/** The inputs for building extensions. */
 export interface ExtensionSources {
   /** The repository whose image/extensions is built. */
   root: string
@@ -56,9 +55,7 @@ export interface ExtensionSources {
   quick?: boolean
 }
 
-/** The inputs for building an extension as a standalone file. */
 export interface ExtensionOptions extends ExtensionSources {
-  /** Folder for the finished file. */
   out: string
   signers: readonly Signer[]
 }
@@ -73,7 +70,6 @@ export interface MadeExtension {
   supplied?: string
 }
 
-/** A finished extension. */
 export interface BuiltExtension {
   path: string
   extension: Extension

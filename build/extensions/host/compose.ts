@@ -17,7 +17,6 @@ import { checkBeside, leaveImage } from './beside.ts'
 import { restoreLibraries } from './libraries.ts'
 import { moveOutside } from './outside.ts'
 
-/** All inputs of an extension. */
 export interface ExtensionInput {
   name: string
   /** The name of the recipe in messages. */

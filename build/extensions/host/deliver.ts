@@ -9,7 +9,6 @@ import type { Ssh } from '../../vm/machine/host/ssh.ts'
 /** An emulated machine on a busy host takes minutes to copy, hash and merge several extensions. */
 const COMMAND_MS_MAX = 900_000
 
-/** The system of a machine, and the extensions that it has. */
 export interface Guest {
   version: string
   extensions: { extension: Pick<Extension, 'name' | 'verity'>; state: string }[]
@@ -21,7 +20,6 @@ export interface ExtensionFile {
   extension: Extension
 }
 
-/** A machine's shell. */
 export type Shell = Pick<Ssh, 'exec'>
 
 /**

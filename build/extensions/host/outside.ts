@@ -10,7 +10,7 @@ export { etcFolder }
 
 /**
  * Has tmpfiles.d make what an extension needs outside of /usr: folders in /var and /etc, and in /etc links to its
- * files, so that they change with it. An administrator may put a file of his own in place of a link.
+ * files, so that they change with it. An administrator may replace a link by a file.
  *
  * @throws UserError when a package has a file in /var, or anything elsewhere
  */

@@ -22,16 +22,13 @@ const BOOT_VARIANT = 'metal'
 /** The folder of images with user data, apart from those that may be published. */
 const CONFIGURED = 'configured'
 
-/** The files that `orlop build` is asked for. */
 export interface OutputOptions extends Omit<BuildOptions, 'formats' | 'kits'> {
   formats: readonly (Format | Kit)[]
   /** Goes into every disk, and into neither boxes nor boot kits. */
   userData?: UserData | undefined
-  /** Leaves the hypervisor's guest agent out. */
   withoutAgent?: boolean
 }
 
-/** The result of `buildOutputs`. */
 export interface Outputs extends BuildResult {
   /** The system in the boot kits, when it is not that of the disks. */
   bootSystem?: Pick<BuildResult, 'sbom' | 'rootHash' | 'sizes'> & { variant: string }

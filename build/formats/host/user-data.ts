@@ -11,7 +11,6 @@ import { USER_DATA_BYTES_MAX } from '../../../daemons/cloudinit/source/host/file
 import { readStdin } from '../../host/stdin.ts'
 import type { OemFile } from '../../kits/host/oem.ts'
 
-/** User data that is valid, for an image. */
 export interface UserData {
   /** A part of the image's name, so that the images of several files can lie side by side. */
   label: string

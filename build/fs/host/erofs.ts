@@ -31,7 +31,6 @@ export interface RootImage {
   path: string
   /** Bytes of the whole file. */
   size: number
-  /** SHA-256 of the whole file. */
   sha256: string
   /** Bytes of the erofs alone. */
   dataSize: number
@@ -46,7 +45,7 @@ const RECIPE_VERSION = 3
  */
 const LATE_EXTENT_BYTES = 128 * 1024
 
-/** `RootRequest` holds all inputs of a root file system except the tools. */
+/** All inputs of a root file system except the tools. */
 export interface RootRequest {
   tree: Tree
   settings: ErofsSettings
@@ -59,7 +58,6 @@ export interface RootRequest {
   time: number
 }
 
-/** `RootContext` holds the services needed to build a file system. */
 interface RootContext {
   cache: Cache
   tools: ToolRunner

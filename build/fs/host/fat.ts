@@ -9,7 +9,7 @@ import type { ToolRunner } from '../runner.ts'
 /** A FAT32 file system inside a disk image, and what is in it. */
 export interface FatRequest {
   image: string
-  /** Bytes. */
+  /** In bytes, like `size`. */
   offset: number
   size: number
   label: string

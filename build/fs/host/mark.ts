@@ -36,7 +36,7 @@ export interface Together {
   folder: string
   /** File name of the note that records the outputs for a later run. */
   note: string
-  /** `key` covers all inputs that affect the files' bytes. */
+  /** Covers all inputs that affect the files' bytes. */
   key: string
   /** File names in `folder`. */
   files: readonly string[]

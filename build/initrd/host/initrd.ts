@@ -12,7 +12,6 @@ import { readContent } from '../../rootfs/host/read-content.ts'
 import type { Tree } from '../../rootfs/tree.ts'
 import { programsWithLibraries } from './closure.ts'
 
-/** The inputs of an initrd. */
 export interface InitrdParts {
   /** The statically linked busybox, from group `initrd`. */
   busybox: Content
@@ -60,7 +59,7 @@ const LINKS = {
 /** Small enough to load fast; the window must fit beside the unpacked files in 512 MiB of memory. */
 const ZSTD_LEVEL = 19
 const ZSTD_WINDOW_LOG = 24
-/** A smaller one would gain nothing while somebody waits for the machine. */
+/** A smaller initrd is not worth the wait for a local machine. */
 const ZSTD_LEVEL_QUICK = 3
 /** Raise it when the same parts give other bytes. */
 const RECIPE_VERSION = 2

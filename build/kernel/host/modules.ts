@@ -37,7 +37,6 @@ const RECIPE_VERSION = 3
 /** Arguments to one call of xz, so that no command line grows past what the kernel takes. */
 const FILES_PER_CALL = 256
 
-/** The context of `selectModules`. */
 export interface ModuleContext {
   cache: Cache
   tools: ToolRunner

@@ -9,11 +9,10 @@ import { openKeys } from './keeper.ts'
 import { keysFolder } from './keyring.ts'
 
 const AGENT = 'update_engine'
-/** `TRUSTED` is where the agent keeps the root document that it trusts, beside the one of the image. */
+/** The agent's copy of the root document that it trusts, beside the one in the image. */
 const TRUSTED = '/var/lib/update_engine/root.json'
 const COPY_MS_MAX = 3_600_000
 
-/** The host resources that `bringAgent` needs. */
 interface BringContext {
   /** The repository, whose binary is copied. */
   root: string
@@ -23,7 +22,7 @@ interface BringContext {
 }
 
 /**
- * Gives an agent to a machine whose image has none, and the root document that images of this user's trust.
+ * Copies update_engine to a machine whose image lacks it, with this user's root document as its root of trust.
  *
  * @param place a folder on the machine
  * @returns the path of the program there

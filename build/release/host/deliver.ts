@@ -12,7 +12,6 @@ import type { Ssh } from '../../vm/machine/host/ssh.ts'
 import { lackingPieces, type Piece } from '../pieces.ts'
 import { chunksOfRelease, findSystem, type KnownSystem, readRelease } from './chunks.ts'
 
-/** A release on its way to a machine. */
 export interface Delivery {
   /** The release folder on this host. */
   source: string

@@ -22,14 +22,12 @@ interface Signed {
   isCurrent: boolean
 }
 
-/** A channel's document in a folder. */
 export interface StoredChannel extends Signed {
   channel: Channel
   /** The changes that it lists. */
   listed: string[]
 }
 
-/** A change in a folder. */
 export interface StoredChange extends Signed, NamedChange {}
 
 /** The verified documents of one release folder. */

@@ -23,7 +23,6 @@ import { compareVersions, VERSION } from '../../../update-engine/release/version
 import { namesIn, readIfThere } from './files.ts'
 import type { Keyring } from './keyring.ts'
 
-/** A release as it lies in a folder. */
 export interface StoredRelease {
   release: Release
   envelope: Envelope

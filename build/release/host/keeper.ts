@@ -29,7 +29,6 @@ import type { Passphrases } from './passphrase.ts'
 /** Development keys last long, so that their expiry never blocks anyone. */
 const DEVELOPMENT_DAYS = 3650
 
-/** The settings for a new operator's keys. */
 export interface Beginning {
   rootKeys: number
   /** The number of root keys that must sign a new root. */
@@ -109,7 +108,6 @@ export interface Outcome {
   missing: number
 }
 
-/** A requested change to the signing keys. */
 export interface Wish {
   /** Roles that get a new key each. */
   add?: readonly RoleName[]
@@ -193,7 +191,7 @@ export async function closeAnew(
   return opened.map(({ name }) => name)
 }
 
-/** Writes the next root: under its number when enough have signed, else as a draft. Gives how many are missing. */
+/** Writes the next root under its number, or as a draft while it lacks signatures. Returns how many it lacks. */
 async function storeNext({ folder, root }: Keyring, envelope: Envelope): Promise<number> {
   const next = decodeRoot(envelope.payload, 'the new root')
   const lacks = (by: Root) => by.roles.root.threshold - countSigners(envelope, by.roles.root)

@@ -22,12 +22,11 @@ import type { Passphrases } from './passphrase.ts'
  *   root/1.json root/2.json …   who may sign, each signed by the one before: public, in every image and release folder
  *   root/next.json              the next one, while it lacks signatures
  *   private/root-1.key …        private keys, which may as well be on other media
- *   development/                the same for whoever has made no keys yet
+ *   development/                the same layout, used until the operator makes keys
  */
 export const FOLDERS = { root: 'root', private: 'private', development: 'development' } as const
 /** A root that lacks signatures. */
 export const DRAFT = 'next.json'
-/** The file extension of private keys. */
 export const KEY_ENDING = '.key'
 
 /** Folder of this user's keys: `ORLOP_KEYS`, else `XDG_CONFIG_HOME/orlop/keys`, else `~/.config/orlop/keys`. */

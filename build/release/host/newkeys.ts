@@ -9,7 +9,6 @@ import { type Signer, signerOf } from '../signing.ts'
 import { namesIn } from './files.ts'
 import { FOLDERS, KEY_ENDING, makePrivateFolder } from './keyring.ts'
 
-/** A key that was just made; it is in memory only. */
 export interface NewKey {
   named: NamedKey
   signer: Signer

@@ -17,7 +17,6 @@ import { type Batch, store, upload } from './upload.ts'
 /** The number of times that channels are signed again because another host published at the same moment. */
 const REPAIRS_MAX = 5
 
-/** `Publisher` says where a channel is published, and with whose keys. */
 export interface Publisher {
   out: string
   keyring: Keyring
@@ -28,7 +27,6 @@ export interface Publisher {
   note?: ((line: string) => void) | undefined
 }
 
-/** A channel's next document, and the changes that lead to it. */
 interface Plan {
   before: Channel
   channel: Channel
@@ -94,7 +92,7 @@ export async function publishRelease(publisher: Publisher, version: string): Pro
   await upload(publisher.out, publisher.destination, survey, batch)
 }
 
-/** @throws UserError when the destination speaks against this host's clock, or the root has expired by it */
+/** @throws UserError when the destination contradicts this host's clock, or the root has expired by that clock */
 export async function checkClock(
   { destination }: Publisher,
   survey: Survey,

@@ -13,7 +13,6 @@ import { checkAsked, checkClock, type Publisher } from './publish.ts'
 import { Survey } from './survey.ts'
 import { holdsSame, type SlotParts, writeRelease } from './write.ts'
 
-/** A request for a release. */
 export interface ReleaseWish {
   version: string
   /** By default that of the release before. */

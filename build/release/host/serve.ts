@@ -4,7 +4,6 @@ import type { Request } from '#lib/http/request.ts'
 import type { Response } from '#lib/http/response.ts'
 import { answerFile, type Sent } from '../../../update-engine/files/host/answer.ts'
 
-/** A request and the response to it. */
 export interface Answered {
   method: string
   path: string
@@ -14,18 +13,15 @@ export interface Answered {
   bytes: number
 }
 
-/** `ServeOptions` says how a release folder is served. */
 export interface ServeOptions {
   /** By default the server listens on any free port, for this host only. */
   host?: string
   port?: number
-  /** Called for each response. */
   onAnswer?: (answered: Answered) => void
   /** Lets tests imitate a faulty server. Returns true when it handles the request. */
   intercept?: (request: Request, response: Response) => boolean
 }
 
-/** A server that runs. */
 export interface ServedFolder {
   /** The value for `MIRROR`, with a trailing slash. */
   url: string

@@ -172,7 +172,7 @@ function ignoreRetired(published: Documents, local: Documents, { root }: Keyring
   }
   const unknown = published.changes.filter(({ id, isCurrent }) => !isCurrent && !known.has(id))
   published.changes = published.changes.filter(one => !unknown.includes(one))
-  // Changes that are too old to be listed are included anyway, and need no word.
+  // Changes that are too old to be listed are included anyway, and need no warning.
   const isNews = (one: StoredChange) =>
     lackedBy(published.channels.get(one.change.channel)?.listed ?? [], [one]).length > 0
   published.ignored.push(...unknown.filter(isNews).map(({ file }) => reason(file)))

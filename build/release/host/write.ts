@@ -33,7 +33,6 @@ import { imageOfRelease, readPieces } from './chunks.ts'
 import type { StoredRelease } from './folder.ts'
 import { makePatches } from './patches.ts'
 
-/** The build output for a slot. */
 export interface SlotParts {
   version: string
   /** The default image has none. */
@@ -50,7 +49,6 @@ export interface SlotParts {
   extensions?: readonly { extension: Extension; path: string }[]
 }
 
-/** The metadata of a release. */
 export interface ReleaseFacts {
   rollbackIndex: number
   created: string

@@ -7,10 +7,9 @@ import { libraryFolders } from './libraries.ts'
 import { dropInTexts } from './presets.ts'
 import { readText, withReader } from './read-content.ts'
 
-/** `FINDINGS_SHOWN_MAX` bounds how many findings one message lists. */
 const FINDINGS_SHOWN_MAX = 12
 
-/** `PROGRAM_FOLDERS` is where programs named without a path are looked for. */
+/** Programs that are named without a path are looked up here. */
 const PROGRAM_FOLDERS = ['usr/local/sbin', 'usr/local/bin', 'usr/sbin', 'usr/bin']
 
 /**

@@ -22,14 +22,12 @@ import { putPresets } from './presets.ts'
 import { certificateBundle, osRelease, treeDigest } from './texts.ts'
 import { type AccountsFile, composeAccounts, parseAccountsFile, putAccounts } from './users.ts'
 
-/** `BINARY_PATH` is where the one binary of our programs is; its names are links to it in usr/bin. */
+/** The one binary of our programs. Their names are links to it in usr/bin. */
 export const BINARY_PATH = 'usr/lib/orlop/orlop'
 
-/** The bill of materials. */
 export const SBOM_PATH = 'usr/share/orlop/sbom.spdx.json'
 const CERTIFICATES_PATH = 'etc/ssl/certs/ca-certificates.crt'
 
-/** All inputs of a root file system. */
 export interface RootInput {
   /** The packages of the lock's group `root`, unpacked. */
   packages: PackageContents[]
@@ -38,13 +36,11 @@ export interface RootInput {
   binary: { path: string; size: number; sha256: string }
   /** Names under which the binary is called. */
   programs: string[]
-  /** The software bundled in the binary, for the bill of materials. */
   bundled?: BundledSoftware[]
   /** The repository's image folder: overlay/, prune.json, layout.json, accounts.json. */
   imageFolder: string
   /** By default those of accounts.json in `imageFolder`. */
   accounts?: AccountsFile
-  /** Content of the sysctl file. */
   sysctl: string
   recipe: Recipe
   lock: Lock
@@ -54,7 +50,6 @@ export interface RootInput {
   variantsFolder?: string
 }
 
-/** A composed root file system. */
 export interface Root {
   tree: Tree
   /** SPDX JSON; also in the tree. */

@@ -9,7 +9,6 @@ import { readText, withReader } from './read-content.ts'
 /** The folders that the loader searches by default, before and after the cache: the multiarch folders of amd64. */
 const SYSTEM_FOLDERS = ['lib/x86_64-linux-gnu', 'usr/lib/x86_64-linux-gnu', 'lib', 'usr/lib']
 
-/** `INCLUDE_DEPTH_MAX` bounds how deep ld.so.conf may include itself. */
 const INCLUDE_DEPTH_MAX = 4
 
 /** Every ELF file of the tree by its path. Only files that may be run or loaded are looked at: not modules. */

@@ -9,7 +9,6 @@ const PRESET_FOLDERS = ['etc/systemd/system-preset', 'usr/lib/systemd/system-pre
 const WANTS_FOLDER = 'etc/systemd/system'
 const UNIT_NAME = /^[A-Za-z0-9:_.\\@-]+\.(service|socket|target|timer|path|mount|automount|slice|swap)$/
 
-/** One line of a preset file. */
 export interface Preset {
   enable: boolean
   matches: RegExp

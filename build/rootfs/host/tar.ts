@@ -7,11 +7,11 @@ import type { Content, TreeEntry } from '../entry.ts'
 import type { Tree } from '../tree.ts'
 import { readContent } from './read-content.ts'
 
-/** `NAME_BYTES_MAX` bounds what fits a ustar header's name and linkname fields without tricks. */
+/** The size of a ustar header's name and linkname fields. */
 const NAME_BYTES_MAX = 100
 
 const BLOCK_BYTES = 512
-/** Read from a file at once: in pieces of the usual size, streams cost more than the reading. */
+/** With reads of the default size, the streams cost more than the reading. */
 const READ_BYTES = 1 << 20
 
 /** A header as tar-stream takes it. */

@@ -3,14 +3,13 @@ import { Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { errorCode, UserError } from '#lib/errors.ts'
 
-/** `RunOptions` says how to run a tool. */
 export interface RunOptions {
   cwd?: string
   /** Variables beyond those that every tool gets; the host's environment is not passed on. */
   env?: Record<string, string>
   /** The tool's stdin; empty when absent. */
   input?: Uint8Array | Readable
-  /** `stdout` says where its stdout goes: kept (the default), shown, or to a new file at this path. */
+  /** Captured (the default), shown, or written to a new file at this path. */
   stdout?: 'capture' | 'inherit' | { path: string }
   signal?: AbortSignal | undefined
 }
@@ -29,9 +28,7 @@ export class ToolError extends UserError {
   }
 }
 
-/** `OUTPUT_BYTES_MAX` bounds what a tool may print into memory. */
 const OUTPUT_BYTES_MAX = 64 * 1024 * 1024
-/** Lines of stderr that an error message repeats. */
 const STDERR_LINES_MAX = 5
 
 /** `isClosedPipe` tells whether the program stopped reading, rather than the source failing. */

@@ -17,7 +17,6 @@ import { userVariables } from './user.ts'
 
 export { type RunOptions, ToolError } from './process.ts'
 
-/** The context of `Tools.open`. */
 export interface ToolsContext {
   cache: Cache
   mirrors: Mirrors | (() => Promise<Mirrors>)
@@ -32,9 +31,8 @@ export interface ToolCommand {
   env: Record<string, string>
 }
 
-/** Group of the lock that holds the tools. */
 const GROUP = 'tools'
-/** To be raised with every change of how the tree is laid out. */
+/** Raise it when the layout of the tree changes. */
 const FORMAT = 2
 /**
  * The programs that build and run images: unpacked Debian packages in the cache, run through their own dynamic

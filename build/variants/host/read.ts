@@ -3,7 +3,6 @@ import { holderOf, listData, readData } from '../../host/data.ts'
 import { nearestOf } from '../../rootfs/strict.ts'
 import { parseVariant, VARIANT_ID, type Variant } from '../variant.ts'
 
-/** The folder that holds one file per variant. */
 export const VARIANTS = 'image/variants'
 
 /** @throws UserError for a name that no file has, or a file that is wrong */

@@ -38,7 +38,6 @@ export function makeAr(members: { name: string; content: Uint8Array }[]): Buffer
   return Buffer.concat(parts)
 }
 
-/** `DebRecipe` describes a package for `makeDeb`. */
 export interface DebRecipe {
   name: string
   items: TarItem[]

@@ -15,13 +15,11 @@ const FLAGS = 0x30000
 const MARKER_BYTES = 12
 const TYPES = { end: 0, grainTable: 1, grainDirectory: 2, footer: 3 }
 
-/** A piece of the disk, by its number. */
 interface Grain {
   index: number
   data: Buffer
 }
 
-/** Fields of the header. */
 interface Shape {
   sectors: number
   /** Sectors in a grain. */
