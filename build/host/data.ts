@@ -1,10 +1,13 @@
 import { existsSync } from 'node:fs'
-import { readdir, stat } from 'node:fs/promises'
+import { stat } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { errorCode, UserError } from '#lib/errors.ts'
+import { namesIn } from '#lib/host/files.ts'
 import { readText } from '#lib/host/text.ts'
 import { printable } from '#lib/printable.ts'
 import { root as installed, isPackage } from '../place.ts'
+
+export { namesIn }
 
 /** Notes, hidden files and editors' backups are not meant as variants or recipes. */
 const UNRELATED = /^[.#]|~$|\.(md|bak|orig)$|^README/
@@ -64,14 +67,7 @@ export async function listData(
   return { names: [...names].sort(), ignored: [...ignored].sort() }
 }
 
-/** The names in a folder; none if it does not exist. */
-export async function namesIn(folder: string): Promise<string[]> {
-  return await readdir(folder).catch((error: unknown) => {
-    if (errorCode(error) === 'ENOENT' || errorCode(error) === 'ENOTDIR') return []
-    throw error
-  })
-}
-
+/** Only picks files for a warning, so an entry that cannot be examined counts as a file. */
 async function isFolder(path: string): Promise<boolean> {
   return (await stat(path).catch(() => undefined))?.isDirectory() === true
 }

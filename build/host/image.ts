@@ -1,8 +1,6 @@
 import { createHash } from 'node:crypto'
-import { createReadStream } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import { join } from 'node:path'
-import { pipeline } from 'node:stream/promises'
 import { replaceFile } from '#lib/host/durable.ts'
 import type { Progress } from '#lib/progress.ts'
 import type { Binary } from '../bundle/host/binary.ts'
@@ -13,6 +11,7 @@ import { type Supply, supplyOf } from '../deb/host/supply.ts'
 import type { Lock } from '../deb/lock.ts'
 import { type ImageFiles, imagesOf, writeImages } from '../disk/host/images.ts'
 import type { Format, Kit } from '../formats/host/formats.ts'
+import { fileBlob } from '../fs/host/blob.ts'
 import { hasRootImage, makeRootImage, type RootImage } from '../fs/host/erofs.ts'
 import { hasInitrd, type InitrdParts, makeInitrd } from '../initrd/host/initrd.ts'
 import { firmwareEntries } from '../kernel/firmware.ts'
@@ -335,7 +334,5 @@ function imageName(recipe: Recipe, options: BuildOptions): string {
 
 /** SHA-256 of a file, for people who compare builds. */
 export async function sha256File(path: string): Promise<string> {
-  const hash = createHash('sha256')
-  await pipeline(createReadStream(path), hash)
-  return hash.digest('hex')
+  return (await fileBlob(path)).sha256
 }

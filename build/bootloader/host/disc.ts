@@ -1,4 +1,4 @@
-import { mkdtemp, readFile, rm } from 'node:fs/promises'
+import { mkdtempDisposable, readFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { DISC_SECTOR } from '../../fs/iso9660.ts'
@@ -31,17 +31,13 @@ export interface DiscGrub {
 
 /** Links GRUB for BIOS. */
 export async function makeDiscGrub(tools: ToolRunner): Promise<DiscGrub> {
-  const work = await mkdtemp(join(tmpdir(), 'orlop-grub-'))
-  try {
-    const [core, folder] = [join(work, 'core.img'), tools.path('usr/lib/grub/i386-pc')]
-    const args = ['-d', folder, '-O', 'i386-pc', '-p', '/boot/grub', '-o', core, ...MODULES]
-    await tools.run('grub-mkimage', args)
-    return {
-      image: Buffer.concat([await readFile(join(folder, 'cdboot.img')), await readFile(core)]),
-      mbr: await readFile(join(folder, 'boot_hybrid.img')),
-    }
-  } finally {
-    await rm(work, { recursive: true, force: true })
+  await using work = await mkdtempDisposable(join(tmpdir(), 'orlop-grub-'))
+  const [core, folder] = [join(work.path, 'core.img'), tools.path('usr/lib/grub/i386-pc')]
+  const args = ['-d', folder, '-O', 'i386-pc', '-p', '/boot/grub', '-o', core, ...MODULES]
+  await tools.run('grub-mkimage', args)
+  return {
+    image: Buffer.concat([await readFile(join(folder, 'cdboot.img')), await readFile(core)]),
+    mbr: await readFile(join(folder, 'boot_hybrid.img')),
   }
 }
 

@@ -1,4 +1,4 @@
-import { mkdtemp, readFile, rm } from 'node:fs/promises'
+import { mkdtempDisposable, readFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { UserError } from '#lib/errors.ts'
@@ -55,18 +55,14 @@ export interface Grub {
 
 /** Links GRUB's image from the modules in the tools tree. */
 export async function makeGrub(tools: ToolRunner): Promise<Grub> {
-  const work = await mkdtemp(join(tmpdir(), 'orlop-grub-'))
-  try {
-    const output = join(work, PLATFORM)
-    const folder = tools.path(`usr/lib/grub/${PLATFORM}`)
-    await tools.run('grub-mkimage', [
-      ...['-d', folder, '-O', PLATFORM, '-p', BIOS_PREFIX, '-o', output],
-      ...MODULES,
-    ])
-    return { boot: await readFile(join(folder, 'boot.img')), core: await readFile(output) }
-  } finally {
-    await rm(work, { recursive: true, force: true })
-  }
+  await using work = await mkdtempDisposable(join(tmpdir(), 'orlop-grub-'))
+  const output = join(work.path, PLATFORM)
+  const folder = tools.path(`usr/lib/grub/${PLATFORM}`)
+  await tools.run('grub-mkimage', [
+    ...['-d', folder, '-O', PLATFORM, '-p', BIOS_PREFIX, '-o', output],
+    ...MODULES,
+  ])
+  return { boot: await readFile(join(folder, 'boot.img')), core: await readFile(output) }
 }
 
 /** Offsets in boot.img: sector of the core image, and the jump that would ask the BIOS for another drive. */

@@ -1,4 +1,4 @@
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { mkdtempDisposable, readFile, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { ToolRunner } from '../../fs/runner.ts'
@@ -45,23 +45,19 @@ grub,5,Free Software Foundation,grub,2.12,https://www.gnu.org/software/grub/
  * which reads nothing that the owner has not signed.
  */
 export async function ownedLoader(tools: ToolRunner, owner: SigningKey): Promise<Map<string, Content>> {
-  const work = await mkdtemp(join(tmpdir(), 'orlop-grub-'))
-  try {
-    const output = join(work, 'grub.efi')
-    const write = async (name: string, content: string | Uint8Array): Promise<string> => {
-      await writeFile(join(work, name), content)
-      return join(work, name)
-    }
-    await tools.run('grub-mkimage', [
-      ...['-d', tools.path(`usr/lib/grub/${PLATFORM}`), '-O', PLATFORM, '-p', PREFIX, '-o', output],
-      // There is no shim, so the firmware itself checks the kernel.
-      ...['--pubkey', await write('boot.gpg', openPgpKey(owner)), '--disable-shim-lock'],
-      ...['--sbat', await write('sbat.csv', GENERATIONS), '-c', await write('first.cfg', CONFIGURATION)],
-      ...MODULES,
-    ])
-    const bytes = signProgram(await readFile(output), 'GRUB', owner)
-    return new Map([[PATH, { kind: 'bytes', bytes }]])
-  } finally {
-    await rm(work, { recursive: true, force: true })
+  await using work = await mkdtempDisposable(join(tmpdir(), 'orlop-grub-'))
+  const output = join(work.path, 'grub.efi')
+  const write = async (name: string, content: string | Uint8Array): Promise<string> => {
+    await writeFile(join(work.path, name), content)
+    return join(work.path, name)
   }
+  await tools.run('grub-mkimage', [
+    ...['-d', tools.path(`usr/lib/grub/${PLATFORM}`), '-O', PLATFORM, '-p', PREFIX, '-o', output],
+    // There is no shim, so the firmware itself checks the kernel.
+    ...['--pubkey', await write('boot.gpg', openPgpKey(owner)), '--disable-shim-lock'],
+    ...['--sbat', await write('sbat.csv', GENERATIONS), '-c', await write('first.cfg', CONFIGURATION)],
+    ...MODULES,
+  ])
+  const bytes = signProgram(await readFile(output), 'GRUB', owner)
+  return new Map([[PATH, { kind: 'bytes', bytes }]])
 }

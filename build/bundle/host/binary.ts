@@ -1,14 +1,13 @@
 import { spawn } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { createReadStream } from 'node:fs'
 import { chmod, mkdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { createRequire } from 'node:module'
 import { basename, join } from 'node:path'
-import { pipeline } from 'node:stream/promises'
 import pkg from '@yao-pkg/pkg/package.json' with { type: 'json' }
 import { UserError } from '#lib/errors.ts'
 import type { Progress } from '#lib/progress.ts'
 import type { Cache } from '../../cache/host/cache.ts'
+import { fileBlob } from '../../fs/host/blob.ts'
 import type { ToolRunner } from '../../fs/runner.ts'
 import { readData } from '../../host/data.ts'
 import { BUNDLES, DAEMONS, isPackage, programFile } from '../../place.ts'
@@ -173,9 +172,7 @@ async function pack(bundle: Uint8Array, folder: string, context: BinaryContext):
   await runPacker(work, context.signal)
   const binary = join(work, 'orlop')
   await steadyHeader(binary)
-  const hash = createHash('sha256')
-  await pipeline(createReadStream(binary), hash)
-  await writeFile(join(folder, 'sha256'), `${hash.digest('hex')}\n`)
+  await writeFile(join(folder, 'sha256'), `${(await fileBlob(binary)).sha256}\n`)
   await chmod(binary, 0o755)
   await rename(binary, join(folder, 'orlop'))
   await rm(work, { recursive: true })

@@ -1,4 +1,5 @@
 import { type FileHandle, open } from 'node:fs/promises'
+import { readUpTo, writeFully } from '#lib/host/files.ts'
 
 /** `TYPE` and the next three constants give field offsets in a program header of 64-bit little-endian ELF. */
 const TYPE = 0
@@ -31,28 +32,22 @@ interface Segment {
  * @throws Error when the file is not a packed binary
  */
 export async function steadyHeader(path: string): Promise<void> {
-  const file = await open(path, 'r+')
-  try {
-    const header = await read(file, 0, 64)
-    const segments = await segmentsOf(file, header)
-    const loaded = segments
-      .filter(({ type }) => type === LOAD)
-      .reduce((a, b) => (a.offset > b.offset ? a : b))
-    const end = loaded.offset + loaded.size
-    const note = segments.find(({ type, offset }) => type === NOTE && offset >= loaded.offset && offset < end)
-    if (note === undefined) throw new Error(`${path}: the last segment has no notes`)
-    const { headAt, from, size } = await findProgram(file, note, path)
-    await file.truncate(end)
-    await file.write(Buffer.alloc(end - from - size), 0, end - from - size, from + size)
-    await file.write(uint32(end - from), 0, 4, headAt + 4)
-    for (const field of [FILE_SIZE, MEMORY_SIZE])
-      await file.write(uint64(end - note.offset), 0, 8, note.at + field)
-    // e_shoff; e_shnum and e_shstrndx
-    await file.write(Buffer.alloc(8), 0, 8, 0x28)
-    await file.write(Buffer.alloc(4), 0, 4, 0x3c)
-  } finally {
-    await file.close()
-  }
+  await using file = await open(path, 'r+')
+  const header = await read(file, 0, 64)
+  const segments = await segmentsOf(file, header)
+  const loaded = segments.filter(({ type }) => type === LOAD).reduce((a, b) => (a.offset > b.offset ? a : b))
+  const end = loaded.offset + loaded.size
+  const note = segments.find(({ type, offset }) => type === NOTE && offset >= loaded.offset && offset < end)
+  if (note === undefined) throw new Error(`${path}: the last segment has no notes`)
+  const { headAt, from, size } = await findProgram(file, note, path)
+  await file.truncate(end)
+  await writeFully(file, Buffer.alloc(end - from - size), from + size)
+  await writeFully(file, uint32(end - from), headAt + 4)
+  for (const field of [FILE_SIZE, MEMORY_SIZE])
+    await writeFully(file, uint64(end - note.offset), note.at + field)
+  // e_shoff; e_shnum and e_shstrndx
+  await writeFully(file, Buffer.alloc(8), 0x28)
+  await writeFully(file, Buffer.alloc(4), 0x3c)
 }
 
 async function segmentsOf(file: FileHandle, header: Buffer): Promise<Segment[]> {
@@ -95,7 +90,7 @@ function aligned(length: number): number {
 
 async function read(file: FileHandle, offset: number, length: number): Promise<Buffer> {
   const buffer = Buffer.alloc(length)
-  await file.read(buffer, 0, length, offset)
+  await readUpTo(file, buffer, offset)
   return buffer
 }
 

@@ -2,7 +2,8 @@ import { execFile } from 'node:child_process'
 import { readdir } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { promisify } from 'node:util'
-import { describeFailure, errorCode } from '#lib/errors.ts'
+import { describeFailure } from '#lib/errors.ts'
+import { isAbsent } from '#lib/host/files.ts'
 import { readBounded } from '#lib/host/text.ts'
 import { decodeText } from '#lib/text/decode.ts'
 import { root as ownRoot } from '../../place.ts'
@@ -193,13 +194,13 @@ async function read(path: string, warn: Warn, isRequired = false): Promise<strin
     // apt takes any bytes, and old files have comments in Latin-1.
     return 'text' in decoded ? decoded.text : bytes.toString('latin1')
   } catch (error) {
-    if (isRequired || !['ENOENT', 'ENOTDIR'].includes(errorCode(error) ?? ''))
-      warn(`a file of apt is ignored: ${describeFailure(error) ?? path}`)
+    if (isRequired || !isAbsent(error)) warn(`a file of apt is ignored: ${describeFailure(error) ?? path}`)
     return ''
   }
 }
 
 async function list(folder: string, wanted: RegExp): Promise<string[]> {
+  // apt's files are only hints, so a folder that cannot be read counts as empty.
   const names = await readdir(folder).catch(() => [])
   return names
     .filter(name => FILE_NAME.test(name) && wanted.test(name))

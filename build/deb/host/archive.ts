@@ -22,26 +22,22 @@ const NATIVE_BYTES_MIN = 512 * 1024
  * @throws SyntaxError telling what is wrong with it
  */
 export async function openDeb(path: string): Promise<DebMembers> {
-  const file = await open(path, 'r')
-  try {
-    const { size } = await file.stat()
-    if ((await read(file, 0, AR_MAGIC.length)).toString('latin1') !== AR_MAGIC)
-      throw new SyntaxError('it is no ar archive')
-    const members: ArMember[] = []
-    // Content is padded to an even length.
-    for (let offset = AR_MAGIC.length; offset < size && members.length < MEMBERS_MAX; ) {
-      const member = parseArHeader(await read(file, offset, AR_HEADER_BYTES), offset, size)
-      members.push(member)
-      offset = member.offset + member.size + (member.size % 2)
-    }
-    const first = members[0]
-    if (first?.name !== 'debian-binary') throw new SyntaxError('it does not start with debian-binary')
-    const version = (await read(file, first.offset, first.size)).toString('latin1')
-    if (!version.startsWith('2.')) throw new SyntaxError(`its format is ${version.trim()}, not 2.0`)
-    return { control: tarMember(members, 'control.tar'), data: tarMember(members, 'data.tar') }
-  } finally {
-    await file.close()
+  await using file = await open(path, 'r')
+  const { size } = await file.stat()
+  if ((await read(file, 0, AR_MAGIC.length)).toString('latin1') !== AR_MAGIC)
+    throw new SyntaxError('it is no ar archive')
+  const members: ArMember[] = []
+  // Content is padded to an even length.
+  for (let offset = AR_MAGIC.length; offset < size && members.length < MEMBERS_MAX; ) {
+    const member = parseArHeader(await read(file, offset, AR_HEADER_BYTES), offset, size)
+    members.push(member)
+    offset = member.offset + member.size + (member.size % 2)
   }
+  const first = members[0]
+  if (first?.name !== 'debian-binary') throw new SyntaxError('it does not start with debian-binary')
+  const version = (await read(file, first.offset, first.size)).toString('latin1')
+  if (!version.startsWith('2.')) throw new SyntaxError(`its format is ${version.trim()}, not 2.0`)
+  return { control: tarMember(members, 'control.tar'), data: tarMember(members, 'data.tar') }
 }
 
 /**

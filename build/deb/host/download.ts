@@ -1,6 +1,5 @@
-import { createHash } from 'node:crypto'
-import { createReadStream, createWriteStream, existsSync, statSync } from 'node:fs'
-import { mkdir, rename, rm, stat } from 'node:fs/promises'
+import { createWriteStream, existsSync, statSync } from 'node:fs'
+import { mkdir, rename, rm } from 'node:fs/promises'
 import type { IncomingMessage } from 'node:http'
 import { join } from 'node:path'
 import { Transform } from 'node:stream'
@@ -8,6 +7,7 @@ import { pipeline } from 'node:stream/promises'
 import { errorCode, UserError } from '#lib/errors.ts'
 import type { Task } from '#lib/progress.ts'
 import type { Cache } from '../../cache/host/cache.ts'
+import { fileBlob } from '../../fs/host/blob.ts'
 import type { LockedPackage } from '../lock.ts'
 import { withoutPassword } from '../mirrors.ts'
 import { asTransient, NotFoundError, type Transport } from './transport.ts'
@@ -34,6 +34,7 @@ export class Download {
   async run(urls: string[]): Promise<boolean> {
     // Two builders must not write to one file. So the part that an earlier attempt left is taken by renaming it,
     // which only one of them can do, and is put back when this attempt does not finish either.
+    // If either rename fails, the download only starts from the beginning.
     const kept = this.#cache.path('debs-partial', this.#item.sha256)
     const partial = this.#cache.partialPath()
     await mkdir(join(kept, '..'), { recursive: true })
@@ -122,9 +123,8 @@ export class Download {
   }
 
   async #mismatch(path: string): Promise<string | undefined> {
-    const { size } = await stat(path)
+    const { size, sha256: found } = await fileBlob(path)
     if (size !== this.#item.size) return `it has ${size} bytes, the lock says ${this.#item.size}`
-    const found = await hashFile(path)
     return found === this.#item.sha256
       ? undefined
       : `its SHA-256 is ${found}, the lock says ${this.#item.sha256}`
@@ -141,11 +141,4 @@ function firstByte(response: IncomingMessage): number {
 /** Checks whether an error comes from the local disk, in which case a retry would not help. */
 function isLocal(error: unknown): boolean {
   return ['ENOSPC', 'EDQUOT', 'EACCES', 'EROFS', 'EIO', 'ENOENT', 'EMFILE'].includes(errorCode(error) ?? '')
-}
-
-/** SHA-256 of a file, in hex. */
-async function hashFile(path: string): Promise<string> {
-  const hash = createHash('sha256')
-  await pipeline(createReadStream(path, { highWaterMark: 1 << 20 }), hash)
-  return hash.digest('hex')
 }

@@ -216,6 +216,7 @@ async function loadIndex(
       new UserError(`${base}/InRelease: lists no ${path}`, 'check suites in the request'),
     )
   const { cache } = context
+  // A cached index that is missing, unreadable or damaged is fetched again.
   const kept = await readFile(cache.path('indexes', expected.sha256)).catch(() => undefined)
   if (kept !== undefined && sha256(kept) === expected.sha256) return (await unxz(kept)).toString('utf8')
   await rm(cache.path('indexes', expected.sha256), { force: true })

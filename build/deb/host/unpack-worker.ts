@@ -1,8 +1,6 @@
-import { createHash } from 'node:crypto'
-import { createReadStream } from 'node:fs'
-import { pipeline } from 'node:stream/promises'
 import { parentPort } from 'node:worker_threads'
 import { errorCode } from '#lib/errors.ts'
+import { fileBlob } from '../../fs/host/blob.ts'
 import { keepBlob } from './blobs.ts'
 import { type Extracted, extractDeb } from './extract.ts'
 import type { XzCommand } from './native-xz.ts'
@@ -28,9 +26,7 @@ parentPort?.on('message', async (order: UnpackOrder) => {
 
 async function answer(order: UnpackOrder): Promise<UnpackAnswer> {
   try {
-    const hash = createHash('sha256')
-    await pipeline(createReadStream(order.path, { highWaterMark: 1 << 20 }), hash)
-    const found = hash.digest('hex')
+    const { sha256: found } = await fileBlob(order.path)
     if (found !== order.sha256) return { damaged: `its SHA-256 is ${found}, the lock says ${order.sha256}` }
     return {
       extracted: await extractDeb(

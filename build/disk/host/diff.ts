@@ -1,10 +1,8 @@
-import { createHash } from 'node:crypto'
-import { createReadStream } from 'node:fs'
-import { lstat, mkdtemp, readdir, readlink, rm } from 'node:fs/promises'
+import { mkdtemp, readdir, readlink, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { pipeline } from 'node:stream/promises'
 import { UserError } from '#lib/errors.ts'
+import { fileBlob } from '../../fs/host/blob.ts'
 import { readExactly } from '../../fs/host/sparse.ts'
 import type { ToolRunner } from '../../fs/runner.ts'
 import { type DiskInfo, inspectDisk } from './inspect.ts'
@@ -163,13 +161,10 @@ async function summarize(root: string): Promise<Map<string, FileSummary>> {
     const path = full.slice(root.length + 1)
     if (item.isSymbolicLink()) found.set(path, { size: 0, words: `link ${await readlink(full)}` })
     else if (item.isDirectory()) found.set(path, { size: 0, words: 'folder' })
-    else if (item.isFile()) found.set(path, { size: (await lstat(full)).size, words: await hashFile(full) })
+    else if (item.isFile()) {
+      const { size, sha256 } = await fileBlob(full)
+      found.set(path, { size, words: sha256 })
+    }
   }
   return found
-}
-
-async function hashFile(path: string): Promise<string> {
-  const hash = createHash('sha256')
-  await pipeline(createReadStream(path), hash)
-  return hash.digest('hex')
 }

@@ -1,4 +1,4 @@
-import { type FileHandle, mkdtemp, open, rm } from 'node:fs/promises'
+import { type FileHandle, mkdtempDisposable, open } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { UserError } from '#lib/errors.ts'
 import { detectFormat, toRaw } from '../../formats/host/formats.ts'
@@ -34,29 +34,21 @@ export async function withDisk<T>(
 ): Promise<T> {
   const format = await detectFormat(path)
   if (format === 'raw') return await withRaw(path, path, use)
-  const work = await mkdtemp(join(dirname(path), '.orlop-read-'))
-  try {
-    const raw = join(work, 'raw')
-    await toRaw(path, format, raw, tools)
-    return await withRaw(raw, path, use)
-  } finally {
-    await rm(work, { recursive: true, force: true })
-  }
+  await using work = await mkdtempDisposable(join(dirname(path), '.orlop-read-'))
+  const raw = join(work.path, 'raw')
+  await toRaw(path, format, raw, tools)
+  return await withRaw(raw, path, use)
 }
 
 async function withRaw<T>(raw: string, name: string, use: (disk: OpenDisk) => Promise<T>): Promise<T> {
-  const file = await open(raw, 'r')
-  try {
-    const { gpt, warnings } = await readTables(file, name)
-    const partition = (label: string) => {
-      const found = gpt.partitions.find(candidate => candidate.name === label)
-      if (found === undefined) throw new UserError(`${name}: no partition ${label}: not a disk of ours`)
-      return extent(found)
-    }
-    return await use({ raw, file, gpt, warnings, partition })
-  } finally {
-    await file.close()
+  await using file = await open(raw, 'r')
+  const { gpt, warnings } = await readTables(file, name)
+  const partition = (label: string) => {
+    const found = gpt.partitions.find(candidate => candidate.name === label)
+    if (found === undefined) throw new UserError(`${name}: no partition ${label}: not a disk of ours`)
+    return extent(found)
   }
+  return await use({ raw, file, gpt, warnings, partition })
 }
 
 async function readTables(file: FileHandle, name: string): Promise<{ gpt: Gpt; warnings: string[] }> {

@@ -51,26 +51,18 @@ export async function convert(
 
 /** Eight hex digits of the disk's GUID, which follows from its content. */
 async function contentId(raw: string): Promise<string> {
-  const file = await open(raw, 'r')
-  try {
-    return (await readExactly(file, DISK_GUID_OFFSET, 4)).toString('hex')
-  } finally {
-    await file.close()
-  }
+  await using file = await open(raw, 'r')
+  return (await readExactly(file, DISK_GUID_OFFSET, 4)).toString('hex')
 }
 
 /** Tells the format of an image by its first bytes. */
 export async function detectFormat(path: string): Promise<Format> {
-  const file = await open(path, 'r')
-  try {
-    const { size } = await file.stat()
-    if (size < 512) throw new UserError(`${path} is no disk image: it has ${size} bytes`)
-    const magic = (await readExactly(file, 0, 4)).toString('latin1')
-    if (magic === 'QFI\xfb') return 'qcow2'
-    return magic === 'KDMV' ? 'vmdk' : 'raw'
-  } finally {
-    await file.close()
-  }
+  await using file = await open(path, 'r')
+  const { size } = await file.stat()
+  if (size < 512) throw new UserError(`${path} is no disk image: it has ${size} bytes`)
+  const magic = (await readExactly(file, 0, 4)).toString('latin1')
+  if (magic === 'QFI\xfb') return 'qcow2'
+  return magic === 'KDMV' ? 'vmdk' : 'raw'
 }
 
 /** Converts an image of any other format to raw. */

@@ -29,16 +29,12 @@ export function settleDescriptor(text: string, settled: { id: string; name: stri
  * end.
  */
 export async function settleVmdk(path: string, settled: { id: string; name: string }): Promise<void> {
-  const file = await open(path, 'r+')
-  try {
-    const header = await readExactly(file, 0, SECTOR)
-    const offset = Number(header.readBigUInt64LE(DESCRIPTOR_SECTOR)) * SECTOR
-    const length = Number(header.readBigUInt64LE(DESCRIPTOR_SECTORS)) * SECTOR
-    const text = (await readExactly(file, offset, length)).toString('latin1')
-    await writeFully(file, Buffer.from(settleDescriptor(text, settled), 'latin1'), offset)
-    const end = Math.ceil((await file.stat()).size / SECTOR) * SECTOR
-    await writeFully(file, Buffer.alloc(SECTOR), end)
-  } finally {
-    await file.close()
-  }
+  await using file = await open(path, 'r+')
+  const header = await readExactly(file, 0, SECTOR)
+  const offset = Number(header.readBigUInt64LE(DESCRIPTOR_SECTOR)) * SECTOR
+  const length = Number(header.readBigUInt64LE(DESCRIPTOR_SECTORS)) * SECTOR
+  const text = (await readExactly(file, offset, length)).toString('latin1')
+  await writeFully(file, Buffer.from(settleDescriptor(text, settled), 'latin1'), offset)
+  const end = Math.ceil((await file.stat()).size / SECTOR) * SECTOR
+  await writeFully(file, Buffer.alloc(SECTOR), end)
 }

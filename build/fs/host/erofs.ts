@@ -12,7 +12,8 @@ import {
   writeFile,
 } from 'node:fs/promises'
 import { basename, join } from 'node:path'
-import { errorCode, UserError } from '#lib/errors.ts'
+import { UserError } from '#lib/errors.ts'
+import { unlessAbsent } from '#lib/host/files.ts'
 import type { Progress } from '#lib/progress.ts'
 import { hashRange } from '../../../update-engine/slots/host/verity.ts'
 import { VERITY_BLOCK, type VerityParameters } from '../../../update-engine/slots/verity.ts'
@@ -96,9 +97,7 @@ async function readRootImage(folder: string): Promise<RootImage> {
 export async function findRootImage(rootHash: string, cache: Cache): Promise<RootImage | undefined> {
   for (const key of await cache.keys('root-image')) {
     // Only the match counts as used. A prune may remove any entry until then.
-    const image = await readRootImage(join(cache.root, 'root-image', key)).catch((error: unknown) => {
-      if (errorCode(error) !== 'ENOENT') throw error
-    })
+    const image = await unlessAbsent(readRootImage(join(cache.root, 'root-image', key)))
     if (image?.verity.rootHash === rootHash && cache.has('root-image', key)) return image
   }
   return undefined
@@ -206,13 +205,8 @@ async function appendHashTree(
     .update('orlop verity salt\0')
     .update((await fileBlob(path, signal)).sha256)
     .digest('hex')
-  const file = await open(path, 'r')
-  let hashed: Awaited<ReturnType<typeof hashRange>>
-  try {
-    hashed = await hashRange(file, { offset: 0, bytes: dataSize }, salt)
-  } finally {
-    await file.close()
-  }
+  await using file = await open(path, 'r')
+  const hashed = await hashRange(file, { offset: 0, bytes: dataSize }, salt)
   await appendFile(path, hashed.tree)
   const { sha256, size: whole } = await fileBlob(path, signal)
   return {

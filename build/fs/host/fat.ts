@@ -1,4 +1,4 @@
-import { mkdtemp, readFile, rm, utimes, writeFile } from 'node:fs/promises'
+import { mkdtempDisposable, readFile, utimes, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { SECTOR } from '../../disk/gpt.ts'
@@ -43,19 +43,15 @@ export async function makeFat(tools: ToolRunner, request: FatRequest): Promise<v
   const kind = request.isSmall ? [] : ['-F', '-c', String(SECTORS_PER_CLUSTER)]
   const format = [...kind, '-v', request.label, '-N', request.serial]
   await tools.run('mformat', ['-i', drive, ...format, ...geometry, '::'], { env })
-  const work = await mkdtemp(join(tmpdir(), 'orlop-fat-'))
-  try {
-    const made = new Set<string>()
-    for (const [path, content] of request.files) {
-      await makeFolders(tools, { drive, env, path, made })
-      // The copy gets the requested timestamp, which mcopy -m preserves.
-      const copy = join(work, 'file')
-      await writeFile(copy, readContent(content))
-      await utimes(copy, request.time, request.time)
-      await tools.run('mcopy', ['-i', drive, '-m', copy, `::/${path}`], { env })
-    }
-  } finally {
-    await rm(work, { recursive: true, force: true })
+  await using work = await mkdtempDisposable(join(tmpdir(), 'orlop-fat-'))
+  const made = new Set<string>()
+  for (const [path, content] of request.files) {
+    await makeFolders(tools, { drive, env, path, made })
+    // The copy gets the requested timestamp, which mcopy -m preserves.
+    const copy = join(work.path, 'file')
+    await writeFile(copy, readContent(content))
+    await utimes(copy, request.time, request.time)
+    await tools.run('mcopy', ['-i', drive, '-m', copy, `::/${path}`], { env })
   }
 }
 
@@ -78,14 +74,10 @@ export async function readFatFile(
   offset: number,
   path: string,
 ): Promise<Buffer> {
-  const work = await mkdtemp(join(tmpdir(), 'orlop-fat-'))
-  try {
-    const copy = join(work, 'file')
-    await tools.run('mcopy', ['-i', `${image}@@${offset}`, '-n', `::/${path}`, copy], {
-      env: { MTOOLS_SKIP_CHECK: '1' },
-    })
-    return await readFile(copy)
-  } finally {
-    await rm(work, { recursive: true, force: true })
-  }
+  await using work = await mkdtempDisposable(join(tmpdir(), 'orlop-fat-'))
+  const copy = join(work.path, 'file')
+  await tools.run('mcopy', ['-i', `${image}@@${offset}`, '-n', `::/${path}`, copy], {
+    env: { MTOOLS_SKIP_CHECK: '1' },
+  })
+  return await readFile(copy)
 }

@@ -2,6 +2,7 @@ import { readFile, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { errorCode } from '#lib/errors.ts'
 import { replaceFile } from '#lib/host/durable.ts'
+import { unlessAbsent } from '#lib/host/files.ts'
 
 /** `Mark` detects changes to a finished file, since a user may have booted or edited an image in place. */
 export interface Mark {
@@ -17,7 +18,7 @@ export async function markOf(path: string): Promise<Mark> {
 
 /** `isUntouched` tells whether a file is there and still as it was marked. */
 export async function isUntouched(path: string, mark: Mark): Promise<boolean> {
-  const now = await markOf(path).catch(() => undefined)
+  const now = await unlessAbsent(markOf(path))
   return now !== undefined && now.size === mark.size && now.mtimeMs === mark.mtimeMs
 }
 

@@ -15,12 +15,8 @@ export async function writeOutput(path: string, make: (partial: string) => Promi
   const partial = join(folder, `${prefix}${process.pid}`)
   try {
     await make(partial)
-    const file = await open(partial, 'r')
-    try {
-      await file.sync()
-    } finally {
-      await file.close()
-    }
+    await using file = await open(partial, 'r')
+    await file.sync()
     await rename(partial, path)
   } finally {
     await rm(partial, { force: true })
@@ -44,7 +40,8 @@ export async function withFolderBeside<T>(path: string, use: (folder: string) =>
   }
 }
 
-async function sweep(folder: string, prefix: string): Promise<void> {
+/** Removes the entries `PREFIX` + process id that killed runs have left in a folder. */
+export async function sweep(folder: string, prefix: string): Promise<void> {
   for (const name of await readdir(folder)) {
     if (!name.startsWith(prefix)) continue
     const pid = Number(name.slice(prefix.length))

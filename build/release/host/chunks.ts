@@ -1,6 +1,6 @@
-import { type FileHandle, open, readFile } from 'node:fs/promises'
+import { open, readFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { UserError } from '#lib/errors.ts'
+import { namesIn, readFully, readIfThere } from '#lib/host/files.ts'
 import { type Chunk, CUT_RULE, Cutter } from '../../../update-engine/release/chunks.ts'
 import { decodeEnvelope } from '../../../update-engine/release/envelope.ts'
 import { decodeHead, decodePage } from '../../../update-engine/release/pages.ts'
@@ -9,23 +9,18 @@ import { decodeRelease, type Release } from '../../../update-engine/release/rele
 import type { Cache } from '../../cache/host/cache.ts'
 import { findRootImage } from '../../fs/host/erofs.ts'
 import type { ChunkedImage } from '../diff.ts'
-import { namesIn, readIfThere } from './files.ts'
 
 const READ_BYTES = 4 << 20
 
 /** Reads the beginning of a file in large pieces, which are overwritten by the next one. */
 export async function* readPieces(path: string, size: number): AsyncGenerator<Buffer> {
-  const file = await open(path, 'r')
-  try {
-    const buffer = Buffer.alloc(READ_BYTES)
-    for (let done = 0; done < size; ) {
-      const piece = buffer.subarray(0, Math.min(buffer.length, size - done))
-      await readFully(file, piece, done, path)
-      yield piece
-      done += piece.length
-    }
-  } finally {
-    await file.close()
+  await using file = await open(path, 'r')
+  const buffer = Buffer.alloc(READ_BYTES)
+  for (let done = 0; done < size; ) {
+    const piece = buffer.subarray(0, Math.min(buffer.length, size - done))
+    await readFully(file, piece, done, path)
+    yield piece
+    done += piece.length
   }
 }
 
@@ -86,12 +81,4 @@ export async function findSystem(rootHash: string, source: string, cache: Cache)
 
 function hashesOf(chunks: readonly Chunk[]): Set<string> {
   return new Set(chunks.map(({ sha256 }) => sha256.toString('hex')))
-}
-
-async function readFully(file: FileHandle, buffer: Buffer, position: number, path: string): Promise<void> {
-  for (let done = 0; done < buffer.length; ) {
-    const { bytesRead } = await file.read(buffer, done, buffer.length - done, position + done)
-    if (bytesRead === 0) throw new UserError(`${path} ends at byte ${position + done}`, 'make it again')
-    done += bytesRead
-  }
 }

@@ -1,6 +1,7 @@
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { UserError } from '#lib/errors.ts'
+import { isThere, namesIn } from '#lib/host/files.ts'
 import {
   CHANNEL_NAME,
   CHANNEL_TYPE,
@@ -10,7 +11,6 @@ import {
 import { decodeEnvelope } from '../../../update-engine/release/envelope.ts'
 import { channelPath, rootPath } from '../../../update-engine/release/places.ts'
 import { CHANGE_TYPE, CHANGES_FOLDER, decodeChange, listedIn, type NamedChange } from '../changes.ts'
-import { namesIn, readIfThere } from './files.ts'
 import { channelNames, checkRoots, isSigned, readReleases, type StoredRelease } from './folder.ts'
 import type { Keyring } from './keyring.ts'
 
@@ -69,7 +69,7 @@ export async function readDocuments(
     ignored,
   }
   for (const { root } of keyring.roots)
-    if ((await readIfThere(join(folder, rootPath(root.version)))) !== undefined) found.roots.add(root.version)
+    if (await isThere(join(folder, rootPath(root.version)))) found.roots.add(root.version)
   for (const name of await channelNames(folder)) {
     try {
       const { payload, ...signed } = await readSigned(join(folder, channelPath(name)), CHANNEL_TYPE, keyring)

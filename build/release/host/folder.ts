@@ -1,8 +1,9 @@
 import { createHash } from 'node:crypto'
-import { mkdir } from 'node:fs/promises'
+import { mkdir, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { UserError } from '#lib/errors.ts'
 import { replaceFile } from '#lib/host/durable.ts'
+import { isThere, namesIn, readIfThere, unlessAbsent } from '#lib/host/files.ts'
 import {
   ARCH,
   CHANNEL_NAME,
@@ -20,7 +21,6 @@ import {
 import { channelPath, RELEASE_FILE, releaseFolder, rootPath } from '../../../update-engine/release/places.ts'
 import { decodeRelease, RELEASE_TYPE, type Release } from '../../../update-engine/release/release.ts'
 import { compareVersions, VERSION } from '../../../update-engine/release/version.ts'
-import { namesIn, readIfThere } from './files.ts'
 import type { Keyring } from './keyring.ts'
 
 export interface StoredRelease {
@@ -104,6 +104,9 @@ export function checkChannelName(name: string): string {
  * @throws UserError when it has the roots of somebody else
  */
 export async function checkRoots(out: string, keyring: Keyring): Promise<void> {
+  // Below a file every document is absent, and only the first write, after the build, would fail.
+  if ((await unlessAbsent(stat(out)))?.isDirectory() === false)
+    throw new UserError(`${out} is not a folder`, 'name another one with --out')
   for (const { root, bytes } of keyring.roots) {
     const file = join(out, rootPath(root.version))
     const there = await readIfThere(file)
@@ -119,7 +122,7 @@ export async function checkRoots(out: string, keyring: Keyring): Promise<void> {
 export async function publishRoots(out: string, keyring: Keyring): Promise<void> {
   for (const { root, bytes } of keyring.roots) {
     const file = join(out, rootPath(root.version))
-    if ((await readIfThere(file)) === undefined) await publish(file, bytes)
+    if (!(await isThere(file))) await publish(file, bytes)
   }
 }
 

@@ -2,6 +2,7 @@ import { mkdir, readFile } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { UserError } from '#lib/errors.ts'
+import { namesIn, readIfThere } from '#lib/host/files.ts'
 import { decodeEnvelope, type Role } from '../../../update-engine/release/envelope.ts'
 import { rootPath } from '../../../update-engine/release/places.ts'
 import {
@@ -13,7 +14,6 @@ import {
 } from '../../../update-engine/release/root.ts'
 import { decodeKeyFile, type KeyFile } from '../keyfile.ts'
 import type { Signer } from '../signing.ts'
-import { namesIn, readIfThere } from './files.ts'
 import type { Passphrases } from './passphrase.ts'
 
 /**
@@ -157,7 +157,7 @@ export async function readDraft(folder: string): Promise<RootFile | undefined> {
 }
 
 async function findKeys(folder: string): Promise<FoundKey[]> {
-  const files = (await namesIn(folder)).filter(name => name.endsWith(KEY_ENDING)).sort()
+  const files = (await namesIn(folder)).filter(name => name.endsWith(KEY_ENDING))
   return await Promise.all(
     files.map(async name => {
       const file = join(folder, name)

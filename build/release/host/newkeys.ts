@@ -2,11 +2,11 @@ import { generateKeyPairSync, randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { replaceFile } from '#lib/host/durable.ts'
+import { namesIn } from '#lib/host/files.ts'
 import type { RoleName } from '../../../update-engine/release/root.ts'
 import { encodeKeyFile, RANDOM_BYTES, type Seal, spkiOf } from '../keyfile.ts'
 import { type NamedKey, nextName } from '../roots.ts'
 import { type Signer, signerOf } from '../signing.ts'
-import { namesIn } from './files.ts'
 import { FOLDERS, KEY_ENDING, makePrivateFolder } from './keyring.ts'
 
 export interface NewKey {

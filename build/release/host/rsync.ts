@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process'
-import { mkdir, mkdtemp, rm, stat, writeFile } from 'node:fs/promises'
+import { mkdir, mkdtempDisposable, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import { errorCode, UserError } from '#lib/errors.ts'
@@ -27,12 +27,8 @@ const DOCUMENTS = [
 
 /** Runs `use` with a new temporary folder, and removes that afterwards. */
 export async function withScratch<T>(use: (folder: string) => Promise<T>): Promise<T> {
-  const folder = await mkdtemp(join(tmpdir(), 'orlop-publish-'))
-  try {
-    return await use(folder)
-  } finally {
-    await rm(folder, { recursive: true, force: true })
-  }
+  await using folder = await mkdtempDisposable(join(tmpdir(), 'orlop-publish-'))
+  return await use(folder.path)
 }
 
 /** `Destination` reads and writes the folder that machines get, by rsync. It never deletes anything there. */

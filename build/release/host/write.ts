@@ -1,9 +1,10 @@
 import { createHash } from 'node:crypto'
 import { existsSync } from 'node:fs'
-import { mkdir, open, readdir, rename, rm } from 'node:fs/promises'
+import { mkdir, open, rename, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { UserError } from '#lib/errors.ts'
 import { syncDirectory } from '#lib/host/durable.ts'
+import { writeFully } from '#lib/host/files.ts'
 import type { Progress } from '#lib/progress.ts'
 import type { Extension } from '../../../update-engine/extensions/document.ts'
 import { ARCH } from '../../../update-engine/release/channel.ts'
@@ -23,6 +24,7 @@ import {
 } from '../../../update-engine/release/release.ts'
 import { describeBootFile } from '../../../update-engine/release/sums.ts'
 import { VERITY_BLOCK, type VerityParameters } from '../../../update-engine/slots/verity.ts'
+import { sweep } from '../../fs/host/output.ts'
 import { hashOf } from '../../rootfs/content.ts'
 import type { Content } from '../../rootfs/entry.ts'
 import { readContent } from '../../rootfs/host/read-content.ts'
@@ -174,20 +176,16 @@ async function writeImage(
   const task = progress.begin('Cutting the image into chunks', { total: dataSize, unit: 'bytes' })
   const chunks: Chunk[] = []
   const cutter = new Cutter(CUT_RULE, chunk => chunks.push(chunk))
-  const target = await open(join(folder, `${name}.img`), 'wx')
-  try {
-    let done = 0
-    for await (const piece of readPieces(path, dataSize)) {
-      signal?.throwIfAborted()
-      cutter.update(piece)
-      await target.write(piece, 0, piece.length, done)
-      done += piece.length
-      task.advance(piece.length)
-    }
-    await target.sync()
-  } finally {
-    await target.close()
+  await using target = await open(join(folder, `${name}.img`), 'wx')
+  let done = 0
+  for await (const piece of readPieces(path, dataSize)) {
+    signal?.throwIfAborted()
+    cutter.update(piece)
+    await writeFully(target, piece, done)
+    done += piece.length
+    task.advance(piece.length)
   }
+  await target.sync()
   cutter.finish()
   const { head, file } = encodeIndex(chunks)
   await writeFile(join(folder, `${name}.idx`), file)
@@ -198,21 +196,7 @@ async function writeImage(
 }
 
 async function writeFile(path: string, bytes: Uint8Array): Promise<void> {
-  const file = await open(path, 'wx')
-  try {
-    await file.writeFile(bytes)
-    await file.sync()
-  } finally {
-    await file.close()
-  }
-}
-
-/** Removes what killed runs have left. */
-async function sweep(folder: string, prefix: string): Promise<void> {
-  for (const name of await readdir(folder)) {
-    if (!name.startsWith(prefix)) continue
-    const pid = Number(name.slice(prefix.length))
-    if (pid === process.pid || !existsSync(`/proc/${pid}`))
-      await rm(join(folder, name), { recursive: true, force: true })
-  }
+  await using file = await open(path, 'wx')
+  await file.writeFile(bytes)
+  await file.sync()
 }
