@@ -46,8 +46,12 @@ function check(
 
 t.test('the names are read from the output of modinfo', async t => {
   const text = [
-    ...['filename:       /x/via-card.ko.xz', 'firmware:       a.fw', 'firmware:       b c/*.bin'],
-    ...['filename:       /x/plain.ko', 'parm:           firmware: which one to load (int)', ''],
+    'filename:       /x/via-card.ko.xz',
+    'firmware:       a.fw',
+    'firmware:       b c/*.bin',
+    'filename:       /x/plain.ko',
+    'parm:           firmware: which one to load (int)',
+    '',
   ]
   t.strictSame([...parseFirmwareNames(text.join('\n'))], [['via_card', ['a.fw', 'b c/*.bin']]])
 })
@@ -75,8 +79,11 @@ t.test('exactly the named files are taken, through links and patterns, with thei
       entries.map(one => `${one.path} ${one.type === 'file' && readText(one.content)}`),
     ),
     [
-      ...[`${FOLDER}/ice.pkg ice`, 'usr/share/doc/one/copyright licence'],
-      ...[`${FOLDER}/b/1.bin 1`, `${FOLDER}/b/2.bin.xz 2`, 'usr/share/doc/two/copyright licence'],
+      `${FOLDER}/ice.pkg ice`,
+      'usr/share/doc/one/copyright licence',
+      `${FOLDER}/b/1.bin 1`,
+      `${FOLDER}/b/2.bin.xz 2`,
+      'usr/share/doc/two/copyright licence',
       'usr/share/doc/ucode/copyright licence',
     ],
   )

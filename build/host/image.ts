@@ -179,7 +179,11 @@ export async function prepareSystem(options: Omit<BuildOptions, 'out'>): Promise
   composed.tree.put({
     type: 'file',
     path: ROOT_DOCUMENT_PATH,
-    ...{ uid: 0, gid: 0, mode: 0o644, mtime: lock.date, origin: 'orlop' },
+    uid: 0,
+    gid: 0,
+    mode: 0o644,
+    mtime: lock.date,
+    origin: 'orlop',
     content: { kind: 'bytes', bytes: keyring.newest.bytes },
   })
   const { names, microcode } = parts.firmware

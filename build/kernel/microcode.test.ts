@@ -26,8 +26,12 @@ const [A, B, OLD] = [update(1, 1024), update(2, 3072), update(3, 2048, 0)]
 
 t.test('the kernel finds the microcode of both vendors, with each update once', async t => {
   const archive = encode(
-    ...[intel('06-02.initramfs', B, A), intel('06-01', A), intel('0f-01', OLD)],
-    ...[amd('b.bin', 'two'), amd('a.bin', 'one'), amd('a.bin.asc', 'signature')],
+    intel('06-02.initramfs', B, A),
+    intel('06-01', A),
+    intel('0f-01', OLD),
+    amd('b.bin', 'two'),
+    amd('a.bin', 'one'),
+    amd('a.bin.asc', 'signature'),
   )
   const found = findEarlyFile(archive, INTEL)!
   t.ok(found.bytes.equals(Buffer.concat([A, B, OLD])))

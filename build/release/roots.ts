@@ -17,7 +17,7 @@ export interface RootChange {
   /** Names or ids of keys. */
   remove?: readonly string[]
   /** The number of root keys that must sign a new root. */
-  threshold?: number
+  threshold?: number | undefined
   expires: string
 }
 

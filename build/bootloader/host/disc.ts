@@ -6,9 +6,10 @@ import type { ToolRunner } from '../../fs/runner.ts'
 import type { Content } from '../../rootfs/entry.ts'
 
 /** Commands of `image/boot/disc.cfg`, and what GRUB needs to read a disc and a stick. */
+// biome-ignore format: one name a line would fill a screen
 const MODULES = [
-  ...['biosdisk', 'iso9660', 'part_gpt', 'part_msdos', 'normal', 'configfile', 'linux', 'linux16', 'test'],
-  ...['true', 'echo', 'serial', 'terminal', 'sleep', 'reboot', 'search', 'search_label', 'boot', 'minicmd'],
+  'biosdisk', 'iso9660', 'part_gpt', 'part_msdos', 'normal', 'configfile', 'linux', 'linux16', 'test',
+  'true', 'echo', 'serial', 'terminal', 'sleep', 'reboot', 'search', 'search_label', 'boot', 'minicmd',
 ]
 /** 512-byte sectors in one sector of a disc. */
 const BLOCKS = DISC_SECTOR / 512

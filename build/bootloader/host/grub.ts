@@ -9,35 +9,11 @@ import type { ToolRunner } from '../../fs/runner.ts'
  * Commands of `image/boot/grub.cfg` and what a person needs at GRUB's prompt. They are linked in: nothing is loaded
  * from disk but grub.cfg, so a damaged ESP cannot leave half a boot loader.
  */
+// biome-ignore format: one name a line would fill a screen
 const MODULES = [
-  'biosdisk',
-  'linux16',
-  'part_gpt',
-  'fat',
-  'normal',
-  'configfile',
-  'linux',
-  'loadenv',
-  'test',
-  'true',
-  'echo',
-  'sleep',
-  'reboot',
-  'halt',
-  'serial',
-  'terminal',
-  'keystatus',
-  'hashsum',
-  'file',
-  'gcry_crc',
-  'ls',
-  'cat',
-  'search',
-  'search_label',
-  'search_fs_file',
-  'probe',
-  'minicmd',
-  'boot',
+  'biosdisk', 'linux16', 'part_gpt', 'fat', 'normal', 'configfile', 'linux', 'loadenv', 'test', 'true',
+  'echo', 'sleep', 'reboot', 'halt', 'serial', 'terminal', 'keystatus', 'hashsum', 'file', 'gcry_crc',
+  'ls', 'cat', 'search', 'search_label', 'search_fs_file', 'probe', 'minicmd', 'boot',
 ]
 
 const PLATFORM = 'i386-pc'
@@ -58,10 +34,7 @@ export async function makeGrub(tools: ToolRunner): Promise<Grub> {
   await using work = await mkdtempDisposable(join(tmpdir(), 'orlop-grub-'))
   const output = join(work.path, PLATFORM)
   const folder = tools.path(`usr/lib/grub/${PLATFORM}`)
-  await tools.run('grub-mkimage', [
-    ...['-d', folder, '-O', PLATFORM, '-p', BIOS_PREFIX, '-o', output],
-    ...MODULES,
-  ])
+  await tools.run('grub-mkimage', ['-d', folder, '-O', PLATFORM, '-p', BIOS_PREFIX, '-o', output, ...MODULES])
   return { boot: await readFile(join(folder, 'boot.img')), core: await readFile(output) }
 }
 

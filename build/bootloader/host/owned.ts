@@ -8,22 +8,11 @@ import type { SigningKey } from '../../secure-boot/owner.ts'
 import { signProgram } from '../../secure-boot/program.ts'
 
 /** Commands of `image/boot/grub.cfg`, and what checks signatures. Under Secure Boot nothing is loaded from the disk. */
+// biome-ignore format: one name a line would fill a screen
 const MODULES = [
-  ...[
-    'part_gpt',
-    'fat',
-    'normal',
-    'configfile',
-    'linux',
-    'loadenv',
-    'true',
-    'echo',
-    'sleep',
-    'reboot',
-    'serial',
-  ],
-  ...['terminal', 'minicmd', 'boot', 'test', 'efi_gop', 'all_video'],
-  ...['pgp', 'gcry_rsa', 'gcry_sha1', 'gcry_sha256'],
+  'part_gpt', 'fat', 'normal', 'configfile', 'linux', 'loadenv', 'true', 'echo', 'sleep', 'reboot',
+  'serial', 'terminal', 'minicmd', 'boot', 'test', 'efi_gop', 'all_video', 'pgp', 'gcry_rsa',
+  'gcry_sha1', 'gcry_sha256',
 ]
 const PLATFORM = 'x86_64-efi'
 const PREFIX = '/grub'
@@ -51,11 +40,12 @@ export async function ownedLoader(tools: ToolRunner, owner: SigningKey): Promise
     await writeFile(join(work.path, name), content)
     return join(work.path, name)
   }
+  // biome-ignore format: a flag and its value belong on one line
   await tools.run('grub-mkimage', [
-    ...['-d', tools.path(`usr/lib/grub/${PLATFORM}`), '-O', PLATFORM, '-p', PREFIX, '-o', output],
+    '-d', tools.path(`usr/lib/grub/${PLATFORM}`), '-O', PLATFORM, '-p', PREFIX, '-o', output,
     // There is no shim, so the firmware itself checks the kernel.
-    ...['--pubkey', await write('boot.gpg', openPgpKey(owner)), '--disable-shim-lock'],
-    ...['--sbat', await write('sbat.csv', GENERATIONS), '-c', await write('first.cfg', CONFIGURATION)],
+    '--pubkey', await write('boot.gpg', openPgpKey(owner)), '--disable-shim-lock',
+    '--sbat', await write('sbat.csv', GENERATIONS), '-c', await write('first.cfg', CONFIGURATION),
     ...MODULES,
   ])
   const bytes = signProgram(await readFile(output), 'GRUB', owner)

@@ -64,7 +64,7 @@ t.test('the single binary', async t => {
     const { status, stdout, stderr } = spawnSync(file, args, {
       env: { PATH: process.env.PATH, ...env },
       encoding: 'utf8',
-      ...(argv0 === undefined ? {} : { argv0 }),
+      argv0,
     })
     return { status, stdout, stderr }
   }

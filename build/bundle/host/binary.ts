@@ -187,7 +187,8 @@ async function runPacker(work: string, signal: AbortSignal | undefined): Promise
     {
       env: environment,
       stdio: ['ignore', 'pipe', 'pipe'],
-      ...(signal === undefined ? {} : { signal, killSignal: 'SIGKILL' as const }),
+      signal,
+      killSignal: 'SIGKILL',
     },
   )
   const output: Buffer[] = []

@@ -147,8 +147,11 @@ async function askSources(places: Places, written: readonly Source[]): Promise<S
     `-oDir::Etc::SourceList=${places.sourceList}`,
     `-oDir::Etc::SourceParts=${places.sourceParts}`,
     // The downloaded lists are skipped: they say nothing about the configuration and take a second to read.
-    ...['-oDir::State::Lists=/nonexistent/', '-oAPT::Get::IndexTargets::ReleaseInfo=false'],
-    ...['--format', '$(REPO_URI) $(RELEASE) $(COMPONENT)', 'Created-By: Packages'],
+    '-oDir::State::Lists=/nonexistent/',
+    '-oAPT::Get::IndexTargets::ReleaseInfo=false',
+    '--format',
+    '$(REPO_URI) $(RELEASE) $(COMPONENT)',
+    'Created-By: Packages',
   ])
   return answer
     ?.split('\n')

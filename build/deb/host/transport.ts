@@ -155,9 +155,7 @@ export class Transport {
         }
         waitMs = Math.max(waitMs, error.waitMs)
       }
-      await delay(waitMs, undefined, signal === undefined ? {} : { signal }).catch(() =>
-        signal?.throwIfAborted(),
-      )
+      await delay(waitMs, undefined, { signal }).catch(() => signal?.throwIfAborted())
     }
   }
 }

@@ -214,7 +214,11 @@ async function compose(
     parse(await readData(root, file), file)
   const own = join(holderOf(root, `image/extensions/${name}`), 'image/extensions', name)
   return composeExtension({
-    ...{ name, recipe, packages, file: recipePath(name), time: lock.date },
+    name,
+    recipe,
+    packages,
+    file: recipePath(name),
+    time: lock.date,
     version: system.inputs.recipe.version,
     id: system.inputs.recipe.id,
     own: existsSync(own) ? await readOverlay(own, lock.date) : [],

@@ -48,7 +48,11 @@ function input(packages: PackageContents[], recipe: object = {}): ExtensionInput
     name: 'e',
     file: 'e.json',
     recipe: parseExtensionRecipe(text, 'e.json'),
-    ...{ version: '1.2.3', id: 'orlop', packages, own: [], time: 5 },
+    version: '1.2.3',
+    id: 'orlop',
+    packages,
+    own: [],
+    time: 5,
     image: {
       tree: IMAGE,
       packages: [contents('libd', file('etc/pruned', 'back'))],

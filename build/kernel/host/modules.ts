@@ -135,7 +135,7 @@ async function assemble(
       : modules.filter(file => file.path.endsWith('.xz')).map(file => join(path, file.path))
   for (let at = 0; at < compressed.length; at += FILES_PER_CALL) {
     const files = compressed.slice(at, at + FILES_PER_CALL)
-    await context.tools.run('xz', ['--decompress', '--', ...files], signalOf(context))
+    await context.tools.run('xz', ['--decompress', '--', ...files], { signal: context.signal })
   }
   await depmod(path, parts.version, context)
 }
@@ -145,12 +145,10 @@ async function depmod(base: string, version: string, context: ModuleContext): Pr
   const link = join(base, 'lib')
   await symlink('usr/lib', link)
   // Without --config, depmod follows the host's /etc/depmod.d.
-  await context.tools.run('depmod', ['--config', '/dev/null', '--basedir', base, version], signalOf(context))
+  await context.tools.run('depmod', ['--config', '/dev/null', '--basedir', base, version], {
+    signal: context.signal,
+  })
   await rm(link)
-}
-
-function signalOf(context: ModuleContext): { signal?: AbortSignal } {
-  return context.signal ? { signal: context.signal } : {}
 }
 
 /** `linkFiles` and `copyFiles` are synchronous, because thousands of turns through the thread pool take seconds. */

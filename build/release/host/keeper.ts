@@ -135,7 +135,7 @@ export async function changeKeys(
     add: made.map(({ named }) => named),
     remove,
     expires: inDays(days),
-    ...(threshold === undefined ? {} : { threshold }),
+    threshold,
   })
   // The keys are opened before anything is written, so that a forgotten passphrase leaves everything unchanged.
   const signers = await openRootKeys(keyring, [root], passphrases)

@@ -110,7 +110,7 @@ export class Passphrases {
 
 function readPem(key: string, passphrase: string | undefined): KeyObject | undefined {
   try {
-    return createPrivateKey({ key, format: 'pem', ...(passphrase === undefined ? {} : { passphrase }) })
+    return createPrivateKey({ key, format: 'pem', passphrase })
   } catch {
     return undefined
   }

@@ -128,14 +128,15 @@ export class Tools {
     const file = typeof stdout === 'object' ? openSync(stdout.path, 'w') : undefined
     try {
       const child = spawn(command.file, command.args, {
-        ...(options.cwd === undefined ? {} : { cwd: options.cwd }),
+        cwd: options.cwd,
         env: { ...command.env, ...options.env },
         stdio: [
           options.input === undefined ? 'ignore' : 'pipe',
           stdout === 'capture' ? 'pipe' : (file ?? 'inherit'),
           'pipe',
         ],
-        ...(options.signal === undefined ? {} : { signal: options.signal, killSignal: 'SIGKILL' }),
+        signal: options.signal,
+        killSignal: 'SIGKILL',
       } as SpawnOptions)
       return await finish(child, options, [program, ...args])
     } finally {
