@@ -67,7 +67,7 @@ function findContents(binary: Buffer): Buffer {
     if (start < 0 || !binary.subarray(start + 2, start + 4).equals(MAGIC)) continue
     return binary.subarray(start + binary.readUInt16LE(start))
   }
-  throw new Error('this Node has no ICU data of the kind that is known')
+  throw new Error('this Node has no ICU data in a known format')
 }
 
 function readItems(toc: Buffer): Item[] {
@@ -75,7 +75,7 @@ function readItems(toc: Buffer): Item[] {
     const nameAt = toc.readUInt32LE(4 + 8 * index)
     const whole = toc.toString('latin1', nameAt, toc.indexOf(0, nameAt))
     const name = ITEM.exec(whole)?.[1]
-    if (name === undefined) throw new Error(`the ICU data has an item "${whole}", which is no name`)
+    if (name === undefined) throw new Error(`the ICU data has an item with the invalid name "${whole}"`)
     return { name, nameAt, at: toc.readUInt32LE(8 + 8 * index) }
   })
 }

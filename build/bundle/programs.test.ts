@@ -8,7 +8,7 @@ t.test('the list of programs', async t => {
     ['{', /^p\.json is not valid JSON/],
     ['[]', /must be an object/],
     ['{}', /names no program/],
-    ['{ "Bad Name": "daemons/x.ts" }', /'Bad Name' is no program name/],
+    ['{ "Bad Name": "daemons/x.ts" }', /invalid program name 'Bad Name'/],
     ['{ "x": "../../etc/passwd.ts" }', /x: the module must be/],
     ['{ "x": "daemons/../../y.ts" }', /x: the module must be/],
     ['{ "x": 1 }', /x: the module must be/],

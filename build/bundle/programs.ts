@@ -17,7 +17,7 @@ export function parsePrograms(text: string, file: string): Programs {
   const programs = new Map<string, string>()
   for (const [name, module] of Object.entries(value)) {
     if (!/^[a-z][a-z0-9_-]{0,31}$/.test(name))
-      throw new UserError(`${file}: '${name}' is no program name`, 'use a-z, 0-9, _ and -')
+      throw new UserError(`${file}: invalid program name '${name}'`, 'use a-z, 0-9, _ and -')
     if (
       typeof module !== 'string' ||
       !/^(daemons|update-engine)\/[\w/.-]+\.ts$/.test(module) ||

@@ -21,7 +21,7 @@ export function parseArHeader(header: Uint8Array, offset: number, archiveSize: n
   const name = text.slice(0, 16).trimEnd().replace(/\/$/, '')
   const digits = text.slice(48, 58).trimEnd()
   if (text.slice(58, 60) !== '`\n' || !/^\d+$/.test(digits) || name === '') {
-    throw new SyntaxError(`byte ${offset} is no header of an ar archive`)
+    throw new SyntaxError(`invalid ar header at byte ${offset}`)
   }
   const size = Number(digits)
   const start = offset + AR_HEADER_BYTES

@@ -77,5 +77,5 @@ function resolveExtension(
 /** @throws UserError when the lock does not match the current recipe */
 export function checkExtensionLock(lock: Lock, name: string, extension: ExtensionRequest): void {
   if (lock.extensions?.[name] === extensionHash(extension)) return
-  throw new UserError(`image/packages.lock.json knows nothing of ${recipePath(name)} as it is now`)
+  throw new UserError(`image/packages.lock.json does not match ${recipePath(name)}`)
 }

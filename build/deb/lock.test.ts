@@ -34,7 +34,7 @@ t.test('survives writing and reading', async t => {
 
 t.test('what is wrong is named, with the way out', async t => {
   t.throws(() => parseLock('', 'lock.json'), { message: /^lock.json: /, hint: /run `npm run orlop -- lock`/ })
-  t.throws(() => parseLock('null', 'lock.json'), /lock.json: is no lock/)
+  t.throws(() => parseLock('null', 'lock.json'), /lock.json: is not a version 1 lock/)
   t.throws(
     broken(lock => Object.assign(lock, { version: 2 })),
     /version 1/,

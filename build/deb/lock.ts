@@ -42,7 +42,7 @@ export const FIRMWARE = 'firmware'
 /** Debian's component for firmware that is not free software. */
 export const NON_FREE_FIRMWARE = 'non-free-firmware'
 
-const HINT = 'run `npm run orlop -- lock` to make it anew'
+const HINT = 'run `npm run orlop -- lock` to regenerate it'
 /** The year 10000, where the snapshot service's form of a date ends. */
 const DATE_MAX = 253_402_300_800
 const PACKAGE_FIELDS: Record<Exclude<keyof LockedPackage, 'date'>, RegExp> = {
@@ -69,7 +69,7 @@ export function parseLock(text: string, fileName: string): Lock {
     if (!(error instanceof UserError)) throw error
     throw bad(error.message.slice(fileName.length).replace(/^:? /, ''))
   }
-  if (typeof lock !== 'object' || lock === null || lock.version !== 1) throw bad('is no lock of version 1')
+  if (typeof lock !== 'object' || lock === null || lock.version !== 1) throw bad('is not a version 1 lock')
   if (!isDate(lock.date)) throw bad('date must be a number of seconds')
   if (typeof lock.request !== 'string') throw bad('request must be a string')
   if (!Array.isArray(lock.suites)) throw bad('suites must be a list')
@@ -93,7 +93,7 @@ export function parseLock(text: string, fileName: string): Lock {
     if (!lock.suites.some(suite => suite.name === item.suite))
       throw bad(`package ${item.name}: no suite ${item.suite}`)
     if (item.date !== undefined && !isDate(item.date)) throw bad(`package ${item.name}: invalid date`)
-    if (names.has(item.name)) throw bad(`package ${item.name} is there twice`)
+    if (names.has(item.name)) throw bad(`package ${item.name} is listed twice`)
     names.add(item.name)
   }
   if (typeof lock.groups !== 'object' || lock.groups === null) throw bad('groups must be an object')

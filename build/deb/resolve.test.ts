@@ -128,9 +128,9 @@ t.test('conflicts', async t => {
   )
   t.throws(
     () => resolve(index, ['a', 'c']),
-    /wanted a → b cannot be beside wanted c \(b conflicts with c \(<< 2\)\)/,
+    /wanted a → b cannot be installed with wanted c \(b conflicts with c \(<< 2\)\)/,
   )
-  t.throws(() => resolve(index, ['d', 'e']), /wanted d cannot be beside wanted e/)
+  t.throws(() => resolve(index, ['d', 'e']), /wanted d cannot be installed with wanted e/)
   t.equal(resolve(index, ['d']), 'd', 'a package does not conflict with itself')
   t.equal(resolve(index, ['c', 'f']), 'c f')
 })

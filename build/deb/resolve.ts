@@ -90,7 +90,7 @@ class Resolver {
     const providers = this.#index.providers(name).map(provider => provider.name)
     const hint =
       providers.length > 0
-        ? `it is a virtual package; want one of ${providers.join(', ')}`
+        ? `it is a virtual package; name one of ${providers.join(', ')}`
         : 'correct the name'
     throw new UserError(`${this.#label}: no suite has a package ${name}`, hint)
   }
@@ -175,9 +175,9 @@ class Resolver {
         const other = others.find(found => found.name !== candidate.name)
         if (other === undefined) continue
         throw new UserError(
-          `${this.#label}: ${this.#chain(candidate.name)} cannot be beside ${this.#chain(other.name)} ` +
+          `${this.#label}: ${this.#chain(candidate.name)} cannot be installed with ${this.#chain(other.name)} ` +
             `(${candidate.name} conflicts with ${formatDependency([conflict])})`,
-          'stop wanting one of them, or exclude one with its reason',
+          'remove one of them from the wanted packages, or exclude one with its reason',
         )
       }
     }

@@ -68,7 +68,7 @@ t.test('every flipped bit of a header is noticed, and of the entries', async t =
   t.match(decodePrimary(torn, SECTORS), { ok: false, problem: 'the entries do not match their checksum' })
   t.match(decodePrimary(Buffer.alloc(33 * SECTOR), SECTORS), { ok: false, problem: 'no GPT signature' })
   t.match(decodePrimary(primary.subarray(0, 5000), SECTORS), { ok: false, problem: /ends inside/ })
-  t.match(decodeBackup(encodeGpt(gpt()).backup, SECTORS + 8), { ok: false, problem: /says it stands at/ })
+  t.match(decodeBackup(encodeGpt(gpt()).backup, SECTORS + 8), { ok: false, problem: /claims to be at/ })
 })
 
 t.test('one good copy is enough', async t => {

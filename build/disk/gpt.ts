@@ -189,11 +189,11 @@ function findHeaderProblem(
   unsummed.writeUInt32LE(0, 16)
   if (crc32(unsummed) !== header.readUInt32LE(16)) return 'the header does not match its checksum'
   if (header.readBigUInt64LE(24) !== BigInt(at.own))
-    return `the header says it stands at sector ${header.readBigUInt64LE(24)}`
+    return `the header claims to be at sector ${header.readBigUInt64LE(24)}`
   if (header.readUInt32LE(80) !== ENTRY_COUNT || header.readUInt32LE(84) !== ENTRY_BYTES)
     return 'unusual size of the entry table'
   if (header.readBigUInt64LE(72) !== BigInt(at.entries))
-    return `the entries stand at sector ${header.readBigUInt64LE(72)}`
+    return `the entries are at sector ${header.readBigUInt64LE(72)}`
   if (crc32(entries) !== header.readUInt32LE(88)) return 'the entries do not match their checksum'
   return undefined
 }

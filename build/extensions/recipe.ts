@@ -53,7 +53,7 @@ export function parseExtensionRecipe(text: string, file: string): ExtensionRecip
   const both = recipe.wanted.find(name => Object.hasOwn(recipe.exclude, name))
   if (both !== undefined)
     throw new UserError(`${file}: ${both} is in both "packages" and "exclude"`, 'remove one')
-  if (recipe.wanted.length === 0) throw new UserError(`${file}: "packages" names none`)
+  if (recipe.wanted.length === 0) throw new UserError(`${file}: "packages" is empty`)
   return recipe
 }
 
@@ -66,7 +66,7 @@ export function formatExtensionRecipe(packages: readonly string[]): string {
 export function checkExtensionName(name: string): string {
   if (EXTENSION_NAME.test(name)) return name
   throw new UserError(
-    `"${name}" is no name for an extension`,
-    'use small letters, digits and "-", 32 at most',
+    `invalid extension name "${name}"`,
+    'use lower-case letters, digits and "-", 32 at most',
   )
 }

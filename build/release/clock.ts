@@ -26,7 +26,7 @@ export function checkSkew(nowMs: number, otherMs: number, other: string): void {
   if (Math.abs(nowMs - otherMs) <= SKEW_MS_MAX) return
   throw new UserError(
     `this host's clock says ${timeText(nowMs)}, and that of ${other} says ${timeText(otherMs)}`,
-    "set the clock that is wrong; if this host's is right, --trust-clock signs all the same",
+    "set the clock that is wrong; if this host's is right, --trust-clock signs anyway",
   )
 }
 

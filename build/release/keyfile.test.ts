@@ -54,6 +54,6 @@ t.test('files that are none', async t => {
   })
   const foreign = JSON.parse(encodeKeyFile('x', keyFromSeed(Buffer.alloc(32, 7)), undefined)).plain
   t.throws(() => openKeyFile(decode({ plain: foreign }), '', 'a.key'), {
-    message: 'a.key: the private key is not that of release-1',
+    message: 'a.key: the private key does not match the public key of release-1',
   })
 })

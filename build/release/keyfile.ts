@@ -111,7 +111,7 @@ export function openKeyFile(
   } catch {
     // The error is thrown below.
   }
-  throw new UserError(`${file}: the private key is not that of ${name}`)
+  throw new UserError(`${file}: the private key does not match the public key of ${name}`)
 }
 
 /** A public key as documents have it. */

@@ -29,7 +29,7 @@ t.test('the latest 256 revocations are listed, and the earlier ones still count'
   const channel = decodeChannel(documentBytes(next(before, { revoke: ['1.300.0'] })), 'stable')
   t.strictSame([channel.revoked, channel.releases], [range(45, 301), []])
   t.throws(() => next(before, { add: ['1.0.0'] }), {
-    message: '1.0.0 was revoked in channel stable, for good',
+    message: '1.0.0 was permanently revoked in channel stable',
   })
 })
 

@@ -55,7 +55,7 @@ export function nextChannel(
   for (const version of edit.add ?? []) {
     if (before?.revoked.includes(version)) throw revokedError(version, name)
     if (edit.revoke?.includes(version) || edit.remove?.includes(version))
-      throw new UserError(`${version} cannot be added and taken out at once`, 'give one of the flags')
+      throw new UserError(`${version} cannot be both added and removed`, 'give one of the flags')
   }
   const revoked = new Set([...(before?.revoked ?? []), ...(edit.revoke ?? [])])
   const releases = editReleases(name, before, edit, available).filter(({ version }) => !revoked.has(version))
@@ -80,7 +80,7 @@ export function nextChannel(
 /** The error for a revoked version that would be offered or released again. */
 export function revokedError(version: string, channel: string): UserError {
   return new UserError(
-    `${version} was revoked in channel ${channel}, for good`,
+    `${version} was permanently revoked in channel ${channel}`,
     'machines refuse it in every channel: release it under a higher version',
   )
 }
@@ -172,7 +172,7 @@ function checkRollbackIndex(
   // An index that is set already must not block the revocation of the only release that has it.
   if (releases.length > 0 && index > highest && index > lowest)
     throw new UserError(
-      `no release of channel ${name} has the rollback index ${index}: nobody could take any`,
+      `no release of channel ${name} has the rollback index ${index}: no machine could update`,
       `release one with --rollback-index ${index} first`,
     )
 }

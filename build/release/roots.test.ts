@@ -28,7 +28,7 @@ t.test('a change, and what whoever signs it is shown', async t => {
   t.strictSame(describeChange(first, second), [
     `release-2 (${idOf(next).slice(0, 8)}) may sign for release`,
     `release-1 (${idOf(release).slice(0, 8)}) may not sign for release any more`,
-    'it is good until 2029-01-01',
+    'it is valid until 2029-01-01',
   ])
   t.strictSame(first.roles.release.keyids, [idOf(release)], 'the root before stays as it was')
 })

@@ -59,7 +59,7 @@ export function changeRoot(before: RootText, change: RootChange): RootText {
     if (keyids.length >= threshold) continue
     const hint =
       role === 'root'
-        ? 'add keys before, or lower --threshold'
+        ? 'add keys first, or lower --threshold'
         : `replace it with \`npm run orlop -- keys rotate ${role}\``
     throw new UserError(
       `${keyids.length} keys would be left for ${role}, and ${threshold} have to sign`,
@@ -82,7 +82,7 @@ export function describeChange(before: RootText, after: RootText): string[] {
     if (is.threshold !== was.threshold)
       lines.push(`${is.threshold} have to sign for ${role}, not ${was.threshold}`)
   }
-  return [...lines, `it is good until ${after.expires.slice(0, 10)}`]
+  return [...lines, `it is valid until ${after.expires.slice(0, 10)}`]
 }
 
 /** The id is shown because it identifies the key. The name is only a label that anyone could have written. */

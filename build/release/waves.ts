@@ -29,7 +29,7 @@ function parseWave(word: string, nowMs: number): Wave {
   const atMs =
     time === undefined ? nowMs + Number(amount ?? 0) * (UNIT_MS[unit ?? 'm'] ?? 0) : Date.parse(time)
   if (!(permyriad >= 1 && permyriad <= 10_000) || Number.isNaN(atMs))
-    throw new UserError(`--waves: '${word}' is no wave`, 'write 1%,10%+4h,100%+2d or none')
+    throw new UserError(`--waves: invalid wave '${word}'`, 'write 1%,10%+4h,100%+2d or none')
   return { after: timeText(atMs), permyriad }
 }
 

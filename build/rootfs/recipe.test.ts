@@ -45,7 +45,7 @@ t.test('the quick image is optional, and has one compressor', async t => {
 
 const BAD: [change: object, message: RegExp, hint?: string][] = [
   [{ verson: '1' }, /recipe.json: unknown key "verson"/, 'did you mean "version"?'],
-  [{ qqqqqqqqq: '1' }, /unknown key "qqqqqqqqq"/, 'known are: sizes, erofs, name, id, version, hostname'],
+  [{ qqqqqqqqq: '1' }, /unknown key "qqqqqqqqq"/, 'known keys: sizes, erofs, name, id, version, hostname'],
   [{ sizes: { ...GOOD.sizes, slots: '1 MiB' } }, /unknown key "sizes.slots"/, 'did you mean "sizes.slot"?'],
   [{ sizes: { ...GOOD.sizes, slot: 512 } }, /"sizes.slot" must be a size such as "512 MiB"/],
   [{ sizes: { ...GOOD.sizes, slot: '512 MB' } }, /"sizes.slot" must be a size/],

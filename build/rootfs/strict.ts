@@ -114,7 +114,7 @@ export class StrictObject {
       const meant = nearest(key, [...this.#known])
       throw new UserError(
         `${this.#file}: unknown key "${this.#prefix}${printable(key)}"`,
-        meant ? `did you mean "${this.#prefix}${meant}"?` : `known are: ${[...this.#known].join(', ')}`,
+        meant ? `did you mean "${this.#prefix}${meant}"?` : `known keys: ${[...this.#known].join(', ')}`,
       )
     }
   }

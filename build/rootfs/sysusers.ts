@@ -64,7 +64,7 @@ export function parseSysusers(text: string, file: string): SysusersLine[] {
       case 'r':
         return []
       default:
-        throw new UserError(`${place}: "${type}" is not a type of line that is known here (u, u!, g, m, r)`)
+        throw new UserError(`${place}: unknown line type "${type}" (known: u, u!, g, m, r)`)
     }
   })
 }

@@ -33,7 +33,7 @@ t.test('what cannot be is refused', async t => {
   const tree = treeOf(file('etc/passwd'), link('a', 'b'), link('b', 'a'))
   t.throws(() => tree.put(file('etc/passwd/x')), { name: 'UserError', message: /etc\/passwd is a file/ })
   t.throws(() => tree.put(file('etc')), { name: 'UserError', message: /folder with content/ })
-  t.throws(() => tree.put(file('a/x')), { name: 'UserError', message: /circle/ })
+  t.throws(() => tree.put(file('a/x')), { name: 'UserError', message: /symbolic link loop/ })
   for (const path of ['/etc/x', 'a//b', '../x', 'x/../y', 'x/', './x'])
     t.throws(() => tree.put(file(path)), { name: 'UserError' }, path)
   t.throws(() => tree.remove(''), /root/)

@@ -85,7 +85,7 @@ export class Tree {
         continue
       }
       links += 1
-      if (links > LINKS_MAX) throw new UserError(`links in the image go round in a circle at ${path}`)
+      if (links > LINKS_MAX) throw new UserError(`the image has a symbolic link loop at ${path}`)
       if (entry.target.startsWith('/')) at = ''
       rest.unshift(...entry.target.split('/').filter(part => part !== '' && part !== '.'))
     }

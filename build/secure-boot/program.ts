@@ -102,7 +102,7 @@ function partsOf(program: Buffer, what: string): Parts {
   } catch (error) {
     if (!(error instanceof RangeError)) throw error
   }
-  throw new UserError(`${what} is no program of UEFI for this architecture`)
+  throw new UserError(`${what} is not a UEFI program for this architecture`)
 }
 
 function padded(bytes: Uint8Array): Buffer {

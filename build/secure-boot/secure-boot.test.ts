@@ -33,7 +33,7 @@ t.test('keys', async t => {
   await writeFile(join(folder, 'db.crt'), await readFile(join(folder, 'KEK.crt')))
   await t.rejects(readOwner(folder, passphrases), /db.crt is not the certificate of/)
   await writeFile(join(folder, 'db.crt'), 'text')
-  await t.rejects(readOwner(folder, passphrases), /db.crt is no certificate/)
+  await t.rejects(readOwner(folder, passphrases), /db.crt is not a certificate/)
 })
 
 t.test('signatures for GRUB are those of OpenPGP', async t => {
@@ -97,7 +97,7 @@ t.test('programs', t => {
   )
 
   for (const wrong of [Buffer.alloc(0), Buffer.from('#!/bin/sh'), program.subarray(0, 0x60)])
-    t.throws(() => signProgram(wrong, 'vmlinuz', owner), /^vmlinuz is no program of UEFI/)
+    t.throws(() => signProgram(wrong, 'vmlinuz', owner), /^vmlinuz is not a UEFI program/)
   t.end()
 })
 

@@ -52,7 +52,7 @@ t.test('keys, from the first hour to the day one is stolen', async t => {
   saysOneLine(
     t,
     await orlop('keys renew', { ORLOP_PASSPHRASE: '' }),
-    /is closed by a passphrase; type it at a terminal/,
+    /is protected by a passphrase; type it at a terminal/,
   )
 })
 

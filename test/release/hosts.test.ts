@@ -116,7 +116,7 @@ t.test('a revocation reaches every channel, for good', async t => {
   t.strictSame([await offered(web, 'beta'), beta!.revoked], [['1.1.0'], ['1.2.0']])
   t.equal(Date.parse(beta!.expires) - Date.parse(beta!.created), 2 * DAY_MS)
   t.strictSame(notes, ['channel beta no longer offers 1.2.0: revoked'])
-  const message = '1.2.0 was revoked in channel stable, for good'
+  const message = '1.2.0 was permanently revoked in channel stable'
   await t.rejects(publishChannel(host('other'), 'alpha', { days, add: ['1.2.0'] }), { message })
   await t.rejects(planRelease(host('other'), { version: '1.2.0' }), { message })
 })

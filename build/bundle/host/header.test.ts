@@ -69,5 +69,5 @@ t.test('a program of another length changes nothing before it', async t => {
 t.test('what has no program is refused', async t => {
   const path = join(t.testdir(), 'binary')
   await writeFile(path, binaryOf(Buffer.from('x'), 'OTHER\0'))
-  await t.rejects(steadyHeader(path), /no program of Node/)
+  await t.rejects(steadyHeader(path), /holds no Node program/)
 })

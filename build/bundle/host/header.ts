@@ -81,7 +81,7 @@ async function findProgram(
     if (head.toString('latin1', NOTE_HEAD) === PROGRAM) return { headAt: at, from, size: length }
     at = from + aligned(length)
   }
-  throw new Error(`${path}: no program of Node is in it`)
+  throw new Error(`${path}: it holds no Node program`)
 }
 
 function aligned(length: number): number {

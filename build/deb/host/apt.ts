@@ -197,7 +197,7 @@ async function read(path: string, warn: Warn, isRequired = false): Promise<strin
     // apt takes any bytes, and old files have comments in Latin-1.
     return 'text' in decoded ? decoded.text : bytes.toString('latin1')
   } catch (error) {
-    if (isRequired || !isAbsent(error)) warn(`a file of apt is ignored: ${describeFailure(error) ?? path}`)
+    if (isRequired || !isAbsent(error)) warn(`ignored an apt file: ${describeFailure(error) ?? path}`)
     return ''
   }
 }

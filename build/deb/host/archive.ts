@@ -25,7 +25,7 @@ export async function openDeb(path: string): Promise<DebMembers> {
   await using file = await open(path, 'r')
   const { size } = await file.stat()
   if ((await read(file, 0, AR_MAGIC.length)).toString('latin1') !== AR_MAGIC)
-    throw new SyntaxError('it is no ar archive')
+    throw new SyntaxError('it is not an ar archive')
   const members: ArMember[] = []
   // Content is padded to an even length.
   for (let offset = AR_MAGIC.length; offset < size && members.length < MEMBERS_MAX; ) {
@@ -77,7 +77,7 @@ function tarMember(members: ArMember[], stem: string): ArMember & { compression:
   if (found.length !== 1) throw new SyntaxError(`it has ${found.length} members ${stem}`)
   const ending = found[0]!.name.slice(stem.length + 1) || 'none'
   if (ending !== 'none' && ending !== 'gz' && ending !== 'xz' && ending !== 'zst') {
-    throw new SyntaxError(`compression of ${found[0]!.name} is not known`)
+    throw new SyntaxError(`unknown compression of ${found[0]!.name}`)
   }
   return { ...found[0]!, compression: ending }
 }

@@ -35,7 +35,7 @@ export async function unxz(source: Uint8Array | string): Promise<Buffer> {
 
 /** Errors of liblzma (lzma/base.h) that bad data causes; the decoder tells the number only. */
 const XZ_ERRORS: Record<string, string> = {
-  5: 'is no .xz data',
+  5: 'is not .xz data',
   6: 'uses an unknown feature of .xz',
   7: 'is damaged .xz data',
   8: 'is .xz data that ends too early',

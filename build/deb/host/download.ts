@@ -80,7 +80,7 @@ export class Download {
     if (resumed) return await this.#fetch(url, partial)
     throw new UserError(
       `package ${this.#item.name} ${this.#item.version}: ${problem}`,
-      `what ${withoutPassword(url)} gives is not what was locked: it was not used; try another mirror`,
+      `${withoutPassword(url)} does not match the lock and was not used; try another mirror`,
     )
   }
 

@@ -20,8 +20,8 @@ t.test('packages that are broken', async t => {
   const withData = (name: string, content: Uint8Array) => makeAr([binary, control, { name, content }])
   const items = async (item: TarItem) => withData('data.tar', await makeTar([item]))
   const table: [string, Uint8Array, RegExp][] = [
-    ['empty', Buffer.alloc(0), /no ar archive/],
-    ['text', Buffer.from('<html>sorry</html>'), /no ar archive/],
+    ['empty', Buffer.alloc(0), /not an ar archive/],
+    ['text', Buffer.from('<html>sorry</html>'), /not an ar archive/],
     ['cut in content', good.subarray(0, good.length - 100), /ends within data.tar.xz/],
     ['cut in a header', good.subarray(0, 90), /ends within a header/],
     [
@@ -40,7 +40,7 @@ t.test('packages that are broken', async t => {
     ['unknown compression', withData('data.tar.lz4', tar), /compression of data.tar.lz4 is not known/],
     ['tar cut short', withData('data.tar', tar.subarray(0, 3000)), /Unexpected end of data/],
     ['xz cut short', withData('data.tar.xz', storeXz(tar).subarray(0, 2000)), /xz data that ends too early/],
-    ['not xz', withData('data.tar.xz', tar), /no .xz data/],
+    ['not xz', withData('data.tar.xz', tar), /not .xz data/],
     ['not zstd', withData('data.tar.zst', tar), /Unknown frame descriptor|[Uu]nsupported|prefix/],
     ['not gzip', withData('data.tar.gz', tar), /incorrect header check/],
     ['climbs out', await items({ name: '../../etc/passwd', content: 'x' }), /path with '..'/],

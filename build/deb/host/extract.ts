@@ -101,7 +101,7 @@ function toEntry(
 function linked(path: string, target: string, earlier: Map<string, TreeEntry>): TreeEntry {
   const file = earlier.get(target)
   if (file?.type !== 'file')
-    throw new SyntaxError(`${path} is a hard link to ${target}, which is no earlier file`)
+    throw new SyntaxError(`${path} is a hard link to ${target}, which is not an earlier file`)
   return { ...file, path }
 }
 

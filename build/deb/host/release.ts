@@ -37,7 +37,7 @@ export async function readTrustedKeys(files: { name: string; text: string }[]): 
     try {
       keys.push(...(await readKeys({ armoredKeys: text })))
     } catch (error) {
-      throw new UserError(`${name}: is no armoured OpenPGP public key: ${(error as Error).message}`)
+      throw new UserError(`${name}: invalid armoured OpenPGP public key: ${(error as Error).message}`)
     }
   }
   return keys
@@ -108,7 +108,7 @@ async function verifiedText(inRelease: string, name: string, trust: ReleaseTrust
   }
   throw new UserError(
     `${name}: the signature of the index is not valid: ${problem}`,
-    'the mirror, or something between, may have changed it: nothing of it was used',
+    'the mirror or a proxy may have changed it, so it was not used',
   )
 }
 
@@ -123,6 +123,6 @@ function parseFiles(table: string): Release['files'] {
 
 function parseDate(text: string | undefined, name: string, field: string): number {
   const time = Date.parse(text ?? '')
-  if (Number.isNaN(time)) throw new UserError(`${name}: ${field} is '${text}', which is no date`)
+  if (Number.isNaN(time)) throw new UserError(`${name}: invalid ${field} '${text}'`)
   return Math.floor(time / 1000)
 }

@@ -128,7 +128,9 @@ t.test('an old suite that has left the mirrors holds nothing else up', async t =
   const notes: string[] = []
   const progress = { ...silent, note: (line: string) => void notes.push(line) }
   const lock = await makeLock({ ...context, request, previous, progress })
-  t.strictSame(notes, [`${mirror.url}/dists/bookworm/InRelease: not found; etcd, libold stay as they are locked`])
+  t.strictSame(notes, [
+    `${mirror.url}/dists/bookworm/InRelease: not found; etcd, libold stay as they are locked`,
+  ])
   t.strictSame(lock.groups, previous.groups)
   const versions = new Map(lock.packages.map(({ name, version }) => [name, version]))
   t.strictSame([versions.get('etcd'), versions.get('libold'), versions.get('bash')], ['3.4', '1', '5.2-2'])
@@ -156,7 +158,10 @@ t.test('an extension adds what the image lacks, and moves nothing else', async t
   t.equal(longer.date, lock.date)
   t.strictSame(parseLock(formatLock(longer), 'lock'), longer)
   checkExtensionLock(longer, 'tools', { wanted: ['tool'], exclude: {} })
-  t.throws(() => checkExtensionLock(longer, 'tools', { wanted: ['libtool'], exclude: {} }), /as it is now/)
+  t.throws(
+    () => checkExtensionLock(longer, 'tools', { wanted: ['libtool'], exclude: {} }),
+    /does not match image\/extensions\/tools\.json/,
+  )
   t.strictSame(await extendLock(longer, context), lock, 'and without its recipe it is gone')
 
   const refuse = async (name: string, message: RegExp) =>
@@ -293,6 +298,6 @@ t.test('nobody listens', async t => {
 t.test('a file that is no key', async t => {
   await t.rejects(
     readTrustedKeys([{ name: 'image/keys/x.asc', text: 'hello' }]),
-    /image\/keys\/x.asc: is no armoured/,
+    /image\/keys\/x.asc: invalid armoured/,
   )
 })

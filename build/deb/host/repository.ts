@@ -74,7 +74,7 @@ export async function readLock(root: string, options: LockOptions = {}): Promise
       options.note?.(`${join(holder, LOCK)} has older packages than this version of Orlop came with; ${cure}`)
   }
   if (!fitsRequest(lock, request, variants))
-    throw new UserError(`${LOCK}: was made for another list of wanted packages`, `${RELOCK} to make it anew`)
+    throw new UserError(`${LOCK}: was made for another list of wanted packages`, `${RELOCK} to regenerate it`)
   const { variant } = options
   if (variant !== undefined && !fitsRequest(lock, request, variants, variant))
     throw new UserError(`${LOCK} does not match the packages that variant ${variant.id} adds`, RELOCK)
@@ -112,7 +112,7 @@ export async function readRecipe(root: string, name: string): Promise<ExtensionR
 }
 
 function listRecipes(root: string): ReturnType<typeof listData> {
-  return listData(root, EXTENSIONS, EXTENSION_NAME, 'small letters, digits and "-", 32 at most')
+  return listData(root, EXTENSIONS, EXTENSION_NAME, 'lower-case letters, digits and "-", 32 at most')
 }
 
 /** Adds to the lock what the recipes of extensions ask for, and leaves all else as it is. */

@@ -137,7 +137,7 @@ t.test('a package that changed in the cache', async t => {
 
 t.test('a package that is broken in itself is named', async t => {
   const { cache, unpack } = await setUp(t, { broken: Buffer.from('<html>sorry</html>') })
-  await t.rejects(unpack(), { name: 'UserError', message: /^package broken 1: .*: it is no ar archive/ })
+  await t.rejects(unpack(), { name: 'UserError', message: /^package broken 1: .*: it is not an ar archive/ })
   t.notOk(existsSync(join(cache.root, 'unpacked')), 'no index')
 })
 

@@ -196,7 +196,7 @@ class UnpackPool {
       await rm(path, { force: true })
       throw new UserError(
         `${label}: the copy in the cache is damaged: ${answer.damaged}`,
-        'it was removed; run the same command again to fetch it afresh',
+        'it was removed; run the same command again to download it again',
       )
     }
     throw new UserError(

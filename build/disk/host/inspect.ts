@@ -70,7 +70,7 @@ async function describeSlot(disk: OpenDisk, tools: ToolRunner, slot: SlotName): 
   const esp = disk.partition('ESP').offset
   const read = (name: string) => readFatFile(tools, disk.raw, esp, `${slot}/${name}`)
   const config = decodeSlotConfig((await read('slot.cfg')).toString('utf8'), `${slot}/slot.cfg`)
-  if (config.slot !== slot) throw new UserError(`${slot}/slot.cfg speaks of slot ${config.slot}`)
+  if (config.slot !== slot) throw new UserError(`${slot}/slot.cfg is for slot ${config.slot}`)
   return {
     version: config.version,
     verity: config.verity,

@@ -45,7 +45,7 @@ async function withRaw<T>(raw: string, name: string, use: (disk: OpenDisk) => Pr
   const { gpt, warnings } = await readTables(file, name)
   const partition = (label: string) => {
     const found = gpt.partitions.find(candidate => candidate.name === label)
-    if (found === undefined) throw new UserError(`${name}: no partition ${label}: not a disk of ours`)
+    if (found === undefined) throw new UserError(`${name}: no partition ${label}: not an Orlop disk`)
     return extent(found)
   }
   return await use({ raw, file, gpt, warnings, partition })

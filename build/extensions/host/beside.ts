@@ -69,8 +69,8 @@ export function checkBeside(
   if (findings.length === 0) return
   const advice = new Set(findings.flatMap(finding => advise?.(extension.get(pathOf(finding))!.origin) ?? []))
   throw new UserError(
-    `${file}: the extension is not whole: ${listed([...new Set(findings)])}`,
-    [...advice, 'add packages that have it, or name in "remove" what nobody needs'].join('; or '),
+    `${file}: the extension is incomplete: ${listed([...new Set(findings)])}`,
+    [...advice, 'add packages that have it, or list the unneeded files in "remove"'].join('; or '),
   )
 }
 

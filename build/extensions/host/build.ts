@@ -121,7 +121,7 @@ async function make(name: string, options: ExtensionSources, prepared: Prepared)
   const { root, cache, progress, signal } = options
   const recipe = await readRecipe(root, name)
   if (recipe === undefined)
-    throw new UserError(`there is no ${recipePath(name)}`, 'name packages by --package, which makes it')
+    throw new UserError(`there is no ${recipePath(name)}`, 'create it by naming packages with --package')
   const { system, supply } = prepared
   const lock = await lockFor(name, recipe, options, prepared)
   const context = { ...prepared.context, mirrors: supply(lock) }

@@ -115,7 +115,9 @@ t.test('what cannot be an extension is refused by one line that names it', async
   )
   t.throws(() => composeExtension(input([DAEMON], { remove: ['usr/nothing'] })), { message: /usr\/nothing/ })
   t.throws(() => composeExtension(input([DAEMON], { restore: ['etc/gone'] })), { message: /etc\/gone/ })
-  t.throws(() => parseExtensionRecipe('{"summary":"s","packages":[]}', 'r'), { message: /names none/ })
+  t.throws(() => parseExtensionRecipe('{"summary":"s","packages":[]}', 'r'), {
+    message: /"packages" is empty/,
+  })
   t.throws(() => parseExtensionRecipe('{"summary":"s","packages":["A b"]}', 'r'), { message: /"A b"/ })
 })
 

@@ -33,7 +33,7 @@ export function moveOutside(maker: Maker, name: string, image: Tree): void {
       lines.push(`L /${entry.path} - - - - ${entry.type === 'file' ? `/${place}` : entry.target}`)
     } else
       throw new UserError(
-        `extension ${name}: ${entry.origin} brings /${entry.path}, and an extension has files in /usr and /etc alone`,
+        `extension ${name}: ${entry.origin} brings /${entry.path}, but an extension may have files only in /usr and /etc`,
         'name it in "remove" of the recipe',
       )
   }

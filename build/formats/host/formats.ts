@@ -59,7 +59,7 @@ async function contentId(raw: string): Promise<string> {
 export async function detectFormat(path: string): Promise<Format> {
   await using file = await open(path, 'r')
   const { size } = await file.stat()
-  if (size < 512) throw new UserError(`${path} is no disk image: it has ${size} bytes`)
+  if (size < 512) throw new UserError(`${path} is not a disk image: it has ${size} bytes`)
   const magic = (await readExactly(file, 0, 4)).toString('latin1')
   if (magic === 'QFI\xfb') return 'qcow2'
   return magic === 'KDMV' ? 'vmdk' : 'raw'

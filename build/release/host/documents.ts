@@ -74,7 +74,8 @@ export async function readDocuments(
     try {
       const { payload, ...signed } = await readSigned(join(folder, channelPath(name)), CHANNEL_TYPE, keyring)
       const channel = decodeChannel(payload, signed.file)
-      if (channel.channel !== name) throw new UserError(`${signed.file} is of the channel ${channel.channel}`)
+      if (channel.channel !== name)
+        throw new UserError(`${signed.file} belongs to channel ${channel.channel}`)
       found.channels.set(name, { ...signed, channel, listed: listedIn(payload, signed.file) })
     } catch (error) {
       if (!(error instanceof UserError)) throw error

@@ -60,9 +60,9 @@ export async function readReleases(
 
 function openRelease(bytes: Uint8Array, file: string, version: string, keyring: Keyring): StoredRelease {
   const envelope = decodeEnvelope(bytes, file)
-  if (envelope.payloadType !== RELEASE_TYPE) throw new UserError(`${file} is no release document`)
+  if (envelope.payloadType !== RELEASE_TYPE) throw new UserError(`${file} is not a release document`)
   if (!keyring.roots.some(({ root }) => isSigned(envelope, root.roles.release)))
-    throw new UserError(`${file} is not signed by any of your release keys`, 'name another folder by --out')
+    throw new UserError(`${file} is not signed by any of your release keys`, 'name another folder with --out')
   const release = decodeRelease(envelope.payload, file)
   if (release.version !== version) throw new UserError(`${file} is the document of ${release.version}`)
   return { release, envelope, file, sha256: sha256Of(envelope.payload) }
@@ -78,7 +78,7 @@ export async function readChannel(out: string, name: string, keyring: Keyring): 
     envelope.payloadType !== CHANNEL_TYPE ||
     !keyring.roots.some(({ root }) => isSigned(envelope, root.roles.channel))
   )
-    throw new UserError(`${file} is not signed by any of your channel keys`, 'name another folder by --out')
+    throw new UserError(`${file} is not signed by any of your channel keys`, 'name another folder with --out')
   return decodeChannel(envelope.payload, file)
 }
 
@@ -95,7 +95,7 @@ export async function channelNames(out: string): Promise<string[]> {
 /** Validates a channel name. */
 export function checkChannelName(name: string): string {
   if (CHANNEL_NAME.test(name)) return name
-  throw new UserError(`'${name}' is no name of a channel`, 'use letters, digits, dots and dashes')
+  throw new UserError(`invalid channel name '${name}'`, 'use letters, digits, dots and dashes')
 }
 
 /**
@@ -113,7 +113,7 @@ export async function checkRoots(out: string, keyring: Keyring): Promise<void> {
     if (there !== undefined && !there.equals(bytes))
       throw new UserError(
         `${file} is not the one in ${keyring.folder}: the folder was made with other keys`,
-        'name another one by --out, or the keys by --keys',
+        'name another folder with --out, or other keys with --keys',
       )
   }
 }

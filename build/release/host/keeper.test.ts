@@ -109,7 +109,7 @@ t.test('mistakes are refused, and nothing changes', async t => {
     message: /^the passphrase in ORLOP_PASSPHRASE does not open .*root-1\.key$/,
   })
   await t.rejects(changeKeys(keyring, { add: ['release'], days }, new Passphrases(undefined, undefined)), {
-    message: /root-1\.key is closed by a passphrase/,
+    message: /root-1\.key is protected by a passphrase/,
   })
   t.strictSame(await readdir(join(place, 'private')), files)
   t.strictSame(await readdir(join(place, 'root')), ['1.json'])
@@ -117,7 +117,7 @@ t.test('mistakes are refused, and nothing changes', async t => {
     hint: /--threshold/,
   })
   await t.rejects(beginKeys(join(folder, 'x'), { rootKeys: 1, threshold: 1, days }, given('short')), {
-    message: 'ORLOP_PASSPHRASE must have 8 letters at least',
+    message: 'ORLOP_PASSPHRASE must have at least 8 characters',
   })
   await writeFile(join(place, 'root/2.json'), await readFile(join(place, 'root/1.json')))
   await t.rejects(Keyring.read(place), { message: /2\.json has version 1; expected 2/ })
@@ -138,13 +138,13 @@ t.test('a person types passphrases', async t => {
   await keyring.signers(keyring.root.roles.channel, 'channel a', typed)
   t.strictSame(questions, [
     'New passphrase for the keys: ',
-    'The same again: ',
+    'Repeat the passphrase: ',
     'Passphrase of release-1: ',
     'Passphrase of release-1: ',
   ])
   answers.push('one', 'two different', 'other')
   await t.rejects(beginKeys(join(folder, 'y'), { rootKeys: 1, threshold: 1, days }, asked()), {
-    message: /8 letters/,
+    message: /8 characters/,
   })
   const other = given('another passphrase')
   t.strictSame(await closeAnew(keyring, ['channel-1'], { old: given('my new passphrase'), new: other }), [

@@ -45,7 +45,10 @@ export async function beginKeys(
   if ((await Keyring.read(folder)) !== undefined)
     throw new UserError(`${folder} has keys already`, '`npm run orlop -- keys show` lists them')
   if (threshold > rootKeys)
-    throw new UserError(`${threshold} of ${rootKeys} root keys can not sign`, 'lower --threshold')
+    throw new UserError(
+      `a threshold of ${threshold} exceeds the number of root keys, ${rootKeys}`,
+      'lower --threshold',
+    )
   const passphrase = await passphrases.choose('the keys')
   const roles: RoleName[] = [...Array<RoleName>(rootKeys).fill('root'), 'release', 'channel']
   const made = await generateKeys(folder, roles)
@@ -74,7 +77,7 @@ export async function openKeys(folder: string, others: readonly string[] = []): 
     if (!(error instanceof Error) || !['EACCES', 'EROFS', 'EPERM'].includes(errorCode(error) ?? ''))
       throw error
     const hint = 'name another folder in ORLOP_KEYS'
-    throw new UserError(`cannot make keys for development in ${folder}`, hint, { cause: error })
+    throw new UserError(`cannot create development keys in ${folder}`, hint, { cause: error })
   }
   return (await Keyring.read(development))!
 }
@@ -127,7 +130,7 @@ export async function changeKeys(
   if ((await readDraft(folder)) !== undefined)
     throw new UserError(
       `${join(folder, FOLDERS.root, DRAFT)} waits for signatures`,
-      '`npm run orlop -- keys sign` adds them; delete the file to give that change up',
+      '`npm run orlop -- keys sign` adds them; delete the file to discard that change',
     )
   const taken = Object.values(text.keys).flatMap(({ name }) => name ?? [])
   const made = await generateKeys(folder, add, taken)
@@ -210,7 +213,7 @@ async function openRootKeys(
   const ids = new Set(roots.flatMap(({ roles }) => [...roles.root.keys.keys()]))
   const here = [...ids].flatMap(id => keys.get(id) ?? [])
   if (here.length === 0)
-    throw new UserError(`${folder} has no private root key`, 'name the folder that has by --with')
+    throw new UserError(`${folder} has no private root key`, 'name the folder that has one with --with')
   const signers: Signer[] = []
   for (const { key, file } of here) signers.push(await passphrases.open(key, file))
   return signers

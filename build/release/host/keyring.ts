@@ -117,7 +117,7 @@ export class Keyring {
       const names = [...role.keys.keys()].map(id => this.nameOf(id)).join(', ')
       throw new UserError(
         `${what} has to be signed by ${role.threshold} of ${names}, and ${here.length} of them are in ${this.folder}`,
-        'name the folder where they are by --with',
+        'name the folder that has them with --with',
       )
     }
     const signers: Signer[] = []

@@ -21,7 +21,7 @@ interface Given {
 
 const LETTERS_MIN = 8
 const TRIES_MAX = 3
-const HINT = 'type it at a terminal, or give it in ORLOP_PASSPHRASE or by --passphrase-file'
+const HINT = 'type it at a terminal, set ORLOP_PASSPHRASE, or use --passphrase-file'
 
 /**
  * `Passphrases` gets passphrases from a file, the environment or a prompt. A typed one is reused for all keys it opens.
@@ -70,7 +70,7 @@ export class Passphrases {
     if (!text.includes('ENCRYPTED')) {
       const key = readPem(text, undefined)
       if (key !== undefined) return key
-      throw new UserError(`${file} is no private key`, 'PEM is expected')
+      throw new UserError(`${file} is not a private key`, 'PEM is expected')
     }
     return await this.#try(passphrase => readPem(text, passphrase), basename(file, '.key'), file)
   }
@@ -85,7 +85,7 @@ export class Passphrases {
     }
     if (this.#given !== undefined)
       throw new UserError(`the passphrase in ${this.#given.source} does not open ${file}`)
-    if (this.#ask === undefined) throw new UserError(`${file} is closed by a passphrase`, HINT)
+    if (this.#ask === undefined) throw new UserError(`${file} is protected by a passphrase`, HINT)
     for (let left = TRIES_MAX; left > 0; left--) {
       const passphrase = await this.#ask(`Passphrase of ${name}: `)
       const opened = open(passphrase)
@@ -93,16 +93,16 @@ export class Passphrases {
       this.#typed.push(passphrase)
       return opened
     }
-    throw new UserError(`${file}: ${TRIES_MAX} passphrases, and none opens it`)
+    throw new UserError(`${file}: wrong passphrase, ${TRIES_MAX} times`)
   }
 
   /** A passphrase for new keys; a person has to type it twice. @param what they are, for the question */
   async choose(what: string): Promise<string> {
     if (this.#given !== undefined) return checkLength(this.#given.text, this.#given.source)
-    if (this.#ask === undefined) throw new UserError(`${what} must be closed by a passphrase`, HINT)
+    if (this.#ask === undefined) throw new UserError(`${what} must be protected by a passphrase`, HINT)
     const first = checkLength(await this.#ask(`New passphrase for ${what}: `), 'the passphrase')
-    if ((await this.#ask('The same again: ')) !== first)
-      throw new UserError('the two passphrases differ', 'nothing was changed: begin again')
+    if ((await this.#ask('Repeat the passphrase: ')) !== first)
+      throw new UserError('the two passphrases differ', 'nothing was changed: try again')
     this.#typed.push(first)
     return first
   }
@@ -118,7 +118,7 @@ function readPem(key: string, passphrase: string | undefined): KeyObject | undef
 
 function checkLength(text: string, source: string): string {
   if (text.length >= LETTERS_MIN) return text
-  throw new UserError(`${source} must have ${LETTERS_MIN} letters at least`, 'five words are better')
+  throw new UserError(`${source} must have at least ${LETTERS_MIN} characters`, 'five words are better')
 }
 
 const [INTERRUPT, END, BACKSPACE] = ['\x03', '\x04', /[\b\x7f]/]

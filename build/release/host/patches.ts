@@ -29,7 +29,7 @@ export async function makePatches(
     } catch (error) {
       // Operators delete old images to make room, and that must not hold up a release.
       if (!(error instanceof UserError) && errorCode(error) !== 'ENOENT') throw error
-      task.end('its image is not whole here, so its machines fetch chunks')
+      task.end('its image is missing or incomplete here, so its machines fetch chunks')
     }
   }
   return patches

@@ -82,7 +82,7 @@ t.test('mistakes, each with its line', async t => {
     [
       'other bytes',
       () => release({ version: '1.0.0' }, [1, 2, 3]),
-      /^release 1\.0\.0 is in .* with another system/,
+      /^release 1\.0\.0 is in .* with different contents/,
     ],
     ['lower', () => release({ version: '1.1.0' }), /^1\.1\.0 is lower than 1\.2\.0, which is released/],
     [
@@ -129,7 +129,7 @@ t.test('revoked, floored, in waves', async t => {
     releases: [{ version: '1.0.0' }, { version: '1.2.0', from: '1.0.0', waves }],
   })
   await t.rejects(publishChannel(publisher, 'beta', { days, add: ['1.1.0'] }), {
-    message: '1.1.0 was revoked in channel beta, for good',
+    message: '1.1.0 was permanently revoked in channel beta',
   })
   await t.rejects(publishChannel(publisher, 'beta', { days, minRollbackIndex: 0 }), {
     message: /machines never go below it again/,
@@ -163,7 +163,7 @@ t.test('the day a release key is stolen', async t => {
   // A release that the thief planted must not be re-signed by accident.
   await release({ version: '6.6.6' }, [6])
   await t.rejects(publishChannel(renewed, 'beta', { days, add: ['6.6.6'] }), {
-    message: /6\.6\.6\/release\.json is signed by a key that counts no more, and was never in this channel/,
+    message: /6\.6\.6\/release\.json is signed by a revoked key, and was never in this channel/,
   })
   t.strictSame(await readdir(join(out, 'root')), ['1.json'], 'nothing was published')
   await rm(join(out, 'release/amd64/6.6.6'), { recursive: true })

@@ -113,7 +113,7 @@ export async function checkClock(
 export function checkExpiry({ root, folder }: Keyring, nowMs: number): void {
   if (Date.parse(root.expires) > nowMs) return
   throw new UserError(
-    `root ${root.version} in ${folder} expired on ${root.expires.slice(0, 10)}: no machine would take anything`,
+    `root ${root.version} in ${folder} expired on ${root.expires.slice(0, 10)}: machines would reject every update`,
     `if today is ${timeText(nowMs).slice(0, 10)}, renew it with \`npm run orlop -- keys renew\`; else set the clock`,
   )
 }
@@ -126,7 +126,7 @@ export function checkAsked(
   { add = [], isNew }: Partial<ChannelEdit>,
 ): void {
   const place = destination?.name ?? out
-  const where = destination === undefined ? 'name the published folder by --publish' : 'check --publish'
+  const where = destination === undefined ? 'name the published folder with --publish' : 'check --publish'
   if (name === undefined) {
     if (survey.names.length === 0) throw new UserError(`there is no channel in ${place}`, where)
     return
@@ -259,8 +259,8 @@ function refuseNews(stale: readonly StoredRelease[], plans: readonly Plan[]): vo
   for (const { release, file, sha256 } of stale) {
     if (plans.some(({ before }) => offers(before, sha256))) continue
     throw new UserError(
-      `${file} is signed by a key that counts no more, and was never in this channel`,
-      `make ${release.version} anew if it is yours`,
+      `${file} is signed by a revoked key, and was never in this channel`,
+      `release ${release.version} again if it is yours`,
     )
   }
 }

@@ -95,7 +95,7 @@ export async function makeRelease(
   }
   if (holdsSame(existing.release, parts)) return existing.release
   throw new UserError(
-    `release ${version} is in ${dirname(existing.file)} with another system in it, and a version never changes`,
-    'choose the next one by --version',
+    `release ${version} is in ${dirname(existing.file)} with different contents, and a version never changes`,
+    'choose a new one with --version',
   )
 }

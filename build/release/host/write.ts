@@ -86,7 +86,7 @@ export async function writeRelease(
 ): Promise<Release> {
   const folder = join(out, releaseFolder(parts.version))
   if (existsSync(folder))
-    throw new UserError(`${folder} is there without a ${RELEASE_FILE}`, 'delete it, and release again')
+    throw new UserError(`${folder} exists but has no ${RELEASE_FILE}`, 'delete it, and release again')
   const above = dirname(folder)
   await mkdir(above, { recursive: true })
   const prefix = `.${parts.version}.partial-`

@@ -29,7 +29,7 @@ export function checkTree(tree: Tree, elfs: Map<string, Elf>, outside: string[])
   if (findings.length === 0) return
   const more = findings.length - FINDINGS_SHOWN_MAX
   throw new UserError(
-    `the root file system is not whole:\n  ${findings.slice(0, FINDINGS_SHOWN_MAX).join('\n  ')}${more > 0 ? `\n  and ${more} more` : ''}`,
+    `the root file system is incomplete:\n  ${findings.slice(0, FINDINGS_SHOWN_MAX).join('\n  ')}${more > 0 ? `\n  and ${more} more` : ''}`,
     'correct image/prune.json, image/layout.json or image/packages.json',
   )
 }

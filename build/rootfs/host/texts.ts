@@ -12,7 +12,7 @@ export function certificateBundle(tree: Tree): string {
     const entry = tree.get(path)
     const text = entry?.type === 'file' ? readText(entry.content).trimEnd() : ''
     if (!text.startsWith('-----BEGIN CERTIFICATE-----') || !text.endsWith('-----END CERTIFICATE-----'))
-      throw new UserError(`${path} is not one certificate in PEM`)
+      throw new UserError(`${path} is not a single PEM certificate`)
     return `${text}\n`
   })
   if (texts.length === 0)

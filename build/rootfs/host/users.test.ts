@@ -83,7 +83,7 @@ t.test('what contradicts itself is refused', async t => {
   t.throws(() => composeAccounts(tree('g journal 27\n'), own(), 'x'), /sudo and journal share the number 27/)
   t.throws(() => composeAccounts(tree('g journal -\nu a 1:none\n'), own(), 'x'), /there is no group none/)
   t.throws(() => composeAccounts(tree(), own(), 'x'), /no group journal/)
-  t.throws(() => composeAccounts(tree('z a\n'), own(), 'x'), /0.conf:1: "z" is not a type/)
+  t.throws(() => composeAccounts(tree('z a\n'), own(), 'x'), /0.conf:1: unknown line type "z"/)
   t.throws(() => composeAccounts(treeOf(), own(), 'x'), /bring no usr\/share\/base-passwd/)
 })
 

@@ -38,7 +38,7 @@ export async function makeOwner(folder: string, commonName: string, passphrases:
       `${folder} has a key ${there} already`,
       'machines may trust it: choose another folder',
     )
-  const passphrase = await passphrases.choose('the keys of Secure Boot')
+  const passphrase = await passphrases.choose('the Secure Boot keys')
   const now = Math.floor(Date.now() / 1000) * 1000
   const notAfterMs = new Date(now).setUTCFullYear(new Date(now).getUTCFullYear() + YEARS)
   const make = (name: string): SigningKey => {
@@ -77,7 +77,7 @@ export async function readOwner(folder: string, passphrases: Passphrases): Promi
     )
   const key = await passphrases.openPem(text.toString(), keyFile)
   if (key.asymmetricKeyType !== RSA)
-    throw new UserError(`${keyFile} is of ${key.asymmetricKeyType}`, 'firmware takes RSA alone')
+    throw new UserError(`${keyFile} has the key type ${key.asymmetricKeyType}`, 'firmware accepts only RSA')
   const variables = new Map<string, Buffer>()
   for (const name of Object.keys(VARIABLES)) {
     const bytes = await readIfThere(join(folder, `${name}.auth`))
@@ -92,6 +92,6 @@ function readCertificate(bytes: Buffer, file: string): Buffer {
   try {
     return new X509Certificate(bytes).raw
   } catch {
-    throw new UserError(`${file} is no certificate`)
+    throw new UserError(`${file} is not a certificate`)
   }
 }

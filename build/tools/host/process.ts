@@ -91,7 +91,7 @@ function describe(
   bytes: number,
   stderr: string,
 ): string {
-  const end = status === null ? `was ended by ${signal}` : `failed with status ${status}`
+  const end = status === null ? `was killed by ${signal}` : `failed with status ${status}`
   const lines = stderr.trim().split('\n').slice(-STDERR_LINES_MAX).join('; ')
   const flood = bytes > OUTPUT_BYTES_MAX ? ` (it printed more than ${OUTPUT_BYTES_MAX} bytes)` : ''
   return `\`${words.map(quote).join(' ')}\` ${end}${flood}${lines === '' ? '' : `: ${lines}`}`

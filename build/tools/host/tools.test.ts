@@ -80,7 +80,7 @@ t.test('a program that fails is shown with its complaint', async t => {
   t.ok(error instanceof ToolError && error instanceof UserError)
   t.equal(error.message, "`fail 'it'\\''s' x` failed with status 7: first; second line")
   t.equal(error.status, 7)
-  t.match(await tools.run('suicide', []).catch(error => error.message), /was ended by SIGTERM/)
+  t.match(await tools.run('suicide', []).catch(error => error.message), /was killed by SIGTERM/)
 })
 
 t.test('input and output', async t => {

@@ -31,7 +31,7 @@ export async function makeTree(
 
 async function placeFile(entry: FileEntry, target: string): Promise<void> {
   const { content } = entry
-  if (content.kind !== 'blob') throw new Error(`${entry.path}: a package's file is no blob`)
+  if (content.kind !== 'blob') throw new Error(`${entry.path}: a package's file is not a blob`)
   await rm(target, { force: true })
   // Blobs are read-only and shared by their links, so what has to be executable is a copy.
   if ((entry.mode & 0o111) === 0) return await link(content.path, target)

@@ -11,11 +11,8 @@ export async function readVariant(root: string, id: string): Promise<Variant> {
   if (!names.includes(id)) {
     const misnamed = ignored.find(line => line.toLowerCase().startsWith(`${VARIANTS}/${id.toLowerCase()}`))
     const nearest = nearestOf(id, names)
-    const there = names.length === 0 ? `${VARIANTS} is empty` : `there is ${names.join(', ')}`
-    throw new UserError(
-      `no variant is called "${id}"`,
-      misnamed ?? (nearest ? `did you mean ${nearest}?` : there),
-    )
+    const there = names.length === 0 ? `${VARIANTS} is empty` : `known variants: ${names.join(', ')}`
+    throw new UserError(`unknown variant "${id}"`, misnamed ?? (nearest ? `did you mean ${nearest}?` : there))
   }
   return await readListed(root, id)
 }
@@ -47,5 +44,5 @@ async function readListed(root: string, id: string): Promise<Variant> {
 }
 
 function listVariants(root: string): ReturnType<typeof listData> {
-  return listData(root, VARIANTS, VARIANT_ID, 'small letters, digits and "-", and begins with a letter')
+  return listData(root, VARIANTS, VARIANT_ID, 'lower-case letters, digits and "-", and begins with a letter')
 }
