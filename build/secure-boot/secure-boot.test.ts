@@ -51,7 +51,7 @@ t.test('signatures for GRUB are those of OpenPGP', async t => {
   }
   await verify(signed)
   signed[0] ^= 1
-  await t.rejects(verify(signed))
+  await t.rejects(verify(signed), /Signed digest did not match|Signature verification failed/)
 })
 
 /** A program of two sections, the second one first in the file. */

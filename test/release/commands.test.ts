@@ -62,7 +62,8 @@ t.test('the key that goes elsewhere gets a passphrase of its own', async t => {
   const file = join(folder, 'passphrase')
   await writeFile(file, 'for the daily job\n')
   const signed = await orlop(['channel', 'beta', '--new', '--json', '--passphrase-file', file])
-  t.match(JSON.parse(signed.stdout), { type: 'channel', channel: 'beta', releases: [] })
+  const { type, channel, releases } = JSON.parse(signed.stdout)
+  t.strictSame({ type, channel, releases }, { type: 'channel', channel: 'beta', releases: [] })
   t.strictSame((await readdir(join(folder, 'out/releases/root'))).sort(), ['1.json', '2.json'])
 })
 

@@ -76,7 +76,12 @@ t.test('the release host copies last', async t => {
   )
   await publishChannel(releaser, 'stable', { days, add: ['1.2.0'] })
   t.strictSame(await offered(web), ['1.1.0', '1.2.0'])
-  t.match(await channelIn(web), { revoked: ['1.0.0'], releases: [{ waves }, {}] })
+  const { revoked, releases } = await channelIn(web)
+  t.strictSame(revoked, ['1.0.0'])
+  t.strictSame(
+    releases.map(one => one.waves),
+    [waves, undefined],
+  )
 })
 
 t.test('an old channel that is copied by hand, damaged or deleted is restored', async t => {

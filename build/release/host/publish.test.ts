@@ -61,7 +61,8 @@ t.test('a release as static files', async t => {
 
 t.test('a channel offers it', async t => {
   const channel = await publishChannel(publisher, 'beta', { days, add: ['1.0.0'] })
-  t.match(channel, { channel: 'beta', releases: [{ version: '1.0.0', rollbackIndex: 0 }], revoked: [] })
+  t.match(channel, { channel: 'beta', releases: [{ version: '1.0.0', rollbackIndex: 0 }] })
+  t.strictSame([channel.releases.length, channel.revoked], [1, []])
   t.strictSame(await readdir(join(out, 'root')), ['1.json'])
   t.strictSame(await readChannel(out, 'beta', keyring), channel)
   const again = await publishChannel(publisher, 'beta', { days })

@@ -21,10 +21,8 @@ t.test('an ELF file tells its name, needs, loader and run path', async t => {
     runpath: ['/x', '$ORIGIN'],
     interpreter: undefined,
   })
-  t.match(readElf(reader(makeElf({ interpreter: '/lib64/ld.so' }))), {
-    interpreter: '/lib64/ld.so',
-    needed: [],
-  })
+  const { interpreter, needed } = readElf(reader(makeElf({ interpreter: '/lib64/ld.so' })))!
+  t.strictSame({ interpreter, needed }, { interpreter: '/lib64/ld.so', needed: [] })
 })
 
 t.test('what is no ELF file is told from a broken one', async t => {

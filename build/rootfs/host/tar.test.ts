@@ -101,7 +101,7 @@ t.test('a big blob is streamed, and a missing one fails the stream', async t => 
   const tree = treeOf(file('big', '', { content: { kind: 'blob', path, size: 1_300_000, sha256 } }))
   t.equal((await readBack(tree)).at(-1)?.body.length, 1_300_000)
   const broken = treeOf(file('big', '', { content: { kind: 'blob', path: `${path}-`, size: 5, sha256 } }))
-  await t.rejects(buffer(writeTar(broken)))
+  await t.rejects(buffer(writeTar(broken)), { code: 'ENOENT' })
   for (const size of [5, 1_300_001]) {
     const wrong = treeOf(file('big', '', { content: { kind: 'blob', path, size, sha256 } }))
     await t.rejects(buffer(writeTar(wrong)), /mismatch/i, `said to have ${size} bytes`)
