@@ -4,8 +4,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { enums, LiteralDataPacket, PacketList, PublicKeyPacket, SignaturePacket } from 'openpgp'
 import t from 'tap'
+import { encodeSlotConfig } from '../../update-engine/slots/slotcfg.ts'
 import { Passphrases } from '../release/host/passphrase.ts'
 import { makeOwner, readOwner } from './host/keys.ts'
+import { signSlot } from './host/slot.ts'
 import { openPgpKey, openPgpSignature } from './openpgp.ts'
 import { authenticodeHash, signProgram } from './program.ts'
 import { encodeVariable } from './variable.ts'
@@ -52,6 +54,18 @@ t.test('signatures for GRUB are those of OpenPGP', async t => {
   await verify(signed)
   signed[0] ^= 1
   await t.rejects(verify(signed), /Signed digest did not match|Signature verification failed/)
+})
+
+t.test('each file of a slot has its own signature, and slot.cfg one for either slot', async t => {
+  const verity = { rootHash: 'ab'.repeat(32), salt: 'cd'.repeat(32), dataBlocks: 2 }
+  const [version, words] = ['1.2.3', ['quiet']]
+  const content = (text: string) => ({ kind: 'bytes' as const, bytes: Buffer.from(text) })
+  const signatureOf = (text: string) => openPgpSignature(Buffer.from(text), owner)
+  const config = (slot: 'a' | 'b') => signatureOf(encodeSlotConfig({ slot, version, verity, words }))
+  t.strictSame(
+    signSlot({ version, words, root: { verity }, vmlinuz: content('kernel'), initrd: content('ram') }, owner),
+    { vmlinuz: signatureOf('kernel'), initrd: signatureOf('ram'), slots: { a: config('a'), b: config('b') } },
+  )
 })
 
 /** A program of two sections, the second one first in the file. */

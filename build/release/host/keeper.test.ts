@@ -92,6 +92,15 @@ t.test('a life of keys', async t => {
   })
 })
 
+t.test('one root key cannot lower a threshold of two', async t => {
+  const place = join(folder, 'lowered')
+  await beginKeys(place, { rootKeys: 2, threshold: 2, days }, right)
+  await rm(join(place, 'private/root-2.key'))
+  const { missing } = await changeKeys((await Keyring.read(place))!, { threshold: 1, days }, right)
+  t.equal(missing, 1)
+  t.strictSame((await readdir(join(place, 'root'))).sort(), ['1.json', 'next.json'])
+})
+
 t.test('mistakes are refused, and nothing changes', async t => {
   const place = join(folder, 'mistakes')
   const keyring = await beginKeys(place, { rootKeys: 2, threshold: 2, days }, right)

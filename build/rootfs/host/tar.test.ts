@@ -112,3 +112,13 @@ t.test('the same tree gives the same bytes', async t => {
   const make = () => treeOf(file('b', 'x'), file('a/b', 'y'), link('c', 'a'))
   t.ok((await buffer(writeTar(make()))).equals(await buffer(writeTar(make()))))
 })
+
+t.test('equal files of different owners are not linked, since a link has no owner of its own', async t => {
+  const entries = await readBack(
+    treeOf(file('a', 'same'), file('b', 'same', { uid: 7 }), file('c', 'same', { gid: 7 })),
+  )
+  t.strictSame(
+    entries.slice(1).map(({ name, type, uid, gid }) => `${name} ${type} ${uid}:${gid}`),
+    ['a file 0:0', 'b file 7:0', 'c file 0:7'],
+  )
+})
