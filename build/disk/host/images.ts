@@ -74,7 +74,7 @@ export async function imagesOf(identity: string, out: string, names: readonly st
 }
 
 function imageKey({ disk }: ImagesRequest, context: DiskContext): string {
-  const { slots, sizes, words, time, grubConfig } = disk
+  const { slots, sizes, words, time, grubConfig, owner } = disk
   const contents = [slots.a, ...(slots.b ? [slots.b] : [])].map(slot => [
     slot.version,
     slot.root.sha256,
@@ -89,6 +89,8 @@ function imageKey({ disk }: ImagesRequest, context: DiskContext): string {
     words,
     time,
     hashOf(grubConfig),
+    // The owner's key and certificate are covered by the signed kernel.
+    ...[...(owner?.variables ?? [])].map(([name, bytes]) => [name, bytes.toString('base64')]),
   ]
   return createHash('sha256').update(JSON.stringify(parts)).digest('hex')
 }
