@@ -59,6 +59,12 @@ t.test('a release as static files', async t => {
   t.match(await readReleases(out, keyring), [{ release: { version: '1.0.0', notes: 'the first one' } }])
 })
 
+t.test('an --out that is a file is refused before anything is built', async t => {
+  const file = join(folder, 'file')
+  await writeFile(file, '')
+  await t.rejects(planRelease({ ...publisher, out: file }, { version: '1.0.0' }), /file is not a folder/)
+})
+
 t.test('a channel offers it', async t => {
   const channel = await publishChannel(publisher, 'beta', { days, add: ['1.0.0'] })
   t.match(channel, { channel: 'beta', releases: [{ version: '1.0.0', rollbackIndex: 0 }] })
