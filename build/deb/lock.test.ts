@@ -65,7 +65,7 @@ t.test('what is wrong is named, with the way out', async t => {
   )
   t.throws(
     broken(lock => lock.packages.push(lock.packages[0]!)),
-    /package dash is there twice/,
+    /package dash is listed twice/,
   )
   t.throws(
     broken(lock => lock.packages.pop()),

@@ -27,7 +27,7 @@ t.test('packages that are broken', async t => {
     [
       'bad header',
       Buffer.concat([good.subarray(0, 50), Buffer.from('xxxxxxxxxx'), good.subarray(60)]),
-      /no header/,
+      /invalid ar header/,
     ],
     ['no version', makeAr([control]), /does not start with debian-binary/],
     ['other version', makeAr([{ ...binary, content: Buffer.from('3.0\n') }, control]), /format is 3.0/],
@@ -37,7 +37,7 @@ t.test('packages that are broken', async t => {
       makeAr([binary, { name: 'control.tar', content: tar }, { name: 'data.tar', content: tar }]),
       /no control file/,
     ],
-    ['unknown compression', withData('data.tar.lz4', tar), /compression of data.tar.lz4 is not known/],
+    ['unknown compression', withData('data.tar.lz4', tar), /unknown compression of data.tar.lz4/],
     ['tar cut short', withData('data.tar', tar.subarray(0, 3000)), /Unexpected end of data/],
     ['xz cut short', withData('data.tar.xz', storeXz(tar).subarray(0, 2000)), /xz data that ends too early/],
     ['not xz', withData('data.tar.xz', tar), /not .xz data/],

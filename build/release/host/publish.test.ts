@@ -117,7 +117,7 @@ t.test('mistakes, each with its line', async t => {
       () => publishChannel(publisher, 'beta', { days, from: '1.0.0' }),
       /^--from 1\.0\.0 must be lower than the release, 1\.0\.0/,
     ],
-    ['a path', () => publishChannel(publisher, '../x', { days }), /is no name of a channel/],
+    ['a path', () => publishChannel(publisher, '../x', { days }), /invalid channel name/],
   ]
   const before = await readFile(join(out, 'channel/amd64/beta.json'))
   for (const [what, act, message] of cases) await t.rejects(act(), { name: 'UserError', message }, what)
