@@ -50,6 +50,9 @@ t.test('firmware of both kinds finds its image', async t => {
   for (let byte = 0; byte < 32; byte += 2) sum += catalogue.readUInt16LE(byte)
   t.equal(sum & 0xffff, 0)
   t.strictSame([catalogue[32], catalogue.readUInt32LE(40)], [0x88, sectors.get(boot.bios)])
-  t.strictSame([catalogue[65], catalogue[96], catalogue.readUInt32LE(104)], [0xef, 0x88, sectors.get(boot.uefi)])
+  t.strictSame(
+    [catalogue[65], catalogue[96], catalogue.readUInt32LE(104)],
+    [0xef, 0x88, sectors.get(boot.uefi)],
+  )
   t.equal(catalogue.readUInt16LE(102), (8 << 20) / 512)
 })

@@ -16,7 +16,9 @@ t.test('links that lead nowhere are found, those out of the image are allowed by
     link('etc/mtab', '../proc/self/mounts'),
     link('usr/bin/indirect', 'awk'),
   )
-  t.strictSame(brokenLinks(tree, ['proc/**']), ['usr/bin/perl (from test) links to perl5, which is not there'])
+  t.strictSame(brokenLinks(tree, ['proc/**']), [
+    'usr/bin/perl (from test) links to perl5, which is not there',
+  ])
   t.equal(brokenLinks(tree, []).length, 2)
 })
 
