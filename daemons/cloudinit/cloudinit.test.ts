@@ -28,16 +28,18 @@ t.test('what the program is called for', t => {
     mode: 'validate',
     explicit: [{ kind: 'file', argument: 'x.yml' }],
   })
-  t.match(settings('--convert=butane', '-'), { convert: 'butane', explicit: [], input: true })
+  t.match(settings('--convert=butane', '-'), { convert: 'butane', input: true })
+  t.strictSame(settings('--convert=butane', '-').explicit, [])
   t.match(settings('-dry-run', '-json', '-from-url', 'http://x/'), { mode: 'dry-run', json: true })
-  t.match(settings('--boot=local'), { boot: 'local', explicit: [] })
+  t.match(settings('--boot=local'), { boot: 'local' })
+  t.strictSame(settings('--boot=local').explicit, [])
   t.match(settings(), {
     workspace: '/var/lib/coreos-cloudinit',
     sshKeyName: 'coreos-cloudinit',
     ignoreFailure: false,
   })
-  t.same(readSettings(['--version']), { kind: 'version' })
-  t.same(readSettings(['-h', '--nonsense=1'].slice(0, 1)), { kind: 'help' })
+  t.strictSame(readSettings(['--version']), { kind: 'version' })
+  t.strictSame(readSettings(['-h', '--nonsense=1'].slice(0, 1)), { kind: 'help' })
   const wrong: [string[], RegExp][] = [
     [['--convert=ruby'], /must be ignition or butane/],
     [['--boot=late'], /must be local or network/],
@@ -76,7 +78,7 @@ t.test('the later plan counts for what there is one of', t => {
       ],
     },
   ])
-  t.same(merged.steps.map(describeStep), [
+  t.strictSame(merged.steps.map(describeStep), [
     'file /y, empty if missing',
     'file /log, u',
     'hostname b',
@@ -97,17 +99,17 @@ t.test('what a plan points to is fetched once and put in its place', t => {
     ],
   }
   const wanted = remotesOf(plan)
-  t.same(
+  t.strictSame(
     wanted.map(({ url }) => url),
     ['http://h/a', 'http://h/b'],
   )
   const bytes = new Map(wanted.map(one => [one, Buffer.from(one.url)]))
-  t.same(
+  t.strictSame(
     fillRemotes(plan, bytes).steps.map(step => stepJson(step).content),
     ['http://h/a', 'http://h/a'].map(text => ({ kind: 'inline', bytes: { text } })),
   )
-  t.same(remotesOf(fillRemotes(plan, bytes)), [])
-  t.same(remotesOf(fillRemotes(plan, new Map())).length, 2, 'what was not fetched stays')
+  t.strictSame(remotesOf(fillRemotes(plan, bytes)), [])
+  t.strictSame(remotesOf(fillRemotes(plan, new Map())).length, 2, 'what was not fetched stays')
   t.end()
 })
 
@@ -116,9 +118,10 @@ t.test('what was applied once', t => {
   for (let number = 0; number < 150; number++) state = withApplied(state, `d${number}`)
   t.equal(state.once.length, 100)
   t.ok(state.once.includes('d149'))
-  t.same(parseState(formatState(state)), state)
+  t.strictSame(parseState(formatState(state)), state)
   t.equal(withApplied(state, 'd149'), state)
-  for (const text of [undefined, '', '{', '3', '{"once":3}']) t.same(parseState(text), NO_STATE, String(text))
+  for (const text of [undefined, '', '{', '3', '{"once":3}'])
+    t.strictSame(parseState(text), NO_STATE, String(text))
   t.end()
 })
 

@@ -136,12 +136,12 @@ const INPUTS: Record<string, Input> = {
 }
 
 t.test('inputs', async t => {
-  t.same(await readdir(FOLDER), Object.keys(INPUTS).toSorted(), 'each of them is in the table')
+  t.strictSame(await readdir(FOLDER), Object.keys(INPUTS).toSorted(), 'each of them is in the table')
   for (const [name, { format, plan = [], findings = [], has = '' }] of Object.entries(INPUTS)) {
     const compiled = compileConfig(await readFile(join(FOLDER, name)), { substitutes: {} })
     t.equal(compiled.format, format, name)
-    t.same(renderFindings(compiled.findings), findings, `${name}: findings`)
-    t.same(compiled.plan.steps.map(describeStep), plan, `${name}: plan`)
+    t.strictSame(renderFindings(compiled.findings), findings, `${name}: findings`)
+    t.strictSame(compiled.plan.steps.map(describeStep), plan, `${name}: plan`)
     t.ok(JSON.stringify(compiled.plan.steps.map(stepJson)).includes(has), `${name}: ${has}`)
   }
 })

@@ -24,14 +24,14 @@ t.test('routes', t => {
     [`/${TOKEN}0`, { kind: 'unknown' }],
     ['/v2/keys/', { kind: 'unknown' }],
   ]
-  for (const [path, route] of cases) t.same(routeOf(path, 'size=3'), route, path)
-  t.same(methodsOf(routeOf(`/${TOKEN}`, '')), ['GET'], 'a token is not removed by whoever knows it')
+  for (const [path, route] of cases) t.strictSame(routeOf(path, 'size=3'), route, path)
+  t.strictSame(methodsOf(routeOf(`/${TOKEN}`, '')), ['GET'], 'a token is not removed by whoever knows it')
   t.ok(methodsOf(routeOf(`/${TOKEN}/a`, '')).includes('PUT'))
   t.end()
 })
 
 t.test('sizes', t => {
-  t.same([readSize('', 9), readSize('1', 9), readSize('9', 9)], [3, 1, 9])
+  t.strictSame([readSize('', 9), readSize('1', 9), readSize('9', 9)], [3, 1, 9])
   for (const text of ['0', '10', '-1', 'x', '1e1', '3.5', ' 3', '9999999'])
     t.match(readSize(text, 9), /^size must be a number from 1 to 9, not "/, text)
   t.end()
@@ -39,10 +39,10 @@ t.test('sizes', t => {
 
 t.test('quotas', t => {
   const quota = new Quota(2, 1000, 2)
-  t.same([quota.take('a', 0), quota.take('a', 1), quota.take('a', 999)], [true, true, false])
+  t.strictSame([quota.take('a', 0), quota.take('a', 1), quota.take('a', 999)], [true, true, false])
   t.ok(quota.take('b', 999))
   t.notOk(quota.take('c', 999), 'no more callers than are counted')
-  t.same([quota.take('a', 1000), quota.take('c', 1000)], [true, true], 'the next stretch')
+  t.strictSame([quota.take('a', 1000), quota.take('c', 1000)], [true, true], 'the next stretch')
   t.end()
 })
 

@@ -4,7 +4,7 @@ import { failpoint, parseFailpoints, setFailpoints } from './failpoint.ts'
 
 t.test('settings', t => {
   const actions = parseFailpoints('wal.beforeSync=kill;a=exit(3);b=sleep(250);c=throw;d=100*kill;')
-  t.same(
+  t.strictSame(
     [...actions],
     [
       ['wal.beforeSync', { type: 'kill', value: 0, time: 0 }],
@@ -38,7 +38,7 @@ t.test('nothing happens until they are armed', t => {
   failpoint('b')
   setFailpoints(undefined)
   failpoint('c')
-  t.same(reached, ['a', 'b'])
+  t.strictSame(reached, ['a', 'b'])
   t.end()
 })
 

@@ -104,11 +104,11 @@ t.test('systemd over a bus of dbus-daemon', async t => {
   await manager.stop('none.service')
   await t.rejects(manager.start('bad.service'), { message: 'bad', errorName: `${MANAGER}.BadUnitSetting` })
   await manager.reload()
-  t.same(await manager.statuses(['a.service', 'queued.service']), [
+  t.strictSame(await manager.statuses(['a.service', 'queued.service']), [
     { name: 'a.service', load: 'loaded', active: 'active', sub: 'running' },
     { name: 'queued.service', load: 'loaded', active: 'activating', sub: 'queued' },
   ])
-  t.same(calls, [
+  t.strictSame(calls, [
     'Subscribe []',
     'LinkUnitFiles [["/run/fleet/units/a.service"],true,true]',
     'LinkUnitFiles [["/run/carries.service"],true,true]',

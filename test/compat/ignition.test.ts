@@ -201,8 +201,8 @@ t.test('all that is emitted is accepted by the original', async t => {
     const butane = emitPlan(plan, 'butane').text
     const again = compileConfig(Buffer.from(butane), { substitutes: {} })
     // Of the machine here some units are missing, and its root can not be written.
-    t.same(again.findings.filter(isError), [], `${name}: Butane: ${butane}`)
-    t.same(
+    t.strictSame(again.findings.filter(isError), [], `${name}: Butane: ${butane}`)
+    t.strictSame(
       JSON.parse(emitPlan(again.plan, 'ignition').text),
       JSON.parse(text),
       `${name}: Butane says the same`,

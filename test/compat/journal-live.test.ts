@@ -70,14 +70,14 @@ t.test('a file that grows, one that is rotated, and one that is new', async t =>
   const unit = follow(journal, 2, matchUnit(UNIT))
   const fresh = follow(journal, 0)
   await until(() => everything.got.length === 3 && unit.got.length === 2)
-  t.same(everything.got, numbered(7, 3))
-  t.same(unit.got, numbered(6, 2, 2))
+  t.strictSame(everything.got, numbered(7, 3))
+  t.strictSame(unit.got, numbered(6, 2, 2))
 
   await writer.write(lines(10, 5))
   await until(() => everything.got.length === 8 && unit.got.length === 5 && fresh.got.length === 5)
-  t.same(everything.got, numbered(7, 8))
-  t.same(unit.got, numbered(6, 5, 2))
-  t.same(fresh.got, numbered(10, 5))
+  t.strictSame(everything.got, numbered(7, 8))
+  t.strictSame(unit.got, numbered(6, 5, 2))
+  t.strictSame(fresh.got, numbered(10, 5))
 
   // Rotated as journald does it: the old file gets another name, and a new one its name.
   await writer.write(lines(15, 3))
@@ -86,8 +86,8 @@ t.test('a file that grows, one that is rotated, and one that is new', async t =>
   writer = programs.writer(file, FORM)
   await writer.write(lines(18, 4))
   await until(() => everything.got.length === 15 && fresh.got.length === 12)
-  t.same(everything.got, numbered(7, 15))
-  t.same(fresh.got, numbered(10, 12))
+  t.strictSame(everything.got, numbered(7, 15))
+  t.strictSame(fresh.got, numbered(10, 12))
 
   // A second writer's clock is behind. Its late entries must not be lost.
   const [late] = lines(1, 1)
@@ -101,7 +101,7 @@ t.test('a file that grows, one that is rotated, and one that is new', async t =>
   await writer.end()
 
   for (const reader of [everything, unit, fresh]) await reader.stop()
-  t.same(problems, [])
+  t.strictSame(problems, [])
 })
 
 t.test('reading all over again while it is written', async t => {
@@ -132,7 +132,7 @@ t.test('reading all over again while it is written', async t => {
   await writer.end()
   t.equal(different, 0, `read ${counts.length} times, with ${counts.slice(0, 5).join(', ')}, … entries`)
   t.ok(counts.length >= 2 && new Set(counts).size >= 2, 'it was read while it was written')
-  t.same(problems, [], 'nothing looked damaged')
+  t.strictSame(problems, [], 'nothing looked damaged')
   t.equal((await all(journal)).length, 8001)
 })
 
@@ -159,7 +159,7 @@ t.test("a unit's journal over fleet is what journalctl prints", async t => {
   const none: string[] = []
   for await (const line of units.journal('none.service', { lines: 4, follow: false, output: 'short' }, never))
     none.push(line)
-  t.same(none, ['-- No entries --'])
+  t.strictSame(none, ['-- No entries --'])
   const bad = units.journal(UNIT, { lines: 4, follow: false, output: 'xml' }, never)
   await t.rejects(bad[Symbol.asyncIterator]().next(), { status: 400, message: /invalid output "xml"/ })
 
@@ -176,7 +176,7 @@ t.test("a unit's journal over fleet is what journalctl prints", async t => {
   ending.abort()
   await done
   await writer.end()
-  t.same(got, ['line 1000000000', 'line 1000000002'])
+  t.strictSame(got, ['line 1000000000', 'line 1000000002'])
 })
 
 t.test('a real file that is damaged anywhere is read in bounded time', async t => {

@@ -89,7 +89,7 @@ async function same(
   if (output === 'json') {
     const [a, b] = [entriesOf(our), entriesOf(their)]
     const different = b.findIndex((entry, index) => !isEqual(entry, a[index]))
-    if (different >= 0) t.same(a[different], b[different], `${name}: entry ${different}`)
+    if (different >= 0) t.strictSame(a[different], b[different], `${name}: entry ${different}`)
     t.equal(a.length, b.length, `${name}: ${b.length} entries`)
     return b.length
   }

@@ -58,13 +58,13 @@ t.test(
     const pieces: Buffer[] = []
     for await (const piece of child.stdout) pieces.push(piece as Buffer)
     const result = JSON.parse(Buffer.concat(pieces).toString()) as Inside
-    t.same(result.followed, [
+    t.strictSame(result.followed, [
       ...Array.from({ length: 13 }, (_, index) => `4 message ${index}`),
       '3 one',
       '3 two',
     ])
     t.equal(result.dropped, 0)
-    t.same(result.problems, [])
+    t.strictSame(result.problems, [])
     t.ok(result.files.length >= 2, result.files.join(', '))
     t.ok(result.exported.theirs.includes('MESSAGE=message 12\n'))
     t.ok(

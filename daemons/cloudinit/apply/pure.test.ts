@@ -43,15 +43,15 @@ t.test('a new account is in all four files, and the second time nothing changes'
   const texts = after(accounts => {
     home = accounts.applyUser(step)
   })
-  t.same(home, { path: '/home/elroy', uid: 1000, gid: 1000 })
-  t.same(texts, {
+  t.strictSame(home, { path: '/home/elroy', uid: 1000, gid: 1000 })
+  t.strictSame(texts, {
     passwd: `${BASE.passwd}elroy:x:1000:1000:Elroy:/home/elroy:/bin/bash\n`,
     shadow: `${BASE.shadow}elroy:$6$x$y:20000:0:99999:7:::\n`,
     group:
       'root:x:0:\nsudo:x:27:core,elroy\nusers:x:100:\ndocker:x:116:core,elroy\ncore:x:500:\nelroy:x:1000:\n',
     gshadow: 'root:*::\nsudo:*::core,elroy\nusers:*::\ndocker:!::core,elroy\ncore:!::\nelroy:!::\n',
   })
-  t.same(
+  t.strictSame(
     after(accounts => t.equal(accounts.applyUser(step), undefined), texts),
     texts,
   )
@@ -67,7 +67,7 @@ t.test('an account that is there gets its password, or all, by what the language
   const all = after(accounts => accounts.applyUser(user({ ...change, existing: 'all' })))
   t.match(all.passwd, 'core:x:500:500:Admin:/home/core:/bin/sh\n')
   t.match(all.group, 'users:x:100:core\n')
-  t.same(
+  t.strictSame(
     after(accounts => accounts.applyUser(user({ name: 'core' }))),
     BASE,
     'nothing named, nothing changed',
@@ -85,7 +85,7 @@ t.test('numbers and groups by all their rules', t => {
     accounts.applyUser(user({ name: 'd', primaryGroup: '100' }))
   })
   const numbers = texts.passwd.split('\n').map(line => line.split(':').slice(0, 4).join(':'))
-  t.same(numbers.slice(2, -1), [
+  t.strictSame(numbers.slice(2, -1), [
     'a:x:1001:1001',
     'daemon1:x:999:999',
     'b:x:1500:1000',
@@ -105,7 +105,7 @@ t.test('what is to go goes, from the lists of others as well', t => {
     accounts.applyGroup(group({ name: 'gone', present: false }))
     accounts.applyUser(user({ name: 'never', present: false }))
   }, made)
-  t.same(texts, BASE)
+  t.strictSame(texts, BASE)
   t.end()
 })
 
@@ -169,7 +169,7 @@ t.test('settings are replaced where they stand', t => {
 t.test('the [Install] section', t => {
   const install = (unit: string, text: string) =>
     readInstall(unit, text, `/etc/systemd/system/${unit}`, '/etc/systemd/system')
-  t.same(
+  t.strictSame(
     install(
       'a.service',
       '[Unit]\nWantedBy=no.target\n[Install]\nWantedBy=multi-user.target \\\n x.target\nRequiredBy=y.target\nAlias=b.service\nAlso=c.socket',
@@ -188,14 +188,14 @@ t.test('the [Install] section', t => {
     },
   )
   const wanted = '[Install]\nWantedBy=first.target\nWantedBy=\n# WantedBy=c.target\nWantedBy=%i.target\n'
-  t.same(install('t@x.service', wanted).links, [
+  t.strictSame(install('t@x.service', wanted).links, [
     { path: '/etc/systemd/system/x.target.wants/t@x.service', target: '/etc/systemd/system/t@x.service' },
   ])
-  t.same(install('t@.service', wanted).links, [], 'a template is wanted by nobody')
+  t.strictSame(install('t@.service', wanted).links, [], 'a template is wanted by nobody')
   t.match(install('t@.service', `${wanted}DefaultInstance=d`).links, [
     { path: /d\.target\.wants\/t@d\.service$/ },
   ])
-  t.same(install('a.service', '[Service]\nExecStart=/bin/true').links, [])
+  t.strictSame(install('a.service', '[Service]\nExecStart=/bin/true').links, [])
   t.equal(unitFolder({ name: 'a.network', runtime: true }), '/run/systemd/network')
   t.equal(unitFolder({ name: 'a.service', runtime: false }), '/etc/systemd/system')
   t.end()

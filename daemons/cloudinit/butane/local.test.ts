@@ -50,8 +50,8 @@ passwd:
       ssh_authorized_keys: [ssh-rsa CCCC three]
       ssh_authorized_keys_local: [keys]
 `)
-  t.same(found.told, [])
-  t.same(found.lines, [
+  t.strictSame(found.told, [])
+  t.strictSame(found.lines, [
     'user core',
     '3 keys of core in set ignition',
     'file /a, 5 bytes + 2 bytes',
@@ -67,14 +67,14 @@ storage:
   trees: [{local: tree, path: /opt}]
   files: [{path: /opt/etc/a, mode: 0600}, {path: /z}]
 `)
-  t.same(found.told, [])
-  t.same(found.lines, [
+  t.strictSame(found.told, [])
+  t.strictSame(found.lines, [
     'file /opt/etc/a 0600, 2 bytes',
     'file /z, empty if missing',
     'file /opt/run 0755, 10 bytes',
     'link /opt/etc/b to /etc/a',
   ])
-  t.same(compiled('storage: {trees: [{local: tree}]}').lines, [
+  t.strictSame(compiled('storage: {trees: [{local: tree}]}').lines, [
     'file /etc/a 0644, 2 bytes',
     'file /run 0755, 10 bytes',
     'link /etc/b to /etc/a',
@@ -113,7 +113,7 @@ t.test('what is not there, or not allowed', t => {
       'error at $.systemd.units[0].contents_local, line 3 col 37: bytes, line 1: is no text: it has a NUL character',
     ],
   ]
-  for (const [text, line] of cases) t.same(compiled(text).told, [line], text)
+  for (const [text, line] of cases) t.strictSame(compiled(text).told, [line], text)
   t.match(compiled('storage: {trees: [{local: loop}]}').told, [/: trees have more than .* or are too deep$/])
   t.end()
 })

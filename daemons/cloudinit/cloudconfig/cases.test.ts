@@ -38,8 +38,8 @@ for (const [group, cases] of GROUPS) {
   t.test(group, t => {
     for (const { name, config, plan = [], findings = [], contents = {} } of cases) {
       const compiled = compileCloudConfig(`#cloud-config\n${config}`, { substitutes: {} })
-      t.same(compiled.plan.steps.map(describeStep), plan, `${name}: plan`)
-      t.same(renderFindings(compiled.findings), findings, `${name}: findings`)
+      t.strictSame(compiled.plan.steps.map(describeStep), plan, `${name}: plan`)
+      t.strictSame(renderFindings(compiled.findings), findings, `${name}: findings`)
       const found = contentsOf(compiled.plan)
       for (const [path, text] of Object.entries(contents)) t.equal(found[path], text, `${name}: ${path}`)
     }
@@ -96,14 +96,14 @@ t.test('addresses are put in before anything is read', t => {
     ['$private', '$private'],
   ]
   for (const [text, expected] of cases) t.equal(substitute(text, values).text, expected, text)
-  t.same(substitute('a\n b: $public_ipv6\n# $public_ipv6', {}).missing, [
+  t.strictSame(substitute('a\n b: $public_ipv6\n# $public_ipv6', {}).missing, [
     { name: 'public_ipv6', line: 2, column: 5 },
   ])
   const { findings } = compileCloudConfig('#cloud-config\nhostname: a$public_ipv4', {
     substitutes: {},
     tellMissing: true,
   })
-  t.same(renderFindings(findings), [
+  t.strictSame(renderFindings(findings), [
     'line 2:12: warning: $public_ipv4 is not known here, and becomes nothing',
   ])
   t.end()
@@ -119,12 +119,12 @@ t.test('what the platform says is there beside it', t => {
   const steps = (config: string) =>
     compileCloudConfig(`#cloud-config\n${config}`, options).plan.steps.map(describeStep)
   for (const nothing of ['', 'once: false'])
-    t.same(steps(nothing), [
+    t.strictSame(steps(nothing), [
       'hostname platform',
       '1 key of core in set set',
       'in /etc/environment: COREOS_PRIVATE_IPV4=10.0.0.1',
     ])
-  t.same(steps('hostname: own\nwrite_files: [{path: /etc/environment, content: x}]'), [
+  t.strictSame(steps('hostname: own\nwrite_files: [{path: /etc/environment, content: x}]'), [
     'hostname own',
     '1 key of core in set set',
     'file /etc/environment 0644, 1 byte',

@@ -20,7 +20,7 @@ t.test('why user data is nothing that is known', t => {
     ['hello', /must be "#cloud-config" or begin with "#!", or be Ignition/],
   ]
   for (const [text, line] of cases) t.match(told(text), [line], text)
-  t.same(told('# cloud-config\nhostname: a\n'), [
+  t.strictSame(told('# cloud-config\nhostname: a\n'), [
     'line 1:1: warning: the first line must be "#cloud-config" for other systems',
   ])
   t.end()

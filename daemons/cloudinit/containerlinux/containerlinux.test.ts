@@ -50,8 +50,8 @@ passwd:
     - name: me
       create: {uid: 1000, groups: [docker]}
 `)
-  t.same(found.told, [])
-  t.same(found.lines, [
+  t.strictSame(found.told, [])
+  t.strictSame(found.lines, [
     'user me (1000) in docker',
     'directory /opt/d 0700 500:root',
     'file /opt/a 0644, 5 bytes',
@@ -79,8 +79,8 @@ locksmith:
   reboot_strategy: "off"
   colour: red
 `)
-  t.same(found.told, ['line 12:3: warning: unused key colour'])
-  t.same(found.lines, [
+  t.strictSame(found.told, ['line 12:3: warning: unused key colour'])
+  t.strictSame(found.lines, [
     'unit etcd2.service: enabled',
     'unit docker.service: drop-in 20-clct-docker.conf, enabled',
     'in /etc/coreos/update.conf: GROUP=beta REBOOT_STRATEGY=off',
@@ -115,6 +115,6 @@ t.test('what is refused, and what is wrong', t => {
       'line 1:10: warning: flannel: flannel is not in the image: containers of one machine share a bridge',
     ],
   ]
-  for (const [text, line] of cases) t.same(compiled(`${text}\n`).told, [line], text)
+  for (const [text, line] of cases) t.strictSame(compiled(`${text}\n`).told, [line], text)
   t.end()
 })

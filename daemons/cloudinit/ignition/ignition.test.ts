@@ -88,8 +88,8 @@ t.test('all that is carried out', t => {
       ],
     },
   })
-  t.same(problems(compiled), [])
-  t.same(lines(compiled), [
+  t.strictSame(problems(compiled), [])
+  t.strictSame(lines(compiled), [
     'group ops (700)',
     'no group gone',
     'user core (500) in docker, with a password',
@@ -109,7 +109,7 @@ t.test('all that is carried out', t => {
   t.match(compiled.plan.steps[9], {
     content: { headers: [{ name: 'X-A', value: 'b' }], compression: 'gzip' },
   })
-  t.same(compiled.references, [])
+  t.strictSame(compiled.references, [])
   t.end()
 })
 
@@ -132,7 +132,7 @@ t.test('data in the configuration', t => {
   ]
   for (const [contents, text] of good) {
     const compiled = ignition(file({ contents }))
-    t.same(problems(compiled), [], JSON.stringify(contents))
+    t.strictSame(problems(compiled), [], JSON.stringify(contents))
     t.equal(bytesOf(compiled.plan.steps[0]), text)
   }
   const bad: [object, RegExp][] = [
@@ -219,9 +219,9 @@ t.test('what is refused, and what is wrong', t => {
       "error: a.service: 'x' is neither a section nor NAME=VALUE",
     ],
   ]
-  for (const [config, message] of cases) t.same(problems(ignition(config)), [message])
+  for (const [config, message] of cases) t.strictSame(problems(ignition(config)), [message])
   const text = (json: string) => renderFindings(compileIgnition(json, 'ignition').findings)
-  t.same(text('{"ignition":{"version":"3.4.0"},\n "a": }'), [
+  t.strictSame(text('{"ignition":{"version":"3.4.0"},\n "a": }'), [
     "line 2:7: error: no JSON: a value is missing before '}'",
   ])
   t.match(text('{"ignition"'), [/error: no JSON/])
@@ -243,11 +243,11 @@ t.test('configurations that consist of others', t => {
     passwd: { users: [{ name: 'core', shell: '/bin/sh', sshAuthorizedKeys: ['ssh-rsa AAAA'] }] },
   }
   const first = ignition(parent)
-  t.same(first.plan.steps, [])
+  t.strictSame(first.plan.steps, [])
   t.match(first.references, [{ url: 'http://h/child' }])
   const whole = ignition(parent, { 'http://h/child': child })
-  t.same(problems(whole), [])
-  t.same(lines(whole), [
+  t.strictSame(problems(whole), [])
+  t.strictSame(lines(whole), [
     'user core',
     '2 keys of core in set ignition',
     'file /a 0600, 0 bytes',
@@ -260,7 +260,7 @@ t.test('configurations that consist of others', t => {
     ignition: { ...V, config: { replace: { source: 'http://h/child' } } },
     storage: { files: [{ path: '/z' }] },
   }
-  t.same(lines(ignition(replaced, { 'http://h/child': child })), [
+  t.strictSame(lines(ignition(replaced, { 'http://h/child': child })), [
     'user core',
     '1 key of core in set ignition',
     'file /a 0600, empty if missing',
@@ -296,8 +296,8 @@ storage:
 `,
     'butane',
   )
-  t.same(problems(compiled), [])
-  t.same(lines(compiled), [
+  t.strictSame(problems(compiled), [])
+  t.strictSame(lines(compiled), [
     'user core',
     '1 key of core in set ignition',
     'ext4 on /dev/vdb',
@@ -376,10 +376,10 @@ t.test('there and back: what is emitted means the same', t => {
   const meaning = (steps: readonly Step[]) => steps.map(({ origin: _origin, ...step }) => step)
   for (const language of ['ignition', 'butane'] as const) {
     const { text, lost } = emitPlan(plan, language)
-    t.same(lost, [])
+    t.strictSame(lost, [])
     const again = compileIgnition(text, language)
-    t.same(problems(again), [], language)
-    t.same(meaning(again.plan.steps), meaning(plan.steps), language)
+    t.strictSame(problems(again), [], language)
+    t.strictSame(meaning(again.plan.steps), meaning(plan.steps), language)
   }
   t.end()
 })
@@ -411,13 +411,13 @@ t.test('what other languages can not say is told', t => {
     { kind: 'script', content: Buffer.from('#!/bin/sh\n'), origin },
   ]
   const { text, lost } = emitPlan({ steps }, 'ignition')
-  t.same(lost, [
+  t.strictSame(lost, [
     'reload docker.service: a command can not be said; leave it out',
     'stop docker.service: a command can not be said; mask it',
     'start plain.service: a command can not be said; give it an [Install] section',
     '/s: mode 04000 can not be said; give it by a unit',
   ])
-  t.same(lines(compileIgnition(text, 'ignition')), [
+  t.strictSame(lines(compileIgnition(text, 'ignition')), [
     'file /etc/hostname 0644, 1 byte',
     'file /etc/systemd/network/x.network 0644, 8 bytes',
     'file /etc/systemd/network/x.network.d/x.conf 0644, 7 bytes',

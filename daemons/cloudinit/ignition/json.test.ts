@@ -4,8 +4,8 @@ import { readJson } from './json.ts'
 
 t.test('values keep their places', t => {
   const { value, findings } = readJson('{"a": [1,\n  {"b-c": "x"}],\n "d": null}')
-  t.same(findings, [])
-  t.same(value, {
+  t.strictSame(findings, [])
+  t.strictSame(value, {
     kind: 'map',
     origin: { path: '', line: 1, column: 1 },
     entries: [
@@ -69,10 +69,10 @@ t.test('strings are what JSON.parse says', t => {
 })
 
 t.test('a key stands once', t => {
-  t.same(renderFindings(readJson('{"a": 1,\n "a": 2}').findings), [
+  t.strictSame(renderFindings(readJson('{"a": 1,\n "a": 2}').findings), [
     'line 2:2: error: "a" is there already, in line 1',
   ])
-  t.same(readJson('{"__proto__": 1, "constructor": 2}').findings, [])
+  t.strictSame(readJson('{"__proto__": 1, "constructor": 2}').findings, [])
   t.end()
 })
 
@@ -104,6 +104,6 @@ t.test('what is no JSON is told with its place', t => {
     ['['.repeat(70), '1:66: error: no JSON: is nested deeper than 64'],
   ]
   for (const [text, line] of cases)
-    t.same(renderFindings(readJson(text).findings), [`line ${line}`], JSON.stringify(text.slice(0, 30)))
+    t.strictSame(renderFindings(readJson(text).findings), [`line ${line}`], JSON.stringify(text.slice(0, 30)))
   t.end()
 })

@@ -15,7 +15,7 @@ function merged(parent: object, ...children: object[]): Step[] {
     ...parent,
   })
   const { plan, findings } = compileIgnition(text, 'ignition')
-  t.same(findings, [])
+  t.strictSame(findings, [])
   return plan.steps
 }
 
@@ -27,7 +27,7 @@ t.test('an entry takes the place of one of another kind at its path', t => {
     storage({ files: [{ path: '/a' }, { path: '/b' }], links: [{ path: '/c', target: '/x' }] }),
     storage({ links: [{ path: '/a', target: '/y' }], directories: [{ path: '/c' }] }),
   )
-  t.same(lines(steps), ['directory /c', 'file /b, empty if missing', 'link /a to /y'])
+  t.strictSame(lines(steps), ['directory /c', 'file /b, empty if missing', 'link /a to /y'])
   t.end()
 })
 
@@ -38,7 +38,7 @@ t.test('lists of arguments and of appended contents are put one behind the other
   t.match(step, { options: ['-E', 'a', '-m', '1', '-E', 'b'] })
   const file = (text: string) =>
     storage({ files: [{ path: '/a', append: [{ source: `data:,${text}` }, { source: 'data:,same' }] }] })
-  t.same(lines(merged(file('1'), file('2'))), ['file /a, 1 byte + 4 bytes + 1 byte + 4 bytes'])
+  t.strictSame(lines(merged(file('1'), file('2'))), ['file /a, 1 byte + 4 bytes + 1 byte + 4 bytes'])
   t.end()
 })
 
@@ -70,10 +70,10 @@ t.test('what a child does not say, or says null of, stays', t => {
 
 t.test('children in their order, and those of children before their parents', t => {
   const file = (text: string) => storage({ files: [{ path: '/a', contents: { source: `data:,${text}` } }] })
-  t.same(lines(merged(file('1'), file('22'), file('333'))), ['file /a, 3 bytes'])
+  t.strictSame(lines(merged(file('1'), file('22'), file('333'))), ['file /a, 3 bytes'])
   const grandchild = { source: `data:,${encodeURIComponent(JSON.stringify({ ignition, ...file('4444') }))}` }
   const child = { ignition: { ...ignition, config: { merge: [grandchild] } }, ...file('22') }
-  t.same(lines(merged(file('1'), child)), ['file /a, 4 bytes'])
-  t.same(lines(merged(file('1'), child, file('333'))), ['file /a, 3 bytes'])
+  t.strictSame(lines(merged(file('1'), child)), ['file /a, 4 bytes'])
+  t.strictSame(lines(merged(file('1'), child, file('333'))), ['file /a, 3 bytes'])
   t.end()
 })

@@ -35,7 +35,7 @@ t.test('paths', t => {
     ],
     [{ storage: { files: [{ path: '/a' }, { path: '/ab' }] } }, []],
   ]
-  for (const [config, lines] of cases) t.same(told(config), lines, JSON.stringify(config))
+  for (const [config, lines] of cases) t.strictSame(told(config), lines, JSON.stringify(config))
   t.end()
 })
 
@@ -48,7 +48,7 @@ t.test('files', t => {
     [file({ mode: 420 }), []],
     [file({ mode: 0o4755 }), []],
   ]
-  for (const [config, lines] of cases) t.same(told(config), lines, JSON.stringify(config))
+  for (const [config, lines] of cases) t.strictSame(told(config), lines, JSON.stringify(config))
   t.end()
 })
 
@@ -77,7 +77,7 @@ t.test('units', t => {
       ["error: 'a.service' is there already, in line 1"],
     ],
   ]
-  for (const [config, lines] of cases) t.same(told(config), lines, JSON.stringify(config))
+  for (const [config, lines] of cases) t.strictSame(told(config), lines, JSON.stringify(config))
   t.end()
 })
 
@@ -101,7 +101,7 @@ t.test('people and file systems', t => {
       ["error: '/dev/vdb' is there already, in line 1"],
     ],
   ]
-  for (const [config, lines] of cases) t.same(told(config), lines, JSON.stringify(config))
+  for (const [config, lines] of cases) t.strictSame(told(config), lines, JSON.stringify(config))
   t.end()
 })
 
@@ -114,8 +114,10 @@ t.test('what is wrong in another configuration is told at what names it', t => {
   )
   const child = '{"ignition": {"version": "3.4.0"},\n "storage": {"files": [{"path": "a"}]}}'
   const { plan, findings } = compileIgnition(parent, 'ignition', new Map([[url, Buffer.from(child)]]))
-  t.same(renderFindings(findings), ["line 7:6: error: https://h/child.ign, line 2:25: 'a' must begin with /"])
-  t.same(plan.steps, [])
+  t.strictSame(renderFindings(findings), [
+    "line 7:6: error: https://h/child.ign, line 2:25: 'a' must begin with /",
+  ])
+  t.strictSame(plan.steps, [])
   const good = '{"ignition": {"version": "3.0.0"},\n "storage": {"files": [{"path": "/a"}]}}'
   const { plan: whole } = compileIgnition(parent, 'ignition', new Map([[url, Buffer.from(good)]]))
   t.match(whole.steps, [{ path: '/a', origin: { path: 'storage.files[0] of https://h/child.ign', line: 2 } }])
@@ -128,6 +130,6 @@ t.test('each is right by itself, and all of them together are not', t => {
     ignition: { ...ignition, config: { merge: [{ source: 'http://h/c' }] } },
     storage: { links: [{ path: '/a', target: '/x' }] },
   }
-  t.same(told(parent, { 'http://h/c': child }), ['error: /a/b is below /a, which is a link here'])
+  t.strictSame(told(parent, { 'http://h/c': child }), ['error: /a/b is below /a, which is a link here'])
   t.end()
 })

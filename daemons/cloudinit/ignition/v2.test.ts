@@ -70,8 +70,8 @@ t.test('files', t => {
   ]
   for (const [config, lines, told] of cases) {
     const found = compiled(config)
-    t.same(found.lines, lines, JSON.stringify(config))
-    t.same(found.told, told)
+    t.strictSame(found.lines, lines, JSON.stringify(config))
+    t.strictSame(found.told, told)
   }
   t.match(compiled(files({ ...root, path: '/a', ...data('x') })).steps, [{ overwrite: true }])
   t.match(compiled(files({ ...root, path: '/a', overwrite: false, ...data('x') })).steps, [
@@ -96,8 +96,8 @@ t.test('file systems by name', t => {
       links: [{ filesystem: 'root', path: '/l', target: '/opt/x' }],
     },
   })
-  t.same(found.told, ['warning: create.force is wipeFilesystem in version 3'])
-  t.same(found.lines, [
+  t.strictSame(found.told, ['warning: create.force is wipeFilesystem in version 3'])
+  t.strictSame(found.lines, [
     'ext4 on /dev/vdb labelled D',
     'directory /var/lib/x',
     'directory /opt/x',
@@ -105,7 +105,7 @@ t.test('file systems by name', t => {
   ])
   t.match(found.steps[0], { wipe: true, options: ['-m', '1'] })
   const below = { filesystems: [{ name: 'data', mount: disk }], files: [{ filesystem: 'data', path: '/a' }] }
-  t.same(compiled({ storage: below }).told, [
+  t.strictSame(compiled({ storage: below }).told, [
     'error: not supported: a path on the file system "data": it is not mounted yet; write where it will be mounted',
   ])
   t.end()
@@ -131,8 +131,8 @@ t.test('units, and files of systemd-networkd', t => {
       ],
     },
   })
-  t.same(found.told, [])
-  t.same(found.lines, [
+  t.strictSame(found.told, [])
+  t.strictSame(found.lines, [
     'file /etc/systemd/network/00-eth0.network, 8 bytes',
     'file /etc/systemd/network/00-eth0.network.d/a.conf, 7 bytes',
     'unit a.service: enabled',
@@ -160,8 +160,12 @@ t.test('users', t => {
       groups: [{ name: 'ops', gid: 700 }],
     },
   })
-  t.same(found.told, [])
-  t.same(found.lines, ['group ops (700)', 'user core (1000) in docker', '1 key of core in set ignition'])
+  t.strictSame(found.told, [])
+  t.strictSame(found.lines, [
+    'group ops (700)',
+    'user core (1000) in docker',
+    '1 key of core in set ignition',
+  ])
   t.match(found.steps[1], { shell: '/bin/bash' })
   t.end()
 })
@@ -175,10 +179,10 @@ t.test('other configurations, also of version 3', t => {
   const warning =
     'warning: append is merge in version 3: what has the same path or name is one thing, and not two'
   const old = compiled(parent, { [source]: { ignition, ...files({ ...root, path: '/b' }) } })
-  t.same(old.lines, ['file /a, 1 byte', 'file /b, 0 bytes'])
-  t.same(old.told[0], warning)
+  t.strictSame(old.lines, ['file /a, 1 byte', 'file /b, 0 bytes'])
+  t.strictSame(old.told[0], warning)
   const young = { ignition: { version: '3.0.0' }, ...files({ path: '/b' }) }
-  t.same(compiled(parent, { [source]: young }).lines, ['file /a, 1 byte', 'file /b, empty if missing'])
+  t.strictSame(compiled(parent, { [source]: young }).lines, ['file /a, 1 byte', 'file /b, empty if missing'])
   t.end()
 })
 

@@ -21,7 +21,7 @@ const FULL = {
 
 t.test('all of it becomes steps', t => {
   const steps = metadataSteps(parseMetadata(JSON.stringify(FULL)))
-  t.same(
+  t.strictSame(
     steps.map(step => step.kind),
     ['hostname', 'keys', 'settings', 'settings', 'unit', 'unit'],
   )
@@ -55,8 +55,8 @@ LLMNR=no
       },
     ],
   })
-  t.same(metadataSteps(NO_METADATA), [])
-  t.same(parseMetadata('{}'), NO_METADATA)
+  t.strictSame(metadataSteps(NO_METADATA), [])
+  t.strictSame(parseMetadata('{}'), NO_METADATA)
   t.end()
 })
 
@@ -93,13 +93,13 @@ t.test('who the machine is counts before what the place of its user data says', 
     substitutes: { private_ipv4: '10.0.0.1' },
   }
   const place = { ...NO_METADATA, hostname: 'x', keys: ['a', 'b'], substitutes: { public_ipv4: '1.1.1.1' } }
-  t.same(joinMetadata(machine, place), {
+  t.strictSame(joinMetadata(machine, place), {
     hostname: 'core-01',
     keys: ['a', 'b'],
     substitutes: { private_ipv4: '10.0.0.1', public_ipv4: '1.1.1.1' },
     network: [],
   })
-  t.same(joinMetadata(machine, NO_METADATA), machine, 'a file says nothing of that')
-  t.same(joinMetadata(NO_METADATA, place), place)
+  t.strictSame(joinMetadata(machine, NO_METADATA), machine, 'a file says nothing of that')
+  t.strictSame(joinMetadata(NO_METADATA, place), place)
   t.end()
 })

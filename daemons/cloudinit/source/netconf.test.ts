@@ -3,7 +3,7 @@ import { convertInterfaces } from './netconf.ts'
 
 function files(text: string): Record<string, string> {
   const { files, problems } = convertInterfaces(text)
-  t.same(problems, [])
+  t.strictSame(problems, [])
   return Object.fromEntries(files.map(({ name, content }) => [name, content]))
 }
 
@@ -33,7 +33,7 @@ iface eth1 inet dhcp
 iface eth1 inet6 dhcp
     mtu 1400
 `
-  t.same(files(text), {
+  t.strictSame(files(text), {
     '00-eth0.network': `[Match]
 MACAddress=bc:76:4e:00:00:01
 
@@ -77,7 +77,7 @@ iface bond0.100 inet static
 iface vlan7 inet manual
     vlan_raw_device eth2
 `
-  t.same(files(text), {
+  t.strictSame(files(text), {
     '00-eth0.network': '[Match]\nName=eth0\n\n[Network]\nBond=bond0\n',
     '00-eth1.network': '[Match]\nMACAddress=02:00:00:00:00:02\n\n[Network]\nBond=bond0\n',
     '00-bond0.netdev':
@@ -131,7 +131,7 @@ iface eth5 inet static
 mapping eth0
 `
   const { files, problems } = convertInterfaces(text)
-  t.same(problems, [
+  t.strictSame(problems, [
     "line 14: must be 'iface NAME inet|inet6 METHOD'",
     "line 15: 'address' is in no block that is understood",
     "line 17: 'source' is not supported",
@@ -153,7 +153,7 @@ mapping eth0
     "line 21: bond-slaves 'a/b' is no name",
   ])
   t.ok(files.length > 0)
-  t.same(convertInterfaces(''), { files: [], problems: [] })
+  t.strictSame(convertInterfaces(''), { files: [], problems: [] })
   t.match(convertInterfaces('iface eth0 inet dhcp\n  mtu 15\\').problems, [/ends in a backslash/])
   t.match(convertInterfaces('iface e inet dhcp\n'.repeat(1001)).problems, [/line 1001: more than 1000/])
   t.end()

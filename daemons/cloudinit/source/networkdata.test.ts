@@ -45,7 +45,7 @@ t.test('a machine without DHCP, as Nova tells it', t => {
     ],
     services: [dns('10.255.250.40')],
   }
-  t.same(convert(data), {
+  t.strictSame(convert(data), {
     files: {
       '00-tapf7f00564-60.network': `[Match]
 MACAddress=fa:16:3e:60:32:83
@@ -93,7 +93,7 @@ t.test('a bond with a VLAN on it', t => {
       { type: 'ipv4', link: 'v', ip_address: '10.1.0.1/24' },
     ],
   }
-  t.same(convert(data), {
+  t.strictSame(convert(data), {
     files: {
       '00-vlan101.netdev':
         '[NetDev]\nName=vlan101\nKind=vlan\nMACAddress=a0:36:9f:00:00:09\n\n[VLAN]\nId=101\n',
@@ -135,7 +135,7 @@ t.test('what is wrong is told by its place, and the rest counts', t => {
     services: [dns('a\nb')],
   }
   const { files, problems } = convert(data)
-  t.same(problems, [
+  t.strictSame(problems, [
     'links[0]: has no id',
     'links[1]: has no ethernet_mac_address',
     'links[2]: vlan_id must be a number up to 4094',
@@ -147,10 +147,10 @@ t.test('what is wrong is told by its place, and the rest counts', t => {
     "networks[4]: link '' is not there",
   ])
   t.equal(files['00-ok.network'], `[Match]\nMACAddress=${mac}\n\n[Network]\nAddress=10.0.0.2/8\n`)
-  t.same(convertNetworkData('{'), {
+  t.strictSame(convertNetworkData('{'), {
     files: [],
     problems: ['is not valid JSON: line 1:2: a key in double quotes is wanted, not the end'],
   })
-  t.same(convertNetworkData('null'), { files: [], problems: [] })
+  t.strictSame(convertNetworkData('null'), { files: [], problems: [] })
   t.end()
 })

@@ -20,7 +20,7 @@ t.test('words of the command line, with quotes', t => {
     ['a "never closed b', ['a', 'never closed b']],
     ['a\0b', ['a', 'b']],
   ]
-  for (const [text, words] of cases) t.same(splitWords(text), words, JSON.stringify(text))
+  for (const [text, words] of cases) t.strictSame(splitWords(text), words, JSON.stringify(text))
   t.end()
 })
 
@@ -51,7 +51,8 @@ t.test('arguments of the command line, by all of their names', t => {
     ['ignition.firstboot', { firstBoot: true }],
     ['xcoreos.first_boot=1 other.config.url=http://a/', {}],
   ]
-  for (const [text, expected] of cases) t.same(parseCommandLine(text), { ...nothing, ...expected }, text)
+  for (const [text, expected] of cases)
+    t.strictSame(parseCommandLine(text), { ...nothing, ...expected }, text)
   t.end()
 })
 
@@ -64,7 +65,7 @@ t.test('consoles that log in by themselves', t => {
     ['coreos.autologin=../x coreos.autologin=tty1/y quiet', []],
   ]
   for (const [text, scopes] of cases)
-    t.same(
+    t.strictSame(
       autologinCredentials(parseCommandLine(text)),
       scopes.flatMap(scope => [
         { name: `${scope}agetty.autologin`, value: 'core' },
@@ -139,8 +140,8 @@ t.test('guestinfo: user data in each encoding', t => {
   )
   const packed = gzipSync(text).toString('base64')
   t.equal(data({ 'coreos.config.data': packed, 'coreos.config.data.encoding': 'gzip+base64' }), text)
-  t.same(readFrom({ 'coreos.config.url': ' http://a/ ' }).url, 'http://a/')
-  t.same(
+  t.strictSame(readFrom({ 'coreos.config.url': ' http://a/ ' }).url, 'http://a/')
+  t.strictSame(
     readFrom({ 'coreos.config.url': 'http://a/', 'orlop.config.data': 'x' }).url,
     undefined,
     'data first',
@@ -187,9 +188,9 @@ t.test('guestinfo: names and networks', t => {
     'interface.4.route.0.gateway': '10.0.0.1',
   })
   t.equal(found.hostname, 'core-01')
-  t.same(found.substitutes, { public_ipv4: '203.0.113.5', public_ipv6: '2001:db8::5' })
+  t.strictSame(found.substitutes, { public_ipv4: '203.0.113.5', public_ipv6: '2001:db8::5' })
   const files = found.interfaces.flatMap(networkFiles)
-  t.same(
+  t.strictSame(
     files.map(({ name }) => name),
     ['00-ens192.network', '00-005056aabbcc.network', '00-e4.network'],
   )
@@ -214,7 +215,7 @@ Gateway=203.0.113.2
     files[1]!.content,
     '[Match]\nMACAddress=00:50:56:aa:bb:cc\n\n[Network]\nDHCP=yes\nDNS=10.0.0.2\nDomains=example.com\n',
   )
-  t.same(found.problems, [
+  t.strictSame(found.problems, [
     "dns.server 'x' is no address",
     'interface.2 has neither name nor mac, and is left as it is',
     "interface.3.name 'a b' is no name of an interface",
@@ -226,7 +227,7 @@ Gateway=203.0.113.2
   ])
   const origin = { path: 'x', line: 0, column: 0 }
   t.match(networkSteps(files, origin)[0], { kind: 'unit', name: '00-ens192.network', runtime: true, origin })
-  t.same(readFrom({}), { substitutes: {}, interfaces: [], problems: [] })
+  t.strictSame(readFrom({}), { substitutes: {}, interfaces: [], problems: [] })
   t.end()
 })
 
@@ -248,7 +249,7 @@ t.test('an OVF environment', t => {
   <Entity oe:id="another"><PropertySection><Property oe:key="guestinfo.hostname" oe:value="another"/></PropertySection></Entity>
 </Environment>
 `
-  t.same(
+  t.strictSame(
     [...parseOvfEnvironment(text)],
     [
       ['guestinfo.hostname', 'core & AB"'],
@@ -282,8 +283,8 @@ t.test('an OVF environment', t => {
 
 t.test('meta_data.json of a config drive', t => {
   const parse = (value: unknown) => parseDriveMetadata(JSON.stringify(value))
-  t.same(parse({}), { keys: [] })
-  t.same(
+  t.strictSame(parse({}), { keys: [] })
+  t.strictSame(
     parse({
       uuid: 'x',
       hostname: 'a.novalocal',
@@ -292,7 +293,7 @@ t.test('meta_data.json of a config drive', t => {
     }),
     { hostname: 'a.novalocal', keys: ['ssh-rsa A', 'ssh-rsa B'], networkPath: 'openstack/content/0000' },
   )
-  t.same(parse({ hostname: null, public_keys: null, network_config: null }), { keys: [] })
+  t.strictSame(parse({ hostname: null, public_keys: null, network_config: null }), { keys: [] })
   const bad: [value: unknown, problem: RegExp][] = [
     [[], /the document must be an object/],
     [null, /the document must be an object/],
@@ -319,12 +320,12 @@ t.test('what a metadata service in the manner of EC2 is asked', t => {
     return { asked, ...step.value }
   }
   const nothing = { keys: [], substitutes: {}, network: [] }
-  t.same(ask({}), {
+  t.strictSame(ask({}), {
     asked: ['meta-data/public-keys', 'meta-data/hostname', 'meta-data/local-ipv4', 'meta-data/public-ipv4'],
     metadata: nothing,
     problems: [],
   })
-  t.same(
+  t.strictSame(
     ask({
       'meta-data/public-keys': '0=mine\n7=yours\nrubbish\n',
       'meta-data/public-keys/0/openssh-key': 'ssh-rsa A mine\n',

@@ -47,8 +47,8 @@ t.test('all sources at once are tried in the fixed order', t => {
     { vendor: 'VMware, Inc.' },
   )
   const { candidates, without } = placesToTry(all)
-  t.same(without, [])
-  t.same(
+  t.strictSame(without, [])
+  t.strictSame(
     candidates.map(({ source, kind, argument }) => [source, kind, argument]),
     [
       ['kernel command line', 'url', 'http://a/'],
@@ -62,11 +62,13 @@ t.test('all sources at once are tried in the fixed order', t => {
       ['metadata service', 'ec2', EC2_BASE],
     ],
   )
-  t.same(
+  t.strictSame(
     candidates.filter(needsNetwork).map(({ kind }) => kind),
     ['url', 'ec2'],
   )
-  t.same(OEM.places(all), [{ source: 'OEM', kind: 'file', argument: '/usr/share/oem/cloud-config.yml' }])
+  t.strictSame(OEM.places(all), [
+    { source: 'OEM', kind: 'file', argument: '/usr/share/oem/cloud-config.yml' },
+  ])
   t.end()
 })
 
@@ -102,7 +104,7 @@ t.test('when each source applies', t => {
     ['another cloud', facts('coreos.oem.id=gce'), []],
   ]
   for (const [name, known, expected] of cases) {
-    t.same(places(known), expected, name)
+    t.strictSame(places(known), expected, name)
     const { without, candidates } = placesToTry(known)
     const told = new Set([
       ...candidates.map(({ source }) => source),
@@ -123,22 +125,22 @@ function read(...words: string[]) {
 }
 
 t.test('flags name places', t => {
-  t.same(read(), [])
-  t.same(read('-from-file', 'a', '--from-url=http://b/', '-from-proc-cmdline'), [
+  t.strictSame(read(), [])
+  t.strictSame(read('-from-file', 'a', '--from-url=http://b/', '-from-proc-cmdline'), [
     { kind: 'file', argument: 'a' },
     { kind: 'url', argument: 'http://b/' },
     { kind: 'cmdline', argument: '' },
   ])
-  t.same(read('-from-configdrive=/m', '-from-waagent=/w', '-from-ec2-metadata=http://c/'), [
+  t.strictSame(read('-from-configdrive=/m', '-from-waagent=/w', '-from-ec2-metadata=http://c/'), [
     { kind: 'directory', argument: '/m' },
     { kind: 'ec2', argument: 'http://c/' },
     { kind: 'waagent', argument: '/w' },
   ])
-  t.same(read('-from-vmware-guestinfo', '-from-vmware-ovf-env', 'e', '-oem', 'vmware'), [
+  t.strictSame(read('-from-vmware-guestinfo', '-from-vmware-ovf-env', 'e', '-oem', 'vmware'), [
     { kind: 'ovf', argument: 'e' },
     { kind: 'guestinfo', argument: '' },
   ])
-  t.same(read('-oem=ec2-compat', '-convert-netconf=debian').length, 2)
+  t.strictSame(read('-oem=ec2-compat', '-convert-netconf=debian').length, 2)
   const bad: [words: string[], problem: RegExp][] = [
     [['-from-gce-metadata'], /-from-gce-metadata: not supported/],
     [['-from-digitalocean-metadata', 'http://a/'], /not supported/],
@@ -160,11 +162,11 @@ t.test('flags name places', t => {
 t.test('places that flags name are tried in the order of the list', t => {
   const known = facts('cloud-config-url=http://k/', [DRIVE], { isVirtual: false })
   const explicit = read('-oem=ec2-compat', '-from-proc-cmdline', '-from-url=http://u/', '-from-file=f')
-  t.same(
+  t.strictSame(
     explicitPlaces(explicit, known).candidates.map(({ source, kind }) => `${source}: ${kind}`),
     ['flag: file', 'flag: url', 'kernel command line: url', 'config drive: drive', 'flag: ec2'],
   )
-  t.same(explicitPlaces(read('-from-proc-cmdline'), facts('')), {
+  t.strictSame(explicitPlaces(read('-from-proc-cmdline'), facts('')), {
     candidates: [],
     without: ['cmdline: no cloud-config-url= or coreos.config.url='],
   })

@@ -48,9 +48,9 @@ t.test('cursors, also those of others', t => {
   }
   const text = `s=${at.seqnumId};i=1f;b=${at.bootId};m=0;t=8000000000000000;x=ffffffffffffffff`
   t.equal(formatCursor(at), text)
-  t.same(parseCursor(text), at)
-  t.same(parseCursor('t=10;q=anything'), { realtime: 16n }, 'an unknown part is passed over')
-  t.same(parseCursor(`m=1;b=${at.bootId}`), { bootId: at.bootId, monotonic: 1n })
+  t.strictSame(parseCursor(text), at)
+  t.strictSame(parseCursor('t=10;q=anything'), { realtime: 16n }, 'an unknown part is passed over')
+  t.strictSame(parseCursor(`m=1;b=${at.bootId}`), { bootId: at.bootId, monotonic: 1n })
   for (const none of [
     '',
     'x=1',
@@ -90,7 +90,7 @@ t.test('the export format, in pieces of any size', t => {
     const entries = []
     for (let at = 0; at < stream.length; at += size)
       entries.push(...parser.push(stream.subarray(at, at + size)))
-    t.same(
+    t.strictSame(
       entries.map(entry => entry.map(({ name, value }) => [name, value.toString('latin1')])),
       [fields, fields.slice(0, 1)].map(entry =>
         entry.map(({ name, value }) => [name, Buffer.from(value).toString('latin1')]),

@@ -80,7 +80,7 @@ t.test('JSON', t => {
     ['LESS', 'z'.repeat(4090)],
   ])
   const object = toJson(one)
-  t.same(Object.keys(object), [
+  t.strictSame(Object.keys(object), [
     '__CURSOR',
     '__REALTIME_TIMESTAMP',
     '__MONOTONIC_TIMESTAMP',
@@ -95,7 +95,7 @@ t.test('JSON', t => {
   t.match(object, { __CURSOR: CURSOR, __SEQNUM: '26', A: ['x', 'y\n'], B: [0, 200], LONG: null })
   t.equal(object['LESS'], 'z'.repeat(4090))
   t.equal(toJson(one, true)['LONG'], 'z'.repeat(4091))
-  for (const output of ['json', 'json-pretty'] as const) t.same(JSON.parse(show(output, one)), object)
+  for (const output of ['json', 'json-pretty'] as const) t.strictSame(JSON.parse(show(output, one)), object)
   t.match(show('json-sse', one), /^data: \{.*\}\n\n$/)
   t.match(show('json-seq', one), /^\u001e\{.*\}\n$/)
   t.ok(isOutput('json') && !isOutput('xml'))
@@ -109,7 +109,7 @@ t.test('export gives everything back', t => {
     ['B', Buffer.from([0, 200])],
   ]
   const [read] = new ExportParser().push(new Formatter('export').format(entry(fields)))
-  t.same(
+  t.strictSame(
     read?.map(({ name, value }) => [name, value.toString('latin1')]),
     [
       ['__CURSOR', CURSOR],
@@ -136,7 +136,7 @@ t.test('export gives everything back', t => {
 })
 
 t.test('text', t => {
-  t.same([0, 1023, 1024, 1536, 70_000, 1024 ** 2].map(formatBytes), [
+  t.strictSame([0, 1023, 1024, 1536, 70_000, 1024 ** 2].map(formatBytes), [
     '0B',
     '1023B',
     '1K',

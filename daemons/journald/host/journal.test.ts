@@ -30,11 +30,11 @@ t.test('a folder with machines, and what is no journal in it', async t => {
   }
   const journal = new Journal({ directory: folder, onProblem })
   t.equal((await all(journal)).length, 100)
-  t.same(problems.toSorted(), ['half.journal~ truncated', 'text.journal not-journal'])
+  t.strictSame(problems.toSorted(), ['half.journal~ truncated', 'text.journal not-journal'])
   t.equal((await all(new Journal({ directory: machine }))).length, 100)
-  t.same(await all(new Journal({ directory: join(folder, 'none') })), [])
+  t.strictSame(await all(new Journal({ directory: join(folder, 'none') })), [])
   problems.length = 0
-  t.same(await all(new Journal({ files: [join(folder, 'gone.journal')], onProblem })), [])
+  t.strictSame(await all(new Journal({ files: [join(folder, 'gone.journal')], onProblem })), [])
   t.equal(problems.length, 1)
 })
 
@@ -45,16 +45,20 @@ t.test('places', async t => {
     (await all(journal, options)).map(e => e.cursor)
   const wanted = entries.map(({ cursor }) => cursor)
   const { cursor } = entries[40]!
-  t.same(await cursorsOf({ from: { cursor } }), wanted.slice(40))
-  t.same(await cursorsOf({ from: { cursor, after: true } }), wanted.slice(41))
-  t.same(await cursorsOf({ from: { cursor }, direction: 'backward' }), wanted.slice(0, 41).toReversed())
-  t.same(await cursorsOf({ from: { last: 3 } }), wanted.slice(97))
-  t.same(await cursorsOf({ from: { last: 0 } }), [])
-  t.same(await cursorsOf({ from: { last: 500 } }), wanted)
-  t.same(await cursorsOf({ from: 'tail' }), [])
-  t.same(await cursorsOf({ from: 'head', direction: 'backward' }), [])
+  t.strictSame(await cursorsOf({ from: { cursor } }), wanted.slice(40))
+  t.strictSame(await cursorsOf({ from: { cursor, after: true } }), wanted.slice(41))
+  t.strictSame(await cursorsOf({ from: { cursor }, direction: 'backward' }), wanted.slice(0, 41).toReversed())
+  t.strictSame(await cursorsOf({ from: { last: 3 } }), wanted.slice(97))
+  t.strictSame(await cursorsOf({ from: { last: 0 } }), [])
+  t.strictSame(await cursorsOf({ from: { last: 500 } }), wanted)
+  t.strictSame(await cursorsOf({ from: 'tail' }), [])
+  t.strictSame(await cursorsOf({ from: 'head', direction: 'backward' }), [])
   const foreign = cursor.replace(/^s=\w+;i=\w+/, `s=${'f'.repeat(32)};i=1`)
-  t.same(await cursorsOf({ from: { cursor: foreign } }), wanted.slice(40), 'the cursor of another writer')
+  t.strictSame(
+    await cursorsOf({ from: { cursor: foreign } }),
+    wanted.slice(40),
+    'the cursor of another writer',
+  )
   const wrong: ReadOptions[] = [
     { from: { cursor: 'nonsense' } },
     { from: { last: -1 } },
@@ -74,7 +78,7 @@ t.test('following ends by the signal, and by leaving the loop', async t => {
   for await (const entry of journal.entries({ from: { last: 2 }, follow: true, signal: ending.signal }))
     got.push(entry)
   t.equal(got.length, 2)
-  t.same(await all(journal, { follow: true, signal: AbortSignal.abort() }), [])
+  t.strictSame(await all(journal, { follow: true, signal: AbortSignal.abort() }), [])
   for await (const _ of journal.entries({ follow: true })) break
   t.pass('the loop was left')
 })

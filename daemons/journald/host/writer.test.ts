@@ -61,7 +61,7 @@ t.test('the protocol', t => {
   t.equal(encodeMessage('<0>one\n\ntwo\0three  \n', 'warning').toString(), '<4><0>one\n<4>two\n<4>three\n')
   t.equal(encodeMessage('', 'info').length, 0)
   const long = encodeMessage('ü'.repeat(LINE_BYTES_MAX), 'debug').toString().split('\n')
-  t.same(
+  t.strictSame(
     long.map(line => Buffer.byteLength(line)),
     [LINE_BYTES_MAX + 3, LINE_BYTES_MAX + 3, 0],
     'no character is cut through',

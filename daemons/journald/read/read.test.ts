@@ -50,19 +50,19 @@ for (const name of NAMES) {
     const problems: string[] = []
     const all = await read([file], {}, problems)
     t.equal(all.length, 100)
-    t.same(
+    t.strictSame(
       all.map(({ seqnum }) => seqnum),
       all.map((_, index) => BigInt(index + 1)),
     )
     t.equal(all[5]?.text('BIG'), 'all the same '.repeat(1000), 'a field that is compressed')
-    t.same(cursors(await read([file], { direction: 'backward' })), cursors(all).toReversed())
+    t.strictSame(cursors(await read([file], { direction: 'backward' })), cursors(all).toReversed())
 
     const queries = ['_PID=1', '_PID=1 SHORT=3', 'SHORT=1 SHORT=2 _UID=0 + NUMBER=7', 'NUMBER=7', 'NONE=1']
     for (const words of queries) {
       const match = parseMatches(words.split(' '))!
       const wanted = cursors(all.filter(entry => isMatch(match, dataOf(entry))))
-      t.same(cursors(await read([file], { match })), wanted, words)
-      t.same(cursors(await read([file], { match, direction: 'backward' })), wanted.toReversed(), words)
+      t.strictSame(cursors(await read([file], { match })), wanted, words)
+      t.strictSame(cursors(await read([file], { match, direction: 'backward' })), wanted.toReversed(), words)
     }
     const big = parseMatches([`BIG=${'all the same '.repeat(1000)}`])
     t.equal((await read([file], { match: big })).length, 1, 'a query for a field that is compressed')
@@ -71,16 +71,16 @@ for (const name of NAMES) {
       const { realtime, bootId, monotonic, seqnum, seqnumId } = at
       const index = all.indexOf(at)
       for (const start of [{ realtime }, { bootId, monotonic }, { seqnum, seqnumId }]) {
-        t.same(cursors(await read([file], { start })), cursors(all.slice(index)))
+        t.strictSame(cursors(await read([file], { start })), cursors(all.slice(index)))
         const back = await read([file], { start, direction: 'backward' })
-        t.same(cursors(back), cursors(all.slice(0, index + 1)).toReversed())
+        t.strictSame(cursors(back), cursors(all.slice(0, index + 1)).toReversed())
       }
     }
     const afterFirstBoot = { bootId: BOOTS[0]!, monotonic: 2n ** 60n }
     t.equal((await read([file], { start: afterFirstBoot }))[0]?.bootId, BOOTS[1])
-    t.same(await read([file], { start: { realtime: 2n ** 62n } }), [])
+    t.strictSame(await read([file], { start: { realtime: 2n ** 62n } }), [])
     t.equal((await read([file], { start: { realtime: 0n } })).length, 100)
-    t.same(problems, [])
+    t.strictSame(problems, [])
   })
 }
 

@@ -14,7 +14,7 @@ t.test('one and two dashes, with and without an equals sign', t => {
     const { flags, rest } = parseFlags(SPECS, [...words, 'rest', '-force'])
     t.equal(flags.text('name'), 'x', words.join(' '))
     t.ok(flags.given('name') && flags.given('n'))
-    t.same(rest, ['rest', '-force'], 'flags end at the first other word')
+    t.strictSame(rest, ['rest', '-force'], 'flags end at the first other word')
     t.notOk(flags.on('force'))
   }
   t.end()
@@ -22,7 +22,7 @@ t.test('one and two dashes, with and without an equals sign', t => {
 
 t.test('what is not given has its default', t => {
   const { flags, rest } = parseFlags(SPECS, [])
-  t.same(rest, [])
+  t.strictSame(rest, [])
   t.equal(flags.text('name'), 'default')
   t.equal(flags.number('wait'), 2000)
   t.equal(flags.number('count'), 0)
@@ -33,7 +33,7 @@ t.test('what is not given has its default', t => {
 
 t.test('booleans take a value only after an equals sign', t => {
   t.equal(parseFlags(SPECS, ['-f=false', '-f=T']).flags.on('force'), true)
-  t.same(parseFlags(SPECS, ['-f', 'false']).rest, ['false'])
+  t.strictSame(parseFlags(SPECS, ['-f', 'false']).rest, ['false'])
   t.end()
 })
 
@@ -72,24 +72,24 @@ t.test('what breaks the syntax is told in the words of the Go flag package', t =
 })
 
 t.test('a dash alone is a word; two dashes end the flags', t => {
-  t.same(parseFlags(SPECS, ['-', '-f']).rest, ['-', '-f'])
-  t.same(parseFlags(SPECS, ['-f', '--', '-n', '--']).rest, ['-n', '--'])
+  t.strictSame(parseFlags(SPECS, ['-', '-f']).rest, ['-', '-f'])
+  t.strictSame(parseFlags(SPECS, ['-f', '--', '-n', '--']).rest, ['-n', '--'])
   t.end()
 })
 
 t.test('two names of one flag are noticed', t => {
-  t.same(parseFlags(SPECS, ['-n', 'a', '-name', 'b']).flags.twice(), ['n', 'name'])
+  t.strictSame(parseFlags(SPECS, ['-n', 'a', '-name', 'b']).flags.twice(), ['n', 'name'])
   t.equal(parseFlags(SPECS, ['-n', 'a', '-n', 'b']).flags.twice(), undefined)
   t.end()
 })
 
 t.test('flags may follow the words', t => {
-  t.same(flagsFirst(SPECS, ['k', '-n', 'x', 'v', '-f', '-5']), ['-n', 'x', '-f', 'k', 'v', '-5'])
-  t.same(flagsFirst(SPECS, ['-f', 'k', '-name=x', 'v']), ['-f', '-name=x', 'k', 'v'])
-  t.same(flagsFirst(SPECS, ['k', '-count', '-5', 'v']), ['-count', '-5', 'k', 'v'])
-  t.same(flagsFirst(SPECS, ['k', '--', '-f', 'v']), ['--', 'k', '-f', 'v'])
-  t.same(flagsFirst(SPECS, ['k', '-f', '--', '-f', 'v'], 'kept'), ['-f', 'k', '--', '-f', 'v'])
-  t.same(flagsFirst(SPECS, ['k', '-count']), ['-count', 'k'])
+  t.strictSame(flagsFirst(SPECS, ['k', '-n', 'x', 'v', '-f', '-5']), ['-n', 'x', '-f', 'k', 'v', '-5'])
+  t.strictSame(flagsFirst(SPECS, ['-f', 'k', '-name=x', 'v']), ['-f', '-name=x', 'k', 'v'])
+  t.strictSame(flagsFirst(SPECS, ['k', '-count', '-5', 'v']), ['-count', '-5', 'k', 'v'])
+  t.strictSame(flagsFirst(SPECS, ['k', '--', '-f', 'v']), ['--', 'k', '-f', 'v'])
+  t.strictSame(flagsFirst(SPECS, ['k', '-f', '--', '-f', 'v'], 'kept'), ['-f', 'k', '--', '-f', 'v'])
+  t.strictSame(flagsFirst(SPECS, ['k', '-count']), ['-count', 'k'])
   t.end()
 })
 

@@ -40,14 +40,14 @@ t.test('quotes and JSON as Go writes them', t => {
 })
 
 t.test('help', t => {
-  t.same(
+  t.strictSame(
     columns([
       ['a', 'one'],
       ['long', 'two'],
     ]),
     ['   a     one', '   long  two'],
   )
-  t.same(
+  t.strictSame(
     describeFlags([
       { names: ['output', 'o'], type: 'string', usage: 'format', default: 'simple' },
       { names: ['ttl'], type: 'int', usage: 'seconds' },

@@ -31,7 +31,7 @@ t.test('a call as it stands on the wire', t => {
   // From the example in the specification's text and dbus-monitor: header of 128 bytes, no body.
   t.equal(bytes.subarray(0, 16).toString('hex'), '6c01000100000000010000006d000000')
   t.equal(bytes.length, 128)
-  t.same(decodeMessage(bytes), message)
+  t.strictSame(decodeMessage(bytes), message)
   t.equal(messageLength(bytes.subarray(0, 15)), undefined)
   t.equal(messageLength(bytes.subarray(0, 16)), 128)
   t.end()
@@ -70,7 +70,7 @@ t.test('what is written is read', t => {
       body,
     }
     const bytes = encodeMessage(message)
-    t.same(decodeMessage(bytes), message, signature)
+    t.strictSame(decodeMessage(bytes), message, signature)
     // A truncated or changed message is rejected or decodes differently. It never hangs or fails in another way.
     const broken = Buffer.from(bytes)
     const at = 16 + random(bytes.length - 16)
@@ -86,8 +86,8 @@ t.test('what is written is read', t => {
 })
 
 t.test('big endian, and what is refused', t => {
-  t.same(new Reader(Buffer.from('00000003616263000000', 'hex'), false).values('s'), ['abc'])
-  t.same(new Reader(Buffer.from('0001', 'hex'), false).values('q'), [1])
+  t.strictSame(new Reader(Buffer.from('00000003616263000000', 'hex'), false).values('s'), ['abc'])
+  t.strictSame(new Reader(Buffer.from('0001', 'hex'), false).values('q'), [1])
   for (const signature of ['z', 'a', '(', '()', 'a{vs}', 'a{s', '(i', `${'a'.repeat(40)}i`])
     t.throws(() => parseSignature(signature), DBusFormatError, signature)
   for (const [signature, hex] of [
@@ -111,15 +111,17 @@ t.test('big endian, and what is refused', t => {
 })
 
 t.test('addresses', t => {
-  t.same(parseAddress('unix:path=/run/a%20b,guid=1;tcp:host=x;unix:abstract=/tmp/y'), [
+  t.strictSame(parseAddress('unix:path=/run/a%20b,guid=1;tcp:host=x;unix:abstract=/tmp/y'), [
     '/run/a b',
     '\0/tmp/y',
   ])
-  t.same(
+  t.strictSame(
     busPlaces({}, 0, false).map(({ path }) => path),
     ['/run/dbus/system_bus_socket', '/var/run/dbus/system_bus_socket', '/run/systemd/private'],
   )
-  t.same(busPlaces({ DBUS_SYSTEM_BUS_ADDRESS: 'unix:path=/x' }, 5, false), [{ path: '/x', isPeer: false }])
+  t.strictSame(busPlaces({ DBUS_SYSTEM_BUS_ADDRESS: 'unix:path=/x' }, 5, false), [
+    { path: '/x', isPeer: false },
+  ])
   t.equal(busPlaces({ XDG_RUNTIME_DIR: '/r' }, 5, true)[0]?.path, '/r/bus')
   t.end()
 })

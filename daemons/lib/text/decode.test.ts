@@ -25,10 +25,10 @@ t.test('the same text, however it was saved', t => {
     ['UTF-16 without a mark', utf16(TEXT)],
     ['UTF-16 without a mark, big end first', utf16(TEXT, true)],
   ]
-  for (const [name, bytes] of forms) t.same(decodeText(bytes), { text: TEXT }, name)
-  t.same(decodeText(new Uint8Array()), { text: '' })
-  t.same(decodeText(Buffer.from('a\rb\n')), { text: 'a\rb\n' }, 'a return within a line stays')
-  t.same(decodeText(Buffer.from('a\r\nb\r')), { text: 'a\nb\n' }, 'half a line end at the end')
+  for (const [name, bytes] of forms) t.strictSame(decodeText(bytes), { text: TEXT }, name)
+  t.strictSame(decodeText(new Uint8Array()), { text: '' })
+  t.strictSame(decodeText(Buffer.from('a\rb\n')), { text: 'a\rb\n' }, 'a return within a line stays')
+  t.strictSame(decodeText(Buffer.from('a\r\nb\r')), { text: 'a\nb\n' }, 'half a line end at the end')
   t.end()
 })
 

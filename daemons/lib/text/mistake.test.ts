@@ -14,7 +14,7 @@ t.test('mistakes in YAML as whoever wrote them understands them', t => {
   ]
   for (const [text, message, offset] of cases) {
     const [error] = parseDocument(text, { prettyErrors: false }).errors
-    t.same(describeMistake(error!, text), { message, offset }, text)
+    t.strictSame(describeMistake(error!, text), { message, offset }, text)
   }
   t.end()
 })

@@ -115,8 +115,8 @@ t.test('a whole plan, and again: the second time nothing is touched', async t =>
     { kind: 'group', origin, name: 'ops', system: false, present: true },
     { kind: 'hostname', origin, name: 'core-01' },
   ]
-  t.same(await world.apply(steps), { changed: 12, unchanged: 0, failures: [] })
-  t.same(world.ran, [
+  t.strictSame(await world.apply(steps), { changed: 12, unchanged: 0, failures: [] })
+  t.strictSame(world.ran, [
     'systemctl daemon-reload',
     'systemctl is-active --quiet systemd-networkd.service',
     'systemctl --no-block restart systemd-networkd.service',
@@ -147,10 +147,10 @@ t.test('a whole plan, and again: the second time nothing is touched', async t =>
   const before = (await lstat(at('/opt/bin/tool'))).mtimeMs
   world.ran.length = 0
   world.logged.length = 0
-  t.same(await world.apply(steps), { changed: 0, unchanged: 12, failures: [] })
+  t.strictSame(await world.apply(steps), { changed: 0, unchanged: 12, failures: [] })
   t.equal((await lstat(at('/opt/bin/tool'))).mtimeMs, before)
-  t.same(world.logged, [])
-  t.same(world.ran, [
+  t.strictSame(world.logged, [])
+  t.strictSame(world.ran, [
     'systemctl --no-block start a.service b.service',
     'systemctl --no-block restart c.service',
   ])
@@ -227,7 +227,7 @@ t.test('files by the rules of Ignition', async t => {
     await world.apply([file('/log', undefined, { append: [inline('two\n'), inline('three\n')] })])
   t.equal(await world.text('/log'), 'one\ntwo\n# three\nthree\n', 'a part is appended once')
   t.equal(await world.text('/empty'), '')
-  t.same(
+  t.strictSame(
     (await world.apply([file('/a', 'same', { overwrite: false })])).failures,
     [],
     'the same content is no conflict',
@@ -246,7 +246,7 @@ t.test('units: masks, enabling, starting what is new', async t => {
   await world.put('/usr/lib/systemd/system/side.socket', '[Install]\nWantedBy=sockets.target\n')
   const at = (path: string) => join(world.target.root, path)
   const first = await world.apply([unit('t@1.service', { enable: true })], { startEnabled: true })
-  t.same(first.failures, [])
+  t.strictSame(first.failures, [])
   t.equal(
     await readlink(at('/etc/systemd/system/multi-user.target.wants/t@1.service')),
     '/usr/lib/systemd/system/t@.service',
@@ -255,7 +255,7 @@ t.test('units: masks, enabling, starting what is new', async t => {
     await readlink(at('/etc/systemd/system/sockets.target.wants/side.socket')),
     '/usr/lib/systemd/system/side.socket',
   )
-  t.same(world.ran, ['systemctl daemon-reload', 'systemctl --no-block start t@1.service'])
+  t.strictSame(world.ran, ['systemctl daemon-reload', 'systemctl --no-block start t@1.service'])
   await world.apply([unit('t@1.service', { enable: false })])
   await t.rejects(lstat(at('/etc/systemd/system/multi-user.target.wants/t@1.service')))
   await world.apply([unit('m.service', { mask: true })])
@@ -294,7 +294,7 @@ t.test('file systems', async t => {
   }
   world.answers.set(probe, { status: 2, stdout: '', stderr: '' })
   t.equal((await world.apply([step])).changed, 1)
-  t.same(world.ran, [probe, 'mkfs.ext4 -F -L DATA /dev/vdb'])
+  t.strictSame(world.ran, [probe, 'mkfs.ext4 -F -L DATA /dev/vdb'])
   world.answers.set(probe, { status: 0, stdout: 'DEVNAME=/dev/vdb\nLABEL=DATA\nTYPE=ext4\n', stderr: '' })
   t.equal((await world.apply([step])).unchanged, 1)
   world.answers.set(probe, { status: 0, stdout: 'LABEL=OTHER\nTYPE=xfs\n', stderr: '' })

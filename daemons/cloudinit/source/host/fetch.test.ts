@@ -147,7 +147,7 @@ t.test('https, and never from it to http', async t => {
   await t.rejects(get(url, { log: line => lines.push(line) }), {
     message: /: its certificate is not taken: .*; is the address right/,
   })
-  t.same(lines, [], 'which is final: it is not asked again')
+  t.strictSame(lines, [], 'which is final: it is not asked again')
 })
 
 t.test('too much', async t => {

@@ -77,7 +77,7 @@ function mounts(
 
 t.test('an empty machine has none, and says of each source why', async t => {
   const { main, oem, machine, failures, waitsFor, logged } = await find(t, {})
-  t.same([main, oem, machine, waitsFor, failures], [undefined, undefined, undefined, undefined, []])
+  t.strictSame([main, oem, machine, waitsFor, failures], [undefined, undefined, undefined, undefined, []])
   t.equal(logged.length, 9)
   t.match(
     logged.join('\n'),
@@ -117,7 +117,8 @@ t.test('the first source with user data wins, and no metadata of another is mixe
   t.equal(found.machine, undefined, 'it is in main')
   await put(root, { [OURS]: '', [firmwarePath('opt/com.coreos/config')]: 'coreos' })
   found = await find(t, {}, { root })
-  t.match(found, { main: { source: 'installed user_data', metadata: { keys: [], hostname: undefined } } })
+  t.equal(found.main?.source, 'installed user_data')
+  t.strictSame(found.main?.metadata, { keys: [], substitutes: {}, network: [] })
   t.equal(found.machine?.hostname, 'core-01', 'what the machine is called is not lost')
   t.ok(
     found.logged.includes('fw_cfg: fw_cfg opt/io.orlop/config: no user data'),
@@ -133,17 +134,17 @@ t.test('metadata alone, and bad metadata', async t => {
     metadata: { substitutes: { private_ipv4: '10.0.0.1' }, keys: ['ssh-rsa A'] },
   })
   const bad = await find(t, { [METADATA]: '{"hostnam":"x"}', [OURS]: 'ours' })
-  t.same(bad.failures, ["fw_cfg: metadata: unknown key 'hostnam'; did you mean 'hostname'?"])
+  t.strictSame(bad.failures, ["fw_cfg: metadata: unknown key 'hostnam'; did you mean 'hostname'?"])
   t.equal(text(bad), 'ours', 'the user data counts')
   const elsewhere = await find(t, {
     [METADATA]: '{"hostnam":"x"}',
     '/proc/cmdline': 'cloud-config-url=http://a/',
   })
-  t.same(elsewhere.failures, bad.failures, 'also when the search ends before it')
+  t.strictSame(elsewhere.failures, bad.failures, 'also when the search ends before it')
   const twice = await find(t, { [METADATA]: '{"hostnam":"x"}', [INSTALLED]: 'installed' })
-  t.same(twice.failures, bad.failures, 'and once only')
+  t.strictSame(twice.failures, bad.failures, 'and once only')
   const long = await find(t, { [OURS]: Buffer.alloc(16 * 1024 * 1024 + 1), [INSTALLED]: 'installed' })
-  t.same(long.failures, ['fw_cfg: fw_cfg opt/io.orlop/config: is longer than 16777216 bytes'])
+  t.strictSame(long.failures, ['fw_cfg: fw_cfg opt/io.orlop/config: is longer than 16777216 bytes'])
   t.equal(long.main, undefined, 'what comes after it was meant to be overruled')
 })
 
@@ -161,13 +162,13 @@ t.test('the kernel command line: at once, when there is a network, and when it f
   t.equal(early.waitsFor, `kernel command line: ${url}/cc?mac=1`)
   const late = await find(t, line('/cc?mac=1'), { network: true })
   t.equal(text(late), '#cloud-config\n')
+  t.strictSame(late.failures, [])
   t.match(late, {
     waitsFor: undefined,
-    failures: [],
     main: { source: 'kernel command line', place: `${url}/cc?mac=1` },
   })
   const missing = await find(t, line('/none'), { network: true })
-  t.same(missing.failures, [`kernel command line: ${url}/none: the server answers 404`])
+  t.strictSame(missing.failures, [`kernel command line: ${url}/none: the server answers 404`])
   t.equal(missing.main, undefined)
   const oem = await find(t, {
     '/proc/cmdline': 'coreos.config.url=oem:///a.ign',
@@ -195,7 +196,7 @@ t.test('a config drive is mounted, read and unmounted', async t => {
   const drive = { [DRIVE_USER_DATA]: 'drive', [DRIVE_METADATA]: META, 'openstack/content/0000': INTERFACES }
   const run = mounts(root, drive, ran)
   const found = await find(t, { [DRIVE]: '', ...VIRTUAL }, { root, run })
-  t.same(ran, [
+  t.strictSame(ran, [
     `mount -t iso9660,udf,vfat -o ro,nosuid,nodev,noexec ${DRIVE} ${MOUNT_POINT}`,
     `umount ${MOUNT_POINT}`,
   ])
@@ -205,7 +206,9 @@ t.test('a config drive is mounted, read and unmounted', async t => {
     metadata: { hostname: 'drive-01', keys: ['ssh-rsa A'] },
     networkFiles: [{ name: '00-eth0.network', content: /Address=10.0.0.5\/24/ }],
   })
-  t.same(found.failures, ["config drive: openstack/content/0000: line 3: 'bridge-ports' is not supported"])
+  t.strictSame(found.failures, [
+    "config drive: openstack/content/0000: line 3: 'bridge-ports' is not supported",
+  ])
   const busy = mounts(root, drive, ran, program =>
     program === 'umount' ? { status: 32, stdout: '', stderr: 'busy' } : undefined,
   )
@@ -222,7 +225,7 @@ t.test('a config drive of OpenStack, without the old form of the network', async
   const drive = { [DRIVE_METADATA]: '{"hostname":"vm"}', [DRIVE_NETWORK]: JSON.stringify(network) }
   const found = await find(t, { [DRIVE]: '', ...VIRTUAL }, { root, run: mounts(root, drive, []) })
   t.match(found.main?.networkFiles, [{ name: '00-tap1.network', content: /Address=10.0.0.6\/24/ }])
-  t.same(found.failures, [`config drive: ${DRIVE_NETWORK}: networks[1]: link '' is not there`])
+  t.strictSame(found.failures, [`config drive: ${DRIVE_NETWORK}: networks[1]: link '' is not there`])
 })
 
 t.test('a share, a drive that is no drive, and one that is forbidden', async t => {
@@ -247,7 +250,7 @@ t.test('a share, a drive that is no drive, and one that is forbidden', async t =
     { [DRIVE]: '', ...VIRTUAL },
     { root: t.testdir({}), run: () => new Promise(() => undefined), localMs: 20 },
   )
-  t.same(stuck.failures, ['config drive: does not answer within 0.02 s'])
+  t.strictSame(stuck.failures, ['config drive: does not answer within 0.02 s'])
   const forbidden = await find(
     t,
     { '/proc/cmdline': 'coreos.configdrive=0', [INSTALLED]: 'installed' },
@@ -267,7 +270,7 @@ t.test('rubbish on a config drive is told, and what is good of it counts', async
     return await find(t, {}, { root: '/nonexistent', explicit: [{ kind: 'directory', argument: folder }] })
   }
   const noJson = await look({ [DRIVE_USER_DATA]: 'x', [DRIVE_METADATA]: '{' })
-  t.same(noJson.failures, [
+  t.strictSame(noJson.failures, [
     'meta_data.json: is not valid JSON: line 1:2: a key in double quotes is wanted, not the end',
   ])
   const noText = await look({ [DRIVE_METADATA]: Buffer.alloc(100, 0xff) })
@@ -329,7 +332,7 @@ t.test('guestinfo by a program of VMware, or why not', async t => {
   const broken = await find(t, files, {
     run: guestinfo({ 'coreos.config.data': '?', 'coreos.config.data.encoding': 'base64' }),
   })
-  t.same(broken.failures, ['guestinfo: guestinfo: coreos.config.data is no base64'])
+  t.strictSame(broken.failures, ['guestinfo: guestinfo: coreos.config.data is no base64'])
   const failing: Runner = async () => ({
     status: 255,
     stdout: '',
@@ -338,7 +341,7 @@ t.test('guestinfo by a program of VMware, or why not', async t => {
   t.match((await find(t, files, { run: failing })).failures, [/vmtoolsd: Failed sending message/])
   const without = await find(t, VMWARE, { root: t.testdir({}) })
   t.match(without.logged.join('\n'), /guestinfo: neither .* is there to read it/)
-  t.same(without.failures, [], 'that is no failure')
+  t.strictSame(without.failures, [], 'that is no failure')
   const explicit: SearchOptions['explicit'] = [{ kind: 'guestinfo', argument: '' }]
   t.match((await find(t, {}, { root: t.testdir({}), explicit })).failures, [
     /neither .*; use an OVF environment/,
@@ -391,7 +394,8 @@ t.test('a metadata service in the manner of EC2', async t => {
     wantsToken = wants
     const found = await find(t, {}, { root, explicit, network: true })
     t.equal(text(found), '#cloud-config\n')
-    t.match(found, { failures: [], main: { metadata: expected } }, `token: ${wants}`)
+    t.strictSame(found.failures, [])
+    t.match(found, { main: { metadata: expected } }, `token: ${wants}`)
   }
   delete answers['user-data']
   t.match((await find(t, {}, { root, explicit, network: true })).main, {
@@ -420,9 +424,10 @@ t.test('files and folders that flags name', async t => {
   })
   t.match(await look('file', folder), { main: undefined, failures: [/is no regular file/] })
   t.match(await look('file', '/dev/zero'), { main: undefined, failures: [/is no regular file/] })
-  t.match(await look('file', join(folder, 'empty')), { main: undefined, failures: [] })
+  const empty = await look('file', join(folder, 'empty'))
+  t.strictSame([empty.main, empty.failures], [undefined, []])
   const none = await find(t, {}, { explicit: [{ kind: 'cmdline', argument: '' }] })
-  t.same(none.failures, ['cmdline: no cloud-config-url= or coreos.config.url='])
+  t.strictSame(none.failures, ['cmdline: no cloud-config-url= or coreos.config.url='])
 })
 
 t.test('what is known of a machine', async t => {
@@ -434,12 +439,12 @@ t.test('what is known of a machine', async t => {
     [`${DMI}/product_name`]: 'PowerEdge\n',
     [INSTALLED]: 'x',
   })
+  t.strictSame((await gatherFacts(root)).shares, [])
   t.match(await gatherFacts(root), {
     commandLine: { oemId: 'x' },
     vendor: 'Dell Inc.',
     product: 'PowerEdge',
     isVirtual: false,
-    shares: [],
     paths: new Set([INSTALLED]),
   })
   await put(root, { '/sys/hypervisor/type': 'xen\n' })
