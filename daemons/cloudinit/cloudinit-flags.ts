@@ -3,34 +3,28 @@ import { describeFlags } from '#lib/cli/help.ts'
 import { readSourceFlags, SOURCE_FLAGS } from './source/flags.ts'
 import type { Explicit } from './source/source.ts'
 
-/** `Mode` selects the action to take on a configuration. */
 export type Mode = 'apply' | 'validate' | 'dry-run' | 'convert'
 
-/** `Settings` holds the parsed command line. */
 export interface Settings {
   mode: Mode
   /** The places that flags name. If empty, the program searches the machine's sources. */
   explicit: Explicit[]
-  /** `input` says whether it is read from the standard input. */
+  /** Read the configuration from standard input. */
   input: boolean
   /** The boot stage: before the network is up, or after. Undefined when run by hand. */
   boot: 'local' | 'network' | undefined
-  /** The language that it is converted to. */
   convert: 'ignition' | 'butane' | undefined
   /** The folder whose files a Butane configuration may name. */
   filesFolder: string | undefined
-  /** The folder for the program's state. */
   workspace: string
-  /** The name of the set of keys of user data. */
   sshKeyName: string
-  /** `ignoreFailure` says whether a failure does not show in the status. */
+  /** Exit with 0 even after a failure. */
   ignoreFailure: boolean
   json: boolean
   /** Lines about words of the command line that have no effect. */
   warnings?: string[]
 }
 
-/** `Call` says whether to run, or to print the help or the version. */
 export type Call = { kind: 'run'; settings: Settings } | { kind: 'help' } | { kind: 'version' }
 
 const FLAGS: readonly FlagSpec[] = [

@@ -15,14 +15,13 @@ import type { Plan } from './plan/plan.ts'
 import type { Finding, Format } from './plan/report.ts'
 import { inOneLine } from './source/shown.ts'
 
-/** A configuration, whatever its language, after it was read. */
 export interface Compiled extends Pick<CompiledCloudConfig, 'keyHolders' | 'preservesHostname'> {
   format: Format
   plan: Plan
   findings: Finding[]
   /** Values that are valid and have no effect, such as empty ones. They are shown, and fail no validation. */
   notes?: Finding[]
-  /** `once` limits the configuration to the first start. */
+  /** Apply the configuration at the first boot only. */
   once: boolean
   /** Further configurations that it consists of (Ignition's merge and replace). */
   references: Reference[]

@@ -8,7 +8,6 @@ export interface AppliedState {
 /** Configurations of a machine change rarely; those of long ago are forgotten first. */
 const ONCE_MAX = 100
 
-/** Nothing was applied yet. */
 export const NO_STATE: AppliedState = { version: 1, once: [] }
 
 /** `parseState` treats a damaged state as empty. At worst, a configuration is then applied again. */

@@ -2,7 +2,6 @@ import { FlagError, type FlagSpec, parseFlags } from '#lib/cli/flags.ts'
 import { describeFlags } from '#lib/cli/help.ts'
 import { UserError } from '#lib/errors.ts'
 
-/** `Settings` configures the discovery service. */
 export interface Settings {
   listen: { host: string; port: number }
   /** The base URL that `/new` puts before a token, without a trailing slash. */

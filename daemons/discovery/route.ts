@@ -1,6 +1,5 @@
 import { nearest } from '#lib/text/nearest.ts'
 
-/** `Route` says where a request goes. */
 export type Route =
   | { kind: 'root' | 'health' | 'robots' }
   | { kind: 'new'; size: string }

@@ -13,7 +13,6 @@ export class UserError extends Error {
   }
 }
 
-/** Messages for the system errors that a user meets and can act on. */
 const SYSTEM_ERRORS: Record<string, string> = {
   ENOSPC: 'no space left on the device',
   EDQUOT: 'the disk quota is used up',

@@ -12,7 +12,6 @@ import { UserError } from './errors.ts'
  *   wal.beforeSync=2*sleep(10);snap.afterRename=kill
  */
 
-/** `FailpointAction` describes the effect of an armed failpoint. */
 export interface FailpointAction {
   type: 'kill' | 'exit' | 'sleep' | 'throw'
   /** Status of `exit`, milliseconds of `sleep`. */

@@ -9,7 +9,6 @@ export interface Progress {
   note(line: string): void
 }
 
-/** A piece of work under way. */
 export interface Task {
   /** Adds to what is done, in the task's unit. */
   advance(amount: number): void

@@ -1,7 +1,6 @@
 import { OUTPUT_BYTES_MAX, type Part } from './parts.ts'
 import { HIDDEN, redact, redactQuoted } from './redact.ts'
 
-/** The result of a command. */
 export interface Ran {
   stdout: string
   stderr: string

@@ -4,7 +4,6 @@ import { deviceLines } from './devices.ts'
 import { journalCommand, journalLines } from './journal.ts'
 import { HIDDEN, redactArguments, redactKernel, redactQuoted } from './redact.ts'
 
-/** One command whose output goes into a file of the bundle. */
 export interface Part {
   file: string
   command: readonly string[]
@@ -12,7 +11,6 @@ export interface Part {
   title?: string
   /** The command runs only while this unit is active, because asking would start it. */
   unit?: string
-  /** Picks from the lines of the output. */
   take?: (lines: string[]) => string[]
   /** The bound on the output, where it is not `OUTPUT_BYTES_MAX`. */
   bytesMax?: number

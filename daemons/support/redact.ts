@@ -2,7 +2,7 @@
 
 import { printable } from '#lib/printable.ts'
 
-/** `HIDDEN` stands in the bundle where text was removed. */
+/** Marks removed text in the bundle. */
 export const HIDDEN = '[hidden]'
 /** Longer lines are cut before any pattern runs on them, which bounds the cost of a line. */
 const LINE_LENGTH_MAX = 2000

@@ -9,14 +9,13 @@ export interface AccountTexts {
   gshadow: string
 }
 
-/** The home directory to create for a new account. */
 export interface Home {
   path: string
   uid: number
   gid: number
 }
 
-/** Numbers that `useradd` takes by itself: accounts of people upwards, of the system downwards (login.defs(5)). */
+/** The ranges of `useradd`: regular accounts count up, system accounts count down (login.defs(5)). */
 const PEOPLE_MIN = 1000
 const PEOPLE_MAX = 60_000
 const SYSTEM_MIN = 101

@@ -2,7 +2,7 @@ import { posix } from 'node:path'
 import { escapePath } from '../ignition/steps.ts'
 import { plainPath } from '../plan/places.ts'
 
-/** `Concerns` lists what had read its files before a configuration wrote them. */
+/** The parts of the system that had read their files before a configuration changed them. */
 export interface Concerns {
   hostname: boolean
   /** systemd itself: units, generators, its own settings, the locale, fstab. */

@@ -1,4 +1,3 @@
-/** A line `NAME=value`. */
 export interface Setting {
   name: string
   value: string

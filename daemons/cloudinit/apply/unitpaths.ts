@@ -13,7 +13,6 @@ export function unitFolder({ name, runtime }: Pick<UnitStep, 'name' | 'runtime'>
   return `${runtime ? '/run' : '/etc'}/systemd/${isNetworkUnit(name) ? 'network' : 'system'}`
 }
 
-/** A symbolic link that enabling a unit makes. */
 export interface UnitLink {
   path: string
   target: string

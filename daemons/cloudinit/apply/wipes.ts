@@ -10,7 +10,6 @@ export interface Held {
   uuid?: string
 }
 
-/** `Wipe` records that the wipe of an entry has acted. */
 export interface Wipe extends Pick<FilesystemStep, 'device' | 'format' | 'label' | 'uuid' | 'options'> {
   /** The UUID of the resulting file system, which identifies the disk under any name. */
   filesystem?: string

@@ -5,7 +5,6 @@ import { mapAt, Part, resourceAt, textAt, withKeys, withoutKeys } from '../ignit
 import type { Origin } from '../plan/plan.ts'
 import { type Finding, findingOf } from '../plan/report.ts'
 
-/** `Local` describes a file, directory or link beside a configuration. */
 export type Local =
   | { kind: 'file'; bytes: Uint8Array; isExecutable: boolean }
   /** A directory lists the names of its entries. */
@@ -15,9 +14,7 @@ export type Local =
 /** `Locals` reads a path without `..` below the files folder. It returns undefined if the path does not exist. */
 export type Locals = (path: string) => Local | undefined
 
-/** The limit on the entries of all trees in a configuration. */
 export const TREE_ENTRIES_MAX = 10_000
-/** The limit on the total size of the embedded files. */
 export const LOCAL_BYTES_MAX = 64 * 1024 * 1024
 const DEPTH_MAX = 64
 const EXECUTABLE = '0755'

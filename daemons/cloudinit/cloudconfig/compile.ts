@@ -14,12 +14,10 @@ import { missingFinding, substitute } from './substitute.ts'
 import { compileUnits } from './units.ts'
 import { View } from './view.ts'
 
-/** `CloudConfigOptions` holds the inputs for compiling a cloud-config, other than its text. */
 export interface CloudConfigOptions {
   substitutes: Substitutes
-  /** `tellMissing` says whether to warn when an address or the name of this machine is unknown. */
+  /** Whether to warn when an address or the name of this machine is unknown. */
   tellMissing?: boolean
-  /** Name of the set of keys. */
   sshKeyName?: string
   /** The hostname from the platform. The cloud-config's overrides it. */
   hostname?: string
@@ -27,16 +25,15 @@ export interface CloudConfigOptions {
   keys?: readonly string[]
 }
 
-/** `CompiledCloudConfig` holds the plan and the findings of a cloud-config. */
 export interface CompiledCloudConfig {
   /** Not to be applied when there is an error among the findings. */
   plan: Plan
   findings: Finding[]
   /** Values that are valid and have no effect. */
   notes?: Finding[]
-  /** `once` limits the configuration to the first start. */
+  /** Apply the configuration at the first boot only. */
   once: boolean
-  /** If it speaks of the default user, as Proxmox's does: the accounts whose keys are exactly those that it lists. */
+  /** Set if the configuration names the default user, as Proxmox does: the accounts that get exactly the listed keys. */
   keyHolders?: string[]
   /** Set if the platform must not set the hostname either. */
   preservesHostname?: true

@@ -19,7 +19,7 @@ import { type Finding, findingOf, type Severity } from '../plan/report.ts'
 export interface Text {
   kind: 'text'
   text: string
-  /** `quoted` says whether the scalar is quoted or a block, and so is text whatever it looks like. */
+  /** Whether the scalar is quoted or a block, and so is text whatever it looks like. */
   quoted: boolean
   /** The position of the first line of a literal block (`|`), so that findings can point into the block. */
   block?: { line: number; column: number }
@@ -28,7 +28,6 @@ export interface Text {
   origin: Origin
 }
 
-/** A value of the document with its place. */
 export type Value =
   | Text
   | { kind: 'list'; items: Value[]; origin: Origin }

@@ -24,10 +24,9 @@ const CONTAINER_LINUX_KEY =
 const CLOUD_CONFIG_KEY =
   /^(['"]?)(hostname|ssh[-_]authorized[-_]keys|users|write[-_]files|manage[-_]etc[-_]hosts|coreos)\1[ \t]*:/m
 
-/** `Sniffed` holds user data and its detected format. */
 export interface Sniffed {
   format: Format
-  /** Unpacked; empty when it is no text. */
+  /** Unpacked; empty if it is not text. */
   text: string
   /** Set if `text` has one character for each byte, which happens only for a script that is not UTF-8. */
   isLatin1?: true

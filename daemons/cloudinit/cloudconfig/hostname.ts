@@ -12,9 +12,7 @@ const HOSTS = '/etc/hosts'
 const LOCALHOST = '127.0.0.1 localhost\n::1 localhost ip6-localhost ip6-loopback\n'
 const METADATA = { path: 'metadata', line: 0, column: 0 }
 
-/** The names that a cloud-config gives a machine. */
 export interface Names {
-  /** Absent if no name is known. */
   hostname?: HostnameStep | undefined
   fqdn?: string | undefined
 }

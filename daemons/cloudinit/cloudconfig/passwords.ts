@@ -14,7 +14,6 @@ const PLAIN_BYTES_MAX = 256
 /** Each one is hashed at every boot. */
 const PLAIN_COUNT_MAX = 100
 
-/** A password that `password` or `chpasswd` sets. */
 export interface Password {
   user: string
   hash: string

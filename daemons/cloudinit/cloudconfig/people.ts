@@ -20,16 +20,13 @@ const BUILT_IN = [CORE, 'root']
 /** Groups of every machine that configurations often name. */
 const IMAGE_GROUPS = [...CORE_GROUPS, ...BUILT_IN, 'users']
 const UID_MAX = 2 ** 32 - 2
-/** The most characters of a key that a message shows. */
 const SHOWN_CHARACTERS_MAX = 40
 
-/** Keys beside those of the document. */
+/** SSH keys that do not come from the document. */
 export interface KeyOptions {
-  /** Name of the set. */
   set: string
   /** The platform's keys, for `core`. */
   keys: readonly string[]
-  /** The machine's name, if it is known. */
   hostname?: string | undefined
 }
 

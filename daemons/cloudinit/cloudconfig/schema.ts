@@ -1,7 +1,6 @@
 import { permissionBits } from '../plan/mode.ts'
 import { ETCD, ETCD2, FLANNEL, FLEET, LOCKSMITH } from './sections.ts'
 
-/** `Schema` describes the values that a key accepts. */
 export type Schema = (TextSchema | BoolSchema | NumberSchema | ListSchema | MapSchema) & {
   /** `deprecated` says why it should not be used any more. */
   deprecated?: string
@@ -12,33 +11,27 @@ export type Schema = (TextSchema | BoolSchema | NumberSchema | ListSchema | MapS
 /** A text as written in the source. */
 export interface TextSchema {
   kind: 'text'
-  /** A pattern that the text must match. */
   pattern?: Pick<RegExp, 'test'>
-  /** The allowed values. */
   words?: readonly string[]
   /** `lines` allows more than one line. */
   lines?: true
 }
 
-/** Yes or no. */
 export interface BoolSchema {
   kind: 'bool'
-  /** `keepFalse` says whether `false` is passed on, because it differs from the program's default. */
+  /** Whether `false` is passed on, because it differs from the program's default. */
   keepFalse?: true
 }
 
-/** A number. */
 export interface NumberSchema {
   kind: 'int' | 'float'
 }
 
-/** A list. */
 export interface ListSchema {
   kind: 'list'
   of: Schema
 }
 
-/** A map with fixed keys. */
 export interface MapSchema {
   kind: 'map'
   fields: Fields

@@ -1,4 +1,4 @@
-/** Keys that other systems have in their cloud-config, and what does the same here. */
+/** Keys that only other systems have in their cloud-config, each with the alternative here. */
 const TOP: Readonly<Record<string, string>> = {
   apt: 'the system has no package manager',
   apt_sources: 'the system has no package manager',

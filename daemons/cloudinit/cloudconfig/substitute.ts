@@ -8,7 +8,6 @@ const INERT = /^[\w:][\w.:%/-]*(?<![^:]:)$/
 /** No report shows more findings. */
 const MISSING_MAX = 100
 
-/** `Missing` locates a variable whose value is unknown. */
 export interface Missing {
   name: string
   /** From 1 on. */
@@ -17,7 +16,6 @@ export interface Missing {
   column: number
 }
 
-/** A text with its variables replaced. */
 export interface Substituted {
   text: string
   /** Names of the variables in it, each once, in the order in which they come first. */
@@ -26,7 +24,6 @@ export interface Substituted {
   missing: Missing[]
   /** The column of the source that a column of `text` comes from. Both are from 1 on; lines stay what they are. */
   sourceColumn: (line: number, column: number) => number
-  /** Tells whether anything was replaced in a line. */
   isEdited: (line: number) => boolean
 }
 
@@ -152,7 +149,6 @@ class LineWalk {
   #line = 1
   #start = 0
   #at = 0
-  /** The first character of the line that is not blank. */
   #first: string | undefined
 
   constructor(text: string) {

@@ -7,7 +7,7 @@ export interface UnitProblem {
   line: number
   column: number
   message: string
-  /** A warning where systemd reads the line, though hardly as it was meant. */
+  /** A warning if systemd accepts the line, but probably not as it was meant. */
   severity: 'error' | 'warning'
 }
 
@@ -26,7 +26,6 @@ const OWN_SECTION: Readonly<Record<string, string>> = {
 const OTHER_SECTION: Readonly<Record<string, string>> = { scope: 'Scope', slice: 'Slice', target: 'Target' }
 const ALL_SECTIONS = { ...OWN_SECTION, ...OTHER_SECTION }
 
-/** The most problems of one file that are reported one by one. */
 const PROBLEMS_MAX = 10
 const NO_BREAK = 'a no-break space stands here, which is none to systemd: put a plain one'
 const INCLUDE = /^\.include[ \t]+(?:\S*\/)?([^\s/]+)$/

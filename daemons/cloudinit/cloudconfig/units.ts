@@ -5,7 +5,6 @@ import { whyGone } from './retired-units.ts'
 import { checkUnitFile, hasInstall, withoutInclude } from './unitfile.ts'
 import type { View } from './view.ts'
 
-/** `UnitSteps` holds units, and the commands to run after all of them are written. */
 export interface UnitSteps {
   units: UnitStep[]
   commands: CommandStep[]

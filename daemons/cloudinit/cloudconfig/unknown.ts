@@ -1,7 +1,6 @@
 import { placeOf, replaceEach } from '#lib/text/pieces.ts'
 import { shown } from '../source/shown.ts'
 
-/** `Cause` says why the format of user data is unknown, and at which position. */
 export interface Cause {
   message: string
   /** From 1 on. */
@@ -10,7 +9,6 @@ export interface Cause {
   column: number
 }
 
-/** Matches a Markdown fence around copied text. */
 export const FENCE = /^\s*(```|~~~)/
 
 /** `CAUSES` pairs patterns in user data with advice. The first match is reported. */

@@ -10,7 +10,6 @@ const RATIO_MAX = 1032
 
 /** Unpacks the gzip contents of one configuration within a common limit, since a few kilobytes can hold gigabytes. */
 export class Unpacker {
-  /** The message for contents above the limit. */
   readonly tooLarge: string
   #bytesLeft: number
 

@@ -26,7 +26,6 @@ import { formatState, hostnameMark, parseState, withApplied } from '../state.ts'
 import { type Part, Reader } from './reader.ts'
 import { settleDisks, thisMachine } from './target.ts'
 
-/** `Output` receives the program's lines. */
 export interface Output {
   out(line: string): void
   err(line: string): void

@@ -15,7 +15,6 @@ import { quickLookup } from '../source/host/lookup.ts'
 import { shown } from '../source/shown.ts'
 import type { Found } from '../source/source.ts'
 
-/** One configuration, read. */
 export interface Part extends Compiled {
   found: Found
   /** The SHA-256 of the configuration's bytes. */
@@ -26,7 +25,6 @@ export interface Part extends Compiled {
 const LOOK_TIMING: Partial<FetchTiming> = { silenceMs: 3000, triesMax: 2, backoffMs: 200, deadlineMs: 4000 }
 /** The time limit for all URLs together when nothing is applied. */
 const LOOK_MS_MAX = 8000
-/** The nesting limit for configurations that reference others. */
 const REFERENCE_DEPTH_MAX = 10
 /** A conversion keeps the variables, so that each machine still fills in its own addresses. */
 const AS_THEY_STAND: Substitutes = {

@@ -32,12 +32,10 @@ const URL_SHOWN_MAX = 100
 /** Languages that become Ignition 3. */
 export type Dialect = Language | 'container-linux'
 
-/** Another configuration, and where it is named. */
 export interface Reference extends Remote {
   origin: Origin
 }
 
-/** `CompiledIgnition` holds the result of compiling a configuration. */
 export interface CompiledIgnition {
   plan: Plan
   findings: Finding[]

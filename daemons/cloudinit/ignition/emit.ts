@@ -6,7 +6,7 @@ import { hasInstall } from '../cloudconfig/unitfile.ts'
 import type { Content, Ownership, Plan, Step, Verb } from '../plan/plan.ts'
 import { compileIgnition } from './compile.ts'
 
-/** A plan in another language, and what of it is lost there. */
+/** A converted plan, and what the target language cannot express. */
 export interface Emitted {
   text: string
   /** One line each. */
@@ -20,7 +20,6 @@ type StepOf<K extends Step['kind']> = Extract<Step, { kind: K }>
 
 /** The oldest version that can express the content, so that the most readers accept it. */
 const VERSION = '3.3.0'
-/** The Butane variant that corresponds to `VERSION`. */
 const VARIANT = { variant: 'flatcar', version: '1.0.0' }
 const STARTING: ReadonlySet<Verb> = new Set(['start', 'restart', 'reload-or-restart'])
 const PERMISSIONS = 0o777

@@ -1,7 +1,6 @@
 import type { Entry, Value } from '../cloudconfig/document.ts'
 import { camelName, type Schema } from './schema.ts'
 
-/** `Language` says how a document is written: names and numbers differ. */
 export type Language = 'ignition' | 'butane'
 
 /** Matches the zero values that programs write for unset fields. */

@@ -6,7 +6,6 @@ export type Schema =
   /** A valid key that is not supported here, with an alternative. */
   | { kind: 'refused'; instead: string }
 
-/** Scalar types. */
 export const string: Schema = { kind: 'string' }
 export const bool: Schema = { kind: 'bool' }
 export const int: Schema = { kind: 'int' }
@@ -135,7 +134,6 @@ function config(resource: Record<string, Schema>): Record<string, Schema> {
 /** A whole Ignition configuration, 3.0 to 3.4. */
 export const IGNITION: Schema = map(config(RESOURCE))
 
-/** A whole Butane configuration. */
 export const BUTANE: Schema = map({
   variant: string,
   version: string,

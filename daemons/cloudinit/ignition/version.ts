@@ -4,11 +4,11 @@ import type { Language } from './keys.ts'
 
 type Version = readonly [major: number, minor: number]
 
-/** The newest version that is understood; those before it with the same first number are as well. */
+/** The newest supported version. Earlier ones with the same major version are supported too. */
 const NEWEST: Version = [3, 6]
 /** The newest of the older language, which is translated. */
 const OLD: Version = [2, 4]
-/** Butane's languages, each with the newest of its versions that becomes such an Ignition. */
+/** Each variant of Butane with its newest supported version. */
 const VARIANTS: Readonly<Record<string, Version>> = {
   flatcar: [1, 2],
   fcos: [1, 7],

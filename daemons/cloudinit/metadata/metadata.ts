@@ -22,7 +22,6 @@ export interface Metadata {
   updateGroup?: string
 }
 
-/** A network card with addresses of its own. */
 export interface NetworkCard {
   /** The MAC address that identifies the card, such as `02:00:00:00:00:01`. */
   mac: string
@@ -32,7 +31,6 @@ export interface NetworkCard {
   dns: string[]
   /** Domains that short names are looked up in. */
   domains: string[]
-  /** NTP servers. */
   ntp: string[]
 }
 
@@ -60,7 +58,6 @@ const KNOWN = new Set([
 ])
 const CARD_KEYS = ['mac', 'address', 'gateway', 'dns', 'domains', 'ntp']
 
-/** Empty metadata. */
 export const NO_METADATA: Metadata = { keys: [], substitutes: {}, network: [] }
 
 /**

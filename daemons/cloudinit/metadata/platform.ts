@@ -2,7 +2,6 @@ import type { CompiledCloudConfig } from '../cloudconfig/compile.ts'
 import type { KeysStep, Plan, Step } from '../plan/plan.ts'
 import { isDrive, type SourceName } from '../source/source.ts'
 
-/** A configuration that is about to be applied. */
 export interface Applied extends Pick<CompiledCloudConfig, 'plan' | 'keyHolders' | 'preservesHostname'> {
   found: { source: SourceName }
 }

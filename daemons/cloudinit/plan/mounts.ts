@@ -5,13 +5,12 @@ import { plainPath, realPlace, whyNoMountPoint } from './places.ts'
 import type { FilesystemStep, Plan, UnitStep } from './plan.ts'
 import { type Finding, findingOf } from './report.ts'
 
-/** `MountUnit` holds the settings of a mount unit in a plan. */
 export interface MountUnit {
   step: UnitStep
   what: string
   where: string
   options: string[]
-  /** `isStarted` says whether the plan enables or starts the unit. */
+  /** Whether the plan enables or starts the unit. */
   isStarted: boolean
 }
 
@@ -23,7 +22,6 @@ export interface MountPoint {
   unit?: MountUnit
 }
 
-/** `Disk` joins a file system with its mount points. */
 export interface Disk {
   step: FilesystemStep
   points: MountPoint[]

@@ -20,7 +20,6 @@ export interface Origin {
   column: number
 }
 
-/** Bytes that are at hand, or that are to be fetched. */
 export type Content = Inline | Remote
 
 /** Decoded bytes from the configuration itself. */
@@ -29,7 +28,6 @@ export interface Inline {
   bytes: Uint8Array
 }
 
-/** Bytes behind a URL. */
 export interface Remote {
   kind: 'remote'
   /** http or https. */
@@ -68,7 +66,6 @@ export interface GroupStep extends Common {
   present: boolean
 }
 
-/** `UserStep` creates, changes or removes an account. */
 export interface UserStep extends Common {
   kind: 'user'
   name: string
@@ -109,7 +106,7 @@ export interface DirectoryStep extends Common, Ownership {
   path: string
   /** Permission bits, 0 to 0o7777; absent: 0755 for a new one, an existing one keeps its own. */
   mode?: number
-  /** `overwrite` says whether something else at this path is replaced, a directory with all that is in it. */
+  /** Whether something else at this path is replaced, a directory with all that is in it. */
   overwrite: boolean
 }
 
@@ -123,11 +120,10 @@ export interface FileStep extends Common, Ownership {
   append: Content[]
   /** Permission bits, 0 to 0o7777; absent: 0644 for a new one, an existing one keeps its own. */
   mode?: number
-  /** `overwrite` says whether to replace an existing entry at this path. If not, different content is an error. */
+  /** Whether to replace an existing entry at this path. If not, different content is an error. */
   overwrite: boolean
 }
 
-/** A symbolic or hard link. */
 export interface LinkStep extends Common, Ownership {
   kind: 'link'
   path: string
@@ -157,7 +153,7 @@ export interface UnitStep extends Common {
   kind: 'unit'
   /** With its suffix. `.network`, `.netdev` and `.link` go to systemd-networkd. */
   name: string
-  /** In /run: gone after the next start. */
+  /** In /run: gone after the next boot. */
   runtime: boolean
   content?: string
   dropIns: { name: string; content: string }[]
@@ -178,7 +174,6 @@ export type Verb =
   | 'reload-or-restart'
   | 'reload-or-try-restart'
 
-/** A command of cloud-config for a unit. */
 export interface CommandStep extends Common {
   kind: 'command'
   unit: string
@@ -200,7 +195,6 @@ export interface ScriptStep extends Common {
   content: Uint8Array
 }
 
-/** `Step` describes one part of the desired state. */
 export type Step =
   | HostnameStep
   | GroupStep
@@ -215,7 +209,6 @@ export type Step =
   | CommandStep
   | ScriptStep
 
-/** The order in which steps are applied. */
 export const PHASES: readonly (readonly Step['kind'][])[] = [
   ['hostname'],
   // Before the accounts, because a home may lie on a data disk.

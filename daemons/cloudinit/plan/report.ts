@@ -3,7 +3,6 @@ import { inOneLine } from '../source/shown.ts'
 /** `Severity` says how bad a finding is: with an error nothing of the configuration is applied. */
 export type Severity = 'error' | 'warning' | 'info'
 
-/** Something that is wrong, or odd, in a configuration. */
 export interface Finding {
   severity: Severity
   /** One line without a stop at its end. Names the key or value, and what to do. */
@@ -32,7 +31,6 @@ export function hasErrors(findings: readonly Finding[]): boolean {
   return findings.some(({ severity }) => severity === 'error')
 }
 
-/** `Format` names the language of a configuration, detected by its first line or its content. */
 export type Format =
   | 'empty'
   | 'script'

@@ -2,7 +2,6 @@ import type { Interface, NetworkFile } from './networkd.ts'
 import { parseUnitSections } from './sections.ts'
 import { shown } from './shown.ts'
 
-/** A network card of this machine. */
 export interface Card {
   name: string
   /** In lower case, with colons. */

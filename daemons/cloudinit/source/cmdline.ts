@@ -1,4 +1,3 @@
-/** `CommandLine` holds the kernel arguments that concern a machine's configuration. */
 export interface CommandLine {
   /** The URL of the configuration. If several are given, the last one wins. */
   configUrl?: string
@@ -17,7 +16,6 @@ export interface CommandLine {
 /** The name of the set of keys of `core` that the command line gives. */
 export const COMMAND_LINE_KEYS = 'proc-cmdline'
 
-/** The user for `coreos.autologin`. */
 const CONSOLE_USER = 'core'
 /** The kernel's own limit is 2 to 4 KiB (COMMAND_LINE_SIZE). */
 const LINE_CHARACTERS_MAX = 64 * 1024
@@ -63,7 +61,7 @@ function readArgument(line: CommandLine, name: string, value: string | undefined
   }
 }
 
-/** A console logs somebody in by two credentials; systemd hands those of its folder to the unit of each console. */
+/** A systemd credential. Autologin needs two for each console. */
 export interface Credential {
   name: string
   value: string

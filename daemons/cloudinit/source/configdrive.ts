@@ -13,7 +13,6 @@ export interface DriveMetadata {
 
 const KEYS_MAX = 1000
 
-/** Paths in a config drive. */
 export const DRIVE_USER_DATA = 'openstack/latest/user_data'
 export const DRIVE_METADATA = 'openstack/latest/meta_data.json'
 export const DRIVE_NETWORK = 'openstack/latest/network_data.json'

@@ -6,7 +6,6 @@ import { shown } from './shown.ts'
 const VERSION = '2009-04-04'
 const KEYS_MAX = 64
 
-/** Path of the user data. */
 export const EC2_USER_DATA = `${VERSION}/user-data`
 /** Path of a token for the second version of the service, and the headers that ask for and carry it. */
 export const EC2_TOKEN = 'latest/api/token'

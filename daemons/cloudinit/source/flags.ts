@@ -1,7 +1,6 @@
 import { FlagError, type FlagSpec, type Flags } from '#lib/cli/flags.ts'
 import { EC2_BASE, type Explicit } from './source.ts'
 
-/** `SourceFlags` holds the flags that select the source of the configuration. */
 export interface SourceFlags {
   /** If empty, the program searches the machine's sources. */
   explicit: Explicit[]

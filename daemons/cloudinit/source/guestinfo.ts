@@ -5,7 +5,6 @@ import { addressFamily, hardwareAddress, prefixBits } from './address.ts'
 import { type Interface, makeInterface } from './networkd.ts'
 import { shown } from './shown.ts'
 
-/** `Guestinfo` holds the values read from VMware's guestinfo. */
 export interface Guestinfo {
   data?: Uint8Array
   /** `url` says where the user data is fetched, when there is no data. */

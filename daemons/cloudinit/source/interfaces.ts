@@ -10,7 +10,6 @@ export interface Stanza {
   line: number
 }
 
-/** A line in a block. */
 export interface Option {
   /** In lower case, with `-` for `_`. */
   name: string
@@ -21,8 +20,8 @@ export interface Option {
 const LINES_MAX = 100_000
 const STANZAS_MAX = 1000
 /** Keywords that systemd-networkd does not need, because it brings up every interface that has a file. */
-const PASSED_OVER = /^(auto|allow-.*|no-auto-down|no-scripts)$/
-/** Words that begin something else than an interface. */
+const IGNORED = /^(auto|allow-.*|no-auto-down|no-scripts)$/
+/** Keywords that begin a block other than an interface. */
 const UNSUPPORTED = new Set(['mapping', 'source', 'source-directory', 'rename', 'template'])
 const INTERFACE = /^[A-Za-z0-9_.-]{1,15}$/
 
@@ -44,7 +43,7 @@ export function parseInterfaces(text: string): { stanzas: Stanza[]; problems: st
         current = { name, family, method, options: [], line }
         stanzas.push(current)
       }
-    } else if (PASSED_OVER.test(keyword) || UNSUPPORTED.has(keyword)) {
+    } else if (IGNORED.test(keyword) || UNSUPPORTED.has(keyword)) {
       current = undefined
       if (UNSUPPORTED.has(keyword)) problems.push(`line ${line}: '${keyword}' is not supported`)
     } else if (current !== undefined) {

@@ -1,7 +1,6 @@
 import type { Origin, UnitStep } from '../plan/plan.ts'
 import { isInNetwork } from './address.ts'
 
-/** A file of systemd-networkd. */
 export interface NetworkFile {
   /** Such as `00-eth0.network`. */
   name: string
@@ -29,7 +28,7 @@ export interface Interface {
   vlans: string[]
   /** The name of the bond that it is a part of. */
   bond?: string
-  /** `acceptRouters` says whether it takes its addresses from routers (IPv6); absent: as systemd decides. */
+  /** Whether it takes its addresses from routers (IPv6); absent: as systemd decides. */
   acceptRouters?: boolean
   /** Set if it asks DHCP servers as the image's file does, and so gets the same address as without this file. */
   asksAsImage?: true
@@ -37,7 +36,6 @@ export interface Interface {
   device?: Device
 }
 
-/** A network device without a card of its own. */
 export interface Device {
   kind: 'vlan' | 'bond'
   name: string
@@ -51,7 +49,6 @@ const NUMBER = '00'
 /** The image's file, by which every card without another one uses DHCP. */
 const IMAGE_FILE = '90-orlop-ethernet.network'
 const IMAGE_DHCP = ['ClientIdentifier=mac', 'UseDomains=yes']
-/** A search domain. */
 export const DOMAIN = /^[A-Za-z0-9_][A-Za-z0-9_.-]{0,252}$/
 
 /** `makeInterface` returns an interface that has only its match. */

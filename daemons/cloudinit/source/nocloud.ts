@@ -5,7 +5,6 @@ import { keyLine, keyProblem } from '../cloudconfig/sshkey.ts'
 import { View } from '../cloudconfig/view.ts'
 import type { Warn } from '../metadata/json.ts'
 
-/** The files of a NoCloud drive. */
 export const NOCLOUD = {
   userData: 'user-data',
   metadata: 'meta-data',

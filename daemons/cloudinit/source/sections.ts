@@ -1,4 +1,3 @@
-/** `UnitSections` gives the settings of a file in systemd's syntax. */
 export interface UnitSections {
   /** All words of a setting. As in systemd, a repeated setting adds to them, and an empty one clears them. */
   words(section: string, key: string): string[]

@@ -2,7 +2,6 @@ import type { Metadata } from '../metadata/metadata.ts'
 import type { CommandLine } from './cmdline.ts'
 import type { NetworkFile } from './networkd.ts'
 
-/** `Found` holds the configuration that a source provided. */
 export interface Found {
   source: SourceName
   /** `place` names the source for messages, such as a path or a URL. */
@@ -14,7 +13,6 @@ export interface Found {
   networkFiles: NetworkFile[]
 }
 
-/** The places a configuration comes from. */
 export type SourceName =
   | 'flag'
   | 'kernel command line'
@@ -36,13 +34,12 @@ export interface Facts {
   vendor: string
   product: string
   productVersion: string
-  /** `isVirtual` says whether the processor says that there is a hypervisor. */
+  /** The processor or the firmware reports a hypervisor. */
   isVirtual: boolean
   /** Tags of 9p shares that the hypervisor offers. */
   shares: readonly string[]
 }
 
-/** `Kind` says how a place is read. */
 export type Kind =
   | 'file'
   | 'url'
@@ -57,7 +54,6 @@ export type Kind =
   | 'ec2'
   | 'waagent'
 
-/** A place to search. */
 export interface Candidate {
   source: SourceName
   kind: Kind
@@ -73,7 +69,6 @@ export interface Explicit {
   argument: string
 }
 
-/** A source in the list of all. */
 export interface Source {
   name: SourceName
   /** The places it has on a machine, if any; a text says why it has none. */
@@ -85,7 +80,6 @@ const LABELS = '/dev/disk/by-label'
 
 /** Names of the firmware's files with user data, the first that exists counts: ours, Ignition's, and Flatcar's. */
 export const FIRMWARE_NAMES = ['opt/io.orlop/config', 'opt/com.coreos/config', 'opt/org.flatcar-linux/config']
-/** Name of the firmware's file with metadata. */
 export const FIRMWARE_METADATA = 'opt/io.orlop/metadata'
 /** `firmwarePath` says where the kernel (module qemu_fw_cfg) shows the file of a name. */
 export function firmwarePath(name: string): string {
@@ -105,7 +99,7 @@ const OEM_FOLDER = '/usr/share/oem'
 const OEM_FILES = [`${OEM_FOLDER}/cloud-config.yml`, `${OEM_FOLDER}/config.ign`]
 /** Programs that read guestinfo. Reading it without them takes instructions for I/O ports. */
 export const GUESTINFO_PROGRAMS = ['/usr/bin/vmware-rpctool', '/usr/bin/vmtoolsd']
-/** `EC2_BASE` is where platforms in the manner of EC2 answer. */
+/** The address of EC2-compatible metadata services. */
 export const EC2_BASE = 'http://169.254.169.254/'
 
 /** The paths whose existence decides which sources there are. */
@@ -196,7 +190,7 @@ export function explicitPlaces(
   return { candidates, without }
 }
 
-/** A file that a flag names was meant before all else. */
+/** A file named by a flag takes precedence over all other sources. */
 const EXPLICIT_ORDER: readonly Explicit['kind'][] = [
   'file',
   'url',

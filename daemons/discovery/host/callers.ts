@@ -2,7 +2,6 @@ import { BlockList, isIP, isIPv4 } from 'node:net'
 import { UserError } from '#lib/errors.ts'
 import type { Request } from '#lib/http/request.ts'
 
-/** The most proxies that are followed for one request. */
 const PROXIES_MAX = 16
 
 /** `Callers` finds a client's address, also behind proxies, whose clients would otherwise count as one. */

@@ -16,12 +16,11 @@ import { Callers } from './callers.ts'
 const BODY_BYTES_MAX = 16 * 1024
 const VALUE_BYTES_MAX = 4 * 1024
 const CONNECTIONS_MAX = 4096
-/** Requests that one address may make in a minute. */
 const REQUESTS_PER_MINUTE_MAX = 600
 const CALLERS_MAX = 100_000
 const MINUTE_MS = 60_000
 const HOUR_MS = 3_600_000
-/** A member waits for the others for so long, then asks again. */
+/** How long one watch lasts before the member has to ask again. */
 const WATCH_MS = 300_000
 const ANSWER_MS = 10_000
 const TOKEN_BYTES = 16

@@ -1,12 +1,10 @@
 import { JournalError } from './errors.ts'
 
-/** A field for the export format and the native protocol. */
 export interface PlainField {
   readonly name: string
   readonly value: string | Uint8Array
 }
 
-/** The size limit of one parsed entry. */
 const ENTRY_BYTES_MAX = 128 * 1024 * 1024
 const NEWLINE = 0x0a
 const EQUALS = 0x3d

@@ -16,7 +16,6 @@ export const ObjectType = {
 export const CompressionFlag = { xz: 1, lz4: 2, zstd: 4 } as const
 const COMPRESSION_MASK = 7
 
-/** `ObjectHead` holds the fields at the start of every object. */
 export interface ObjectHead {
   type: number
   flags: number
@@ -24,7 +23,6 @@ export interface ObjectHead {
   size: number
 }
 
-/** Bytes of the head. */
 export const OBJECT_HEAD_BYTES = 16
 /** Bytes of an ENTRY before its items. */
 export const ENTRY_HEAD_BYTES = 64
@@ -32,9 +30,7 @@ export const ENTRY_HEAD_BYTES = 64
 export const ARRAY_HEAD_BYTES = 24
 /** Bytes of a FIELD before its name. */
 export const FIELD_HEAD_BYTES = 40
-/** Bytes of a TAG. */
 export const TAG_BYTES = 64
-/** Bytes of a bucket of a hash table. */
 export const BUCKET_BYTES = 16
 const DATA_HEAD_BYTES = 64
 const DATA_HEAD_BYTES_COMPACT = 72
@@ -133,7 +129,6 @@ export function parseEntry(bytes: Buffer, offset: number, isCompact: boolean): E
   }
 }
 
-/** A TAG of forward secure sealing. */
 export interface TagObject {
   seqnum: bigint
   epoch: bigint

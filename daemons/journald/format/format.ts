@@ -27,7 +27,6 @@ export const OUTPUTS = [
   'verbose',
 ] as const
 
-/** The name of an output format. */
 export type Output = (typeof OUTPUTS)[number]
 
 /** `isOutput` tells whether a word is one of OUTPUTS. */

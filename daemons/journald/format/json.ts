@@ -1,7 +1,7 @@
 import type { JournalEntry } from '../read/entry.ts'
 import { printable } from './text.ts'
 
-/** A field's value in JSON: text, bytes that are no text, or null for a value that is too long. */
+/** A field's value in JSON: text, binary data as bytes, or null if it is too long. */
 export type JsonField = string | number[] | null
 
 /** Bytes of a field with its name, from which journalctl shows null unless all is asked for. */

@@ -2,7 +2,6 @@ import type { JournalEntry } from '../read/entry.ts'
 import { blob, indent, printable, SHOWN_BYTES_MAX, stripTerminal } from './text.ts'
 import { bootTime, fullTime, isoTime, syslogTime, unixTime } from './time.ts'
 
-/** `ShortStyle` says how a line begins. */
 export type ShortStyle =
   | 'short'
   | 'short-precise'
@@ -13,7 +12,6 @@ export type ShortStyle =
   | 'short-unix'
   | 'with-unit'
 
-/** Settings of what is shown. */
 export interface ShowOptions {
   /** Times are in UTC, not in the time zone of the process. */
   utc: boolean

@@ -3,7 +3,6 @@ const MONTHS = ['Jan', 'Feb', 'Mar', 'Apr', 'May', 'Jun', 'Jul', 'Aug', 'Sep', '
 const MICROS = 1_000_000n
 const MINUTE_MS = 60_000
 
-/** A time of day, taken apart. */
 interface Parts {
   year: number
   month: number

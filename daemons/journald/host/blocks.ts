@@ -2,7 +2,6 @@ import type { FileHandle } from 'node:fs/promises'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { ByteSource } from '../read/source.ts'
 
-/** `BLOCK_BYTES` is the size of one read. */
 const BLOCK_BYTES = 64 * 1024
 /** The number of cached blocks for all files of one reading: 16 MiB. */
 const BLOCKS_MAX = 256
@@ -49,7 +48,6 @@ export class BlockCache {
   }
 }
 
-/** `BlockSourceOptions` holds the cache and the abort signal for reading a file. */
 export interface BlockSourceOptions {
   cache: BlockCache
   /** Ends a search that takes long: reading rejects with its reason. */

@@ -4,7 +4,6 @@ import { type FSWatcher, watch } from 'node:fs'
 const POLL_MS = 1000
 /** Writers touch a file several times for one entry. */
 const SETTLE_MS = 20
-/** The most folders that are watched. */
 const WATCHES_MAX = 256
 
 /** `Changes` signals that files in some folders may have changed, by system notifications and by polling. */

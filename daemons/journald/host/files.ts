@@ -7,7 +7,6 @@ import { identityOf, journalsOf, type Places } from './places.ts'
 /** `OnProblem` receives each read error with its path. Reading continues with the rest. */
 export type OnProblem = (problem: { path: string; error: JournalError }) => void
 
-/** `PROBLEMS_MAX` limits the problems reported for one file. */
 const PROBLEMS_MAX = 32
 
 /** `OpenFiles` keeps the open journal files in step with the contents of the folders. */

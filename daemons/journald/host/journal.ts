@@ -8,7 +8,6 @@ import { Changes } from './changes.ts'
 import { type OnProblem, OpenFiles } from './files.ts'
 import { foldersOf, type Places } from './places.ts'
 
-/** `From` says where reading begins. */
 export type From =
   /** The first entry, or the end. */
   | 'head'
@@ -22,7 +21,6 @@ export type From =
   /** The entry of a cursor, or the one after it. It need not be of these journals, nor still be there. */
   | { cursor: string; after?: boolean }
 
-/** `ReadOptions` selects the entries to read. */
 export interface ReadOptions {
   /** Terms as journalctl takes them (`_PID=1`, `+`), or a query put together by `term`, `and` and `or`. */
   matches?: readonly string[] | Match | undefined
@@ -35,13 +33,11 @@ export interface ReadOptions {
   signal?: AbortSignal | undefined
 }
 
-/** Settings of a journal. */
 export interface JournalOptions extends Places {
   /** Called for files, entries and fields that cannot be read. They are skipped. */
   onProblem?: OnProblem | undefined
 }
 
-/** The most entries that `{ last }` goes back. */
 const LAST_MAX = 1_000_000
 /**
  * A removed file stays open for three scans. It may have been copied just after the first; the second finds the copies;
@@ -80,14 +76,14 @@ export class Journal {
       await files.scan()
       const { merge, first } = await begin(files, plan, signal)
       if (first !== undefined) yield first
-      let passOver = plan.after
+      let skipped = plan.after
       const gone = new Map<JournalFile, number>()
       for (;;) {
         if (signal?.aborted === true) return
         const entry = await merge.next()
         if (entry !== undefined) {
-          if (passOver === undefined || !isAt(entry, passOver)) yield entry
-          passOver = undefined
+          if (skipped === undefined || !isAt(entry, skipped)) yield entry
+          skipped = undefined
           continue
         }
         if (changes === undefined) return
@@ -97,7 +93,7 @@ export class Journal {
         await merge.grown(await files.refresh())
         if (!changes.takeMoves()) continue
         changes.watch(await this.#watched())
-        await lookAround(files, merge, gone)
+        await rescan(files, merge, gone)
       }
     } catch (error) {
       if (signal?.aborted !== true) throw error
@@ -112,7 +108,6 @@ export class Journal {
   }
 }
 
-/** Options that have been checked. */
 interface Plan {
   match: Match | undefined
   direction: Direction
@@ -170,12 +165,12 @@ async function addAll(merge: Merge, files: OpenFiles): Promise<void> {
 }
 
 /**
- * `lookAround` handles added and removed files. journald copies a file before it removes it, so a removed file stays
+ * `rescan` handles added and removed files. journald copies a file before it removes it, so a removed file stays
  * open until the copies have been read and recognized as duplicates.
  *
  * @param gone how often each file was found to be gone
  */
-async function lookAround(files: OpenFiles, merge: Merge, gone: Map<JournalFile, number>): Promise<void> {
+async function rescan(files: OpenFiles, merge: Merge, gone: Map<JournalFile, number>): Promise<void> {
   const found = await files.scan()
   for (const file of found.added) await merge.add(file)
   for (const file of found.gone) {

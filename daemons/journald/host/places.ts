@@ -9,7 +9,6 @@ const JOURNAL = /\.journal~?$/
 /** The most files that one reader opens. journald keeps 100 for a machine. */
 const FILES_MAX = 4096
 
-/** `Places` says which journals are read. */
 export interface Places {
   /** These files only. */
   files?: readonly string[]

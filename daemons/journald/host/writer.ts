@@ -1,7 +1,6 @@
 import { connect, type Socket } from 'node:net'
 import { encodeMessage, encodeStreamHeader, type Priority, type StreamHeader } from '../write/stream.ts'
 
-/** Settings of a writer. */
 export interface WriterOptions extends StreamHeader {
   /** Another socket than journald's. */
   path?: string | undefined

@@ -1,9 +1,7 @@
 /** `Match` is a query for entries: a term, or a group of which all or one must hold. */
 export type Match = { kind: 'term'; data: Buffer } | { kind: 'and' | 'or'; of: readonly Match[] }
 
-/** Letters that a field's name may have. */
 const FIELD_NAME = /^[A-Z0-9_]{1,64}$/
-/** The most terms in one query. */
 const TERMS_MAX = 1024
 
 /** `isFieldName` tells whether a name can be that of a field: capital letters, digits and underscores, no digit first. */

@@ -2,7 +2,6 @@ import { JournalError } from '../codec/errors.ts'
 import { type DataHead, ENTRY_HEAD_BYTES } from '../codec/object.ts'
 import type { JournalFile } from './file.ts'
 
-/** Forward in time or back. */
 export type Direction = 'forward' | 'backward'
 
 /** An ENTRY_ARRAY of the chain: the index of its first item, and how many it has room for. */

@@ -49,7 +49,6 @@ export interface Field {
  * not seen. Every offset is checked before it is followed; a bad one throws a JournalError.
  */
 export class JournalFile {
-  /** The file's path, for messages. */
   readonly path: string
   readonly #source: ByteSource
   readonly #cache = new DataCache<Field>()

@@ -12,7 +12,6 @@ import { lastOffset, offsetOf } from './seek.ts'
 /** `Report` receives each read error. Reading continues with the rest. */
 export type Report = (file: JournalFile, error: JournalError) => void
 
-/** `Start` says where reading begins. */
 export type Start = 'head' | 'tail' | Location
 
 /** An entry that was found, and not read yet. */
@@ -23,13 +22,12 @@ export interface Step {
   items: readonly number[]
 }
 
-/** `MergeOptions` says how to read. */
 export interface MergeOptions {
   match: Match | undefined
   direction: Direction
   start: Start
   report: Report
-  /** Reading goes on behind this entry, whatever the start is. */
+  /** Reading continues after this entry, whatever the start is. */
   last?: Step | undefined
 }
 
@@ -48,7 +46,7 @@ interface Reader {
   offset: number | undefined
   candidate: { place: Place; items: number[] } | undefined
   isAtEnd: boolean
-  /** `isLive` says whether the file was read to its end before, so that further entries are newly written. */
+  /** Whether the file was read to its end before, so that further entries are newly written. */
   isLive: boolean
   tail: Tail | undefined
 }

@@ -1,6 +1,4 @@
-/** `ByteSource` says where the bytes of a file come from. */
 export interface ByteSource {
-  /** The file's size at the last refresh. */
   readonly size: number
   /**
    * Bytes from an offset; they must not be changed or kept.

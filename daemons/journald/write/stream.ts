@@ -1,7 +1,6 @@
 /** Priorities of syslog, from the most urgent. */
 export const PRIORITIES = ['emerg', 'alert', 'crit', 'err', 'warning', 'notice', 'info', 'debug'] as const
 
-/** `Priority` says how urgent a message is. */
 export type Priority = (typeof PRIORITIES)[number]
 
 /** `StreamHeader` identifies the sender of a stream to journald, and says where to forward its messages. */

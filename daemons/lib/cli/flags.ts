@@ -9,7 +9,6 @@ import { parseDuration } from './duration.ts'
  */
 export type FlagType = 'bool' | 'string' | 'int' | 'uint' | 'duration'
 
-/** One flag: what it is called and what it takes. */
 export interface FlagSpec {
   /** The flag's names, starting with the one by which its value is read: `['output', 'o']`. */
   names: readonly [string, ...string[]]
@@ -20,7 +19,7 @@ export interface FlagSpec {
   placeholder?: string
   /** In the syntax of the flag; default is '', 0 or false. */
   default?: string
-  /** `hidden` says whether the flag is accepted but left out of the help. */
+  /** Whether the flag is accepted but left out of the help. */
   hidden?: boolean
 }
 

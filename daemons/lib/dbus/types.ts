@@ -14,7 +14,6 @@ export interface Variant {
 /** Kinds of messages, by their numbers on the wire (D-Bus specification, "Message Format"). */
 export const MessageType = { call: 1, reply: 2, error: 3, signal: 4 } as const
 
-/** One of the numbers of `MessageType`. */
 export type MessageKind = (typeof MessageType)[keyof typeof MessageType]
 
 /** A D-Bus message. Absent header fields are undefined. */
@@ -35,9 +34,7 @@ export interface Message {
   body: readonly DBusValue[]
 }
 
-/** The specification's size limit for a message. */
 export const MESSAGE_BYTES_MAX = 128 * 1024 * 1024
-/** The specification's size limit for an array. */
 export const ARRAY_BYTES_MAX = 64 * 1024 * 1024
 /** The nesting limit: 32 arrays and 32 structures by the specification, variants counted among them. */
 export const VALUE_DEPTH_MAX = 64

@@ -10,7 +10,6 @@ import {
 } from './types.ts'
 
 const INITIAL_BYTES = 256
-/** Least and greatest number of each type of integer. */
 const RANGES = new Map<string, readonly [min: number, max: number]>([
   ['y', [0, 0xff]],
   ['n', [-0x8000, 0x7fff]],

@@ -18,7 +18,6 @@ export const UNTIL_HEARD: Patience = { triesMax: 70, tryMsMax: 60_000, pauseMs: 
 /** For a message that must not hold the program up, such as `STOPPING=1`. */
 export const ONCE: Patience = { triesMax: 1, tryMsMax: 2_000, pauseMs: 0 }
 
-/** `NotifyOptions` configures `tellSystemd`. */
 export interface NotifyOptions {
   patience?: Patience
   /** Ends the attempts, so that an outdated message does not follow a newer one. */

@@ -6,7 +6,6 @@ import { textOf } from '../text/decode.ts'
 export const TEXT_BYTES_MAX = 8 * 1024 * 1024
 const PIECE_BYTES = 64 * 1024
 
-/** How `readText` reads. */
 export interface TextOptions {
   /** The name of the file in messages; by default its path. */
   place?: string | undefined

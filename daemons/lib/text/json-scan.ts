@@ -27,7 +27,6 @@ export interface Place {
   column: number
 }
 
-/** A key of an object, with its place and its value. */
 export interface Member<V> {
   key: string
   origin: Place

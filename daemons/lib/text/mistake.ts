@@ -19,7 +19,6 @@ const BY_LOOK: ReadonlySet<YAMLError['code']> = new Set([
   'MULTILINE_IMPLICIT_KEY',
 ])
 
-/** The most lines searched for a mistake. */
 const LINES_MAX = 10
 /** The parser's messages may quote a whole value. */
 const MESSAGE_LENGTH_MAX = 200

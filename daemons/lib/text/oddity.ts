@@ -1,4 +1,4 @@
-/** Spaces that look like one and are none to YAML, as they come along with text of web pages and word processors. */
+/** Characters that look like a space but are not one to YAML. They come with text copied from web pages. */
 const SPACES = '\\u00a0\\u2000-\\u200b\\u202f\\u205f\\u3000\\ufeff'
 const NO_BREAK_INDENT = new RegExp(`^\\s*?[${SPACES}]`)
 const NO_BREAK_COLON = new RegExp(`^[^'"#]*?[\\w.-]:[${SPACES}]`)

@@ -1,4 +1,3 @@
-/** How many pieces are joined at a time. */
 const BATCH = 4096
 
 /** Builds a text of any number of pieces. An array of all of them, or `+=`, takes up to 32 bytes for each. */

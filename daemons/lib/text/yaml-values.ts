@@ -4,7 +4,6 @@ import { parseYaml, type YamlLimits } from './yaml.ts'
 /** A value of YAML without types: the reader knows whether `0123` is a name or a number. No value is `''`. */
 export type YamlValue = string | YamlValue[] | { [key: string]: YamlValue }
 
-/** A file of settings. */
 export interface YamlSettings {
   /** Null if the document is empty. */
   value: YamlValue | null

@@ -31,7 +31,6 @@ export interface YamlLimits {
   depthMax: number
 }
 
-/** The limits, unless a format has others. */
 export const YAML_LIMITS: YamlLimits = {
   charactersMax: 8 * 1024 * 1024,
   linesMax: 200_000,
@@ -60,7 +59,6 @@ export interface ParsedYaml {
 
 /** Long values and many tokens draw on the same memory, so this many characters count as one more token. */
 export const CHARACTERS_PER_TOKEN = 80
-/** The most errors reported. Further ones mostly follow from the first. */
 const MISTAKES_MAX = 3
 /** The most errors collected. The library does not find them in the order of the text. */
 const ERRORS_MAX = 100

@@ -5,7 +5,6 @@ export const UPDATE_CONF = '/etc/coreos/update.conf'
 /** The image's defaults. */
 export const UPDATE_DEFAULTS = '/usr/share/coreos/update.conf'
 
-/** The keys that update_engine reads. */
 export const AGENT_KEYS = [
   'GROUP',
   'SERVER',
@@ -20,7 +19,6 @@ export const AGENT_KEYS = [
   'VARIANT',
 ] as const
 
-/** The keys that locksmithd reads. */
 export const LOCKSMITH_KEYS: readonly string[] = [
   'REBOOT_STRATEGY',
   'REBOOT_WINDOW_START',

@@ -4,7 +4,6 @@ import { nearest } from '../text/nearest.ts'
 import { AGENT_KEYS, isSecret, LOCKSMITH_KEYS, requirementOf } from './keys.ts'
 import { type Assignment, readLines } from './lines.ts'
 
-/** An update.conf. */
 export interface ConfFile {
   path: string
   text: string
@@ -12,7 +11,6 @@ export interface ConfFile {
   warnings?: readonly string[]
 }
 
-/** The value of a key, and where it is set. */
 export interface ConfEntry {
   value: string
   path: string
@@ -21,7 +19,6 @@ export interface ConfEntry {
   problem: string | undefined
 }
 
-/** The settings of several files. */
 export interface UpdateConf {
   entries: ReadonlyMap<string, ConfEntry>
   /** One line for each line that was ignored, is invalid, or may have been meant otherwise. */

@@ -26,22 +26,18 @@ import { type NodeStep, Once } from './once.ts'
 import { People } from './people.ts'
 import { Units } from './units.ts'
 
-/** `Outcome` holds the result of applying a plan. */
 export interface Outcome {
   changed: number
   unchanged: number
-  /** One line for each step that failed. */
   failures: string[]
 }
 
-/** `ApplyOptions` says how a plan is applied. */
 export interface ApplyOptions {
   /**
    * `startEnabled` says whether units that are enabled for the first time start in this very boot, as if they had been
    * before it.
    */
   startEnabled: boolean
-  /** `workspace` says where scripts are kept. */
   workspace: string
   /** The stage of the boot. Absent when the plan is applied by hand. */
   stage?: Stage
@@ -69,7 +65,6 @@ class Application {
   readonly #mounts: MountUnits
   readonly #once: Once
   readonly #outcome: Outcome = { changed: 0, unchanged: 0, failures: [] }
-  /** The paths that were changed. */
   readonly #written: string[] = []
   #scripts = 0
 
@@ -119,7 +114,7 @@ class Application {
       await act()
     } catch (error) {
       const reason = describeFailure(error)
-      // Anything else is a mistake of ours, which must not keep the machine from its other steps either.
+      // Any other error is a bug, which must not stop the other steps either.
       const text = reason ?? (error instanceof Error ? (error.stack ?? error.message) : String(error))
       this.#outcome.failures.push(`${where}${text}`)
     }
@@ -179,7 +174,7 @@ class Application {
     const target = this.#target
     const where = await this.#disks.placeOf(step.path)
     if (where === 'failed') return undefined
-    // A cloud-config is applied at every boot, and means it.
+    // A cloud-config rewrites its files at every boot, so it keeps no record of them.
     const once = this.#options.startEnabled ? this.#once : undefined
     if (where === 'disk' && (await once?.hasActed(step))) return false
     const owner = this.#people.owner(step)

@@ -20,7 +20,6 @@ import { replaceFile, syncDirectory } from '#lib/host/durable.ts'
 import type { Content, DirectoryStep, FileStep, LinkStep } from '../../plan/plan.ts'
 import { locate, type Target } from './machine.ts'
 
-/** Numbers of an owner. */
 export interface Owner {
   uid: number
   gid: number

@@ -10,7 +10,6 @@ export interface Ran {
   stderr: string
 }
 
-/** Runs a program to its end. */
 export type Runner = (program: string, args: readonly string[]) => Promise<Ran>
 
 /** mkfs on a slow disk may take long; systemctl with --no-block does not. */
@@ -30,12 +29,11 @@ export const runProgram: Runner = (program, args) =>
     })
   })
 
-/** The machine that a plan is applied to. */
 export interface Target {
   /** `/`, or a folder that replaces it in tests and images. Paths and links of plans lie below it. */
   root: string
   run: Runner
-  /** `chown` says whether files can be given to others (only root can). */
+  /** Whether owners can be set, which only root can do. */
   chown: boolean
   /** Days since 1970. */
   today: number
@@ -47,7 +45,7 @@ export interface Target {
   devices?: (names: readonly string[]) => Promise<ReadonlyMap<string, string>>
 }
 
-/** `STATE_LOST` exists when the machine runs on an empty state in memory, and so has forgotten what it did. */
+/** Exists when the machine runs on an empty STATE in memory, and so has no record of what it did. */
 export const STATE_LOST = '/run/orlop/state-lost'
 
 /** `locate` says where a path of a plan is on this system. */

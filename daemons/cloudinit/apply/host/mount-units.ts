@@ -12,7 +12,6 @@ const DROP_IN = '50-orlop-mount.conf'
 const DOCKER = 'docker.service'
 const NETWORK_STAGE = 'coreos-cloudinit-network.service'
 const UNITS = '/etc/systemd/system'
-/** Matches the source of a network file system. */
 const REMOTE = /^[^/]*:|^\/\//
 const DEPENDENCIES = ['After', 'Requires', 'Wants', 'BindsTo', 'RequiresMountsFor']
 

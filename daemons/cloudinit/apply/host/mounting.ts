@@ -5,7 +5,6 @@ import { UserError } from '#lib/errors.ts'
 import { realPlace } from '../../plan/places.ts'
 import { complaint, locate, readText, runProgram, type Target } from './machine.ts'
 
-/** `Mounted` describes the topmost mount on a path. */
 export interface Mounted {
   source: string
   /** The folder of the file system that is mounted: `/`, except for a bind mount. */

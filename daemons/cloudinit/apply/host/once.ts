@@ -5,7 +5,6 @@ import type { Content, DirectoryStep, FileStep, LinkStep } from '../../plan/plan
 import { bytesOf, lstatIfThere, makeParents } from './files.ts'
 import { locate, readText, STATE_LOST, type Target } from './machine.ts'
 
-/** `NodeStep` is a step for one path. */
 export type NodeStep = DirectoryStep | FileStep | LinkStep
 
 /** It lies beside the record of wipes, because it too is about disks that `orlop-reset` keeps. */

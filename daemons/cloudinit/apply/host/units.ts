@@ -9,11 +9,9 @@ import { complaint, locate, readText, type Target } from './machine.ts'
 
 /** `UNIT_FOLDERS` lists the unit directories by precedence (systemd.unit(5), UNIT FILE LOAD PATH). */
 const UNIT_FOLDERS = ['/etc/systemd/system', '/run/systemd/system', '/usr/lib/systemd/system']
-/** The depth limit for following Also=. */
 const ALSO_DEPTH_MAX = 16
 const NOWHERE = '/dev/null'
 const NEW = '.orlop-new'
-/** `UNIT_NAME` matches the unit names that systemd accepts. */
 const UNIT_NAME = /^[A-Za-z0-9:_.\\-]+(@[A-Za-z0-9:_.\\-]*)?\.[a-z]+$/
 
 /** `Units` writes the unit files of a plan, and then runs the units' commands. */

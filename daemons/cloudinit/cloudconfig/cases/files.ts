@@ -2,7 +2,6 @@ import type { Case } from './case.ts'
 
 const file = (more: string): string => `write_files:\n  - path: /a\n${more}`
 
-/** write_files. */
 export const FILES: Case[] = [
   {
     name: 'a file',

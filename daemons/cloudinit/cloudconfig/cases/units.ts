@@ -3,7 +3,6 @@ import type { Case } from './case.ts'
 const unit = (more: string, name = 'a.service'): string => `coreos:\n  units:\n    - name: ${name}\n${more}`
 const UNIT = '      content: |\n        [Service]\n        ExecStart=/bin/true\n'
 
-/** coreos.units. */
 export const UNITS: Case[] = [
   {
     name: 'a unit',

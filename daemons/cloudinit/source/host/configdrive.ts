@@ -63,7 +63,6 @@ async function readNetwork(
   })
 }
 
-/** `Drive` describes a device or share that is mounted while it is read. */
 export interface Drive {
   /** Device, or tag of a 9p share. */
   source: string

@@ -146,6 +146,7 @@ export async function waitWhile(ms: number, holds: () => Promise<boolean>): Prom
   while ((await holds()) && performance.now() < end) await sleep(POLL_MS)
 }
 
+/** Devices come and go while they are probed, so any error counts as absent, here and below. */
 function list(...parts: string[]): Promise<string[]> {
   return readdir(join(...parts)).catch(() => [])
 }

@@ -14,7 +14,6 @@ import { readCards, waitWhile } from './devices.ts'
 import { readHint } from './files.ts'
 import type { Search } from './sources.ts'
 
-/** `DriveOptions` says where and when `withDriveNetwork` runs. */
 export interface DriveOptions {
   workspace: string
   /** Whether the network is up. */

@@ -10,7 +10,6 @@ import { CERTIFICATE_HINT, certificateFault } from '#lib/tls/fault.ts'
 import type { Remote } from '../../plan/plan.ts'
 import { shown } from '../shown.ts'
 
-/** `FetchTiming` says how long things may take; tests have less patience. */
 export interface FetchTiming {
   /** The longest silence while connecting, waiting for the response, or reading it. */
   silenceMs: number
@@ -22,7 +21,6 @@ export interface FetchTiming {
   deadlineMs: number
 }
 
-/** `FetchOptions` says how something is fetched. */
 export interface FetchOptions extends Partial<Pick<Remote, 'headers' | 'compression' | 'hash'>> {
   method?: 'GET' | 'PUT'
   /** The size limit of the response, and also of its unpacked content. */

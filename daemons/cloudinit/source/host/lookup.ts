@@ -4,7 +4,6 @@ import { readFile } from 'node:fs/promises'
 import type { LookupFunction } from 'node:net'
 import { errorCode } from '#lib/errors.ts'
 
-/** `LookupOptions` says whom to ask for names; tests have their own. */
 export interface LookupOptions {
   /** Servers for names, each `ADDRESS:PORT`; absent: those of the system. */
   servers?: readonly string[]

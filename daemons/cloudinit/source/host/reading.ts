@@ -5,12 +5,11 @@ import type { Converted } from '../netconf.ts'
 import type { NetworkFile } from '../networkd.ts'
 import { shown } from '../shown.ts'
 
-/** `Reading` holds the data read from one place. */
 export interface Reading {
   /** `place` names the source, for messages. */
   place: string
   userData?: Uint8Array
-  /** `userDataUrl` says where the user data is, when the place only says that. */
+  /** Set if the source only names the URL of the user data. */
   userDataUrl?: string
   metadata: Metadata
   networkFiles: NetworkFile[]
@@ -18,7 +17,7 @@ export interface Reading {
   problems: string[]
   /** Lines about things that are ignored. Unlike problems, they do not make the run fail. */
   warnings?: string[]
-  /** `isBroken` says whether there is user data, and it can not be read. */
+  /** The user data exists but cannot be read. */
   isBroken: boolean
   /** Set if a drive's network cannot be read, or not all of it. */
   hasNetworkProblem?: true

@@ -30,18 +30,16 @@ import { isNoCloud, readNoCloud } from './nocloud.ts'
 import { newReading, type Reading, readUserData } from './reading.ts'
 import { OVF_FILE, readGuestinfoByProgram, readOvfFile } from './vmware.ts'
 
-/** `SearchOptions` says how a configuration is looked for. */
 export interface SearchOptions {
   /** `/`, or a folder that replaces it in tests. Paths that a flag names are not below it. */
   root?: string
-  /** `network` says whether the network is up; without it, the search ends at the first place that needs it. */
+  /** Whether the network is up; without it, the search ends at the first place that needs it. */
   network: boolean
   /** Only these places, if any are named; and no OEM. */
   explicit?: readonly Explicit[]
   /** Receives a line for each place examined. */
   log: (line: string) => void
   run?: Runner
-  /** The facts, if they were already gathered. */
   facts?: Facts
   timing?: Partial<FetchTiming>
   /** The name resolver; by default the system's. */
@@ -51,7 +49,6 @@ export interface SearchOptions {
   signal?: AbortSignal
 }
 
-/** `Search` holds the result of `findConfig`. */
 export interface Search {
   facts: Facts
   /** The OEM configuration, which is applied first and in addition. */

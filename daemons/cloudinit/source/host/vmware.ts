@@ -10,7 +10,6 @@ import { GUESTINFO_PROGRAMS } from '../source.ts'
 import { METADATA_BYTES_MAX, readBounded } from './files.ts'
 import { newReading, type Reading, readPart, takeMetadata } from './reading.ts'
 
-/** The name of an OVF environment on a disc labelled `OVF ENV`. */
 export const OVF_FILE = 'ovf-env.xml'
 
 const NO_VALUE = /no value found/i

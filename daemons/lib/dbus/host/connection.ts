@@ -3,7 +3,6 @@ import type { BusPlace } from '../address.ts'
 import { decodeMessage, encodeMessage, messageLength } from '../codec.ts'
 import { DBusError, type DBusValue, type Message, type MessageKind, MessageType } from '../types.ts'
 
-/** A method call. */
 export interface Call {
   destination: string
   path: string

@@ -11,7 +11,6 @@ const PUBLIC_MODE = 0o644
 const OTHERS_READ = 0o004
 const OTHERS = 0o007
 
-/** An update.conf on the disk. */
 export interface LoadedConf extends ConfFile {
   bytes: Buffer
   mode: number
