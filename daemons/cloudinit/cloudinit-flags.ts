@@ -32,7 +32,7 @@ const FLAGS: readonly FlagSpec[] = [
   {
     names: ['validate'],
     type: 'bool',
-    usage: 'reports what is wrong, line by line; status 1 when anything is',
+    usage: 'reports problems by line; exits with 1 if there are any',
   },
   { names: ['dry-run'], type: 'bool', usage: 'prints what would be done' },
   { names: ['convert'], type: 'string', placeholder: 'LANGUAGE', usage: 'prints it as ignition or butane' },
@@ -49,16 +49,16 @@ const FLAGS: readonly FlagSpec[] = [
     type: 'string',
     placeholder: 'DIR',
     default: '/var/lib/coreos-cloudinit',
-    usage: 'where scripts are kept, and what was applied',
+    usage: 'directory for scripts and the record of applied configurations',
   },
   {
     names: ['ssh-key-name'],
     type: 'string',
     placeholder: 'NAME',
     default: 'coreos-cloudinit',
-    usage: 'name of the set of keys',
+    usage: 'name of the SSH key set',
   },
-  { names: ['ignore-failure'], type: 'bool', usage: 'ends with status 0 whatever happens' },
+  { names: ['ignore-failure'], type: 'bool', usage: 'exits with 0 even after a failure' },
   { names: ['version'], type: 'bool', usage: 'prints the version' },
   { names: ['help', 'h'], type: 'bool', usage: '', hidden: true },
 ]
@@ -67,10 +67,10 @@ const INTRODUCTION = `coreos-cloudinit: configures a machine by cloud-config, Ig
 
 usage: coreos-cloudinit [flags] [FILE]
 
-   coreos-cloudinit --validate user-data           what is wrong with it
-   coreos-cloudinit --dry-run user-data            what it would do
-   coreos-cloudinit --convert butane user-data     the same in another language
-   sudo coreos-cloudinit --from-file user-data     does it
+   coreos-cloudinit --validate user-data           checks it
+   coreos-cloudinit --dry-run user-data            shows what it would do
+   coreos-cloudinit --convert butane user-data     converts it to another format
+   sudo coreos-cloudinit --from-file user-data     applies it
 
 A machine does all of it by itself at every boot. FILE stands for --from-file FILE with the first three; - is
 the standard input.
@@ -108,7 +108,7 @@ export function readSettings(words: readonly string[]): Call {
   const [file, ...more] = rest
   if (more.length > 0) throw new FlagError(`one FILE at a time, not also '${more[0]}'`)
   if (file !== undefined && mode === 'apply')
-    throw new FlagError(`'${file}' is no flag; to apply a file say -from-file=${file}`)
+    throw new FlagError(`'${file}' is not a flag; to apply a file, use -from-file=${file}`)
   if (file !== undefined && file !== '-') explicit.push({ kind: 'file', argument: file })
   const settings: Settings = {
     mode,

@@ -148,7 +148,7 @@ t.test('every kind of step has a line', t => {
         enable: true,
         origin,
       },
-      'unit a.service: written, drop-in x.conf, unmasked, enabled, until the next start',
+      'unit a.service: written, drop-in x.conf, unmasked, enabled, until the next boot',
     ],
     [
       {

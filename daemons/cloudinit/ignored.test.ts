@@ -58,14 +58,14 @@ t.test('a path that Butane has twice is an error beside a tree too', async t => 
   const text = `${BUTANE}storage:\n trees: [{local: t}]\n files:\n - path: /etc/a\n - path: /etc/a\n`
   const locals = () => ({ kind: 'directory' as const, names: [] })
   const { findings } = compileConfig(Buffer.from(text), { substitutes: {} }, { locals })
-  t.strictSame(renderFindings(findings), ['line 7:4: error: /etc/a is there already, in line 6'])
+  t.strictSame(renderFindings(findings), ['line 7:4: error: /etc/a is already defined in line 6'])
 })
 
 t.test('an unknown address is a warning in Butane too', async t => {
   const text = `${BUTANE}storage: {files: [{path: /etc/a$public_ipv4}]}`
   t.strictSame(
     renderFindings(compileConfig(Buffer.from(text), { substitutes: {}, tellMissing: true }).findings),
-    ['line 3:32: warning: $public_ipv4 is not known here, and becomes nothing'],
+    ['line 3:32: warning: $public_ipv4 is unknown on this machine and is replaced by an empty string'],
   )
 })
 

@@ -9,7 +9,7 @@ import { describeStep, stepJson } from './plan/describe.ts'
 import type { Format } from './plan/report.ts'
 
 const FOLDER = join(import.meta.dirname, 'inputs')
-const OLD = 'version 2 is an old one: it is read as 3.4.0, and better written so'
+const OLD = 'version 2 is deprecated and is read as 3.4.0: convert it'
 const CONTAINER_LINUX = 'a Container Linux Config is read as Ignition 3; write new ones in Butane'
 const IMAGE = 'cannot be written: it is on the read-only file system of the image; use'
 const MOTD = 'file /etc/motd 0644, 1 byte'
@@ -50,7 +50,7 @@ const INPUTS: Record<string, Input> = {
     format: 'container-linux',
     plan: ['user core', '1 key of core in set ignition'],
     findings: [
-      'line 1:1: warning: this is a Container Linux Config and no cloud-config: take this line out',
+      'line 1:1: warning: this is a Container Linux Config and not a cloud-config: remove this line',
       `line 2:1: warning: ${CONTAINER_LINUX}`,
     ],
   },
@@ -74,7 +74,7 @@ const INPUTS: Record<string, Input> = {
   'ignition-1.ign': {
     format: 'ignition',
     findings: [
-      'line 2:3: error: version 1 is not understood: write "ignition": {"version": "3.6.0"}, and the keys of that',
+      'line 2:3: error: version 1 is not supported: write "ignition": {"version": "3.6.0"}, and the keys of that',
     ],
   },
   'ignition-3.5.ign': { format: 'ignition', plan: [MOTD] },
@@ -82,19 +82,19 @@ const INPUTS: Record<string, Input> = {
     format: 'cloud-config',
     plan: ['unit docker.service: drop-in 00-include.conf', 'restart docker.service'],
     findings: [
-      'line 7:9: warning: systemd has no .include any more: the other lines are taken for a drop-in, write them as one (drop_ins)',
+      'line 7:9: warning: systemd no longer supports .include: the other lines are used as a drop-in; write them as one (drop_ins)',
     ],
     has: '"content":"[Service]\\nEnvironment=DOCKER_OPTS=--dns=10.1.42.1\\n"',
   },
   'latin1.user-data': {
     format: 'unknown',
     findings: [
-      "line 4:17: error: is no UTF-8 but an older code page: byte E9 ('é' in Windows-1252); save it as UTF-8",
+      "line 4:17: error: is not UTF-8 but an older code page: byte E9 ('é' in Windows-1252); save it as UTF-8",
     ],
   },
   'no-break-space.user-data': {
     format: 'cloud-config',
-    findings: ['line 2:1: error: a no-break space stands after the colon: put a plain one'],
+    findings: ['line 2:1: error: a no-break space follows the colon: use a plain one'],
   },
   'no-space-after-colon.user-data': {
     format: 'cloud-config',
@@ -107,7 +107,7 @@ const INPUTS: Record<string, Input> = {
   },
   'specifier-in-etcd2.user-data': {
     format: 'cloud-config',
-    plan: ['unit etcd2.service: drop-in 20-cloudinit.conf, until the next start'],
+    plan: ['unit etcd2.service: drop-in 20-cloudinit.conf, until the next boot'],
     has: 'ETCD_NAME=%H\\"\\n',
   },
   'two-entries-of-a-unit-v2.ign': {
@@ -115,7 +115,7 @@ const INPUTS: Record<string, Input> = {
     plan: ['unit etcd-member.service: drop-in 10-mine.conf, drop-in 20-clct.conf, enabled'],
     findings: [
       `line 1:14: warning: ${OLD}`,
-      'line 3:2: warning: etcd-member.service is there already: both are put together',
+      'line 3:2: warning: etcd-member.service is defined more than once: the entries are merged',
       'line 3:2: warning: etcd-member.service: the unit is etcd2.service, and is no container',
     ],
   },

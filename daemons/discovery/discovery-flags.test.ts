@@ -66,7 +66,7 @@ t.test('settings', t => {
   t.match(helpText(), '--new-max')
   const bad: [args: string[], line: RegExp][] = [
     [['--nope'], /flag provided but not defined: -nope/],
-    [['stray'], /'stray' is no flag/],
+    [['stray'], /unexpected argument 'stray'/],
     [['--addr', '8087'], /--addr: 8087 is not of the form host:port/],
     [['--addr', ':65536'], /--addr/],
     [['--host', 'example.org'], /--host: example\.org must be a URL/],

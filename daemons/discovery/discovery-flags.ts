@@ -18,12 +18,12 @@ export interface Settings {
 const TTL_DAYS = 30
 const DAY_SECONDS = 86_400
 const FLAGS: readonly FlagSpec[] = [
-  { names: ['addr', 'a'], type: 'string', default: ':8087', usage: 'where it listens' },
+  { names: ['addr', 'a'], type: 'string', default: ':8087', usage: 'address to listen on' },
   {
     names: ['host'],
     type: 'string',
     default: 'http://localhost:8087',
-    usage: 'how members reach it: stands before the tokens that it gives out',
+    usage: 'base URL of the tokens, as members reach this service',
   },
   {
     names: ['etcd', 'e'],
@@ -32,14 +32,14 @@ const FLAGS: readonly FlagSpec[] = [
     usage: 'client URLs of the etcd that keeps the tokens, separated by commas',
   },
   { names: ['prefix'], type: 'string', default: '/_etcd/registry', usage: 'directory of the tokens' },
-  { names: ['size-max'], type: 'uint', default: '9', usage: 'members that a token may be for' },
-  { names: ['new-max'], type: 'uint', default: '60', usage: 'tokens that one address gets in an hour' },
+  { names: ['size-max'], type: 'uint', default: '9', usage: 'largest cluster size of a token' },
+  { names: ['new-max'], type: 'uint', default: '60', usage: 'new tokens per client address and hour' },
   {
     names: ['trusted-proxies'],
     type: 'string',
-    usage: 'addresses or networks of proxies before it, whose X-Forwarded-For says who calls',
+    usage: 'addresses or networks of proxies whose X-Forwarded-For is trusted',
   },
-  { names: ['ttl-days'], type: 'uint', default: String(TTL_DAYS), usage: 'days after which a token is gone' },
+  { names: ['ttl-days'], type: 'uint', default: String(TTL_DAYS), usage: 'days until a token expires' },
   { names: ['help', 'h'], type: 'bool', usage: '', hidden: true },
 ]
 const VARIABLES: ReadonlyMap<string, string> = new Map([
@@ -81,7 +81,7 @@ export function readSettings(
     const { flags, rest } = parseFlags(FLAGS, args)
     if (flags.on('help')) return undefined
     for (const line of flags.overridden()) warn(line)
-    if (rest.length > 0) throw new UserError(`'${rest[0]}' is no flag`, 'see discovery --help')
+    if (rest.length > 0) throw new UserError(`unexpected argument '${rest[0]}'`, 'see discovery --help')
     for (const [variable, name] of VARIABLES) {
       const value = env[variable] ?? ''
       if (value !== '' && !flags.given(name)) flags.set(name, value)

@@ -200,7 +200,7 @@ t.test('all that is emitted is accepted by the original', async t => {
     t.ok(accepted && said === '', `${name}: ${said} ${text}`)
     const butane = emitPlan(plan, 'butane').text
     const again = compileConfig(Buffer.from(butane), { substitutes: {} })
-    // Of the machine here some units are missing, and its root can not be written.
+    // Of the machine here some units are missing, and its root cannot be written.
     t.strictSame(again.findings.filter(isError), [], `${name}: Butane: ${butane}`)
     t.strictSame(
       JSON.parse(emitPlan(again.plan, 'ignition').text),

@@ -87,7 +87,7 @@ export class Accounts {
     const row = this.#group.get(step.name)
     if (row === undefined) this.#addGroup(step.name, step.gid, step.system)
     else if (step.gid !== undefined && Number(row[2]) !== step.gid)
-      throw new UserError(`group ${step.name} has number ${row[2]}, which can not become ${step.gid}`)
+      throw new UserError(`group ${step.name} has GID ${row[2]}, which cannot be changed to ${step.gid}`)
     if (step.passwordHash !== undefined) {
       checkField(`password of group ${step.name}`, step.passwordHash)
       this.#gshadow.set(step.name, replaced(this.#gshadow.get(step.name)!, 1, step.passwordHash))
@@ -116,7 +116,7 @@ export class Accounts {
     for (const group of step.groups) this.#needGroup(name, group)
     const uid = step.uid ?? this.#freeNumber(step.system)
     const holder = this.#passwd.find(row => Number(row[2]) === uid)
-    if (holder !== undefined) throw new UserError(`user ${name}: number ${uid} is that of ${holder[0]}`)
+    if (holder !== undefined) throw new UserError(`user ${name}: UID ${uid} is already used by ${holder[0]}`)
     const gid = this.#primaryGroup(step, uid)
     const home = step.home ?? `/home/${name}`
     const shell = step.shell ?? '/bin/bash'
@@ -143,7 +143,7 @@ export class Accounts {
     if (step.existing === 'credentials') return
     for (const group of step.groups) this.#needGroup(name, group)
     if (step.uid !== undefined && Number(row[2]) !== step.uid)
-      throw new UserError(`user ${name} has number ${row[2]}, which can not become ${step.uid}`)
+      throw new UserError(`user ${name} has UID ${row[2]}, which cannot be changed to ${step.uid}`)
     const gid = step.primaryGroup === undefined ? row[3]! : String(this.#needGroup(name, step.primaryGroup))
     const { gecos = row[4]!, home = row[5]!, shell = row[6]! } = step
     this.#passwd.set(name, [name, row[1]!, row[2]!, gid, gecos, home, shell])
@@ -204,7 +204,7 @@ export class Accounts {
   #addGroup(name: string, wanted: number | undefined, system: boolean): number {
     const gid = wanted ?? this.#freeNumber(system)
     const holder = this.#group.find(row => Number(row[2]) === gid)
-    if (holder !== undefined) throw new UserError(`group ${name}: number ${gid} is that of ${holder[0]}`)
+    if (holder !== undefined) throw new UserError(`group ${name}: GID ${gid} is already used by ${holder[0]}`)
     this.#group.set(name, [name, 'x', String(gid), ''])
     this.#gshadow.set(name, [name, '!', '', ''])
     return gid
@@ -218,7 +218,7 @@ export class Accounts {
     } else {
       for (let number = PEOPLE_MIN; number <= PEOPLE_MAX; number++) if (!taken.has(number)) return number
     }
-    throw new UserError(`no number is free for another ${system ? 'system account' : 'account'}`)
+    throw new UserError(`no free ID for another ${system ? 'system account' : 'account'}`)
   }
 }
 
@@ -237,7 +237,7 @@ function checkName(what: string, name: string): void {
 
 function checkField(what: string, value: string): void {
   if (COLON_OR_LINE.test(value))
-    throw new UserError(`${what}: '${value}' has a colon or the end of a line in it`)
+    throw new UserError(`${what}: '${value}' must not contain a colon or a line break`)
 }
 
 /** `Table` holds lines of colon-separated fields. It keeps other lines in place. */

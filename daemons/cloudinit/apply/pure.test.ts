@@ -109,7 +109,7 @@ t.test('what is to go goes, from the lists of others as well', t => {
   t.end()
 })
 
-t.test('what can not be is refused in words', t => {
+t.test('what cannot be is refused in words', t => {
   const cases: [(accounts: Accounts) => void, RegExp][] = [
     [a => a.applyUser(user({ name: 'Bad Name' })), /user 'Bad Name': a name is/],
     [a => a.applyUser(user({ name: '../etc' })), /a name is/],
@@ -118,12 +118,12 @@ t.test('what can not be is refused in words', t => {
     [a => a.applyUser(user({ name: 'x', uid: 500 })), /number 500 is that of core/],
     [
       a => a.applyUser(user({ name: 'core', uid: 7, existing: 'all' })),
-      /has number 500, which can not become 7/,
+      /has number 500, which cannot become 7/,
     ],
     [a => a.applyUser(user({ name: 'x', gecos: 'a:b' })), /has a colon/],
     [a => a.applyUser(user({ name: 'x', passwordHash: 'a\nroot::0' })), /end of a line/],
     [a => a.applyGroup(group({ name: 'x', gid: 27 })), /number 27 is that of sudo/],
-    [a => a.applyGroup(group({ name: 'sudo', gid: 28 })), /can not become 28/],
+    [a => a.applyGroup(group({ name: 'sudo', gid: 28 })), /cannot become 28/],
   ]
   for (const [change, message] of cases) t.throws(() => after(change), message)
   t.end()

@@ -38,7 +38,7 @@ export function readInstall(unit: string, text: string, file: string, folder: st
   const name = instanceOf(unit, values.get('DefaultInstance')?.at(-1))
   const words = (key: string) => (values.get(key) ?? []).map(word => expand(word, name))
   const links: UnitLink[] = []
-  // A template without an instance can not be wanted by anybody.
+  // A template without an instance cannot be wanted by anybody.
   if (!name.includes('@.')) {
     for (const [key, suffix] of [
       ['WantedBy', 'wants'],

@@ -118,7 +118,7 @@ function whySpared(
   )
   const known = ofDisk ?? lastFor(record, step.device)
   if (hasActed(record, step) || (known !== undefined && fits(step, held) && hasSameOptions(known, step)))
-    return 'the wipe of this entry has acted already'
+    return 'this entry has already wiped it once'
   if (known === undefined && !record.complete && fits(step, held))
     return 'an earlier release may have wiped it already'
   // Disks can swap their names between two boots.

@@ -89,19 +89,19 @@ t.test('what is not there, or not allowed', t => {
     [one('{local: tree}'), 'error at $.storage.files[0].contents.local, line 3 col 41: tree is no file'],
     [
       one('{local: /etc/passwd}'),
-      "error at $.storage.files[0].contents.local, line 3 col 41: '/etc/passwd' is outside of the folder of files",
+      "error at $.storage.files[0].contents.local, line 3 col 41: '/etc/passwd' is outside the files directory",
     ],
     [
       one('{local: a/../../b}'),
-      "error at $.storage.files[0].contents.local, line 3 col 41: 'a/../../b' is outside of the folder of files",
+      "error at $.storage.files[0].contents.local, line 3 col 41: 'a/../../b' is outside the files directory",
     ],
     [
       one('{local: hello, inline: a}'),
-      'error at $.storage.files[0].contents.local, line 3 col 41: local and inline exclude each other',
+      'error at $.storage.files[0].contents.local, line 3 col 41: local and inline are mutually exclusive',
     ],
     [
       'storage: {trees: [{local: hello}]}',
-      'error at $.storage.trees[0].local, line 3 col 20: hello is no directory',
+      'error at $.storage.trees[0].local, line 3 col 20: hello is not a directory',
     ],
     ['storage: {trees: [{path: /a}]}', 'error at $.storage.trees[0], line 3 col 19: "local" is missing'],
     [
@@ -110,7 +110,7 @@ t.test('what is not there, or not allowed', t => {
     ],
     [
       'systemd: {units: [{name: a.service, contents_local: bytes}]}',
-      'error at $.systemd.units[0].contents_local, line 3 col 37: bytes, line 1: is no text: it has a NUL character',
+      'error at $.systemd.units[0].contents_local, line 3 col 37: bytes, line 1: is not text: it has a NUL character',
     ],
   ]
   for (const [text, line] of cases) t.strictSame(compiled(text).told, [line], text)

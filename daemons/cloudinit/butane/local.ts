@@ -78,7 +78,10 @@ class Embedder {
     if (base === undefined) return
     const found = this.#locals(base)
     if (found?.kind !== 'directory') {
-      this.#error(found === undefined ? `there is no ${base}` : `${base} is no directory`, tree.at('local'))
+      this.#error(
+        found === undefined ? `there is no ${base}` : `${base} is not a directory`,
+        tree.at('local'),
+      )
       return
     }
     this.#walk(base, tree.text('path') ?? '/', found, 0, tree.at('local'), nodes)
@@ -113,7 +116,7 @@ class Embedder {
   #contents(holder: Part): Value {
     if (!holder.has('contents_local')) return holder.whole
     const at = holder.at('contents_local')
-    if (holder.has('contents')) this.#error('contents and contents_local exclude each other', at)
+    if (holder.has('contents')) this.#error('contents and contents_local are mutually exclusive', at)
     const text = this.#text(holder, 'contents_local')
     return withKeys(withoutKeys(holder.whole, ['contents_local']), {
       contents: text === undefined ? undefined : textAt(text, at),
@@ -146,7 +149,7 @@ class Embedder {
     const rest = withoutKeys(resource.whole, ['local'])
     const other = ['inline', 'source'].find(key => resource.has(key))
     if (other !== undefined) {
-      this.#error(`local and ${other} exclude each other`, at)
+      this.#error(`local and ${other} are mutually exclusive`, at)
       return rest
     }
     const path = this.#path(resource, 'local')
@@ -168,7 +171,7 @@ class Embedder {
   #file(path: string, origin: Origin): Uint8Array | undefined {
     const local = this.#locals(path)
     if (local?.kind === 'file') return local.bytes
-    this.#error(local === undefined ? `there is no ${path}` : `${path} is no file`, origin)
+    this.#error(local === undefined ? `there is no ${path}` : `${path} is not a file`, origin)
     return undefined
   }
 
@@ -191,7 +194,7 @@ class Embedder {
     }
     const clean = posix.normalize(path).replace(/(.)\/$/, '$1')
     if (!path.startsWith('/') && clean !== '..' && !clean.startsWith('../')) return clean
-    this.#error(`'${path}' is outside of the folder of files`, holder.at(key))
+    this.#error(`'${path}' is outside the files directory`, holder.at(key))
     return undefined
   }
 

@@ -104,7 +104,7 @@ t.test('addresses are put in before anything is read', t => {
     tellMissing: true,
   })
   t.strictSame(renderFindings(findings), [
-    'line 2:12: warning: $public_ipv4 is not known here, and becomes nothing',
+    'line 2:12: warning: $public_ipv4 is unknown on this machine and is replaced by an empty string',
   ])
   t.end()
 })

@@ -95,12 +95,12 @@ class Checker {
 /** `hint` suggests the probable meaning of an unknown key. */
 function hint(key: string, name: string, fields: Fields, path: string): string {
   const instead = insteadOf(path)
-  if (instead !== undefined) return `: it is no key of this cloud-config; ${instead}`
+  if (instead !== undefined) return `: not supported here; ${instead}`
   const { coreos } = CLOUD_CONFIG.fields
   if (path === key && coreos?.kind === 'map' && Object.hasOwn(coreos.fields, key))
     return ': it belongs below coreos'
   if (path === `coreos.${key}` && Object.hasOwn(CLOUD_CONFIG.fields, key))
-    return ': it belongs to the left, not below coreos'
+    return ': it belongs at the top level, not below coreos'
   const odd = oddityOf(name)
   if (odd !== undefined) return `: ${odd}`
   const found = nearest(key, Object.keys(fields))

@@ -79,7 +79,10 @@ function compile(config: View, options: CloudConfigOptions, findings: Findings):
   const hosts = compileHosts(config, names, options.tellMissing === true, findings)
   const { units, commands } = compileUnits(coreos.maps('units'), findings)
   if (coreos.has('write_files'))
-    findings.info(coreos.at('write_files'), 'write_files is no part of coreos: move it to the left')
+    findings.info(
+      coreos.at('write_files'),
+      'write_files does not belong below coreos: move it to the top level',
+    )
   const isWritten = files.some(({ path, append }) => path === ENVIRONMENT && append.length === 0)
   return [
     ...(hostname === undefined ? [] : [hostname]),

@@ -4,7 +4,7 @@ import { Unpacker } from './unpack.ts'
 const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/
 
 /**
- * The bytes of a content in an encoding of write_files; undefined when it can not be decoded, or becomes more bytes
+ * The bytes of a content in an encoding of write_files; undefined when it cannot be decoded, or becomes more bytes
  * than it may.
  */
 export function decodeContent(content: string, encoding: string, bytesMax: number): Uint8Array | undefined {

@@ -91,7 +91,7 @@ class Reader {
     if (isAlias(node)) {
       const target = this.#source.targets.get(node)
       if (target !== undefined) return this.read(target, path)
-      const missing = `*${node.source} stands for nothing: there is no &${node.source} before it`
+      const missing = `*${node.source} is an undefined alias: there is no &${node.source} before it`
       this.#add('error', origin, SECRET.test(path) ? UNQUOTED_SECRET : missing)
       return nothing
     }
@@ -109,7 +109,7 @@ class Reader {
     if (node.tag === 'tag:yaml.org,2002:str') text.quoted = true
     if (node.tag === BINARY_TAG) text.isBinary = true
     if (!text.quoted && hasTypographicQuotes(text.text))
-      this.#add('warning', origin, 'typographic quotes are a part of the text: put " or \' in their place')
+      this.#add('warning', origin, 'typographic quotes become part of the value: use " or \' instead')
     if (node.type !== Scalar.BLOCK_LITERAL || node.range === undefined || node.range === null) return text
     const { line } = this.#source.lines.linePos(node.range[0])
     return { ...text, block: { line: line + 1, column: this.#blockColumn(line + 1, text.text) } }
@@ -140,7 +140,7 @@ class Reader {
       const inner = path === '' ? key : `${path}.${key}`
       const origin = this.#origin(node, inner)
       if (isMap(source) || isSeq(source)) {
-        this.#add('error', origin, 'a key can be no list and no map')
+        this.#add('error', origin, 'a key cannot be a list or a map')
         continue
       }
       const read = this.read(value, inner)
@@ -150,7 +150,7 @@ class Reader {
       }
       const before = entries.get(key)
       if (before !== undefined)
-        this.#add('error', origin, `"${name}" is there already, in line ${before.origin.line}`)
+        this.#add('error', origin, `"${name}" is already defined in line ${before.origin.line}`)
       else entries.set(key, { key, name, origin, value: read })
     }
     for (const value of merged) this.#merge(value, entries)
@@ -171,11 +171,7 @@ class Reader {
     if (tag === BINARY_TAG && FILE_CONTENT.test(origin.path)) return
     if (tag === BINARY_TAG) this.#add('error', origin, '!!binary is not supported: use encoding: base64')
     else
-      this.#add(
-        'warning',
-        origin,
-        SECRET.test(origin.path) ? UNQUOTED_SECRET : `the tag ${tag} means nothing here`,
-      )
+      this.#add('warning', origin, SECRET.test(origin.path) ? UNQUOTED_SECRET : `the tag ${tag} is ignored`)
   }
 
   #origin(node: Node | null | undefined, path: string): Origin {

@@ -49,7 +49,7 @@ export function translateEtcd(section: View, findings: Findings): Setting[] {
     else
       findings.warning(
         section.at(key),
-        `${key} was of etcd 0.4 only, and does nothing: ${ENDED[key] ?? 'there is none of its kind any more'}`,
+        `${key} is an etcd 0.4 setting and is ignored: ${ENDED[key] ?? 'it has no replacement'}`,
       )
   }
   return [...settings].map(([key, value]) => ({ key, value }))
@@ -65,11 +65,14 @@ export function checkEtcd(coreos: View, findings: Findings): void {
     if (!DISCOVERY.test(url))
       findings.warning(
         section.at('discovery'),
-        `discovery: ${url} is no URL of a token${isToken ? ': put the one of your cluster in its place' : ''}`,
+        `discovery: ${url} is not a token URL${isToken ? ': replace it with the URL of your token' : ''}`,
       )
     for (const other of ['initial_cluster', 'discovery_srv'])
       if (section.has(other))
-        findings.warning(section.at(other), `etcd takes one of discovery and ${other.replaceAll('_', '-')}`)
+        findings.warning(
+          section.at(other),
+          `etcd accepts only one of discovery and ${other.replaceAll('_', '-')}`,
+        )
   }
   if (coreos.has('etcd') && coreos.has('etcd2'))
     findings.warning(coreos.at('etcd'), 'etcd and etcd2 set up the same service: keep etcd2')

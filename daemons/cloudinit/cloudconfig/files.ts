@@ -21,7 +21,7 @@ export function compileFiles(files: readonly View[], findings: Findings): FileSt
     if (before === undefined) steps.set(step.path, step)
     else if (step.content === undefined) appendTo(before, step)
     else
-      findings.error(file.at('path'), `${shown(step.path)} is written already in line ${before.origin.line}`)
+      findings.error(file.at('path'), `${shown(step.path)} is already written in line ${before.origin.line}`)
   }
   return [...steps.values()]
 }
@@ -82,7 +82,7 @@ function modeOf(file: View, findings: Findings): number {
   if (meant !== undefined)
     findings.warning(
       file.at('permissions'),
-      `permissions ${permissions} is the decimal number of ${meant}, which is taken: write "${meant}"`,
+      `permissions ${permissions} is read as the decimal form of ${meant}: write "${meant}"`,
     )
   return permissionBits(permissions) ?? FILE_MODE
 }

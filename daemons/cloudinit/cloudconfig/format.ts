@@ -79,11 +79,11 @@ function sniffText(text: string): Sniffed {
     const warning = (message: string): Finding[] => [
       { severity: 'warning', message, path: '', line, column: 1 },
     ]
-    if (isButane) return known('butane', warning('this is Butane and no cloud-config: take this line out'))
+    if (isButane) return known('butane', warning('this is Butane and not a cloud-config: remove this line'))
     if (isContainerLinux)
       return known(
         'container-linux',
-        warning('this is a Container Linux Config and no cloud-config: take this line out'),
+        warning('this is a Container Linux Config and not a cloud-config: remove this line'),
       )
     const isExact = above === '' && first.trimEnd() === '#cloud-config'
     return known(
@@ -123,6 +123,6 @@ function unpack(bytes: Uint8Array): Uint8Array | string {
   if (bytes.length > USER_DATA_BYTES_MAX) return tooMuch
   if (bytes[0] !== GZIP[0] || bytes[1] !== GZIP[1]) return bytes
   const plain = new Unpacker(USER_DATA_BYTES_MAX).unpack(bytes)
-  if (plain === 'invalid') return 'begins like gzip and can not be unpacked'
+  if (plain === 'invalid') return 'invalid gzip data'
   return plain === 'too large' ? tooMuch : plain
 }

@@ -27,7 +27,7 @@ export function compileNames(config: View, given: string | undefined, findings: 
   if (own !== undefined && !HOSTNAME.test(own))
     findings.error(
       config.at('hostname'),
-      `'${shown(own)}' is no name of a host: at most 64 of a-z, 0-9, - and .`,
+      `invalid hostname '${shown(own)}': use at most 64 of a-z, 0-9, - and .`,
     )
   const fqdn = fqdnOf(config, findings)
   const named = (name: string, origin: HostnameStep['origin']): Names => ({

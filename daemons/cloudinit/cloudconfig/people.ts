@@ -87,7 +87,7 @@ class People {
     else
       this.#findings.error(
         user.at('name'),
-        `user ${shown(name)} is there already in line ${before.origin.line}`,
+        `user ${shown(name)} is already defined in line ${before.origin.line}`,
       )
   }
 
@@ -169,16 +169,16 @@ function sudoRules(user: View, findings: Findings): string[] {
 }
 
 function compileUser(name: string, user: View, findings: Findings): UserStep {
-  if (!NAME.test(name)) findings.error(user.at('name'), `'${shown(name)}' is no name of a user`)
+  if (!NAME.test(name)) findings.error(user.at('name'), `invalid user name '${shown(name)}'`)
   for (const key of ['gecos', 'homedir', 'shell'])
-    if (user.line(key)?.includes(':')) findings.error(user.at(key), `${key} can hold no colon`)
+    if (user.line(key)?.includes(':')) findings.error(user.at(key), `${key} must not contain a colon`)
   for (const key of ['homedir', 'shell'])
     if (user.line(key)?.startsWith('/') === false) findings.error(user.at(key), `${key} must begin with /`)
   const groups = user.texts('groups').map(({ text, origin }) => ({ text: text.trim(), origin }))
   const primary = user.line('primary_group')
   if (primary !== undefined) groups.push({ text: primary, origin: user.at('primary_group') })
   for (const { text, origin } of groups)
-    if (!NAME.test(text)) findings.error(origin, `'${shown(text)}' is no name of a group`)
+    if (!NAME.test(text)) findings.error(origin, `invalid group name '${shown(text)}'`)
   return {
     kind: 'user',
     name,
@@ -213,13 +213,13 @@ function optional<Key extends string, Type>(key: Key, value: Type | undefined): 
 function keysOf(holder: View, findings: Findings): string[] {
   return holder.texts('ssh_authorized_keys').flatMap(({ text, origin }) => {
     if (text.length > LINE_LENGTH_MAX) {
-      findings.warning(origin, `this key is longer than ${LINE_LENGTH_MAX} characters; it is left out`)
+      findings.warning(origin, `this key is longer than ${LINE_LENGTH_MAX} characters; it is ignored`)
       return []
     }
     const line = keyLine(text)
     const problem = line.includes('\n') ? 'is more than one line: each key is an item' : keyProblem(line)
     if (problem === undefined) return [line]
-    findings.warning(origin, `'${shown(line.slice(0, SHOWN_CHARACTERS_MAX))}' ${problem}; it is left out`)
+    findings.warning(origin, `'${shown(line.slice(0, SHOWN_CHARACTERS_MAX))}' ${problem}; it is ignored`)
     return []
   })
 }

@@ -80,7 +80,7 @@ const VERBS = [
 const OWNER = /^([A-Za-z_][\w.-]*\$?|\d+)?(:([A-Za-z_][\w.-]*\$?|\d+)?)?$/
 const FETCHED: Schema = {
   kind: 'text',
-  refused: 'keys are fetched from nowhere, put them into ssh_authorized_keys',
+  refused: 'keys are not fetched; list them in ssh_authorized_keys',
 }
 
 const USER: Fields = {
@@ -144,7 +144,7 @@ const UPDATE: Fields = {
 const OEM: Fields = { id: text, name: text, version_id: text, home_url: text, bug_report_url: text }
 
 const COREOS: Fields = {
-  etcd: { ...map(ETCD), deprecated: 'it is of etcd 0.4: what has a flag of today is translated; use etcd2' },
+  etcd: { ...map(ETCD), deprecated: 'settings of etcd 0.4 are translated where possible; use etcd2' },
   etcd2: map(ETCD2),
   fleet: map(FLEET),
   flannel: map(FLANNEL),

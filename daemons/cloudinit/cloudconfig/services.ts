@@ -149,7 +149,10 @@ function update(section: View, steps: ServiceSteps, findings: Findings): void {
   if (values.length === 0) return
   steps.update.push({ kind: 'settings', path: UPDATE_CONF, template: UPDATE_DEFAULTS, values, origin })
   if (strategy === 'best-effort')
-    findings.warning(section.at('reboot_strategy'), 'best-effort is gone: use etcd-lock or reboot')
+    findings.warning(
+      section.at('reboot_strategy'),
+      'best-effort is no longer supported: use etcd-lock or reboot',
+    )
   if (strategy !== undefined) {
     steps.units.push({ kind: 'unit', name: LOCKSMITHD, runtime: true, dropIns: [], mask: isOff, origin })
     command(steps, LOCKSMITHD, isOff ? 'stop' : 'restart', origin)

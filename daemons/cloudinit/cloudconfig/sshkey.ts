@@ -14,12 +14,12 @@ export function keyLine(text: string): string {
 /** `keyProblem` says why a line is no public key that sshd takes; undefined when it is one. */
 export function keyProblem(line: string): string | undefined {
   const [, type, base64] = LINE.exec(line) ?? []
-  if (type === undefined || base64 === undefined) return 'is no public key of SSH'
-  if (base64.length % 4 !== 0) return 'is a public key of SSH that was cut off'
+  if (type === undefined || base64 === undefined) return 'is not an SSH public key'
+  if (base64.length % 4 !== 0) return 'is a truncated SSH public key'
   const fields = fieldsOf(Buffer.from(base64, 'base64'))
-  if (fields === undefined || fields.length < 2) return 'is a public key of SSH that was cut off'
-  if (fields[0] !== type) return `says ${type}, and is a key of another type`
-  return type === 'ssh-dss' ? 'is of a type that sshd does not take any more' : undefined
+  if (fields === undefined || fields.length < 2) return 'is a truncated SSH public key'
+  if (fields[0] !== type) return `is marked ${type} but holds a key of another type`
+  return type === 'ssh-dss' ? 'has a type that sshd no longer accepts' : undefined
 }
 
 /** `fieldsOf` reads length-prefixed strings. It returns undefined if they do not fill the bytes exactly. */

@@ -74,7 +74,7 @@ export function substitute(text: string, values: Substitutes): Substituted {
 export function missingFinding({ name, line, column }: Missing): Finding {
   return {
     severity: 'warning',
-    message: `$${name} is not known here, and becomes nothing`,
+    message: `$${name} is unknown on this machine and is replaced by an empty string`,
     path: '',
     line,
     column,

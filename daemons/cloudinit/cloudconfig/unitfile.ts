@@ -27,7 +27,7 @@ const OTHER_SECTION: Readonly<Record<string, string>> = { scope: 'Scope', slice:
 const ALL_SECTIONS = { ...OWN_SECTION, ...OTHER_SECTION }
 
 const PROBLEMS_MAX = 10
-const NO_BREAK = 'a no-break space stands here, which is none to systemd: put a plain one'
+const NO_BREAK = 'systemd does not treat a no-break space as a space: use a plain one'
 const INCLUDE = /^\.include[ \t]+(?:\S*\/)?([^\s/]+)$/
 /** Matches the `.include` line by which a unit included the one that it overrode. */
 const INCLUDE_LINE = /^[ \t]*\.include[ \t]+(?:\S*\/)?([^\s/]+)[ \t]*\n?/m
@@ -96,9 +96,9 @@ function oldInclude(line: string, unit: string | undefined): string {
   const name = INCLUDE.exec(line)![1]!
   const instead =
     name === unit
-      ? 'the other lines are taken for a drop-in, write them as one (drop_ins)'
+      ? 'the other lines are used as a drop-in; write them as one (drop_ins)'
       : `write the lines of ${shown(name)} here`
-  return `systemd has no .include any more: ${instead}`
+  return `systemd no longer supports .include: ${instead}`
 }
 
 function problemOf(line: string, sections: Set<string>, type: string): string | undefined {
@@ -106,10 +106,10 @@ function problemOf(line: string, sections: Set<string>, type: string): string | 
     const section = /^\[([^[\]]+)\]$/.exec(line)?.[1]
     // Only the type's own section is looked up later.
     sections.add(section !== undefined && section === OWN_SECTION[type] ? section : '')
-    return section === undefined ? `'${shown(line)}' is no section` : unknownSection(section, type)
+    return section === undefined ? `invalid section header '${shown(line)}'` : unknownSection(section, type)
   }
   if (!/^[^=\s][^=]*=/.test(line)) return `'${shown(line)}' is neither a section nor NAME=VALUE`
-  return sections.size === 0 ? `'${shown(line)}' stands before any section` : undefined
+  return sections.size === 0 ? `'${shown(line)}' is outside any section` : undefined
 }
 
 /** `unknownSection` reports a section that systemd would ignore. It skips networkd's, which are many and growing. */
@@ -118,7 +118,7 @@ function unknownSection(section: string, type: string): string | undefined {
   const known = [...COMMON, ALL_SECTIONS[type]!]
   if (known.includes(section)) return undefined
   const found = nearest(section, known)
-  return `[${shown(section)}] is no section of a ${type}${found === undefined ? '' : `: did you mean [${found}]?`}`
+  return `[${shown(section)}] is not a section of a ${type}${found === undefined ? '' : `: did you mean [${found}]?`}`
 }
 
 /** `endsContinued` checks for a final backslash. A doubled one is a literal backslash. */

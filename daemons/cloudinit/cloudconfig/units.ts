@@ -30,7 +30,7 @@ export function compileUnits(units: readonly View[], findings: Findings): UnitSt
     if (name === undefined) continue
     const before = names.get(name)
     if (before !== undefined)
-      findings.warning(unit.at('name'), `unit ${name} is there already in line ${before.line}`)
+      findings.warning(unit.at('name'), `unit ${name} is already defined in line ${before.line}`)
     names.set(name, before ?? unit.at('name'))
     checkContent(unit, name, findings)
     // A unit that neither the image nor the configuration supplies cannot take commands.
@@ -40,10 +40,7 @@ export function compileUnits(units: readonly View[], findings: Findings): UnitSt
     const command = unit.word('command')
     if (command === undefined || gone !== undefined) continue
     if (TEMPLATE.test(name))
-      findings.warning(
-        unit.at('command'),
-        `${name} is a template: only an instance of it can be told to ${command}`,
-      )
+      findings.warning(unit.at('command'), `${name} is a template: name an instance to ${command}`)
     steps.commands.push({ kind: 'command', unit: name, verb: command as Verb, origin: unit.at('command') })
   }
   return steps
@@ -56,7 +53,11 @@ function nameOf(unit: View, findings: Findings): string | undefined {
     return undefined
   }
   const isName = SUFFIX.test(name) && NAME.test(name.replace(SUFFIX, '')) && name.length <= NAME_LENGTH_MAX
-  if (!isName) findings.error(unit.at('name'), `'${shown(name)}' is no name of a unit, such as hello.service`)
+  if (!isName)
+    findings.error(
+      unit.at('name'),
+      `invalid unit name '${shown(name)}': expected a name such as hello.service`,
+    )
   return name
 }
 

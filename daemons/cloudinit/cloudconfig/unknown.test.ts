@@ -52,7 +52,7 @@ t.test('spaces and quotes that are none to YAML', t => {
       'coreos:\n  units:\n    - name: a.service\n      content: |\n        [Service]\n        ExecStart=/bin/a\u00a0b\n',
       'line 7:25: warning: a no-break space stands here, which is none to systemd',
     ],
-    ['users:\n  - name: a\n\tgecos: b\n', 'line 4:1: error: a tab can not indent'],
+    ['users:\n  - name: a\n\tgecos: b\n', 'line 4:1: error: a tab cannot indent'],
     ['writeFiles: []\n', 'did you mean "write_files"?'],
   ]
   for (const [text, part] of cases) {

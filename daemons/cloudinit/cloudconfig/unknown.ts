@@ -13,19 +13,19 @@ export const FENCE = /^\s*(```|~~~)/
 
 /** `CAUSES` pairs patterns in user data with advice. The first match is reported. */
 const CAUSES: readonly [pattern: RegExp, message: string][] = [
-  [/^\s*#[ \t]*cloud-config\\n/i, 'its line ends are written as \\n: put real ones in their place'],
+  [/^\s*#[ \t]*cloud-config\\n/i, 'its line breaks are written as \\n: use real line breaks'],
   [
     /^\s*(Content-Type|MIME-Version)[ \t]*:/i,
-    'MIME of several parts is not read: give the part that is a cloud-config alone',
+    'multipart MIME is not supported: pass only the cloud-config part',
   ],
-  [FENCE, 'this line is a mark of Markdown around the text: take both of them out'],
+  [FENCE, 'this line is a Markdown code fence: remove both fences'],
   [/^\s*#[ \t]*cloud-config\b/i, 'the first line must be "#cloud-config" and nothing else'],
   [
     /^\s*(#include|#cloud-boothook|#upstart-job|#part-handler|#cloud-config-|## template:)/,
     'this is for cloud-init of other systems: write a cloud-config, or a script that begins with "#!"',
   ],
-  [/^\s*<(!doctype|html|\?xml)/i, 'this is a web page: is it what the address should give?'],
-  [/^\s*(\/\/|\/\*|#).*\n\s*\{/, 'JSON has no comments: take this line out'],
+  [/^\s*<(!doctype|html|\?xml)/i, 'this is a web page: check the URL'],
+  [/^\s*(\/\/|\/\*|#).*\n\s*\{/, 'JSON has no comments: remove this line'],
   [/^\s*[{[]/, 'JSON is read as Ignition, and needs "ignition": {"version": …}'],
 ]
 const DEFAULT =
@@ -42,7 +42,8 @@ export function whyUnknown(text: string, hasKeys: boolean): Cause {
   const at = { line: placeOf(text, blank.length).line, column: 1 }
   const found = CAUSES.find(([pattern]) => pattern.test(text))
   if (found !== undefined) return { message: found[1], ...at }
-  if (hasKeys) return { message: 'a cloud-config begins with the line "#cloud-config": put it above', ...at }
+  if (hasKeys)
+    return { message: 'a cloud-config begins with the line "#cloud-config": add it at the top', ...at }
   const inner = unwrapped(text)
   if (inner !== undefined) return { message: `this is '${shown(inner)}' in base64: decode it first`, ...at }
   return { message: DEFAULT, ...at }

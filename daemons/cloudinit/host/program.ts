@@ -149,7 +149,7 @@ class Program {
       if (part.once && !hasErrors(part.findings) && (mayName || writesHostname(part.plan))) isNamed = true
       if (hasErrors(part.findings)) this.#failed = true
       else if (isDone) {
-        this.#tell(found, 'was applied at an earlier start')
+        this.#tell(found, 'was applied at an earlier boot')
         await adoptFilesystems(
           part.plan.steps.filter(step => step.kind === 'filesystem'),
           target,

@@ -35,7 +35,7 @@ t.test('what a configuration says is told whatever becomes of the others that it
     return renderFindings(part.findings).map(line => line.replaceAll(base, 'S').replace(/^line \S+ /, ''))
   }
   t.strictSame(await read('--validate'), [
-    'warning: S/broken: the connection broke (tried 2 times); what it says is not known',
+    'warning: S/broken: the connection broke (tried 2 times); its content is not checked',
     'warning: S/good, line 1:70: mode is decimal: 755 is 1363; 0755 is written 493',
     'warning: mode is decimal: 644 is 1204; 0644 is written 420',
   ])

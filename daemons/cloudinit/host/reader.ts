@@ -106,7 +106,7 @@ export class Reader {
       const severity = mode === 'validate' ? 'warning' : 'error'
       missing.set(reference.url, {
         severity,
-        message: `${reason}; what it says is not known`,
+        message: `${reason}; its content is not checked`,
         ...reference.origin,
       })
     }

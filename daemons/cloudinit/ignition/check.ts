@@ -14,7 +14,7 @@ const MODE_MAX = 0o7777
 /** Keys whose text is the content of a file or unit. */
 const CONTENT_KEYS = new Set(['contents', 'inline', 'source', 'url'])
 const KINDS = {
-  string: 'a text',
+  string: 'a string',
   bool: 'true or false',
   int: 'a whole number',
   mode: 'a whole number',
@@ -95,7 +95,7 @@ class Checker {
     const wanted = KINDS[schema.kind as keyof typeof KINDS]
     this.#add(
       'error',
-      `${value.origin.path || 'the whole'} must be ${wanted}${this.#why(value, schema)}`,
+      `${value.origin.path || 'the document'} must be ${wanted}${this.#why(value, schema)}`,
       value,
     )
   }

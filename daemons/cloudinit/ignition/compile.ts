@@ -101,7 +101,7 @@ class Resolver {
     this.#substitutes = substitutes
   }
 
-  /** A configuration with all that it consists of put together; undefined when it can not be read. */
+  /** A configuration with all that it consists of put together; undefined when it cannot be read. */
   read(text: string, dialect: Dialect, depth: number): Value | undefined {
     const language = languageOf(dialect)
     const { value: written, findings } =
@@ -146,7 +146,7 @@ class Resolver {
     const value = knownPart(raw, schema, language)
     if (!isOld) return value
     const at = new View(raw).map('ignition').at('version')
-    this.#add('warning', 'version 2 is an old one: it is read as 3.4.0, and better written so', at)
+    this.#add('warning', 'version 2 is deprecated and is read as 3.4.0: convert it', at)
     return this.#translated(value)
   }
 
@@ -186,7 +186,7 @@ class Resolver {
     if (this.#budget.children < 0 || this.#budget.values < 0) return undefined
     try {
       if (depth >= DEPTH_MAX)
-        throw new ResourceError('configurations refer to each other too deep', reference.origin)
+        throw new ResourceError('configurations are nested too deeply', reference.origin)
       const content = readResource(reference, this.#children)
       const bytes = content?.kind === 'remote' ? this.#fetched.get(content.url) : content?.bytes
       if (content !== undefined && bytes !== undefined) return this.#child(bytes, content, reference, depth)

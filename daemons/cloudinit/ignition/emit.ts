@@ -240,7 +240,7 @@ class Emitter {
   #mode(path: string, mode: number | undefined): number | undefined {
     if (mode === undefined || mode <= PERMISSIONS) return mode
     const special = (mode & ~PERMISSIONS).toString(8).padStart(5, '0')
-    this.lost.push(`${path}: mode ${special} can not be said; give it by a unit`)
+    this.lost.push(`${path}: mode ${special} cannot be expressed; set it from a unit`)
     return mode & PERMISSIONS
   }
 
@@ -289,7 +289,7 @@ class Emitter {
       : verb === 'stop'
         ? 'mask it'
         : 'leave it out'
-    this.lost.push(`${verb} ${name}: a command can not be said; ${instead}`)
+    this.lost.push(`${verb} ${name}: a command cannot be expressed; ${instead}`)
   }
 
   #resource(content: Content): Json {

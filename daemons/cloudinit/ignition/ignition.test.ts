@@ -142,13 +142,13 @@ t.test('data in the configuration', t => {
     [{ source: 'data:,x', compression: 'xz' }, /must be gzip/],
     [
       { source: 'data:,y', verification: { hash: sha('x') } },
-      /its sha256 is [0-9a-f]{64}, and not what verification says/,
+      /its sha256 is [0-9a-f]{64}, which does not match verification.hash/,
     ],
     [{ source: 'data:,y', verification: { hash: 'md5-00' } }, /must be sha256- or sha512-/],
     [{ source: 's3://b/k' }, /not supported: sources of s3:/],
     [{ source: 'tftp://h/k' }, /not supported: sources of tftp:/],
     [{ source: '/etc/passwd' }, /not supported: '\/etc\/passwd'/],
-    [{ source: 'https://h/', httpHeaders: [{ name: 'a b', value: '' }] }, /'a b' is no header/],
+    [{ source: 'https://h/', httpHeaders: [{ name: 'a b', value: '' }] }, /invalid header 'a b'/],
   ]
   for (const [contents, message] of bad) t.match(problems(ignition(file({ contents }))).join('\n'), message)
   t.end()
@@ -156,10 +156,10 @@ t.test('data in the configuration', t => {
 
 t.test('what is refused, and what is wrong', t => {
   const cases: [object, string][] = [
-    [{ ignition: { version: '1.0.0' } }, 'error: version 1.0.0 is not understood, only 3.0.0 to 3.6.0'],
+    [{ ignition: { version: '1.0.0' } }, 'error: version 1.0.0 is not supported, only 3.0.0 to 3.6.0'],
     [
       { ignition: { version: '3.9.0' } },
-      'error: version 3.9.0 is not understood, only 3.0.0 to 3.6.0: write 3.6.0, if it has nothing that is newer',
+      'error: version 3.9.0 is not supported, only 3.0.0 to 3.6.0: write 3.6.0, if it uses no newer feature',
     ],
     [{ ignition: { version: '3' } }, "error: version '3' must be like 3.6.0"],
     [{ ignition: {} }, 'error: a version is missing, such as 3.6.0'],
@@ -177,11 +177,11 @@ t.test('what is refused, and what is wrong', t => {
     ],
     [
       { kernelArguments: { shouldExist: ['a'] } },
-      'error: not supported: kernelArguments; the kernel is started with what the image says',
+      'error: not supported: kernelArguments; the image sets the kernel arguments',
     ],
     [
       { ignition: { ...V, timeouts: { httpTotal: 3 } } },
-      'error: not supported: ignition.timeouts; answers are waited for 10 s, and asked for again for 5 minutes',
+      'error: not supported: ignition.timeouts; the timeout is fixed at 10 s, with retries for 5 minutes',
     ],
     [
       { ignition: { ...V, security: { tls: { certificateAuthorities: [{ source: 'data:,x' }] } } } },
@@ -200,7 +200,7 @@ t.test('what is refused, and what is wrong', t => {
     [file({ mode: '0644' }), 'error: storage.files[0].mode must be a whole number, such as 420 for 0644'],
     [file({ mode: 4096 }), 'error: storage.files[0].mode must be a whole number'],
     [file({ overwrite: 'true' }), 'error: storage.files[0].overwrite must be true or false'],
-    [{ storage: { files: [{ path: 7 }] } }, 'error: storage.files[0].path must be a text'],
+    [{ storage: { files: [{ path: 7 }] } }, 'error: storage.files[0].path must be a string'],
     [{ storage: { files: {} } }, 'error: storage.files must be a list'],
     [{ storage: [] }, 'error: storage must be an object'],
     [{ storage: { files: [{}] } }, 'error: storage.files[0] needs a path'],
@@ -212,7 +212,7 @@ t.test('what is refused, and what is wrong', t => {
     ],
     [
       { storage: { files: [{ path: '/a' }], links: [{ path: '/a', target: 'b' }] } },
-      'error: /a is there already, in line 1',
+      'error: /a is already defined in line 1',
     ],
     [
       { systemd: { units: [{ name: 'a.service', contents: 'x' }] } },
@@ -222,7 +222,7 @@ t.test('what is refused, and what is wrong', t => {
   for (const [config, message] of cases) t.strictSame(problems(ignition(config)), [message])
   const text = (json: string) => renderFindings(compileIgnition(json, 'ignition').findings)
   t.strictSame(text('{"ignition":{"version":"3.4.0"},\n "a": }'), [
-    "line 2:7: error: no JSON: a value is missing before '}'",
+    "line 2:7: error: invalid JSON: a value is missing before '}'",
   ])
   t.match(text('{"ignition"'), [/error: no JSON/])
   t.match(text('{"ignition":{"version":"3.4.0"},"storage":{},"storage":{}}'), [/"storage" is there already/])
@@ -313,7 +313,7 @@ storage:
     ['variant: rhcos\nversion: 1.0.0', /variant 'rhcos' must be one of flatcar, fcos, orlop/],
     [
       'variant: fcos\nversion: 1.9.0',
-      /version 1\.9\.0 is not understood, only 1\.0\.0 to 1\.7\.0: write 1\.7\.0/,
+      /version 1\.9\.0 is not supported, only 1\.0\.0 to 1\.7\.0: write 1\.7\.0/,
     ],
     ['variant: fcos\nversion: 1.4.0\nboot_device: {luks: {tpm2: yes}}', /not supported: boot_device/],
     ['variant: fcos\nversion: 1.4.0\nstorage:\n  trees: [{local: a}]', /not supported: storage\.trees/],
@@ -327,7 +327,7 @@ storage:
     ],
     [
       'variant: fcos\nversion: 1.4.0\nstorage:\n  files:\n    - {path: /a, contents: {inline: a, source: "data:,b"}}',
-      /exclude each other/,
+      /are mutually exclusive/,
     ],
   ]
   for (const [text, message] of cases)
@@ -384,7 +384,7 @@ t.test('there and back: what is emitted means the same', t => {
   t.end()
 })
 
-t.test('what other languages can not say is told', t => {
+t.test('what other languages cannot say is told', t => {
   const origin = { path: '', line: 0, column: 0 }
   const unit = { kind: 'unit' as const, runtime: false, dropIns: [], origin }
   const file = { kind: 'file' as const, append: [], overwrite: true, origin }
@@ -412,10 +412,10 @@ t.test('what other languages can not say is told', t => {
   ]
   const { text, lost } = emitPlan({ steps }, 'ignition')
   t.strictSame(lost, [
-    'reload docker.service: a command can not be said; leave it out',
-    'stop docker.service: a command can not be said; mask it',
-    'start plain.service: a command can not be said; give it an [Install] section',
-    '/s: mode 04000 can not be said; give it by a unit',
+    'reload docker.service: a command cannot be expressed; leave it out',
+    'stop docker.service: a command cannot be expressed; mask it',
+    'start plain.service: a command cannot be expressed; give it an [Install] section',
+    '/s: mode 04000 cannot be expressed; set it from a unit',
   ])
   t.strictSame(lines(compileIgnition(text, 'ignition')), [
     'file /etc/hostname 0644, 1 byte',

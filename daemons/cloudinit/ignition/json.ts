@@ -35,7 +35,7 @@ export function readJson(
     repeated: (key, first, second) => {
       findings.push({
         severity: 'error',
-        message: `"${key}" is there already, in line ${first.line}`,
+        message: `"${key}" is already defined in line ${first.line}`,
         ...second,
       })
     },
@@ -50,7 +50,7 @@ export function readJson(
     }
     if (!(error instanceof NotJson)) throw error
     const { message, line, column } = error
-    findings.push({ severity: 'error', message: `no JSON: ${message}`, path: '', line, column })
+    findings.push({ severity: 'error', message: `invalid JSON: ${message}`, path: '', line, column })
     return { value: undefined, findings }
   }
 }

@@ -33,7 +33,7 @@ export function readResource(resource: View, unpacker: Unpacker = new Unpacker()
     throw new ResourceError(`compression must be gzip, not '${compression}'`, resource.at('compression'))
   const hash = readHash(resource.map('verification'))
   if (inline !== undefined && source !== undefined)
-    throw new ResourceError('inline and source exclude each other', resource.at('source'))
+    throw new ResourceError('inline and source are mutually exclusive', resource.at('source'))
   const bytes = inline === undefined ? dataOf(source, resource) : Buffer.from(inline, 'utf8')
   if (bytes !== undefined && resource.maps('http_headers').length > 0)
     throw new ResourceError('only http and https have headers', resource.at('http_headers'))
@@ -46,7 +46,7 @@ export function readResource(resource: View, unpacker: Unpacker = new Unpacker()
   const scheme = /^([a-z][a-z0-9+.-]*):/i.exec(source)?.[1]?.toLowerCase() ?? ''
   if (scheme !== 'http' && scheme !== 'https')
     throw new ResourceError(
-      `not supported: ${scheme === '' ? `'${source}'` : `sources of ${scheme}:`}; there are data:, http: and https:`,
+      `not supported: ${scheme === '' ? `'${source}'` : `sources of ${scheme}:`}; use data:, http: or https:`,
       resource.at('source'),
     )
   return {
@@ -62,7 +62,7 @@ function headersOf(resource: View): Remote['headers'] {
   return resource.maps('http_headers').map(header => {
     const [name, value] = [header.text('name') ?? '', header.text('value') ?? '']
     if (!/^[A-Za-z0-9!#$%&'*+.^_`|~-]+$/.test(name) || /[\r\n]/.test(value))
-      throw new ResourceError(`'${name}' is no header`, header.origin)
+      throw new ResourceError(`invalid header '${name}'`, header.origin)
     return { name, value }
   })
 }
@@ -85,7 +85,7 @@ function dataOf(source: string | undefined, resource: View): Buffer | undefined 
   if (!/;base64(;|$)/.test(type)) return bytes
   const text = bytes.toString('utf8')
   if (!/^[A-Za-z0-9+/\s]*={0,2}$/.test(text))
-    throw new ResourceError('the data is no base64', resource.at('source'))
+    throw new ResourceError('invalid base64 data', resource.at('source'))
   return Buffer.from(text, 'base64')
 }
 
@@ -108,10 +108,7 @@ function hexDigit(byte = 0): number {
 function unpacked(bytes: Buffer, unpacker: Unpacker, resource: View): Buffer {
   const plain = unpacker.unpack(bytes)
   if (typeof plain !== 'string') return plain
-  throw new ResourceError(
-    plain === 'invalid' ? 'it can not be unpacked as gzip' : unpacker.tooLarge,
-    resource.origin,
-  )
+  throw new ResourceError(plain === 'invalid' ? 'invalid gzip data' : unpacker.tooLarge, resource.origin)
 }
 
 function verified(bytes: Buffer, hash: Remote['hash'], resource: View): Buffer {
@@ -119,7 +116,7 @@ function verified(bytes: Buffer, hash: Remote['hash'], resource: View): Buffer {
   const found = createHash(hash.algorithm).update(bytes).digest('hex')
   if (found === hash.digest) return bytes
   throw new ResourceError(
-    `its ${hash.algorithm} is ${found}, and not what verification says`,
+    `its ${hash.algorithm} is ${found}, which does not match verification.hash`,
     resource.at('verification'),
   )
 }

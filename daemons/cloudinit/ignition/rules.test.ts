@@ -55,8 +55,11 @@ t.test('files', t => {
 t.test('units', t => {
   const install = '[Service]\nExecStart=/bin/true\n[Install]\nWantedBy=multi-user.target\n'
   const cases: [object, string[]][] = [
-    [unit({ name: 'a' }), ["error: 'a' is no name of a unit, such as hello.service"]],
-    [unit({ name: '../a.service' }), ["error: '../a.service' is no name of a unit, such as hello.service"]],
+    [unit({ name: 'a' }), ["error: invalid unit name 'a': expected a name such as hello.service"]],
+    [
+      unit({ name: '../a.service' }),
+      ["error: invalid unit name '../a.service': expected a name such as hello.service"],
+    ],
     [
       unit({ name: 'a.network', contents: '[Match]\nName=eth0\n' }),
       ['error: a.network is for systemd-networkd: write a file /etc/systemd/network/a.network'],
@@ -70,11 +73,11 @@ t.test('units', t => {
     [unit({ dropins: [{ name: 'x' }] }), ['error: a drop-in needs a file name that ends in .conf']],
     [
       unit({ dropins: [{ name: 'x.conf' }, { name: 'x.conf' }] }),
-      ["error: 'x.conf' is there already, in line 1"],
+      ["error: 'x.conf' is already defined in line 1"],
     ],
     [
       { systemd: { units: [{ name: 'a.service' }, { name: 'a.service' }] } },
-      ["error: 'a.service' is there already, in line 1"],
+      ["error: 'a.service' is already defined in line 1"],
     ],
   ]
   for (const [config, lines] of cases) t.strictSame(told(config), lines, JSON.stringify(config))
@@ -90,15 +93,18 @@ t.test('people and file systems', t => {
       user({ passwordHash: 'secret' }),
       ['error: passwordHash must be a hash of crypt(5), such as from mkpasswd'],
     ],
-    [user({ sshAuthorizedKeys: ['core@host'] }), ["warning: 'core@host' is no public key of SSH"]],
-    [user({ sshAuthorizedKeys: ['ssh-rsa AAAA\nssh-rsa BBBB'] }), ['error: one key of SSH is one line']],
+    [user({ sshAuthorizedKeys: ['core@host'] }), ["warning: 'core@host' is not an SSH public key"]],
+    [
+      user({ sshAuthorizedKeys: ['ssh-rsa AAAA\nssh-rsa BBBB'] }),
+      ['error: an SSH key must be a single line'],
+    ],
     [user({ sshAuthorizedKeys: ['no-pty,from="a b" ssh-ed25519 AAAA me'] }), []],
-    [{ passwd: { users: [{ name: 'a' }, { name: 'a' }] } }, ["error: 'a' is there already, in line 1"]],
+    [{ passwd: { users: [{ name: 'a' }, { name: 'a' }] } }, ["error: 'a' is already defined in line 1"]],
     [disk({ device: 'vdb' }), ["error: device 'vdb' must begin with /"]],
     [disk({ format: 'vfat', label: 'longer than it' }), ['error: a label of vfat has at most 11 characters']],
     [
       { storage: { filesystems: [0, 1].map(() => ({ device: '/dev/vdb', format: 'swap' })) } },
-      ["error: '/dev/vdb' is there already, in line 1"],
+      ["error: '/dev/vdb' is already defined in line 1"],
     ],
   ]
   for (const [config, lines] of cases) t.strictSame(told(config), lines, JSON.stringify(config))

@@ -62,7 +62,7 @@ class Rules {
       if (NETWORK_UNIT.test(name))
         this.#error(`${shorten(name)} is for systemd-networkd: write a file /etc/systemd/network/${name}`, at)
       else if (name !== '' && !UNIT_NAME.test(name))
-        this.#error(`'${shorten(name)}' is no name of a unit, such as hello.service`, at)
+        this.#error(`invalid unit name '${shorten(name)}': expected a name such as hello.service`, at)
       const content = unit.text('contents')
       const isNeeded = unit.flag('enabled') === true || unit.maps('dropins').length > 0
       const gone = isNeeded && content === undefined ? whyGone(name) : undefined
@@ -92,9 +92,9 @@ class Rules {
     }
     for (const user of passwd.maps('users'))
       for (const { text, origin } of user.texts('ssh_authorized_keys'))
-        if (/[\r\n]/.test(text.trim())) this.#error('one key of SSH is one line', origin)
+        if (/[\r\n]/.test(text.trim())) this.#error('an SSH key must be a single line', origin)
         else if (!KEY.test(keyLine(text)))
-          this.#add('warning', `'${shorten(text)}' is no public key of SSH`, origin)
+          this.#add('warning', `'${shorten(text)}' is not an SSH public key`, origin)
   }
 
   /** Records a path that cannot have children. */
@@ -153,7 +153,7 @@ class Rules {
       if (text === undefined) continue
       const other = before.get(text)
       if (other !== undefined)
-        this.#error(`'${shorten(text)}' is there already, in line ${other.line}`, one.at(key))
+        this.#error(`'${shorten(text)}' is already defined in line ${other.line}`, one.at(key))
       before.set(text, one.at(key))
     }
   }

@@ -91,7 +91,7 @@ function config(resource: Record<string, Schema>): Record<string, Schema> {
     ignition: map({
       version: string,
       config: map({ merge: list(map(resource)), replace: map(resource) }),
-      timeouts: refused('answers are waited for 10 s, and asked for again for 5 minutes'),
+      timeouts: refused('the timeout is fixed at 10 s, with retries for 5 minutes'),
       proxy: refused('there is no proxy before the machine is configured'),
       security: refused('certificates of your own go to /etc/ssl/certs by storage.files'),
     }),
@@ -127,7 +127,7 @@ function config(resource: Record<string, Schema>): Record<string, Schema> {
       trees: refused('name the files one by one'),
     }),
     ...ACCOUNTS_AND_UNITS,
-    kernel_arguments: refused('the kernel is started with what the image says'),
+    kernel_arguments: refused('the image sets the kernel arguments'),
   }
 }
 

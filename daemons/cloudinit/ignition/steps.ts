@@ -104,7 +104,7 @@ class Compiler {
     if (device === undefined) return []
     if (format === undefined) {
       this.#error(
-        `not supported: format '${wanted ?? ''}'; there are ${FORMATS.join(', ')}`,
+        `not supported: format '${wanted ?? ''}'; use one of ${FORMATS.join(', ')}`,
         filesystem.at('format'),
       )
       return []
@@ -256,7 +256,7 @@ class Compiler {
     if (image !== undefined) this.#error(image, at)
     const before = this.#paths.get(path)
     if (before !== undefined)
-      this.#error(`${path} is there already${before.line > 0 ? `, in line ${before.line}` : ''}`, at)
+      this.#error(`${path} is already defined${before.line > 0 ? ` in line ${before.line}` : ''}`, at)
     this.#paths.set(path, at)
     return path
   }

@@ -53,7 +53,7 @@ export function version2(reference: Schema, contents: Schema): Record<string, Sc
     ignition: map({
       version: string,
       config: map({ append: list(reference), replace: reference }),
-      timeouts: refused('answers are waited for 10 s, and asked for again for 5 minutes'),
+      timeouts: refused('the timeout is fixed at 10 s, with retries for 5 minutes'),
       proxy: refused('there is no proxy before the machine is configured'),
       security: refused('certificates of your own go to /etc/ssl/certs by storage.files'),
     }),

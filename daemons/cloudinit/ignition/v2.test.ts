@@ -5,7 +5,7 @@ import { describeStep } from '../plan/describe.ts'
 import { compileIgnition } from './compile.ts'
 
 const ignition = { version: '2.2.0' }
-const OLD = 'warning: version 2 is an old one: it is read as 3.4.0, and better written so'
+const OLD = 'warning: version 2 is deprecated and is read as 3.4.0: convert it'
 
 function compiled(config: object, fetched: Record<string, object> = {}) {
   const others = Object.entries(fetched).map(
@@ -32,7 +32,7 @@ t.test('that it is old is told', t => {
   t.match(findings, [{ severity: 'warning', line: 1, column: 15, path: 'ignition.version' }])
   t.equal(findings.length, 1)
   t.match(compiled({ ignition: { version: '2.5.0' } }).told, [
-    'error: version 2.5.0 is not understood, only 2.0.0 to 2.4.0',
+    'error: version 2.5.0 is not supported, only 2.0.0 to 2.4.0',
   ])
   t.end()
 })
@@ -54,12 +54,12 @@ t.test('files', t => {
     [
       files({ ...root, path: '/a', ...data('x') }, { ...root, path: '/a', ...data('yy') }),
       ['file /a, 2 bytes'],
-      ['warning: /a is there already: the last one counts'],
+      ['warning: /a is defined more than once: the last one is used'],
     ],
     [
       files({ ...root, path: '/a', append: true, overwrite: true, ...data('x') }),
       [],
-      ['error: append and overwrite exclude each other'],
+      ['error: append and overwrite are mutually exclusive'],
     ],
     [files({ path: '/a' }), [], ['error: filesystem is missing, mostly "root"']],
     [
@@ -176,8 +176,7 @@ t.test('other configurations, also of version 3', t => {
     ignition: { ...ignition, config: { append: [{ source }] } },
     ...files({ ...root, path: '/a', ...data('x') }),
   }
-  const warning =
-    'warning: append is merge in version 3: what has the same path or name is one thing, and not two'
+  const warning = 'warning: append is merge in version 3: entries with the same path or name are merged'
   const old = compiled(parent, { [source]: { ignition, ...files({ ...root, path: '/b' }) } })
   t.strictSame(old.lines, ['file /a, 1 byte', 'file /b, 0 bytes'])
   t.strictSame(old.told[0], warning)
@@ -190,7 +189,7 @@ t.test('what is refused', t => {
   const cases: [object, RegExp][] = [
     [{ storage: { disks: [{ device: '/dev/vdb' }] } }, /^error: not supported: storage\.disks; /],
     [{ storage: { raid: [{ name: 'md' }] } }, /^error: not supported: storage\.raid; /],
-    [{ storage: { files: [{ ...root, path: 7 }] } }, /^error: storage\.files\[0\]\.path must be a text/],
+    [{ storage: { files: [{ ...root, path: 7 }] } }, /^error: storage\.files\[0\]\.path must be a string/],
     [{ systemd: { units: [{ name: 'a.service', masc: true }] } }, /^warning: .* did you mean "mask"\?/],
   ]
   for (const [config, line] of cases) t.match(compiled(config).told, [line], JSON.stringify(config))

@@ -48,7 +48,7 @@ class Translation {
     if (references.maps('append').length > 0)
       this.#add(
         'warning',
-        'append is merge in version 3: what has the same path or name is one thing, and not two',
+        'append is merge in version 3: entries with the same path or name are merged',
         references.at('append'),
       )
     const merge = references.each('append', one => one.whole)
@@ -115,14 +115,14 @@ class Translation {
       const before = byPath.get(path)
       if (file.flag('append') === true) {
         if (file.flag('overwrite') === true)
-          this.#add('error', 'append and overwrite exclude each other', file.at('overwrite'))
+          this.#add('error', 'append and overwrite are mutually exclusive', file.at('overwrite'))
         if (contents === undefined) continue
         if (before === undefined) byPath.set(path, { value, appended: [contents] })
         else before.appended.push(contents)
         continue
       }
       if (before !== undefined)
-        this.#add('warning', `${path} is there already: the last one counts`, file.at('path'))
+        this.#add('warning', `${path} is defined more than once: the last one is used`, file.at('path'))
       byPath.set(path, { value, appended: [] })
     }
     return [...byPath.values()].map(({ value, appended }) =>
@@ -211,10 +211,14 @@ class Translation {
       const count = (counts.get(place) ?? 1) + 1
       counts.set(place, count)
       if (count === JOINED_MAX + 1)
-        this.#add('error', `${shown(name!)} is there more than ${JOINED_MAX} times`, new Part(item).at(key))
+        this.#add('error', `${shown(name!)} is defined more than ${JOINED_MAX} times`, new Part(item).at(key))
       if (count > JOINED_MAX) continue
       items[place] = mergeValues(items[place]!, item)
-      this.#add('warning', `${shown(name!)} is there already: both are put together`, new Part(item).at(key))
+      this.#add(
+        'warning',
+        `${shown(name!)} is defined more than once: the entries are merged`,
+        new Part(item).at(key),
+      )
     }
     return { ...list, items }
   }

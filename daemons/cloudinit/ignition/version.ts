@@ -32,7 +32,7 @@ export function whyNoVersion(
 ): { message: string; origin: Origin } | undefined {
   const ignition = config.map('ignition')
   if (isVersion1(config)) {
-    const message = `version 1 is not understood: write "ignition": {"version": "${textOf(NEWEST)}"}, and the keys of that`
+    const message = `version 1 is not supported: write "ignition": {"version": "${textOf(NEWEST)}"}, and use its keys`
     return { message, origin: config.at(VERSION_1) }
   }
   const holder = language === 'ignition' ? ignition : config
@@ -53,8 +53,8 @@ export function whyNoVersion(
   if (major === newest[0] && minor <= newest[1]) return undefined
   const range = `only ${newest[0]}.0.0 to ${textOf(newest)}`
   const isNewer = major === newest[0]
-  const hint = isNewer ? `: write ${textOf(newest)}, if it has nothing that is newer` : ''
-  return { message: `version ${text} is not understood, ${range}${hint}`, origin }
+  const hint = isNewer ? `: write ${textOf(newest)}, if it uses no newer feature` : ''
+  return { message: `version ${text} is not supported, ${range}${hint}`, origin }
 }
 
 function textOf([major, minor]: Version): string {

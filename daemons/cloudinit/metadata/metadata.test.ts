@@ -65,9 +65,9 @@ t.test('what is wrong is named, and nothing can be smuggled into a unit', t => {
     [[], /metadata: must be an object/],
     [{ host: 'x' }, /unknown key 'host'/],
     [{ hostname: 'a\nb' }, /hostname/],
-    [{ hostname: 7 }, /hostname must be a text/],
-    [{ private_ipv4: '::1' }, /private_ipv4 '::1' is no address/],
-    [{ public_ipv6: '10.0.0.1' }, /is no address/],
+    [{ hostname: 7 }, /hostname must be a string/],
+    [{ private_ipv4: '::1' }, /private_ipv4 '::1' is not an IP address/],
+    [{ public_ipv6: '10.0.0.1' }, /is not an IP address/],
     [{ ssh_keys: 'x' }, /ssh_keys must be a list/],
     [{ ssh_keys: ['a\nb'] }, /lines of text/],
     [{ etcd_rejoin: 'yes' }, /etcd_rejoin 'yes'/],
@@ -76,9 +76,9 @@ t.test('what is wrong is named, and nothing can be smuggled into a unit', t => {
     [{ network: [{ address: '10.0.0.1/24' }] }, /mac is missing/],
     [{ network: [{ mac: FULL.network[0]!.mac, address: '10.0.0.1' }] }, /must be ADDRESS\/BITS/],
     [{ network: [{ mac: FULL.network[0]!.mac, address: '10.0.0.1/33' }] }, /must be ADDRESS\/BITS/],
-    [{ network: [{ ...FULL.network[0], dns: ['x'] }] }, /dns: "x" is no address/],
+    [{ network: [{ ...FULL.network[0], dns: ['x'] }] }, /dns: "x" is not an IP address/],
     [{ network: [{ ...FULL.network[0], domains: ['a\n[Route]'] }] }, /domains/],
-    [{ network: [{ ...FULL.network[0], gateway: 'x' }] }, /gateway 'x' is no address/],
+    [{ network: [{ ...FULL.network[0], gateway: 'x' }] }, /gateway 'x' is not an IP address/],
   ]
   for (const [value, message] of cases) t.throws(() => parseMetadata(JSON.stringify(value)), message)
   t.throws(() => parseMetadata('{'), /is not valid JSON: line 1:2: /)

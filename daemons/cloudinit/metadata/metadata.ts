@@ -79,7 +79,7 @@ export function parseMetadata(text: string, warn: Warn = () => undefined): Metad
     const address = optional(object[key], key)
     if (address === undefined) continue
     if (addressFamily(address) !== (key.endsWith('4') ? 4 : 6))
-      throw new UserError(`metadata: ${key} '${address}' is no address`)
+      throw new UserError(`metadata: ${key} '${address}' is not an IP address`)
     substitutes[key] = address
   }
   const hostname = matching(object.hostname, 'hostname', HOSTNAME)
@@ -199,11 +199,11 @@ function readCard(value: unknown, warn: Warn): NetworkCard {
   const addresses = (key: string) =>
     list(card[key], `network: ${key}`).map(one => {
       if (typeof one === 'string' && addressFamily(one) !== 0) return one
-      throw new UserError(`metadata: network: ${key}: ${JSON.stringify(one)} is no address`)
+      throw new UserError(`metadata: network: ${key}: ${JSON.stringify(one)} is not an IP address`)
     })
   const gateway = optional(card.gateway, 'network: gateway')
   if (gateway !== undefined && addressFamily(gateway) === 0)
-    throw new UserError(`metadata: network: gateway '${gateway}' is no address`)
+    throw new UserError(`metadata: network: gateway '${gateway}' is not an IP address`)
   const domains = list(card.domains, 'network: domains').map(
     domain => matching(domain, 'network: domains', DOMAIN) ?? '',
   )
@@ -233,7 +233,7 @@ function list(value: unknown, key: string): unknown[] {
 function optional(value: unknown, key: string): string | undefined {
   if (value === undefined || value === '') return undefined
   if (typeof value === 'string') return value
-  throw new UserError(`metadata: ${key} must be a text`)
+  throw new UserError(`metadata: ${key} must be a string`)
 }
 
 function matching(value: unknown, key: string, pattern: RegExp): string | undefined {

@@ -63,7 +63,7 @@ function describeUnit(step: Extract<Step, { kind: 'unit' }>): string {
     ...(step.mask === undefined ? [] : [step.mask ? 'masked' : 'unmasked']),
     ...(step.enable === undefined ? [] : [step.enable ? 'enabled' : 'disabled']),
   ]
-  return `unit ${step.name}: ${parts.join(', ') || 'as it is'}${step.runtime ? ', until the next start' : ''}`
+  return `unit ${step.name}: ${parts.join(', ') || 'as it is'}${step.runtime ? ', until the next boot' : ''}`
 }
 
 function describeContent(content: Content): string {

@@ -44,7 +44,7 @@ function checkPath(path: string): string {
   const parts = path.split('/').filter(part => part !== '')
   if (parts.length === 0 || parts.some(part => part === '.' || part === '..') || /[\0\r\n]/.test(path))
     throw new UserError(
-      `meta_data.json: network_config.content_path '${shown(path)}' is no path in the drive`,
+      `meta_data.json: network_config.content_path '${shown(path)}' is not a path on the drive`,
     )
   return parts.join('/')
 }
@@ -62,7 +62,7 @@ function optionalRecord(value: unknown, key: string): Record<string, unknown> {
 /** Text of one line; blanks around it, and the end of line that files of keys have, are gone. */
 function optionalText(value: unknown, key: string): string | undefined {
   if (value === undefined || value === null) return undefined
-  if (typeof value !== 'string') throw new UserError(`meta_data.json: ${shown(key)} must be a text`)
+  if (typeof value !== 'string') throw new UserError(`meta_data.json: ${shown(key)} must be a string`)
   const text = value.trim()
   if (/[\0\r\n]/.test(text)) throw new UserError(`meta_data.json: ${shown(key)} must be one line`)
   return text === '' ? undefined : text

@@ -40,7 +40,7 @@ export function* askEc2(
     const address = (yield `${VERSION}/meta-data/${path}`)?.trim()
     if (!address) continue
     if (addressFamily(address) === 4) metadata.substitutes[`${kind}_ipv4`] = address
-    else problems.push(`${path} '${shown(address)}' is no address`)
+    else problems.push(`${path} '${shown(address)}' is not an IP address`)
   }
   return { metadata, problems }
 }

@@ -11,12 +11,12 @@ export const SOURCE_FLAGS: readonly FlagSpec[] = [
   place('from-file', 'PATH', 'reads the user data from a file'),
   place('from-url', 'URL', 'fetches the user data'),
   place('from-configdrive', 'DIR', 'reads a config drive that is mounted'),
-  { names: ['from-proc-cmdline'], type: 'bool', usage: 'fetches what the kernel command line names' },
-  place('from-ec2-metadata', 'URL', `asks a metadata service in the manner of EC2, such as ${EC2_BASE}`),
-  { names: ['from-vmware-guestinfo'], type: 'bool', usage: 'reads what VMware hands over' },
+  { names: ['from-proc-cmdline'], type: 'bool', usage: 'fetches the URL on the kernel command line' },
+  place('from-ec2-metadata', 'URL', `asks an EC2-compatible metadata service, such as ${EC2_BASE}`),
+  { names: ['from-vmware-guestinfo'], type: 'bool', usage: 'reads VMware guestinfo' },
   place('from-vmware-ovf-env', 'PATH', 'reads an OVF environment (ovf-env.xml)'),
-  place('from-waagent', 'DIR', 'reads CustomData of the agent of Azure'),
-  place('oem', 'NAME', 'the places of a platform: ec2-compat or vmware'),
+  place('from-waagent', 'DIR', 'reads the CustomData file of the Azure agent'),
+  place('oem', 'NAME', 'uses the sources of a platform: ec2-compat or vmware'),
   place('convert-netconf', 'KIND', 'debian or vmware; networks are converted without it as well'),
   ...['gce', 'digitalocean', 'packet', 'cloudsigma'].map(
     (name): FlagSpec => ({
@@ -66,7 +66,7 @@ export function readSourceFlags(flags: Flags): SourceFlags {
   const explicit: Explicit[] = []
   for (const name of ['gce', 'digitalocean', 'packet', 'cloudsigma'])
     if (flags.given(`from-${name}-metadata`))
-      throw new FlagError(`-from-${name}-metadata: not supported; give the user data by another way`)
+      throw new FlagError(`-from-${name}-metadata: not supported; provide the user data another way`)
   for (const [flag, kind] of KINDS) {
     if (!flags.given(flag)) continue
     const argument = flags.text(flag)

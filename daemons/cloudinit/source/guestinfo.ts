@@ -41,7 +41,7 @@ export type Asking<Result> = Generator<string, Result, string | undefined>
 /**
  * `readGuestinfo` is a generator, because keys can only be found by querying them, and the backend varies.
  *
- * @throws UserError when the user data can not be decoded
+ * @throws UserError when the user data cannot be decoded
  */
 export function* readGuestinfo(): Asking<Guestinfo> {
   const found: Guestinfo = { substitutes: {}, interfaces: [], problems: [] }
@@ -50,7 +50,7 @@ export function* readGuestinfo(): Asking<Guestinfo> {
   if (hostname) found.hostname = hostname
   const dns = yield* readList('dns.server')
   for (const server of dns.filter(server => addressFamily(server) === 0))
-    found.problems.push(`dns.server '${shown(server)}' is no address`)
+    found.problems.push(`dns.server '${shown(server)}' is not an IP address`)
   const domains = yield* readList('dns.domain')
   const names = { dns: dns.filter(server => addressFamily(server) !== 0), domains: domains.filter(isWord) }
   for (let number = 0; number < INTERFACES_MAX; number++) {
@@ -85,13 +85,13 @@ function decode(text: string, encoding: string, key: string): Uint8Array {
     )
   const packed = text.replace(/\s/g, '')
   if (!/^[A-Za-z0-9+/]*={0,2}$/.test(packed) || packed.replace(/=+$/, '').length % 4 === 1)
-    throw new UserError(`guestinfo: ${key} is no base64`)
+    throw new UserError(`guestinfo: ${key} is not valid base64`)
   const bytes = Buffer.from(packed, 'base64')
   if (gzip === undefined) return bytes
   try {
     return gunzipSync(bytes, { maxOutputLength: DATA_BYTES_MAX })
   } catch {
-    throw new UserError(`guestinfo: ${key} is no gzip, or more than ${DATA_BYTES_MAX} bytes`)
+    throw new UserError(`guestinfo: ${key} is not valid gzip, or more than ${DATA_BYTES_MAX} bytes`)
   }
 }
 
@@ -120,14 +120,14 @@ function* readInterface(
   const routes = yield* readRoutes(key, problem)
   if (!name && !macText && dhcpText === undefined && !role && addresses.length === 0) return false
   const mac = macText ? hardwareAddress(macText) : undefined
-  if (macText && mac === undefined) problem(`.mac '${macText}' is no hardware address`)
+  if (macText && mac === undefined) problem(`.mac '${macText}' is not a MAC address`)
   const label = name || mac?.replaceAll(':', '')
   if (label === undefined) {
     problem(' has neither name nor mac, and is left as it is')
     return true
   }
   if (name && !/^[A-Za-z0-9_.*-]{1,64}$/.test(name)) {
-    problem(`.name '${name}' is no name of an interface`)
+    problem(`.name '${name}' is not a valid interface name`)
     return true
   }
   const made = makeInterface(label, { ...(name ? { name } : {}), ...(mac ? { mac } : {}) })

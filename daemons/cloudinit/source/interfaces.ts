@@ -57,7 +57,7 @@ export function parseInterfaces(text: string): { stanzas: Stanza[]; problems: st
   return { stanzas, problems }
 }
 
-const OUTSIDE = 'is in no block that is understood'
+const OUTSIDE = 'is outside any supported block'
 
 /** Lines without comments and blank ones; one that ends in a backslash continues in the next. */
 function* logicalLines(text: string, problems: string[]): Generator<{ words: string[]; line: number }> {

@@ -135,7 +135,7 @@ class Reading {
     const wanted = family === 'inet' ? 4 : 6
     const netmask = ownBits ?? this.#value('netmask') ?? (wanted === 6 ? '64' : undefined)
     const bits = netmask === undefined ? undefined : netmaskBits(netmask, wanted)
-    if (addressFamily(host) !== wanted) this.#problem(line, `'${address}' is no address of ${family}`)
+    if (addressFamily(host) !== wanted) this.#problem(line, `'${address}' is not an address of ${family}`)
     else if (bits === undefined) this.#problem(line, `'${address}' has no netmask, or a wrong one`)
     else this.#made.addresses.push(`${host}/${bits}`)
   }
@@ -163,8 +163,7 @@ class Reading {
       const key = BOND_OPTIONS.get(option.name)
       if (key === undefined) continue
       const value = bondValue(option)
-      if (value === undefined)
-        this.#problem(option.line, `${option.name} '${option.value}' is not understood`)
+      if (value === undefined) this.#problem(option.line, `${option.name} '${option.value}' is not supported`)
       else device.lines.push(`${key}=${value}`)
     }
   }
@@ -190,16 +189,16 @@ class Reading {
       case 'hwaddress': {
         const mac = hardwareAddress(value.replace(/^ether /, ''))
         if (mac !== undefined) made.match.mac = mac
-        return mac === undefined ? `hwaddress '${value}' is no hardware address` : undefined
+        return mac === undefined ? `hwaddress '${value}' is not a MAC address` : undefined
       }
       case 'mtu':
-        if (!/^\d{2,5}$/.test(value)) return `mtu '${value}' is no number`
+        if (!/^\d{2,5}$/.test(value)) return `mtu '${value}' is not a number`
         made.mtu = Number(value)
         return undefined
       case 'bond-slaves':
         return this.#slaves(value)
       case 'bond-master':
-        if (!WORD.test(value)) return `bond-master '${value}' is no name`
+        if (!WORD.test(value)) return `bond-master '${value}' is not a valid name`
         made.bond = value
         return undefined
       case 'up':
@@ -219,7 +218,7 @@ class Reading {
     if (value === 'none') return undefined
     const names = value.split(' ')
     const wrong = names.find(name => !WORD.test(name))
-    if (wrong !== undefined) return `bond-slaves '${wrong}' is no name`
+    if (wrong !== undefined) return `bond-slaves '${wrong}' is not a valid name`
     for (const name of names) this.#get(name).bond = this.#stanza.name
     return undefined
   }
@@ -239,7 +238,7 @@ function takeAddresses(value: string, into: string[]): string | undefined {
   for (const address of addresses)
     if (addressFamily(address) !== 0 && !into.includes(address)) into.push(address)
   const wrong = addresses.find(address => addressFamily(address) === 0)
-  return wrong === undefined ? undefined : `'${wrong}' is no address`
+  return wrong === undefined ? undefined : `'${wrong}' is not an IP address`
 }
 
 /** Routes are commands in this file: those of route(8) and ip-route(8) are understood. */

@@ -139,11 +139,11 @@ t.test('what is wrong is told by its place, and the rest counts', t => {
     'links[0]: has no id',
     'links[1]: has no ethernet_mac_address',
     'links[2]: vlan_id must be a number up to 4094',
-    "links[3]: 'none' is no link",
+    "links[3]: 'none' is not a known link",
     "networks[0]: link 'none' is not there",
-    "networks[1]: ip_address '10.0.0.1' is no address of ipv4, or has no netmask",
+    "networks[1]: ip_address '10.0.0.1' is not an address of ipv4, or has no netmask",
     "networks[2]: type 'ppp' is not supported",
-    'networks[3].routes[0]: is no route',
+    'networks[3].routes[0]: is not a valid route',
     "networks[4]: link '' is not there",
   ])
   t.equal(files['00-ok.network'], `[Match]\nMACAddress=${mac}\n\n[Network]\nAddress=10.0.0.2/8\n`)

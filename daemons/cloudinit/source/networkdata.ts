@@ -92,7 +92,7 @@ class Reading {
     const parts = device.kind === 'vlan' ? [link.vlan_link] : arrayOf(link.bond_links)
     for (const id of parts) {
       const part = this.#links.get(textOf(id))
-      if (part === undefined) this.#problem(place, `'${textOf(id)}' is no link`)
+      if (part === undefined) this.#problem(place, `'${textOf(id)}' is not a known link`)
       else if (device.kind === 'vlan') part.vlans.push(device.name)
       else part.bond = device.name
     }
@@ -120,7 +120,7 @@ class Reading {
     if (addressFamily(host) !== family || bits === undefined) {
       this.#problem(
         place,
-        `ip_address '${host}' is no address of ${family === 4 ? 'ipv4' : 'ipv6'}, or has no netmask`,
+        `ip_address '${host}' is not an address of ${family === 4 ? 'ipv4' : 'ipv6'}, or has no netmask`,
       )
       return
     }
@@ -130,7 +130,8 @@ class Reading {
     for (const [route, at] of this.#list(network, 'routes', `${place}.`)) {
       const to = `${textOf(route.network)}/${maskBits(textOf(route.netmask), family)}`
       const by = textOf(route.gateway)
-      if (addressFamily(by) !== family || prefixBits(to) === undefined) this.#problem(at, 'is no route')
+      if (addressFamily(by) !== family || prefixBits(to) === undefined)
+        this.#problem(at, 'is not a valid route')
       else if (!to.endsWith('/0')) made.routes.push({ destination: to, gateway: by })
       else if (!made.gateways.includes(by)) made.gateways.push(by)
     }

@@ -148,9 +148,9 @@ t.test('guestinfo: user data in each encoding', t => {
   )
   const bad: [encoding: string, data: string, problem: RegExp][] = [
     ['rot13', 'x', /encoding 'rot13' must be base64/],
-    ['base64', '#cloud-config', /is no base64/],
-    ['base64', 'AAAAA', /is no base64/],
-    ['gzip+base64', base64, /is no gzip/],
+    ['base64', '#cloud-config', /is not valid base64/],
+    ['base64', 'AAAAA', /is not valid base64/],
+    ['gzip+base64', base64, /is not valid gzip/],
   ]
   for (const [encoding, value, problem] of bad)
     t.throws(
@@ -216,12 +216,12 @@ Gateway=203.0.113.2
     '[Match]\nMACAddress=00:50:56:aa:bb:cc\n\n[Network]\nDHCP=yes\nDNS=10.0.0.2\nDomains=example.com\n',
   )
   t.strictSame(found.problems, [
-    "dns.server 'x' is no address",
+    "dns.server 'x' is not an IP address",
     'interface.2 has neither name nor mac, and is left as it is',
-    "interface.3.name 'a b' is no name of an interface",
+    "interface.3.name 'a b' is not a valid interface name",
     "interface.4.ip.0.address '10.0.0.1' must be ADDRESS/BITS",
     'interface.4.route.0 needs a gateway, and a destination that is ADDRESS/BITS',
-    "interface.4.mac 'x' is no hardware address",
+    "interface.4.mac 'x' is not a MAC address",
     "interface.4.dhcp 'perhaps' must be yes or no",
     "interface.4.role 'other' must be public or private",
   ])
@@ -297,13 +297,13 @@ t.test('meta_data.json of a config drive', t => {
   const bad: [value: unknown, problem: RegExp][] = [
     [[], /the document must be an object/],
     [null, /the document must be an object/],
-    [{ hostname: 4 }, /hostname must be a text/],
+    [{ hostname: 4 }, /hostname must be a string/],
     [{ hostname: 'a\nb' }, /hostname must be one line/],
     [{ public_keys: ['x'] }, /public_keys must be an object/],
-    [{ public_keys: { a: 1 } }, /public_keys\.a must be a text/],
+    [{ public_keys: { a: 1 } }, /public_keys\.a must be a string/],
     [{ public_keys: { a: 'x\ny' } }, /public_keys\.a must be one line/],
-    [{ network_config: { content_path: '../../etc/shadow' } }, /is no path in the drive/],
-    [{ network_config: { content_path: '/' } }, /is no path in the drive/],
+    [{ network_config: { content_path: '../../etc/shadow' } }, /is not a path on the drive/],
+    [{ network_config: { content_path: '/' } }, /is not a path on the drive/],
   ]
   for (const [value, problem] of bad) t.throws(() => parse(value), { name: 'UserError', message: problem })
   t.throws(() => parseDriveMetadata('\0\0\0'), { message: /is not valid JSON/ })
@@ -349,7 +349,7 @@ t.test('what a metadata service in the manner of EC2 is asked', t => {
         hostname: 'ip-10-0-0-1',
         substitutes: { private_ipv4: '10.0.0.1' },
       },
-      problems: ["public-keys: 'rubbish' must be NUMBER=NAME", "public-ipv4 '<html>' is no address"],
+      problems: ["public-keys: 'rubbish' must be NUMBER=NAME", "public-ipv4 '<html>' is not an IP address"],
     },
   )
   t.end()

@@ -27,6 +27,6 @@ t.test('callers behind proxies', t => {
     t.equal(callers.of(ask(address, through)), caller, `${address} for ${through}`)
   t.equal(new Callers([]).of(ask('10.0.0.1', '9.9.9.9')), '10.0.0.1', 'nobody is trusted by default')
   for (const wrong of ['proxy.example', '10.0.0.1/33', '10.0.0.1/x', '::/129'])
-    t.throws(() => new Callers([wrong]), { name: 'UserError', message: /is no address and no network/ })
+    t.throws(() => new Callers([wrong]), { name: 'UserError', message: /is not an IP address or a network/ })
   t.end()
 })

@@ -19,7 +19,9 @@ export class Callers {
       const bitsMax = family === 'ipv4' ? 32 : 128
       const isRight = isIP(address) !== 0 && (bits === undefined || /^\d{1,3}$/.test(bits))
       if (!isRight || Number(bits ?? 0) > bitsMax)
-        throw new UserError(`--trusted-proxies: ${text} is no address and no network, such as 10.0.0.0/8`)
+        throw new UserError(
+          `--trusted-proxies: ${text} is not an IP address or a network, such as 10.0.0.0/8`,
+        )
       this.#proxies.addSubnet(address, Number(bits ?? bitsMax), family)
     }
   }

@@ -34,9 +34,9 @@ const WELCOME = `This is a discovery service: members of a new etcd cluster find
 
    curl 'HOST/new?size=3'     gives the URL of a token for a cluster of three
    etcd --discovery URL       on each of them
-   curl URL                   shows who has come
+   curl URL                   lists the registered members
 
-A token is for one founding only.
+Use each token for one cluster only.
 `
 
 /** `DiscoveryService` gives out tokens and keeps them in any etcd (docs/protocols/etcd.md, "Discovery"). */
@@ -85,7 +85,7 @@ export class DiscoveryService {
     if (route.kind === 'unknown') send(notFound())
     else if (!allowed.includes(request.method)) send(methodNotAllowed(allowed))
     else if (!this.#requestQuota.take(caller, performance.now()))
-      send(textError(429, 'too many requests; come again in a minute'))
+      send(textError(429, 'too many requests; try again in a minute'))
     else {
       try {
         await this.#serve(route, request, response)
@@ -131,7 +131,7 @@ export class DiscoveryService {
       return
     }
     if (!this.#newQuota.take(this.#callers.of(request), performance.now())) {
-      const { status, headers, body } = textError(429, 'too many tokens; come again in an hour')
+      const { status, headers, body } = textError(429, 'too many tokens; try again in an hour')
       response.end(status, headers, body)
       return
     }

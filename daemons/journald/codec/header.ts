@@ -74,7 +74,7 @@ const BUCKET_BYTES = 16
  */
 export function parseHeader(bytes: Buffer): JournalHeader {
   if (bytes.length < 8 || !bytes.subarray(0, 8).equals(SIGNATURE))
-    throw new JournalError('not-journal', 'is no journal file')
+    throw new JournalError('not-journal', 'is not a journal file')
   if (bytes.length < HEADER_BYTES_MIN)
     throw new JournalError('truncated', `ends within its header, after ${bytes.length} bytes`)
   const headerSize = readCount(bytes, 88)

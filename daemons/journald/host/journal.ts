@@ -126,7 +126,8 @@ function planOf({ matches, from, direction = 'forward', follow = false }: ReadOp
   if (typeof start === 'string') return { ...plan, start }
   if ('cursor' in start) {
     const at = parseCursor(start.cursor)
-    if (at === undefined) throw new RangeError(`Cannot seek: ${JSON.stringify(start.cursor)} is no cursor`)
+    if (at === undefined)
+      throw new RangeError(`Cannot seek: ${JSON.stringify(start.cursor)} is not a valid cursor`)
     return { ...plan, start: at, after: start.after === true ? at : undefined }
   }
   if (!('last' in start)) return { ...plan, start }

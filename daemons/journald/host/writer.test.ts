@@ -55,7 +55,7 @@ t.test('the protocol', t => {
     encodeStreamHeader({ identifier: 'p', unit: 'a.service', priority: 'err', forwardToConsole: true }),
     'p\na.service\n3\n1\n0\n0\n1\n',
   )
-  t.throws(() => encodeStreamHeader({ identifier: 'a\nb' }), /identifier .* is no short line/)
+  t.throws(() => encodeStreamHeader({ identifier: 'a\nb' }), /identifier .* is too long or not a single line/)
   t.throws(() => encodeStreamHeader({ identifier: 'a', unit: 'u'.repeat(256) }), RangeError)
   t.equal(encodeMessage('hello', 'info').toString(), '<6>hello\n')
   t.equal(encodeMessage('<0>one\n\ntwo\0three  \n', 'warning').toString(), '<4><0>one\n<4>two\n<4>three\n')
@@ -115,7 +115,7 @@ t.test('a journald that does not read: memory stays bounded, and it is told what
     text += piece.toString()
   })
   await until(() => / messages were lost/.test(text))
-  t.match(text, new RegExp(`<4>${writer.dropped} messages were lost: the journal was away or slow\\n`))
+  t.match(text, new RegExp(`<4>${writer.dropped} messages were lost: journald was unavailable or slow\\n`))
   await writer.close()
   await server.close()
 })

@@ -129,7 +129,7 @@ export class JournalWriter {
     }
     if (this.#untold > 0 && this.#queued === 0) {
       socket.write(
-        encodeMessage(`${this.#untold} messages were lost: the journal was away or slow`, 'warning'),
+        encodeMessage(`${this.#untold} messages were lost: journald was unavailable or slow`, 'warning'),
       )
       this.#untold = 0
     }

@@ -15,8 +15,7 @@ export function isFieldName(name: string): boolean {
  * @throws RangeError when that is no name of a field
  */
 export function term(name: string, value: string | Uint8Array): Match {
-  if (!isFieldName(name))
-    throw new RangeError(`Cannot match ${JSON.stringify(name)}: it is no name of a field`)
+  if (!isFieldName(name)) throw new RangeError(`Cannot match ${JSON.stringify(name)}: invalid field name`)
   const bytes = typeof value === 'string' ? Buffer.from(value, 'utf8') : value
   return { kind: 'term', data: Buffer.concat([Buffer.from(`${name}=`, 'latin1'), bytes]) }
 }
@@ -44,7 +43,7 @@ export function parseMatches(words: readonly string[]): Match | undefined {
   for (const [index, word] of words.entries()) {
     if (word === '+') {
       if (groups.at(-1)!.size === 0 || index === words.length - 1)
-        throw new RangeError("Cannot match: '+' stands between two terms")
+        throw new RangeError("Cannot match: '+' must be between two terms")
       groups.push(new Map())
       continue
     }

@@ -102,7 +102,7 @@ export class JournalFile {
     const header = parseHeader(await this.#source.readFresh(0, HEADER_BYTES))
     const before = this.#header
     if (header.fileId !== before.fileId || header.entries < before.entries)
-      throw new JournalError('corrupt', 'has become another file')
+      throw new JournalError('corrupt', 'was replaced by another file')
     if (header.entries === before.entries) {
       // There are no new entries, so the cached data stay valid. Only the state may have changed, as to archived.
       this.#header = { ...before, state: header.state }
@@ -169,8 +169,7 @@ export class JournalFile {
     const bucket = dataTable.offset + Number(hash % BigInt(buckets)) * BUCKET_BYTES
     let offset = await this.#offset(bucket)
     for (let visited = 0; offset !== 0; visited++) {
-      if (visited >= CHAIN_MAX)
-        throw new JournalError('corrupt', 'a bucket of the hash table without end', bucket)
+      if (visited >= CHAIN_MAX) throw new JournalError('corrupt', 'a hash chain that is too long', bucket)
       // This object was added after the last refresh.
       if (offset > tailObjectOffset) return undefined
       const head = await this.dataHead(offset)
@@ -178,7 +177,7 @@ export class JournalFile {
         if ((await this.#payload(head, offset)).equals(data)) return head
       }
       if (head.nextHashOffset !== 0 && head.nextHashOffset <= offset)
-        throw new JournalError('corrupt', 'a bucket of the hash table that runs in a circle', offset)
+        throw new JournalError('corrupt', 'a hash chain with a cycle', offset)
       offset = head.nextHashOffset
     }
     return undefined
@@ -191,7 +190,7 @@ export class JournalFile {
     const next = await this.#offset(offset + OBJECT_HEAD_BYTES)
     // Arrays are only ever appended, so this holds, and ends every walk.
     if (next !== 0 && next <= offset)
-      throw new JournalError('corrupt', 'a chain of entry arrays that runs in a circle', offset)
+      throw new JournalError('corrupt', 'a chain of entry arrays with a cycle', offset)
     return { capacity, next }
   }
 
@@ -228,7 +227,7 @@ export class JournalFile {
 
   #checkOffset(offset: number): void {
     if (offset % 8 !== 0 || offset < this.#header.headerSize)
-      throw new JournalError('corrupt', 'an offset that is none of an object', offset)
+      throw new JournalError('corrupt', 'an invalid object offset', offset)
   }
 
   #checkHead(bytes: Buffer, offset: number, type: number): ObjectHead {

@@ -37,7 +37,7 @@ export function encodeStreamHeader(header: StreamHeader): string {
   ] as const) {
     if (/[\n\0]/.test(value) || Buffer.byteLength(value) > IDENTIFIER_BYTES_MAX)
       throw new RangeError(
-        `Cannot write to the journal: ${name} ${JSON.stringify(value.slice(0, 80))} is no short line`,
+        `Cannot write to the journal: ${name} ${JSON.stringify(value.slice(0, 80))} is too long or not a single line`,
       )
   }
   const flag = (value: boolean | undefined): string => (value === true ? '1' : '0')

@@ -99,7 +99,7 @@ export function decodeMessage(bytes: Buffer): Message {
   checkFields(message)
   reader.align(8)
   message.body = reader.values(message.signature)
-  if (reader.at !== bytes.length) throw new DBusFormatError('bytes behind the body')
+  if (reader.at !== bytes.length) throw new DBusFormatError('bytes after the body')
   return message
 }
 
@@ -123,5 +123,5 @@ function checkFields(message: Message): void {
 function byteOrder(bytes: Buffer): boolean {
   if (bytes[0] === LITTLE) return true
   if (bytes[0] === BIG) return false
-  throw new DBusFormatError('bytes that begin no message')
+  throw new DBusFormatError('an invalid byte order mark')
 }

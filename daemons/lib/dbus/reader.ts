@@ -86,7 +86,7 @@ export class Reader {
 
   #path(): string {
     const path = this.#string()
-    if (!isObjectPath(path)) throw new DBusFormatError('an object path that is none')
+    if (!isObjectPath(path)) throw new DBusFormatError('an invalid object path')
     return path
   }
 

@@ -68,7 +68,7 @@ function parseOne(text: string, at: number, depth: number): { type: Type; end: n
 
 function parseEntry(text: string, at: number, depth: number): { type: Type; end: number } {
   const key = parseOne(text, at + 1, depth)
-  if (!BASIC.includes(key.type.code)) throw new DBusFormatError('the key of a dictionary is no basic type')
+  if (!BASIC.includes(key.type.code)) throw new DBusFormatError('the key of a dictionary is not a basic type')
   const value = parseOne(text, key.end, depth)
   if (text[value.end] !== '}') throw new DBusFormatError('the entry of a dictionary does not end')
   return { type: { code: '{', parts: [key.type, value.type] }, end: value.end + 1 }

@@ -93,7 +93,7 @@ export class Writer {
   }
 
   #path(text: string): void {
-    if (!isObjectPath(text)) throw new DBusFormatError(`${JSON.stringify(text)} is no object path`)
+    if (!isObjectPath(text)) throw new DBusFormatError(`${JSON.stringify(text)} is not an object path`)
     this.#string(text)
   }
 

@@ -18,7 +18,7 @@ export function dnsResolver(servers: string): Resolver {
     dns.setServers(servers.split(',').map(server => server.trim()))
   } catch {
     throw new UserError(
-      `ORLOP_DNS_SERVERS: ${servers} is no list of addresses`,
+      `ORLOP_DNS_SERVERS: ${servers} is not a list of addresses`,
       'such as 10.0.0.1,127.0.0.1:5353',
     )
   }

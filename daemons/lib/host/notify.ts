@@ -45,7 +45,7 @@ export async function tellSystemd(
     const problem = await send(state, tryMsMax, env, signal).catch((error: Error) => error.message)
     if (signal?.aborted) return
     if (problem === undefined)
-      return tries === 1 ? undefined : log(`systemd has heard ${state} at try ${tries}`)
+      return tries === 1 ? undefined : log(`systemd received ${state} on attempt ${tries}`)
     const failure = `cannot tell systemd ${state}: ${problem}`
     if (tries >= triesMax)
       return log(tries === 1 ? failure : `${failure}; gave up after ${tries} tries: restart the unit`)

@@ -56,7 +56,7 @@ t.test('what is no text is told by its line', t => {
   t.throws(() => textOf(Buffer.from([0x61, 10, 0xe9]), 'x.yml'), {
     name: 'UserError',
     message:
-      "x.yml: line 2: is no UTF-8 but an older code page: byte E9 ('é' in Windows-1252); save it as UTF-8",
+      "x.yml: line 2: is not UTF-8 but an older code page: byte E9 ('é' in Windows-1252); save it as UTF-8",
   })
   t.end()
 })

@@ -22,7 +22,7 @@ const BYTE_ORDER_MARKS: readonly { bytes: readonly number[]; encoding: string }[
   { bytes: [0xff, 0xfe], encoding: 'utf-16le' },
   { bytes: [0xfe, 0xff], encoding: 'utf-16be' },
 ]
-const NUL = 'is no text: it has a NUL character'
+const NUL = 'is not text: it has a NUL character'
 const REPLACEMENT = '\ufffd'
 /** `REPLACEMENT_BYTES` encodes U+FFFD, TextDecoder's substitute for invalid bytes, which a text may also contain. */
 const REPLACEMENT_BYTES = Buffer.from(REPLACEMENT)
@@ -103,5 +103,5 @@ function foreign(byte: number): string {
   const hex = byte.toString(16).toUpperCase().padStart(2, '0')
   const letter = new TextDecoder('windows-1252').decode(Uint8Array.of(byte))
   const shown = /^[\p{L}\p{P}\p{S}]$/u.test(letter) ? ` ('${letter}' in Windows-1252)` : ''
-  return `is no UTF-8 but an older code page: byte ${hex}${shown}; save it as UTF-8`
+  return `is not UTF-8 but an older code page: byte ${hex}${shown}; save it as UTF-8`
 }

@@ -115,7 +115,7 @@ class Reader<V> {
 
   #noValue(isNumber: boolean): string {
     const shown = this.#shown()
-    if (isNumber) return `${shown} is no number of JSON`
+    if (isNumber) return `invalid number ${shown}`
     const first = this.#text[this.#at]
     if (first === "'") return 'strings are in double quotes, not in single ones'
     if (first === '}' || first === ']') return `a value is missing before ${shown}`

@@ -34,8 +34,8 @@ t.test('refuses all that JSON.parse refuses, and only LF ends a line', async t =
     ['[\r1,\r\n\v2]', "2:1: a value is wanted, not '\\u000b'"],
     ['[true\u00a0]', "1:6: a comma or ] is wanted, not '\\u00a0'"],
     ['[1 /* one */]', "1:4: a comma or ] is wanted, not '/'"],
-    ['[1e]', "1:2: '1e' is no number of JSON"],
-    ['[+1]', "1:2: '+1' is no number of JSON"],
+    ['[1e]', "1:2: invalid number '1e'"],
+    ['[+1]', "1:2: invalid number '+1'"],
     ['"a\rb"', '1:1: the string does not end in its line'],
     [`"${'\\n'.repeat(5000)}\0"`, '1:10002: a control character stands in a string: write \\u0000'],
   ]

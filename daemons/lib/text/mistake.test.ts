@@ -6,9 +6,9 @@ import { hasTypographicQuotes, oddityOf } from './oddity.ts'
 t.test('mistakes in YAML as whoever wrote them understands them', t => {
   const cases: [string, string, number][] = [
     ['a:b\nc: d\n', 'a space is missing after the colon', 0],
-    ['a: b\nc:\u00a0d\ne: f\n', 'a no-break space stands after the colon: put a plain one', 5],
-    ['a:\n  - b: c\n\td: e\n', 'a tab can not indent: use spaces', 12],
-    ['a: b: c\n', 'a key can not follow in the line of another key: is a quote or a line break missing?', 3],
+    ['a: b\nc:\u00a0d\ne: f\n', 'a no-break space follows the colon: use a plain one', 5],
+    ['a:\n  - b: c\n\td: e\n', 'tabs cannot be used for indentation: use spaces', 12],
+    ['a: b: c\n', 'a key cannot follow in the line of another key: is a quote or a line break missing?', 3],
     ['a: "b\n', 'the quote " is not closed', 6],
     ['a: @b\n', 'a value that begins with this character needs quotes', 3],
   ]

@@ -3,11 +3,11 @@ import { oddityOf } from './oddity.ts'
 
 /** `CLEARER` replaces the parser's technical messages with ones for the author of the file. */
 const CLEARER: Readonly<Partial<Record<YAMLError['code'], string>>> = {
-  TAB_AS_INDENT: 'a tab can not indent: use spaces',
+  TAB_AS_INDENT: 'tabs cannot be used for indentation: use spaces',
   RESOURCE_EXHAUSTION: 'the document is nested too deep',
   MULTIPLE_DOCS: 'a second document begins here: only one is read',
   BLOCK_AS_IMPLICIT_KEY:
-    'a key can not follow in the line of another key: is a quote or a line break missing?',
+    'a key cannot follow in the line of another key: is a quote or a line break missing?',
   MULTILINE_IMPLICIT_KEY: 'this line has no colon: is it a key without a value, or indented too little?',
   BAD_SCALAR_START: 'a value that begins with this character needs quotes',
 }

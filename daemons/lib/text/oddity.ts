@@ -11,10 +11,10 @@ const TYPOGRAPHIC = /^([\u2018\u201a\u201b].*[\u2018\u2019]|[\u201c\u201e\u201f]
 
 /** `oddityOf` describes a typing mistake in a line or key of a map; undefined if it finds none. */
 export function oddityOf(line: string): string | undefined {
-  if (TAB_INDENT.test(line)) return 'a tab can not indent: use spaces'
-  if (NO_BREAK_INDENT.test(line)) return 'this line is indented with a no-break space: put plain ones'
-  if (NO_BREAK_COLON.test(line)) return 'a no-break space stands after the colon: put a plain one'
-  if (NO_BREAK_DASH.test(line)) return 'a no-break space stands after the dash: put a plain one'
+  if (TAB_INDENT.test(line)) return 'tabs cannot be used for indentation: use spaces'
+  if (NO_BREAK_INDENT.test(line)) return 'this line is indented with a no-break space: use plain spaces'
+  if (NO_BREAK_COLON.test(line)) return 'a no-break space follows the colon: use a plain one'
+  if (NO_BREAK_DASH.test(line)) return 'a no-break space follows the dash: use a plain one'
   if (TIGHT_COLON.test(line)) return 'a space is missing after the colon'
   return TIGHT_DASH.test(line) ? 'a space is missing after the dash' : undefined
 }

@@ -186,14 +186,14 @@ t.test('what fails is told by its place, and the rest goes on', async t => {
   ])
   t.match(failures, [
     /^line 3: x: keys of ghost: there is no such user$/,
-    /^line 3: x: \/etc\/thing exists with another content, and overwrite is not set$/,
-    /^line 3: x: \/dir is a directory, and not replaced by a file$/,
+    /^line 3: x: \/etc\/thing exists with different content, and overwrite is not set$/,
+    /^line 3: x: \/dir is a directory and cannot be replaced by a file$/,
     /^line 3: x: .*\/dir\/file\/below.*/,
     /there is no user 'nobody-here'$/,
     /there is no \/nothing to link to$/,
-    /'\.\.\/\.\.\/evil\.service' is no name of a unit$/,
+    /invalid unit name '\.\.\/\.\.\/evil\.service'$/,
     /a\.service: drop-in '\.\.\/x\.conf' must be a file name that ends in \.conf$/,
-    /unit nofile\.service can not be enabled: it has no file$/,
+    /unit nofile\.service cannot be enabled: it has no file$/,
     /^systemctl --no-block start no\.service: Failed to start no\.service: Unit no\.service not found\.$/,
   ])
   t.equal(failures.length, 10)

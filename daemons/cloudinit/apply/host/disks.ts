@@ -124,7 +124,7 @@ export class Disks {
     if (problem !== undefined) throw new UserError(`${problem}; ${step.device} is left as it is`)
     const node = await this.#nodeOf(step)
     if (performance.now() - this.#began > DISKS_MS_MAX)
-      throw new UserError(`${step.device} is left to the next boot: the other disks took too long`)
+      throw new UserError(`${step.device} is skipped until the next boot: the other disks took too long`)
     for (const { path } of points) {
       const outer = this.#diskAt(posix.dirname(path))
       if (outer !== undefined && this.#failed.has(outer))

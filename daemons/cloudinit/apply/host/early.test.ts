@@ -106,7 +106,7 @@ t.test('a setting that cannot act is a warning', async t => {
     'rmmod idle',
     'modprobe idle',
     'rmmod banned',
-    'warning: /etc/modprobe.d/a.conf: module disk is loaded already; its line acts from the next boot',
+    'warning: /etc/modprobe.d/a.conf: module disk is loaded already; its setting takes effect at the next boot',
     'systemd-tmpfiles --create --boot -- bad.conf',
     'warning: systemd-tmpfiles --create --boot -- bad.conf: bad.conf:1: Unknown command',
   ])

@@ -66,7 +66,7 @@ export class Early {
       if (!(await has(`/sys/module/${name}/initstate`))) continue
       const mayGo = this.#stage === 'local' && !(await has(`/sys/module/${name}/drivers`))
       if (!mayGo || (await this.#target.run('rmmod', [name])).status !== 0)
-        this.#warn(`${file}: module ${name} is loaded already; its line acts from the next boot`)
+        this.#warn(`${file}: module ${name} is loaded already; its setting takes effect at the next boot`)
       else if (isWanted) await this.#run('modprobe', [name])
     }
   }

@@ -56,7 +56,8 @@ export async function applyFile(
 ): Promise<boolean> {
   const path = locate(target, step.path)
   const there = await lstatIfThere(path)
-  if (there?.isDirectory()) throw new UserError(`${step.path} is a directory, and not replaced by a file`)
+  if (there?.isDirectory())
+    throw new UserError(`${step.path} is a directory and cannot be replaced by a file`)
   const old = there?.isFile() ? await readFile(path) : undefined
   if (step.content === undefined && step.append.length === 0 && old !== undefined)
     return await restore(path, there!, step.mode, owner, target)
@@ -70,7 +71,7 @@ export async function applyFile(
   const bytes = Buffer.concat([base, ...added])
   if (old !== undefined && bytes.equals(old)) return await restore(path, there!, step.mode, owner, target)
   const mayReplace = step.overwrite || there === undefined || step.content === undefined
-  if (!mayReplace) throw new UserError(`${step.path} exists with another content, and overwrite is not set`)
+  if (!mayReplace) throw new UserError(`${step.path} exists with different content, and overwrite is not set`)
   await makeParents(step.path, target)
   const mode = step.mode ?? (old === undefined ? FILE_MODE : there!.mode & MODE_BITS)
   const keeper = owner ?? (old === undefined ? undefined : { uid: there!.uid, gid: there!.gid })
@@ -110,7 +111,7 @@ export async function applyDirectory(
   }
   if (there !== undefined && !there.isDirectory()) {
     if (!step.overwrite)
-      throw new UserError(`${step.path} exists and is no directory, and overwrite is not set`)
+      throw new UserError(`${step.path} exists and is not a directory, and overwrite is not set`)
     await unlink(path)
     there = undefined
   }
@@ -132,8 +133,10 @@ export async function applyLink(step: LinkStep, owner: Owner | undefined, target
     if (there !== undefined && there.ino === same.ino && there.dev === same.dev) return false
   } else if (there?.isSymbolicLink() && (await readlink(path)) === step.target) return false
   if (there !== undefined) {
-    if (!step.overwrite) throw new UserError(`${step.path} exists and is another, and overwrite is not set`)
-    if (there.isDirectory()) throw new UserError(`${step.path} is a directory, and not replaced by a link`)
+    if (!step.overwrite)
+      throw new UserError(`${step.path} exists and is not this link, and overwrite is not set`)
+    if (there.isDirectory())
+      throw new UserError(`${step.path} is a directory and cannot be replaced by a link`)
   }
   await makeParents(step.path, target)
   const fresh = `${path}${NEW}`
@@ -155,7 +158,7 @@ export async function makeParents(path: string, target: Target): Promise<void> {
   } catch (error) {
     const code = errorCode(error)
     if (code !== 'ENOTDIR' && code !== 'EEXIST') throw error
-    throw new UserError(`${path}: something above it is no directory`)
+    throw new UserError(`${path}: a parent is not a directory`)
   }
 }
 
@@ -189,5 +192,5 @@ async function restore(
 async function needDirectory(path: string, shown: string): Promise<void> {
   const behind = await stat(path).catch(() => undefined)
   if (!behind?.isDirectory())
-    throw new UserError(`${shown} is a link to no directory, and overwrite is not set`)
+    throw new UserError(`${shown} is a link that does not point to a directory, and overwrite is not set`)
 }

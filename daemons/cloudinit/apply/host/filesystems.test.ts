@@ -155,7 +155,7 @@ t.test('a dry run says what a wipe would do, and does nothing', async t => {
   t.equal(await foretellWipe(entry(), target, []), 'DESTROYS the ext4 labelled OLD on it')
   t.equal(await readFile(join(target.root, WIPES_FILE), 'utf8'), FACTORY)
   await apply(entry())
-  t.equal(await foretellWipe(entry(), target, []), 'not wiped: the wipe of this entry has acted already')
+  t.equal(await foretellWipe(entry(), target, []), 'not wiped: this entry has already wiped it once')
   await rm(join(target.root, 'run/orlop'), { recursive: true })
   t.match(await foretellWipe(entry(), target, []), /^DESTROYS all data on \/dev\/vdb, unless/)
 })

@@ -83,14 +83,14 @@ export async function foretellWipe(
   target: Target,
   entries: readonly FilesystemStep[],
 ): Promise<string> {
-  const unseen = `DESTROYS all data on ${step.device}, unless this wipe has acted on the machine already`
+  const unseen = `DESTROYS all data on ${step.device}, unless this entry has already wiped it on the machine`
   // The disks of a workstation say nothing about the machine that the configuration is for.
   if ((await lstatIfThere(locate(target, '/run/orlop'))) === undefined) return unseen
   const record = await readWipes(target)
   const held = await probe(step.device, target).catch(() => undefined)
   if (held === undefined) {
     if (typeof record === 'string') return `not wiped: ${record}`
-    return hasActed(record, step) ? 'not wiped: the wipe of this entry has acted already' : unseen
+    return hasActed(record, step) ? 'not wiped: this entry has already wiped it once' : unseen
   }
   const verdict = judge(step, held, record, entries)
   if (verdict.action === 'keep') return `not wiped: ${verdict.why}`
@@ -144,8 +144,7 @@ async function make(step: FilesystemStep, node: string, target: Target): Promise
   // Without its label, a device that is named by it would not be found again.
   const label = step.label ?? BY_LABEL.exec(step.device)?.[1]
   const ran = await target.run(...command(step, label, node))
-  if (ran.status !== 0)
-    throw new UserError(`${step.device}: no ${step.format} could be made: ${complaint(ran)}`)
+  if (ran.status !== 0) throw new UserError(`${step.device}: cannot create ${step.format}: ${complaint(ran)}`)
 }
 
 async function probe(device: string, target: Target): Promise<Held> {

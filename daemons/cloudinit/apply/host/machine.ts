@@ -23,8 +23,7 @@ export const runProgram: Runner = (program, args) =>
     const options = { timeout: PROGRAM_MS, maxBuffer: OUTPUT_BYTES_MAX, encoding: 'utf8' as const }
     execFile(program, args, options, (error, stdout, stderr) => {
       if (error === null) resolve({ status: 0, stdout, stderr })
-      else if (errorCode(error) === 'ENOENT')
-        reject(new UserError(`${program}: this machine has no such program`))
+      else if (errorCode(error) === 'ENOENT') reject(new UserError(`${program}: command not found`))
       else resolve({ status: typeof error.code === 'number' ? error.code : ENDED, stdout, stderr })
     })
   })

@@ -69,7 +69,7 @@ export class People {
     if (account === undefined && step.keys.length === 0) return false
     if (account === undefined) throw new UserError(`keys of ${step.user}: there is no such user`)
     if (!SET_NAME.test(step.set))
-      throw new UserError(`keys of ${step.user}: '${step.set}' is no name of a set of keys`)
+      throw new UserError(`keys of ${step.user}: invalid key set name '${step.set}'`)
     const folder = posix.join(account.home, '.ssh/authorized_keys.d')
     const path = locate(this.#target, posix.join(folder, step.set))
     const text = step.keys.map(key => `${key.trim()}\n`).join('')
@@ -134,7 +134,8 @@ export class People {
     const place = locate(this.#target, path)
     const there = await lstatIfThere(place)
     // A link made by the user could redirect this privileged write to any other place.
-    if (there?.isSymbolicLink()) throw new UserError(`${path} is a link; keys are put in no other folder`)
+    if (there?.isSymbolicLink())
+      throw new UserError(`${path} is a symbolic link; keys are not written through links`)
     if (there !== undefined) return
     await mkdir(place, { mode: HOME_MODE })
     if (this.#target.chown) await chown(place, uid, gid)

@@ -48,7 +48,7 @@ export class Units {
   /** Applies a unit step, and returns whether anything changed. */
   async apply(step: UnitStep): Promise<boolean> {
     const { name, content, dropIns, origin } = step
-    if (!UNIT_NAME.test(name)) throw new UserError(`'${name}' is no name of a unit`)
+    if (!UNIT_NAME.test(name)) throw new UserError(`invalid unit name '${name}'`)
     const folder = unitFolder(step)
     const path = `${folder}/${name}`
     const file = (path: string, text: string): FileStep => {
@@ -130,7 +130,7 @@ export class Units {
     const place = locate(this.#target, path)
     const there = await lstatIfThere(place)
     if (there?.isSymbolicLink() && (await readlink(place)) === NOWHERE) return false
-    if (there?.isDirectory()) throw new UserError(`${path} is a directory, and not replaced by a mask`)
+    if (there?.isDirectory()) throw new UserError(`${path} is a directory and cannot be replaced by a mask`)
     await this.#link({ path, target: NOWHERE })
     return true
   }
@@ -149,7 +149,7 @@ export class Units {
     const base = step.runtime ? '/run/systemd/system' : '/etc/systemd/system'
     const links = await this.#linksOf(name, base)
     if (links.length === 0) {
-      this.#target.log(`unit ${name}: has no [Install] section, so that enabling it does nothing`)
+      this.#target.log(`unit ${name}: has no [Install] section, so enabling it has no effect`)
       return false
     }
     let changed = false
@@ -196,7 +196,7 @@ export class Units {
         seen.add(unit)
         const file = await this.#find(unit)
         if (file === undefined) {
-          if (unit === name) throw new UserError(`unit ${name} can not be enabled: it has no file`)
+          if (unit === name) throw new UserError(`unit ${name} cannot be enabled: it has no file`)
           continue
         }
         const install = readInstall(unit, file.text, file.path, base)

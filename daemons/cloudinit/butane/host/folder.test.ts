@@ -25,8 +25,8 @@ t.test('what is in a folder, and what is not', async t => {
   t.equal(locals('none'), undefined)
   t.equal(locals('plain/none'), undefined)
   t.throws(() => locals('out/secret'), /is outside of/)
-  t.throws(() => localsOf(join(folder, 'plain')), /is no folder/)
-  t.throws(() => localsOf(join(folder, 'none')), /is no folder/)
+  t.throws(() => localsOf(join(folder, 'plain')), /is not a directory/)
+  t.throws(() => localsOf(join(folder, 'none')), /is not a directory/)
 
   const butane =
     'variant: flatcar\nversion: 1.0.0\nstorage:\n  files:\n    - path: /etc/a\n      contents:\n        local: plain\n  trees:\n    - local: deep\n      path: /opt\n'

@@ -11,7 +11,7 @@ const ANY_EXECUTE = 0o111
  * Links are reported as links; a path that leads through one out of the folder is refused, so that a configuration from
  * elsewhere cannot embed files that it was not given.
  *
- * @throws UserError when there is no such folder, and later for what can not be read
+ * @throws UserError when there is no such folder, and later for what cannot be read
  */
 export function localsOf(folder: string): Locals {
   const root = realFolder(folder)
@@ -36,7 +36,7 @@ function realFolder(folder: string): string {
   } catch (error) {
     if (errorCode(error) === undefined) throw error
   }
-  throw new UserError(`${folder}: is no folder`, 'name the one whose files the configuration takes')
+  throw new UserError(`${folder}: is not a directory`, 'name the one whose files the configuration takes')
 }
 
 function readLocal(place: string): Local | undefined {

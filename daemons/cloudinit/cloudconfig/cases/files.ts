@@ -158,7 +158,7 @@ export const FILES: Case[] = [
     name: 'a path twice',
     config: 'write_files:\n  - path: /a\n  - path: /a\n',
     plan: ['file /a 0644, 0 bytes'],
-    findings: ['line 4:5: error: /a is written already in line 3'],
+    findings: ['line 4:5: error: /a is already written in line 3'],
   },
   {
     name: 'append leaves the mode of the file',
@@ -169,8 +169,8 @@ export const FILES: Case[] = [
     name: 'in the wrong place',
     config: 'coreos:\n  write_files:\n    - path: /a\n',
     findings: [
-      'line 3:3: warning: unrecognized key "write_files": it belongs to the left, not below coreos',
-      'line 3:3: info: write_files is no part of coreos: move it to the left',
+      'line 3:3: warning: unrecognized key "write_files": it belongs at the top level, not below coreos',
+      'line 3:3: info: write_files does not belong below coreos: move it to the top level',
     ],
   },
 ]

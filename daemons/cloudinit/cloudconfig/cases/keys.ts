@@ -34,35 +34,33 @@ export const KEYS: Case[] = [
     name: 'runcmd',
     config: 'runcmd:\n  - ls\n',
     findings: [
-      'line 2:1: warning: unrecognized key "runcmd": it is no key of this cloud-config; write a unit with `command: start`',
+      'line 2:1: warning: unrecognized key "runcmd": not supported here; write a unit with `command: start`',
     ],
   },
   {
     name: 'packages',
     config: 'packages: [vim]\n',
     findings: [
-      'line 2:1: warning: unrecognized key "packages": it is no key of this cloud-config; run it in a container: the system has no package manager',
+      'line 2:1: warning: unrecognized key "packages": not supported here; run it in a container: the system has no package manager',
     ],
   },
   {
     name: 'ntp',
     config: 'ntp: {}\n',
     findings: [
-      'line 2:1: warning: unrecognized key "ntp": it is no key of this cloud-config; write_files /etc/systemd/timesyncd.conf.d/10-ntp.conf',
+      'line 2:1: warning: unrecognized key "ntp": not supported here; write_files /etc/systemd/timesyncd.conf.d/10-ntp.conf',
     ],
   },
   {
     name: 'mounts',
     config: 'mounts: []\n',
-    findings: [
-      'line 2:1: warning: unrecognized key "mounts": it is no key of this cloud-config; write a .mount unit',
-    ],
+    findings: ['line 2:1: warning: unrecognized key "mounts": not supported here; write a .mount unit'],
   },
   {
     name: 'timezone',
     config: 'timezone: UTC\n',
     findings: [
-      'line 2:1: warning: unrecognized key "timezone": it is no key of this cloud-config; write a unit that runs `timedatectl set-timezone`',
+      'line 2:1: warning: unrecognized key "timezone": not supported here; write a unit that runs `timedatectl set-timezone`',
     ],
   },
   {
@@ -80,12 +78,12 @@ export const KEYS: Case[] = [
   {
     name: 'a key cut off',
     config: 'ssh_authorized_keys:\n  - ssh-rsa AAAA\n',
-    findings: ["line 3:5: warning: 'ssh-rsa AAAA' is a public key of SSH that was cut off; it is left out"],
+    findings: ["line 3:5: warning: 'ssh-rsa AAAA' is a truncated SSH public key; it is ignored"],
   },
   {
     name: 'a private key',
     config: 'ssh_authorized_keys:\n  - -----BEGIN OPENSSH\n',
-    findings: ["line 3:5: warning: '-----BEGIN OPENSSH' is no public key of SSH; it is left out"],
+    findings: ["line 3:5: warning: '-----BEGIN OPENSSH' is not an SSH public key; it is ignored"],
   },
   { name: 'a user', config: 'users:\n  - name: elroy\n', plan: ['user elroy'] },
   {
@@ -129,7 +127,7 @@ export const KEYS: Case[] = [
     config: 'users:\n  - name: a\n    coreos-ssh-import-github: me\n',
     plan: ['user a'],
     findings: [
-      'line 4:5: error: "coreos-ssh-import-github" is not supported: keys are fetched from nowhere, put them into ssh_authorized_keys',
+      'line 4:5: error: "coreos-ssh-import-github" is not supported: keys are not fetched; list them in ssh_authorized_keys',
     ],
   },
   {
@@ -141,9 +139,7 @@ export const KEYS: Case[] = [
     name: 'what was never implemented',
     config: 'users:\n  - name: a\n    inactive: "5"\n',
     plan: ['user a'],
-    findings: [
-      'line 4:5: warning: unrecognized key "inactive": it is no key of this cloud-config; accounts do not expire',
-    ],
+    findings: ['line 4:5: warning: unrecognized key "inactive": not supported here; accounts do not expire'],
   },
   { name: 'two users', config: 'users:\n  - name: a\n  - name: b\n', plan: ['user a', 'user b'] },
   {

@@ -17,14 +17,14 @@ export const SCALARS: Case[] = [
     name: 'a tilde in quotes is a text',
     config: 'hostname: "~"\n',
     plan: ['hostname ~'],
-    findings: ["line 2:1: error: '~' is no name of a host: at most 64 of a-z, 0-9, - and ."],
+    findings: ["line 2:1: error: invalid hostname '~': use at most 64 of a-z, 0-9, - and ."],
   },
   { name: 'double quotes', config: 'hostname: "a\\x2db"\n', plan: ['hostname a-b'] },
   {
     name: 'single quotes',
     config: "hostname: 'it''s'\n",
     plan: ["hostname it's"],
-    findings: ["line 2:1: error: 'it's' is no name of a host: at most 64 of a-z, 0-9, - and ."],
+    findings: ["line 2:1: error: 'itinvalid hostname 's': use at most 64 of a-z, 0-9, - and ."],
   },
   { name: 'an empty name counts as none', config: 'hostname: ""\n' },
   { name: 'a key without a value', config: 'hostname:\n' },
@@ -38,7 +38,7 @@ export const SCALARS: Case[] = [
     config: 'coreos:\n  update:\n    reboot_strategy: reboot\n',
     plan: [
       'in /etc/coreos/update.conf: REBOOT_STRATEGY=reboot',
-      'unit locksmithd.service: unmasked, until the next start',
+      'unit locksmithd.service: unmasked, until the next boot',
       'restart locksmithd.service',
     ],
   },
@@ -54,12 +54,12 @@ export const SCALARS: Case[] = [
     name: 'the same key twice',
     config: 'hostname: a\nhostname: b\n',
     plan: ['hostname a'],
-    findings: ['line 3:1: error: "hostname" is there already, in line 2'],
+    findings: ['line 3:1: error: "hostname" is already defined in line 2'],
   },
   {
     name: 'with a hyphen once and an underscore once',
     config: 'write_files: []\nwrite-files: []\n',
-    findings: ['line 3:1: error: "write-files" is there already, in line 2'],
+    findings: ['line 3:1: error: "write-files" is already defined in line 2'],
   },
   {
     name: 'a list where a name should be',
@@ -115,7 +115,7 @@ export const SCALARS: Case[] = [
   {
     name: 'a tab',
     config: 'coreos:\n\tupdate: {}\n',
-    findings: ['line 3:1: error: a tab can not indent: use spaces'],
+    findings: ['line 3:1: error: tabs cannot be used for indentation: use spaces'],
   },
   {
     name: 'a bracket that is open',
@@ -132,7 +132,7 @@ export const SCALARS: Case[] = [
   {
     name: 'an alias of nothing',
     config: 'hostname: *a\n',
-    findings: ['line 2:11: error: *a stands for nothing: there is no &a before it'],
+    findings: ['line 2:11: error: *a is an undefined alias: there is no &a before it'],
   },
   { name: 'once', config: 'once: true\nhostname: a\n', plan: ['hostname a'] },
 ]

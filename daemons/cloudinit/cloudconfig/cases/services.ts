@@ -1,6 +1,6 @@
 import type { Case } from './case.ts'
 
-const UNTIL = 'drop-in 20-cloudinit.conf, until the next start'
+const UNTIL = 'drop-in 20-cloudinit.conf, until the next boot'
 const section = (name: string, more: string): string => `coreos:\n  ${name}:\n${more}`
 const environment = (...lines: string[]): string =>
   `[Service]\n${lines.map(line => `Environment="${line}"\n`).join('')}`
@@ -61,7 +61,7 @@ export const SERVICES: Case[] = [
     config: section('etcd2', '    discovery: https://discovery.etcd.io/<token>\n'),
     plan: [`unit etcd2.service: ${UNTIL}`],
     findings: [
-      'line 4:5: warning: discovery: https://discovery.etcd.io/<token> is no URL of a token: put the one of your cluster in its place',
+      'line 4:5: warning: discovery: https://discovery.etcd.io/<token> is not a token URL: replace it with the URL of your token',
     ],
   },
   {
@@ -77,7 +77,7 @@ export const SERVICES: Case[] = [
     ),
     plan: [`unit etcd.service: ${UNTIL}`],
     findings: [
-      'line 3:3: warning: deprecated key "etcd" (it is of etcd 0.4: what has a flag of today is translated; use etcd2)',
+      'line 3:3: warning: deprecated key "etcd" (settings of etcd 0.4 are translated where possible; use etcd2)',
     ],
     contents: {
       'etcd.service/20-cloudinit.conf': environment(
@@ -190,17 +190,17 @@ export const SERVICES: Case[] = [
     config: section('update', '    reboot-strategy: best-effort\n'),
     plan: [
       'in /etc/coreos/update.conf: REBOOT_STRATEGY=best-effort',
-      'unit locksmithd.service: unmasked, until the next start',
+      'unit locksmithd.service: unmasked, until the next boot',
       'restart locksmithd.service',
     ],
-    findings: ['line 4:5: warning: best-effort is gone: use etcd-lock or reboot'],
+    findings: ['line 4:5: warning: best-effort is no longer supported: use etcd-lock or reboot'],
   },
   ...['etcd-lock', 'reboot'].map(strategy => ({
     name: strategy,
     config: section('update', `    reboot-strategy: ${strategy}\n`),
     plan: [
       `in /etc/coreos/update.conf: REBOOT_STRATEGY=${strategy}`,
-      'unit locksmithd.service: unmasked, until the next start',
+      'unit locksmithd.service: unmasked, until the next boot',
       'restart locksmithd.service',
     ],
   })),
@@ -209,7 +209,7 @@ export const SERVICES: Case[] = [
     config: section('update', `    reboot-strategy: ${strategy}\n`),
     plan: [
       'in /etc/coreos/update.conf: REBOOT_STRATEGY=off',
-      'unit locksmithd.service: masked, until the next start',
+      'unit locksmithd.service: masked, until the next boot',
       'stop locksmithd.service',
     ],
   })),
@@ -218,7 +218,7 @@ export const SERVICES: Case[] = [
     config: section('update', '    reboot-strategy: never\n'),
     plan: [
       'in /etc/coreos/update.conf: REBOOT_STRATEGY=never',
-      'unit locksmithd.service: unmasked, until the next start',
+      'unit locksmithd.service: unmasked, until the next boot',
       'restart locksmithd.service',
     ],
     findings: ['line 4:22: error: invalid value never'],

@@ -30,18 +30,18 @@ export const UNITS: Case[] = [
   {
     name: 'for this start only',
     config: unit(`      runtime: true\n${UNIT}`),
-    plan: ['unit a.service: written, until the next start'],
+    plan: ['unit a.service: written, until the next boot'],
   },
   { name: 'that is masked', config: unit('      mask: true\n'), plan: ['unit a.service: masked'] },
   {
     name: 'that is masked for this start',
     config: unit('      mask: yes\n      runtime: yes\n'),
-    plan: ['unit a.service: masked, until the next start'],
+    plan: ['unit a.service: masked, until the next boot'],
   },
   {
     name: 'that is unmasked for this start',
     config: unit('      runtime: yes\n'),
-    plan: ['unit a.service: unmasked, until the next start'],
+    plan: ['unit a.service: unmasked, until the next boot'],
   },
   {
     name: 'that is enabled',
@@ -110,25 +110,25 @@ export const UNITS: Case[] = [
     name: 'no suffix',
     config: unit('', 'a'),
     plan: ['unit a: as it is'],
-    findings: ["line 4:7: error: 'a' is no name of a unit, such as hello.service"],
+    findings: ["line 4:7: error: invalid unit name 'a': expected a name such as hello.service"],
   },
   {
     name: 'another suffix',
     config: unit('', 'a.services'),
     plan: ['unit a.services: as it is'],
-    findings: ["line 4:7: error: 'a.services' is no name of a unit, such as hello.service"],
+    findings: ["line 4:7: error: invalid unit name 'a.services': expected a name such as hello.service"],
   },
   {
     name: 'a path as name',
     config: unit('', '../a.service'),
     plan: ['unit ../a.service: as it is'],
-    findings: ["line 4:7: error: '../a.service' is no name of a unit, such as hello.service"],
+    findings: ["line 4:7: error: invalid unit name '../a.service': expected a name such as hello.service"],
   },
   {
     name: 'a unit twice',
     config: 'coreos:\n  units:\n    - name: a.service\n    - name: a.service\n',
     plan: ['unit a.service: as it is', 'unit a.service: as it is'],
-    findings: ['line 5:7: warning: unit a.service is there already in line 4'],
+    findings: ['line 5:7: warning: unit a.service is already defined in line 4'],
   },
   {
     name: 'a line that is none',
@@ -140,13 +140,13 @@ export const UNITS: Case[] = [
     name: 'a section that is none',
     config: unit('      content: |\n        [Service\n'),
     plan: ['unit a.service: written'],
-    findings: ["line 6:9: warning: '[Service' is no section"],
+    findings: ["line 6:9: warning: invalid section header '[Service'"],
   },
   {
     name: 'a line before any section',
     config: unit('      content: |\n        Nice=1\n'),
     plan: ['unit a.service: written'],
-    findings: ["line 6:9: warning: 'Nice=1' stands before any section"],
+    findings: ["line 6:9: warning: 'Nice=1' is outside any section"],
   },
   {
     name: 'comments and continued lines',

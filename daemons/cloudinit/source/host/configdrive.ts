@@ -74,7 +74,7 @@ export interface Drive {
 /**
  * Mounts a drive read-only, reads, and unmounts it again.
  *
- * @throws UserError when it can not be mounted
+ * @throws UserError when it cannot be mounted
  */
 export async function readMounted<Result>(
   drive: Drive,
@@ -89,7 +89,7 @@ export async function readMounted<Result>(
   const options = isShare ? `${MOUNT_OPTIONS},${SHARE_OPTIONS}` : MOUNT_OPTIONS
   const mounted = await run('mount', ['-t', type, '-o', options, source, folder])
   if (mounted.status !== 0)
-    throw new UserError(`${what} ${source}: can not be mounted as ${type}: ${complaint(mounted)}`)
+    throw new UserError(`${what} ${source}: cannot be mounted as ${type}: ${complaint(mounted)}`)
   try {
     return await read(folder)
   } finally {

@@ -53,7 +53,9 @@ export async function withDriveNetwork(search: Search, options: DriveOptions): P
     if (!isOwn && search.drive === undefined) return search
     found.networkFiles = isOwn ? kept.files : []
     if (found.networkFiles.length > 0)
-      result.trail.push(`network: as the drive last gave it; to forget that, remove ${join(workspace, FILE)}`)
+      result.trail.push(
+        `network: using the saved settings of the drive; to discard them, remove ${join(workspace, FILE)}`,
+      )
   }
   // The user's own values stay, as they did before drives gave any.
   const saved = savedSubstitutes((await readHint(join(root, '/etc/environment'))) ?? '').values

@@ -179,15 +179,15 @@ t.test('packed content and hashes', async t => {
   const hash = { algorithm: 'sha512' as const, digest: createHash('sha512').update(TEXT).digest('hex') }
   t.equal(await get(`${url}/gz`, { compression: 'gzip', hash }), TEXT)
   t.equal(await get(url, { compression: 'none', hash }), TEXT)
-  await t.rejects(get(url, { compression: 'gzip' }), { message: /is no gzip/ })
+  await t.rejects(get(url, { compression: 'gzip' }), { message: /is not valid gzip/ })
   await t.rejects(get(url, { hash: { algorithm: 'sha256', digest: '00' } }), {
     message: /has sha256 [0-9a-f]{64}, not 00/,
   })
 })
 
-t.test('what can not be asked for', async t => {
+t.test('what cannot be asked for', async t => {
   for (const url of ['', 'x', '/etc/passwd', 'http://', 'http://a b/'])
-    await t.rejects(get(url), { message: /is no URL/ }, url)
+    await t.rejects(get(url), { message: /is not a valid URL/ }, url)
   for (const url of ['ftp://a/', 'tftp://a/b', 'file:///etc/passwd', 'data:,x'])
     await t.rejects(get(url), { message: /is not supported; use http or https/ }, url)
   const url = await serve(t, (_request, response) => response.end())

@@ -65,7 +65,7 @@ const REASONS = new Map([
 ])
 
 /**
- * Fetches an http or https URL. A server that fails (5xx) or can not be reached is tried again; any other answer but
+ * Fetches an http or https URL. A server that fails (5xx) or cannot be reached is tried again; any other answer but
  * 2xx is final, and so are a rejected certificate and a wrong hash. Redirects are followed, but never from https to
  * http, and headers are not shown to another server. A proxy is not used.
  *
@@ -90,7 +90,7 @@ export async function fetchUrl(url: string, options: FetchOptions = {}): Promise
         )
       const fault = certificateFault(error)
       if (fault !== undefined) throw new FetchError(`${place}: ${fault}; ${CERTIFICATE_HINT}`)
-      if (options.signal?.aborted) throw new FetchError(`${place}: given up`)
+      if (options.signal?.aborted) throw new FetchError(`${place}: cancelled`)
       if (deadline.aborted)
         throw new FetchError(
           `${place}: not fetched in ${timing.deadlineMs / 1000} s${reason && `: ${reason}`}`,
@@ -113,7 +113,7 @@ export function shownUrl(url: string): string {
 
 function parseUrl(url: string): URL {
   const parsed = URL.parse(url)
-  if (parsed === null) throw new FetchError(`${shownUrl(url)}: is no URL`)
+  if (parsed === null) throw new FetchError(`${shownUrl(url)}: is not a valid URL`)
   if (parsed.protocol === 'http:' || parsed.protocol === 'https:') return parsed
   throw new FetchError(
     `${shownUrl(url)}: ${parsed.protocol.slice(0, -1)} is not supported; use http or https`,
@@ -154,7 +154,7 @@ async function check(
       content = await promisify(gunzip)(bytes, { maxOutputLength: bytesMax })
     } catch (error) {
       if (errorCode(error) === 'ERR_BUFFER_TOO_LARGE') throw new TooLargeError(bytesMax)
-      throw new FetchError('is no gzip')
+      throw new FetchError('is not valid gzip')
     }
   if (hash === undefined) return content
   const digest = createHash(hash.algorithm).update(content).digest('hex')

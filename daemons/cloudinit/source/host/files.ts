@@ -27,7 +27,7 @@ export async function readBounded(path: string, bytesMax: number, shown = path):
     throw error
   }
   try {
-    if (!(await file.stat()).isFile()) throw new UserError(`${shown}: is no regular file`)
+    if (!(await file.stat()).isFile()) throw new UserError(`${shown}: is not a regular file`)
     // The kernel does not know the length of its own files beforehand.
     const parts: Buffer[] = []
     for (let length = 0; ; ) {
@@ -63,7 +63,7 @@ export async function readInside(
   }
 }
 
-/** Text of a file in UTF-8, undefined when there is none or it can not be read. */
+/** Text of a file in UTF-8, undefined when there is none or it cannot be read. */
 export async function readHint(path: string): Promise<string | undefined> {
   try {
     return (await readBounded(path, METADATA_BYTES_MAX))?.toString('utf8')

@@ -15,7 +15,7 @@ export async function readEc2(base: string, options: FetchOptions): Promise<Read
   const service = new Service(base, options)
   const reading = newReading(base)
   await readUserData(reading, () => service.get(EC2_USER_DATA, USER_DATA_BYTES_MAX))
-  // A service that can not be reached can not be reached for the rest either.
+  // A service that cannot be reached cannot be reached for the rest either.
   if (reading.isBroken) return reading
   const rest = await readPart(reading, async () => {
     const questions = askEc2(warnerOf(reading))
@@ -70,6 +70,7 @@ class Service {
       bytesMax: METADATA_BYTES_MAX,
     })
     this.#token = Buffer.from(token).toString('latin1').trim()
-    if (!/^[\x21-\x7e]+$/.test(this.#token)) throw new FetchError(`${this.#base}${EC2_TOKEN}: is no token`)
+    if (!/^[\x21-\x7e]+$/.test(this.#token))
+      throw new FetchError(`${this.#base}${EC2_TOKEN}: is not a valid token`)
   }
 }

@@ -66,7 +66,7 @@ t.test('the drive changes, breaks and is removed', async t => {
   t.strictSame(second.substitutes, { private_ipv4: '10.0.0.6' }, "the user's public address stays")
   const cut = await boot('cut')
   t.strictSame(cut.failures, [
-    `NoCloud: drive ${LABEL}: can not be mounted as iso9660,udf,vfat: bad superblock`,
+    `NoCloud: drive ${LABEL}: cannot be mounted as iso9660,udf,vfat: bad superblock`,
   ])
   t.equal(cut.address, '10.0.0.6/24')
   t.equal((await boot({ 'network-config': '[' })).address, '10.0.0.6/24')

@@ -86,7 +86,7 @@ export function takeMetadata(reading: Reading, metadata: Partial<Metadata>): voi
   const isHostname = hostname === undefined || HOSTNAME.test(hostname)
   if (!isHostname) reading.problems.push(`hostname '${shown(hostname)}' is invalid`)
   const lines = keys.filter(key => !/[\0-\x08\x0a-\x1f\x7f]/.test(key))
-  if (lines.length < keys.length) reading.problems.push('a public key is no line of text')
+  if (lines.length < keys.length) reading.problems.push('a public key contains control characters')
   reading.metadata = {
     ...NO_METADATA,
     ...rest,

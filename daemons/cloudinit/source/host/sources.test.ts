@@ -242,7 +242,7 @@ t.test('a share, a drive that is no drive, and one that is forbidden', async t =
     { root: t.testdir({}), run: bad },
   )
   t.match(rubbish.failures, [
-    /^config drive: drive .*: can not be mounted as iso9660,udf,vfat: mount: wrong fs type$/,
+    /^config drive: drive .*: cannot be mounted as iso9660,udf,vfat: mount: wrong fs type$/,
   ])
   t.equal(rubbish.main, undefined)
   const stuck = await find(
@@ -288,11 +288,11 @@ t.test('rubbish on a config drive is told, and what is good of it counts', async
   const pipe = await look({ 'openstack/latest/x': '' }, async folder => {
     execFileSync('mkfifo', [join(folder, DRIVE_USER_DATA)])
   })
-  t.match(pipe.failures, [/user_data: is no regular file/])
+  t.match(pipe.failures, [/user_data: is not a regular file/])
   const folder = await look({ [`${DRIVE_USER_DATA}/x`]: '' })
-  t.match(folder.failures, [/user_data: is no regular file/])
+  t.match(folder.failures, [/user_data: is not a regular file/])
   const name = await look({ [DRIVE_METADATA]: '{"hostname":"a b","public_keys":{"a":"ssh\\u0007"}}' })
-  t.match(name.failures, [/hostname 'a b' is invalid/, /a public key is no line of text/])
+  t.match(name.failures, [/hostname 'a b' is invalid/, /a public key contains control characters/])
   t.equal(name.main, undefined)
 })
 
@@ -332,7 +332,7 @@ t.test('guestinfo by a program of VMware, or why not', async t => {
   const broken = await find(t, files, {
     run: guestinfo({ 'coreos.config.data': '?', 'coreos.config.data.encoding': 'base64' }),
   })
-  t.strictSame(broken.failures, ['guestinfo: guestinfo: coreos.config.data is no base64'])
+  t.strictSame(broken.failures, ['guestinfo: guestinfo: coreos.config.data is not valid base64'])
   const failing: Runner = async () => ({
     status: 255,
     stdout: '',
@@ -422,8 +422,8 @@ t.test('files and folders that flags name', async t => {
     main: undefined,
     failures: [/none: no such file or directory/],
   })
-  t.match(await look('file', folder), { main: undefined, failures: [/is no regular file/] })
-  t.match(await look('file', '/dev/zero'), { main: undefined, failures: [/is no regular file/] })
+  t.match(await look('file', folder), { main: undefined, failures: [/is not a regular file/] })
+  t.match(await look('file', '/dev/zero'), { main: undefined, failures: [/is not a regular file/] })
   const empty = await look('file', join(folder, 'empty'))
   t.strictSame([empty.main, empty.failures], [undefined, []])
   const none = await find(t, {}, { explicit: [{ kind: 'cmdline', argument: '' }] })

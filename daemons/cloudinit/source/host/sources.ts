@@ -59,7 +59,7 @@ export interface Search {
   machine?: Metadata
   /** The place to query once the network is up. Later sources are ignored until then. */
   waitsFor?: string
-  /** Sources that are there and can not be read as they are, one line each. */
+  /** Sources that are there and cannot be read as they are, one line each. */
   failures: string[]
   /** Lines about things in the sources that are ignored. */
   warnings?: string[]
@@ -73,7 +73,7 @@ const LOCAL_MS = 30_000
 
 /**
  * Looks for the configuration of a machine, in the order of `SOURCES`. The first source with user data wins, and
- * nothing of another is mixed in. A source whose user data is there and can not be read ends the search: it was meant
+ * nothing of another is mixed in. A source whose user data is there and cannot be read ends the search: it was meant
  * to override the later sources.
  */
 export async function findConfig(options: SearchOptions): Promise<Search> {
@@ -211,7 +211,7 @@ async function readPlace(
 function withOneDamage({ place, problems }: Reading): string[] {
   const others = problems.filter(problem => !problem.endsWith('(EIO)'))
   if (others.length === problems.length) return problems
-  return [`${place}: cannot be read: the drive is cut off or damaged; make it anew`, ...others]
+  return [`${place}: cannot be read: the drive is truncated or damaged; recreate it`, ...others]
 }
 
 async function read(

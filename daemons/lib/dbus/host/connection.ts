@@ -45,7 +45,7 @@ export async function connectBus(places: readonly BusPlace[]): Promise<BusConnec
       )
     }
   }
-  throw new Error(`no D-Bus answers (${failures.join('; ')})`)
+  throw new Error(`cannot connect to D-Bus (${failures.join('; ')})`)
 }
 
 /** A connection to a bus, or to a service itself. It does not reconnect once it is closed. */
@@ -78,7 +78,7 @@ export class BusConnection {
   /** Connects, authenticates with the credentials of the socket, and says hello to a bus. */
   static async open({ path, isPeer }: BusPlace): Promise<BusConnection> {
     const socket = connect(path)
-    const timer = setTimeout(() => socket.destroy(new Error('no greeting in time')), CONNECT_TIMEOUT_MS)
+    const timer = setTimeout(() => socket.destroy(new Error('authentication timed out')), CONNECT_TIMEOUT_MS)
     try {
       const rest = await greet(socket)
       const connection = new BusConnection(socket, isPeer, rest)
@@ -207,7 +207,7 @@ export class BusConnection {
       return { message: decodeMessage(bytes.subarray(0, length)), length }
     } catch (error) {
       this.#socket.destroy()
-      this.#closed(`D-Bus sent what cannot be read: ${error instanceof Error ? error.message : error}`)
+      this.#closed(`invalid message from D-Bus: ${error instanceof Error ? error.message : error}`)
       return undefined
     }
   }
@@ -256,17 +256,17 @@ function greet(socket: Socket): Promise<Buffer> {
       else reject(error)
     }
     socket.on('error', error => end(error))
-    socket.on('close', () => end(new Error('closed while greeting')))
+    socket.on('close', () => end(new Error('closed during authentication')))
     socket.on('connect', () => socket.write(`\0AUTH EXTERNAL ${uid}\r\n`))
     socket.on('data', bytes => {
       text = Buffer.concat([text, bytes])
       const line = text.indexOf('\r\n')
       if (line < 0) {
-        if (text.length > GREETING_BYTES_MAX) end(new Error('a greeting without end'))
+        if (text.length > GREETING_BYTES_MAX) end(new Error('the authentication reply is too long'))
         return
       }
       if (!text.subarray(0, line).toString('latin1').startsWith('OK ')) {
-        end(new Error(`not let in: ${text.subarray(0, line).toString('latin1')}`))
+        end(new Error(`authentication rejected: ${text.subarray(0, line).toString('latin1')}`))
         return
       }
       socket.write('BEGIN\r\n')
