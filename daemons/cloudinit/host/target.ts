@@ -38,6 +38,7 @@ export async function settleDisks(): Promise<void> {
  * the latter is not a block device yet, because udev has still to load its driver.
  */
 export async function mayHoldDrive(root: string): Promise<boolean> {
+  // Devices come and go while they are probed, so any error counts as absent.
   const list = (path: string) => readdir(join(root, path)).catch((): string[] => [])
   const disks = (await list('/sys/block')).filter(name => !NO_DISK.test(name))
   if (disks.length > 1) return true

@@ -4,12 +4,8 @@ import { dirname } from 'node:path'
 
 /** Makes the names in a directory durable: what was created in, renamed into or removed from it survives a power cut. */
 export async function syncDirectory(directory: string): Promise<void> {
-  const handle = await open(directory, 'r')
-  try {
-    await handle.sync()
-  } finally {
-    await handle.close()
-  }
+  await using handle = await open(directory, 'r')
+  await handle.sync()
 }
 
 /**
@@ -25,14 +21,11 @@ export async function replaceFile(
 ): Promise<void> {
   const temporary = `${path}.${randomBytes(6).toString('hex')}.new`
   try {
-    const file = await open(temporary, 'wx', options.mode ?? 0o644)
-    try {
-      if (typeof fill === 'function') await fill(file)
-      else await file.writeFile(fill)
-      await file.sync()
-    } finally {
-      await file.close()
-    }
+    await using file = await open(temporary, 'wx', options.mode ?? 0o644)
+    if (typeof fill === 'function') await fill(file)
+    else await file.writeFile(fill)
+    await file.sync()
+    await file.close()
     await rename(temporary, path)
   } catch (error) {
     await unlink(temporary).catch(() => undefined) // the first error is the one worth telling

@@ -17,6 +17,7 @@ import {
 import { posix } from 'node:path'
 import { errorCode, UserError } from '#lib/errors.ts'
 import { replaceFile, syncDirectory } from '#lib/host/durable.ts'
+import { unlessAbsent } from '#lib/host/files.ts'
 import type { Content, DirectoryStep, FileStep, LinkStep } from '../../plan/plan.ts'
 import { locate, type Target } from './machine.ts'
 
@@ -33,12 +34,7 @@ const NEW = '.orlop-new'
 
 /** `lstatIfThere` returns the status of a path without following a link, or undefined if it does not exist. */
 export async function lstatIfThere(path: string): Promise<Stats | undefined> {
-  try {
-    return await lstat(path)
-  } catch (error) {
-    if (errorCode(error) === 'ENOENT') return undefined
-    throw error
-  }
+  return await unlessAbsent(lstat(path))
 }
 
 /**
@@ -190,6 +186,7 @@ async function restore(
 }
 
 async function needDirectory(path: string, shown: string): Promise<void> {
+  // Any failure, such as a loop of links, leaves the path unusable as a directory.
   const behind = await stat(path).catch(() => undefined)
   if (!behind?.isDirectory())
     throw new UserError(`${shown} is a link that does not point to a directory, and overwrite is not set`)

@@ -1,5 +1,5 @@
-import { realpath } from 'node:fs/promises'
-import { describeFailure, UserError } from '#lib/errors.ts'
+import { readFile, realpath } from 'node:fs/promises'
+import { describeFailure, errorCode, UserError } from '#lib/errors.ts'
 import { replaceFile } from '#lib/host/durable.ts'
 import type { FilesystemStep } from '../../plan/plan.ts'
 import {
@@ -14,7 +14,7 @@ import {
   withWipe,
 } from '../wipes.ts'
 import { lstatIfThere, makeParents } from './files.ts'
-import { complaint, locate, readText, STATE_LOST, type Target } from './machine.ts'
+import { complaint, locate, STATE_LOST, type Target } from './machine.ts'
 
 /** `NOTHING_FOUND` is the exit status of blkid(8) when it recognizes nothing on a device, or cannot open it. */
 const NOTHING_FOUND = 2
@@ -102,7 +102,10 @@ export async function foretellWipe(
 async function readWipes(target: Target): Promise<Wipes | string> {
   if ((await lstatIfThere(locate(target, STATE_LOST))) !== undefined)
     return 'STATE is lost, and with it the record of earlier wipes'
-  const text = await readText(locate(target, WIPES_FILE)).catch(() => '')
+  // Only ENOENT means that there is no record. After any other error it counts as damaged, so nothing is wiped.
+  const text = await readFile(locate(target, WIPES_FILE), 'utf8').catch(error =>
+    errorCode(error) === 'ENOENT' ? undefined : '',
+  )
   return parseWipes(text) ?? `${WIPES_FILE} cannot be read`
 }
 

@@ -2,6 +2,7 @@ import { execFile } from 'node:child_process'
 import { readFile } from 'node:fs/promises'
 import { posix } from 'node:path'
 import { errorCode, UserError } from '#lib/errors.ts'
+import { unlessAbsent } from '#lib/host/files.ts'
 
 /** `Ran` holds a program's output and exit status. The status is 128 or more if it was killed. */
 export interface Ran {
@@ -54,12 +55,7 @@ export function locate({ root }: Pick<Target, 'root'>, path: string): string {
 
 /** The text of a file, or undefined when there is none. */
 export async function readText(path: string): Promise<string | undefined> {
-  try {
-    return await readFile(path, 'utf8')
-  } catch (error) {
-    if (errorCode(error) === 'ENOENT') return undefined
-    throw error
-  }
+  return await unlessAbsent(readFile(path, 'utf8'))
 }
 
 /** `complaint` returns the last line of a program's stderr, or else its status, for a message. */

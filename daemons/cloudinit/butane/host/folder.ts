@@ -1,6 +1,7 @@
 import { lstatSync, readdirSync, readFileSync, readlinkSync, realpathSync, statSync } from 'node:fs'
 import { join, sep } from 'node:path'
 import { errorCode, UserError } from '#lib/errors.ts'
+import { isAbsent } from '#lib/host/files.ts'
 import { LOCAL_BYTES_MAX, type Local, type Locals } from '../local.ts'
 
 const ANY_EXECUTE = 0o111
@@ -23,7 +24,7 @@ export function localsOf(folder: string): Locals {
         throw new UserError(`${place}: is outside of ${folder}`)
       return readLocal(place)
     } catch (error) {
-      if (errorCode(error) === 'ENOENT' || errorCode(error) === 'ENOTDIR') return undefined
+      if (isAbsent(error)) return undefined
       if (errorCode(error) === undefined) throw error
       throw new UserError(`${place}: ${(error as Error).message}`)
     }

@@ -1,6 +1,7 @@
-import { access, readdir, realpath } from 'node:fs/promises'
+import { readdir, realpath } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { isThere } from '#lib/host/files.ts'
 import { type Card, inPciOrder, unmatchedLines } from '../cards.ts'
 import type { NetworkFile } from '../networkd.ts'
 import { readHint } from './files.ts'
@@ -156,8 +157,5 @@ async function read(...parts: string[]): Promise<string> {
 }
 
 function exists(...parts: string[]): Promise<boolean> {
-  return access(join(...parts)).then(
-    () => true,
-    () => false,
-  )
+  return isThere(join(...parts)).catch(() => false)
 }

@@ -1,5 +1,6 @@
-import { access, readdir } from 'node:fs/promises'
+import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
+import { isThere } from '#lib/host/files.ts'
 import { parseCommandLine } from '../cmdline.ts'
 import { FACT_PATHS, type Facts } from '../source.ts'
 import { readHint } from './files.ts'
@@ -33,14 +34,7 @@ export async function gatherFacts(root = '/'): Promise<Facts> {
 
 async function existing(root: string): Promise<string[]> {
   const found = await Promise.all(
-    FACT_PATHS.map(async path => {
-      try {
-        await access(join(root, path))
-        return [path]
-      } catch {
-        return []
-      }
-    }),
+    FACT_PATHS.map(async path => ((await isThere(join(root, path)).catch(() => false)) ? [path] : [])),
   )
   return found.flat()
 }

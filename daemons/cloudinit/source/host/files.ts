@@ -1,7 +1,8 @@
 import { constants } from 'node:fs'
 import { open, realpath } from 'node:fs/promises'
 import { join, sep } from 'node:path'
-import { errorCode, UserError } from '#lib/errors.ts'
+import { UserError } from '#lib/errors.ts'
+import { unlessAbsent } from '#lib/host/files.ts'
 
 /** User data is written by people. */
 export const USER_DATA_BYTES_MAX = 16 * 1024 * 1024
@@ -9,37 +10,27 @@ export const USER_DATA_BYTES_MAX = 16 * 1024 * 1024
 export const METADATA_BYTES_MAX = 1024 * 1024
 
 const PART_BYTES = 64 * 1024
-const NOT_THERE = new Set(['ENOENT', 'ENOTDIR'])
 
 /**
  * The bytes of a regular file, or undefined when there is none. Pipes and devices are refused: they need not end.
  *
  * @param shown name of the file in messages
- * @throws UserError when it is longer, or no file
+ * @throws UserError when it is too long, or not a regular file
  */
 export async function readBounded(path: string, bytesMax: number, shown = path): Promise<Buffer | undefined> {
-  let file: Awaited<ReturnType<typeof open>>
-  try {
-    // A blocking open of a pipe would wait for a writer.
-    file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK)
-  } catch (error) {
-    if (NOT_THERE.has(errorCode(error) ?? '')) return undefined
-    throw error
-  }
-  try {
-    if (!(await file.stat()).isFile()) throw new UserError(`${shown}: is not a regular file`)
-    // The kernel does not know the length of its own files beforehand.
-    const parts: Buffer[] = []
-    for (let length = 0; ; ) {
-      const part = Buffer.allocUnsafe(PART_BYTES)
-      const { bytesRead } = await file.read(part, 0, PART_BYTES)
-      if (bytesRead === 0) return Buffer.concat(parts)
-      length += bytesRead
-      if (length > bytesMax) throw new UserError(`${shown}: is longer than ${bytesMax} bytes`)
-      parts.push(part.subarray(0, bytesRead))
-    }
-  } finally {
-    await file.close()
+  // A blocking open of a pipe would wait for a writer.
+  await using file = await unlessAbsent(open(path, constants.O_RDONLY | constants.O_NONBLOCK))
+  if (file === undefined) return undefined
+  if (!(await file.stat()).isFile()) throw new UserError(`${shown}: is not a regular file`)
+  // The kernel does not know the length of its own files beforehand.
+  const parts: Buffer[] = []
+  for (let length = 0; ; ) {
+    const part = Buffer.allocUnsafe(PART_BYTES)
+    const { bytesRead } = await file.read(part, 0, PART_BYTES)
+    if (bytesRead === 0) return Buffer.concat(parts)
+    length += bytesRead
+    if (length > bytesMax) throw new UserError(`${shown}: is longer than ${bytesMax} bytes`)
+    parts.push(part.subarray(0, bytesRead))
   }
 }
 
@@ -52,15 +43,11 @@ export async function readInside(
   path: string,
   bytesMax: number,
 ): Promise<Buffer | undefined> {
-  try {
-    const base = await realpath(folder)
-    const real = await realpath(join(base, path))
-    if (!real.startsWith(`${base}${sep}`)) throw new UserError(`${path}: leads out of its folder`)
-    return await readBounded(real, bytesMax, path)
-  } catch (error) {
-    if (NOT_THERE.has(errorCode(error) ?? '')) return undefined
-    throw error
-  }
+  const base = await unlessAbsent(realpath(folder))
+  const real = base && (await unlessAbsent(realpath(join(base, path))))
+  if (real === undefined) return undefined
+  if (!real.startsWith(`${base}${sep}`)) throw new UserError(`${path}: leads out of its folder`)
+  return await readBounded(real, bytesMax, path)
 }
 
 /** Text of a file in UTF-8, undefined when there is none or it cannot be read. */

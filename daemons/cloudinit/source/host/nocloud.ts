@@ -18,6 +18,7 @@ import {
 
 /** `isNoCloud` tells whether a folder has the files of a NoCloud drive, and not those of a config drive. */
 export async function isNoCloud(folder: string): Promise<boolean> {
+  // A folder that cannot be listed is read as a config drive, which reports the error.
   const names = await readdir(folder).catch((): string[] => [])
   return !names.includes('openstack') && Object.values(NOCLOUD).some(name => names.includes(name))
 }

@@ -1,6 +1,6 @@
-import { access } from 'node:fs/promises'
 import { join } from 'node:path'
 import { UserError } from '#lib/errors.ts'
+import { isThere } from '#lib/host/files.ts'
 import { textOf } from '#lib/text/decode.ts'
 import { complaint, type Runner } from '../../apply/host/machine.ts'
 import { type Asking, GUESTINFO_PREFIX, type Guestinfo, readGuestinfo } from '../guestinfo.ts'
@@ -57,13 +57,7 @@ async function answer(
 }
 
 async function findProgram(root: string): Promise<string> {
-  for (const program of GUESTINFO_PROGRAMS)
-    try {
-      await access(join(root, program))
-      return program
-    } catch {
-      // The other one may be there.
-    }
+  for (const program of GUESTINFO_PROGRAMS) if (await isThere(join(root, program))) return program
   throw new UserError(
     `guestinfo: neither ${GUESTINFO_PROGRAMS.join(' nor ')} is there to read it`,
     'use an OVF environment or a config drive',
