@@ -18,7 +18,7 @@ export function fillRemotes(plan: Plan, fetched: ReadonlyMap<Remote, Uint8Array>
   const steps = plan.steps.map((step): Step => {
     if (step.kind !== 'file') return step
     const { content, append } = step
-    return { ...step, ...(content === undefined ? {} : { content: fill(content) }), append: append.map(fill) }
+    return { ...step, content: content && fill(content), append: append.map(fill) }
   })
   return { steps }
 }

@@ -113,6 +113,9 @@ const BY_UNIT = new Map<string, { programs: string[]; rule: Rule }>(
   ),
 )
 
+/** Matches of journalctl, in which `+` means or. */
+const KERNEL_OR_MANAGER = ['_TRANSPORT=kernel', '+', '_PID=1', '+']
+
 /** The command for the journal of a boot (0 or -1). The newest entry comes first, so that a cut loses the oldest. */
 export function journalCommand(boot: number, since?: string): string[] {
   return [
@@ -122,7 +125,7 @@ export function journalCommand(boot: number, since?: string): string[] {
     '--reverse',
     '--output=json',
     `--output-fields=${FIELDS.join(',')}`,
-    ...['_TRANSPORT=kernel', '+', '_PID=1', '+'],
+    ...KERNEL_OR_MANAGER,
     ...[...BY_UNIT.keys()].map(unit => `_SYSTEMD_UNIT=${unit}`),
   ]
 }

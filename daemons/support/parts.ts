@@ -11,7 +11,7 @@ export interface Part {
   title?: string
   /** The command runs only while this unit is active, because asking would start it. */
   unit?: string
-  take?: (lines: string[]) => string[]
+  take?: ((lines: string[]) => string[]) | undefined
   /** The bound on the output, where it is not `OUTPUT_BYTES_MAX`. */
   bytesMax?: number
 }
@@ -36,7 +36,7 @@ function run(file: string, words: string, more: Partial<Part> = {}): Part {
 /** Prints the lines of the files that match shell patterns, each after its file's name. Having none is normal. */
 function read(file: string, patterns: string, take?: Part['take']): Part {
   const script = `for f in ${patterns}; do [ ! -f "$f" ] || grep -aH '' "$f" || [ $? = 1 ] || s=2; done; exit \${s:-0}`
-  return { file, command: ['sh', '-c', script], title: patterns, ...(take ? { take } : {}) }
+  return { file, command: ['sh', '-c', script], title: patterns, take }
 }
 
 /** Takes the named fields of a JSON object. */

@@ -5,9 +5,9 @@ export const WIPES_FILE = '/var/lib/orlop/wiped/filesystems.json'
 
 /** `Held` describes what a device holds. A blank device has no type. */
 export interface Held {
-  type?: string
-  label?: string
-  uuid?: string
+  type?: string | undefined
+  label?: string | undefined
+  uuid?: string | undefined
 }
 
 export interface Wipe extends Pick<FilesystemStep, 'device' | 'format' | 'label' | 'uuid' | 'options'> {

@@ -20,7 +20,7 @@ export interface CloudConfigOptions {
   tellMissing?: boolean
   sshKeyName?: string
   /** The hostname from the platform. The cloud-config's overrides it. */
-  hostname?: string
+  hostname?: string | undefined
   /** SSH keys from the platform, added to those of the cloud-config. */
   keys?: readonly string[]
 }

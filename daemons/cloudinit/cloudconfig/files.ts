@@ -49,8 +49,8 @@ function compileFile(file: View, unpacker: Unpacker, findings: Findings): FileSt
     path,
     ...(appends ? { append: [content] } : { content, append: [] }),
     ...(appends && !file.has('permissions') ? {} : { mode: modeOf(file, findings) }),
-    ...(user === '' ? {} : { user }),
-    ...(group === '' ? {} : { group }),
+    user: user || undefined,
+    group: group || undefined,
     overwrite: true,
     origin: file.at('path'),
   }

@@ -72,14 +72,14 @@ function compileUnit(unit: View, name: string, isThere: boolean): UnitStep {
     kind: 'unit',
     name,
     runtime,
-    ...(content === undefined ? {} : { content }),
+    content,
     dropIns: [
       ...(included === undefined ? [] : [{ name: INCLUDE_DROP_IN, content: included }]),
       ...unit
         .maps('drop_ins')
         .map(dropIn => ({ name: dropIn.line('name') ?? '', content: dropIn.text('content') ?? '' })),
     ],
-    ...(mask === undefined ? {} : { mask }),
+    mask,
     ...(unit.flag('enable') === true && isThere && !NETWORK_SUFFIX.test(name) ? { enable: true } : {}),
     origin: unit.at('name'),
   }

@@ -64,7 +64,7 @@ export class Reader {
       tellMissing: mode === 'apply',
       sshKeyName: this.#settings.sshKeyName,
       keys: metadata.keys,
-      ...(metadata.hostname === undefined ? {} : { hostname: metadata.hostname }),
+      hostname: metadata.hostname,
     }
     const digest = createHash('sha256').update(bytes).digest('hex')
     const locals = filesFolder === undefined ? undefined : localsOf(filesFolder)

@@ -54,7 +54,7 @@ export function readResource(resource: View, unpacker: Unpacker = new Unpacker()
     url: source,
     headers: headersOf(resource),
     compression,
-    ...(hash === undefined ? {} : { hash }),
+    hash,
   }
 }
 

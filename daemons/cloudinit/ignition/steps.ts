@@ -56,8 +56,8 @@ class Compiler {
       {
         kind: 'group',
         name,
-        ...(gid === undefined ? {} : { gid }),
-        ...(passwordHash === undefined ? {} : { passwordHash }),
+        gid,
+        passwordHash,
         system: group.flag('system') === true,
         present: group.flag('should_exist') !== false,
         origin: group.origin,
@@ -82,7 +82,7 @@ class Compiler {
         kind: 'user',
         name,
         ...Object.fromEntries(texts),
-        ...(uid === undefined ? {} : { uid }),
+        uid,
         createHome: user.flag('no_create_home') !== true,
         ownGroup: user.flag('no_user_group') !== true,
         groups: user.texts('groups').map(({ text }) => text),
@@ -116,8 +116,8 @@ class Compiler {
       kind: 'filesystem',
       device,
       format,
-      ...(label === undefined ? {} : { label }),
-      ...(uuid === undefined ? {} : { uuid }),
+      label,
+      uuid,
       wipe: filesystem.flag('wipe_filesystem') === true,
       options: filesystem.texts('options').map(({ text }) => text),
       ...(path === undefined || format === 'swap' ? {} : { path, mountOptions }),
@@ -185,7 +185,7 @@ class Compiler {
       {
         kind: 'file',
         path,
-        ...(content === undefined ? {} : { content }),
+        content,
         append: append.filter(one => one !== undefined),
         ...this.#mode(file),
         ...ownerOf(file),
@@ -221,10 +221,10 @@ class Compiler {
         kind: 'unit',
         name,
         runtime: false,
-        ...(content === undefined ? {} : { content }),
+        content,
         dropIns,
-        ...(mask === undefined ? {} : { mask }),
-        ...(enable === undefined ? {} : { enable }),
+        mask,
+        enable,
         origin: unit.origin,
       },
     ]
@@ -276,7 +276,7 @@ function ownerOf(holder: View): Ownership {
   const [user, group] = ['user', 'group'].map(
     key => holder.map(key).text('name') ?? holder.map(key).integer('id')?.toString(),
   )
-  return { ...(user === undefined ? {} : { user }), ...(group === undefined ? {} : { group }) }
+  return { user, group }
 }
 
 /** The name of a unit for a path (systemd-escape --path). */

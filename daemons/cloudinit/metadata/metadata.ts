@@ -27,7 +27,7 @@ export interface NetworkCard {
   mac: string
   /** With the bits of the netmask, such as `172.17.8.101/24`. */
   address: string
-  gateway?: string
+  gateway?: string | undefined
   dns: string[]
   /** Domains that short names are looked up in. */
   domains: string[]
@@ -208,14 +208,7 @@ function readCard(value: unknown, warn: Warn): NetworkCard {
     domain => matching(domain, 'network: domains', DOMAIN) ?? '',
   )
   const [dns, ntp] = [addresses('dns'), addresses('ntp')]
-  return {
-    mac: mac.toLowerCase(),
-    address: address!,
-    ...(gateway === undefined ? {} : { gateway }),
-    dns,
-    domains,
-    ntp,
-  }
+  return { mac: mac.toLowerCase(), address: address!, gateway, dns, domains, ntp }
 }
 
 function record(value: unknown, what: string): Record<string, unknown> {

@@ -1,5 +1,5 @@
 import { isSecret } from '#lib/update-conf/keys.ts'
-import type { Content, Step } from './plan.ts'
+import type { Content, Ownership, Step } from './plan.ts'
 
 /** `describeStep` describes a step in one line, for dry runs and logs. */
 export function describeStep(step: Step): string {
@@ -82,7 +82,7 @@ function mode(bits: number | undefined): string {
   return bits === undefined ? '' : ` ${bits.toString(8).padStart(4, '0')}`
 }
 
-function owner({ user, group }: { user?: string; group?: string }): string {
+function owner({ user, group }: Ownership): string {
   if (user === undefined && group === undefined) return ''
   return ` ${user ?? 'root'}:${group ?? 'root'}`
 }

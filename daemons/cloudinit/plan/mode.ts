@@ -1,7 +1,8 @@
 /** Modes as people give them to files and folders, in octal digits. */
+// biome-ignore format: short words need no line each
 const USUAL = [
-  ...['400', '440', '444', '500', '550', '555', '600', '640', '644', '660', '664', '666'],
-  ...['700', '711', '750', '755', '770', '775', '777', '1777', '2755', '2775', '4755'],
+  '400', '440', '444', '500', '550', '555', '600', '640', '644', '660', '664', '666',
+  '700', '711', '750', '755', '770', '775', '777', '1777', '2755', '2775', '4755',
 ]
 /** Octal digits, with a zero before them or as YAML 1.2 writes them. */
 const OCTAL = /^(?:0o?)?([0-7]{3,4})$/

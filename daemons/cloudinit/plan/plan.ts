@@ -35,13 +35,13 @@ export interface Remote {
   headers: { name: string; value: string }[]
   compression: 'none' | 'gzip'
   /** The hash of the unpacked bytes, in lower-case hexadecimal. */
-  hash?: { algorithm: 'sha256' | 'sha512'; digest: string }
+  hash?: { algorithm: 'sha256' | 'sha512'; digest: string } | undefined
 }
 
 /** `Ownership` gives the owner of a path by name, or by number as text. The default is root. */
 export interface Ownership {
-  user?: string
-  group?: string
+  user?: string | undefined
+  group?: string | undefined
 }
 
 interface Common {
@@ -58,10 +58,10 @@ export interface HostnameStep extends Common {
 export interface GroupStep extends Common {
   kind: 'group'
   name: string
-  gid?: number
+  gid?: number | undefined
   system: boolean
   /** As in /etc/gshadow. */
-  passwordHash?: string
+  passwordHash?: string | undefined
   /** False: it is removed. */
   present: boolean
 }
@@ -71,7 +71,7 @@ export interface UserStep extends Common {
   name: string
   /** crypt(3), as in /etc/shadow; absent: `*`, nobody logs in by password. */
   passwordHash?: string
-  uid?: number
+  uid?: number | undefined
   gecos?: string
   home?: string
   createHome: boolean
@@ -115,7 +115,7 @@ export interface FileStep extends Common, Ownership {
   kind: 'file'
   path: string
   /** Absent: an empty file is made unless there is one. */
-  content?: Content
+  content?: Content | undefined
   /** Added behind the content, in this order (Ignition). */
   append: Content[]
   /** Permission bits, 0 to 0o7777; absent: 0644 for a new one, an existing one keeps its own. */
@@ -137,8 +137,8 @@ export interface FilesystemStep extends Common {
   kind: 'filesystem'
   device: string
   format: 'ext4' | 'vfat' | 'swap'
-  label?: string
-  uuid?: string
+  label?: string | undefined
+  uuid?: string | undefined
   /** `wipe` replaces what the device holds, once. Without it, a different file system on the device is an error. */
   wipe: boolean
   /** Further arguments of mkfs. */
@@ -155,12 +155,12 @@ export interface UnitStep extends Common {
   name: string
   /** In /run: gone after the next boot. */
   runtime: boolean
-  content?: string
+  content?: string | undefined
   dropIns: { name: string; content: string }[]
   /** Absent: left as it is. */
-  mask?: boolean
+  mask?: boolean | undefined
   /** Absent: left as it is. */
-  enable?: boolean
+  enable?: boolean | undefined
   origin: Origin
 }
 

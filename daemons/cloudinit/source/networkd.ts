@@ -20,7 +20,7 @@ export interface Interface {
   addresses: string[]
   gateways: string[]
   /** The gateway is empty for a network that the card reaches directly. */
-  routes: { destination: string; gateway: string; metric?: number }[]
+  routes: { destination: string; gateway: string; metric?: number | undefined }[]
   dns: string[]
   domains: string[]
   mtu?: number
@@ -39,7 +39,7 @@ export interface Interface {
 export interface Device {
   kind: 'vlan' | 'bond'
   name: string
-  mac?: string
+  mac?: string | undefined
   /** Lines of its section `[VLAN]` or `[Bond]`, such as `Id=100`. */
   lines: string[]
 }

@@ -82,7 +82,7 @@ class Reading {
     for (let number = 1; this.#names.has(name); number++)
       name = kind === 'bond' ? `${stem}${number}` : `${stem}-${number}`
     this.#names.add(name)
-    const device = { kind, name, lines, ...(mac === undefined ? {} : { mac }) }
+    const device = { kind, name, lines, mac }
     return Object.assign(makeInterface(name, { name }), { device })
   }
 

@@ -158,11 +158,7 @@ async function probe(device: string, target: Target): Promise<Held> {
   const [type, label, uuid] = ['TYPE', 'LABEL', 'UUID'].map(name => values.get(name))
   // A partition table also counts as data that would be lost.
   const held = type ?? (values.has('PTTYPE') ? 'partitions' : undefined)
-  return {
-    ...(held === undefined ? {} : { type: held }),
-    ...(label === undefined ? {} : { label: unescaped(label) }),
-    ...(uuid === undefined ? {} : { uuid }),
-  }
+  return { type: held, label: label && unescaped(label), uuid }
 }
 
 /** `unescaped` decodes a value of blkid: a backslash quotes, `M-` sets the high bit, and `^` then marks a control code. */

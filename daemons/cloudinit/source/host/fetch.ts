@@ -25,12 +25,12 @@ export interface FetchOptions extends Partial<Pick<Remote, 'headers' | 'compress
   method?: 'GET' | 'PUT'
   /** The size limit of the response, and also of its unpacked content. */
   bytesMax?: number
-  signal?: AbortSignal
-  timing?: Partial<FetchTiming>
+  signal?: AbortSignal | undefined
+  timing?: Partial<FetchTiming> | undefined
   /** Authorities for https in place of those of this machine, as PEM. */
   ca?: string
   /** The name resolver; by default the system's. */
-  lookup?: LookupFunction
+  lookup?: LookupFunction | undefined
   /** One line for each try that failed. */
   log?: (line: string) => void
 }

@@ -277,12 +277,7 @@ async function readUrl(url: string, options: SearchOptions): Promise<Reading> {
 }
 
 function fetchOptions({ timing, signal, lookup, log }: SearchOptions) {
-  return {
-    log,
-    ...(lookup === undefined ? {} : { lookup }),
-    ...(timing === undefined ? {} : { timing }),
-    ...(signal === undefined ? {} : { signal }),
-  }
+  return { log, lookup, timing, signal }
 }
 
 function foundOf({ source }: Candidate, { place, userData, metadata, networkFiles }: Reading): Found {

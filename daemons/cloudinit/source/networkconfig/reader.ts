@@ -112,7 +112,7 @@ export class NetworkReader {
     const [gateway = ''] = this.addresses(holder, gatewayKey)
     if (destination === undefined || (gateway === '' && holder.has(gatewayKey))) return
     const metric = this.#number(holder, 'metric', 0, METRIC_MAX)
-    made.routes.push({ destination, gateway, ...(metric === undefined ? {} : { metric }) })
+    made.routes.push({ destination, gateway, metric })
   }
 
   #number(holder: View, key: string, min: number, max: number): number | undefined {

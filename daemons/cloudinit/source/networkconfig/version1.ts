@@ -5,9 +5,10 @@ import { addDhcp, type NetworkReader } from './reader.ts'
 
 const CARD_KEYS = ['type', 'name', 'mac_address', 'mtu', 'subnets', 'accept_ra']
 /** `ipv4`, `ipv6` and `control` repeat what the type says. */
+// biome-ignore format: short words need no line each
 const SUBNET_KEYS = [
-  ...['type', 'address', 'netmask', 'prefix', 'gateway', 'routes', 'dns_nameservers', 'dns_search'],
-  ...['ipv4', 'ipv6', 'control', 'broadcast'],
+  'type', 'address', 'netmask', 'prefix', 'gateway', 'routes', 'dns_nameservers', 'dns_search',
+  'ipv4', 'ipv6', 'control', 'broadcast',
 ]
 const ROUTE_KEYS = ['network', 'destination', 'netmask', 'prefix', 'gateway', 'metric']
 const DHCP4 = ['dhcp', 'dhcp4']

@@ -5,9 +5,10 @@ import { addDhcp, type NetworkReader, textOf } from './reader.ts'
 
 const DEVICES = ['bonds', 'bridges', 'vlans']
 /** `renderer` and `optional` change nothing here: no boot waits for a particular card. */
+// biome-ignore format: short words need no line each
 const CARD_KEYS = [
-  ...['match', 'dhcp4', 'dhcp6', 'accept_ra', 'addresses', 'gateway4', 'gateway6', 'routes', 'nameservers'],
-  ...['mtu', 'renderer', 'optional'],
+  'match', 'dhcp4', 'dhcp6', 'accept_ra', 'addresses', 'gateway4', 'gateway6', 'routes', 'nameservers',
+  'mtu', 'renderer', 'optional',
 ]
 /** A route without a gateway has the scope `link` by itself, and `on-link` follows from the addresses. */
 const ROUTE_KEYS = ['to', 'via', 'metric', 'on_link', 'scope']
