@@ -72,7 +72,7 @@ usage: coreos-cloudinit [flags] [FILE]
    coreos-cloudinit --convert butane user-data     converts it to another format
    sudo coreos-cloudinit --from-file user-data     applies it
 
-A machine does all of it by itself at every boot. FILE stands for --from-file FILE with the first three; - is
+A machine applies its configuration at every boot. In the first three, FILE is short for --from-file FILE; - is
 the standard input.
 
 flags:

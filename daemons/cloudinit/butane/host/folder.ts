@@ -37,7 +37,7 @@ function realFolder(folder: string): string {
   } catch (error) {
     if (errorCode(error) === undefined) throw error
   }
-  throw new UserError(`${folder}: is not a directory`, 'name the one whose files the configuration takes')
+  throw new UserError(`${folder}: is not a directory`, 'pass the directory that holds the local files')
 }
 
 function readLocal(place: string): Local | undefined {
