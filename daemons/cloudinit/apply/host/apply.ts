@@ -133,11 +133,25 @@ class Application {
     await this.#attempt('', async () => (await this.#mounts.tie()) && this.#units.touch())
     const concerns = concernsOf(this.#written)
     if (concerns.manager) this.#units.touch()
+    if (stage !== undefined) await this.#stopDisabled()
     this.#outcome.failures.push(...(await this.#units.reload()))
     // A unit that fails says so itself, by OnFailure=.
     const mounts = this.#options.startEnabled ? this.#mounts.early(this.#units.enabled) : []
     if (mounts.length > 0) await this.#target.run('systemctl', ['start', '--', ...mounts])
     await this.#attempt('', () => new Early(this.#target, stage).run(concerns))
+  }
+
+  /**
+   * Stops the disabled units, which this boot has started or queued already. That must precede the reload: a masked unit
+   * loses its ordering, so its queued start would run at once and fail on the console.
+   */
+  async #stopDisabled(): Promise<void> {
+    // A cloud-config stops units only by command, as `reboot-strategy: off` does with locksmithd.
+    const units = this.#units.disabled.filter(unit =>
+      this.#options.startEnabled ? !NOT_STOPPED.test(unit) : unit === 'locksmithd.service',
+    )
+    // The status is ignored, since a unit that is not loaded has nothing to stop.
+    if (units.length > 0) await this.#target.run('systemctl', ['--no-block', 'stop', '--', ...units])
   }
 
   /** Returns whether the step changed anything, or undefined if it was left out because its disk has failed. */
@@ -199,12 +213,8 @@ class Application {
 
   async #command(steps: readonly CommandStep[]): Promise<void> {
     const { failures } = this.#outcome
-    const { startEnabled, stage } = this.#options
-    const { enabled, disabled } = this.#units
-    // This boot has started or queued them already. One that is not loaded has nothing to stop.
-    const unwanted =
-      startEnabled && stage !== undefined ? disabled.filter(unit => !NOT_STOPPED.test(unit)) : []
-    if (unwanted.length > 0) await this.#target.run('systemctl', ['--no-block', 'stop', '--', ...unwanted])
+    const { startEnabled } = this.#options
+    const { enabled } = this.#units
     failures.push(...(await this.#units.command(steps)))
     if (!startEnabled) return
     const wanted = new Set([...enabled, ...concernsOf(this.#written).wanted, ...this.#mounts.held(enabled)])

@@ -23,13 +23,18 @@ function makeMachine(t: Test, active: string[] = []) {
   const warn = (line: string) => void lines.push(`warning: ${line}`)
   const target: Target = { root, run, chown: false, today: 0, log: () => undefined, warn }
   /** Returns the commands and warnings, in order. */
-  const apply = async (files: Record<string, string>, stage: Stage, more: Step[] = []) => {
+  const apply = async (
+    files: Record<string, string>,
+    stage: Stage,
+    more: Step[] = [],
+    startEnabled = true,
+  ) => {
     const steps = Object.entries(files).map(([path, text]): Step => {
       const content = { kind: 'inline', bytes: Buffer.from(text) } as const
       return { kind: 'file', path, content, append: [], overwrite: true, origin }
     })
     lines.length = 0
-    const options = { startEnabled: true, workspace: '/w', stage }
+    const options = { startEnabled, workspace: '/w', stage }
     const { failures } = await applyPlan({ steps: [...steps, ...more] }, options, target)
     return [...lines, ...failures]
   }
@@ -59,6 +64,7 @@ t.test('early settings act before the units start, and only when they were chang
     { kind: 'link', path, target: '../b.timer', hard: false, overwrite: false, origin },
   ]
   t.strictSame(await apply(files, 'local', more), [
+    'systemctl --no-block stop -- off.timer',
     'systemctl daemon-reload',
     'systemctl restart systemd-timesyncd.service',
     'systemd-modules-load /run/modules-load.d/a.conf',
@@ -70,7 +76,6 @@ t.test('early settings act before the units start, and only when they were chang
     'systemctl start -- dev-disk-by\\x2dlabel-s.swap mnt-a\\x2db.mount',
     'systemctl --no-block start -- mnt-n.mount',
     'systemd-tmpfiles --create --boot -- a.conf',
-    'systemctl --no-block stop -- off.timer',
     'systemctl --no-block start a.service b.timer',
   ])
   t.equal(await readFile(join(root, 'proc/sys/kernel/hostname'), 'utf8'), 'first')
@@ -110,4 +115,19 @@ t.test('a setting that cannot act is a warning', async t => {
     'systemd-tmpfiles --create --boot -- bad.conf',
     'warning: systemd-tmpfiles --create --boot -- bad.conf: bad.conf:1: Unknown command',
   ])
+})
+
+t.test('a cloud-config that masks locksmithd cancels its queued start before the reload', async t => {
+  const mask = (name: string): Step => ({
+    kind: 'unit',
+    name,
+    runtime: true,
+    dropIns: [],
+    mask: true,
+    origin,
+  })
+  t.strictSame(
+    await makeMachine(t).apply({}, 'local', [mask('a.service'), mask('locksmithd.service')], false),
+    ['systemctl --no-block stop -- locksmithd.service', 'systemctl daemon-reload'],
+  )
 })
