@@ -45,7 +45,7 @@ t.test('what the program is called for', t => {
     [['--boot=late'], /must be local or network/],
     [['--validate', '--dry-run', 'x'], /only one at a time/],
     [['--validate', 'x', 'y'], /one FILE at a time, not also 'y'/],
-    [['x.yml'], /to apply a file say -from-file=x\.yml/],
+    [['x.yml'], /to apply a file, use -from-file=x\.yml/],
     [['--from-nowhere'], /not defined: -from-nowhere/],
     [['-from-gce-metadata'], /not supported/],
   ]

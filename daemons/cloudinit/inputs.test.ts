@@ -74,7 +74,7 @@ const INPUTS: Record<string, Input> = {
   'ignition-1.ign': {
     format: 'ignition',
     findings: [
-      'line 2:3: error: version 1 is not supported: write "ignition": {"version": "3.6.0"}, and the keys of that',
+      'line 2:3: error: version 1 is not supported: write "ignition": {"version": "3.6.0"}, and use its keys',
     ],
   },
   'ignition-3.5.ign': { format: 'ignition', plan: [MOTD] },
@@ -128,9 +128,9 @@ const INPUTS: Record<string, Input> = {
       'file /etc/app.key 0600, 1 byte',
     ],
     findings: [
-      'line 4:3: warning: permissions 420 is the decimal number of 0644, which is taken: write "0644"',
-      'line 7:3: warning: permissions 493 is the decimal number of 0755, which is taken: write "0755"',
-      'line 10:3: warning: permissions 384 is the decimal number of 0600, which is taken: write "0600"',
+      'line 4:3: warning: permissions 420 is read as the decimal form of 0644: write "0644"',
+      'line 7:3: warning: permissions 493 is read as the decimal form of 0755: write "0755"',
+      'line 10:3: warning: permissions 384 is read as the decimal form of 0600: write "0600"',
     ],
   },
 }

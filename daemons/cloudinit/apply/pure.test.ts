@@ -115,15 +115,15 @@ t.test('what cannot be is refused in words', t => {
     [a => a.applyUser(user({ name: '../etc' })), /a name is/],
     [a => a.applyUser(user({ name: 'x', groups: ['nosuch'] })), /user x: there is no group 'nosuch'/],
     [a => a.applyUser(user({ name: 'x', primaryGroup: 'nosuch' })), /no group 'nosuch'/],
-    [a => a.applyUser(user({ name: 'x', uid: 500 })), /number 500 is that of core/],
+    [a => a.applyUser(user({ name: 'x', uid: 500 })), /UID 500 is already used by core/],
     [
       a => a.applyUser(user({ name: 'core', uid: 7, existing: 'all' })),
-      /has number 500, which cannot become 7/,
+      /has UID 500, which cannot be changed to 7/,
     ],
-    [a => a.applyUser(user({ name: 'x', gecos: 'a:b' })), /has a colon/],
-    [a => a.applyUser(user({ name: 'x', passwordHash: 'a\nroot::0' })), /end of a line/],
-    [a => a.applyGroup(group({ name: 'x', gid: 27 })), /number 27 is that of sudo/],
-    [a => a.applyGroup(group({ name: 'sudo', gid: 28 })), /cannot become 28/],
+    [a => a.applyUser(user({ name: 'x', gecos: 'a:b' })), /must not contain a colon/],
+    [a => a.applyUser(user({ name: 'x', passwordHash: 'a\nroot::0' })), /or a line break/],
+    [a => a.applyGroup(group({ name: 'x', gid: 27 })), /GID 27 is already used by sudo/],
+    [a => a.applyGroup(group({ name: 'sudo', gid: 28 })), /cannot be changed to 28/],
   ]
   for (const [change, message] of cases) t.throws(() => after(change), message)
   t.end()

@@ -86,7 +86,7 @@ t.test('what is not there, or not allowed', t => {
   const one = (contents: string) => `storage: {files: [{path: /a, contents: ${contents}}]}`
   const cases: [string, string][] = [
     [one('{local: none}'), 'error at $.storage.files[0].contents.local, line 3 col 41: there is no none'],
-    [one('{local: tree}'), 'error at $.storage.files[0].contents.local, line 3 col 41: tree is no file'],
+    [one('{local: tree}'), 'error at $.storage.files[0].contents.local, line 3 col 41: tree is not a file'],
     [
       one('{local: /etc/passwd}'),
       "error at $.storage.files[0].contents.local, line 3 col 41: '/etc/passwd' is outside the files directory",

@@ -7,9 +7,9 @@ const told = (text: string | Buffer): string[] =>
 
 t.test('why user data is nothing that is known', t => {
   const cases: [string, RegExp][] = [
-    ['Content-Type: multipart/mixed; boundary="a"\n\n--a\n', /^line 1:1: error: MIME of several parts/],
-    ['#cloud-config\\nhostname: a\\n', /its line ends are written as \\n/],
-    ['```yaml\n#cloud-config\n```\n', /mark of Markdown/],
+    ['Content-Type: multipart/mixed; boundary="a"\n\n--a\n', /^line 1:1: error: multipart MIME/],
+    ['#cloud-config\\nhostname: a\\n', /its line breaks are written as \\n/],
+    ['```yaml\n#cloud-config\n```\n', /Markdown code fence/],
     ['\n#cloud-config hostname: a', /^line 2:1: error: the first line must be "#cloud-config" and nothing/],
     ['#include\nhttp://h/\n', /for cloud-init of other systems/],
     ['<!DOCTYPE html>\n', /a web page/],
@@ -46,13 +46,13 @@ t.test('spaces and quotes that are none to YAML', t => {
     ],
     ['users:\n  -name: core\n', 'error: a space is missing after the dash'],
     ['coreos:\n\u00a0\u00a0update: {}\n', 'this line is indented with a no-break space'],
-    ['hostname:\u00a0a\n', 'a no-break space stands after the colon'],
-    ['write_files:\n  - path: /etc/a\n    content: “a”\n', 'typographic quotes are a part of the text'],
+    ['hostname:\u00a0a\n', 'a no-break space follows the colon'],
+    ['write_files:\n  - path: /etc/a\n    content: “a”\n', 'typographic quotes become part of the value'],
     [
       'coreos:\n  units:\n    - name: a.service\n      content: |\n        [Service]\n        ExecStart=/bin/a\u00a0b\n',
-      'line 7:25: warning: a no-break space stands here, which is none to systemd',
+      'line 7:25: warning: systemd does not treat a no-break space as a space',
     ],
-    ['users:\n  - name: a\n\tgecos: b\n', 'line 4:1: error: a tab cannot indent'],
+    ['users:\n  - name: a\n\tgecos: b\n', 'line 4:1: error: tabs cannot be used for indentation'],
     ['writeFiles: []\n', 'did you mean "write_files"?'],
   ]
   for (const [text, part] of cases) {

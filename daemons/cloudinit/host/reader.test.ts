@@ -40,5 +40,5 @@ t.test('what a configuration says is told whatever becomes of the others that it
     'warning: mode is decimal: 644 is 1204; 0644 is written 420',
   ])
   t.equal(count, 3, 'each is asked for once, and the broken one once more')
-  t.match(await read('--dry-run'), [/^error: S\/broken: /])
+  t.match((await read('--dry-run'))[0], /^error: S\/broken: /)
 })

@@ -135,7 +135,7 @@ t.test('JSON is what JSON.parse says it is', t => {
     const input = damaged(V3, below)
     const { value, findings } = readJson(input)
     // Only our parser rejects duplicate keys.
-    const ours = value !== undefined || findings.every(({ message }) => / is there already/.test(message))
+    const ours = value !== undefined || findings.every(({ message }) => / is already defined/.test(message))
     if (ours !== accepts(input)) t.fail(`round ${round}: ${JSON.stringify(input)}`)
   }
   t.pass('the same for all')

@@ -133,8 +133,8 @@ t.test('data in the configuration', t => {
   }
   const bad: [object, RegExp][] = [
     [{ source: 'data:x' }, /needs a comma/],
-    [{ source: 'data:;base64,%%%' }, /no base64/],
-    [{ source: 'data:,x', compression: 'gzip' }, /unpacked as gzip/],
+    [{ source: 'data:;base64,%%%' }, /invalid base64/],
+    [{ source: 'data:,x', compression: 'gzip' }, /invalid gzip/],
     [{ source: 'data:,x', compression: 'xz' }, /must be gzip/],
     [
       { source: 'data:,y', verification: { hash: sha('x') } },
@@ -185,7 +185,7 @@ t.test('what is refused, and what is wrong', t => {
     ],
     [
       { storage: { filesystems: [{ device: '/dev/vdb', format: 'xfs' }] } },
-      "error: not supported: format 'xfs'; there are ext4, vfat, swap",
+      "error: not supported: format 'xfs'; use one of ext4, vfat, swap",
     ],
     [
       { storage: { filesystems: [{ device: '/dev/vdb', format: 'ext4', path: 'x' }] } },
@@ -220,8 +220,10 @@ t.test('what is refused, and what is wrong', t => {
   t.strictSame(text('{"ignition":{"version":"3.4.0"},\n "a": }'), [
     "line 2:7: error: invalid JSON: a value is missing before '}'",
   ])
-  t.match(text('{"ignition"'), [/error: no JSON/])
-  t.match(text('{"ignition":{"version":"3.4.0"},"storage":{},"storage":{}}'), [/"storage" is there already/])
+  t.match(text('{"ignition"'), [/error: invalid JSON/])
+  t.match(text('{"ignition":{"version":"3.4.0"},"storage":{},"storage":{}}'), [
+    /"storage" is already defined/,
+  ])
   t.end()
 })
 
@@ -267,8 +269,8 @@ t.test('configurations that consist of others', t => {
   }
   t.equal(lines(ignition(inline)).length, 4)
   const endless = { ignition: { ...V, config: { merge: [{ source: 'http://h/self' }] } } }
-  t.match(problems(ignition(endless, { 'http://h/self': endless })), [/refer to each other too deep/])
-  t.match(problems(ignition(parent, { 'http://h/child': '{' })), [/no JSON/])
+  t.match(problems(ignition(endless, { 'http://h/self': endless })), [/nested too deeply/])
+  t.match(problems(ignition(parent, { 'http://h/child': '{' })), [/invalid JSON/])
   t.end()
 })
 

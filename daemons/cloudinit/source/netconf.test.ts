@@ -150,7 +150,7 @@ mapping eth0
     "line 18: '10.0.0.7 /24' is not an address of inet",
     "line 22: bond-mode 'tight' is not supported",
     "line 23: bond-miimon 'often' is not supported",
-    "line 21: bond-slaves 'a/b' is no name",
+    "line 21: bond-slaves 'a/b' is not a valid name",
   ])
   t.ok(files.length > 0)
   t.strictSame(convertInterfaces(''), { files: [], problems: [] })
@@ -162,6 +162,7 @@ mapping eth0
 t.test('no value gets into a line of its own', t => {
   const text = 'iface eth0 inet static\n address 10.0.0.1/24\n dns-search a\rb [Match]\n bond-master x\x0by\n'
   const { files } = convertInterfaces(text)
+  t.equal(files.length, 1)
   for (const { content } of files) t.notMatch(content, /[\r\x0b]|\[Match\].*\[Match\]/s)
   t.end()
 })

@@ -10,7 +10,7 @@ t.test('comments may be in any code page, and nothing else', t => {
   t.equal(plainText(Buffer.from(`\ufeff${unit}`), 'a.service'), unit)
   t.throws(() => plainText(Buffer.from(unit.replace('true', 'très'), 'latin1'), 'a.service'), {
     name: 'UserError',
-    message: /^a\.service: line 4: is no UTF-8 but an older code page: /,
+    message: /^a\.service: line 4: is not UTF-8 but an older code page: /,
   })
   t.end()
 })

@@ -22,7 +22,7 @@ function manager(t: Test, heardAt: number) {
 t.test('it repeats the message until it is heard, within the bound', async t => {
   for (const [heardAt, expected] of [
     [1, []],
-    [3, [`${FAILURE}; trying again`, 'systemd has heard READY=1 at try 3']],
+    [3, [`${FAILURE}; trying again`, 'systemd received READY=1 on attempt 3']],
     [4, [`${FAILURE}; trying again`, `${FAILURE}; gave up after 3 tries: restart the unit`]],
   ] as const) {
     const { env, calls } = manager(t, heardAt)

@@ -26,7 +26,7 @@ t.test('what only looks right', t => {
     ['- name:a', /space is missing after the colon/],
     ['-name: a', /space is missing after the dash/],
     ['  \u00a0name: a', /indented with a no-break space/],
-    ['-\u00a0name: a', /after the dash/],
+    ['-\u00a0name: a', /follows the dash/],
   ]
   for (const [line, message] of cases) t.match(oddityOf(line) ?? '', message ?? /^$/, line)
   t.ok(hasTypographicQuotes('“a”'))

@@ -277,7 +277,7 @@ t.test('a folder of keys that is a link is not followed', async t => {
   await mkdir(join(world.target.root, 'home/core'), { recursive: true })
   await symlink('/etc', join(world.target.root, 'home/core/.ssh'))
   const { failures } = await world.apply([{ kind: 'keys', origin, user: 'core', set: 's', keys: ['k'] }])
-  t.match(failures, [/\/home\/core\/\.ssh is a link/])
+  t.match(failures, [/\/home\/core\/\.ssh is a symbolic link/])
 })
 
 t.test('file systems', async t => {

@@ -90,7 +90,7 @@ t.test('another disk that takes the name is not wiped', async t => {
   Object.assign(disks, { '/dev/vdb': disks['/dev/vdc'], '/dev/vdc': disks['/dev/vdb'] })
   await t.rejects(
     apply(a, b),
-    /vdb holds ext4 labelled B, and is not wiped: the wipe of this entry has acted/,
+    /vdb holds ext4 labelled B, and is not wiped: this entry has already wiped it once/,
   )
   await t.rejects(apply({ ...a, label: 'C' }, b), /it is the file system of the entry for \/dev\/vdc/)
   t.equal(await apply({ ...a, device: '/dev/vdc' }, { ...b, device: '/dev/vdb' }), false, 'names corrected')
@@ -135,7 +135,7 @@ t.test('a machine of a release that kept no record', async t => {
   const { apply, target } = await makeMachine(t, disks, false)
   t.equal(await apply(entry()), false, 'a file system that fits is kept')
   await adoptFilesystems([entry({ device: '/dev/vdc' }), entry({ device: '/dev/absent' })], target)
-  await t.rejects(apply(entry({ device: '/dev/vdc' })), /has acted already/, 'so is one changed by hand')
+  await t.rejects(apply(entry({ device: '/dev/vdc' })), /has already wiped it/, 'so is one changed by hand')
   t.strictSame([disks['/dev/vdb'].data, disks['/dev/vdc'].data], ['precious', 'precious'])
   t.equal(await apply(entry({ label: 'A' })), true, 'a changed entry acts')
 })

@@ -34,5 +34,5 @@ t.test('what is in a folder, and what is not', async t => {
   t.strictSame(findings, [])
   t.strictSame(plan.steps.map(describeStep), ['file /etc/a, 4 bytes', 'file /opt/run 0755, 10 bytes'])
   const without = compileConfig(Buffer.from(butane), { substitutes: {} }, {})
-  t.ok(without.findings.length > 0)
+  t.match(without.findings[0], { severity: 'error', message: /--files-dir/ })
 })

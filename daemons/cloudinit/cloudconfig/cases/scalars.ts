@@ -24,7 +24,7 @@ export const SCALARS: Case[] = [
     name: 'single quotes',
     config: "hostname: 'it''s'\n",
     plan: ["hostname it's"],
-    findings: ["line 2:1: error: 'itinvalid hostname 's': use at most 64 of a-z, 0-9, - and ."],
+    findings: ["line 2:1: error: invalid hostname 'it's': use at most 64 of a-z, 0-9, - and ."],
   },
   { name: 'an empty name counts as none', config: 'hostname: ""\n' },
   { name: 'a key without a value', config: 'hostname:\n' },

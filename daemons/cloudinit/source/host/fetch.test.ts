@@ -96,7 +96,7 @@ t.test('silence, before the answer or in it, is a failure, and all of it has an 
   const control = new AbortController()
   const given = get(url, { timing: { ...QUICK, silenceMs: 60_000 }, signal: control.signal })
   control.abort()
-  await t.rejects(given, { message: /given up/ })
+  await t.rejects(given, { message: /cancelled/ })
 })
 
 t.test('a trickle counts as an answer', async t => {

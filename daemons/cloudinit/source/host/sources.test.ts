@@ -274,7 +274,7 @@ t.test('rubbish on a config drive is told, and what is good of it counts', async
     'meta_data.json: is not valid JSON: line 1:2: a key in double quotes is wanted, not the end',
   ])
   const noText = await look({ [DRIVE_METADATA]: Buffer.alloc(100, 0xff) })
-  t.match(noText.failures, [/meta_data\.json: line 1: is no UTF-8/])
+  t.match(noText.failures, [/meta_data\.json: line 1: is not UTF-8/])
   const marked = await look({ [DRIVE_METADATA]: Buffer.from('\ufeff{"hostname":"vm"}', 'utf16le') })
   t.equal(marked.main?.metadata.hostname, 'vm', 'as editors of Windows save it')
   t.equal(text(noJson), 'x')
@@ -414,10 +414,8 @@ t.test('files and folders that flags name', async t => {
     find(t, {}, { root: '/nonexistent', explicit: [{ kind, argument: path }] })
   t.equal(text(await look('file', join(folder, 'a'))), 'file')
   t.equal(text(await look('waagent', folder)), 'azure')
-  const packed = t.testdir({
-    CustomData: `${Buffer.from('#cloud-config\nhostname: a').toString('base64')}\n`,
-  })
-  t.equal(text(await look('waagent', packed)), '#cloud-config\nhostname: a', 'as the agent leaves it')
+  await put(folder, { CustomData: `${Buffer.from('#cloud-config\nhostname: a').toString('base64')}\n` })
+  t.equal(text(await look('waagent', folder)), '#cloud-config\nhostname: a', 'as the agent leaves it')
   t.match(await look('file', join(folder, 'none')), {
     main: undefined,
     failures: [/none: no such file or directory/],
