@@ -41,12 +41,12 @@ export interface SearchOptions {
   log: (line: string) => void
   run?: Runner
   facts?: Facts
-  timing?: Partial<FetchTiming>
+  timing?: Partial<FetchTiming> | undefined
   /** The name resolver; by default the system's. */
-  lookup?: LookupFunction
+  lookup?: LookupFunction | undefined
   /** The timeout for a local place, so that an unresponsive drive cannot block the search. */
   localMs?: number
-  signal?: AbortSignal
+  signal?: AbortSignal | undefined
 }
 
 export interface Search {
