@@ -100,6 +100,7 @@ export const LISTED: readonly Listed[] = [
     seconds: 60,
     of: ['update-engine/server'],
   },
+  { path: 'test/planted/', needs: 'processes', tier: 'long', seconds: 120, of: ['update-engine', 'build'] },
   { path: 'test/kits/vagrant-up.test.ts', needs: 'machines', tier: 'long', seconds: 400, of: KITS },
   { path: 'test/kits/pages.test.ts', needs: 'processes', tier: 'long', seconds: 400, of: ['docs', ...KITS] },
   { path: 'test/kits/', needs: 'processes', tier: 'long', seconds: 60, of: KITS },
