@@ -4,6 +4,7 @@ import { mkdir, open, readdir, rename, rm, stat } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { syncDirectory } from '#lib/host/durable.ts'
+import { namesIn } from '#lib/host/files.ts'
 import { markUsed } from './users.ts'
 
 /** The caches to which this process has added an entry. */
@@ -46,8 +47,7 @@ export class Cache {
 
   /** The keys of all entries of a kind. */
   async keys(kind: string): Promise<string[]> {
-    const folder = join(this.root, kind)
-    return existsSync(folder) ? await readdir(folder) : []
+    return await namesIn(join(this.root, kind))
   }
 
   /** A fresh path for work under way, on the same file system as the entries. The caller makes the file or folder. */
@@ -78,12 +78,8 @@ export class Cache {
     await mkdir(join(path, '..'), { recursive: true })
     const info = await stat(partial)
     if (info.isFile()) {
-      const file = await open(partial, 'r')
-      try {
-        await file.sync()
-      } finally {
-        await file.close()
-      }
+      await using file = await open(partial, 'r')
+      await file.sync()
     }
     try {
       await rename(partial, path)

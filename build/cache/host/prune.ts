@@ -1,7 +1,7 @@
 import { lstatSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { basename, join } from 'node:path'
-import { errorCode } from '#lib/errors.ts'
+import { isAbsent } from '#lib/host/files.ts'
 import { bytesOf, chooseVictims, DOWNLOADS, type Entry, KINDS } from '../evict.ts'
 import type { Cache } from './cache.ts'
 import { neededEntries, whilePruning } from './users.ts'
@@ -44,8 +44,8 @@ export interface Pruned {
 export function surveyCache(root: string): Survey {
   const blobs = new Map<number, string>()
   const byHash = new Map<string, [inode: number, bytes: number]>()
-  for (const folder of namesIn(join(root, BLOBS)))
-    for (const name of namesIn(join(root, BLOBS, folder)).filter(name => KEY.test(name))) {
+  for (const folder of namesInSync(join(root, BLOBS)))
+    for (const name of namesInSync(join(root, BLOBS, folder)).filter(name => KEY.test(name))) {
       const path = join(root, BLOBS, folder, name)
       const info = lstatSync(path, { throwIfNoEntry: false })
       if (!info?.isFile()) continue
@@ -55,7 +55,7 @@ export function surveyCache(root: string): Survey {
   const unlisted = new Map(byHash.values())
   const entries: Entry[] = []
   for (const kind of Object.keys(KINDS))
-    for (const key of namesIn(join(root, kind)).filter(name => KEY.test(name))) {
+    for (const key of namesInSync(join(root, kind)).filter(name => KEY.test(name))) {
       const path = join(root, kind, key)
       const info = lstatSync(path, { throwIfNoEntry: false })
       if (info === undefined) continue
@@ -123,7 +123,7 @@ function discard(cache: Cache, path: string): string {
 export function filesBelow(path: string, files = new Map<number, number>()): Map<number, number> {
   const info = lstatSync(path, { throwIfNoEntry: false })
   if (info !== undefined) files.set(info.ino, info.blocks * BLOCK_BYTES)
-  if (info?.isDirectory()) for (const name of namesIn(path)) filesBelow(join(path, name), files)
+  if (info?.isDirectory()) for (const name of namesInSync(path)) filesBelow(join(path, name), files)
   return files
 }
 
@@ -131,7 +131,7 @@ function hashesIn(index: string): string[] {
   return unlessGone(() => readFileSync(index, 'latin1'))?.match(/[0-9a-f]{64}/g) ?? []
 }
 
-function namesIn(folder: string): string[] {
+function namesInSync(folder: string): string[] {
   return unlessGone(() => readdirSync(folder)) ?? []
 }
 
@@ -140,7 +140,7 @@ function unlessGone<T>(act: () => T): T | undefined {
   try {
     return act()
   } catch (error) {
-    if (errorCode(error) === 'ENOENT' || errorCode(error) === 'ENOTDIR') return undefined
+    if (isAbsent(error)) return undefined
     throw error
   }
 }

@@ -23,11 +23,12 @@ import { mkdir } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { errorCode } from '#lib/errors.ts'
 import { replaceFile } from '#lib/host/durable.ts'
+import { isAbsent } from '#lib/host/files.ts'
 
 const IN_USE = 'in-use'
 /** A prune takes a second or two. An older announcement is that of a dead process whose number is in use again. */
 const PRUNE_MS_MAX = 120_000
-const LOOK_MS = 20
+const POLL_MS = 20
 /** These errors mean that the cache cannot be written. It still serves its entries then. */
 const UNWRITABLE = ['ENOSPC', 'EDQUOT', 'EROFS', 'EACCES', 'EPERM']
 
@@ -43,7 +44,7 @@ export function markUsed(root: string, name: string): void {
   try {
     mkdirSync(join(root, IN_USE), { recursive: true })
     appendFileSync(list, `${name}\n`)
-    while (isBeingPruned(root)) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, LOOK_MS)
+    while (isBeingPruned(root)) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, POLL_MS)
     utimesSync(join(root, name), new Date(), new Date())
   } catch (error) {
     if (!['ENOENT', ...UNWRITABLE].includes(errorCode(error) ?? '')) throw error
@@ -85,22 +86,22 @@ export async function holdFor(root: string, file: string): Promise<void> {
  */
 export function neededEntries(root: string, holders: readonly string[]): Set<string> {
   const folder = join(root, IN_USE)
-  const texts = holders.map(readIfThere)
+  const texts = holders.map(readRecord)
   for (const name of existsSync(folder) ? readdirSync(folder) : []) {
-    const own = /\.(uses|prunes|holds)$/.test(name) ? readIfThere(join(folder, name)) : undefined
+    const own = /\.(uses|prunes|holds)$/.test(name) ? readRecord(join(folder, name)) : undefined
     if (own === undefined) continue
-    const text = name.endsWith('.holds') ? readIfThere(own) : isAlive(name) ? own : undefined
+    const text = name.endsWith('.holds') ? readRecord(own) : isAlive(name) ? own : undefined
     if (text === undefined) rmSync(join(folder, name), { force: true })
     texts.push(text)
   }
   return new Set(texts.flatMap(text => text?.match(/(?<![^/\n])[a-z-]+\/[0-9a-f]{64}(?:-\d+)?/g) ?? []))
 }
 
-function readIfThere(path: string): string | undefined {
+function readRecord(path: string): string | undefined {
   try {
     return readFileSync(path, 'utf8')
   } catch (error) {
-    if (errorCode(error) === 'ENOENT' || errorCode(error) === 'ENOTDIR') return undefined
+    if (isAbsent(error)) return undefined
     // The machine of another user who shares the cache.
     if (errorCode(error) === 'EACCES') return ''
     throw error

@@ -4,9 +4,8 @@ import { pipeline } from 'node:stream/promises'
 import { UserError } from '#lib/errors.ts'
 import { programFile } from '../../place.ts'
 import { FILES } from '../../vm/machine/arguments.ts'
-import type { Machine } from '../../vm/machine/host/machine.ts'
-import type { Command } from '../command.ts'
-import { lookUp, namedMachine, notRunning, openMachine } from './machines.ts'
+import type { CliContext, Command } from '../command.ts'
+import { lookUp, type NamedMachine, namedMachine, notRunning, openMachine } from './machines.ts'
 
 /** `orlop console`. */
 export const consoleCommand: Command = {
@@ -30,20 +29,17 @@ export const consoleCommand: Command = {
       await pipeline(createReadStream(join(folder, FILES.consoleLog)), process.stdout, { end: false })
       return 0
     }
-    // The connection is closed before attaching: QEMU serves one client at a time, and other commands need it
-    // meanwhile.
-    const machine = await openMachine(named, context)
-    try {
-      await refuseSecondSeat(machine)
-    } finally {
-      await machine.close()
-    }
-    return await sit(folder, name, context.signal)
+    await refuseIfAttached(named, context)
+    return await attachConsole(folder, name, context.signal)
   },
 }
 
-/** QEMU serves one client; another one would wait in silence. */
-async function refuseSecondSeat(machine: Machine): Promise<void> {
+/**
+ * QEMU serves one client per socket, so a second console would wait in silence. For the same reason the control
+ * connection is closed before attaching: other commands need it meanwhile.
+ */
+async function refuseIfAttached(named: NamedMachine, context: CliContext): Promise<void> {
+  await using machine = await openMachine(named, context)
   const devices = await machine.qmp.execute('query-chardev')
   const taken =
     Array.isArray(devices) &&
@@ -52,7 +48,7 @@ async function refuseSecondSeat(machine: Machine): Promise<void> {
     throw new UserError(`the console of ${machine.name} is in use by another session`, 'use `orlop ssh`')
 }
 
-async function sit(folder: string, name: string, signal: AbortSignal): Promise<number> {
+async function attachConsole(folder: string, name: string, signal: AbortSignal): Promise<number> {
   const relay = {
     file: process.execPath,
     args: ['--disable-warning=ExperimentalWarning', programFile('console'), folder],

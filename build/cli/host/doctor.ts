@@ -179,6 +179,7 @@ function tryListening(port: number): Promise<string | undefined> {
 }
 
 async function checkMirrors({ root, signal }: CliContext): Promise<Check[]> {
+  // A cache that cannot be read has no usable downloads; the disk check reports why.
   const downloads = await readdir(join(defaultCacheFolder(), DOWNLOADS)).catch(() => [])
   return (await probeMirrors(root, signal)).map(({ name, url, problem }): Check => {
     if (!problem) return { name: 'mirror', status: 'ok', found: `${name}: ${url}` }

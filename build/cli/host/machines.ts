@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs'
-import { readdir } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { join, resolve } from 'node:path'
-import { errorCode, UserError } from '#lib/errors.ts'
+import { UserError } from '#lib/errors.ts'
+import { namesIn } from '#lib/host/files.ts'
 import { Cache } from '../../cache/host/cache.ts'
 import { openLockedTools } from '../../deb/host/fallback.ts'
 import type { Tools } from '../../tools/host/tools.ts'
@@ -55,7 +55,7 @@ export async function openCluster(parsed: Arguments, context: CliContext): Promi
     home: homeFolder(),
     root: context.root,
     defaultConfig: configPath(),
-    ...(config === undefined ? {} : { config: resolve(config) }),
+    config: config && resolve(config),
   })
   for (const note of cluster.notes) context.progress.note(note)
   return cluster
@@ -88,17 +88,13 @@ export async function namedMachines(parsed: Arguments): Promise<NamedMachine[]> 
 
 /** Names of all machines there are, sorted. */
 export async function machineNames(): Promise<string[]> {
-  try {
-    return (await readdir(machinesFolder())).filter(name => NAME_PATTERN.test(name)).sort()
-  } catch (error) {
-    if (errorCode(error) === 'ENOENT') return []
-    throw error
-  }
+  return (await namesIn(machinesFolder())).filter(name => NAME_PATTERN.test(name))
 }
 
 /** Stops the shared services once no machine of the cluster is running. */
 export async function stopShared(): Promise<void> {
   const names = await machineNames()
+  // A damaged record must not fail the command that stopped the other machines.
   const found = await Promise.all(
     names.map(name => lookUp(machineCalled(name).folder).catch(() => undefined)),
   )

@@ -53,12 +53,8 @@ async function withMachine(
   context: CliContext,
   act: (machine: Machine) => Promise<void>,
 ): Promise<void> {
-  const machine = await openMachine(named, context)
-  try {
-    await act(machine)
-  } finally {
-    await machine.close()
-  }
+  await using machine = await openMachine(named, context)
+  await act(machine)
 }
 
 /** Does something with each machine that is named, at the same time, or with all. */
@@ -181,6 +177,7 @@ export async function wakeSaved({ name, folder }: NamedMachine, context: CliCont
     throw new UserError(`cannot resume machine ${name}: ${error.message}`, way)
   })
   // The guest's clock stopped while it was suspended, and would next be synchronised with the host in half an hour.
+  // The machine runs even if this fails.
   await machine.ssh.exec('sudo systemctl try-restart systemd-timesyncd').catch(() => undefined)
   await machine.close()
 }

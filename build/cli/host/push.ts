@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import { Writable } from 'node:stream'
 import { UserError } from '#lib/errors.ts'
+import { readIfThere } from '#lib/host/files.ts'
 import type { Progress } from '#lib/progress.ts'
 import { decodeConf } from '#lib/update-conf/read.ts'
 import { CHANNEL_TYPE, decodeChannel } from '../../../update-engine/release/channel.ts'
@@ -10,7 +11,6 @@ import { compareVersions } from '../../../update-engine/release/version.ts'
 import { Cache } from '../../cache/host/cache.ts'
 import { bringAgent } from '../../release/host/bring.ts'
 import { deliver } from '../../release/host/deliver.ts'
-import { readIfThere } from '../../release/host/files.ts'
 import { checkChannelName } from '../../release/host/folder.ts'
 import { describeRestart, type Restart, restartOf } from '../../release/restart.ts'
 import { describeOperation, StatusReader, type UpdateStatus } from '../../release/status.ts'
@@ -61,33 +61,29 @@ export const pushCommand: Command = {
     const name = parsed.operands[0]!
     const source = releasesFolder(parsed, context, 'release')
     const version = await chooseVersion(source, parsed)
-    const machine = await openMachine(machineCalled(name), context)
-    try {
-      const ssh = machine.ssh
-      const running = await askRunning(ssh)
-      if (running.version === version) {
-        const answer = { machine: name, isInstalled: false, operation: 'IDLE', progress: 0, version }
-        context.print(parsed.set('json') ? JSON.stringify(answer) : `${name} already runs ${version}.`)
-        return 0
-      }
-      const { progress, signal } = context
-      const delivery = {
-        source,
-        version,
-        place: PLACE,
-        running: parsed.set('whole') ? undefined : running.rootHash,
-      }
-      const means = { root: context.root, cache: await Cache.open(), progress, signal }
-      await deliver(delivery, ssh, means)
-      const agent = running.hasAgent ? undefined : await bringAgent(ssh, PLACE, means)
-      // Afterwards the machine may be restarting already.
-      const restart = await askRestart(ssh)
-      const ended = await install(ssh, { name, version, agent, retries: parsed.set('retry') }, progress)
-      report(ended, { name, version, restart }, parsed, context)
+    await using machine = await openMachine(machineCalled(name), context)
+    const ssh = machine.ssh
+    const running = await askRunning(ssh)
+    if (running.version === version) {
+      const answer = { machine: name, isInstalled: false, operation: 'IDLE', progress: 0, version }
+      context.print(parsed.set('json') ? JSON.stringify(answer) : `${name} already runs ${version}.`)
       return 0
-    } finally {
-      await machine.close()
     }
+    const { progress, signal } = context
+    const delivery = {
+      source,
+      version,
+      place: PLACE,
+      running: parsed.set('whole') ? undefined : running.rootHash,
+    }
+    const means = { root: context.root, cache: await Cache.open(), progress, signal }
+    await deliver(delivery, ssh, means)
+    const agent = running.hasAgent ? undefined : await bringAgent(ssh, PLACE, means)
+    // Afterwards the machine may be restarting already.
+    const restart = await askRestart(ssh)
+    const ended = await install(ssh, { name, version, agent, retries: parsed.set('retry') }, progress)
+    report(ended, { name, version, restart }, parsed, context)
+    return 0
   },
 }
 

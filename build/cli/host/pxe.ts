@@ -1,9 +1,9 @@
 import { once } from 'node:events'
-import { access } from 'node:fs/promises'
 import { isIPv4 } from 'node:net'
 import { networkInterfaces } from 'node:os'
 import { join } from 'node:path'
 import { errorCode, UserError } from '#lib/errors.ts'
+import { isThere } from '#lib/host/files.ts'
 import { readAddress } from '../../../update-engine/server/options.ts'
 import { Cache } from '../../cache/host/cache.ts'
 import { buildBootKits, variantOf } from '../../formats/host/outputs.ts'
@@ -11,7 +11,7 @@ import { dnsmasqConfig } from '../../pxe/dnsmasq.ts'
 import { Installed } from '../../pxe/host/installed.ts'
 import { NO_FILE, readMachines } from '../../pxe/host/read.ts'
 import { startBootServer } from '../../pxe/host/server.ts'
-import { type Arguments, type CliContext, type Command, UsageError } from '../command.ts'
+import { type Arguments, asUsage, type CliContext, type Command, UsageError } from '../command.ts'
 import { VARIANT_FLAG } from './build.ts'
 import { homeFolder } from './machines.ts'
 
@@ -67,7 +67,7 @@ export const pxeCommand: Command = {
     ],
   ],
   async run(parsed, context) {
-    const { host, port } = addressOf(parsed.text('listen')!)
+    const { host, port } = asUsage('pxe', () => readAddress(parsed.text('listen')!))
     checkFlags(parsed)
     if (parsed.set('dnsmasq')) printDnsmasq(parsed, { host, port }, context)
     else await serve(parsed, { host, port }, context)
@@ -96,18 +96,10 @@ function printDnsmasq(
   context: CliContext,
 ): void {
   if (port === 0) throw new UsageError('pxe: --dnsmasq needs a fixed port', DNSMASQ_HINT)
-  context.print(dnsmasqConfig(cardOf(host), port))
+  context.print(dnsmasqConfig(interfaceOf(host), port))
   for (const flag of ['machines', 'variant', 'image', 'allow-host'])
     if (parsed.all(flag).length > 0)
       log(`warning: --${flag} is ignored with --dnsmasq, which starts no server`)
-}
-
-function addressOf(text: string): { host: string; port: number } {
-  try {
-    return readAddress(text)
-  } catch (error) {
-    throw error instanceof UserError ? new UsageError(`pxe: ${error.message}`) : error
-  }
 }
 
 async function serve(
@@ -160,14 +152,7 @@ async function filesOf(parsed: Arguments, context: CliContext): Promise<string[]
     log(`warning: --variant ${variant} is ignored: --image serves the files as they were built`)
   const name = named === undefined ? `orlop-${version}` : `orlop-${named}-${version}`
   const files = [KERNEL, '.initrd', '.install.zst', '.install.json'].map(end => join(out, `${name}${end}`))
-  const there = await Promise.all(
-    files.map(file =>
-      access(file).then(
-        () => true,
-        () => false,
-      ),
-    ),
-  )
+  const there = await Promise.all(files.map(isThere))
   const missing = files.find((_, index) => index < 2 && !there[index])
   if (missing === undefined) return files.filter((_, index) => there[index])
   const flags = `--version ${version}${variant === undefined ? '' : ` --variant ${variant}`}`
@@ -175,7 +160,7 @@ async function filesOf(parsed: Arguments, context: CliContext): Promise<string[]
 }
 
 /** Finds the network interface of this host that has the given address. */
-function cardOf(host: string): { name: string; address: string; netmask: string } {
+function interfaceOf(host: string): { name: string; address: string; netmask: string } {
   if (host.startsWith('127.'))
     throw new UsageError('pxe: other machines cannot reach a loopback address', DNSMASQ_HINT)
   if (!isIPv4(host) || host === '0.0.0.0')

@@ -100,23 +100,15 @@ export const releaseCommand: Command = {
     })
     const { root, progress, signal } = context
     const owner = await ownerOf(parsed)
+    const keys = keyFolders(parsed).folder
+    const common = { root, version, progress, signal, keys, cache: await Cache.open() }
     const parts = await buildSlot({
+      ...common,
       owner,
-      ...{
-        root,
-        version,
-        variant: parsed.text('variant'),
-        progress,
-        signal,
-        quick: publisher.keyring.root.isForDevelopment,
-        cache: await Cache.open(),
-      },
-      keys: keyFolders(parsed).folder,
+      variant: parsed.text('variant'),
+      quick: publisher.keyring.root.isForDevelopment,
     })
-    const extensions = await makeExtensions(names, {
-      ...{ root, version, progress, signal },
-      ...{ cache: await Cache.open(), keys: keyFolders(parsed).folder },
-    })
+    const extensions = await makeExtensions(names, common)
     const release = await makeRelease(planned, { ...parts, extensions }, context)
     if (parsed.set('json')) context.print(JSON.stringify(release))
     else {

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { errorCode } from '#lib/errors.ts'
+import { unlessAbsent } from '#lib/host/files.ts'
 import { FILES } from '../../vm/machine/arguments.ts'
 import { Console } from '../../vm/machine/host/console.ts'
 import type { Boot } from '../../vm/machine/transcript.ts'
@@ -18,13 +18,13 @@ export interface MachineStatus {
   cpus: number
   folder: string
   /** Present while it runs. */
-  sshPort?: number
+  sshPort?: number | undefined
   /** The address in the cluster's network. */
-  address?: string
-  pid?: number
+  address?: string | undefined
+  pid?: number | undefined
   /** The slot of the last boot, according to the console. */
-  slot?: string
-  version?: string
+  slot?: string | undefined
+  version?: string | undefined
 }
 
 /** A machine that runs answers at once. */
@@ -67,11 +67,11 @@ export async function machineStatus({ name, folder }: NamedMachine): Promise<Mac
     memoryMiB: record.memoryMiB,
     cpus: record.cpus,
     folder,
-    ...(record.address === undefined ? {} : { address: record.address }),
-    ...(running && record.sshPort !== undefined ? { sshPort: record.sshPort } : {}),
-    ...(running && record.process ? { pid: record.process.pid } : {}),
-    ...(boot ? { slot: boot.slot } : {}),
-    ...(boot?.version === undefined ? {} : { version: boot.version }),
+    address: record.address,
+    sshPort: running ? record.sshPort : undefined,
+    pid: running ? record.process?.pid : undefined,
+    slot: boot?.slot,
+    version: boot?.version,
   }
 }
 
@@ -83,14 +83,9 @@ export function stateOf(runState: string, boot: Boot | undefined): MachineStatus
 }
 
 async function lastBoot(folder: string, fromByte: number): Promise<Boot | undefined> {
-  try {
-    const console = await Console.follow(folder, fromByte)
-    await console.end(new Error('read'))
-    return console.boots.at(-1)
-  } catch (error) {
-    if (errorCode(error) === 'ENOENT') return undefined
-    throw error
-  }
+  const console = await unlessAbsent(Console.follow(folder, fromByte))
+  await console?.end(new Error('read'))
+  return console?.boots.at(-1)
 }
 
 /** Returns QEMU's run state. A busy control socket counts as `running`, because somebody is using the machine. */

@@ -106,7 +106,7 @@ export const upCommand: Command = {
       : undefined
     if (parsed.set('json'))
       given.print(JSON.stringify({ machines: await Promise.all(machines.map(machineStatus)), isEtcdHealthy }))
-    else printWays(first, context)
+    else printNextSteps(first, context)
     return 0
   },
 }
@@ -229,20 +229,16 @@ class Start {
         `${name} keeps its disk, which was created from another image; destroy it to use this image`,
       )
     const isNew = !existsSync(folder)
-    const machine = await Machine.start({ ...options, name, folder, ...shape }, host).catch(
+    await using machine = await Machine.start({ ...options, name, folder, ...shape }, host).catch(
       async (error: unknown) => {
         // A machine that never started is removed, or `status` would list it forever.
         if (isNew) await rm(folder, { recursive: true, force: true })
         throw error
       },
     )
-    try {
-      const boot = await watchBoot(machine, beside, this.#context)
-      const at = member === undefined ? '' : ` at ${member.address}`
-      return `Machine ${name} is up${at}: Orlop ${boot.version}, slot ${boot.slot}, ${shape.firmware ?? 'bios'}, ${machine.accelerator}.`
-    } finally {
-      await machine.close()
-    }
+    const boot = await watchBoot(machine, beside, this.#context)
+    const at = member === undefined ? '' : ` at ${member.address}`
+    return `Machine ${name} is up${at}: Orlop ${boot.version}, slot ${boot.slot}, ${shape.firmware ?? 'bios'}, ${machine.accelerator}.`
   }
 }
 
@@ -274,13 +270,9 @@ export function machineShape(
   const firmware = choice(parsed, 'firmware', FIRMWARES) ?? before?.firmware
   const diskBus = choice(parsed, 'disk', DISK_BUSES) ?? before?.diskBus
   const networkCard = choice(parsed, 'nic', NETWORK_CARDS) ?? before?.networkCard
-  return {
-    ...(memoryMiB === undefined ? {} : { memoryMiB }),
-    ...(cpus === undefined ? {} : { cpus }),
-    ...(firmware === undefined ? {} : { firmware }),
-    ...(diskBus === undefined ? {} : { diskBus }),
-    ...(networkCard === undefined ? {} : { networkCard }),
-  }
+  // Unset keys stay absent, because the result is spread over other options.
+  const shape = Object.entries({ memoryMiB, cpus, firmware, diskBus, networkCard })
+  return Object.fromEntries(shape.filter(([, value]) => value !== undefined))
 }
 
 function userDataPath(parsed: Arguments): string | undefined {
@@ -292,7 +284,7 @@ function choice<T extends string>(parsed: Arguments, flag: string, of: readonly 
   return of.find(item => item === parsed.text(flag))
 }
 
-function printWays(name: string, context: CliContext): void {
+function printNextSteps(name: string, context: CliContext): void {
   for (const line of [
     `  npm run orlop -- ssh ${name}`,
     `  npm run orlop -- ssh ${name} -- docker run busybox /bin/echo hello world`,

@@ -23,8 +23,14 @@ export async function writeArchive(
 ): Promise<void> {
   const entries = files.map(
     ({ name, content }): TreeEntry => ({
-      ...{ type: 'file', path: name, content, mode: 0o644 },
-      ...{ uid: 0, gid: 0, mtime: time, origin: 'orlop' },
+      type: 'file',
+      path: name,
+      content,
+      mode: 0o644,
+      uid: 0,
+      gid: 0,
+      mtime: time,
+      origin: 'orlop',
     }),
   )
   await writeOutput(out, async partial => {

@@ -1,12 +1,13 @@
 import { type FileHandle, open, stat, truncate, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { writeFully } from '#lib/host/files.ts'
 import { discLoader, makeDiscGrub, placeDiscGrub } from '../../bootloader/host/disc.ts'
 import { BOOT_CODE_BYTES, encodeGpt, SECTOR, SECTORS_BEHIND } from '../../disk/gpt.ts'
 import { TYPES } from '../../disk/layout.ts'
 import { derivedUuid } from '../../disk/uuid.ts'
 import { makeFat } from '../../fs/host/fat.ts'
 import { writeOutput } from '../../fs/host/output.ts'
-import { copySparse, writeFully } from '../../fs/host/sparse.ts'
+import { copySparse } from '../../fs/host/sparse.ts'
 import { DISC_SECTOR, type DiscLayout, planDisc } from '../../fs/iso9660.ts'
 import type { BuildContext } from '../../host/parts.ts'
 import { writeInstallFile } from './install.ts'
@@ -39,21 +40,18 @@ export async function writeIso(out: string, parts: IsoParts, context: BuildConte
       [...files].map(async ([name, path]) => [name, (await stat(path)).size] as const),
     )
     const layout = planDisc({
-      ...{ label: LABEL, time: parts.time, files: new Map(sizes) },
+      label: LABEL,
+      time: parts.time,
+      files: new Map(sizes),
       boot: { bios: BIOS_IMAGE, uefi: UEFI_IMAGE },
     })
     const { image, mbr } = placeDiscGrub(await makeDiscGrub(context.tools), layout.sectors.get(BIOS_IMAGE)!)
     await writeFile(files.get(BIOS_IMAGE)!, image)
     await writeOutput(out, async partial => {
-      const file = await open(partial, 'w')
-      try {
-        await writeFully(file, layout.head, 16 * DISC_SECTOR)
-        for (const [name, path] of files)
-          await copySparse(path, file, layout.sectors.get(name)! * DISC_SECTOR)
-        await writeTables(file, layout, { mbr, seed: parts.slot.root.sha256 })
-      } finally {
-        await file.close()
-      }
+      await using file = await open(partial, 'w')
+      await writeFully(file, layout.head, 16 * DISC_SECTOR)
+      for (const [name, path] of files) await copySparse(path, file, layout.sectors.get(name)! * DISC_SECTOR)
+      await writeTables(file, layout, { mbr, seed: parts.slot.root.sha256 })
     })
   })
 }
@@ -94,7 +92,13 @@ async function makeEfi(path: string, time: number, { tools }: BuildContext): Pro
   await writeFile(path, '')
   await truncate(path, EFI_BYTES)
   await makeFat(tools, {
-    ...{ image: path, offset: 0, size: EFI_BYTES, label: LABEL, serial: '4F524C50', time, isSmall: true },
+    image: path,
+    offset: 0,
+    size: EFI_BYTES,
+    label: LABEL,
+    serial: '4F524C50',
+    time,
+    isSmall: true,
     files: await discLoader(tools),
   })
 }
@@ -110,15 +114,12 @@ async function writeTables(
   const size =
     Math.ceil((end * DISC_SECTOR + BEHIND_BYTES + SECTORS_BEHIND * SECTOR) / DISC_SECTOR) * DISC_SECTOR
   const firstLba = (sectors.get(UEFI_IMAGE)! * DISC_SECTOR) / SECTOR
+  const lastLba = firstLba + EFI_BYTES / SECTOR - 1
+  const uuid = derivedUuid(seed, 'medium ESP')
   const table = encodeGpt({
     diskUuid: derivedUuid(seed, 'medium'),
     sectors: size / SECTOR,
-    partitions: [
-      {
-        ...{ type: TYPES.ESP, uuid: derivedUuid(seed, 'medium ESP'), name: 'ESP', attributes: 0n },
-        ...{ firstLba, lastLba: firstLba + EFI_BYTES / SECTOR - 1 },
-      },
-    ],
+    partitions: [{ type: TYPES.ESP, uuid, name: 'ESP', attributes: 0n, firstLba, lastLba }],
   })
   await writeFully(file, mbr.subarray(0, BOOT_CODE_BYTES), 0)
   await writeFully(file, table.mbrTail, BOOT_CODE_BYTES)

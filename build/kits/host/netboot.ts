@@ -1,8 +1,9 @@
 import { type FileHandle, open } from 'node:fs/promises'
+import { writeFully } from '#lib/host/files.ts'
 import type { SlotContent } from '../../disk/host/disk.ts'
 import { frameFile } from '../../fs/cpio.ts'
 import { writeOutput } from '../../fs/host/output.ts'
-import { copySparse, writeFully } from '../../fs/host/sparse.ts'
+import { copySparse } from '../../fs/host/sparse.ts'
 import { sizeOf } from '../../rootfs/content.ts'
 import type { Content, FileEntry } from '../../rootfs/entry.ts'
 import { readContent } from '../../rootfs/host/read-content.ts'
@@ -28,34 +29,26 @@ export async function writeNetbootInitrd(
 ): Promise<void> {
   const { rootHash, salt, dataBlocks } = slot.root.verity
   await writeOutput(out, async partial => {
-    const file = await open(partial, 'w')
-    try {
-      let at = await writeContent(file, slot.initrd, 0)
-      const texts = { 'root.verity': `${rootHash} ${salt} ${dataBlocks}\n`, 'install.json': pieces }
-      for (const [name, text] of Object.entries(texts)) {
-        const bytes = Buffer.from(text)
-        at = await writeArchive(file, at, fileEntry(name, time), bytes.length, position =>
-          writeFully(file, bytes, position),
-        )
-      }
-      await writeArchive(file, at, fileEntry('root.img', time), slot.root.size, position =>
-        copySparse(slot.root.path, file, position),
+    await using file = await open(partial, 'w')
+    let at = await writeContent(file, slot.initrd, 0)
+    const texts = { 'root.verity': `${rootHash} ${salt} ${dataBlocks}\n`, 'install.json': pieces }
+    for (const [name, text] of Object.entries(texts)) {
+      const bytes = Buffer.from(text)
+      at = await writeArchive(file, at, fileEntry(name, time), bytes.length, position =>
+        writeFully(file, bytes, position),
       )
-    } finally {
-      await file.close()
     }
+    await writeArchive(file, at, fileEntry('root.img', time), slot.root.size, position =>
+      copySparse(slot.root.path, file, position),
+    )
   })
 }
 
 /** Writes the kernel as a file of its own. */
 export async function writeNetbootKernel(out: string, { slot }: NetbootParts): Promise<void> {
   await writeOutput(out, async partial => {
-    const file = await open(partial, 'w')
-    try {
-      await writeContent(file, slot.vmlinuz, 0)
-    } finally {
-      await file.close()
-    }
+    await using file = await open(partial, 'w')
+    await writeContent(file, slot.vmlinuz, 0)
   })
 }
 

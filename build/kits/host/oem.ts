@@ -1,11 +1,12 @@
 import { mkdir, open, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { UserError } from '#lib/errors.ts'
+import { writeFully } from '#lib/host/files.ts'
 import { JOURNAL } from '../../disk/host/disk.ts'
 import { withDisk } from '../../disk/host/read.ts'
 import { derivedUuid } from '../../disk/uuid.ts'
 import { makeExt4, putExt4File } from '../../fs/ext4.ts'
-import { readExactly, writeFully } from '../../fs/host/sparse.ts'
+import { readExactly } from '../../fs/host/sparse.ts'
 import type { BuildContext } from '../../host/parts.ts'
 
 /** A file for the OEM partition. */
@@ -68,14 +69,17 @@ export async function replaceOem(
     ...disk.partition('OEM'),
     seed: disk.gpt.diskUuid,
   }))
-  const disk = await open(image, 'r+')
-  try {
+  {
+    await using disk = await open(image, 'r+')
     await writeFully(disk, Buffer.alloc(size), offset)
-  } finally {
-    await disk.close()
   }
   await makeExt4(tools, {
-    ...{ image, offset, size, label: 'OEM', time: file.time, journal: JOURNAL.oem },
+    image,
+    offset,
+    size,
+    label: 'OEM',
+    time: file.time,
+    journal: JOURNAL.oem,
     uuid: derivedUuid(seed, `OEM with ${file.name}`),
     hashSeed: derivedUuid(seed, `hash seed of OEM with ${file.name}`),
   })

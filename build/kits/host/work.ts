@@ -36,12 +36,9 @@ export async function growDisk(raw: string, folder: string): Promise<string> {
 /** Copies a raw image into a folder, as a sparse one; by default of the same size. @returns its path */
 export async function copyDisk(raw: string, folder: string, size?: number): Promise<string> {
   const path = join(folder, 'disk.raw')
-  const file = await open(path, 'wx')
-  try {
-    await copySparse(raw, file, 0)
-    await file.truncate(size ?? (await stat(raw)).size)
-  } finally {
-    await file.close()
-  }
+  await using file = await open(path, 'wx')
+  await copySparse(raw, file, 0)
+  await file.truncate(size ?? (await stat(raw)).size)
+
   return path
 }

@@ -26,8 +26,12 @@ export function encodeMetadata(provider: Provider, capacity: number): string {
 /** The catalogue, which brings versions and checksums to `vagrant box add`. */
 export function encodeCatalogue(version: string, boxes: readonly Box[]): string {
   const providers = boxes.map(({ provider, url, sha256 }) => ({
-    ...{ name: provider, architecture: ARCHITECTURE, default_architecture: true },
-    ...{ url, checksum_type: 'sha256', checksum: sha256 },
+    name: provider,
+    architecture: ARCHITECTURE,
+    default_architecture: true,
+    url,
+    checksum_type: 'sha256',
+    checksum: sha256,
   }))
   const description = 'A minimal operating system for running containers on a cluster of machines'
   return `${JSON.stringify({ name: 'orlop', description, versions: [{ version, providers }] }, null, 2)}\n`

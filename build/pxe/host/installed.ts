@@ -26,6 +26,7 @@ export class Installed {
     return new Installed(folder)
   }
 
+  /** Stricter than `isThere`: if a broken folder (ENOTDIR) read as "not installed", the machine would wipe its disk. */
   async has(mac: string): Promise<boolean> {
     try {
       await access(join(this.folder, mac))

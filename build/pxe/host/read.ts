@@ -1,6 +1,7 @@
 import { realpath } from 'node:fs/promises'
 import { dirname, join, relative } from 'node:path'
-import { UserError } from '#lib/errors.ts'
+import { errorCode, UserError } from '#lib/errors.ts'
+import { isAbsent } from '#lib/host/files.ts'
 import { readText } from '#lib/host/text.ts'
 import { Checker } from '../check.ts'
 import { type Caller, PLAIN, type Profile, parseMachines } from '../machines.ts'
@@ -70,12 +71,10 @@ async function readUserData(path: string, profiles: readonly Profile[]): Promise
 async function findWithin(path: string, { userData, line }: Profile): Promise<string> {
   const folder = await realpath(dirname(path))
   const place = `${path}:${line}: user_data: `
-  let file: string
-  try {
-    file = await realpath(join(folder, userData!))
-  } catch {
-    throw new UserError(`${place}${join(dirname(path), userData!)} does not exist`)
-  }
+  const file = await realpath(join(folder, userData!)).catch((error: unknown) => {
+    const problem = isAbsent(error) ? 'does not exist' : `cannot be read (${errorCode(error)})`
+    throw new UserError(`${place}${join(dirname(path), userData!)} ${problem}`)
+  })
   if (/^(?:\.\.(?:\/|$)|\/)/.test(relative(folder, file)) || userData!.startsWith('/'))
     throw new UserError(`${place}${userData} is outside the folder of ${path}`, 'put the file beside it')
   return file

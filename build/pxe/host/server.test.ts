@@ -23,7 +23,10 @@ async function folderOf(t: Test, machines: string, userData: string): Promise<st
 async function start(t: Test, folder: string, names: string[] = []) {
   const log: string[] = []
   const server = await startBootServer({
-    ...{ host: '127.0.0.1', port: 0, image: 'orlop-1.2.3', files: [join(folder, 'out/orlop-1.2.3.vmlinuz')] },
+    host: '127.0.0.1',
+    port: 0,
+    image: 'orlop-1.2.3',
+    files: [join(folder, 'out/orlop-1.2.3.vmlinuz')],
     names,
     machines: await readMachines(join(folder, 'machines.yml'), line => log.push(line)),
     installed: await Installed.open(join(folder, 'state/installed')),
@@ -85,6 +88,9 @@ t.test('user-data is checked before anything is served', async t => {
   const linked = await folderOf(t, MACHINES.replace('sub/user-data', 'link'), USER_DATA)
   await symlink('/etc/hostname', join(linked, 'link'))
   await t.rejects(read(linked), { message: /link is outside/ })
+  const looped = await folderOf(t, MACHINES.replace('sub/user-data', 'loop'), USER_DATA)
+  await symlink('loop', join(looped, 'loop'))
+  await t.rejects(read(looped), { message: /loop cannot be read \(ELOOP\)$/ })
   await t.rejects(read(await folderOf(t, MACHINES.replace('sub/', ''), USER_DATA)), {
     message: /does not exist$/,
   })

@@ -61,15 +61,15 @@ function macOf(name: string): string {
 /** Returns the metadata that a machine receives along with the user-data (`opt/io.orlop/metadata`). */
 export function memberMetadata(
   member: Member,
-  more: { late?: readonly Member[]; channel?: string | undefined },
+  more: { late?: readonly Member[] | undefined; channel?: string | undefined },
 ): string {
   return `${JSON.stringify({
     hostname: member.name,
     private_ipv4: member.address,
     public_ipv4: member.address,
     // The etcd of the cluster was founded without it, or with the disk it had: it has to join (`etcd --rejoin`).
-    ...(more.late === undefined ? {} : { etcd_rejoin: more.late.map(peerOf).join() }),
-    ...(more.channel === undefined ? {} : { update_group: more.channel }),
+    etcd_rejoin: more.late?.map(peerOf).join(),
+    update_group: more.channel,
     network: [
       {
         mac: member.mac,

@@ -47,7 +47,7 @@ export interface QemuPlan {
   memoryMiB: number
   firmware: Firmware
   /** UEFI only: the firmware's code (shared) and this machine's copy of its variables. */
-  ovmf?: { code: string; variables: string }
+  ovmf?: { code: string; variables: string } | undefined
   dataFolders: readonly string[]
   disk: { file: string; format: DiskFormat } | { blockdevs: readonly string[] }
   diskBus: DiskBus
@@ -58,19 +58,19 @@ export interface QemuPlan {
   durable: boolean
   networkCard: NetworkCard
   /** Boots from the network before trying the disk. */
-  netboot?: Netboot
+  netboot?: Netboot | undefined
   /** The machine gets no network card, and so is reached by its console alone. */
-  isOffline?: boolean
+  isOffline?: boolean | undefined
   /** The machine has no screen and no devices but ours, so an emulated guest need not look for any (lean.ts). */
-  isLean?: boolean
+  isLean?: boolean | undefined
   /** A second card, of the same kind, in the network that machines share. */
-  switchPort?: SwitchPort
+  switchPort?: SwitchPort | undefined
   forwards: readonly Forward[]
   /** Programs that are started for each connection of the guest to an address of its network. */
   guestPrograms: readonly { address: string; port: number; command: readonly string[] }[]
   firmwareFiles: readonly { name: string; file: string }[]
   /** Boots this kernel instead of what is on the disk. */
-  kernel?: { image: string; initrd?: string; commandLine: string }
+  kernel?: { image: string; initrd?: string; commandLine: string } | undefined
   extra: readonly string[]
 }
 
@@ -93,20 +93,21 @@ const RECONNECT_MS = 1000
 
 /** QEMU's command line. */
 export function qemuArguments(plan: QemuPlan): string[] {
+  // biome-ignore format: a flag and its value belong on one line
   return [
-    ...['-name', `guest=${comma(plan.name)}`, '-nodefaults', '-no-user-config', '-display', 'none'],
+    '-name', `guest=${comma(plan.name)}`, '-nodefaults', '-no-user-config', '-display', 'none',
     ...plan.dataFolders.flatMap(folder => ['-L', folder]),
     ...machineArguments(plan),
     ...diskArguments(plan),
     ...networkArguments(plan),
-    ...['-device', 'virtio-rng-pci'],
+    '-device', 'virtio-rng-pci',
     // The watchdog resets the machine instead of stopping it, because the boot counter has to see a restart.
-    ...['-device', 'i6300esb', '-action', 'watchdog=reset'],
+    '-device', 'i6300esb', '-action', 'watchdog=reset',
     ...socketDevice('console', FILES.console, FILES.consoleLog),
-    ...['-serial', 'chardev:console'],
+    '-serial', 'chardev:console',
     ...[FILES.control, FILES.visitors].flatMap((file, index) => [
       ...socketDevice(`control${index}`, file),
-      ...['-mon', `chardev=control${index},mode=control`],
+      '-mon', `chardev=control${index},mode=control`,
     ]),
     ...plan.firmwareFiles.flatMap(({ name, file }) => ['-fw_cfg', `name=${name},file=${comma(file)}`]),
     ...kernelArguments(plan),
@@ -125,17 +126,16 @@ function boardOf({ diskBus, accelerator, extra }: QemuPlan): string {
 
 function machineArguments(plan: QemuPlan): string[] {
   const accelerator = plan.accelerator === 'kvm' ? 'kvm' : `tcg,thread=multi,tb-size=${TRANSLATION_CACHE_MIB}`
+  // biome-ignore format: a flag and its value belong on one line
   return [
-    ...['-machine', boardOf(plan), '-accel', accelerator, '-cpu', cpuModel(plan.accelerator)],
-    ...['-smp', String(plan.cpus), '-m', String(plan.memoryMiB)],
+    '-machine', boardOf(plan), '-accel', accelerator, '-cpu', cpuModel(plan.accelerator),
+    '-smp', String(plan.cpus), '-m', String(plan.memoryMiB),
     ...(plan.accelerator === 'tcg' ? longSliceArguments() : []),
     ...(plan.accelerator === 'tcg' && plan.isLean ? leanArguments() : []),
-    ...(plan.ovmf
-      ? [
-          ...['-drive', `if=pflash,unit=0,format=raw,readonly=on,file=${comma(plan.ovmf.code)}`],
-          ...['-drive', `if=pflash,unit=1,format=raw,file=${comma(plan.ovmf.variables)}`],
-        ]
-      : []),
+    ...(plan.ovmf ? [
+      '-drive', `if=pflash,unit=0,format=raw,readonly=on,file=${comma(plan.ovmf.code)}`,
+      '-drive', `if=pflash,unit=1,format=raw,file=${comma(plan.ovmf.variables)}`,
+    ] : []),
   ]
 }
 
@@ -168,7 +168,8 @@ function diskArguments({ disk, diskBus, durable }: QemuPlan): string[] {
   }
   return [
     ...blockdevs.flatMap(blockdev => ['-blockdev', blockdev]),
-    ...['-device', `${device[diskBus]},bootindex=1`],
+    '-device',
+    `${device[diskBus]},bootindex=1`,
   ]
 }
 

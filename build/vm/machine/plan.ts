@@ -105,23 +105,23 @@ export function planMachine(options: MachineOptions, host: PlanHost): QemuPlan {
     cpus,
     memoryMiB,
     firmware,
-    ...(firmware === 'uefi' ? { ovmf: host.ovmf } : {}),
+    ovmf: firmware === 'uefi' ? host.ovmf : undefined,
     dataFolders: host.dataFolders,
     disk: host.disk,
     diskBus: options.diskBus ?? 'virtio',
     durable: !(options.unsafeFlush ?? options.lifetime !== 'detached'),
     networkCard: options.networkCard ?? 'virtio',
-    ...(options.isOffline ? { isOffline: true } : {}),
-    ...(options.isLean ? { isLean: true } : {}),
-    ...(options.netboot === undefined ? {} : { netboot: options.netboot }),
-    ...(options.switchPort === undefined ? {} : { switchPort: options.switchPort }),
+    isOffline: options.isOffline,
+    isLean: options.isLean,
+    netboot: options.netboot,
+    switchPort: options.switchPort,
     forwards: [{ guest: SSH_PORT, host: 0 }, ...(options.forwards ?? []).map(one => ({ host: 0, ...one }))],
     guestPrograms:
       options.registry === undefined
         ? []
         : [{ address: REGISTRY_ADDRESS, port: REGISTRY_PORT, command: host.registryCommand }],
     firmwareFiles: host.firmwareFiles,
-    ...(options.kernel ? { kernel: options.kernel } : {}),
+    kernel: options.kernel,
     extra: options.extra ?? [],
   }
 }

@@ -21,7 +21,7 @@ export interface MachineRecord {
   /** SHA-256 or path that tells images apart: the machine's disk goes on from this one. */
   image: string
   /** In the network of its cluster; absent when it is in none. */
-  address?: string
+  address?: string | undefined
   /** QEMU when it was last started; absent when it was stopped in order. */
   process?: ProcessIdentity
   /** Port of 127.0.0.1 that leads to the guest's SSH. */

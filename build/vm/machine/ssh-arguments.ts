@@ -42,9 +42,10 @@ const PERSIST_S = 60
  * @param command what the guest's shell runs; undefined for a login shell
  */
 export function sshArguments(target: SshTarget, command: string | undefined, terminal: boolean): string[] {
+  // biome-ignore format: a flag and its value belong on one line
   return [
     ...(target.options ?? []),
-    ...['-F', 'none', '-i', SSH_FILES.key, '-p', String(target.port)],
+    '-F', 'none', '-i', SSH_FILES.key, '-p', String(target.port),
     ...Object.entries(sshOptions(target)).flatMap(([name, value]) => ['-o', `${name}=${value}`]),
     ...(splitSshWords(target.options ?? []).letters.match(/t/i) ? [] : [terminal ? '-t' : '-T']),
     `${target.user}@127.0.0.1`,

@@ -30,7 +30,8 @@ t.test('messages of QEMU', async t => {
     ),
     { kind: 'event', name: 'RESET', data: { guest: true }, timeMs: 12_500 },
   )
-  t.match(decodeMessage('{"timestamp": {"seconds": 1, "microseconds": 0}, "event": "STOP"}'), { data: {} })
+  const stop = decodeMessage('{"timestamp": {"seconds": 1, "microseconds": 0}, "event": "STOP"}')
+  t.strictSame(stop, { kind: 'event', name: 'STOP', data: {}, timeMs: 1000 })
 })
 
 t.test('what is no message is refused', async t => {

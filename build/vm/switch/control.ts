@@ -11,7 +11,7 @@ export type Request =
   | { do: 'cut'; from: string; to: string }
   | ({ do: 'link' } & LinkRule)
   | { do: 'heal' }
-  | { do: 'add'; port: string; address?: string }
+  | { do: 'add'; port: string; address?: string | undefined }
   | { do: 'remove'; port: string }
   | { do: 'stop' }
 
@@ -21,7 +21,7 @@ export interface PortStatus extends Counters {
   /** `connections` counts the connections so far. */
   connections: number
   /** `lastEnd` says why the last connection ended. */
-  lastEnd?: string
+  lastEnd?: string | undefined
   /** The data waiting to be written to the machine. */
   queued: { frames: number; bytes: number }
 }

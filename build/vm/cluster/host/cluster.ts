@@ -20,7 +20,7 @@ export interface ClusterPlaces {
   /** The repository. */
   root: string
   /** The config that was asked for by name: it has to be there. */
-  config?: string
+  config?: string | undefined
   /** The config that is taken when it is there. */
   defaultConfig: string
 }
@@ -135,7 +135,7 @@ export class Cluster {
           firmwareFiles: {
             [USER_DATA_NAME]: text,
             [METADATA_NAME]: memberMetadata(member, {
-              ...(record.late.includes(member.name) ? { late: [...known.values()] } : {}),
+              late: record.late.includes(member.name) ? [...known.values()] : undefined,
               channel: this.config.updateChannel,
             }),
           },

@@ -91,17 +91,15 @@ export class Discovery {
     const [port, peerPort] = await Promise.all([freePort(before?.port), freePort(before?.peerPort)])
     const log = join(this.#folder, 'etcd.log')
     const url = (port: number) => `http://127.0.0.1:${port}`
-    const process = await startService(
-      [
-        programFile('etcd'),
-        ...['--name', 'discovery', '--data-dir', join(this.#folder, 'etcd')],
-        ...['--listen-client-urls', url(port), '--advertise-client-urls', url(port)],
-        // A single member: the ports of its founding are never used again, whatever they were.
-        ...['--listen-peer-urls', url(peerPort), '--initial-advertise-peer-urls', url(peerPort)],
-        ...['--initial-cluster', `discovery=${url(peerPort)}`],
-      ],
-      log,
-    )
+    // biome-ignore format: a flag and its value belong on one line
+    const process = await startService([
+      programFile('etcd'),
+      '--name', 'discovery', '--data-dir', join(this.#folder, 'etcd'),
+      '--listen-client-urls', url(port), '--advertise-client-urls', url(port),
+      // A single member never uses its peer port, so it may change between starts.
+      '--listen-peer-urls', url(peerPort), '--initial-advertise-peer-urls', url(peerPort),
+      '--initial-cluster', `discovery=${url(peerPort)}`,
+    ], log)
     await waitFor('the etcd of the discovery service', () => isHealthy(port, '/health'), {
       process,
       log,
@@ -114,15 +112,12 @@ export class Discovery {
     if (before !== undefined && (await isRunning(before.process))) return before
     const port = await freePort(before?.port)
     const log = join(this.#folder, 'discovery.log')
-    const process = await startService(
-      [
-        programFile('discovery'),
-        ...['--addr', `127.0.0.1:${port}`, '--host', `http://${HOST_FROM_GUEST}:${port}`],
-        ...['--etcd', `http://127.0.0.1:${etcdPort}`, '--ttl-days', String(TTL_DAYS)],
-        ...['--size-max', String(SIZE_MAX)],
-      ],
-      log,
-    )
+    // biome-ignore format: a flag and its value belong on one line
+    const process = await startService([
+      programFile('discovery'),
+      '--addr', `127.0.0.1:${port}`, '--host', `http://${HOST_FROM_GUEST}:${port}`,
+      '--etcd', `http://127.0.0.1:${etcdPort}`, '--ttl-days', String(TTL_DAYS), '--size-max', String(SIZE_MAX),
+    ], log)
     await waitFor('the discovery service', () => isHealthy(port, '/health'), {
       process,
       log,

@@ -3,6 +3,7 @@ import { mkdir, mkdtemp, open, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { replaceFile } from '#lib/host/durable.ts'
+import { readUpTo } from '#lib/host/files.ts'
 import { decodePrimary, SECTOR, SECTORS_BEHIND } from '../../../disk/gpt.ts'
 import { comma } from '../arguments.ts'
 import {
@@ -36,7 +37,7 @@ const KERNEL_RUNS = 'ORLOP: initrd slot='
 const CONSOLE_BYTES_MAX = 1024 * 1024
 /** A partition that images of ours have. */
 const ROOT_LABEL = 'ROOT-A'
-/** The file in the cache that keeps the result of the probes. */
+/** The file in the cache that keeps the result of the probes. If it cannot be read, they run again. */
 const ANSWER = 'accelerator.json'
 
 /** The accelerator, and one line for the user when it is not KVM or a setting is ignored. */
@@ -176,9 +177,10 @@ async function runSector(
   try {
     const sector = join(folder, 'sector')
     await writeFile(sector, probeSector())
+    // biome-ignore format: a flag and its value belong on one line
     return await runProbe(programs, { accelerator, cpu, memoryMiB: 64, timeoutMs: PROBE_TIMEOUT_MS }, [
-      ...['-device', 'isa-debug-exit,iobase=0xf4,iosize=4', '-no-reboot'],
-      ...['-drive', `file=${comma(sector)},format=raw,if=ide,snapshot=on`],
+      '-device', 'isa-debug-exit,iobase=0xf4,iosize=4', '-no-reboot',
+      '-drive', `file=${comma(sector)},format=raw,if=ide,snapshot=on`,
     ])
   } finally {
     await rm(folder, { recursive: true, force: true })
@@ -191,14 +193,9 @@ function runKernel(
   cpu: string,
   image: string,
 ): Promise<ProbeFailure | undefined> {
-  return runProbe(
-    programs,
-    { accelerator, cpu, memoryMiB: KERNEL_MEMORY_MIB, timeoutMs: KERNEL_TIMEOUT_MS },
-    [
-      ...['-no-reboot', '-serial', 'stdio', '-monitor', 'none'],
-      ...['-drive', `file=${comma(image)},format=raw,if=virtio,snapshot=on`],
-    ],
-  )
+  const how = { accelerator, cpu, memoryMiB: KERNEL_MEMORY_MIB, timeoutMs: KERNEL_TIMEOUT_MS }
+  const drive = `file=${comma(image)},format=raw,if=virtio,snapshot=on`
+  return runProbe(programs, how, ['-no-reboot', '-serial', 'stdio', '-monitor', 'none', '-drive', drive])
 }
 
 interface ProbeHow {
@@ -214,10 +211,11 @@ function runProbe(
   { accelerator, cpu, memoryMiB, timeoutMs }: ProbeHow,
   more: readonly string[],
 ): Promise<ProbeFailure | undefined> {
+  // biome-ignore format: a flag and its value belong on one line
   const { file, args, env } = programs.command('qemu-system-x86_64', [
     ...programs.dataFolders.flatMap(data => ['-L', data]),
-    ...['-accel', accelerator, '-cpu', cpu, '-machine', 'pc', '-m', String(memoryMiB)],
-    ...['-nodefaults', '-no-user-config', '-display', 'none', ...more],
+    '-accel', accelerator, '-cpu', cpu, '-machine', 'pc', '-m', String(memoryMiB),
+    '-nodefaults', '-no-user-config', '-display', 'none', ...more,
   ])
   // For the overlay of snapshot=on, QEMU replaces the exact name /tmp by /var/tmp, which a host may lack.
   const child = spawn(file, args, {
@@ -256,15 +254,10 @@ function runProbe(
 
 /** `isOurs` tells whether an image is one of ours, by its partitions. */
 async function isOurs(image: string): Promise<boolean> {
-  const file = await open(image, 'r')
-  try {
-    const { size } = await file.stat()
-    const bytes = Buffer.alloc(SECTORS_BEHIND * SECTOR)
-    const { bytesRead } = await file.read(bytes, 0, bytes.length, SECTOR)
-    if (bytesRead < bytes.length) return false
-    const table = decodePrimary(bytes, Math.floor(size / SECTOR))
-    return table.ok && table.gpt.partitions.some(({ name }) => name === ROOT_LABEL)
-  } finally {
-    await file.close()
-  }
+  await using file = await open(image, 'r')
+  const { size } = await file.stat()
+  const bytes = Buffer.alloc(SECTORS_BEHIND * SECTOR)
+  if ((await readUpTo(file, bytes, SECTOR)) < bytes.length) return false
+  const table = decodePrimary(bytes, Math.floor(size / SECTOR))
+  return table.ok && table.gpt.partitions.some(({ name }) => name === ROOT_LABEL)
 }

@@ -115,6 +115,7 @@ export async function explainEnd(folder: string, { signal }: Ended): Promise<str
   return `the machine ended because QEMU crashed: ${(await lastLines(folder, 1)).join()}`
 }
 
+/** An unreadable log must not hide the failure that it would explain. */
 async function lastLines(folder: string, count: number): Promise<string[]> {
   const log = await readFile(join(folder, LOG), 'utf8').catch(() => '')
   return log.trim().split('\n').slice(-count)

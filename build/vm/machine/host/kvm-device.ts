@@ -31,6 +31,7 @@ async function deviceGroup(): Promise<string | undefined> {
   return groups.find(fields => fields[2] === String(info.gid))?.[0]
 }
 
+/** These files only refine the advice, so any error reads as empty. */
 function read(path: string): Promise<string> {
   return readFile(path, 'utf8').catch(() => '')
 }

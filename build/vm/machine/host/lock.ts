@@ -1,6 +1,7 @@
-import { readFile, rm, writeFile } from 'node:fs/promises'
+import { rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { errorCode, UserError } from '#lib/errors.ts'
+import { readIfThere } from '#lib/host/files.ts'
 import { identify, isRunning } from './identity.ts'
 
 const LOCK = 'lock'
@@ -18,7 +19,7 @@ export async function withFolderLock<T>(folder: string, act: () => Promise<T>): 
     await writeFile(path, mine, { flag: 'wx' })
   } catch (error) {
     if (errorCode(error) !== 'EEXIST') throw error
-    const holder = parseHolder(await readFile(path, 'utf8').catch(() => ''))
+    const holder = parseHolder((await readIfThere(path))?.toString() ?? '')
     if (holder && (await isRunning(holder)))
       throw new UserError(`${folder}: process ${holder.pid} is starting this machine`, 'wait for it')
     await rm(path, { force: true })

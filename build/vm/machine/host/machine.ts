@@ -2,6 +2,7 @@ import { mkdir, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { errorCode, UserError } from '#lib/errors.ts'
 import { replaceFile } from '#lib/host/durable.ts'
+import { readIfThere } from '#lib/host/files.ts'
 import { holdFor } from '../../../cache/host/users.ts'
 import { QmpClient } from '../../qmp/host/client.ts'
 import { FILES } from '../arguments.ts'
@@ -58,7 +59,7 @@ export class Machine {
   private constructor(parts: {
     record: MachineRecord
     folder: string
-    accelerator?: Accelerator
+    accelerator?: Accelerator | undefined
     qmp: QmpClient
     console: Console
     ssh: Ssh
@@ -151,8 +152,7 @@ export class Machine {
       // An attached caller runs many commands, so they share a connection. Under TCG each new one costs the guest a
       // second.
       const ssh = new Ssh(folder, host.programs, { user: 'core', port: sshPort, isShared: attached })
-      const parts = { record, folder, qmp, console, ssh, ports, emulator, attached }
-      return new Machine(accelerator === undefined ? parts : { ...parts, accelerator })
+      return new Machine({ record, folder, accelerator, qmp, console, ssh, ports, emulator, attached })
     } catch (error) {
       await emulator.kill()
       throw error
@@ -346,12 +346,8 @@ export async function accelerationFor(disk: DiskOptions, host: MachineHost): Pro
 /** The record of the machine in this folder, or undefined when there is none. */
 export async function readRecord(folder: string): Promise<MachineRecord | undefined> {
   const path = join(folder, RECORD)
-  try {
-    return parseRecord(await readFile(path, 'utf8'), path)
-  } catch (error) {
-    if (errorCode(error) === 'ENOENT') return undefined
-    throw error
-  }
+  const bytes = await readIfThere(path)
+  return bytes && parseRecord(bytes.toString(), path)
 }
 
 /** Discards the saved memory of a suspended machine. For the guest, that is a power cut. */

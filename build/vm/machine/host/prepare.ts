@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs'
 import { chmod, copyFile, mkdir, rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { unlessAbsent } from '#lib/host/files.ts'
 import { programFile } from '../../../place.ts'
 import { FILES, qemuArguments } from '../arguments.ts'
 import { firmwareFiles } from '../credentials.ts'
@@ -38,7 +39,7 @@ export async function prepareMachine(
     firmwareFiles: files,
     registryCommand: [process.execPath, programFile('registry'), options.registry ?? ''],
   })
-  const log = await stat(join(folder, FILES.consoleLog)).catch(() => undefined)
+  const log = await unlessAbsent(stat(join(folder, FILES.consoleLog)))
   const record: MachineRecord = {
     version: 1,
     name: options.name,
@@ -48,7 +49,7 @@ export async function prepareMachine(
     diskBus: plan.diskBus,
     networkCard: plan.networkCard,
     image: 'base' in options.disk ? options.disk.base : 'own',
-    ...(options.address === undefined ? {} : { address: options.address }),
+    address: options.address,
     consoleStart: log?.size ?? 0,
   }
   return { args: qemuArguments(plan), record }

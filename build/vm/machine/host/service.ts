@@ -7,7 +7,7 @@ import { identify, isRunning, type ProcessIdentity } from './identity.ts'
 
 /** `STOP_MS` is how long a process has to end after it was asked to. */
 const STOP_MS = 10_000
-const LOOK_MS = 50
+const POLL_MS = 50
 const LOG_LINES = 3
 
 /** A process that goes on when the command that started it has ended. */
@@ -58,7 +58,7 @@ export async function waitFor(
     if (!(await isRunning(process))) throw new UserError(await explain([what], log))
     if (performance.now() > endMs)
       throw new UserError(`${what} did not start within ${timeoutMs / 1000} s (${log})`)
-    await new Promise(resolve => setTimeout(resolve, LOOK_MS))
+    await new Promise(resolve => setTimeout(resolve, POLL_MS))
   }
 }
 
@@ -73,7 +73,7 @@ export async function stopService(identity: ProcessIdentity): Promise<void> {
       return // It ended by itself in between.
     }
     while ((await isRunning(identity)) && (signal === 'SIGKILL' || performance.now() < endMs))
-      await new Promise(resolve => setTimeout(resolve, LOOK_MS))
+      await new Promise(resolve => setTimeout(resolve, POLL_MS))
   }
 }
 
@@ -92,6 +92,7 @@ export async function writeJson(path: string, value: unknown): Promise<void> {
   await replaceFile(path, `${JSON.stringify(value, null, 2)}\n`, { mode: 0o600 })
 }
 
+/** An unreadable log must not hide the failure that it would explain. */
 async function explain(words: readonly string[], log: string): Promise<string> {
   const text = await readFile(log, 'utf8').catch(() => '')
   const lines = text.trim().split('\n').slice(-LOG_LINES).join('; ')

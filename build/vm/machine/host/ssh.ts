@@ -29,7 +29,7 @@ export interface Executed {
 
 /** `ExecOptions` says how a command is run. */
 export interface ExecOptions {
-  timeoutMs?: number
+  timeoutMs?: number | undefined
   /** The command's stdin; empty when absent. */
   input?: Readable
   /** `output` says where its stdout goes instead of the result. */
@@ -78,7 +78,7 @@ export class Ssh {
    */
   async exec(command: string, options: ExecOptions = {}): Promise<Executed> {
     forgetReplacedHostKey(this.#folder)
-    const target = { ...this.#target, ...(options.user === undefined ? {} : { user: options.user }) }
+    const target = { ...this.#target, user: options.user ?? this.#target.user }
     const program = this.#programs.command('ssh', sshArguments(target, command, false))
     return await runProgram(program, this.#folder, options)
   }
@@ -126,7 +126,7 @@ export class Ssh {
     const sudo = options.sudo ? 'sudo ' : ''
     await this.output(`${sudo}tee ${shellQuote(guestPath)} >/dev/null`, {
       input: createReadStream(hostPath),
-      ...(options.timeoutMs === undefined ? {} : { timeoutMs: options.timeoutMs }),
+      timeoutMs: options.timeoutMs,
     })
   }
 
@@ -139,7 +139,7 @@ export class Ssh {
     const sudo = options.sudo ? 'sudo ' : ''
     await this.output(`${sudo}cat ${shellQuote(guestPath)}`, {
       output: createWriteStream(hostPath),
-      ...(options.timeoutMs === undefined ? {} : { timeoutMs: options.timeoutMs }),
+      timeoutMs: options.timeoutMs,
     })
   }
 

@@ -98,7 +98,7 @@ export class SwitchClient {
 
   /** Adds a port, or gives its machine another address. */
   async add(port: string, address?: string): Promise<void> {
-    await this.request({ do: 'add', port, ...(address === undefined ? {} : { address }) })
+    await this.request({ do: 'add', port, address })
   }
 
   /** Takes a port away, with its socket, its name and its rules. */

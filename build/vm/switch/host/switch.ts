@@ -172,7 +172,7 @@ export class Switch {
       ports[name] = {
         connected: link !== undefined,
         connections,
-        ...(lastEnd === undefined ? {} : { lastEnd }),
+        lastEnd,
         queued: link?.queued ?? none.queued,
         ...this.#fabric.counters(name)!,
       }
