@@ -20,7 +20,7 @@ export const BUNDLES = 'dist'
 /** Name of the daemons' bundle there, which is packed into the image's binary. */
 export const DAEMONS = 'daemons.cjs'
 
-/** `isPackage` says whether this runs from the npm package. */
+/** True when running from the npm package. */
 export const isPackage: boolean = import.meta.filename.endsWith('.js')
 
 /** The folder that holds image/ and kernel-config/: the checkout, or the package where it is installed. */

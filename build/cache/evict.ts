@@ -25,7 +25,6 @@ export const DOWNLOADS = 'debs'
 /** The default of `ORLOP_CACHE_MAX`. It holds about ten versions of an image. */
 export const CACHE_BYTES_MAX = 5e9
 
-/** One entry of the cache. */
 export interface Entry {
   kind: string
   key: string

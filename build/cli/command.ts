@@ -13,14 +13,12 @@ export interface Flag {
    * checked as a version, and only a `TEXT` may be empty.
    */
   value?: string
-  /** One line of help. */
   help: string
   default?: string
   /** The flag may be repeated: see `Arguments.all`. */
   multiple?: boolean
   /** The value is a list with commas. The lists of a repeated flag add up. */
   isList?: boolean
-  /** The only values that are allowed. */
   choices?: readonly string[]
   /** Checks a value before any work begins. @throws UserError, which counts as wrong usage */
   check?(value: string, flag: string): unknown
@@ -36,11 +34,9 @@ export interface Command {
   /** The text after `orlop NAME` in the usage line, such as `[NAME] [--json]`. */
   usage: string
   flags: Record<string, Flag>
-  /** `operands` bounds the number of operands. */
   operands: { min: number; max: number }
   /** The words that the first operand may be. */
   actions?: readonly string[]
-  /** The action that is taken when none is named. */
   defaultAction?: string
   /** The operands that shells complete, after the action if there is one. */
   completes?: 'machines' | 'files'
@@ -51,7 +47,6 @@ export interface Command {
   run(parsed: Arguments, context: CliContext): Promise<number>
 }
 
-/** A command line after parsing. */
 export interface Arguments {
   operands: string[]
   /** The arguments after a bare `--`, untouched; undefined when there was none. */
@@ -61,23 +56,19 @@ export interface Arguments {
   text(flag: string): string | undefined
   /** The values of a flag that may be repeated. */
   all(flag: string): string[]
-  /** `has` tells whether the command has such a flag at all. */
+  /** Whether the command defines this flag, given or not. */
   has(flag: string): boolean
   set(flag: string): boolean
   /** A whole number within bounds, or undefined when the flag is not given. */
   count(flag: string, bounds: { min: number; max: number }): number | undefined
 }
 
-/** The environment in which a command runs. */
 export interface CliContext {
   /** The repository this command belongs to, or the npm package, which holds its image/ and kernel-config/. */
   root: string
-  /**
-   * `out` says where finished images go: `ORLOP_OUT`, else `out/` in the repository, or where an installed `orlop` is
-   * called.
-   */
+  /** The folder for images: `ORLOP_OUT`, else `out/` in the repository, or in the current folder if installed. */
   out: string
-  /** Answers, for people and pipes. Everything else (progress, notes) goes to stderr. */
+  /** Prints a result to stdout. Progress and notes go to stderr. */
   print(line: string): void
   progress: Progress
   /** Aborted by the first SIGINT or SIGTERM; the second one ends the process at once. */
@@ -89,7 +80,6 @@ export interface CliContext {
 /** The command line itself is wrong, as opposed to the work it asks for: exit status 2. */
 export class UsageError extends UserError {}
 
-/** Flags that every command has. */
 export const COMMON_FLAGS: Record<string, Flag> = {
   help: { type: 'boolean', short: 'h', help: 'show this help' },
   quiet: { type: 'boolean', short: 'q', help: 'print only results and errors, no progress' },

@@ -1,6 +1,5 @@
 import { COMMON_FLAGS, type Command, type Flag } from './command.ts'
 
-/** The shells for which there is a script. */
 export const SHELLS = ['bash', 'zsh', 'fish'] as const
 export type Shell = (typeof SHELLS)[number]
 

@@ -40,10 +40,9 @@ const SYNONYMS = new Map(
 
 const screen = new TickingScreen()
 
-/** `call` is how this command is called, as the launcher found it. */
+/** How the user calls `orlop`, according to the launcher. */
 const call = process.env.ORLOP_COMMAND || IN_CHECKOUT
 
-/** Runs one `orlop` command line and gives its exit status. */
 async function main(words: string[]): Promise<number> {
   // pnpm passes on the `--` of `pnpm run orlop -- status`, which npm removes.
   const [name, ...rest] = words[0] === '--' ? words.slice(1) : words

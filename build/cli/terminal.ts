@@ -1,6 +1,6 @@
 import type { Progress, Task } from '#lib/progress.ts'
 
-/** `Screen` says where progress is written: process.stderr or a test's collector. */
+/** Where progress is written: stderr, or a collector in tests. */
 export interface Screen {
   write(text: string): void
   isTTY?: boolean | undefined
@@ -13,7 +13,6 @@ export interface Screen {
 export interface Frame {
   before: string
   after: string
-  /** The reading of the clock now. */
   elapsedMs: number
   everyMs: number
 }

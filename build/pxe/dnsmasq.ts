@@ -1,4 +1,3 @@
-/** A network interface of this host and its IPv4 configuration. */
 export interface Card {
   name: string
   address: string

@@ -6,7 +6,7 @@ import { View } from '../../daemons/cloudinit/cloudconfig/view.ts'
 import { settingIn, whyNotPassed } from './kernel.ts'
 import { Warnings } from './warnings.ts'
 
-/** `Boot` says how machines start: from memory, from memory to install themselves, or from their disk. */
+/** `diskless` runs from memory, `install` boots into memory and installs itself, `disk` boots from the disk. */
 export type Boot = 'diskless' | 'install' | 'disk'
 
 /** An entry of `machines.yml`, for one machine or for all remaining ones. */
@@ -17,7 +17,7 @@ export interface Profile {
   uuid: string | undefined
   hostname: string | undefined
   boot: Boot
-  /** `disk` says where `install` goes: a path below /dev, or `smallest`. */
+  /** The target of `install`: a path below /dev, or `smallest`. */
   disk: string | undefined
   /** Relative to the file. */
   userData: string | undefined
@@ -61,13 +61,13 @@ export const PLAIN: Profile = {
   line: 0,
 }
 
-/** A hardware address as the server writes it; undefined when it is none. */
+/** Normalizes a MAC address to the form `52-54-00-12-34-56`; undefined if it is invalid. */
 export function readMac(text: string): string | undefined {
   const digits = text.toLowerCase().replaceAll(/[^0-9a-f]/g, '')
   return MAC.test(text) && digits.length === 12 ? digits.replaceAll(/..(?!$)/g, '$&-') : undefined
 }
 
-/** The UUID that a firmware gives its machine; undefined when it is none. */
+/** Normalizes a firmware UUID to lower case; undefined if it is invalid. */
 export function readUuid(text: string): string | undefined {
   const small = text.toLowerCase()
   return UUID.test(small) ? small : undefined

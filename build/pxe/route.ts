@@ -1,7 +1,6 @@
 import { methodNotAllowed, notFound, type Reply, textError } from '#lib/http/reply.ts'
 import { type Caller, readMac, readUuid } from './machines.ts'
 
-/** A parsed request to the boot server. */
 export type Asked =
   | { kind: 'first' }
   | { kind: 'script' | 'user-data' | 'installed'; caller: Caller }

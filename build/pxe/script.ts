@@ -2,7 +2,7 @@ import type { Caller, Profile } from './machines.ts'
 
 /** The inputs of a script apart from the machine's profile. */
 export interface Place {
-  /** `base` says where the machine reaches this server, without a slash at its end. */
+  /** The URL at which the machine reaches this server, without a trailing slash. */
   base: string
   /** The name of the image, such as `orlop-0.1.0`. */
   image: string
@@ -59,7 +59,7 @@ function kernelScript(profile: Profile, caller: Caller, { base, image }: Place):
   )
 }
 
-/** `configuration` says where the machine, or the system that it installs, gets its configuration. */
+/** The kernel arguments that lead the machine, or the system that it installs, to its user-data. */
 function configuration({ boot, disk, userData }: Profile, caller: Caller, base: string): string[] {
   const query = queryOf(caller)
   const url = `${base}/user-data?${query}`

@@ -12,24 +12,21 @@ const UNPACKED = 'unpacked'
 const BLOBS = 'blobs'
 const BLOCK_BYTES = 512
 
-/** The contents of a cache. */
 export interface Survey {
   entries: Entry[]
   /** The path of each blob, by inode. */
   blobs: Map<number, string>
 }
 
-/** The bound and the rules of one prune. */
 export interface PruneRequest {
   bytesMax: number
   keepsDownloads?: boolean
   /** Files that name entries which must stay, in addition to those that the cache knows. */
   holders: readonly string[]
-  /** Only tells what would be removed. */
+  /** Reports what would be removed, and removes nothing. */
   isDryRun?: boolean
 }
 
-/** The result of a prune. */
 export interface Pruned {
   /** The number of entries that were removed, and how many of them were downloads. */
   removed: number

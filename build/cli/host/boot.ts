@@ -4,16 +4,16 @@ import { BOOT_TIMEOUT_MS, type Machine } from '../../vm/machine/host/machine.ts'
 import type { Boot, Marker } from '../../vm/machine/transcript.ts'
 import type { CliContext } from '../command.ts'
 
-/** A machine that people start gets longer than one in a test: their host may be slow and they can wait. */
-const PATIENCE_MS = 2 * BOOT_TIMEOUT_MS
-/** Machines that boot beside each other share the processors of the host. */
-const PATIENCE_OF_ONE_MORE_MS = BOOT_TIMEOUT_MS / 2
+/** Twice the timeout of tests, because the user's host may be slow. */
+const TIMEOUT_MS = 2 * BOOT_TIMEOUT_MS
+/** Added for each other machine that boots at the same time, since they share the host's processors. */
+const TIMEOUT_PER_OTHER_MS = BOOT_TIMEOUT_MS / 2
 
 /**
  * Reports the progress of a machine's boot, until it is complete.
  *
  * @param beside how many others boot at the same time
- * @throws UserError when it fails, takes too long, or somebody does not want to wait; the machine is left as it is
+ * @throws UserError when it fails, takes too long, or is interrupted; the machine is left as it is
  */
 export async function watchBoot(machine: Machine, beside: number, context: CliContext): Promise<Boot> {
   const { name } = machine
@@ -23,7 +23,7 @@ export async function watchBoot(machine: Machine, beside: number, context: CliCo
     if (line) context.progress.note(`  ${name}: ${line}`)
   })
   try {
-    const timeoutMs = PATIENCE_MS + beside * PATIENCE_OF_ONE_MORE_MS
+    const timeoutMs = TIMEOUT_MS + beside * TIMEOUT_PER_OTHER_MS
     return await unlessAborted(machine.waitBoot({ timeoutMs }), context.signal)
   } catch (error) {
     if (context.signal.aborted) throw leftBooting(name, 'stopped waiting')

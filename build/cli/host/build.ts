@@ -10,21 +10,18 @@ import { type Arguments, type CliContext, type Command, type Flag, UsageError } 
 import { formatBytes } from '../terminal.ts'
 import { findPassphrases, KEY_FLAGS } from './operator.ts'
 
-/** The flag of all commands that build an image. */
 export const VERSION_FLAG = {
   type: 'string',
   value: 'X.Y.Z',
   help: 'version of the image (default: from package.json)',
 } as const
 
-/** The flag of commands that build one of several images. */
 export const VARIANT_FLAG = {
   type: 'string',
   value: 'NAME',
   help: 'build image/variants/NAME.json (default: the full image)',
 } as const
 
-/** The flags of commands that build bootable files. */
 export const OWNER_FLAGS: Record<string, Flag> = {
   'secure-boot': {
     type: 'string',
@@ -50,7 +47,6 @@ export async function ownerOf(parsed: Arguments): Promise<Owner | undefined> {
   return folder === undefined ? undefined : await readOwner(resolve(folder), await findPassphrases(parsed))
 }
 
-/** `orlop build`. */
 export const buildCommand: Command = {
   name: 'build',
   summary: 'build the image',

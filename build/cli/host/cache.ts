@@ -10,7 +10,6 @@ import type { Arguments, CliContext, Command } from '../command.ts'
 import { formatBytes } from '../terminal.ts'
 import { machineNames, machinesFolder } from './machines.ts'
 
-/** `orlop cache`. */
 export const cacheCommand: Command = {
   name: 'cache',
   summary: 'show the size of the cache, or free space in it',

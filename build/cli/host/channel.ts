@@ -8,7 +8,7 @@ import { describeWaves, parseWaves } from '../../release/waves.ts'
 import { type Arguments, asUsage, type CliContext, type Command, type Flag, UsageError } from '../command.ts'
 import { KEY_FLAGS, OUT_FLAG, openPublisher, PUBLISH_FLAGS } from './operator.ts'
 
-/** `OFFER_FLAGS` says which machines of a channel may take a release, and when. */
+/** Which machines of a channel may install a release, and when. */
 export const OFFER_FLAGS: Record<string, Flag> = {
   waves: {
     type: 'string',
@@ -40,7 +40,6 @@ const VERSIONS_FLAG: Omit<Flag, 'help'> = {
 /** The flags that change a channel. */
 const EDITS = ['new', 'add', 'remove', 'revoke', 'version', 'min-rollback-index', ...Object.keys(OFFER_FLAGS)]
 
-/** `orlop channel`. */
 export const channelCommand: Command = {
   name: 'channel',
   summary: 'choose which releases a channel offers and when, and sign it',

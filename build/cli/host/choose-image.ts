@@ -4,7 +4,6 @@ import { buildImage } from '../../host/image.ts'
 import type { DiskFormat } from '../../vm/machine/arguments.ts'
 import { type Arguments, type CliContext, UsageError } from '../command.ts'
 
-/** The image that new machines start from. */
 export interface ChosenImage {
   disk: { base: string; format: DiskFormat }
   /** Images of the same system: a machine that began from any of them needs no new disk. */

@@ -7,7 +7,6 @@ import { FILES } from '../../vm/machine/arguments.ts'
 import type { CliContext, Command } from '../command.ts'
 import { lookUp, type NamedMachine, namedMachine, notRunning, openMachine } from './machines.ts'
 
-/** `orlop console`. */
 export const consoleCommand: Command = {
   name: 'console',
   summary: 'attach to the serial console of a machine',

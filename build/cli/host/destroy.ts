@@ -6,7 +6,6 @@ import type { CliContext, Command } from '../command.ts'
 import { homeFolder, lookUp, machineNames, type NamedMachine, stopShared } from './machines.ts'
 import { existingMachines, NAMES_MAX } from './power.ts'
 
-/** `orlop destroy`. */
 export const destroyCommand: Command = {
   name: 'destroy',
   summary: 'power machines off and delete them with their disks',

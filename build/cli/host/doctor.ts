@@ -22,7 +22,6 @@ const CACHE_BYTES = 1.8e9
 const IMAGE_BYTES = 0.3e9
 const MACHINE_BYTES = 0.2e9
 
-/** `orlop doctor`. */
 export const doctorCommand: Command = {
   name: 'doctor',
   summary: 'check whether this host can build and run machines, and say how to fix each problem',
@@ -74,7 +73,7 @@ function failure(name: string, error: unknown): Check {
   }
 }
 
-/** Machines that run have their memory and ports already. */
+/** Only stopped machines still need memory and ports. */
 async function stoppedMembers(cluster: Cluster): Promise<Member[]> {
   const members = cluster.members()
   const found = await Promise.all(members.map(({ name }) => lookUp(machineCalled(name).folder)))

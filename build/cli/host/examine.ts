@@ -9,13 +9,12 @@ import { formatBytes } from '../terminal.ts'
 
 const JSON_FLAG: Record<string, Flag> = { json: { type: 'boolean', help: 'print the result as JSON' } }
 
-/** The tools that look into images are those that make them. */
+/** Images are inspected with the same tools that build them. */
 async function openTools(context: CliContext): Promise<Tools> {
   const { progress, signal } = context
   return await openLockedTools(context.root, { cache: await Cache.open(), progress, signal })
 }
 
-/** `orlop inspect`. */
 export const inspectCommand: Command = {
   name: 'inspect',
   summary: 'show the partitions and slots of an image',
@@ -55,7 +54,6 @@ function infoLines(info: DiskInfo): string[] {
   return [...lines, ...info.warnings.map(warning => `warning: ${warning}`)]
 }
 
-/** `orlop verify`. */
 export const verifyCommand: Command = {
   name: 'verify',
   summary: 'recompute every hash and check every file system of an image',
@@ -76,7 +74,6 @@ export const verifyCommand: Command = {
   },
 }
 
-/** `orlop diff`. */
 export const diffCommand: Command = {
   name: 'diff',
   summary: 'show what differs between two images',

@@ -4,7 +4,6 @@ import type { Machine } from '../../vm/machine/host/machine.ts'
 import type { Arguments, CliContext } from '../command.ts'
 import { lookUp, machineCalled, machineNames, openMachine } from './machines.ts'
 
-/** A running machine whose extensions are to change. */
 export interface Target {
   machine: Machine
   guest: Guest
@@ -20,11 +19,10 @@ export interface Outcome {
   error?: string
 }
 
-/** A change of the extensions of several machines. */
 export interface Job {
   /** The programs and modules that each extension needs, by its name. */
   needs: ReadonlyMap<string, readonly string[]>
-  /** Runs once, if any machine is fit. */
+  /** Runs once, if at least one machine can take the extensions. */
   prepare?(targets: readonly Target[]): Promise<void>
   /** Returns the names of the extensions that it changed. */
   change(target: Target): Promise<string[]>

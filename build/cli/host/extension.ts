@@ -21,7 +21,6 @@ import { findPassphrases, KEY_FLAGS, keyFolders } from './operator.ts'
 
 const UNDONE = 'skipped, because package scripts do not run'
 
-/** `orlop extension`. */
 export const extensionCommand: Command = {
   name: 'extension',
   summary: 'install, remove or build extensions, which add Debian packages to machines',

@@ -5,10 +5,10 @@ import { type Connect, TunnelTransport } from '../../vm/machine/host/tunnel.ts'
 import type { CliContext } from '../command.ts'
 import { lookUp, type NamedMachine, openTools } from './machines.ts'
 
-/** Members of a new cluster wait for one another, the last of which may just have booted. */
+/** Members of a new cluster wait for one another, and the last one may only just have booted. */
 const HEALTHY_MS = 180_000
 const PAUSE_MS = 1000
-/** A member that hangs holds up one round for `MEMBER_MS`. */
+/** The longest that a hanging member can delay one round of checks. */
 const MEMBER_MS = 10_000
 const LOCAL_ETCD = 'http://127.0.0.1:2379'
 

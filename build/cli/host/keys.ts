@@ -23,7 +23,6 @@ const KEYS = { min: 1, max: 16 }
 /** The actions that write a new root document. */
 const NEW_ROOT = ['init', 'add', 'rotate', 'revoke', 'renew']
 
-/** `orlop keys`. */
 export const keysCommand: Command = {
   name: 'keys',
   summary: 'create, list and rotate the keys that sign releases',
@@ -91,7 +90,7 @@ type Action = (words: string[], parsed: Arguments, context: CliContext) => Promi
 
 const ACTIONS: Readonly<Record<string, Action>> = {
   async show(words, parsed, context) {
-    expectWords(words, 0, 'show')
+    expectNoOperands(words, 'show')
     const { folder } = keyFolders(parsed)
     const development = join(folder, FOLDERS.development)
     const keyring = (await openOwn(parsed)) ?? (await Keyring.read(development))
@@ -101,7 +100,7 @@ const ACTIONS: Readonly<Record<string, Action>> = {
   },
 
   async init(words, parsed, context) {
-    expectWords(words, 0, 'init')
+    expectNoOperands(words, 'init')
     const { folder } = keyFolders(parsed)
     const rootKeys = parsed.count('root-keys', KEYS)!
     const threshold = parsed.count('threshold', KEYS) ?? Math.min(2, rootKeys)
@@ -164,12 +163,12 @@ const ACTIONS: Readonly<Record<string, Action>> = {
   },
 
   async renew(words, parsed, context) {
-    expectWords(words, 0, 'renew')
+    expectNoOperands(words, 'renew')
     await change({}, parsed, context)
   },
 
   async sign(words, parsed, context) {
-    expectWords(words, 0, 'sign')
+    expectNoOperands(words, 'sign')
     const keyring = await demandOwn(parsed)
     const draft = await readDraft(keyring.folder)
     if (draft !== undefined) {
@@ -264,6 +263,6 @@ function isRole(word: string): word is RoleName {
   return (ROLE_NAMES as readonly string[]).includes(word)
 }
 
-function expectWords(words: readonly string[], count: number, action: string): void {
-  if (words.length !== count) throw new UsageError(`keys ${action} takes no arguments`)
+function expectNoOperands(words: readonly string[], action: string): void {
+  if (words.length > 0) throw new UsageError(`keys ${action} takes no arguments`)
 }

@@ -7,7 +7,6 @@ import { ignoredFiles, LOCK, refreshLock } from '../../deb/host/repository.ts'
 import { ownFolder } from '../../host/data.ts'
 import type { Command } from '../command.ts'
 
-/** `orlop lock`. */
 export const lockCommand: Command = {
   name: 'lock',
   summary: 'update the locked versions of the Debian packages in the image',

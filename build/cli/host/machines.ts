@@ -15,7 +15,6 @@ import type { Arguments, CliContext } from '../command.ts'
 
 type Environment = Readonly<Record<string, string | undefined>>
 
-/** A machine by its name, and where it is kept. */
 export interface NamedMachine {
   name: string
   folder: string
@@ -27,9 +26,7 @@ export function homeFolder(environment: Environment = process.env): string {
   return environment.ORLOP_HOME || join(state, 'orlop')
 }
 
-/**
- * The config that is taken when none is named: in `ORLOP_HOME`, else `XDG_CONFIG_HOME/orlop`, else `~/.config/orlop`.
- */
+/** The default config: in `ORLOP_HOME`, else `XDG_CONFIG_HOME/orlop`, else `~/.config/orlop`. */
 export function configPath(environment: Environment = process.env): string {
   const home = environment.ORLOP_HOME
   const folder = home || join(environment.XDG_CONFIG_HOME || join(homedir(), '.config'), 'orlop')
@@ -41,7 +38,6 @@ export function machinesFolder(environment: Environment = process.env): string {
   return join(homeFolder(environment), 'machines')
 }
 
-/** The flag by which a command takes another config. */
 export const CONFIG_FLAG = {
   type: 'string',
   value: 'FILE',
@@ -61,7 +57,7 @@ export async function openCluster(parsed: Arguments, context: CliContext): Promi
   return cluster
 }
 
-/** A machine by its name. */
+/** Returns the folder of a machine, which need not exist. @throws UserError if the name is invalid */
 export function machineCalled(name: string): NamedMachine {
   return { name: checkMachineName(name), folder: join(machinesFolder(), name) }
 }

@@ -7,7 +7,6 @@ import { homeFolder } from './machines.ts'
 const OPERANDS_MAX = 50
 const ACTIONS = ['status', 'partition', 'cut', 'slow', 'heal'] as const
 
-/** `orlop network`. */
 export const networkCommand: Command = {
   name: 'network',
   summary: 'show the network between the machines, or inject faults into it',

@@ -11,7 +11,6 @@ import type { Arguments, CliContext, Flag } from '../command.ts'
 /** The warning comes early because root keys that are stored elsewhere take time to fetch. */
 const WARN_DAYS = 90
 
-/** Flags of all commands that sign. */
 export const KEY_FLAGS: Record<string, Flag> = {
   keys: {
     type: 'string',
@@ -31,14 +30,12 @@ export const KEY_FLAGS: Record<string, Flag> = {
   },
 }
 
-/** The flag for the folder that machines and web servers get. */
 export const OUT_FLAG: Flag = {
   type: 'string',
   value: 'DIR',
   help: 'release folder (default: out/releases)',
 }
 
-/** Flags of the commands that sign channels. */
 export const PUBLISH_FLAGS: Record<string, Flag> = {
   publish: {
     type: 'string',

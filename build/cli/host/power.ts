@@ -57,7 +57,7 @@ async function withMachine(
   await act(machine)
 }
 
-/** Does something with each machine that is named, at the same time, or with all. */
+/** Runs `act` concurrently on the named machines, or on all. */
 async function withEach(parsed: Arguments, act: (named: NamedMachine) => Promise<void>): Promise<number> {
   const results = await Promise.allSettled((await existingMachines(parsed)).map(act))
   const failed = results.find(result => result.status === 'rejected')
@@ -80,7 +80,6 @@ async function halt(named: NamedMachine, force: boolean, context: CliContext): P
   })
 }
 
-/** `orlop halt`. */
 export const haltCommand: Command = {
   name: 'halt',
   summary: 'shut machines down and keep their disks',
@@ -99,7 +98,6 @@ export const haltCommand: Command = {
   },
 }
 
-/** `orlop suspend`. */
 export const suspendCommand: Command = {
   name: 'suspend',
   summary: 'pause machines and keep their state',
@@ -130,7 +128,6 @@ export const suspendCommand: Command = {
   },
 }
 
-/** `orlop resume`. */
 export const resumeCommand: Command = {
   name: 'resume',
   summary: 'resume suspended machines',

@@ -19,12 +19,11 @@ import type { Arguments, CliContext, Command } from '../command.ts'
 import { machineCalled, openMachine } from './machines.ts'
 import { releasesFolder } from './operator.ts'
 
-/** `PLACE` holds the release on the machine during installation. The agent cannot see the temporary folders. */
+/** Where the release lies on the machine during installation. The agent cannot see the temporary folders. */
 const PLACE = '/home/core/.orlop-release'
 const INSTALL_MS_MAX = 3_600_000
 const CONF_FILES = ['/etc/coreos/update.conf', '/usr/share/coreos/update.conf']
 
-/** `orlop push`. */
 export const pushCommand: Command = {
   name: 'push',
   summary: 'copy a release to a machine and install it',
@@ -107,7 +106,6 @@ async function chooseVersion(source: string, parsed: Arguments): Promise<string>
   )
 }
 
-/** The system that a machine runs. */
 interface Running {
   version: string | undefined
   rootHash: string | undefined
@@ -134,7 +132,7 @@ async function askRestart(ssh: Ssh): Promise<Restart> {
   return restartOf(lines.slice(CONF_FILES.length).join('\n'), files)
 }
 
-/** The agent's last status, and its last word. */
+/** The agent's final status, and the last line that it printed. */
 interface Ended {
   status: UpdateStatus
   reason: string | undefined

@@ -20,7 +20,6 @@ const HOST_NAME = /^[a-z0-9][a-z0-9.-]*$/i
 const KERNEL = '.vmlinuz'
 const DNSMASQ_HINT = 'use one that machines can reach: --listen 10.0.0.2:8080 --dnsmasq'
 
-/** `orlop pxe`. */
 export const pxeCommand: Command = {
   name: 'pxe',
   summary: 'run an iPXE boot server for machines that boot from the network',
@@ -132,7 +131,7 @@ async function serve(
   await server.close()
 }
 
-/** The files that machines fetch: of a version that is there, or of this checkout, made when they are not. */
+/** Returns the files to serve: those of the `--image` version, which must exist, or else a build of this checkout. */
 async function filesOf(parsed: Arguments, context: CliContext): Promise<string[]> {
   const { root, out, progress, signal } = context
   const [version, variant] = [parsed.text('image'), parsed.text('variant')]

@@ -28,7 +28,6 @@ import { KEY_FLAGS, keyFolders, OUT_FLAG, openPublisher, PUBLISH_FLAGS } from '.
 const TRIALS_KEPT = 3
 const INDEX_MAX = 1_000_000
 
-/** `orlop release`. */
 export const releaseCommand: Command = {
   name: 'release',
   summary: 'build a release that machines can update to, and offer it in a channel',

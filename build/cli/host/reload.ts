@@ -3,7 +3,6 @@ import { machineNames } from './machines.ts'
 import { haltCommand, NAMES_MAX } from './power.ts'
 import { besideJson, checkStart, upCommand } from './up.ts'
 
-/** `orlop reload`. */
 export const reloadCommand: Command = {
   name: 'reload',
   summary: 'restart machines with the current config and user-data',

@@ -2,7 +2,6 @@ import { runServe } from '../../../update-engine/server/host/run.ts'
 import { SERVE_FLAGS, SERVE_TASKS, ServeUsageError } from '../../../update-engine/server/options.ts'
 import { type Command, UsageError } from '../command.ts'
 
-/** `orlop serve`. */
 export const serveCommand: Command = {
   name: 'serve',
   summary: 'run an update server, which controls roll-outs and shows them on a web page',

@@ -5,7 +5,6 @@ import type { Command } from '../command.ts'
 import { lookUp, notRunning } from './machines.ts'
 import { existingMachines, NAMES_MAX } from './power.ts'
 
-/** `orlop ssh-config`. */
 export const sshConfigCommand: Command = {
   name: 'ssh-config',
   summary: 'print an SSH configuration for your own ssh, scp, rsync or editor',

@@ -8,7 +8,6 @@ import { splitSshWords } from '../../vm/machine/ssh-arguments.ts'
 import type { Command } from '../command.ts'
 import { lookUp, namedMachine, notRunning, openTools } from './machines.ts'
 
-/** `orlop ssh`. */
 export const sshCommand: Command = {
   name: 'ssh',
   summary: 'open a shell or run a command on a machine over SSH',

@@ -8,7 +8,6 @@ import type { Command } from '../command.ts'
 import { lookUp, machineCalled, machineNames, type NamedMachine, notRunning } from './machines.ts'
 import { NAMES_MAX } from './power.ts'
 
-/** The status that is reported for a machine. */
 export interface MachineStatus {
   name: string
   /** `failed` means that its health checks failed. */
@@ -30,7 +29,6 @@ export interface MachineStatus {
 /** A machine that runs answers at once. */
 const ANSWER_TIMEOUT_MS = 2000
 
-/** `orlop status`. */
 export const statusCommand: Command = {
   name: 'status',
   summary: 'list your machines and their state',
@@ -102,7 +100,7 @@ async function runState(folder: string): Promise<string> {
   }
 }
 
-/** Lines of a table with a head. */
+/** Formats the machines as a table with a header line. */
 export function table(all: readonly MachineStatus[]): string[] {
   const rows = [
     ['NAME', 'STATE', 'ADDRESS', 'SLOT', 'VERSION', 'FIRMWARE', 'MEMORY', 'CPUS', 'SSH'],

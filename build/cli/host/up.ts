@@ -23,7 +23,6 @@ import { machineStatus } from './status.ts'
 /** The flags that take effect when a machine starts. */
 const START_FLAGS = ['user-data', 'memory', 'cpus', 'firmware', 'disk', 'nic', 'version', 'image']
 
-/** `orlop up`. */
 export const upCommand: Command = {
   name: 'up',
   summary: 'build the image if needed, and start the cluster or the named machines',

@@ -24,7 +24,6 @@ const FORMAT_NAMES: Readonly<Record<Format, string>> = {
   unknown: 'of an unknown format',
 }
 
-/** The verdict on one file. */
 interface Verdict {
   file: string
   format: Format
@@ -33,7 +32,6 @@ interface Verdict {
   notes: Finding[]
 }
 
-/** `orlop validate`. */
 export const validateCommand: Command = {
   name: 'validate',
   summary: 'check user-data as a machine does: cloud-config, Ignition, Butane or a script',

@@ -12,7 +12,6 @@ const COMMIT = /^[0-9a-f]{40,64}(-modified)?$/
 const GIT_TIMEOUT_MS = 5000
 const SHORT_LENGTH = 12
 
-/** `orlop version`. */
 export const versionCommand: Command = {
   name: 'version',
   summary: 'print the version of Orlop and its commit',

@@ -4,7 +4,6 @@ import { writeOutput } from '../../fs/host/output.ts'
 import type { Content, TreeEntry } from '../../rootfs/entry.ts'
 import { writeTar } from '../../rootfs/host/tar.ts'
 
-/** A file of an archive. */
 export interface ArchiveFile {
   name: string
   content: Content

@@ -17,22 +17,18 @@ import { withWorkFolder } from './work.ts'
 /** The label by which GRUB and orlop-install find the medium. */
 const LABEL = 'ORLOP'
 const EFI_BYTES = 8 << 20
-/** Drives for discs read ahead, and some report an error at the very end. */
+/** Padding after the data: optical drives read ahead, and some report an error at the very end. */
 const BEHIND_BYTES = 300 * 1024
 const BIOS_IMAGE = 'boot/grub/bios.img'
 const UEFI_IMAGE = 'boot/grub/uefi.img'
 
-/** Parts of a medium. */
 export interface IsoParts extends NetbootParts {
   raw: string
   /** `image/boot/disc.cfg`, where VERSION and SIZE are filled in. */
   menu: string
 }
 
-/**
- * Writes a medium that is a disc and a stick at once. It starts a machine from memory, by the files of a start over the
- * network, and has what the machine needs to put its system on a disk.
- */
+/** Writes a hybrid image for CDs and USB sticks. It boots like a network boot, and holds the installer's data. */
 export async function writeIso(out: string, parts: IsoParts, context: BuildContext): Promise<void> {
   await withWorkFolder(context, async folder => {
     const files = await makeFiles(parts, folder, context)

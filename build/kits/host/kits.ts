@@ -12,30 +12,25 @@ import { writeNetbootInitrd, writeNetbootKernel } from './netboot.ts'
 import { OVA_VERSION, writeOva } from './ova.ts'
 import { VAGRANT_FILES, VAGRANT_TEMPLATES, writeVagrant } from './vagrant.ts'
 
-/** Parts that kits are made of. */
 export interface KitParts {
   /** The repository, whose `image/vagrant` is used. */
   root: string
-  /** Folder of the finished files. */
   out: string
   /** The name of the image, such as `orlop-0.1.0`. */
   name: string
   /** A hash of all inputs that determine the raw image's bytes. */
   key: string
-  /** Path of the raw image. */
   raw: string
   /** Contents of its first slot. */
   slot: SlotContent
   /** The timestamp of all files, in seconds since the epoch. */
   time: number
-  /** `boxUrl` says where Vagrant will fetch the boxes; by default from the folder they are made in. */
+  /** Where Vagrant will fetch the boxes; by default from the folder they are built in. */
   boxUrl: string | undefined
 }
 
-/** Paths of the files of a kit. */
 export type KitFiles = Partial<Record<Kit, string[]>>
 
-/** `Recipe` says how a kit is made. */
 interface Recipe {
   /** Raise it when the same parts give other files. */
   version: number

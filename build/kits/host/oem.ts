@@ -9,7 +9,6 @@ import { makeExt4, putExt4File } from '../../fs/ext4.ts'
 import { readExactly } from '../../fs/host/sparse.ts'
 import type { BuildContext } from '../../host/parts.ts'
 
-/** A file for the OEM partition. */
 export interface OemFile {
   /** Below the partition's top, with one folder at most. */
   path: string

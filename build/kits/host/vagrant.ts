@@ -12,7 +12,6 @@ import { replaceOem } from './oem.ts'
 import { makeAppliance } from './ova.ts'
 import { growDisk, withWorkFolder } from './work.ts'
 
-/** The inputs of the Vagrant boxes. */
 export interface VagrantParts {
   /** The folder that becomes the project. */
   folder: string
@@ -21,7 +20,7 @@ export interface VagrantParts {
   version: string
   raw: string
   time: number
-  /** `url` says where the boxes will be fetched from; by default that folder. */
+  /** Where Vagrant will fetch the boxes; by default from `folder`. */
   url: string | undefined
 }
 

@@ -1,9 +1,7 @@
 /** The files that Vagrant reads beside a disk: the description of a box, and the catalogue of several. Pure. */
 
-/** A provider that there is a box for. */
 export type Provider = 'virtualbox' | 'libvirt'
 
-/** A finished box. */
 export interface Box {
   provider: Provider
   /** An absolute URL, because Vagrant resolves a relative one against the working directory. */
@@ -37,10 +35,7 @@ export function encodeCatalogue(version: string, boxes: readonly Box[]): string 
   return `${JSON.stringify({ name: 'orlop', description, versions: [{ version, providers }] }, null, 2)}\n`
 }
 
-/**
- * The address that VirtualBox gives the first card of each machine, each in a network of its own. It follows from the
- * image.
- */
+/** The MAC address of each machine's first card, derived from the image. Each is on its own NAT network. */
 export function baseMac(sha256: string): string {
   return `${VIRTUALBOX_MAC}${sha256.slice(0, 6)}`.toUpperCase()
 }

@@ -3,7 +3,6 @@
  * Format 1.1). Pure.
  */
 
-/** The inputs of an OVF description. */
 export interface Appliance {
   /** The machine name that the import suggests. */
   name: string
@@ -17,7 +16,7 @@ export interface Appliance {
   }
 }
 
-/** One piece of hardware by the names of CIM, in the order of the alphabet, which the schema wants. */
+/** One device as CIM properties, in the alphabetical order that the schema requires. */
 type Item = readonly (readonly [name: string, value: string | number])[]
 
 /**

@@ -20,7 +20,7 @@ export interface Filling {
   error(place: Place, message: string, hint: string): UserError
 }
 
-/** A range of the marked text that is written anew for each machine. */
+/** A range of the marked text that is rewritten for each machine. */
 export interface Slot {
   start: number
   end: number

@@ -8,14 +8,13 @@ import { type Caller, PLAIN, type Profile, parseMachines } from '../machines.ts'
 import { Template } from '../template.ts'
 import { Warnings } from '../warnings.ts'
 
-/** The boot server's configuration of machines. */
 export interface Machines {
   profiles: readonly Profile[]
   /** The configuration of a machine; undefined when its profile has none. */
   userData(profile: Profile, caller: Caller): string | undefined
 }
 
-/** An address for trying the user-data of profiles that are for no certain machine. */
+/** A stand-in address for checking the user-data of profiles without a `mac`. */
 const SOME_MAC = '52-54-00-00-00-01'
 /** The user-data of all machines together, since each one's is checked at the start: 100 KiB for 10,000 machines. */
 const TOTAL_MIB_MAX = 1024

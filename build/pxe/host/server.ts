@@ -14,7 +14,6 @@ import { firstScript, machineScript } from '../script.ts'
 import type { Installed } from './installed.ts'
 import type { Machines } from './read.ts'
 
-/** The options of a boot server. */
 export interface BootOptions {
   host: string
   port: number
@@ -30,7 +29,6 @@ export interface BootOptions {
   log(line: string): void
 }
 
-/** A server that runs. */
 export interface BootServer {
   /** Without a slash at its end. */
   url: string

@@ -4,12 +4,8 @@ import { integerOfWord, isNullWord, truthOfWord } from '#lib/text/scalar.ts'
 import { readYamlSettings, type YamlValue } from '#lib/text/yaml-values.ts'
 import { Expression, notPlain, parseRuby, TOKEN_BLOCK } from './ruby.ts'
 
-/**
- * `ClusterConfig` describes a cluster on this host. The names are those of coreos-vagrant's config.rb, without their
- * `$`.
- */
+/** The settings of a local cluster. They are named after the variables of coreos-vagrant's config.rb. */
 export interface ClusterConfig {
-  /** `numInstances` is the number of machines. */
   numInstances: number
   /** They are called PREFIX-01, PREFIX-02, … */
   instanceNamePrefix: string
@@ -27,7 +23,6 @@ export interface ClusterConfig {
   userData: string | undefined
 }
 
-/** The default settings of a cluster. */
 export const DEFAULT_CONFIG: ClusterConfig = {
   numInstances: 3,
   instanceNamePrefix: 'core',
@@ -39,17 +34,16 @@ export const DEFAULT_CONFIG: ClusterConfig = {
   userData: undefined,
 }
 
-/** Addresses of the network end with 101 and more; what is below is left to services of the host. */
+/** Machines get the addresses from .101 on. Lower ones are reserved for services of the host. */
 export const INSTANCES_MAX = 50
 const MEMORY_MIB_MIN = 256
 const MEMORY_MIB_MAX = 1024 * 1024
 const CPUS_MAX = 64
 const PORT_MAX = 65_535
-/** The size limit of a config. */
 export const CONFIG_BYTES_MAX = 64 * 1024
-/** A line that only Ruby has. */
+/** Tells a config.rb from YAML: only Ruby has lines that begin with `$` or `=begin`. */
 const RUBY = /^(?:[ \t]*\$|=begin\b)/m
-/** A name and `-50` still have to be a machine's name. */
+/** Short enough that PREFIX-50 is still a valid machine name. */
 const PREFIX = /^[a-z][a-z0-9-]{0,27}$/
 const CHANNEL = /^[a-z][a-z0-9-]{0,31}$/i
 /** Names that older files use. */
@@ -77,7 +71,6 @@ const MEANINGLESS: Readonly<Record<string, string>> = {
   [TOKEN_BLOCK]: 'the discovery service is built in',
 }
 
-/** A value of the file, and where it is. */
 export interface Setting {
   name: string
   value: unknown
@@ -161,7 +154,6 @@ function apply(
   }
 }
 
-/** The options there are. */
 export const OPTIONS: readonly string[] = [
   'num_instances',
   'instance_name_prefix',

@@ -1,7 +1,6 @@
 import { createHash } from 'node:crypto'
 import type { ClusterConfig } from './config.ts'
 
-/** One machine of a cluster, by its number. */
 export interface Member {
   /** From 1 on. */
   number: number
@@ -16,7 +15,6 @@ export interface Member {
 
 /** The network between the machines, that of coreos-vagrant. */
 export const NETWORK = '172.17.8'
-/** Bits of its netmask. */
 export const PREFIX_BITS = 24
 /** The address at which the host serves DNS and NTP. */
 export const HOST_ADDRESS = `${NETWORK}.1`

@@ -2,7 +2,6 @@ import type { Accelerator } from './host/accelerator.ts'
 import { leanArguments } from './lean.ts'
 import { longSliceArguments } from './slices.ts'
 
-/** Image formats that QEMU is started with. */
 export type DiskFormat = 'raw' | 'qcow2' | 'vmdk'
 /** The controller that the guest sees: each needs another driver in its kernel and initrd. */
 export type DiskBus = 'virtio' | 'ahci' | 'nvme' | 'ide'
@@ -21,7 +20,7 @@ export interface Forward {
   host: number
 }
 
-/** `SwitchPort` says where a machine is plugged into the switch (switch/README.md). */
+/** A machine's connection to the switch (switch/README.md). */
 export interface SwitchPort {
   /** The socket of its port, relative to the machine's folder: paths of sockets have to be short. */
   socket: string
@@ -51,10 +50,7 @@ export interface QemuPlan {
   dataFolders: readonly string[]
   disk: { file: string; format: DiskFormat } | { blockdevs: readonly string[] }
   diskBus: DiskBus
-  /**
-   * False lets the guest's flushes return before the host's disk has the data: faster, and only the host's crash can
-   * tell.
-   */
+  /** False ignores the guest's flushes. That is faster, and loses data only if the host crashes. */
   durable: boolean
   networkCard: NetworkCard
   /** Boots from the network before trying the disk. */
@@ -88,7 +84,6 @@ export const FILES = {
 export const DISK_NODE = 'disk'
 /** Translated code that TCG keeps, MiB: the default makes a 1 GiB guest translate its kernel again and again. */
 const TRANSLATION_CACHE_MIB = 512
-/** The interval at which a machine tries to reconnect to the switch. */
 const RECONNECT_MS = 1000
 
 /** QEMU's command line. */

@@ -20,7 +20,6 @@ export interface KvmHost {
   group: string | undefined
 }
 
-/** How a test guest failed. */
 export interface ProbeFailure {
   stderr: string
   /** The time limit, if the guest ran into it. */
@@ -32,7 +31,6 @@ export interface ProbeFailure {
 /** QEMU prints this when KVM gives up on a guest. It then pauses the guest and does not exit. */
 export const STOPPED = /KVM internal error.*\n|KVM: entry failed.*\n|kvm run failed.*\n/
 
-/** The user has turned KVM off. */
 export const SWITCHED_OFF: KvmProblem = { cause: 'ORLOP_ACCEL is tcg', cure: 'unset it to try KVM' }
 
 /** There is no kernel to try KVM with. */

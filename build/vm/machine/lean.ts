@@ -2,7 +2,7 @@ import { smbiosArguments } from './credentials.ts'
 
 /** The subsystems of the devices that `orlop up` attaches, and of those in /dev that every program uses. */
 const SUBSYSTEMS = 'block input mem misc net nvme pci platform rtc scsi virtio watchdog'.split(' ')
-/** These stand among a hundred others of their kinds. The last one is the power button, for `orlop halt`. */
+/** Devices of subsystems that are too large to trigger whole. The last is the power button, for `orlop halt`. */
 const DEVICES = ['/dev/ttyS0', '/dev/tty', '/dev/ptmx', '/sys/bus/acpi/devices/LNXPWRBN:00']
 
 const TRIGGER = 'udevadm trigger --action=add --prioritized-subsystem=module,block,tpmrm,net,tty,input'

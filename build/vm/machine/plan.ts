@@ -9,7 +9,6 @@ import type {
 } from './arguments.ts'
 import { type GuestFile, tmpfilesLines } from './credentials.ts'
 
-/** The ways to specify a machine's disk. */
 export type DiskOptions =
   /**
    * An image that stays untouched: the machine writes to an overlay in its folder, which is kept from start to
@@ -21,10 +20,9 @@ export type DiskOptions =
   /** QEMU's own block graph, one `-blockdev` value each; one of them has to be `node-name=disk`. */
   | { blockdevs: readonly string[] }
 
-/** A virtual machine to be started. Only name, folder and disk have to be given. */
 export interface MachineOptions {
   name: string
-  /** `folder` says where its disk, sockets, keys and logs are; made when missing. One folder, one machine. */
+  /** Holds its disk, sockets, keys and logs, and is created if missing. Each machine needs its own. */
   folder: string
   disk: DiskOptions
   firmware?: Firmware
@@ -40,7 +38,7 @@ export interface MachineOptions {
   isLean?: boolean
   /** Plugs a second card into the network of a cluster. */
   switchPort?: SwitchPort
-  /** The address that it is to have there, for those who ask about the machine. */
+  /** Its address in that network, as `orlop status` reports it. */
   address?: string
   /** systemd credentials of the guest. Those for SSH and the registry are added unless they are given here. */
   credentials?: Record<string, string | Uint8Array>
@@ -54,20 +52,13 @@ export interface MachineOptions {
   registry?: string
   /** Boots this kernel instead of what is on the disk. */
   kernel?: { image: string; initrd?: string; commandLine: string }
-  /** Further arguments of QEMU. */
   extra?: readonly string[]
-  /**
-   * `unsafeFlush` says whether a crash of this host may cost what the guest has flushed (default: true for attached
-   * machines only).
-   */
+  /** Ignores the guest's flushes, so a crash of this host may lose data. The default for attached machines. */
   unsafeFlush?: boolean
-  /**
-   * `attached` (default): ends with this process, however that ends. `detached`: goes on until somebody stops it.
-   */
+  /** `attached` (default) ends with this process, however that ends. `detached` runs until it is stopped. */
   lifetime?: 'attached' | 'detached'
 }
 
-/** The default size of a machine. */
 export const MEMORY_MIB = 1024
 export const CPUS = 2
 /** The disk a guest sees: sparse on the host, so only what is written counts. */
@@ -75,9 +66,7 @@ export const DISK_BYTES = 8 * 1024 ** 3
 const MEMORY_MIB_MIN = 64
 const CPUS_MAX = 64
 const SSH_PORT = 22
-/**
- * `REGISTRY_ADDRESS` is where the guest finds the registry: any address of QEMU's user network that nothing else has.
- */
+/** Where the guest finds the registry: an otherwise unused address of QEMU's user network. */
 export const REGISTRY_ADDRESS = '10.0.2.100'
 const REGISTRY_PORT = 80
 

@@ -26,7 +26,7 @@ export interface MachineRecord {
   process?: ProcessIdentity
   /** Port of 127.0.0.1 that leads to the guest's SSH. */
   sshPort?: number
-  /** `consoleStart` says where in the console's log the last start begins. */
+  /** The offset in the console log at which the last start begins. */
   consoleStart?: number
   /** The machine was suspended to disk and resumes from its saved memory. */
   isSaved?: boolean

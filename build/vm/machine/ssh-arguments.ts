@@ -1,21 +1,16 @@
 import { UserError } from '#lib/errors.ts'
 
-/**
- * `SshTarget` says how a machine is reached by SSH. File names are in the machine's folder, which is ssh's working
- * directory.
- */
+/** How to reach a machine by SSH. File names are relative to the machine's folder, ssh's working directory. */
 export interface SshTarget {
   user: string
   port: number
-  /** `forwardAgent` says whether the guest may use the caller's SSH agent. */
   forwardAgent?: boolean
-  /** `isShared` says whether commands share one connection, which is kept for a while after the last one. */
+  /** Commands share one connection, which is kept for a while after the last one. */
   isShared?: boolean
   /** Arguments for ssh that go before ours, because ssh uses the first value of a repeated option. */
   options?: readonly string[]
 }
 
-/** Names of files in a machine's folder. */
 export const SSH_FILES = {
   key: 'id_ed25519',
   publicKey: 'id_ed25519.pub',
@@ -24,10 +19,7 @@ export const SSH_FILES = {
   control: 'ssh-%r.sock',
 } as const
 
-/**
- * `CONNECT_TIMEOUT_S` is how long the TCP connection and the greeting may take, seconds: a guest under TCG takes up to
- * a few.
- */
+/** Covers the TCP connection and the greeting, which take a few seconds under TCG. */
 const CONNECT_TIMEOUT_S = 20
 /** A guest that answers nothing for interval × count seconds is gone. */
 const ALIVE_INTERVAL_S = 15

@@ -18,13 +18,13 @@ export interface Boot {
   login?: true
   /** Version that boot-complete reported. */
   version?: string
-  /** `failure` says why the health checks failed. */
+  /** Why the health checks failed. */
   failure?: string
 }
 
 /** Terminal control sequences (ECMA-48 CSI, OSC, other escapes) and carriage returns. */
 const CONTROL = /\x1b\[[0-?]*[ -/]*[@-~]|\x1b\][^\x07\x1b]*(?:\x07|\x1b\\)|\x1b[ -/]*[0-Z\\^-~]|\r|\x00/g
-/** The beginning of one, at the end of what has arrived. An OSC that does not end soon is none. */
+/** A control sequence that the end of the input cuts off. An OSC longer than 1024 characters counts as plain text. */
 const UNFINISHED = /\x1b(?:\[[0-?]*[ -/]*|\][^\x07\x1b]{0,1024}\x1b?|[ -/]*)?$/
 
 /** Text without colours and cursor movement. */
@@ -62,7 +62,7 @@ export function addMarker(boots: readonly Boot[], marker: Marker): Boot[] {
   return [...boots.slice(0, -1), { ...current, ...change }]
 }
 
-/** Everything a console has said, in plain text, and the boots in it. */
+/** All output of a console as plain text, and the boots found in it. */
 export class Transcript {
   /** Since the beginning, without control sequences. */
   text = ''
@@ -72,7 +72,7 @@ export class Transcript {
   #last = ''
   readonly #decoder = new TextDecoder('utf-8', { fatal: false })
 
-  /** Takes what came next and gives the markers in it. */
+  /** Appends a chunk of console output, and returns the markers that it completes. */
   append(chunk: Uint8Array): Marker[] {
     this.#raw += this.#decoder.decode(chunk, { stream: true })
     // A control sequence may be cut by the end of the chunk: its beginning waits for the rest.
@@ -98,7 +98,7 @@ export class Transcript {
     const found: Marker[] = []
     for (const line of lines) {
       const marker = parseMarker(line)
-      // UEFI firmware shows its console on the serial line too, so what GRUB says to both of them comes twice.
+      // UEFI firmware mirrors its console to the serial line, so GRUB's marker arrives twice.
       if (marker && !(marker.kind === 'grub' && line === this.#last)) found.push(marker)
       if (line.trim() !== '') this.#last = line
     }

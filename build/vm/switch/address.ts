@@ -1,4 +1,3 @@
-/** Bytes of an Ethernet address. */
 export const MAC_BYTES = 6
 
 /**

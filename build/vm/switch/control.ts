@@ -15,24 +15,20 @@ export type Request =
   | { do: 'remove'; port: string }
   | { do: 'stop' }
 
-/** A port, and who is connected to it. */
 export interface PortStatus extends Counters {
   connected: boolean
-  /** `connections` counts the connections so far. */
   connections: number
-  /** `lastEnd` says why the last connection ended. */
+  /** Why the last connection ended. */
   lastEnd?: string | undefined
   /** The data waiting to be written to the machine. */
   queued: { frames: number; bytes: number }
 }
 
-/** The status that a switch reports. */
 export interface SwitchStatus {
   version: 1
-  /** The process ID of the switch. */
   pid: number
   upMs: number
-  /** `address` says where the host answers. */
+  /** The host's address on the switch. */
   address: string
   domain: string
   /** Names and addresses that the host knows. */
@@ -40,13 +36,12 @@ export interface SwitchStatus {
   /** By name; `@host` is the host itself. */
   ports: Record<string, PortStatus>
   faults: FaultState
-  /** `addresses` says which card was seen behind which port, and how long ago. */
+  /** The learned MAC addresses. */
   addresses: { mac: string; port: string; ageMs: number }[]
 }
 
-/** A request, and an answer but that of `status`, are far smaller. */
+/** Requests are far smaller, and so are all responses except that to `status`. */
 export const LINE_BYTES_MAX = 64 * 1024
-/** Longest delay and jitter of a link. */
 export const DELAY_MAX_MS = 60_000
 
 const DIRECTIONS: readonly Direction[] = ['both', 'in', 'out']
@@ -79,11 +74,7 @@ export function parseRequest(line: string): Request {
   return request
 }
 
-/**
- * Returns the ports that a request expects to exist, so that the caller can check them.
- *
- * @throws never
- */
+/** Returns the ports that a request expects to exist, so that the caller can check them. */
 export function portsOf(request: Request): string[] {
   if (request.do === 'partition') return request.groups.flat()
   if (request.do === 'cut' || request.do === 'link') return [request.from, request.to]

@@ -1,11 +1,9 @@
 /** `LINE_BYTES_MAX` bounds the bytes in flight between two ports. 4 MiB is a third of a second at 100 Mbit/s. */
 export const LINE_BYTES_MAX = 4 * 1024 * 1024
-/** The most frames in flight between two ports. */
 export const LINE_FRAMES_MAX = 4096
 /** The most bytes in flight between all ports. */
 export const TOTAL_BYTES_MAX = 64 * 1024 * 1024
 
-/** A frame whose time has come. */
 export interface Arrival {
   from: string
   to: string

@@ -8,7 +8,7 @@ export type Outcome = 'sent' | 'down' | 'full'
 /** Takes a frame for a port; it has to be done with the bytes when it returns. */
 export type Output = (frame: Buffer) => Outcome
 
-/** `Dropped` says why frames were lost. */
+/** Dropped frames, by reason. */
 export interface Dropped {
   /** Incoming: shorter than a frame header. */
   runt: number
@@ -77,7 +77,6 @@ export class Fabric {
     this.#forwarding.forget(name)
   }
 
-  /** `has` tells whether there is such a port. */
   has(name: string): boolean {
     return this.#ports.has(name)
   }

@@ -1,4 +1,4 @@
-/** `Direction` says which way frames of an isolated port are lost: from it, to it, or both. */
+/** Which frames of an isolated port are dropped: those to it (`in`), from it (`out`), or both. */
 export type Direction = 'both' | 'in' | 'out'
 
 /** The delay and loss of frames from one port to another. A link without a rule is perfect. */
@@ -9,11 +9,10 @@ export interface LinkRule {
   delayMs: number
   /** The uniform random variation of the delay, in either direction. Frames stay in order. */
   jitterMs: number
-  /** `dropRatio` is the share of frames that are lost, from 0 (none) to 1 (all). */
+  /** From 0 (none) to 1 (all). */
   dropRatio: number
 }
 
-/** All rules, as JSON. */
 export interface FaultState {
   /** Ports of different groups do not reach each other. A port in no group reaches, and is reached by, all. */
   groups: string[][]

@@ -1,13 +1,13 @@
 import { isGroup, MAC_BYTES, readMac } from './address.ts'
 
-/** Addresses that are remembered. Beyond it new ones are not learnt, so that a flood of them displaces nobody. */
+/** When the table is full, new addresses are not learned, so that a flood of them evicts no others. */
 export const ENTRIES_MAX = 4096
 /** `AGE_MAX_MS` is how long a silent address is remembered: the recommendation of IEEE 802.1D. */
 export const AGE_MAX_MS = 300_000
 /** `SWEEP_INTERVAL_MS` is how often, at most, a full table is searched for addresses that are too old. */
 const SWEEP_INTERVAL_MS = 1000
 
-/** `Route` says where a frame goes: to a port, to all others, or to none. */
+/** Where a frame goes: to one port, to all others, or to none. */
 export type Route = { to: string } | 'flood' | 'none'
 
 /** An address and the port behind which it was last seen. */

@@ -36,7 +36,7 @@ export class FrameReader {
   #partial: Buffer | undefined
   #filled = 0
 
-  /** `held` counts the held bytes of an unfinished frame. */
+  /** The buffered bytes of an incomplete frame. */
   get held(): number {
     return this.#filled
   }
@@ -58,7 +58,7 @@ export class FrameReader {
     if (at < chunk.length) this.#hold(chunk, at, chunk.length)
   }
 
-  /** Adds to the unfinished frame. The result is how many bytes that took. */
+  /** Continues the incomplete frame, and returns the number of bytes consumed. */
   #complete(chunk: Buffer, take: (frame: Buffer) => void): number {
     let at = 0
     if (this.#filled < HEADER_BYTES) {

@@ -2,7 +2,6 @@ import { HEADER_BYTES, writeHeader } from './frame.ts'
 
 /** `QUEUE_BYTES_MAX` bounds what waits for one port. Beyond it the newest frame is lost, as in real switches. */
 export const QUEUE_BYTES_MAX = 2 * 1024 * 1024
-/** Frames that wait for one port. */
 export const QUEUE_FRAMES_MAX = 4096
 /** `WRITE_BYTES_MAX` limits one write, so that space is freed before the whole queue has drained. */
 export const WRITE_BYTES_MAX = 256 * 1024

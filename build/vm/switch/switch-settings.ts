@@ -1,7 +1,6 @@
 import { UserError } from '#lib/errors.ts'
 import { formatIpv4, parseIpv4 } from './address.ts'
 
-/** Ports of one switch. */
 export const PORTS_MAX = 256
 /** The name of the socket for control, without its ending: no port may be called so. */
 export const CONTROL = 'control'
@@ -18,10 +17,9 @@ export interface PortSettings {
   address?: string
 }
 
-/** The initial settings of a switch. */
 export interface SwitchSettings {
   version: 1
-  /** `address` says where the host answers: the network is that of its first three numbers. */
+  /** The host's address. Its /24 is the network. */
   address: string
   /** The domain of the machines, such as `orlop.internal`. */
   domain: string

@@ -13,15 +13,14 @@ import { DOMAIN, HOST_ADDRESS, type Member, memberMetadata, memberNamed, planMem
 import { emulatedPace, fillToken, isRegistered, needsToken } from '../userdata.ts'
 import { Discovery } from './discovery.ts'
 
-/** `ClusterPlaces` says where things of a cluster are. */
 export interface ClusterPlaces {
   /** Folder of this user's state; the cluster gets a folder in it, beside `machines`. */
   home: string
   /** The repository. */
   root: string
-  /** The config that was asked for by name: it has to be there. */
+  /** The config that the user named. It must exist. */
   config?: string | undefined
-  /** The config that is taken when it is there. */
+  /** The config to use otherwise, if it exists. */
   defaultConfig: string
 }
 

@@ -14,12 +14,12 @@ import {
   writeJson,
 } from '../../machine/host/service.ts'
 
-/** `HOST_FROM_GUEST` is where a guest of QEMU's user network finds the loopback of this host. */
+/** The address of this host's loopback, as a guest on QEMU's user network sees it. */
 export const HOST_FROM_GUEST = '10.0.2.2'
-/** The services compile nothing and hold little; a busy host is slow all the same. */
+/** The services start quickly, but the host may be busy. */
 const START_MS = 60_000
 const REQUEST_MS = 10_000
-/** A cluster on a laptop may be put away for long; its token goes with its folder. */
+/** A local cluster may be halted for a long time. Its token is deleted with its folder. */
 const TTL_DAYS = 3650
 const SIZE_MAX = 50
 

@@ -20,10 +20,7 @@ import { PROBE_EXIT_STATUS, probeSector } from '../probe-sector.ts'
 import { deviceProblem } from './kvm-device.ts'
 import type { Programs } from './programs.ts'
 
-/**
- * `Accelerator` says how the guest's instructions are run: by the processor, or translated by QEMU (ten times slower,
- * works everywhere).
- */
+/** KVM runs the guest on the processor. TCG translates its code: ten times slower, but it works everywhere. */
 export type Accelerator = 'kvm' | 'tcg'
 
 /** A working accelerator runs the probe in a tenth of a second. */
@@ -33,7 +30,6 @@ const KERNEL_TIMEOUT_MS = 30_000
 const KERNEL_MEMORY_MIB = 512
 /** The text that an image's initrd prints on the console once it has found its root. */
 const KERNEL_RUNS = 'ORLOP: initrd slot='
-/** The most console output that is searched. */
 const CONSOLE_BYTES_MAX = 1024 * 1024
 /** A partition that images of ours have. */
 const ROOT_LABEL = 'ROOT-A'
@@ -205,7 +201,7 @@ interface ProbeHow {
   timeoutMs: number
 }
 
-/** Runs a guest until it exits with the probe's status or its initrd speaks. Returns undefined when it does. */
+/** Runs a guest until it exits with the probe's status or prints the initrd's marker. Returns undefined on success. */
 function runProbe(
   programs: Programs,
   { accelerator, cpu, memoryMiB, timeoutMs }: ProbeHow,

@@ -12,13 +12,12 @@ const openFile = promisify(open)
 const closeFile = promisify(close)
 
 /** The interval for polling the log. Reading the log instead of the socket allows any number of readers. */
-const LOOK_INTERVAL_MS = 50
+const POLL_INTERVAL_MS = 50
 const READ_BYTES = 64 * 1024
 const CONNECT_TIMEOUT_MS = 5000
 /** Lines of the console that an error repeats. */
 const TAIL_LINES = 30
 
-/** `WaitOptions` says how long to wait, and from where in the transcript. */
 export interface WaitOptions {
   timeoutMs: number
   /** A position in the transcript, from `mark()`; by default where the last match ended. */
@@ -125,7 +124,7 @@ export class Console {
     socket?.destroy()
   }
 
-  /** The machine has ended: reads the rest of the log and lets nobody wait any longer. */
+  /** Reads the rest of the log after the machine has ended, and rejects all pending waits. */
   async end(reason: Error): Promise<void> {
     this.#finished ??= this.#finish(reason, true)
     await this.#finished
@@ -182,7 +181,7 @@ export class Console {
       this.#looking = this.#readNew().finally(() => {
         if (this.#finished === undefined) this.#schedule()
       })
-    }, LOOK_INTERVAL_MS)
+    }, POLL_INTERVAL_MS)
   }
 
   async #readNew(): Promise<void> {

@@ -6,7 +6,7 @@ export class TimeoutError extends Error {
 /**
  * The promise, or a TimeoutError after `timeoutMs`. The underlying work continues until the caller stops it.
  *
- * @param what completes the sentence "… did not happen within 5 s"
+ * @param what begins the message "…: timed out after 5 s"
  */
 export async function within<T>(promise: Promise<T>, timeoutMs: number, what: string): Promise<T> {
   let timer: NodeJS.Timeout | undefined

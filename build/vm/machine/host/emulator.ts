@@ -17,7 +17,6 @@ const POLL_INTERVAL_MS = 100
  */
 const GLIBC_TUNABLES = 'glibc.malloc.hugetlb=1:glibc.malloc.top_pad=16777216:glibc.malloc.arena_max=1'
 
-/** `Ended` says how QEMU ended. */
 export interface Ended {
   code: number | null
   signal: string | null

@@ -22,12 +22,9 @@ import { Ssh } from './ssh.ts'
 
 /** A boot takes 25 to 45 s under TCG on an idle host, and more when others work. */
 export const BOOT_TIMEOUT_MS = 240_000
-/** The time allowed for QEMU's control socket to answer. */
 const START_TIMEOUT_MS = 30_000
 const RETRY_PAUSE_MS = 50
-/** The time allowed for QEMU to exit after `quit`. */
 const QUIT_TIMEOUT_MS = 15_000
-/** The time allowed for the guest to shut down cleanly. */
 export const POWERDOWN_TIMEOUT_MS = 90_000
 const SSH_READY_TIMEOUT_MS = 60_000
 const RECORD = 'machine.json'
@@ -35,10 +32,9 @@ const RECORD = 'machine.json'
 export const ARGUMENTS = 'arguments.json'
 const SSH_PORT = 22
 
-/** The host resources that machines need. */
 export interface MachineHost {
   programs: Programs
-  /** `cacheFolder` keeps the answer to "does KVM work", and which of its entries machines need. */
+  /** The cache, which keeps the result of the KVM probe and records the entries that machines use. */
   cacheFolder: string
 }
 

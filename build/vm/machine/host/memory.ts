@@ -7,8 +7,8 @@ export const MEMORY_FILE = 'memory'
 
 /** 1 GiB takes half a second; a slow disk under a large machine takes its time. */
 const TRANSFER_MS = 600_000
-const LOOK_MS = 50
-/** QEMU keeps to a rate meant for networks otherwise. */
+const POLL_MS = 50
+/** Lifts QEMU's default rate limit, which is meant for migration over a network. */
 const BYTES_PER_SECOND = 2 ** 40
 
 /**
@@ -45,6 +45,6 @@ async function until(what: string, holds: () => Promise<boolean>): Promise<void>
   const endMs = performance.now() + TRANSFER_MS
   while (!(await holds())) {
     if (performance.now() > endMs) throw new TimeoutError(`${what}: timed out after ${TRANSFER_MS / 1000} s`)
-    await new Promise(resolve => setTimeout(resolve, LOOK_MS))
+    await new Promise(resolve => setTimeout(resolve, POLL_MS))
   }
 }

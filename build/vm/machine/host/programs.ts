@@ -10,7 +10,7 @@ export interface ProgramCommand {
   env: Record<string, string>
 }
 
-/** `Programs` says where virtual machines get their programs from: the tools tree, or the host. */
+/** The programs that virtual machines need, from the tools tree or from the host. */
 export interface Programs {
   /** @throws UserError when there is no such program */
   command(program: string, args: readonly string[]): ProgramCommand

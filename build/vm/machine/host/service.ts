@@ -5,7 +5,7 @@ import { errorCode, UserError } from '#lib/errors.ts'
 import { replaceFile } from '#lib/host/durable.ts'
 import { identify, isRunning, type ProcessIdentity } from './identity.ts'
 
-/** `STOP_MS` is how long a process has to end after it was asked to. */
+/** The time between SIGTERM and SIGKILL. */
 const STOP_MS = 10_000
 const POLL_MS = 50
 const LOG_LINES = 3
@@ -20,7 +20,7 @@ export interface Service {
 /**
  * Starts a process of Node that goes on without this one, in a session of its own.
  *
- * @param log file that takes what it says
+ * @param log the file for its stdout and stderr
  * @throws UserError when it ends at once
  */
 export async function startService(words: readonly string[], log: string): Promise<ProcessIdentity> {

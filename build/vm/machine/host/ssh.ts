@@ -11,15 +11,13 @@ import { TimeoutError } from './deadline.ts'
 import { forgetReplacedHostKey } from './host-key.ts'
 import type { ProgramCommand, Programs } from './programs.ts'
 
-/** Default bound of a command in the guest. */
 export const EXEC_TIMEOUT_MS = 120_000
-/** `OUTPUT_BYTES_MAX` bounds what a command may print into memory. */
+/** The most output of a command that is kept in memory. */
 const OUTPUT_BYTES_MAX = 64 * 1024 * 1024
 /** ssh's own exit status when it could not connect. */
 const SSH_FAILED = 255
 const RETRY_PAUSE_MS = 300
 
-/** `Executed` says how a command in the guest ended. */
 export interface Executed {
   stdout: string
   stderr: string
@@ -27,12 +25,11 @@ export interface Executed {
   code: number
 }
 
-/** `ExecOptions` says how a command is run. */
 export interface ExecOptions {
   timeoutMs?: number | undefined
   /** The command's stdin; empty when absent. */
   input?: Readable
-  /** `output` says where its stdout goes instead of the result. */
+  /** Receives stdout, which is then absent from the result. */
   output?: Writable
   user?: string
   /** `signal` ends ssh and rejects the call. The command may go on in the guest. */

@@ -4,7 +4,6 @@ import { within } from '../../machine/host/deadline.ts'
 import { connectUnix } from '../../machine/host/sockets.ts'
 import { decodeMessage, encodeCommand, LineSplitter, type QmpMessage } from '../protocol.ts'
 
-/** The default timeout of a command. */
 export const COMMAND_TIMEOUT_MS = 20_000
 
 /** An event of QEMU, such as RESET, SHUTDOWN, STOP, RESUME, WATCHDOG. */

@@ -8,7 +8,6 @@ import type { Direction, LinkRule } from '../faults.ts'
 import { LineReader } from '../lines.ts'
 import { CONTROL } from '../switch-settings.ts'
 
-/** The default timeout of a request. */
 export const REQUEST_TIMEOUT_MS = 10_000
 /** The status of a switch with all its ports and a full table of addresses stays below. */
 const ANSWER_BYTES_MAX = 1024 * 1024
@@ -71,7 +70,7 @@ export class SwitchClient {
     )
   }
 
-  /** Parts machines into groups that do not reach each other. One in no group reaches all. */
+  /** Splits machines into groups that cannot reach each other. A machine in no group reaches all. */
   async partition(groups: string[][]): Promise<void> {
     await this.request({ do: 'partition', groups })
   }
@@ -91,7 +90,7 @@ export class SwitchClient {
     await this.request({ delayMs: 0, jitterMs: 0, dropRatio: 0, ...rule, do: 'link' })
   }
 
-  /** Takes all rules away. */
+  /** Removes all rules. */
   async heal(): Promise<void> {
     await this.request({ do: 'heal' })
   }

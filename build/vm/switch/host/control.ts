@@ -5,7 +5,6 @@ import { LineReader } from '../lines.ts'
 import { CONTROL } from '../switch-settings.ts'
 import { closeServer, type SocketFolder } from './listener.ts'
 
-/** The maximum number of concurrent control clients. */
 export const CLIENTS_MAX = 32
 
 /** The time that a client gets to read pending output when the switch stops. */

@@ -2,7 +2,6 @@ import type { Socket } from 'node:net'
 import { FrameReader, FramingError } from '../frame.ts'
 import { Outbox } from '../outbox.ts'
 
-/** The callbacks from a link to the switch. */
 export interface LinkEvents {
   /** A frame has arrived. The buffer is valid only during the call. */
   onFrame(frame: Buffer): void

@@ -17,9 +17,8 @@ import { SwitchClient } from './client.ts'
 /** The file that identifies the switch's process. */
 const RECORD = 'switch.json'
 const LOG = 'switch.log'
-/** A busy host is slow. */
 const START_MS = 30_000
-/** A process that runs and does not answer for so long never will. */
+/** A running switch that takes longer to answer counts as hung. */
 const ANSWER_MS = 5000
 
 interface Recorded {

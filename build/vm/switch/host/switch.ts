@@ -40,10 +40,8 @@ import { ControlServer } from './control.ts'
 import { Link } from './link.ts'
 import { closeServer, SocketFolder } from './listener.ts'
 
-/**
- * The interval at which the switch checks that its folder exists. Without the folder, nobody could stop the process.
- */
-const FOLDER_LOOK_MS = 2000
+/** How often the switch checks that its folder exists. Without the folder, nobody could stop the process. */
+const FOLDER_POLL_MS = 2000
 /** The time allowed for an already running switch to answer. */
 const RIVAL_TIMEOUT_MS = 2000
 
@@ -86,7 +84,7 @@ export class Switch {
     this.ended = new Promise(resolve => {
       this.#end = resolve
     })
-    this.#look = setInterval(() => void this.#checkFolder(folder), FOLDER_LOOK_MS)
+    this.#look = setInterval(() => void this.#checkFolder(folder), FOLDER_POLL_MS)
   }
 
   /**
@@ -303,9 +301,7 @@ export class Switch {
   }
 }
 
-/**
- * A process that was killed may accept for a moment, but it does not answer; one that is stopped still has the folder.
- */
+/** A killed process may still accept but then closes; one that times out (SIGSTOP) still owns the folder. */
 async function isServed(folder: string): Promise<boolean> {
   let client: SwitchClient | undefined
   try {

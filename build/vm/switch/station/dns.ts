@@ -15,7 +15,6 @@ const RECURSION_DESIRED = 0x0100
 const OPCODE = 0x7800
 const DNSSEC_OK = 0x8000
 
-/** `TTL_S` is how long an answer may be kept, in seconds. */
 export const TTL_S = 60
 /** The time for which a negative answer may be cached. It is short because machines get added. */
 export const NEGATIVE_TTL_S = 5

@@ -1,16 +1,14 @@
 import { isGroup, MAC_BYTES, readMac } from '../address.ts'
 import { ETHERNET_BYTES } from '../frame.ts'
 
-/** The payload types of a frame. */
 export const EtherType = { IPV4: 0x0800, ARP: 0x0806 } as const
 
 /** Shorter frames are padded. The size excludes the checksum, which frames here do not carry. */
 const FRAME_BYTES_MIN = 60
 
-/** A frame of Ethernet (II). */
+/** An Ethernet II frame. */
 export interface EthernetFrame {
   destination: number
-  /** `isToGroup` says whether the frame goes to more than one receiver. */
   isToGroup: boolean
   source: number
   type: number

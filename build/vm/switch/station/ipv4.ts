@@ -1,4 +1,3 @@
-/** The payload types of a packet. */
 export const Protocol = { ICMP: 1, UDP: 17 } as const
 
 const HEADER_BYTES = 20
@@ -8,7 +7,7 @@ const FRAGMENT_BITS = 0x3fff
 const TIME_TO_LIVE = 64
 const MULTICAST_FIRST = 0xe0000000
 
-/** A packet of IP that came in one piece. */
+/** An unfragmented packet. */
 export interface Ipv4Packet {
   source: number
   destination: number

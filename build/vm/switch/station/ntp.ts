@@ -4,16 +4,11 @@ const MODE_SERVER = 4
 /** Older ones have another form. */
 const VERSION_MIN = 3
 const VERSION_MAX = 4
-/**
- * Our host has its time from a server that has it from a clock; it may itself be wrong, but nobody here knows better.
- */
+/** Claims that the host's clock is one step from a reference clock. The machines have no better source. */
 const STRATUM = 2
 /** The clock counts milliseconds: 2 to the power of -10 seconds. */
 const PRECISION = -10
-/**
- * `DISPERSION_S` is how wrong our clock may be, in seconds: small enough for clients to take it, and not less than a
- * millisecond.
- */
+/** The error that we claim for our clock: small enough for clients to accept, and above a millisecond. */
 const DISPERSION_S = 0.002
 /** A stratum 2 server must name the address of its time source. Ours is this host. */
 const REFERENCE = 0x7f000001

@@ -4,7 +4,7 @@ export interface Query {
   labels: string[]
   type: number
   class: number
-  /** `end` says where the question ends. */
+  /** The offset after the question. */
   end: number
   /** The EDNS options (RFC 6891). */
   options: { version: number; flags: number } | undefined

@@ -7,7 +7,6 @@ import { encodeIpv4Packet, type Ipv4Packet, Protocol, parseIpv4Packet } from './
 import { answerNtp } from './ntp.ts'
 import { encodeUdp, parseUdp } from './udp.ts'
 
-/** The ports on which the station listens. */
 const Port = { DNS: 53, NTP: 123 } as const
 /** A locally administered unicast address (IEEE 802). The remaining bytes spell `orlop`. */
 export const STATION_MAC = 0x02_6f_72_6c_6f_70

@@ -2,7 +2,6 @@ import { type Ipv4Packet, Protocol, sumOf } from './ipv4.ts'
 
 const HEADER_BYTES = 8
 
-/** A datagram of UDP. */
 export interface Datagram {
   sourcePort: number
   destinationPort: number
