@@ -53,7 +53,11 @@ t.test('buses, cards, firmware', async t => {
   t.match(device({ networkCard: 'e1000e' })[1], /^e1000e,netdev=net/)
   t.strictSame(values(qemuArguments({ ...PLAN, diskBus: 'ide' }), '-machine'), ['pc'])
   for (const change of [{ diskBus: 'ahci' }, { extra: ['-device', 'ide-cd'] }] as const)
-    t.strictSame(values(qemuArguments({ ...PLAN, ...change }), '-machine'), ['q35'], 'SATA stays where it is used')
+    t.strictSame(
+      values(qemuArguments({ ...PLAN, ...change }), '-machine'),
+      ['q35'],
+      'SATA stays where it is used',
+    )
   const uefi = qemuArguments({ ...PLAN, firmware: 'uefi', ovmf: { code: '/o/code', variables: 'vars' } })
   t.equal(values(uefi, '-drive').length, 2)
   t.match(values(uefi, '-drive')[0], /readonly=on/)

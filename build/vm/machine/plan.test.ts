@@ -38,7 +38,9 @@ t.test('what is asked for', async t => {
 })
 
 t.test('credentials', async t => {
-  t.strictSame(machineCredentials(OPTIONS, 'ssh-ed25519 AAA'), { 'ssh.authorized_keys.core': 'ssh-ed25519 AAA\n' })
+  t.strictSame(machineCredentials(OPTIONS, 'ssh-ed25519 AAA'), {
+    'ssh.authorized_keys.core': 'ssh-ed25519 AAA\n',
+  })
   const all = machineCredentials(
     { ...OPTIONS, registry: '/r', credentials: { 'tmpfiles.extra': 'd /x\n', 'agetty.autologin': 'core' } },
     'k',

@@ -67,7 +67,11 @@ t.test('delay and jitter', async t => {
   faults.link(link('a', 'b', { delayMs: 1, jitterMs: 5 }))
   t.ok(Array.from({ length: 100 }, () => Number(faults.judge('a', 'b'))).every(delay => delay >= 0))
   faults.link(link('a', 'b', {}))
-  t.strictSame(faults.state(), { ...noFaults(1), random: faults.state().random }, 'a rule without faults is none')
+  t.strictSame(
+    faults.state(),
+    { ...noFaults(1), random: faults.state().random },
+    'a rule without faults is none',
+  )
 })
 
 t.test('loss has its ratio, and the same seed loses the same frames', async t => {

@@ -82,7 +82,11 @@ t.test('what is not ours is refused', async t => {
 t.test('EDNS', async t => {
   const ours = '00002904d000000000' + '0000'
   const rest = `c00c000100010000003c0004ac110865${ours}`
-  t.strictSame(ask('core-01', A, { options: '0000290200000000000000' }), { flags: '8500', counts: '1 0 1', rest })
+  t.strictSame(ask('core-01', A, { options: '0000290200000000000000' }), {
+    flags: '8500',
+    counts: '1 0 1',
+    rest,
+  })
   const cookie = '000029020000000000000c000a00080102030405060708'
   t.strictSame(ask('core-01', A, { options: cookie }), { flags: '8500', counts: '1 0 1', rest }, 'an option')
   const dnssec = ask('core-01', A, { options: '0000290200000080000000' })
