@@ -5,7 +5,7 @@ import { CAP_MIB, HEAP_MIB, validate } from './validate.ts'
 /** One shape for each kind of cost. The bench runs them all. */
 const CASES: [shape: keyof typeof SHAPES, status: number, line: RegExp][] = [
   ['flow list', 1, /^line 2:\d+: error: the document is too large: more than \d+ tokens/],
-  ['large scalar and list within the limits', 1, /is no public key of SSH/],
+  ['large scalar and list within the limits', 1, /is not an SSH public key/],
   ['double-quoted scalar', 0, /^$/],
   ['Ignition list', 1, /^line 1:\d+: error: the configuration is too large: more than \d+ values$/],
 ]
