@@ -49,7 +49,7 @@ give_up_reserve() {
   [ -d $S/reserve ] && is_full || return 0
   rm -rf $S/reserve
   sync
-  say "STATE is full, and its reserve is given up"
+  say "STATE is full, and its reserve is released"
 }
 
 # Runs a script of the root on STATE, and says what it says.

@@ -122,7 +122,13 @@ t.test('user data is checked before anything is built', async t => {
     )
   await t.rejects(build('bad'), { name: 'UserError', message: /\/bad:\d+:\d+: error: / })
   await t.rejects(build('empty'), { name: 'UserError', message: /\/empty is empty$/ })
-  await t.rejects(build('bad', 'qcow2,iso'), { message: /not for --format iso/, hint: /orlop-install -c/ })
-  await t.rejects(build('bad', 'pxe'), { message: /not for --format pxe/, hint: /--machines/ })
-  await t.rejects(build('bad', 'vagrant'), { message: /not for --format vagrant/, hint: /Vagrantfile/ })
+  await t.rejects(build('bad', 'qcow2,iso'), {
+    message: /cannot be used with --format iso/,
+    hint: /orlop-install -c/,
+  })
+  await t.rejects(build('bad', 'pxe'), { message: /cannot be used with --format pxe/, hint: /--machines/ })
+  await t.rejects(build('bad', 'vagrant'), {
+    message: /cannot be used with --format vagrant/,
+    hint: /Vagrantfile/,
+  })
 })

@@ -139,7 +139,7 @@ async function run(
   return said
 }
 
-const REFUSED = /its certificate is not taken: |certificate signed by unknown authority/
+const REFUSED = /its certificate is rejected: |certificate signed by unknown authority/
 
 for (const { name, command, served, goesOn = false, asks = 1 } of CASES)
   t.test(name, async t => {

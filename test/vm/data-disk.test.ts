@@ -158,7 +158,7 @@ await t.test('the first boot, and changed configurations', async t => {
   )
   t.match(
     await apply(machine, changed, '--dry-run'),
-    'labelled DATA: not wiped: the wipe of this entry has acted',
+    'labelled DATA: not wiped: this entry has already wiped it once',
   )
   t.match(await apply(machine, changed), /0 failed$/)
   t.equal(await root('cat /var/lib/data/{mine,app.conf}; grep -c appended /etc/hosts'), 'precious\nedited\n1')

@@ -30,10 +30,10 @@ t.test('before there is a machine', async t => {
   t.match(await orlop.refused('destroy', 'one'), 'there is no machine one')
   t.match(await orlop.run('up', 'one', '--firmware', 'efi'), { status: 2, text: 'bios, uefi' })
   t.match(await orlop.refused('up', 'one', '--image', '/nonexistent.raw'), '/nonexistent.raw: no such image')
-  t.match(await orlop.run('up', '../one'), { status: 2, text: "cannot be a machine's name" })
-  t.match(await orlop.refused('up', '--user-data', '/nonexistent'), 'there is no such user-data')
-  t.match(await orlop.refused('up', '--config', '/nonexistent'), 'there is no such config')
-  t.match(await orlop.refused('network'), 'no switch works')
+  t.match(await orlop.run('up', '../one'), { status: 2, text: 'invalid machine name' })
+  t.match(await orlop.refused('up', '--user-data', '/nonexistent'), 'no such user-data file')
+  t.match(await orlop.refused('up', '--config', '/nonexistent'), 'no such config file')
+  t.match(await orlop.refused('network'), 'no switch is running')
   t.match(await orlop.shown('status'), 'No machines', 'nothing is left of what could not be')
 })
 
@@ -98,7 +98,7 @@ t.test('a unit runs somewhere, and elsewhere when its machine is lost', async t 
     return (await orlop.run('ssh', other, '--', 'etcdctl set /while held')).status === 0
   })
 
-  t.match(await type(t, 'resume'), `Machine ${first} runs`)
+  t.match(await type(t, 'resume'), `Machine ${first} is running`)
   await orlop.until('the first machine to catch up', async () =>
     (await orlop.run('ssh', first, '--', 'etcdctl get /while')).text.includes('held'),
   )

@@ -52,11 +52,11 @@ t.test('from memory to a disk, and from the disk to a configured machine', async
   const install = async (args: string) => await type(`sudo orlop-install ${args}`)
 
   for (const [args, message] of [
-    ['-d /dev/sdb', '/dev/sdb is no disk; there is /dev/sda'],
+    ['-d /dev/sdb', '/dev/sdb is not a disk; disks found: /dev/sda'],
     [`-d sda -c ${server.url}/none`, '/none: The requested URL returned error: 404'],
     [`-d sda -c ${server.url}/wrong`, '/wrong:'],
     ['-d sda -V 9.9.9', 'this system is version'],
-    ['-d sda -f /etc/os-release', 'is not that of version'],
+    ['-d sda -f /etc/os-release', 'does not match version'],
   ] as const) {
     const { code, stdout } = await install(args)
     t.equal(code, 1, args)
@@ -76,10 +76,7 @@ t.test('from memory to a disk, and from the disk to a configured machine', async
   t.equal(code, 0, stdout)
   t.match(stdout, '{"phase":"write","done":')
   t.ok(server.fetched > 0 && server.fetched < FETCHED_MAX, `${server.fetched} bytes were fetched`)
-  t.match(
-    (await install('-d /dev/sda')).stdout,
-    /\/dev\/sda is not empty: .*; to lose all of it say --overwrite/,
-  )
+  t.match((await install('-d /dev/sda')).stdout, /\/dev\/sda is not empty: .*; use --overwrite to erase it/)
   await type(typed('install.md', 'sudo systemctl reboot'))
   await machine.close()
   await provePartitionsLast(t, log.path)

@@ -77,7 +77,7 @@ for (const [what, firmware, isStick] of [
     t.equal(await said(machine, '. /etc/os-release; echo $VERSION_ID'), version)
     t.match(
       await said(machine, 'sudo orlop-install -d smallest -y 2>&1; true'),
-      isStick ? /no disk/ : /from the medium/,
+      isStick ? /no suitable disk/ : /from the medium/,
     )
     await machine.close()
   })

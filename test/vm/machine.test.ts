@@ -69,7 +69,7 @@ t.test('control and console', async t => {
   await machine.console.waitFor('hello', { timeoutMs: SHORT_MS })
   t.equal(machine.boots.length, 2, 'two starts')
   t.match(JSON.stringify(await machine.blockInfo()), 'qcow2')
-  await t.rejects(Machine.start(await options(t, { folder: machine.folder }), host), /runs already/)
+  await t.rejects(Machine.start(await options(t, { folder: machine.folder }), host), /is already running/)
   const waiting = machine.console.waitFor('never said', { timeoutMs: SHORT_MS })
   waiting.catch(() => undefined)
   await machine.quit()
@@ -87,7 +87,7 @@ t.test('the watchdog of the machine is there', async t => {
 
 t.test('QEMU that cannot start says why', async t => {
   const bad = await options(t, { extra: ['-device', 'no-such-device'] })
-  await t.rejects(Machine.start(bad, host), /QEMU ended at once: .*no-such-device/)
+  await t.rejects(Machine.start(bad, host), /QEMU exited at startup: .*no-such-device/)
   await t.rejects(
     Machine.start(await options(t, { disk: { base: '/nonexistent.raw', format: 'raw' } }), host),
     /nonexistent\.raw: no such image/,
@@ -100,7 +100,7 @@ t.test('a failure of QEMU itself is told from the end of a guest', async t => {
   const waiting = machine.console.waitFor('never said', { timeoutMs: SHORT_MS })
   waiting.catch(() => undefined)
   process.kill((await readRecord(machine.folder))!.process!.pid, 'SIGABRT')
-  await t.rejects(waiting, /the machine ended, as QEMU itself failed: /)
+  await t.rejects(waiting, /the machine ended because QEMU crashed: /)
 })
 
 t.test('a process that is killed takes its machines with it', async t => {

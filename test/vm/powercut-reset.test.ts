@@ -132,7 +132,7 @@ t.test('cut at each flush', async t => {
       const shown = await startOn(disk)
       t.strictSame((await readState(disk)).seen, reset, `${cut.name}: ends reset`)
       if (isAsked && isBegun) {
-        t.match(shown, /reset: it was interrupted, and goes on/)
+        t.match(shown, /reset: resuming after an interruption/)
         counts.interrupted++
       }
     }

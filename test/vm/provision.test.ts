@@ -153,6 +153,7 @@ t.test('the user-data of coreos-vagrant', async t => {
       'FLEET_METADATA=role=worker,disk=ssd',
     )
     t.match(await said(machine, 'cat /etc/coreos/update.conf'), 'REBOOT_STRATEGY=off')
+    t.notMatch(machine.console.transcript.text, /Failed to start.*locksmithd/)
   })
   await t.test('what is not here any more is named', async t => {
     t.match(await said(machine, journal), /warning: .*flannel/)
@@ -247,7 +248,7 @@ t.test('Ignition, with a file behind an address', async t => {
   t.match(await said(machine, 'cat ~core/.ssh/authorized_keys.d/ignition'), ' ign')
   // The unit runs as in every boot, without the rest of one. The disk records the steps that were applied.
   await said(machine, 'sudo rm /etc/fetched && sudo systemctl restart coreos-cloudinit')
-  t.match(await said(machine, journal), 'was applied at an earlier start')
+  t.match(await said(machine, journal), 'was applied at an earlier boot')
   t.equal(
     await said(machine, 'ls /etc/fetched 2>&1 || true'),
     "ls: cannot access '/etc/fetched': No such file or directory",

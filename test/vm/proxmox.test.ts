@@ -112,7 +112,7 @@ t.test('the default drive', async t => {
     'db\n10.0.2.51/24',
     'a drive that is cut off changes nothing',
   )
-  t.match(await said(machine, `${BANNER} | grep error:`), /^[^\n]*NoCloud: [^\n]*cut off[^\n]*$/)
+  t.match(await said(machine, `${BANNER} | grep error:`), /^[^\n]*NoCloud: [^\n]*truncated[^\n]*$/)
   await shutDown(t, machine)
 })
 

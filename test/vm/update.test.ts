@@ -113,7 +113,7 @@ t.test('releases that are refused before anything would boot them', async t => {
     ...parts,
     root: { ...parts.root, verity: { ...parts.root.verity, rootHash: 'ab'.repeat(32) } },
   }))
-  await refused('90.0.0', 'a wrong root hash', /came out with the root hash/)
+  await refused('90.0.0', 'a wrong root hash', /assembled image has the root hash/)
 
   await offer('90.0.1')
   const whole = await open(inMirror(`${releaseFolder('90.0.1')}/root.img`), 'r+')
@@ -126,7 +126,7 @@ t.test('releases that are refused before anything would boot them', async t => {
   await offer('90.0.2')
   await copyFile(inMirror(CHANNEL), join(work, 'channel.json'))
   await new Mirror(releases.folder).channel([])
-  await refused('90.0.2', 'a wrong key', /signed by 0 of the keys that may/)
+  await refused('90.0.2', 'a wrong key', /has 0 of the 1 required signatures/)
   await copyFile(join(work, 'channel.json'), inMirror(CHANNEL))
 
   await offer('90.0.3')

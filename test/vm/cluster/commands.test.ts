@@ -30,7 +30,7 @@ t.test('what the user-data and the host have told them', async t => {
 
 t.test('commands', async t => {
   const { images } = await testImage()
-  t.match(await orlop.shown('up', 'core-01', '--image', images.raw), 'Machine core-01 runs already')
+  t.match(await orlop.shown('up', 'core-01', '--image', images.raw), 'Machine core-01 is already running')
   t.match(await said('core-01', "echo 'a  b' $HOME"), 'a  b /home/core')
   t.match(await orlop.shown('ssh', '--', 'hostname'), 'core-01', 'the first one is meant')
   t.match(await orlop.shown('ssh', 'core-01', '--', 'echo', 'a  b', '$HOME'), 'a  b $HOME')
@@ -44,13 +44,13 @@ t.test('shells and the console', async t => {
   await shell.waitFor('/dev/pts/', SOON)
   t.equal(await shell.ended, 5)
   const seat = orlop.open('console', 'core-01')
-  await seat.waitFor('Ctrl-] leaves', SOON)
+  await seat.waitFor('Ctrl-] detaches', SOON)
   seat.write('\r')
   await seat.waitFor('$ ', SOON)
   seat.write('echo user=$(id -un) on=$(tty)\r')
   await seat.waitFor('user=core on=/dev/ttyS0', SOON)
   const second = orlop.open('console', 'core-01')
-  await second.waitFor('somebody else sits at the console', SOON)
+  await second.waitFor('is in use by another session', SOON)
   t.equal(await second.ended, 1)
   seat.write(DETACH_KEY)
   await seat.waitFor('Left the console of core-01', SOON)
@@ -62,8 +62,8 @@ t.test('machines are put aside with their memory, and go on', async t => {
   const before = await said('core-03', 'cat /proc/sys/kernel/random/boot_id')
   t.match(await orlop.shown('suspend', '--to-disk', 'core-03'), 'Machine core-03 is suspended')
   t.match(await orlop.shown('status', 'core-03'), 'suspended')
-  t.match(await orlop.refused('ssh', 'core-03'), 'does not run')
-  t.match(await orlop.shown('up', 'core-03'), 'Machine core-03 goes on where it was suspended')
+  t.match(await orlop.refused('ssh', 'core-03'), 'is not running')
+  t.match(await orlop.shown('up', 'core-03'), 'Machine core-03 has resumed from disk')
   t.equal(await said('core-03', 'cat /proc/sys/kernel/random/boot_id'), before, 'the same boot')
   await orlop.until('core-03 to hear from the others', async () => {
     return (await orlop.run('ssh', 'core-03', '--', 'etcdctl cluster-health')).text.includes(
@@ -71,6 +71,6 @@ t.test('machines are put aside with their memory, and go on', async t => {
     )
   })
   await orlop.shown('suspend', '--to-disk', 'core-03')
-  t.match(await orlop.shown('halt', '--force', 'core-03'), 'does not run')
+  t.match(await orlop.shown('halt', '--force', 'core-03'), 'is not running')
   t.match(await orlop.shown('status', 'core-03'), 'stopped', 'its memory is given up')
 })
