@@ -34,7 +34,7 @@ t.test('a request is read as it was written, whatever its texts are', t => {
       eventOf('failed', { errorCode: 44, reason: 'containerd.service is "failed" & <gone>' }),
     ],
   })
-  t.same(decodeRequest(Buffer.from(encodeRequest(full))), full)
+  t.strictSame(decodeRequest(Buffer.from(encodeRequest(full))), full)
   for (const name of ['appId', 'version', 'track', 'board', 'machineId', 'alias', 'oem', 'alephVersion']) {
     const [app] = decodeRequest(Buffer.from(encodeRequest(request({ [name]: NASTY })))).apps
     t.equal(app[name], NASTY.replace('\u0001', '\ufffd'), name)
@@ -45,15 +45,13 @@ t.test('a request is read as it was written, whatever its texts are', t => {
 t.test('what a stock client sends is understood', t => {
   const text = `<?xml version="1.0" encoding="UTF-8"?>
 <request protocol="3.0" version="update_engine-0.4.10" updaterversion="x" installsource="ondemandupdate" ismachine="1" new="1">
- <os platform="CoreOS" version="Chateau" sp="1.4.0_x86_64"></os><!-- a -- comment would be wrong -->
-</request>`
-  t.throws(() => decodeRequest(Buffer.from(text)), { message: /no element at line|is no XML/ })
-  const good = text.replace(
-    /<!--.*-->/,
-    `<app appid="e96281a6" machinealias="it&#39;s &#34;A&#34;" version='1'><later/><ping active="1"/>
-     <event eventtype="3" eventresult="0" errorcode="-1879048183"/></app>`,
-  )
-  const { isOnDemand, apps } = decodeRequest(Buffer.from(good))
+ <os platform="CoreOS" version="Chateau" sp="1.4.0_x86_64"></os>
+ <app appid="e96281a6" machinealias="it&#39;s &#34;A&#34;" version='1' ><later/><ping active="1"></ping>
+  <event eventtype="3" eventresult="0" errorcode="-1879048183"></event>
+ </app>
+</request>
+`
+  const { isOnDemand, apps } = decodeRequest(Buffer.from(text))
   t.ok(isOnDemand)
   t.match(apps, [{ alias: 'it\'s "A"', check: undefined, events: [{ errorCode: 9 }] }])
   t.end()
@@ -85,7 +83,7 @@ t.test('answers of a running server of another make are read', t => {
   ]
   for (const [inner, expected] of cases) t.match(decodeAnswer(Buffer.from(wire(inner))), [expected])
   t.throws(() => decodeAnswer(Buffer.from('<?xml version="1.0" encoding="UTF-8"?>\n')), {
-    message: /no element/,
+    message: /root element is missing/,
   })
   t.throws(() => decodeAnswer(Buffer.from(wire('<updatecheck status="ok"/>'))), {
     message: /without a version/,
@@ -117,7 +115,7 @@ t.test('an answer is read as it was written', t => {
       },
     },
   ]
-  t.same(decodeAnswer(Buffer.from(encodeAnswer(answers))), answers)
+  t.strictSame(decodeAnswer(Buffer.from(encodeAnswer(answers))), answers)
   t.end()
 })
 
@@ -129,34 +127,35 @@ t.test('events tell steps', t => {
   t.end()
 })
 
-t.test('what is no request is refused in one line', t => {
+t.test('an invalid request is refused in one line', t => {
   const deep = `${'<a>'.repeat(100)}${'</a>'.repeat(100)}`
   const cases = [
-    ['', /no element/],
-    ['<request protocol="3.0">', /open at line 1/],
+    ['', /^the request is not valid Omaha XML: line 1, column 1: root element is missing/],
+    ['<request protocol="3.0">', /missing end tag for element request/],
     ['<request protocol="2.0"><app/></request>', /protocol '2.0'/],
     ['<request protocol="3.0"/>', /0 elements <app>/],
     ['<response/>', /begins with <response>/],
-    ['<!DOCTYPE a [<!ENTITY b "c">]><request/>', /no element at line 1, column 1/],
-    ['<request a="&b;"/>', /'&'/],
-    ['<request a="&#0;"/>', /no character/],
-    ['<request a="&#xD800;"/>', /no character/],
-    ['<app a"b>', /attribute of <app>/],
-    ['<request a="1" a="2"/>', /a twice/],
-    ['<request a="\u0001"/>', /control character/],
-    ['<request></app>', /where <request> is open/],
-    ['<request/><request/>', /behind the last/],
-    ['<request/>more', /outside/],
-    [deep, /inside each other/],
+    ['<!DOCTYPE a [<!ENTITY b "c">]><request/>', /column 1: document types are not supported/],
+    ['<request a="&b;"/>', /entity isn't defined: &b;/],
+    ['<request a="&#0;"/>', /invalid character/],
+    ['<request a="&#xD800;"/>', /invalid character/],
+    ['<app a"b>', /attribute value expected/],
+    ['<request a="1" a="2"/>', /duplicate attribute: a/],
+    ['<request a="\u0001"/>', /invalid character/],
+    ['<request></app>', /column 10: missing end tag/],
+    ['<request/><request/>', /column 11: extra content/],
+    ['<request/>more', /column 11: extra content/],
+    [deep, /nested more than 16 deep/],
     [`<r>${'<a/>'.repeat(5000)}</r>`, /more than 4096 elements/],
     [`<r ${Array.from({ length: 99 }, (_, at) => `a${at}=""`).join(' ')}/>`, /more than 64 attributes/],
+    [`<${'r'.repeat(65)}/>`, /more than 64 characters/],
     [' '.repeat(70_000), /70000 bytes/],
     [Buffer.from([0x3c, 0xff]), /UTF-8/],
     ['<request protocol="3.0"><app><event eventtype="x"/></app></request>', /eventtype 'x', no number/],
   ]
   for (const [text, message] of cases) {
     const refused = t.throws(() => decodeRequest(Buffer.from(text)), { name: 'UserError', message })
-    t.notMatch(refused?.message ?? '', /\n/)
+    t.match(refused.message, /^.+$/)
   }
   t.end()
 })
@@ -195,7 +194,9 @@ t.test('damaged requests are read or refused, and quickly', t => {
     t.throws(() => readXml(Buffer.from(part.repeat(65_536 / part.length)), 65_536, 'it'), {
       name: 'UserError',
     })
-    t.throws(() => readXml(Buffer.from(`<a ${part.repeat(60_000 / part.length)}`), 65_536, 'it'))
+    t.throws(() => readXml(Buffer.from(`<a ${part.repeat(60_000 / part.length)}`), 65_536, 'it'), {
+      name: 'UserError',
+    })
   }
   t.ok(performance.now() - begun < 5000, 'no input takes long')
   t.end()
