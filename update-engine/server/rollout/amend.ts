@@ -1,5 +1,5 @@
 import { classOf } from '../../release/failure.ts'
-import type { Reason, ReasonCode } from '../api.ts'
+import type { MachineState, Reason, ReasonCode } from '../api.ts'
 import { type Heard, installed, type MachineEvent, type Report } from './life.ts'
 import { type Grant, hasReached, type Machine, type Rollout, UNDER_WAY } from './model.ts'
 import { productOfGroup } from './product.ts'
@@ -34,12 +34,19 @@ export function withReason(
   }
   if (hasIt) {
     const isGood = state === 'current' && grant?.rollout === rollout?.version
-    return { ...machine, state: 'current', reason: undefined, grant: isGood ? grant : undefined }
+    return withState(machine, 'current', undefined, isGood ? grant : undefined)
   }
   // A failed machine keeps its failure reason.
   if (state === 'failed') return machine
   const keepsTurn = grant?.rollout === rollout.version && PASSING.has(reason.code)
-  return { ...machine, state: 'waiting', reason, grant: keepsTurn ? grant : undefined }
+  return withState(machine, 'waiting', reason, keepsTurn ? grant : undefined)
+}
+
+/** Returns the same object if nothing changes, as after most checks, so that the fleet has nothing to store. */
+function withState(machine: Machine, state: MachineState, reason?: Reason, grant?: Grant): Machine {
+  const isSameReason = machine.reason?.code === reason?.code && machine.reason?.text === reason?.text
+  if (isSameReason && machine.state === state && machine.grant === grant) return machine
+  return { ...machine, state, reason, grant }
 }
 
 /** The machine after it was offered a version in the roll-out of `rollout`. */

@@ -72,7 +72,15 @@ export class GroupCount {
     this.#change(machine, group, -1)
   }
 
-  /** A machine was offered something. */
+  /** Counts a change of a member. Deleting and adding it would rebuild the set of members every few thousand checks. */
+  replace(before: Machine, machine: Machine, group: Group): void {
+    const { state, version, grant } = before
+    if (machine.state === state && machine.version === version && machine.grant === grant) return
+    this.#change(before, group, -1)
+    this.#change(machine, group, 1)
+  }
+
+  /** Records an offer for the rate limit. */
   begin(now: number): void {
     this.#begun.push(now)
   }

@@ -354,9 +354,13 @@ export class Fleet {
   }
 
   #put(machine: Machine, before: Machine | undefined, isDurable: boolean): void {
-    if (before !== undefined) this.count(before.group).remove(before, this.groups.get(before.group)!)
+    const group = this.groups.get(machine.group)!
+    if (before?.group === group.id) this.count(group.id).replace(before, machine, group)
+    else {
+      if (before !== undefined) this.count(before.group).remove(before, this.groups.get(before.group)!)
+      this.count(group.id).add(machine, group)
+    }
     this.machines.set(machine.id, machine)
-    this.count(machine.group).add(machine, this.groups.get(machine.group)!)
     this.#events.machine(machine, before, isDurable)
   }
 
