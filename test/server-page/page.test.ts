@@ -49,7 +49,7 @@ async function until(t, ask, expected, message) {
     await new Promise(resolve => setTimeout(resolve, 50))
     found = await ask()
   }
-  t.same(found, expected, message)
+  t.strictSame(found, expected, message)
 }
 
 t.test('one screen says what is wrong, what moves, and why', async t => {
@@ -76,7 +76,7 @@ t.test('one screen says what is wrong, what moves, and why', async t => {
     .locator('.time')
     .getByText(/^\s?\d+ \w{3,4} \d\d:\d\d$/)
     .waitFor()
-  t.same([complaints, strangers], [[], []], 'no error, nothing against the policy, no other host')
+  t.strictSame([complaints, strangers], [[], []], 'no error, nothing against the policy, no other host')
 })
 
 t.test('each button asks, and does what it says', async t => {
@@ -93,7 +93,7 @@ t.test('each button asks, and does what it says', async t => {
     await dialog.getByRole('textbox').or(dialog.getByRole('combobox')).fill(word)
     await dialog.getByRole('button', { name: button, exact: true }).click()
     await dialog.waitFor({ state: 'detached' })
-    t.same(server.commands.at(-1), { group: group.toLowerCase(), command }, `${action} ${group}`)
+    t.strictSame(server.commands.at(-1), { group: group.toLowerCase(), command }, `${action} ${group}`)
   }
   await page.getByText('<b>"bad"</b>').waitFor()
   t.equal(await page.locator('tbody.halted').count(), 1, 'and it is shown')
@@ -102,7 +102,7 @@ t.test('each button asks, and does what it says', async t => {
   await dialog.getByRole('button', { name: 'Cancel' }).click()
   await dialog.waitFor({ state: 'detached' })
   t.equal(server.commands.length, 5, 'a question that is cancelled does nothing')
-  t.same(complaints, [])
+  t.strictSame(complaints, [])
 
   server.refusal = 'somebody else has set 0.4.0 meanwhile'
   await page.getByRole('button', { name: 'Resume: Stable' }).click()
@@ -147,7 +147,7 @@ t.test('what machines call themselves is text', async t => {
   server.emit('happening', { at: new Date().toISOString(), kind: 'note', text: HOSTILE_NAMES[0] })
   await page.locator('.activity').getByText(HOSTILE_NAMES[0]).waitFor()
   t.equal(await page.locator('img').count(), 0)
-  t.same(complaints, [])
+  t.strictSame(complaints, [])
 })
 
 t.test('the keyboard alone is enough', async t => {
@@ -184,7 +184,7 @@ t.test('the keyboard alone is enough', async t => {
   await page.getByRole('button', { name: 'Pause: Stable' }).focus()
   await press('Enter', ...'why', 'Enter')
   await page.getByRole('dialog').waitFor({ state: 'detached' })
-  t.same(server.commands, [{ group: 'stable', command: { action: 'pause', why: 'why' } }])
+  t.strictSame(server.commands, [{ group: 'stable', command: { action: 'pause', why: 'why' } }])
   await page.getByRole('button', { name: 'Resume: Stable' }).press('Enter')
   await press('Escape')
   await page.getByRole('dialog').waitFor({ state: 'detached' })
@@ -209,7 +209,7 @@ t.test('everything has a name for a screen reader', async t => {
     ]
     const spoken = nodes.filter(({ ignored, role }) => !ignored && roles.includes(role?.value))
     t.ok(spoken.length > 20, `${spoken.length} of them`)
-    t.same(
+    t.strictSame(
       spoken.filter(({ name }) => !/[\p{L}\d]/u.test(name?.value ?? '')).map(({ role }) => role.value),
       [],
     )
@@ -336,7 +336,7 @@ t.test('a server without machines says so', async t => {
   const { page, complaints } = await open(t, { fleet: new MockFleet(Date.now(), 0) })
   await page.getByText('No machine has asked for updates yet').waitFor()
   await page.getByText('There is no group yet.').waitFor()
-  t.same(complaints, [])
+  t.strictSame(complaints, [])
 })
 
 t.test('nothing is cut off on a phone', async t => {

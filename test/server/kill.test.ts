@@ -100,7 +100,7 @@ t.test('what was answered survives a kill at any write', async t => {
       for (const [id, state] of answered)
         t.ok(order.indexOf(states.get(id)) >= order.indexOf(state), `${point} ${time}: ${id} ${state}`)
       second.child.kill('SIGTERM')
-      t.same(await second.ended, [0, null])
+      t.strictSame(await second.ended, [0, null])
       await rm(data, { recursive: true })
     }
   }

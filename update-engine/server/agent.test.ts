@@ -104,7 +104,7 @@ t.test('a machine takes what the server offers, and tells how it went', async t 
   t.equal(await boot(), '1.1.0')
   t.match(await check(), { reason: /it runs version 1\.1\.0/ })
   t.match(known(), { state: 'current', grant: { version: '1.1.0' } })
-  t.same(await kinds(), ['joined', 'offered', 'downloading', 'downloaded', 'installed', 'good'])
+  t.strictSame(await kinds(), ['joined', 'offered', 'downloading', 'downloaded', 'installed', 'good'])
   t.match(server.state.fleet.outlook(server.state.fleet.groups.get('stable'), Date.now()), {
     tally: { good: 1 },
   })
@@ -149,7 +149,7 @@ t.test('a machine that was cut off says so, and goes on', async t => {
     Date.now(),
   )
   t.match(await check(), { operation: 'UPDATED_NEED_REBOOT', newVersion: '1.1.0' })
-  t.same(await kinds(), ['joined', 'offered', 'interrupted', 'downloading', 'downloaded', 'installed'])
+  t.strictSame(await kinds(), ['joined', 'offered', 'interrupted', 'downloading', 'downloaded', 'installed'])
 })
 
 t.test('the server says when, and never what', async t => {
@@ -161,7 +161,8 @@ t.test('the server says when, and never what', async t => {
   await configure('')
   await mirror.channel([await mirror.release({ version: '1.1.0', root: blocksOf(range(5, 200)) })])
   t.match(await check(), { operation: 'IDLE', reason: /offers 1\.2\.0, which is not taken/ })
-  t.match(known(), { state: 'offered', failed: [] }, 'a mirror that lacks it says nothing of the version')
+  t.equal(known().state, 'offered')
+  t.strictSame(known().failed, [], 'a mirror that lacks it says nothing of the version')
   await server.close()
   t.match(await check(), { hasFailed: true, reason: /no update is taken until it answers/ })
   t.match(

@@ -28,19 +28,19 @@ t.test('pages hold what the whole list has, in its order', t => {
       found.push(...page.machines.map(({ id }) => id))
       after = page.after
     }
-    t.same(found, whole, sort)
+    t.strictSame(found, whole, sort)
   }
   t.end()
 })
 
 t.test('lists are sorted and filtered', t => {
   const times = list('sort=-lastSeen').machines.map(({ lastSeen }) => lastSeen)
-  t.same(times, times.toSorted().reverse())
+  t.strictSame(times, times.toSorted().reverse())
   t.equal(times.length, 100)
   const states = list('sort=state&limit=1000').machines.map(({ state }) => state)
-  t.same([...new Set(states)], ['failed', 'offered', 'waiting', 'current'])
+  t.strictSame([...new Set(states)], ['failed', 'offered', 'waiting', 'current'])
   const versions = list('sort=version&limit=1000').machines.map(({ version }) => version)
-  t.same([...new Set(versions)], ['', 'none', '1.2.0-beta.1', '1.2.0', '1.10.0'])
+  t.strictSame([...new Set(versions)], ['', 'none', '1.2.0-beta.1', '1.2.0', '1.10.0'])
   const some = list('group=beta&state=waiting&reason=stage&search=EDG&limit=1000')
   t.ok(some.total > 0)
   t.equal(some.total, some.machines.length)

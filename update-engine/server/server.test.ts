@@ -62,7 +62,7 @@ t.test('a roll-out: one machine first, then all, by the floor', async t => {
   pass(61 + 241)
   t.match((await ask(other)).check, { version: '1.1.0' })
   const { body: life } = await api(`machines/${first}`)
-  t.same(life.history.map(({ kind }) => kind).reverse(), [
+  t.strictSame(life.history.map(({ kind }) => kind).reverse(), [
     'joined',
     'offered',
     'downloading',
@@ -74,7 +74,7 @@ t.test('a roll-out: one machine first, then all, by the floor', async t => {
   ])
   t.match((await api('activity?limit=1')).body, { events: [{ kind: 'stage' }], after: /^\d+$/ })
   t.match((await api('timeline?by=version')).body, { times: [String], series: [{ name: String }] })
-  t.same((await api('releases')).body, { releases: [{ version: '1.2.0' }, { version: '1.1.0' }] })
+  t.strictSame((await api('releases')).body, { releases: [{ version: '1.2.0' }, { version: '1.1.0' }] })
 })
 
 t.test('a version that falls back is halted, and the hook hears of it', async t => {
@@ -115,7 +115,7 @@ t.test('a version that falls back is halted, and the hook hears of it', async t 
   const metrics = await fetch(`${server().url}/metrics`, { headers: { authorization: 'Bearer none' } })
   t.equal(metrics.status, 401)
   for (let count = 0; count < 50 && heard.length < 3; count++) await new Promise(done => setTimeout(done, 20))
-  t.same(
+  t.strictSame(
     heard.map(({ kind }) => kind),
     ['began', 'halted', 'resumed'],
   )
@@ -183,10 +183,10 @@ t.test("Flatcar's machines get what is made for them, and nothing else", async t
   await ask('f1', theirs)
   const target = (group, version) =>
     api(`groups/${group}/rollout`, { body: { action: 'target', version } }).then(({ status }) => status)
-  t.same((await api('releases?group=flatcar-stable')).body, { releases: [{ version: '4230.2.2' }] })
+  t.strictSame((await api('releases?group=flatcar-stable')).body, { releases: [{ version: '4230.2.2' }] })
   t.equal(await target('flatcar-stable', '1.1.0'), 409, 'a version of ours')
   t.equal(await target('stable', '4230.2.2'), 409, 'and one of theirs')
-  t.same([await target('flatcar-stable', '4230.2.2'), await target('stable', '1.1.0')], [200, 200])
+  t.strictSame([await target('flatcar-stable', '4230.2.2'), await target('stable', '1.1.0')], [200, 200])
   t.match((await ask('m1', ours)).check, { version: '1.1.0' })
   t.match(await ask('m2', { ...ours, track: 'flatcar-stable' }), {
     status: 'error-unknownApplicationOrGroup',
@@ -218,11 +218,11 @@ t.test('who may look and who may write', async t => {
   t.equal(await status('groups', { token: `${viewer.slice(0, -1)}_` }), 401)
   t.equal(await status('groups', { token: viewer }), 200)
   t.equal(await status('groups/stable/rollout', { token: viewer, body: command }), 403)
-  t.same((await api('session', { token: null })).body, { role: 'none' })
+  t.strictSame((await api('session', { token: null })).body, { role: 'none' })
   const own = { origin: server().url }
   t.equal(await status('session', { token: null, body: { token: admin } }), 403, 'not without an origin')
   const signed = await api('session', { token: null, headers: own, body: { token: admin } })
-  t.same(signed.body, { role: 'admin' })
+  t.strictSame(signed.body, { role: 'admin' })
   const set = signed.headers.get('set-cookie')
   t.match(set, /HttpOnly; SameSite=Strict/)
   const cookie = set.split(';')[0]
@@ -403,10 +403,10 @@ t.test('lists are read page by page', async t => {
       found.push(...body.machines.map(({ id }) => id))
       after = body.after
     } while (after !== undefined && found.length < 9)
-    t.same(found, whole, sort)
+    t.strictSame(found, whole, sort)
   }
   const versions = (await api('machines?sort=version')).body.machines.map(({ version }) => version)
-  t.same(versions, ['none', '1.0.0', '1.9.0', '1.10.0'])
+  t.strictSame(versions, ['none', '1.0.0', '1.9.0', '1.10.0'])
 })
 
 t.test('what changes is streamed', async t => {
@@ -454,8 +454,8 @@ t.test('an export is taken by a new server, whose roll-outs stand', async t => {
   await writeFile(file, text)
   await importState(join(data, 'new'), file, () => {})
   const taken = JSON.parse(exportState(join(data, 'new')))
-  t.same(taken.machines, JSON.parse(text).machines)
-  t.same(taken.machines.map(({ state }) => state).sort(), ['offered', 'waiting'])
+  t.strictSame(taken.machines, JSON.parse(text).machines)
+  t.strictSame(taken.machines.map(({ state }) => state).sort(), ['offered', 'waiting'])
   t.match(taken.groups, [{ rollout: { version: '1.1.0', state: 'paused' } }])
   await t.rejects(
     importState(join(data, 'new'), file, () => {}),

@@ -40,31 +40,31 @@ const group = (more = {}) => ({
 })
 
 t.test('numbers and times read as people say them', async t => {
-  t.same([many(1, 'machine'), many(10_000, 'machine')], ['1 machine', '10,000 machines'])
-  t.same(
+  t.strictSame([many(1, 'machine'), many(10_000, 'machine')], ['1 machine', '10,000 machines'])
+  t.strictSame(
     [0, 0.00001, 0.025, 0.5, 0.997, 0.99999, 1].map(percent),
     ['0', '< 0.1', '2.5', '50', '99.7', '> 99.9', '100'].map(text => `${text}\u00a0%`),
     'few are never none, and nearly all are never all',
   )
-  t.same([9_000, 90_000, 7_200_000, 200_000_000].map(span), ['9 s', '2 min', '2 h', '2 days'])
-  t.same([ago(minutes(-3), NOW), ago(minutes(1), NOW), ago('x', NOW)], ['3 min ago', 'just now', '-'])
+  t.strictSame([9_000, 90_000, 7_200_000, 200_000_000].map(span), ['9 s', '2 min', '2 h', '2 days'])
+  t.strictSame([ago(minutes(-3), NOW), ago(minutes(1), NOW), ago('x', NOW)], ['3 min ago', 'just now', '-'])
   t.match(when(minutes(-1), NOW), /^\d\d:\d\d$/)
   t.match(when(minutes(-3_000), NOW), /^\d+ Dec \d\d:\d\d$/, 'another day says which')
 })
 
 t.test('the verdict begins with what is wrong', async t => {
-  t.same(judge([]), { level: 'good', text: 'No machine has asked for updates yet' })
-  t.same(judge([group({ rollout: done })]), { level: 'good', text: 'All machines are up to date' })
-  t.same(judge([group({ states: { waiting: 2 }, rollout: done })]), {
+  t.strictSame(judge([]), { level: 'good', text: 'No machine has asked for updates yet' })
+  t.strictSame(judge([group({ rollout: done })]), { level: 'good', text: 'All machines are up to date' })
+  t.strictSame(judge([group({ states: { waiting: 2 }, rollout: done })]), {
     level: 'good',
     text: '2 machines waiting',
   })
-  t.same(judge([group({ states: { downloading: 2 }, rollout })]), {
+  t.strictSame(judge([group({ states: { downloading: 2 }, rollout })]), {
     level: 'moving',
     text: 'Nothing failed · 1 roll-out running · 2 on their way',
   })
   const halted = group({ states: { failed: 1, silent: 2 }, rollout: { ...rollout, state: 'halted' } })
-  t.same(judge([group(), halted]), {
+  t.strictSame(judge([group(), halted]), {
     level: 'bad',
     text: 'Roll-out halted: Stable · 1 machine failed · 2 silent',
   })
@@ -75,7 +75,7 @@ t.test('groups that need somebody stand first', async t => {
   const groups = states.map((state, at) =>
     group({ id: `${at}`, ...(state && { rollout: { ...rollout, state } }) }),
   )
-  t.same(
+  t.strictSame(
     byNeed(groups).map(({ id }) => id),
     ['3', '4', '1', '5', '0', '2'],
   )

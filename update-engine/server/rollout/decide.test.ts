@@ -49,7 +49,7 @@ const ask = (change = {}) => {
 const weekdays = { days: [1, 2, 3, 4, 5], from: '09:00', to: '17:00', timeZone: 'Europe/Berlin' }
 
 t.test('reasons come in their order', t => {
-  t.same(ask(), { offer: '1.2.3' })
+  t.strictSame(ask(), { offer: '1.2.3' })
   const policy = {
     ...DEFAULT_POLICY,
     window: { ...weekdays, days: [0] },
@@ -81,7 +81,7 @@ t.test('reasons come in their order', t => {
     t.equal(reason?.code, code, reason?.text)
     t.match(reason?.text, /^[^\n]{15,200}$/)
   }
-  t.same(ask({ ...question, tally }), { offer: '1.2.3' })
+  t.strictSame(ask({ ...question, tally }), { offer: '1.2.3' })
   t.end()
 })
 
@@ -89,7 +89,7 @@ t.test('a person passes over window, stage and limits, and over nothing else', t
   const policy = { ...DEFAULT_POLICY, window: { ...weekdays, days: [0] }, concurrentMax: 1 }
   const group = { rollout: { ...rollout, stage: 0 }, policy }
   t.match(ask({ group }), { reason: { code: 'window' } })
-  t.same(ask({ group, isOnDemand: true }), { offer: '1.2.3' })
+  t.strictSame(ask({ group, isOnDemand: true }), { offer: '1.2.3' })
   t.match(ask({ group: { rollout: { ...rollout, state: 'halted' } }, isOnDemand: true }), {
     reason: { code: 'halted' },
   })
@@ -104,7 +104,7 @@ t.test('who asks again gets the same offer', t => {
   const full = { ...tally, underWay: 1 }
   const grant = { version: '1.2.3', rollout: '1.2.3', at: 0 }
   t.match(ask({ group, tally: full }), { reason: { code: 'concurrent-limit' } })
-  t.same(ask({ group, tally: full, machine: { ...machine, state: 'downloading', grant } }), {
+  t.strictSame(ask({ group, tally: full, machine: { ...machine, state: 'downloading', grant } }), {
     offer: '1.2.3',
   })
   t.end()
@@ -122,21 +122,21 @@ t.test('floors are taken one after the other, pins are kept', t => {
   t.equal(nextVersion('3.0.0', '1.0.0', new Map([['3.0.0', '2.0.0']])), undefined)
   t.equal(nextVersion('1.0.0', '0.1.0', new Map([['1.0.0', '1.0.0']])), undefined, 'a floor that is none')
   t.match(ask({ pin: '1.1.' }), { reason: { code: 'pinned', text: /pinned to 1\.1\./ } })
-  t.same(ask({ pin: '1.2.' }), { offer: '1.2.3' })
+  t.strictSame(ask({ pin: '1.2.' }), { offer: '1.2.3' })
   t.end()
 })
 
 t.test('the first stage has one machine at least', t => {
   const early = { rollout: { ...rollout, stage: 0 } }
   const untried = { ...tally, good: 0, first: machine.id }
-  t.same(ask({ group: early, tally: untried }), { offer: '1.2.3' })
+  t.strictSame(ask({ group: early, tally: untried }), { offer: '1.2.3' })
   t.match(ask({ group: early, tally: { ...untried, underWay: 1 } }), { reason: { code: 'stage' } })
   t.match(ask({ group: early, tally: { ...untried, first: 'another' } }), { reason: { code: 'stage' } })
   t.end()
 })
 
 t.test('versions that are none count as the oldest', t => {
-  t.same(['1.2.3', '1.2.3+nightly', 'v1', '', '🚢', '1.2.3-beta.1'].map(orderable), [
+  t.strictSame(['1.2.3', '1.2.3+nightly', 'v1', '', '🚢', '1.2.3-beta.1'].map(orderable), [
     '1.2.3',
     '1.2.3',
     '0.0.0',
@@ -144,7 +144,7 @@ t.test('versions that are none count as the oldest', t => {
     '0.0.0',
     '1.2.3-beta.1',
   ])
-  t.same(ask({ machine: { ...machine, version: '"><script>' } }), { offer: '1.2.3' })
+  t.strictSame(ask({ machine: { ...machine, version: '"><script>' } }), { offer: '1.2.3' })
   t.end()
 })
 

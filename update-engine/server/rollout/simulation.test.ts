@@ -11,7 +11,7 @@ t.test('a good version reaches all machines, stage by stage', t => {
     machines: 2000,
     fate: drawn => (drawn < 0.005 ? 'fell-back' : 'good'),
   })
-  t.same(broken, [])
+  t.strictSame(broken, [])
   // One that fails in the first stage would have halted it; this seed has none there.
   t.equal(state, 'done')
   t.ok(good > 1950, `${good} machines run it`)
@@ -22,7 +22,7 @@ t.test('a good version reaches all machines, stage by stage', t => {
 t.test('a bad version stops in the first stage', t => {
   for (const fate of ['fell-back', 'vanished', 'not-installed']) {
     const { broken, offered, good, state, news } = play({ machines: 2000, fate: () => fate })
-    t.same(broken, [], fate)
+    t.strictSame(broken, [], fate)
     t.equal(state, 'halted')
     t.equal(good, 0)
     t.ok(offered >= 1 && offered <= 45, `${offered} of 2000 machines were offered it`)
@@ -42,7 +42,7 @@ t.test('a version that fails now and then stops when it is too often', t => {
       machines: 300,
       fate: drawn => (drawn < 0.12 ? 'fell-back' : 'good'),
     })
-    t.same(broken, [], `seed ${seed}`)
+    t.strictSame(broken, [], `seed ${seed}`)
     t.ok(state === 'halted' && offered < 300, `halted after ${offered} machines`)
     return offered
   })
@@ -51,11 +51,17 @@ t.test('a version that fails now and then stops when it is too often', t => {
 })
 
 t.test('small groups and limits', t => {
-  t.match(play({ machines: 1 }), { broken: [], good: 1, state: 'done' })
-  t.match(play({ machines: 3 }), { broken: [], good: 3, state: 'done' })
-  t.match(play({ machines: 3, fate: () => 'fell-back' }), { broken: [], offered: 1, state: 'halted' })
+  const verdict = options => {
+    const { news: _, ...rest } = play(options)
+    return rest
+  }
+  const done = machines => ({ broken: [], offered: machines, good: machines, state: 'done' })
+  t.strictSame(verdict({ machines: 1 }), done(1))
+  t.strictSame(verdict({ machines: 3 }), done(3))
+  const halted = { broken: [], offered: 1, good: 0, state: 'halted' }
+  t.strictSame(verdict({ machines: 3, fate: () => 'fell-back' }), halted)
   const policy = { concurrentMax: 5, periodLimit: { machines: 20, minutes: 60 } }
-  t.match(play({ machines: 200, policy, hours: 30 }), { broken: [], good: 200, state: 'done' })
+  t.strictSame(verdict({ machines: 200, policy, hours: 30 }), done(200))
   t.end()
 })
 
