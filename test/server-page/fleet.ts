@@ -47,7 +47,7 @@ export class MockFleet {
       this.#group('beta', 'Beta', {
         ...this.#rollout('0.3.0', 'halted', 0, 0, 1),
         limit: { failures: 1, ratio: 0 },
-        why: 'The first machine that took 0.3.0 went back to 0.2.0: containerd.service is failed after 180 s (rack-00-node-09)',
+        why: 'The first machine with 0.3.0 rolled back to 0.2.0: containerd.service is failed after 180 s (rack-00-node-09)',
       }),
       this.#group('edge', 'Edge', this.#rollout('0.2.0', 'done', 2, 100, 0)),
     ]
@@ -55,7 +55,7 @@ export class MockFleet {
     const machine = { ...beta, machine: idOf(9), name: 'rack-00-node-09', log: LOG }
     this.activity = [
       { ...this.#event(12, 'halted', '0.3.0 was halted: 1 of 1 machines failed'), ...beta },
-      { ...this.#event(12, 'failed', 'went back from 0.3.0 to 0.2.0'), ...machine },
+      { ...this.#event(12, 'failed', 'rolled back from 0.3.0 to 0.2.0'), ...machine },
       { ...this.#event(45, 'began', 'admin began the roll-out of 0.3.0'), ...beta },
       { ...this.#event(90, 'stage', 'stage 2 of 0.2.0 began, with 10 % of the machines'), group: 'stable' },
       { ...this.#event(400, 'began', 'admin began the roll-out of 0.2.0'), group: 'stable' },
@@ -94,7 +94,7 @@ export class MockFleet {
     if (row.state === 'failed')
       history.unshift(
         {
-          ...this.#event(12, 'failed', 'went back from 0.3.0 to 0.2.0: containerd.service is failed'),
+          ...this.#event(12, 'failed', 'rolled back from 0.3.0 to 0.2.0: containerd.service is failed'),
           log: LOG,
         },
         this.#event(22, 'installed', 'installed 0.3.0, and restarts'),
@@ -186,7 +186,7 @@ export class MockFleet {
 const HALTED = { code: 'halted', text: 'the roll-out of 0.3.0 was halted' } as const
 const FAILED = {
   code: 'failed-before',
-  text: 'went back from 0.3.0: containerd.service is failed after 180 s',
+  text: 'rolled back from 0.3.0: containerd.service is failed after 180 s',
 } as const
 
 const FETCH_FAILED = {

@@ -161,7 +161,7 @@ t.test('trouble, a stall and an expiring channel are shown, and the group is tak
   t.equal((await api('groups/stable')).body.rollout.stalled.cause, 'trouble')
   const { page, dialog, press, confirm, look, errors } = await signIn(t, served)
   await page.locator('tbody.stalled .why').getByText(reason).waitFor()
-  for (const name of ['Trouble', 'Pinned', 'Left by hand'])
+  for (const name of ['Trouble', 'Pinned', 'Rejected manually'])
     await page.getByRole('gridcell', { name, exact: true }).waitFor()
 
   const day = 86_400_000
@@ -176,14 +176,14 @@ t.test('trouble, a stall and an expiring channel are shown, and the group is tak
   await look('channel')
   await page.keyboard.press('Escape')
 
-  await page.getByRole('button', { name: 'Take back: stable' }).focus()
+  await page.getByRole('button', { name: 'Roll back: stable' }).focus()
   await page.keyboard.down('Enter')
-  await dialog.getByText('1 machine will go back to 1.1.0.').waitFor()
+  await dialog.getByText('1 machine will roll back to 1.1.0.').waitFor()
   // A key that is held down confirms nothing.
   await page.keyboard.down('Enter')
   await page.keyboard.up('Enter')
   await look('back')
-  await confirm('Take back')
+  await confirm('Roll back')
   await page.getByText('Back to 1.1.0', { exact: true }).waitFor()
   t.match((await ask('good', { version: '1.3.0', bootId: 'b2' })).check, { version: '1.1.0', isBack: true })
   t.strictSame(errors, [])
@@ -208,7 +208,7 @@ t.test('machines are removed, and the operator signs out', async t => {
   await press('Retired 2')
   await page.getByRole('gridcell', { name: 'name-of-old1' }).waitFor()
   await press('Remove old machines')
-  await dialog.getByText('No machine has been away for so long.').waitFor()
+  await dialog.getByText('No machine has been away for that long.').waitFor()
   await dialog.getByLabel('Days').fill('1')
   await dialog.getByText('This removes 2 machines: name-of-old1, name-of-old2.').waitFor()
   await look('remove')
@@ -236,5 +236,5 @@ t.test('a viewer sees the rules, and can change nothing', async t => {
   await press('Rules: stable')
   const silence = dialog.getByLabel('Minutes of silence')
   t.strictSame([await silence.inputValue(), await silence.isDisabled()], ['60', true])
-  t.equal(await page.getByRole('button', { name: /Save|New group|Remove|Take back/ }).count(), 0)
+  t.equal(await page.getByRole('button', { name: /Save|New group|Remove|Roll back/ }).count(), 0)
 })

@@ -70,7 +70,7 @@ t.test('one screen says what is wrong, what moves, and why', async t => {
   t.equal(await page.locator('canvas').count(), 2, 'both charts are drawn')
   t.ok((await page.locator('.rows .row').count()) < 60, 'only rows in sight exist')
   t.equal(await page.evaluate(() => document.body.scrollHeight <= innerHeight), true, 'nothing is below it')
-  await page.getByLabel('Time that the charts show').selectOption('7 days')
+  await page.getByLabel('Chart time range').selectOption('7 days')
   await page.locator('.u-over').first().hover()
   await page
     .locator('.time')
@@ -128,7 +128,7 @@ t.test('machines are searched, filtered and sorted among all 10,000', async t =>
   await page.getByRole('searchbox').fill('NODE-39')
   await until(t, () => total.textContent(), '250 machines')
   await page.getByRole('searchbox').fill('no such')
-  await page.getByText('No machine is like that.').waitFor()
+  await page.getByText('No machines match.').waitFor()
   await page.getByRole('searchbox').fill('')
   await page.getByRole('button', { name: 'Name' }).click()
   await page.getByRole('button', { name: 'Name' }).click()
@@ -301,7 +301,7 @@ t.test('a lost connection is said, and found again', async t => {
   const { page, server } = await open(t)
   await page.getByText('Live', { exact: true }).waitFor()
   await server.close()
-  await page.getByText(/^Connection lost\. This is how it was at/).waitFor()
+  await page.getByText(/^Connection lost\. Showing the state at/).waitFor()
   t.match(await page.title(), /connection lost/)
   server.fleet.groups[1].rollout.why = 'changed meanwhile'
   await server.listen()
@@ -321,7 +321,7 @@ t.test('who may not look signs in', async t => {
 
 t.test('who may only look signs in to press buttons', async t => {
   const { page } = await open(t, { role: 'viewer' })
-  await page.getByText('You may only look').first().waitFor()
+  await page.getByText('Read-only access').first().waitFor()
   const actions = page.getByRole('button', { name: /Pause|Halt|Resume|Set version/ })
   t.equal(await actions.count(), 0)
   await page.getByRole('button', { name: 'Sign in' }).click()
@@ -334,7 +334,7 @@ t.test('who may only look signs in to press buttons', async t => {
 
 t.test('a server without machines says so', async t => {
   const { page, complaints } = await open(t, { fleet: new MockFleet(Date.now(), 0) })
-  await page.getByText('No machine has asked for updates yet').waitFor()
+  await page.getByText('No machine has checked for updates yet').waitFor()
   await page.getByText('There is no group yet.').waitFor()
   t.strictSame(complaints, [])
 })

@@ -26,7 +26,7 @@ t.test('wrong usage ends with 2, and creates nothing', async t => {
     ['token bob', /--data is missing/],
     ['--data=', /--data is empty/],
     ['--data D --listen 8000', /--listen must be HOST:PORT/],
-    ['--data D --tls-key k', /go together/],
+    ['--data D --tls-key k', /must be used together/],
     ['--data D --hook chat', /--hook must be an address/],
     ['--data D --role viewer', /--role does not apply to serve/],
     ['--data D --data other', /--data is given twice/],
@@ -47,7 +47,7 @@ t.test('wrong usage ends with 2, and creates nothing', async t => {
     t.ok(error instanceof UsageError, line)
   }
   for (const words of [['--list'], ['bob', '--remove']])
-    await t.rejects(serve('token', ...words, '--data', join(folder, 'typo')), /updates.db is not there/)
+    await t.rejects(serve('token', ...words, '--data', join(folder, 'typo')), /updates.db does not exist/)
   t.strictSame(await readdir(folder), [])
 })
 

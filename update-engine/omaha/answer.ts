@@ -94,7 +94,7 @@ function readCheck(check: XmlElement, what: string): CheckAnswer {
   const version = manifest?.attributes.get('version') ?? ''
   const codebases = inside(check, 'urls', 'url').map(url => get(url, 'codebase'))
   if (version === '' || codebases.length === 0)
-    throw new UserError(`${what} offers an update without ${version === '' ? 'a version' : 'an address'}`)
+    throw new UserError(`${what} offers an update without ${version === '' ? 'a version' : 'a URL'}`)
   const packages = inside(manifest!, 'packages', 'package').map(readPackage)
   return { status, version, codebases, packages, ...(get(check, 'back') === 'true' ? { isBack: true } : {}) }
 }

@@ -133,7 +133,7 @@ t.test('an invalid request is refused in one line', t => {
     ['', /^the request is not valid Omaha XML: line 1, column 1: root element is missing/],
     ['<request protocol="3.0">', /missing end tag for element request/],
     ['<request protocol="2.0"><app/></request>', /protocol '2.0'/],
-    ['<request protocol="3.0"/>', /0 elements <app>/],
+    ['<request protocol="3.0"/>', /0 <app> elements/],
     ['<response/>', /begins with <response>/],
     ['<!DOCTYPE a [<!ENTITY b "c">]><request/>', /column 1: document types are not supported/],
     ['<request a="&b;"/>', /entity isn't defined: &b;/],
@@ -151,7 +151,10 @@ t.test('an invalid request is refused in one line', t => {
     [`<${'r'.repeat(65)}/>`, /more than 64 characters/],
     [' '.repeat(70_000), /70000 bytes/],
     [Buffer.from([0x3c, 0xff]), /UTF-8/],
-    ['<request protocol="3.0"><app><event eventtype="x"/></app></request>', /eventtype 'x', no number/],
+    [
+      '<request protocol="3.0"><app><event eventtype="x"/></app></request>',
+      /invalid eventtype 'x' in <event>/,
+    ],
   ]
   for (const [text, message] of cases) {
     const refused = t.throws(() => decodeRequest(Buffer.from(text)), { name: 'UserError', message })

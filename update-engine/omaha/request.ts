@@ -63,7 +63,7 @@ export function decodeRequest(bytes: Uint8Array): OmahaRequest {
   if (protocol !== '3.0') throw new UserError(`${what} has protocol '${textOf(root, 'protocol')}', not 3.0`)
   const apps = root.children.filter(({ name }) => name === 'app')
   if (apps.length === 0 || apps.length > APPS_MAX)
-    throw new UserError(`${what} has ${apps.length} elements <app>, and must have 1 to ${APPS_MAX}`)
+    throw new UserError(`${what} has ${apps.length} <app> elements; it must have 1 to ${APPS_MAX}`)
   return {
     client: textOf(root, 'version'),
     isOnDemand: root.attributes.get('installsource') === 'ondemandupdate',
@@ -75,7 +75,7 @@ function readApp(app: XmlElement): AppRequest {
   const check = app.children.find(({ name }) => name === 'updatecheck')
   const events = app.children.filter(({ name }) => name === 'event')
   if (events.length > EVENTS_MAX)
-    throw new UserError(`the request has ${events.length} elements <event>, and may have ${EVENTS_MAX}`)
+    throw new UserError(`the request has ${events.length} <event> elements; the limit is ${EVENTS_MAX}`)
   return {
     appId: textOf(app, 'appid'),
     version: textOf(app, 'version'),
@@ -127,7 +127,7 @@ function numberOf(element: XmlElement, name: string): number {
   const text = element.attributes.get(name) ?? ''
   if (!/^-?\d{1,10}$/.test(text))
     throw new UserError(
-      `the request has <${element.name}> with ${name} '${textOf(element, name)}', no number`,
+      `the request has an invalid ${name} '${textOf(element, name)}' in <${element.name}>; expected a number`,
     )
   return Number(text)
 }

@@ -87,7 +87,7 @@ t.test('a machine takes what the server offers, and tells how it went', async t 
   t.match(await check(), {
     operation: 'IDLE',
     hasFailed: false,
-    reason: /the update server: no version is given out/,
+    reason: /the update server: no version is set/,
   })
   t.match(known(), { alias: 'core-01', version: '1.0.0', state: 'current' })
   target('1.1.0')

@@ -33,7 +33,7 @@ t.test("Set version offers and accepts only what the group's channel has", async
   for (const [group, version, error] of [
     ['stable', '1.4.0', /^version 1.4.0 is revoked in channel stable; set another/],
     ['stable', '1.5.0', /^channel stable does not offer version 1.5.0; run orlop channel stable --add 1.5.0/],
-    ['stable', '1.6.0', /^there is no release 1.6.0 in the folders of this server; copy it to a folder/],
+    ['stable', '1.6.0', /^there is no release 1.6.0 on this server; copy it to a --release folder/],
     ['stable', '1.0.1', /below the minimum rollback index/],
     ['beta', '1.3.0', /^there is no channel beta; run orlop channel beta --add 1.3.0/],
   ])
@@ -103,7 +103,7 @@ t.test('page, metrics, log and hook hear of an expiry in good time, once', async
     warning: /UTC; sign it again: orlop channel stable$/,
   })
   await after(1)
-  t.match((await after(2)).channels[0], { state: 'expired', warning: /its machines take no update/ })
+  t.match((await after(2)).channels[0], { state: 'expired', warning: /its machines cannot update/ })
   t.match((await api('releases?group=stable')).body.hint, /^channel stable expired on/)
   await mirror.channel(offered, { expires: new Date(clock.now + 7 * DAY).toISOString() })
   const expires = new Date(clock.now + 29 * DAY).toISOString()

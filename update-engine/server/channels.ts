@@ -43,7 +43,7 @@ function expiryOf(what: string, expires: string, warnMs: number, now: number, cu
     : {
         expires,
         state: 'expired',
-        warning: `${what} expired on ${time}, and its machines take no update; ${cure}`,
+        warning: `${what} expired on ${time}, and its machines cannot update; ${cure}`,
       }
 }
 
@@ -65,7 +65,7 @@ export function barOf(stock: Stock, group: string, version: string): string | un
   if (product === 'orlop' && stock.channels.get(group)?.revoked.includes(version))
     return `version ${version} is revoked in channel ${group}; set another version`
   if (stock.releases[product].has(version)) return undefined
-  return `there is no release ${version} in the folders of this server; copy it to a folder of --release`
+  return `there is no release ${version} on this server; copy it to a --release folder`
 }
 
 /** Says why a version cannot be set for a group, and what to do. Undefined when nothing known prevents it. */
@@ -112,7 +112,7 @@ export function listReleases(stock: Stock, group: string | undefined, now: numbe
 
 function hintFor(stock: Stock, group: string, count: number, now: number): string | undefined {
   if (productOfGroup(group) === 'flatcar')
-    return count > 0 ? undefined : "copy Flatcar's files to amd64-usr/VERSION/ in a folder of --release"
+    return count > 0 ? undefined : "copy Flatcar's files to amd64-usr/VERSION/ in a --release folder"
   if (stock.releases.orlop.size === 0) return `there is no release in ${stock.folders.join(' or ')}`
   if (stock.channels.size === 0)
     return `this server has no channels, so it cannot check that channel ${group} offers the version`

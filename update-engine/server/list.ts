@@ -64,7 +64,7 @@ export function readWanted(query: URLSearchParams, now = 0): Wanted {
   const sort = text('sort') ?? 'name'
   const by = SORTS.find(name => name === sort.replace(/^-/, ''))
   if (by === undefined)
-    throw new UserError(`sort must be one of ${SORTS.join(', ')}, perhaps with - before it`)
+    throw new UserError(`sort must be one of ${SORTS.join(', ')}, with a leading - for descending order`)
   const word = (name: string, words: readonly string[]): string | undefined => {
     const value = text(name)
     if (value === undefined || words.includes(value)) return value
@@ -100,7 +100,8 @@ export function readSeenUntil(days: string | undefined, now: number): number | u
 /** Reads `limit`. @throws UserError */
 export function readLimit(text: string | null): number {
   if (text === null || text === '') return LIMIT
-  if (!/^\d{1,6}$/.test(text) || Number(text) < 1) throw new UserError('limit must be a number from 1 on')
+  if (!/^\d{1,6}$/.test(text) || Number(text) < 1)
+    throw new UserError('limit must be a positive whole number')
   return Math.min(Number(text), LIMIT_MAX)
 }
 
@@ -113,7 +114,7 @@ function readKey(text: string): Key {
   }
   if (Array.isArray(key) && key.length === 3 && typeof key[1] === 'string' && typeof key[2] === 'string')
     return [typeof key[0] === 'number' ? key[0] : String(key[0]), key[1], key[2]]
-  throw new UserError('after must be what the answer before had in it')
+  throw new UserError('invalid after; use the value from the previous response')
 }
 
 /** The machines that fit, sorted, and how many there are. */

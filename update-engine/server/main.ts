@@ -93,7 +93,7 @@ function checkFlags(names: readonly string[]): void {
     // systemd sets this variable for update-server.service, whose $ARGS override the flags before them.
     if (process.env.STATE_DIRECTORY === undefined)
       throw new ServeUsageError(`--${name} is given twice`, 'give it once')
-    process.stderr.write(`update-server: --${name} is given twice; the last one counts\n`)
+    process.stderr.write(`update-server: --${name} is given twice; using the last one\n`)
   }
 }
 

@@ -48,7 +48,7 @@ export function readStages(fields: Fields): Stage[] {
   })
   const isRising = stages.every(({ permyriad }, at) => at === 0 || permyriad > stages[at - 1]!.permyriad)
   if (!isRising || stages.at(-1)?.permyriad !== 10_000)
-    throw fields.error('stages must grow, and the last one have a permyriad of 10000')
+    throw fields.error('stages must grow, and the last one must have a permyriad of 10000')
   return stages
 }
 
@@ -68,15 +68,15 @@ function readDay(day: unknown, where: string): number[] {
 
 function readWindow(value: unknown, where: string): UpdateWindow {
   const fields = new Fields(value, where).only(['days', 'from', 'to', 'timeZone'])
-  const timeZone = fields.text('timeZone', /^[\w/+-]{1,64}$/, 'a time zone, as Europe/Berlin')
-  if (!isTimeZone(timeZone)) throw fields.error(`there is no time zone ${timeZone}`)
+  const timeZone = fields.text('timeZone', /^[\w/+-]{1,64}$/, 'a time zone such as Europe/Berlin')
+  if (!isTimeZone(timeZone)) throw fields.error(`unknown time zone ${timeZone}`)
   const given = (value as { days?: unknown }).days
   const days =
     typeof given === 'string' ? readDays(given, `${where}: days`) : fields.list('days', 7, readDay).flat()
-  if (days.length === 0) throw fields.error('days must have a day')
+  if (days.length === 0) throw fields.error('days must not be empty')
   const [from, to] = [
-    fields.text('from', TIME, 'a time, as 09:00'),
-    fields.text('to', TIME, 'a time, as 17:00'),
+    fields.text('from', TIME, 'a time such as 09:00'),
+    fields.text('to', TIME, 'a time such as 17:00'),
   ]
   if (from === to) throw fields.error('from and to must differ')
   return { days: [...new Set(days)].sort(), from, to, timeZone }

@@ -42,7 +42,7 @@ t.test('machines are sent to the address at which they reached the proxy', async
     [],
   )
   for (const _ of [1, 2]) await plainly(server().url, 'POST /v1/update/', requestOf('m1'))
-  t.equal(lines.filter(line => line.includes('set --url to the address of the proxy')).length, 1)
+  t.equal(lines.filter(line => line.includes('set --url to the URL of the proxy')).length, 1)
 })
 
 t.test('a prefix may be left in the path, or be removed by the proxy', async t => {
@@ -67,7 +67,10 @@ t.test('a prefix may be left in the path, or be removed by the proxy', async t =
       links.map(({ pathname }) => pathname),
       ['icon.svg', 'page.css', 'page.js'].map(name => `${prefix}/${name}`),
     )
-    t.match(await (await fetch(page.url, { method: 'POST' })).text(), /^machines ask at v1\/update\/ below/)
+    t.match(
+      await (await fetch(page.url, { method: 'POST' })).text(),
+      /^this is not the update URL; append v1\/update\/ /,
+    )
   }
 })
 

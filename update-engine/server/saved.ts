@@ -85,7 +85,7 @@ export function readGroup(value: unknown, where: string, onInvalid: OnInvalid): 
   const policy = or(
     () => readPolicy(given, `${where}: policy`),
     undefined,
-    'the valid rules hold, with defaults for the others, and no roll-out runs until it is resumed',
+    'the valid rules apply, with defaults for the others, and no roll-out runs until it is resumed',
   )
   const group = { id, policy: policy ?? validRules(given) }
   if (!fields.has('rollout')) return group
@@ -110,21 +110,21 @@ export function readMachine(value: unknown, where: string, onInvalid: OnInvalid)
   const lastFailure = optional('lastFailure', () => readFailure(fields.object('lastFailure')))
   const machine: Machine = {
     id,
-    alias: optional('alias', () => fields.text('alias', ANY, 'a text')) ?? '',
+    alias: optional('alias', () => fields.text('alias', ANY, 'a string')) ?? '',
     group: or(() => fields.text('group', CHANNEL_NAME, A_GROUP), 'stable', until('stable')),
-    version: or(() => fields.text('version', ANY, 'a text'), '', until('unknown')),
+    version: or(() => fields.text('version', ANY, 'a string'), '', until('unknown')),
     state: or(() => fields.word('state', STATES), 'waiting', until('waiting')),
     reason: optional('reason', () => readReason(fields.object('reason'))),
     grant: optional('grant', () => readGrant(fields.object('grant'))),
-    failed: or(() => fields.texts('failed', LIST_MAX, ANY, 'a text'), [], 'ignored'),
+    failed: or(() => fields.texts('failed', LIST_MAX, ANY, 'a string'), [], 'ignored'),
     firstSeen: optional('firstSeen', () => fields.integer('firstSeen', 0, TIME_MAX)) ?? lastSeen,
     lastSeen,
   }
   if (lastFailure !== undefined) machine.lastFailure = lastFailure
   for (const name of ['address', 'pin'] as const)
-    optional(name, () => (machine[name] = fields.text(name, ANY, 'a text')))
+    optional(name, () => (machine[name] = fields.text(name, ANY, 'a string')))
   for (const name of ['left', 'boots'] as const)
-    optional(name, () => (machine[name] = fields.texts(name, LIST_MAX, ANY, 'a text')))
+    optional(name, () => (machine[name] = fields.texts(name, LIST_MAX, ANY, 'a string')))
   optional('sharedAt', () => (machine.sharedAt = fields.integer('sharedAt', 0, TIME_MAX)))
   return machine
 }
@@ -170,7 +170,7 @@ function readRollout(fields: Fields, or: Or): Rollout {
     goodAt: fields.integer('goodAt', 0, TIME_MAX),
     excused: fields.integer('excused', 0),
   }
-  if (fields.has('why')) rollout.why = fields.text('why', ANY, 'a text')
+  if (fields.has('why')) rollout.why = fields.text('why', ANY, 'a string')
   for (const name of ['isSelfHalted', 'isBack'] as const)
     if (fields.has(name)) rollout[name] = fields.truth(name)
   if (fields.has('suspects')) rollout.suspects = fields.texts('suspects', SUSPECTS_MAX, ID, 'an id')
@@ -186,14 +186,14 @@ function readStall(fields: Fields): Stall {
   fields.only(['cause', 'text', 'since'])
   return {
     cause: fields.word('cause', STALL_CAUSES),
-    text: fields.text('text', ANY, 'a text'),
+    text: fields.text('text', ANY, 'a string'),
     since: fields.integer('since', 0, TIME_MAX),
   }
 }
 
 function readReason(fields: Fields): Reason {
   fields.only(['code', 'text'])
-  return { code: fields.word('code', REASON_CODES), text: fields.text('text', ANY, 'a text') }
+  return { code: fields.word('code', REASON_CODES), text: fields.text('text', ANY, 'a string') }
 }
 
 function readGrant(fields: Fields): Grant {
@@ -203,17 +203,17 @@ function readGrant(fields: Fields): Grant {
     rollout: fields.text('rollout', VERSION, A_VERSION),
     at: fields.integer('at', 0, TIME_MAX),
   }
-  if (fields.has('bootId')) grant.bootId = fields.text('bootId', ANY, 'a text')
+  if (fields.has('bootId')) grant.bootId = fields.text('bootId', ANY, 'a string')
   if (fields.has('installedAt')) grant.installedAt = fields.integer('installedAt', 0, TIME_MAX)
   if (fields.has('returns')) grant.returns = fields.integer('returns', 0)
   for (const name of GRANT_FLAGS) if (fields.has(name)) grant[name] = fields.truth(name)
   if (!fields.has('trouble')) return grant
   const trouble = fields.object('trouble').only(['code', 'text', 'since'])
-  const [code, text] = [trouble.integer('code', 0), trouble.text('text', ANY, 'a text')]
+  const [code, text] = [trouble.integer('code', 0), trouble.text('text', ANY, 'a string')]
   return { ...grant, trouble: { code, text, since: trouble.integer('since', 0, TIME_MAX) } }
 }
 
 function readFailure(fields: Fields): { version: string; text: string } {
   fields.only(['version', 'text'])
-  return { version: fields.text('version', ANY, 'a text'), text: fields.text('text', ANY, 'a text') }
+  return { version: fields.text('version', ANY, 'a string'), text: fields.text('text', ANY, 'a string') }
 }

@@ -98,7 +98,7 @@ t.test('a version that falls back is halted, and the hook hears of it', async t 
   const { body } = await api('machines/m1')
   t.match(body, {
     state: 'failed',
-    reason: { text: /went back from 1\.1\.0 \(44\): containerd/ },
+    reason: { text: /rolled back from 1\.1\.0 \(44\): containerd/ },
     history: [{ kind: 'failed', name: 'name-of-m1', log: 'exit "1" <&>', text: /not active/ }],
   })
   const { events } = (await api('activity')).body
@@ -134,7 +134,7 @@ t.test('why a machine takes no update stands with it, in full', async t => {
   await tell(9, cut)
   t.match(await machine(), {
     state: 'offered',
-    reason: { code: 'interrupted', text: `was interrupted while it took 1.1.0 (9): ${cut}` },
+    reason: { code: 'interrupted', text: `was interrupted while updating to 1.1.0 (9): ${cut}` },
   })
   await ask('m1', { check: undefined, events: [eventOf('downloading')] })
   t.equal((await machine()).reason, undefined, 'it goes on')
@@ -146,14 +146,17 @@ t.test('why a machine takes no update stands with it, in full', async t => {
   t.match(await ask('m1'), { check: { status: 'ok' } })
   await tell(1112, 'version 1.1.0 has failed here before (no room)')
   const { check } = await ask('m1', { isOnDemand: true })
-  t.match(check.reason, /has failed on this machine: it will not take .*: .* failed here before \(no room\)$/)
+  t.match(
+    check.reason,
+    /has failed on this machine: it will not install .*: .* failed here before \(no room\)$/,
+  )
   t.equal((await machine()).reason.text, check.reason)
 })
 
 t.test('with a secret, machines ask at a path that only they know', async t => {
   const secret = 'correct-horse-battery'
   const { server, ask } = await setUp(t, { secret })
-  t.match(await ask('m1'), { http: 501, text: /^machines do not ask here; [^\n]+\n$/ })
+  t.match(await ask('m1'), { http: 501, text: /^wrong update URL; [^\n]+\n$/ })
   const body = encodeRequest({ client: 'x', isOnDemand: false, apps: [] })
   const post = async path => (await fetch(`${server().url}${path}`, { method: 'POST', body })).status
   for (const path of ['/v1/update', `/v1/update/${secret}x`, '/v1/update/correct-horse'])
@@ -234,7 +237,7 @@ t.test('who may look and who may write', async t => {
     404,
   )
   removeToken(database, 'bob')
-  t.equal(await status('groups', { token: viewer }), 401, 'taken back')
+  t.equal(await status('groups', { token: viewer }), 401, 'revoked')
   removeToken(database, 'alice')
   t.equal(await status('groups', { token: null }), 200, 'without any, loopback may look')
   t.equal(await status('groups', { token: null, headers: { 'x-forwarded-for': '10.0.0.1' } }), 401)
@@ -272,7 +275,10 @@ t.test('bad requests get one line', async t => {
   const policy = (await api('groups/stable/policy')).body
   const put = async change =>
     await api('groups/stable/policy', { method: 'PUT', body: { ...policy, ...change } })
-  t.match(await put({ stages: [] }), { status: 400, body: { error: /last one have a permyriad of 10000/ } })
+  t.match(await put({ stages: [] }), {
+    status: 400,
+    body: { error: /last one must have a permyriad of 10000/ },
+  })
   t.match(await put({ silentMinutes: 5 }), { status: 400, body: { error: /silentMinutes/ } })
   t.equal((await put({ concurrentMax: 7 })).status, 200)
   t.match((await api('groups/stable/policy')).body, { concurrentMax: 7 })
@@ -347,7 +353,7 @@ t.test('a database with an invalid import opens, and says what it replaced', asy
   pass(2)
   t.match(
     lines.join('\n'),
-    /group stable: policy: limit: ratio must be a number from 0 to 1; the valid rules hold/,
+    /group stable: policy: limit: ratio must be a number from 0 to 1; the valid rules apply/,
   )
   t.match(lines.join('\n'), /machine x0: state must be one of .*and 182 more invalid fields/s)
   t.match((await api('machines/x100')).body, { state: 'waiting', firstSeen: new Date(5).toISOString() })
@@ -471,7 +477,7 @@ t.test('an export is taken by a new server, whose roll-outs stand', async t => {
     [text.replace('"rollout":"1.1.0"', '"rollout":"x"'), /grant: rollout must be a version/],
     [text.replace(/"firstSeen":\d+/, '"firstSeen":9e15'), /firstSeen must be/],
     [text.replace('"alias"', '"alais"'), /did you mean "alias"/],
-    [text.replace('"id":"m2"', '"id":"m1"'), /machines\[1\]: id m1 is also that of machines\[0\]/],
+    [text.replace('"id":"m2"', '"id":"m1"'), /machines\[1\]: id m1 duplicates that of machines\[0\]/],
     [text.replace('"version":1,', '"version":2,'), /version must be/],
     [text.replace('"id":"m1"', '"id":""'), /id must be an id/],
   ]) {

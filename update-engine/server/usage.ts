@@ -44,7 +44,7 @@ export function checkUsage(given: Given): void {
   if (names.length > operands.max) refuse(`unexpected operand '${names[operands.max]}'`)
   if (names.length < operands.min || names.includes('')) refuse('an operand is missing')
   if (flags.includes('data') && given.text('data') === undefined)
-    throw new ServeUsageError('--data is missing', 'name a folder for the database of the server')
+    throw new ServeUsageError('--data is missing', "specify a folder for the server's database")
 }
 
 function formOf(given: Given): Form {

@@ -48,5 +48,7 @@ t.test('a fake fleet moves a real server', async t => {
   ended.abort()
   await played
   t.match([...fleet.machines.values()][0], { alias: /^(core|edge|store|build|web)-\d{5}$/, version: '1.0.0' })
-  await t.rejects(playFleet({ ...fake, url: `${server.url}/release` }), { message: /is no update server/ })
+  await t.rejects(playFleet({ ...fake, url: `${server.url}/release` }), {
+    message: /is not an update server/,
+  })
 })

@@ -21,7 +21,10 @@ export class ApiError extends Error {
 export function groupOf(fleet: Fleet, id: string): Group {
   const group = fleet.groups.get(id)
   if (group !== undefined) return group
-  throw new ApiError(404, `there is no group ${id}: it begins with its first machine, or with POST groups`)
+  throw new ApiError(
+    404,
+    `there is no group ${id}: a group is created by its first machine or by POST groups`,
+  )
 }
 
 /** The machine that a path names. @throws ApiError */
@@ -35,7 +38,7 @@ export function machineOf(fleet: Fleet, id: string): Machine {
 export function bodyOf(request: Request): object {
   const value = parseJson(textOf(request.body, 'the body'), 'the body')
   if (typeof value === 'object' && value !== null && !Array.isArray(value)) return value
-  throw new ApiError(400, 'the body must be an object in JSON')
+  throw new ApiError(400, 'the body must be a JSON object')
 }
 
 /** Decodes a path, or a part of one. @throws ApiError */
@@ -49,5 +52,5 @@ export function decode(part: string): string {
 
 /** The error for a request that the API does not have. */
 export function unknown(path: string): ApiError {
-  return new ApiError(404, `the API has nothing called ${path}`)
+  return new ApiError(404, `unknown API path: ${path}`)
 }

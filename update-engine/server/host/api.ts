@@ -57,7 +57,8 @@ export async function answerApi(
 ): Promise<Reply> {
   try {
     if (path === 'session') return await answerSession(request, visitor, desk)
-    if (visitor.role === 'none') throw new ApiError(401, 'a token is needed: orlop serve token makes one')
+    if (visitor.role === 'none')
+      throw new ApiError(401, 'a token is required; create one with orlop serve token')
     const { query, warnings } = readQuery(request.method, decode(path), request.query)
     if (request.method !== 'GET' && request.method !== 'HEAD')
       return json(200, await change(path, query, request, visitor, desk))
@@ -83,16 +84,16 @@ async function answerSession(request: Request, visitor: Visitor, desk: ApiDesk):
   if (request.method === 'GET')
     return json(200, (hasCookie ? { role, isSignedIn: true } : { role }) satisfies Session)
   if (request.method !== 'POST' && request.method !== 'DELETE')
-    throw new ApiError(405, 'a session is read by GET, begun by POST and ended by DELETE')
+    throw new ApiError(405, 'session supports only GET, POST and DELETE')
   if (!isOwnPage(request, desk.url))
     throw new ApiError(403, 'only the page of this server may sign in or out; behind a proxy, set --url')
   if (request.method === 'DELETE') return json(200, { role: 'none' } satisfies Session, endCookieHeader())
-  if (request.bodyBytes > SIGN_IN_BYTES_MAX) throw new ApiError(413, 'this is too long for a token', 'token')
+  if (request.bodyBytes > SIGN_IN_BYTES_MAX) throw new ApiError(413, 'the token is too long', 'token')
   const body = bodyOf(request)
   new Fields(body, 'the body').only(['token'])
   const { token } = body as { token?: unknown }
   const known = typeof token === 'string' ? await desk.gate.identify(token) : undefined
-  if (known === 'busy') throw new ApiError(429, 'too many tokens are being looked at; try again')
+  if (known === 'busy') throw new ApiError(429, 'too many tokens are being verified; try again')
   if (known === undefined) throw new ApiError(401, 'this token is invalid, or was revoked', 'token')
   const isEncrypted = desk.isEncrypted || request.header('origin')?.startsWith('https:') === true
   const cookie = cookieHeader(token as string, isEncrypted, desk.url !== undefined || isProxied(request))
@@ -134,7 +135,7 @@ function viewAll(kept: readonly Kept[], { machines }: Fleet): Happening[] {
 function activity(query: URLSearchParams, fleet: Fleet, store: Store): object {
   const after = query.get('after')
   if (after !== null && !/^\d{1,15}$/.test(after))
-    throw new ApiError(400, 'after must be what the answer before had in it', 'after')
+    throw new ApiError(400, 'invalid after; use the value from the previous response', 'after')
   const limit = readLimit(query.get('limit'))
   const kept = store.history({ ...(after === null ? {} : { before: Number(after) }), limit })
   const events = viewAll(kept, fleet)
@@ -147,7 +148,7 @@ function timeline(query: URLSearchParams, fleet: Fleet, store: Store, now: numbe
   const time = (name: string, otherwise: number): number => {
     const text = query.get(name)
     const at = text === null ? otherwise : Date.parse(text)
-    if (Number.isNaN(at)) throw new ApiError(400, `${name} must be a time, as 2026-12-18T17:00:00Z`, name)
+    if (Number.isNaN(at)) throw new ApiError(400, `${name} must be a time such as 2026-12-18T17:00:00Z`, name)
     return at
   }
   const to = time('to', now)

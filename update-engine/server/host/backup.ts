@@ -39,7 +39,7 @@ export function exportState(folder: string, warn?: (line: string) => void): stri
 /** Writes an export to a file, whole or not at all. @throws UserError */
 export async function exportToFile(folder: string, file: string, log: (line: string) => void): Promise<void> {
   if (resolve(file).startsWith(resolve(databaseFile(folder))))
-    throw new UserError(`${file} belongs to the database`, 'name another file for the export')
+    throw new UserError(`${file} belongs to the database`, 'choose another file for the export')
   const text = `${exportState(folder, log)}\n`
   const there = await lstat(file).catch(() => undefined)
   try {
@@ -64,15 +64,15 @@ export async function importState(
   file: string | undefined,
   log: (line: string) => void,
 ): Promise<void> {
-  if (file === undefined) throw new UserError('which file? serve import FILE')
+  if (file === undefined) throw new UserError('the file is missing; usage: serve import FILE')
   const { groups, machines } = readExport(await readText(file, { bytesMax: BYTES_MAX }), file, log)
   const lock = lockFolder(folder)
   const store = new Store(folder, log)
   try {
     if (store.groups().length > 0)
-      throw new UserError(`${databaseFile(folder)} has groups already`, 'name a new folder by --data')
+      throw new UserError(`${databaseFile(folder)} has groups already`, 'choose a new folder with --data')
     if (store.machines().length > 0)
-      throw new UserError(`${databaseFile(folder)} has machines already`, 'name a new folder by --data')
+      throw new UserError(`${databaseFile(folder)} has machines already`, 'choose a new folder with --data')
     for (const group of groups) store.putGroup(paused(group))
     for (const machine of machines) store.putMachine(machine, { isDurable: true, isSeen: false })
     if (!(await store.settled())) throw new UserError(`${databaseFile(folder)} was not written`)
@@ -80,14 +80,12 @@ export async function importState(
     await store.close()
     lock.close()
   }
-  log(
-    `${groups.length} groups and ${machines.length} machines; roll-outs are paused until somebody resumes them`,
-  )
+  log(`${groups.length} groups and ${machines.length} machines; roll-outs are paused until you resume them`)
 }
 
 function paused(group: Group): Group {
   if (group.rollout?.state !== 'running') return group
-  return { ...group, rollout: { ...group.rollout, state: 'paused', why: 'it comes from an export' } }
+  return { ...group, rollout: { ...group.rollout, state: 'paused', why: 'it was imported' } }
 }
 
 function readExport(
@@ -112,7 +110,7 @@ function readExport(
     const places = new Map<string, number>()
     for (const [at, { id }] of list.entries()) {
       if (places.has(id))
-        throw fields.error(`${name}[${at}]: id ${id} is also that of ${name}[${places.get(id)}]`)
+        throw fields.error(`${name}[${at}]: id ${id} duplicates that of ${name}[${places.get(id)}]`)
       places.set(id, at)
     }
   }

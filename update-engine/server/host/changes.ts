@@ -39,7 +39,7 @@ export async function change(
   visitor: Visitor,
   desk: ApiDesk,
 ): Promise<object> {
-  if (visitor.role !== 'admin') throw new ApiError(403, 'only the token of an admin may change something')
+  if (visitor.role !== 'admin') throw new ApiError(403, 'changes require an admin token')
   if (visitor.hasCookie && !isOwnPage(request, desk.url))
     throw new ApiError(403, 'only the page of this server may use its cookie; behind a proxy, set --url')
   const parts = path.split('/').map(decode)
@@ -49,7 +49,10 @@ export async function change(
   if (handler === undefined) throw unknown(`${request.method} ${path}`)
   const answer = await handler({ id: parts[1] ?? '', request, query, who: visitor.name }, desk)
   if (await desk.store.settled()) return answer
-  throw new ApiError(503, 'the disk of this server takes no writes: the change holds until it ends')
+  throw new ApiError(
+    503,
+    'the database cannot be written: the change is in effect, but is lost if the server stops',
+  )
 }
 
 async function steer({ id, request, who }: Change, desk: ApiDesk): Promise<object> {
@@ -96,7 +99,11 @@ function removeUnseen({ request, query, who }: Change, { fleet, now }: ApiDesk):
   refuseBody(request)
   const seenUntil = readSeenUntil(query.get('unseenDays') ?? undefined, now)
   if (seenUntil === undefined)
-    throw new ApiError(400, 'name a machine, or the days since they were heard: ?unseenDays=30', 'unseenDays')
+    throw new ApiError(
+      400,
+      'specify a machine, or the days since machines were last seen: ?unseenDays=30',
+      'unseenDays',
+    )
   const group = query.get('group')
   const ids = group === null ? fleet.machines.keys() : fleet.count(groupOf(fleet, group).id).machines.values()
   return {

@@ -33,7 +33,8 @@ export function databaseFile(folder: string): string {
 /** Refuses a data folder without a database, for commands that must not create one. @throws UserError */
 export function needDatabase(folder: string): void {
   const file = databaseFile(folder)
-  if (!existsSync(file)) throw new UserError(`${file} is not there`, 'name the folder of a server by --data')
+  if (!existsSync(file))
+    throw new UserError(`${file} does not exist`, 'set --data to the data folder of a server')
 }
 
 /**
@@ -76,10 +77,10 @@ function prepare(database: DatabaseSync, file: string): void {
   if (format > FORMAT)
     throw new UserError(
       `${file} was written by a newer server (format ${format}, this one knows ${FORMAT})`,
-      'run that one, or name another folder by --data',
+      'run that version, or choose another folder with --data',
     )
   if (format > 0 && numberOf(database, 'application_id') !== APPLICATION)
-    throw new UserError(`${file} is the database of another program`, 'name another folder by --data')
+    throw new UserError(`${file} is the database of another program`, 'choose another folder with --data')
   const problem = database.prepare('PRAGMA quick_check(1)').get()?.quick_check
   if (problem !== 'ok') throw damaged(file, String(problem).replaceAll(/\s+/g, ' '))
   database.exec(`PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; ${CHECKPOINTS}`)
@@ -114,7 +115,7 @@ export function lockFolder(folder: string): DatabaseSync {
       if (errorNumber(error) !== SQLITE_BUSY) throw error
       throw new UserError(
         `${folder} is in use by another update server`,
-        'end that one, or name another folder by --data',
+        'stop that server, or choose another folder with --data',
       )
     }
   })
@@ -141,17 +142,17 @@ export function describeDatabaseError(file: string, error: unknown): UserError |
     case SQLITE_FULL:
       return new UserError(
         `${file}: no space left on the device`,
-        'make room; nothing that was answered is lost',
+        'free some space; no acknowledged change is lost',
       )
     case 11: // SQLITE_CORRUPT
     case 26: // SQLITE_NOTADB
       return damaged(file, message)
     case SQLITE_BUSY:
-      return new UserError(`${file} is locked by another program`, 'end it, and try again')
+      return new UserError(`${file} is locked by another program`, 'stop that program and try again')
     case 8: // SQLITE_READONLY
     case 10: // SQLITE_IOERR
     case 14: // SQLITE_CANTOPEN
-      return new UserError(`${file}: ${message}`, 'look at the folder, its owner and the disk')
+      return new UserError(`${file}: ${message}`, 'check the folder, its owner and the disk')
     default:
       return undefined
   }
@@ -160,7 +161,7 @@ export function describeDatabaseError(file: string, error: unknown): UserError |
 function damaged(file: string, how: string): UserError {
   return new UserError(
     `${file} is damaged (${how})`,
-    'put it aside and begin anew, by orlop serve import if there is an export: machines report again by themselves',
+    'move it away and restart, after orlop serve import if you have an export; machines register again automatically',
   )
 }
 

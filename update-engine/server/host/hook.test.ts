@@ -25,7 +25,7 @@ t.test('a message outlasts an outage; one that is refused or unsent is logged', 
   )
   t.strictSame(lines, [
     'web hook: the server answered 404; left out: group web: b',
-    'web hook: the server stops; left out: group web: c',
-    'web hook: the server stops; left out: group web: d',
+    'web hook: the server is stopping; dropped: group web: c',
+    'web hook: the server is stopping; dropped: group web: d',
   ])
 })

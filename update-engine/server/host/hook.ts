@@ -37,7 +37,7 @@ export class Hook {
   tell(event: Happening): void {
     const happening = { ...event, text: chatLine(event) }
     if (this.#waiting.length >= WAITING_MAX) {
-      this.#log(`web hook: ${WAITING_MAX} messages wait; left out: ${happening.text}`)
+      this.#log(`web hook: ${WAITING_MAX} messages are queued; dropped: ${happening.text}`)
       return
     }
     this.#waiting.push(happening)
@@ -46,7 +46,7 @@ export class Hook {
 
   close(): void {
     const unsent = [this.#sending ?? [], this.#waiting.splice(0)].flat()
-    for (const { text } of unsent) this.#log(`web hook: the server stops; left out: ${text}`)
+    for (const { text } of unsent) this.#log(`web hook: the server is stopping; dropped: ${text}`)
     this.#sending = undefined
     this.#ended.abort()
     this.#agent.close()
@@ -57,7 +57,7 @@ export class Hook {
       this.#sending = next
       const problem = await this.#insist(JSON.stringify(next)).catch(lineOf)
       if (this.#ended.signal.aborted) return
-      if (problem !== undefined) this.#log(`web hook: ${problem}; left out: ${next.text}`)
+      if (problem !== undefined) this.#log(`web hook: ${problem}; dropped: ${next.text}`)
     }
     this.#sending = undefined
   }

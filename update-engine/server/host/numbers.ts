@@ -27,11 +27,8 @@ export class Numbers {
 
   constructor(fleet: Fleet, channels?: () => ChannelList) {
     const { metrics } = this
-    this.#checks = metrics.counter('update_checks_total', 'Checks of machines, by what they were answered.')
-    this.#failures = metrics.counter(
-      'update_failures_total',
-      'Updates that failed, by version and number of the failure.',
-    )
+    this.#checks = metrics.counter('update_checks_total', 'Update checks, by response.')
+    this.#failures = metrics.counter('update_failures_total', 'Failed updates, by version and error code.')
     this.#times = metrics.histograms(
       'update_request_duration_seconds',
       'Time until a request was answered.',
@@ -52,7 +49,7 @@ export class Numbers {
         value: rollout?.stall === undefined ? 0 : 1,
       })),
     )
-    metrics.gauges('update_machines_retired', 'Machines that were not heard for a day.', () =>
+    metrics.gauges('update_machines_retired', 'Machines that have not been seen for a day.', () =>
       [...fleet.groups.keys()].map(group => ({ labels: { group }, value: countGroup(fleet, group).retired })),
     )
     if (channels !== undefined) addChannels(metrics, channels)

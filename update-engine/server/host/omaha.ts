@@ -46,7 +46,7 @@ export function answerOmaha(request: Request, desk: OmahaDesk): Reply | Promise<
 }
 
 function notWritten(): Reply {
-  return textError(503, 'the state of this server cannot be written; ask again later')
+  return textError(503, 'this server cannot save its state; try again later')
 }
 
 function answerApp(app: AppRequest, isOnDemand: boolean, desk: OmahaDesk): AppAnswer {
@@ -87,7 +87,7 @@ function answerCheck(decision: Decision, product: Product, { catalog, base }: Om
   if ('reason' in decision) return { status: 'noupdate', reason: decision.reason.text }
   const release = offerableOf(catalog, product, decision.offer)
   if (release === undefined)
-    return { status: 'noupdate', reason: `version ${decision.offer} is not in the folders of this server` }
+    return { status: 'noupdate', reason: `version ${decision.offer} is not in this server's release folders` }
   return {
     status: 'ok',
     version: release.version,

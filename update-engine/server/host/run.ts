@@ -59,9 +59,9 @@ async function serve(data: string, given: Given, context: ServeContext): Promise
   log(`answers at ${server.url}`)
   if (isNew) log(`created a new database, ${databaseFile(data)}`)
   if (url !== undefined && server.state.gate.isOpen)
-    log('with --url, the page needs a token on this machine too: orlop serve token makes one')
+    log('with --url, the page needs a token on this machine too; create one with orlop serve token')
   if (tls === undefined && !/^(?:127\.|::1$|localhost$)/.test(address.host))
-    log('tokens go over the network as they are: give it a certificate by --tls-cert and --tls-key')
+    log('tokens are sent unencrypted; enable TLS with --tls-cert and --tls-key')
   const changed = ({ cert, key }: TlsContents): void => server.setCertificates({ cert, key })
   const renewal = new Renewal({ paths, current: tls ?? {}, changed, log })
   if (!signal.aborted) await once(signal, 'abort')
@@ -72,16 +72,16 @@ async function serve(data: string, given: Given, context: ServeContext): Promise
 function describeListening(error: unknown, address: string): UserError | undefined {
   const code = errorCode(error)
   if (code === 'EADDRINUSE')
-    return new UserError(`another program answers at ${address}`, 'choose another port by --listen')
+    return new UserError(`${address} is already in use`, 'choose another port with --listen')
   if (code === 'EACCES' || code === 'EADDRNOTAVAIL' || code === 'ENOTFOUND')
-    return new UserError(`${address} cannot be listened at (${code})`, 'choose another address by --listen')
+    return new UserError(`cannot listen on ${address} (${code})`, 'choose another address with --listen')
   return undefined
 }
 
 function readTls(paths: TlsPaths): Pick<TlsContents, 'cert' | 'key'> | undefined {
   if (paths.cert === undefined && paths.key === undefined) return undefined
   if (paths.cert === undefined || paths.key === undefined)
-    throw new ServeUsageError('--tls-cert and --tls-key go together')
+    throw new ServeUsageError('--tls-cert and --tls-key must be used together')
   const { cert, key } = readTlsFiles(paths)
   return { cert, key }
 }
@@ -105,7 +105,7 @@ async function tokens(
   else if (given.set('remove')) removeToken(database, name!)
   else {
     print(await makeToken(database, name!, role))
-    log(`it is shown once: ${databaseFile(data)} has only its hash`)
+    log(`the token is shown only once: ${databaseFile(data)} stores only its hash`)
   }
 }
 

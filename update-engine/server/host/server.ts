@@ -42,7 +42,7 @@ const API = '/api/v1/'
 const OWN = /^\/(?:v1\/update|api\/v1\/|root\/\d|(?:channel|release)\/amd64\/|amd64-usr\/\d)/
 const PLAIN = ['/health', '/metrics']
 const HIDDEN_HOST =
-  'machines ask through a proxy that hides the name of this server, and would fetch from themselves; set --url to the address of the proxy'
+  'a proxy hides the host name of this server, so machines would download from localhost; set --url to the URL of the proxy'
 
 /** Answers machines and people. */
 export class UpdateServer {
@@ -142,7 +142,7 @@ export class UpdateServer {
       this.state.numbers.took(what, (performance.now() - begun) / 1000)
     }
     if (request.bodyTooLarge) {
-      end('refused', textError(413, `a request may have ${REQUEST_BYTES_MAX} bytes`))
+      end('refused', textError(413, `the request is larger than ${REQUEST_BYTES_MAX} bytes`))
       return
     }
     const moved = OWN.test(request.path) ? undefined : this.#dropPrefix(request)
@@ -152,7 +152,7 @@ export class UpdateServer {
     }
     const isMachine = this.#updatePath.admits(request.path)
     if (isMachine === false) {
-      end('refused', textError(501, 'machines do not ask here; is SERVER in their update.conf right?'))
+      end('refused', textError(501, 'wrong update URL; check SERVER in update.conf'))
       return
     }
     if (isMachine) {
@@ -206,7 +206,7 @@ export class UpdateServer {
       if (path === '/' && request.method === 'POST')
         return {
           ...methodNotAllowed(['GET', 'HEAD']),
-          body: 'machines ask at v1/update/ below this address; add that to SERVER\n',
+          body: 'this is not the update URL; append v1/update/ to SERVER\n',
         }
       if (!isRead) return methodNotAllowed(['GET', 'HEAD'])
       if (path === '/health') return this.#health()
@@ -214,10 +214,11 @@ export class UpdateServer {
     }
     const { url } = this.#settings
     const visitor = await identify(request, this.state.gate, url)
-    if (visitor === 'busy') return json(429, { error: 'too many tokens are being looked at; try again' })
+    if (visitor === 'busy') return json(429, { error: 'too many tokens are being verified; try again' })
     const { fleet, store, numbers, streams } = this.state
     if (path === '/metrics') {
-      if (visitor.role === 'none') return textError(401, 'a token is needed: orlop serve token makes one')
+      if (visitor.role === 'none')
+        return textError(401, 'a token is required; create one with orlop serve token')
       return {
         status: 200,
         headers: headerBlock([['Content-Type', METRICS_TYPE]]),

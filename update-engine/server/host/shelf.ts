@@ -44,7 +44,7 @@ export class Shelf {
     try {
       this.catalog = await readCatalog(this.catalog.folders, this.#now())
     } catch (error) {
-      const problems = [`the folders of releases cannot be read: ${lineOf(error)}`]
+      const problems = [`cannot read the release folders: ${lineOf(error)}`]
       this.catalog = { ...this.catalog, problems, warnings: problems }
     }
     try {

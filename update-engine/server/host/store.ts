@@ -269,7 +269,7 @@ export class Store {
     if (batch.isDurable) this.#isBehind = problem !== undefined
     else if (this.#isBehind) return problem === undefined
     // A disk stays full for long: one line is enough.
-    if (problem === undefined && this.#isFailing) this.#log(`${this.file} is written again`)
+    if (problem === undefined && this.#isFailing) this.#log(`${this.file} is writable again`)
     if (problem !== undefined && !this.#isFailing) this.#log(problem)
     this.#isFailing = problem !== undefined
     return problem === undefined

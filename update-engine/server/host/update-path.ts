@@ -38,6 +38,6 @@ export async function readSecret(file: string, warn: (line: string) => void = ()
   if (SECRET.test(secret)) return secret
   throw new UserError(
     `${file}: its first line must be a secret of 16 to 128 letters, digits and . _ ~ -`,
-    'openssl rand -hex 16 makes one',
+    'generate one with openssl rand -hex 16',
   )
 }

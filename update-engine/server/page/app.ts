@@ -189,7 +189,8 @@ export class App {
     try {
       await ask(path, body, undefined, method)
     } catch (error) {
-      const doubt = error instanceof Refusal ? '' : '; look whether it was done before you try again'
+      const doubt =
+        error instanceof Refusal ? '' : '; check whether the change was applied before you try again'
       return `${sentenceOf(error)}${doubt}`
     }
     await this.#pulse()

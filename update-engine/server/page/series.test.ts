@@ -40,7 +40,7 @@ t.test('states that move are one line', async t => {
   t.strictSame(
     lines.map(({ name, counts }) => [name, counts]),
     [
-      ['on their way', [3, 3]],
+      ['updating', [3, 3]],
       ['failed', [0, 1]],
       ['silent', [0, 0]],
     ],

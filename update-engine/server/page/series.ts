@@ -50,7 +50,7 @@ export function stateLines(timeline: Timeline): Lines {
   return {
     times: secondsOf(timeline),
     lines: [
-      sum(timeline, 'on their way', 1, having(MOVING)),
+      sum(timeline, 'updating', 1, having(MOVING)),
       sum(timeline, 'failed', RED, having(['failed'])),
       sum(timeline, 'silent', 2, having(['silent'])),
     ],

@@ -53,7 +53,7 @@ t.test('numbers and times read as people say them', async t => {
 })
 
 t.test('the verdict begins with what is wrong', async t => {
-  t.strictSame(judge([]), { level: 'good', text: 'No machine has asked for updates yet' })
+  t.strictSame(judge([]), { level: 'good', text: 'No machine has checked for updates yet' })
   t.strictSame(judge([group({ rollout: done })]), { level: 'good', text: 'All machines are up to date' })
   t.strictSame(judge([group({ states: { waiting: 2 }, rollout: done })]), {
     level: 'good',
@@ -61,7 +61,7 @@ t.test('the verdict begins with what is wrong', async t => {
   })
   t.strictSame(judge([group({ states: { downloading: 2 }, rollout })]), {
     level: 'moving',
-    text: 'Nothing failed · 1 roll-out running · 2 on their way',
+    text: 'Nothing failed · 1 roll-out running · 2 updating',
   })
   const halted = group({ states: { failed: 1, silent: 2 }, rollout: { ...rollout, state: 'halted' } })
   t.strictSame(judge([group(), halted]), {
@@ -87,7 +87,7 @@ t.test('a roll-out says when it goes on, and what stops it', async t => {
   t.equal(next({ nextAt: minutes(-1) }), 'Now')
   t.equal(next({}), 'After this one')
   t.equal(next({ stage: 1 }), 'Last stage')
-  t.equal(next({ state: 'halted', nextAt: minutes(25) }), 'Not by itself')
+  t.equal(next({ state: 'halted', nextAt: minutes(25) }), 'On hold')
   t.equal(limitWords(rollout), 'halts at 2, if that is 5\u00a0%')
   t.equal(limitWords({ ...rollout, limit: { failures: 1, ratio: 0 } }), 'halts at the first failure')
 })
@@ -97,7 +97,7 @@ t.test('the verdict claims no more than it knows', async t => {
   t.equal(text({}), 'No version is set: Stable')
   t.equal(text({ newer: '0.3.0' }), 'No version is set: Stable · 0.3.0 is available for Stable')
   t.equal(text({ rollout: done, newer: '0.3.0' }), '0.3.0 is available for Stable')
-  t.equal(text({ machines: 0, states: {}, retired: 3 }), 'No machine was heard for a day')
+  t.equal(text({ machines: 0, states: {}, retired: 3 }), 'No machine has been seen for a day')
   t.equal(text({ rollout: done, obstacle: 'it is revoked' }), 'Version unavailable: Stable')
   const stalled = { ...rollout, stalled: { cause: 'trouble', text: '', since: minutes(-5) } }
   t.strictSame(judge([group({ rollout: stalled })]), { level: 'warn', text: 'Roll-out stalled: Stable' })
@@ -112,7 +112,7 @@ t.test('trouble, a pin and a version that was left show in the state of a machin
   const name = (code, more) => stateWords({ state: 'waiting', reason: { code }, ...more }).name
   t.strictSame(
     [name('interrupted'), name('pinned'), name('left'), name('stage'), name('left', { isRetired: true })],
-    ['Trouble', 'Pinned', 'Left by hand', 'Waiting', 'Retired'],
+    ['Trouble', 'Pinned', 'Rejected manually', 'Waiting', 'Retired'],
   )
 })
 

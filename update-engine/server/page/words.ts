@@ -11,17 +11,17 @@ export interface StateWords {
 
 /** Every state, in the order in which somebody who looks for trouble reads them. */
 export const STATES: Readonly<Record<MachineState, StateWords>> = {
-  failed: { mark: '✕', name: 'Failed', means: 'went back to the version before, or could not install' },
+  failed: { mark: '✕', name: 'Failed', means: 'rolled back to the previous version, or could not install' },
   silent: {
     mark: '?',
     name: 'Silent',
-    means: 'was to restart into the new version, and has not been heard of',
+    means: 'has not been seen since it installed the new version',
   },
-  offered: { mark: '○', name: 'Offered', means: 'was told of the version' },
-  downloading: { mark: '◔', name: 'Downloading', means: 'fetches the version' },
-  downloaded: { mark: '◑', name: 'Downloaded', means: 'has it, and installs it' },
+  offered: { mark: '○', name: 'Offered', means: 'was offered the version' },
+  downloading: { mark: '◔', name: 'Downloading', means: 'is downloading the version' },
+  downloaded: { mark: '◑', name: 'Downloaded', means: 'has downloaded the version and is installing it' },
   installed: { mark: '◕', name: 'Installed', means: 'starts it with its next boot' },
-  waiting: { mark: '–', name: 'Waiting', means: 'gets nothing yet; its reason says why' },
+  waiting: { mark: '–', name: 'Waiting', means: 'has no offer yet; see its reason' },
   current: { mark: '●', name: 'Current', means: 'runs the version of its group, or a later one' },
 }
 
@@ -30,32 +30,32 @@ export const REASONS: Readonly<Record<ReasonCode, string>> = {
   paused: 'Roll-out paused',
   halted: 'Roll-out halted',
   current: 'Has the version',
-  'failed-before': 'Failed with it before',
-  floor: 'Needs a version between',
+  'failed-before': 'Version failed before',
+  floor: 'Needs an intermediate version',
   pinned: 'Pinned to another version',
-  left: 'Left by hand',
+  left: 'Rejected manually',
   unavailable: 'Version unavailable',
   'shared-id': 'Shared machine ID',
-  window: 'Outside its hours',
+  window: 'Outside the update window',
   stage: 'In a later stage',
   'period-limit': 'Limit per period',
-  'concurrent-limit': 'Limit at the same time',
+  'concurrent-limit': 'Concurrency limit',
   interrupted: 'Trouble',
 }
 
 const RETIRED: StateWords = {
   mark: '·',
   name: 'Retired',
-  means: 'was not heard for a day, and is not counted',
+  means: 'has not been seen for a day, and is not counted',
 }
 /** Reasons that say more than the state that comes with them. */
 const SPECIAL: Readonly<Partial<Record<ReasonCode, StateWords>>> = {
   interrupted: { mark: '!', name: 'Trouble', means: 'keeps its turn, and tries again' },
-  pinned: { mark: '–', name: 'Pinned', means: 'takes only the versions of its TARGET' },
+  pinned: { mark: '–', name: 'Pinned', means: 'installs only versions that match its TARGET' },
   left: {
     mark: '–',
-    name: 'Left by hand',
-    means: 'takes the version again after update_engine_client -update -retry',
+    name: 'Rejected manually',
+    means: 'installs the version again after update_engine_client -update -retry',
   },
 }
 
@@ -175,7 +175,7 @@ export function judge(groups: readonly Group[], documents?: ChannelList): Verdic
     ),
     ...expiries('expiring', 'expires soon'),
   ]
-  const rest = [...named('paused', inPhase('paused')), ...counted(moving, `${count(moving)} on their way`)]
+  const rest = [...named('paused', inPhase('paused')), ...counted(moving, `${count(moving)} updating`)]
   if (wrong.length + doubtful.length > 0)
     return { level: wrong.length > 0 ? 'bad' : 'warn', text: [...wrong, ...doubtful, ...rest].join(' · ') }
   const running = inPhase('running').length
@@ -188,8 +188,8 @@ function judgeAtRest(all: readonly Group[], waiting: number): Verdict {
   const groups = all.filter(({ machines }) => machines > 0)
   if (groups.length === 0)
     return all.some(({ retired }) => retired)
-      ? { level: 'warn', text: 'No machine was heard for a day' }
-      : { level: 'good', text: 'No machine has asked for updates yet' }
+      ? { level: 'warn', text: 'No machine has been seen for a day' }
+      : { level: 'good', text: 'No machine has checked for updates yet' }
   const unset = groups.filter(({ rollout }) => rollout === undefined).map(({ name }) => name)
   const parts = [
     ...(waiting > 0 ? [`${many(waiting, 'machine')} waiting`] : []),
@@ -237,13 +237,13 @@ export function limitWords({ limit }: Rollout): string {
 export function nextWords(rollout: Rollout, now: number): [string, string] {
   if (rollout.state === 'done') return ['Done', `began ${when(rollout.startedAt, now)}`]
   if (rollout.mayResume) return ['If silence was the cause', 'and those machines did not restart']
-  if (rollout.state === 'halted') return ['Not by itself', 'somebody has to resume it']
+  if (rollout.state === 'halted') return ['On hold', 'resume it to continue']
   if (rollout.state === 'paused') return ['Not while paused', '']
   if (rollout.stalled !== undefined)
     return ['When the cause is gone', `stalled since ${when(rollout.stalled.since, now)}`]
   if (rollout.stage >= rollout.stages.length - 1)
     return ['Last stage', `began ${when(rollout.startedAt, now)}`]
-  if (rollout.nextAt === undefined) return ['After this one', 'machines are on their way']
+  if (rollout.nextAt === undefined) return ['After this one', 'machines are updating']
   const left = Date.parse(rollout.nextAt) - now
   return [left > 0 ? `In ${span(left)}` : 'Now', `at ${when(rollout.nextAt, now)}, if nothing fails`]
 }

@@ -29,7 +29,7 @@ export function withReason(
   const hasIt = rollout === undefined || hasReached(machine.version, rollout)
   // An installed version is started unless the machine says that it has withdrawn it.
   if (state === 'installed') {
-    const obsolete = { code: 'current', text: `version ${grant?.version} is no longer given out` } as const
+    const obsolete = { code: 'current', text: `version ${grant?.version} is no longer offered` } as const
     return withWaiting({ ...machine, reason: hasIt ? obsolete : reason }, waiting)
   }
   if (hasIt) {

@@ -108,7 +108,7 @@ function reasons(rollout: Rollout, rules: Rules): (machine: Machine) => Reason |
       return (
         ask(machine) ?? {
           code: 'stage',
-          text: `it has installed ${grant.version}, and asks again after its restart`,
+          text: `it has installed ${grant.version}, and checks again after its restart`,
         }
       )
     if (pin !== undefined || left !== undefined || failed.length > 0) return ask(machine)

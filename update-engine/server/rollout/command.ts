@@ -28,7 +28,7 @@ export function readCommand(value: unknown): RolloutCommand | BackCommand {
   if (unknown !== undefined) throw new UserError(`the command: ${unknown}`)
   const { action, why, version } = given
   if (why !== undefined && (typeof why !== 'string' || why.length > WHY_MAX))
-    throw new CommandError(`why must be a text of at most ${WHY_MAX} characters`, 'why')
+    throw new CommandError(`why must be a string of at most ${WHY_MAX} characters`, 'why')
   const reason = why === undefined ? {} : { why }
   if (action === 'back' && version === undefined) return { action, ...reason }
   if (action === 'target' || action === 'back') {
@@ -59,7 +59,7 @@ export function command(
   if (wanted.action === 'target' || wanted.action === 'back') {
     const version = versionOf(group, wanted)!
     if (versions !== undefined && !versions.has(version))
-      throw new CommandError(`there is no release ${version} in the folders of this server`, 'version')
+      throw new CommandError(`there is no release ${version} on this server`, 'version')
     begin(fleet, group, { ...wanted, version }, { who, now })
     return
   }
@@ -123,16 +123,16 @@ function begin(
     group.rollout?.version === version ? group.rollout.before : commonestBelow(fleet, group, version)
   if (isBack) rollout.isBack = true
   else if (before !== undefined) rollout.before = before
-  const what = isBack ? `began to take the group back to ${version}` : `began the roll-out of ${version}`
+  const what = isBack ? `began to roll the group back to ${version}` : `began the roll-out of ${version}`
   fleet.change(group, rollout, { kind: 'began', text: `${who} ${what}${why ? `: ${why}` : ''}` }, now)
 }
 
 function checkBack(fleet: Fleet, { id, rollout }: Group, version: string): void {
   if (productOfGroup(id) !== 'orlop')
-    throw new CommandError(`only Orlop's machines can be taken back, not those of group ${id}`, 'action')
+    throw new CommandError(`only Orlop's machines can be rolled back, not those of group ${id}`, 'action')
   const known = [...fleet.count(id).versions.keys(), rollout?.version ?? '']
   if (!known.some(one => compareVersions(orderable(one), version) > 0))
-    throw new CommandError(`group ${id} has no version above ${version} to go back from`, 'version')
+    throw new CommandError(`group ${id} has no version above ${version} to roll back from`, 'version')
 }
 
 /** The version below `version` that most machines run. Retired machines have no say. */

@@ -25,8 +25,8 @@ export function nextTurn(
   if (next === 'done') {
     const text =
       tally.good > 0
-        ? `version ${version} runs on all machines that can have it`
-        : `all machines that can have version ${version} run it or a higher one already`
+        ? `version ${version} runs on all eligible machines`
+        : `all eligible machines already run version ${version} or later`
     // Machines that join later get the version as in the last stage.
     return { rollout: { ...rollout, state: 'done', stage: stages.length - 1 }, news: { kind: 'done', text } }
   }
@@ -65,7 +65,7 @@ export function afterFalseAlarm(
   if (suspects.length > 0 || isTooMany(tally.failed - rollout.excused, tally.good, limitOf(rollout, policy)))
     return { rollout: { ...rollout, suspects } }
   const { why: _, isSelfHalted: __, suspects: ___, ...rest } = rollout
-  const text = `the roll-out of ${rollout.version} goes on: ${alias || id} was only out of reach, and has not restarted`
+  const text = `the roll-out of ${rollout.version} continues: ${alias || id} was only unreachable, and has not restarted`
   return { rollout: { ...rest, state: 'running' }, news: { kind: 'resumed', text } }
 }
 
@@ -78,7 +78,7 @@ export function afterStall(
   const { stall, ...rest } = rollout
   const subject = `the roll-out of ${rollout.version}`
   if (found === undefined)
-    return stall && { rollout: rest, news: { kind: 'moving', text: `${subject} moves again` } }
+    return stall && { rollout: rest, news: { kind: 'moving', text: `${subject} is no longer stalled` } }
   if (stall?.cause === found.cause)
     return stall.text === found.text ? undefined : { rollout: { ...rest, stall: { ...stall, ...found } } }
   const stalled = { ...rest, stall: { ...found, since: stall?.since ?? now } }

@@ -34,7 +34,7 @@ const FLOORS_MAX = 64
 export function decide(question: Question): Decision {
   const { group, machine, tally, now } = question
   const { rollout, policy } = group
-  if (rollout === undefined) return no('current', 'no version is given out to this group yet')
+  if (rollout === undefined) return no('current', 'no version is set for this group yet')
   const stopped = stoppedReason(rollout)
   if (stopped !== undefined) return stopped
   const offer = eligibility(rollout, question)
@@ -45,7 +45,7 @@ export function decide(question: Question): Decision {
   // The reports of such machines cannot be told apart, so they can neither prove a version nor fail it.
   if (machine.sharedAt !== undefined && rollout.state !== 'done') return { reason: sharedReason(machine) }
   if (policy.window !== undefined && !isOpen(policy.window, now))
-    return no('window', `updates are given out ${describeWindow(policy.window)}`)
+    return no('window', `updates are offered ${describeWindow(policy.window)}`)
   const isItsTurn = hasTurn(machine, rollout.version) || isInStage(machine.id, question.place, rollout, tally)
   if (!isItsTurn) return no('stage', describeStage(rollout))
   return limitReason(group, tally) ?? offer
@@ -65,7 +65,7 @@ export function eligibility(
   const { version } = rollout
   if (hasReached(machine.version, rollout)) return no('current', `it runs version ${machine.version}`)
   if (pin !== undefined && !isPinnedTo(version, pin, machine.group))
-    return no('pinned', `it is pinned to ${pin}, and version ${version} is given out`)
+    return no('pinned', `it is pinned to ${pin}, and the group's version is ${version}`)
   const running = orderable(machine.version)
   const isBack = rollout.isBack === true && compareVersions(running, version) > 0
   const next = isBack ? version : nextVersion(version, running, floors)
@@ -77,7 +77,7 @@ export function eligibility(
   if (next === undefined)
     return no(
       'floor',
-      `version ${version} wants one between it and ${machine.version}, which this server lacks`,
+      `updating from ${machine.version} to ${version} needs an intermediate release that this server lacks`,
     )
   const unavailable = obstacle?.(version)
   if (unavailable !== undefined) return no('unavailable', unavailable)
@@ -96,7 +96,7 @@ function isPinnedTo(version: string, pin: string, group: string): boolean {
 
 /** The reason of a machine on which a person left `version`. */
 export function leftReason(version: string): Reason {
-  const text = `version ${version} was left by hand on this machine; update_engine_client -update -retry takes it again`
+  const text = `version ${version} was rejected manually on this machine; update_engine_client -update -retry installs it again`
   return { code: 'left', text }
 }
 
@@ -151,16 +151,16 @@ function limitReason({ policy }: Group, tally: Tally): Decision | undefined {
   if (periodLimit !== undefined && tally.begun >= periodLimit.machines)
     return no(
       'period-limit',
-      `${periodLimit.machines} machines may begin in ${periodLimit.minutes} minutes, and have`,
+      `the limit of ${periodLimit.machines} updates in ${periodLimit.minutes} minutes has been reached`,
     )
   if (concurrentMax !== undefined && tally.underWay >= concurrentMax)
-    return no('concurrent-limit', `${concurrentMax} machines may be on their way at once, and are`)
+    return no('concurrent-limit', `the limit of ${concurrentMax} concurrent updates has been reached`)
   return undefined
 }
 
 function describeStage({ stage, stages, version }: Rollout): string {
   const share = stages[stage]!.permyriad / 100
-  return `version ${version} is in stage ${stage + 1} of ${stages.length}, for ${share} % of the machines; this one has its turn later`
+  return `version ${version} is in stage ${stage + 1} of ${stages.length}, for ${share} % of the machines; this machine is in a later stage`
 }
 
 function no(code: ReasonCode, text: string): Decision {

@@ -370,5 +370,5 @@ export class Fleet {
 }
 
 function itsTurn(version: string): Reason {
-  return { code: 'stage', text: `it has its turn, and gets version ${version} when it asks next` }
+  return { code: 'stage', text: `it will be offered version ${version} at its next check` }
 }

@@ -175,7 +175,7 @@ t.test('a halt for silence ends when the machine turns out not to have restarted
   }
   const [back, restarted, confirmed] = [halted(), halted(), halted()]
   t.equal(back.check('m0'), '1.1.0')
-  t.match(back.told('resumed'), [/m0 was only out of reach/])
+  t.match(back.told('resumed'), [/m0 was only unreachable/])
   t.equal(restarted.restart('m0'), 'halted', 'the version may have kept it away')
   confirmed.server.command({ action: 'halt' })
   t.equal(confirmed.check('m0'), 'halted', "a person's halt holds")
@@ -208,7 +208,7 @@ t.test('a group goes back at once, to the version that most machines ran', t => 
   scene.server.fleet.setPolicy(scene.server.fleet.groups.get('stable'), DEFAULT_POLICY, 'anna')
   scene.server.command(readCommand({ action: 'back', why: 'it is slow' }))
   scene.server.start()
-  t.equal(scene.told('began').at(-1), 'anna began to take the group back to 1.0.0: it is slow')
+  t.equal(scene.told('began').at(-1), 'anna began to roll the group back to 1.0.0: it is slow')
   t.equal(scene.check('m2'), 'current', 'an update that waits is withdrawn')
   scene.check('m2', { waiting: undefined }, [CANCELLED])
   t.equal(scene.machine('m2').state, 'current')
@@ -240,7 +240,7 @@ t.test('machines that an earlier server failed for trouble get their turn back',
     'could not install 1.1.0 (1103): the channel has expired',
     'could not install 1.1.0 (14): ENOSPC',
     'was restarted into 1.1.0, and runs 1.0.0 again',
-    'went back from 1.1.0 (44): containerd.service is not active',
+    'rolled back from 1.1.0 (44): containerd.service is not active',
     'could not install 1.1.0 (1113): it needs a newer boot loader',
   ]
   const who = { alias: '', group: 'stable', version: '1.0.0' }

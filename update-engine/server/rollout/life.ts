@@ -82,15 +82,15 @@ export function hear(known: Machine | undefined, told: Told, now: number): Heard
   let machine: Machine = { ...before, alias, version, lastSeen: now }
   if (told.address !== undefined) machine.address = told.address
   if (known === undefined)
-    news.push({ kind: 'joined', text: `was seen first, with version ${version}`, version })
+    news.push({ kind: 'joined', text: `was first seen, with version ${version}`, version })
   if (before.group !== group) {
-    news.push({ kind: 'moved', text: `went from group ${before.group} to ${group}` })
+    news.push({ kind: 'moved', text: `moved from group ${before.group} to ${group}` })
     machine = { ...machine, group, state: 'waiting', reason: undefined, grant: undefined }
   }
   noteBoot(machine, report)
   if (told.isCheck) noteWishes(machine, report)
   if (machine.state === 'silent') {
-    news.push({ kind: 'heard', text: 'was heard of again' })
+    news.push({ kind: 'heard', text: 'is back in contact' })
     machine = { ...machine, state: 'installed', reason: undefined }
   }
   if (machine.sharedAt !== undefined)
@@ -135,7 +135,11 @@ function noteWishes(machine: Machine, { told: { pin, left = [] }, news }: Report
   else delete machine.left
   const version = after.find(one => !before.includes(one))
   if (version !== undefined && machine.sharedAt === undefined)
-    news.push({ kind: 'left', text: `left ${version} by hand, and runs ${machine.version}`, version })
+    news.push({
+      kind: 'left',
+      text: `had ${version} rejected manually, and runs ${machine.version}`,
+      version,
+    })
 }
 
 function applyEvent(machine: Machine, event: OmahaEvent, report: Report): Machine {
@@ -152,7 +156,7 @@ function applyEvent(machine: Machine, event: OmahaEvent, report: Report): Machin
   const { version } = grant
   report.news.push({
     kind: step,
-    text: `${step === 'downloading' ? 'fetches' : 'has fetched'} ${version}`,
+    text: `${step === 'downloading' ? 'is downloading' : 'has downloaded'} ${version}`,
     version,
   })
   return { ...machine, state: step, reason: undefined, grant }
@@ -186,16 +190,16 @@ function applyFailure(machine: Machine, event: OmahaEvent, report: Report): Mach
   if (classOf(code) === 'trouble') {
     // Older agents report the trouble of a check by hand, and still start the version that waits.
     if (machine.state === 'installed' && !grant.isNamed && grant.bootId === report.told.bootId) return machine
-    const how = code === CODES.transfer ? 'was interrupted while it took' : 'has trouble taking'
+    const how = code === CODES.transfer ? 'was interrupted while updating to' : 'has trouble updating to'
     const text = `${how} ${version} (${code})${why}`
     return troubled(machine, { kind: 'interrupted', text, version, ...said }, report)
   }
   if (code === CODES.failedBefore) {
-    const text = `will not take ${version}, which has failed on it${why}`
+    const text = `will not install ${version}, which has failed on it${why}`
     news.push({ kind: 'interrupted', text, version, ...said })
     return { ...failedBy(machine, grant, text), state: 'waiting', grant: undefined }
   }
-  const text = `${code === CODES.fellBack ? 'went back from' : 'could not install'} ${version} (${code})${why}`
+  const text = `${code === CODES.fellBack ? 'rolled back from' : 'could not install'} ${version} (${code})${why}`
   news.push({ kind: 'failed', text, version, ...said })
   return failedBy(machine, grant, text)
 }
@@ -240,7 +244,7 @@ function judge(machine: Machine, report: Report): Machine {
   // It was good, and somebody has put it back.
   if (state === 'current') return { ...machine, state: 'waiting', grant: undefined }
   if (state !== 'installed' || !told.isCheck || told.waiting === version) return machine
-  if (machine.left?.includes(version)) return cancelled(machine, ': it was left by hand', news)
+  if (machine.left?.includes(version)) return cancelled(machine, ': it was rejected manually', news)
   const isAnotherBoot = grant.bootId !== undefined && grant.bootId !== told.bootId
   if (!isAnotherBoot || (grant.isNamed && machine.reason !== undefined))
     return grant.isNamed ? cancelled(machine, '', news) : machine
@@ -294,7 +298,7 @@ export function afterSilence(
   const { version } = grant
   if (state === 'installed') {
     if (quietMs < silentMinutes * 60_000) return undefined
-    const text = `has installed ${version}, and was not heard of for ${silentMinutes} minutes`
+    const text = `has installed ${version}, and has not been seen for ${silentMinutes} minutes`
     return {
       machine: { ...machine, state: 'silent', reason: { code: 'failed-before', text } },
       news: [{ kind: 'silent', text, version }],
@@ -302,7 +306,7 @@ export function afterSilence(
   }
   const limitMs = state === 'offered' ? ABSENT_MS : DOWNLOAD_MS
   if (quietMs < limitMs) return undefined
-  const text = `was offered ${version}, and was not heard of for ${limitMs / ROUND_MS} hours: its turn passes on`
+  const text = `was offered ${version}, and has not been seen for ${limitMs / ROUND_MS} hours; the offer has expired`
   return {
     machine: {
       ...machine,

@@ -47,14 +47,14 @@ t.test('trouble that lasts is told once, also across a restart, and so is its en
   scene.server.start()
   scene.pass(DAY)
   t.strictSame(scene.told('stalled'), [
-    `the roll-out of 1.1.0 is stalled: ${first} has trouble taking 1.1.0 (2403): the mirror answered 403`,
+    `the roll-out of 1.1.0 is stalled: ${first} has trouble updating to 1.1.0 (2403): the mirror answered 403`,
   ])
   t.equal(scene.told('interrupted').length, 1)
   t.match(scene.server.rollout, { state: 'running', stall: { cause: 'trouble' } })
   scene.trouble.clear()
   scene.install(first)
   scene.pass(5)
-  t.strictSame(scene.told('moving'), ['the roll-out of 1.1.0 moves again'])
+  t.strictSame(scene.told('moving'), ['the roll-out of 1.1.0 is no longer stalled'])
   t.equal(stall(scene), undefined)
   t.end()
 })
@@ -106,7 +106,7 @@ t.test('pinned machines and those that left hold up nobody, unless there are no 
   scene.pass(5)
   t.match(stall(scene), {
     cause: 'blocked',
-    text: /^m0, m1, m2 may not take 1\.1\.0; m0: it is pinned to 1\.0\./,
+    text: /^m0, m1, m2 cannot update to 1\.1\.0; m0: it is pinned to 1\.0\./,
   })
   scene.check('m1', { left: [] })
   scene.pass(5)
@@ -129,9 +129,7 @@ t.test('a roll-out that nobody needs is done, but not while machines are only of
   scene.pass(3 * HOUR)
   t.match(scene.server.rollout, { stage: 0, stall: { cause: 'no-machines', text: /from m2$/ } })
   scene.pass(DAY)
-  t.strictSame(scene.told('done'), [
-    'all machines that can have version 1.1.0 run it or a higher one already',
-  ])
+  t.strictSame(scene.told('done'), ['all eligible machines already run version 1.1.0 or later'])
   t.equal(scene.server.fleet.count('stable').census.retired, 1)
   t.equal(scene.check('m2'), '1.1.0', 'one that comes back gets it')
   t.end()
@@ -202,7 +200,7 @@ t.test('a server that nobody reaches says so, and blames no version', t => {
   scene.server.start()
   scene.pass(2 * DAY)
   t.strictSame(scene.told('stalled'), [
-    'the roll-out of 1.1.0 is stalled: no machine of the group has asked since 2026-12-21T00:00Z',
+    'the roll-out of 1.1.0 is stalled: no machine of the group has checked in since 2026-12-21T00:00Z',
   ])
   t.strictSame([...scene.told('moving'), ...scene.told('halted')], [])
   for (const [id, said] of says.filter(([id]) => id !== first)) scene.check(id, said)

@@ -54,7 +54,7 @@ function stuckCause(
   if (slow.count > 0)
     return {
       cause: 'slow',
-      text: `${version} has been on offer ${long}, and is not installed on ${named(slow)}`,
+      text: `${version} has been on offer ${long} and is still not installed on ${named(slow)}`,
     }
   return undefined
 }
@@ -62,7 +62,7 @@ function stuckCause(
 function idleCause(census: Census, version: string): Cause {
   const { blocked, absent, unreachable } = census
   if (blocked.count === 0 || (absent.count > 0 && unreachable === 0)) return noMachines(census)
-  const text = withFirst(blocked, `may not take ${version}`, ': ')
+  const text = withFirst(blocked, `cannot update to ${version}`, ': ')
   return {
     cause: 'blocked',
     text: blocked.count === 1 ? `the only machine that needs ${version} is ${text}` : text,
@@ -73,10 +73,10 @@ function noMachines({ absent, lastSeen }: Census): Cause {
   const cause = 'no-machines'
   if (lastSeen === 0) return { cause, text: 'the group has no machines yet' }
   const quiet = `for over ${ABSENT_MS / ROUND_MS} hours`
-  if (absent.count > 0) return { cause, text: `nothing was heard ${quiet} from ${named(absent)}` }
+  if (absent.count > 0) return { cause, text: `no contact ${quiet} with ${named(absent)}` }
   return {
     cause,
-    text: `no machine of the group has asked since ${new Date(lastSeen).toISOString().slice(0, 16)}Z`,
+    text: `no machine of the group has checked in since ${new Date(lastSeen).toISOString().slice(0, 16)}Z`,
   }
 }
 

@@ -71,11 +71,11 @@ async function findServer(url: string, agent: ClientAgent): Promise<void> {
     agent.close()
     throw new UserError(
       `${url} does not answer: ${error.message}`,
-      'start orlop serve, or name it by --server',
+      'start orlop serve, or specify its URL with --server',
     )
   }
   agent.close()
-  throw new UserError(`${url} is no update server`, 'name one by --server')
+  throw new UserError(`${url} is not an update server`, 'specify one with --server')
 }
 
 function makeMachine(number: number, { failing, speed }: PlaySettings, random: () => number): FakeMachine {

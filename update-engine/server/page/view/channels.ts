@@ -35,7 +35,7 @@ export function Channels({ app, model, now }: View): ComponentChild {
         ? h(
             'span',
             { class: 'empty' },
-            'None in the folders of this server, so it cannot warn before one expires.',
+            "None in this server's release folders, so it cannot warn before one expires.",
           )
         : null,
       model.role === 'admin'

@@ -77,7 +77,7 @@ export function Grid({ app, model, now }: View): ComponentChild {
         })
       }),
     ),
-    model.list !== EMPTY && total === 0 ? h('p', { class: 'empty' }, 'No machine is like that.') : null,
+    model.list !== EMPTY && total === 0 ? h('p', { class: 'empty' }, 'No machines match.') : null,
   )
 }
 

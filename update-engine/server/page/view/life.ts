@@ -46,7 +46,7 @@ export function Life({ app, model, now }: View): ComponentChild {
       ? null
       : h(
           'ol',
-          { 'aria-label': 'What happened to it' },
+          { 'aria-label': 'Machine history' },
           life.history.map(event => h(Entry, { event, now, key: keyOf(event) })),
         ),
   )
@@ -59,7 +59,7 @@ function facts(life: MachineLife, group: string, now: number): ComponentChild {
     ['Why', life.reason?.text ?? (life.state === 'current' ? '' : means)],
     ['Version', life.version],
     ['Pinned to', life.pin ?? ''],
-    ['Left by hand', life.left?.join(', ') ?? ''],
+    ['Rejected manually', life.left?.join(', ') ?? ''],
     ['Group', group],
     ['Address', life.address ?? ''],
     ['Last seen', `${ago(life.lastSeen, now)}, ${when(life.lastSeen, now)}`],

@@ -60,7 +60,7 @@ function StateFilter({ app, model }: View): ComponentChild {
           'button',
           {
             type: 'button',
-            title: 'not heard for a day, and in no other count',
+            title: 'not seen for a day; excluded from other counts',
             'aria-pressed': retired !== '',
             onClick: () => app.filter({ state: '', retired: retired === '' ? 'true' : '' }),
           },
@@ -126,11 +126,7 @@ function Total({ app, model }: Pick<View, 'app' | 'model'>): ComponentChild {
       ? h('button', { key: 'all', type: 'button', onClick: () => app.filter(all) }, 'Show all')
       : null,
     list.isStale && list.rows.length > RENEWED_ROWS_MAX
-      ? h(
-          'button',
-          { key: 'renew', type: 'button', onClick: () => void app.list() },
-          'Changed: fetch it anew',
-        )
+      ? h('button', { key: 'renew', type: 'button', onClick: () => void app.list() }, 'List changed: reload')
       : null,
   ]
 }

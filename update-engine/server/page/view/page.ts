@@ -38,7 +38,7 @@ export function Page(view: View): ComponentChild {
   return h(
     'div',
     { class: model.chosen === undefined ? 'page' : 'page has-life' },
-    h('a', { class: 'skip', href: '#machines', onClick: toMachines }, 'To the machines'),
+    h('a', { class: 'skip', href: '#machines', onClick: toMachines }, 'Skip to machines'),
     h(Header, view),
     h(
       'main',
@@ -85,7 +85,7 @@ function Header({ app, model, now }: View): ComponentChild {
       'p',
       { class: `link ${model.link}`, role: 'status' },
       model.link === 'live' ? 'Live' : model.link === 'opening' ? 'Connecting…' : '',
-      model.link === 'lost' ? `Connection lost. This is how it was at ${since}; trying again` : '',
+      model.link === 'lost' ? `Connection lost. Showing the state at ${since}; reconnecting` : '',
     ),
   )
 }
@@ -107,7 +107,7 @@ function Charts({ app, model }: View): ComponentChild {
       h(
         'select',
         {
-          'aria-label': 'Time that the charts show',
+          'aria-label': 'Chart time range',
           value: model.hours,
           onChange: (event: Event) => void app.loadTimelines(Number(textOf(event))),
         },
@@ -115,6 +115,6 @@ function Charts({ app, model }: View): ComponentChild {
       ),
     ),
     h(Chart, { title: 'Versions', data: model.versions }),
-    h(Chart, { title: 'Moving and failed', data: model.states }),
+    h(Chart, { title: 'Updating and failed', data: model.states }),
   )
 }

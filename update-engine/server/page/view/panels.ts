@@ -13,7 +13,7 @@ type Props = View & { id: string }
 
 const NAMES_MAX = 5
 const UNSEEN_DAYS_MAX = 3650
-const JOINS_AGAIN = 'Past events stay in the history, and a machine that asks again joins again.'
+const JOINS_AGAIN = 'Past events stay in the history, and a machine that checks in again is added again.'
 
 /** The dialog of each kind of panel. */
 export const PANELS: Readonly<Record<Panel['kind'], (props: Props) => ComponentChild>> = {
@@ -33,7 +33,7 @@ function NewGroup({ app }: Props): ComponentChild {
     h(
       'p',
       null,
-      'Set its rules and its version before its first machine asks. Machines join it by GROUP in their update.conf, and follow the channel of that name.',
+      'Set its rules and its version before its first machine checks in. Machines join it through GROUP in their update.conf, and follow the channel of that name.',
     ),
     h('label', null, 'Name', h('input', { name: 'id', required: true, maxLength: 64, autocomplete: 'off' })),
   )
@@ -85,7 +85,7 @@ function RemoveUnseen({ app, id }: Props): ComponentChild {
       title: `Remove old machines – ${id === '' ? 'all groups' : id}`,
       action: { name: 'Remove', isGrave: true, isDisabled: !value?.total, run },
     },
-    h('p', null, `The server forgets the machines that it has not heard for so long. ${JOINS_AGAIN}`),
+    h('p', null, `The server forgets the machines that it has not seen for this long. ${JOINS_AGAIN}`),
     h(
       'label',
       null,
@@ -98,7 +98,7 @@ function RemoveUnseen({ app, id }: Props): ComponentChild {
 }
 
 function doomedWords({ machines, total }: MachineList): string {
-  if (total === 0) return 'No machine has been away for so long.'
+  if (total === 0) return 'No machine has been away for that long.'
   const more = total > machines.length ? ` and ${count(total - machines.length)} more` : ''
   return `This removes ${many(total, 'machine')}: ${machines.map(({ name }) => name).join(', ')}${more}.`
 }

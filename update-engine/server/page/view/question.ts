@@ -31,9 +31,9 @@ const TEXTS: Record<Question['action'], { title: string; text: string; button: s
     button: 'Begin the roll-out',
   },
   back: {
-    title: 'Take the group back',
+    title: 'Roll the group back',
     text: 'The present roll-out ends. Every machine with a later version installs this one and restarts, without stages; the window and the limits of the group apply. A machine goes back only to the version that it ran before, unless the channel revokes the one that it runs.',
-    button: 'Take back',
+    button: 'Roll back',
   },
 }
 
@@ -65,7 +65,7 @@ export function QuestionDialog({ app, model, question }: View & { question: Ques
       : h(
           'label',
           null,
-          'Why (all can read it)',
+          'Reason (visible to all users)',
           h('input', { name: 'why', maxLength: 500, autocomplete: 'off' }),
         ),
   )
@@ -121,6 +121,6 @@ function VersionField({ group, isBack }: { group: Group; isBack: boolean }): Com
 
 function outcomeOf(above: number | undefined, isBack: boolean, version: string): string {
   if (above === undefined) return ''
-  if (isBack) return `${many(above, 'machine')} will go back to ${version}.`
-  return above === 0 ? '' : `${many(above, 'machine')} will keep a later version; "Take back" moves them too.`
+  if (isBack) return `${many(above, 'machine')} will roll back to ${version}.`
+  return above === 0 ? '' : `${many(above, 'machine')} will keep a later version; "Roll back" moves them too.`
 }

@@ -16,7 +16,7 @@ const ACTIONS: Record<Question['action'], string> = {
   resume: 'Resume',
   halt: 'Halt',
   target: 'Set version',
-  back: 'Take back',
+  back: 'Roll back',
 }
 /** The actions available for a roll-out in each state. */
 const POSSIBLE: Record<Rollout['state'], Question['action'][]> = {
@@ -50,7 +50,7 @@ export function Rollouts(view: View): ComponentChild {
       byNeed(groups).map(group => h(GroupRows, { ...view, group, key: group.id })),
     ),
     isLoaded && groups.length === 0
-      ? h('p', { class: 'empty' }, 'There is no group yet. Machines name theirs when they ask for updates.')
+      ? h('p', { class: 'empty' }, 'There is no group yet. Machines name theirs when they check for updates.')
       : null,
   )
 }
@@ -128,7 +128,7 @@ function Actions({ app, model, group }: View & { group: Group }): ComponentChild
     h('button', { key: name, type: 'button', 'aria-label': `${name}: ${group.name}`, onClick }, name)
   const open = (name: string, kind: Panel['kind']) => button(name, () => app.set({ panel: { kind, id } }))
   if (model.role === 'viewer')
-    return h('td', { class: 'actions' }, open('Rules', 'rules'), h('small', null, 'You may only look'))
+    return h('td', { class: 'actions' }, open('Rules', 'rules'), h('small', null, 'Read-only access'))
   const isEmpty = group.machines + (group.retired ?? 0) === 0
   const actions: Question['action'][] = rollout === undefined ? ['target'] : [...POSSIBLE[rollout.state]]
   if (rollout?.mayResume) actions.splice(1, 0, 'halt')

@@ -118,7 +118,7 @@ function Limits({ texts, edit }: Form): ComponentChild {
     ),
     part(
       'Window',
-      'Machines begin an update only then. Days are like Mon-Fri or Sat,Sun.',
+      'Machines start updates only in this window. Write days as Mon-Fri or Sat,Sun.',
       line(
         field('days', 'Days', { placeholder: 'any time', autocomplete: 'off' }),
         ' from ',
@@ -131,7 +131,7 @@ function Limits({ texts, edit }: Form): ComponentChild {
     ),
     part(
       'Pace',
-      'An empty field is no limit.',
+      'Leave a field empty for no limit.',
       line('Machines that may be updating at once: ', field('concurrentMax', 'Machines at once', any)),
       line(
         'Machines that may begin: ',

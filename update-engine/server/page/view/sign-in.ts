@@ -37,7 +37,7 @@ export function SignIn({ app, model }: View): ComponentChild {
         { class: 'hint' },
         'On the server, ',
         h('code', null, 'orlop serve token'),
-        ' makes one; with --role admin it may change roll-outs.',
+        ' creates one; with --role admin it can change roll-outs.',
       ),
     ),
   )
