@@ -69,7 +69,7 @@ t.test('a mistake is named with its place in the document', t => {
 t.test('the worst documents are refused in one short line, at linear cost', t => {
   const begun = process.cpuUsage()
   for (const start of ['', '<a>', '<a ', '<a b="', '<a><![CDATA[', '<?a '])
-    for (const part of ['\r', '<a>', '</a><a><a>', '<!--', '<?', '""', 'a']) {
+    for (const part of ['\r', '<a>', '<\ufeff>', '</a><a><a>', '<!--', '<?', '""', 'a']) {
       const text = start + part.repeat(400_000 / part.length)
       t.throws(() => read(text, LOOSE), { name: 'UserError', message: /^it: line [^\n]{20,250}$/ })
     }

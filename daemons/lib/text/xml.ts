@@ -22,14 +22,15 @@ export interface XmlRules {
   allowsControls?: boolean
 }
 
-const TAG_START = /<\/?[^\s!?<>"'/]+/y
+/** A name may begin with U+FEFF, which `\s` matches. */
+const TAG_START = /<\/?[^ \t\n\r!?<>"'/][^\s!?<>"'/]*/y
 /**
  * An attribute in printable ASCII without references, as nearly all are. These are taken before the parser runs,
  * because it needs three times as long for them, which would cost the update server a sixth of its rate.
  */
 const PLAIN_ATTRIBUTE = /\s+([A-Za-z_][\w.:-]*)="([ !#-%'-;=-~]*)"(?=[\s/>])/y
 const TAG_REST = /[^<>"']*(?:(?:"[^"<]*"|'[^'<]*')[^<>"']*)*>/y
-const IGNORED = /\s+|<!--.*?-->|<\?.*?\?>|<!\[CDATA\[.*?]]>/sy
+const IGNORED = /\s+|<!--.*?-->|<(?=\?).*?\?>|<!\[CDATA\[.*?]]>/sy
 const TEXT = /[^<]+/y
 const NEEDS_ESCAPING = /[^ -~]|&#/
 const CONTROL_OR_REFERENCE = /[\0-\x1f\ufffe\uffff]|&#(?:(\d{1,7})|x([\da-f]{1,6}));/gi
