@@ -137,7 +137,7 @@ function activity(query: URLSearchParams, fleet: Fleet, store: Store): object {
   if (after !== null && !/^\d{1,15}$/.test(after))
     throw new ApiError(400, 'invalid after; use the value from the previous response', 'after')
   const limit = readLimit(query.get('limit'))
-  const kept = store.history({ ...(after === null ? {} : { before: Number(after) }), limit })
+  const kept = store.history({ before: after === null ? undefined : Number(after), limit })
   const events = viewAll(kept, fleet)
   return kept.length < limit ? { events } : { events, after: String(kept.at(-1)!.number) }
 }

@@ -2,6 +2,7 @@ import { lstat, writeFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { errorCode, UserError } from '#lib/errors.ts'
 import { replaceFile } from '#lib/host/durable.ts'
+import { unlessAbsent } from '#lib/host/files.ts'
 import { readText } from '#lib/host/text.ts'
 import { parseJson } from '#lib/text/json.ts'
 import { Fields } from '../../release/fields.ts'
@@ -41,7 +42,7 @@ export async function exportToFile(folder: string, file: string, log: (line: str
   if (resolve(file).startsWith(resolve(databaseFile(folder))))
     throw new UserError(`${file} belongs to the database`, 'choose another file for the export')
   const text = `${exportState(folder, log)}\n`
-  const there = await lstat(file).catch(() => undefined)
+  const there = await unlessAbsent(lstat(file))
   try {
     // A device, pipe or link, such as /dev/stdout, must not be replaced.
     if (there?.isFile() === false) await writeFile(file, text, { mode: MODE })

@@ -1,12 +1,14 @@
 import { createHash } from 'node:crypto'
 import { createReadStream } from 'node:fs'
-import { readdir, stat } from 'node:fs/promises'
+import { stat } from 'node:fs/promises'
 import { join } from 'node:path'
-import { errorCode } from '#lib/errors.ts'
+import { isAbsent, namesIn } from '#lib/host/files.ts'
 import { printable } from '#lib/printable.ts'
 import type { OmahaPackage } from '../../omaha/answer.ts'
 import { VERSION } from '../../release/version.ts'
 import type { Offerable } from './catalog.ts'
+
+export { namesIn }
 
 /** `FOLDER` is where Flatcar's own server has its updates: a copy of that folder beside our releases will do. */
 const FOLDER = 'amd64-usr'
@@ -70,17 +72,7 @@ async function readPackage(folder: string, name: string): Promise<OmahaPackage |
     known.set(file, { stamp, hashed })
     return hashed
   } catch (error) {
-    if (errorCode(error) === 'ENOENT') return undefined // It was removed meanwhile.
-    throw error
-  }
-}
-
-/** The names in a folder, in their order; none when it is not there. */
-export async function namesIn(folder: string): Promise<string[]> {
-  try {
-    return (await readdir(folder)).sort()
-  } catch (error) {
-    if (errorCode(error) === 'ENOENT') return []
+    if (isAbsent(error)) return undefined // It was removed meanwhile.
     throw error
   }
 }

@@ -10,7 +10,7 @@ const TRIES_MAX = 10
 const TIMEOUT_MS = 10_000
 const PAUSE_MS = 2000
 /** Of the refusals, only a timeout and a rate limit pass by themselves. */
-const PASSING = [408, 429]
+const TRANSIENT = [408, 429]
 
 interface Problem {
   text: string
@@ -55,14 +55,14 @@ export class Hook {
   async #send(): Promise<void> {
     for (let next = this.#waiting.shift(); next !== undefined; next = this.#waiting.shift()) {
       this.#sending = next
-      const problem = await this.#insist(JSON.stringify(next)).catch(lineOf)
+      const problem = await this.#postWithRetries(JSON.stringify(next)).catch(lineOf)
       if (this.#ended.signal.aborted) return
       if (problem !== undefined) this.#log(`web hook: ${problem}; dropped: ${next.text}`)
     }
     this.#sending = undefined
   }
 
-  async #insist(body: string): Promise<string | undefined> {
+  async #postWithRetries(body: string): Promise<string | undefined> {
     let problem: Problem | undefined
     for (let count = 0; count < TRIES_MAX; count++) {
       if (count > 0)
@@ -89,7 +89,7 @@ export class Hook {
       }
       const { status } = await request(options)
       if (status >= 200 && status < 300) return undefined
-      return { text: `the server answered ${status}`, isFinal: status < 500 && !PASSING.includes(status) }
+      return { text: `the server answered ${status}`, isFinal: status < 500 && !TRANSIENT.includes(status) }
     } catch (error) {
       if (!(error instanceof ClientError)) throw error
       return { text: error.message, isFinal: false }

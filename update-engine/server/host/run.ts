@@ -48,10 +48,10 @@ async function serve(data: string, given: Given, context: ServeContext): Promise
     data,
     ...address,
     releases: given.all('release').map(release => resolve(release)),
-    ...(tls === undefined ? {} : { tls }),
-    ...(url === undefined ? {} : { url: readUrl('url', url) }),
-    ...(hook === undefined ? {} : { hook: readUrl('hook', hook) }),
-    ...(secretFile === undefined ? {} : { secret: await readSecret(secretFile, log) }),
+    tls,
+    url: url === undefined ? undefined : readUrl('url', url),
+    hook: hook === undefined ? undefined : readUrl('hook', hook),
+    secret: secretFile === undefined ? undefined : await readSecret(secretFile, log),
     log,
   }).catch((error: unknown) => {
     throw describeListening(error, given.text('listen')!) ?? error

@@ -23,13 +23,13 @@ import { UpdatePath } from './update-path.ts'
 export interface ServerSettings extends StateSettings {
   host: string
   port: number
-  tls?: TlsOptions
+  tls?: TlsOptions | undefined
   /** Folders of releases. */
   releases: readonly string[]
   /** `url` says where machines reach the files of releases; by default, by the name under which they asked. */
-  url?: string
+  url?: string | undefined
   /** A secret suffix of the update path. Without one, any machine may ask. */
-  secret?: string
+  secret?: string | undefined
   now?: () => number
 }
 

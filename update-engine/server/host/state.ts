@@ -31,7 +31,7 @@ export interface StateSettings {
   /** Folder of its database. */
   data: string
   /** The URL that receives roll-out events. */
-  hook?: string
+  hook?: string | undefined
   log: (line: string) => void
   /** Replaces the writer thread in tests. */
   write?: () => Writing

@@ -170,7 +170,7 @@ export class Store {
   }
 
   /** Returns one machine's events, or the fleet's non-routine events, newest first. */
-  history(options: { machine?: string; before?: number; limit: number }): Kept[] {
+  history(options: { machine?: string; before?: number | undefined; limit: number }): Kept[] {
     const { machine, before = Number.MAX_SAFE_INTEGER, limit } = options
     const which = machine === undefined ? 'isNews = 1' : 'machine = ?'
     const rows = this.database
@@ -204,7 +204,7 @@ export class Store {
       }),
     })
     this.#leaving = nothing()
-    if (!isWritten) this.#takeBack(leaving)
+    if (!isWritten) this.#requeue(leaving)
     // A machine that has joined again meanwhile keeps its number, under which its row may be on the way.
     else
       for (const id of removed)
@@ -213,7 +213,7 @@ export class Store {
   }
 
   /** Requeues a failed batch for the next write. Changes that arrived meanwhile take precedence. */
-  #takeBack({ machines, groups, happenings }: Urgent): void {
+  #requeue({ machines, groups, happenings }: Urgent): void {
     const newer = this.#urgent
     for (const [id, machine] of machines) {
       if (!newer.machines.has(id)) newer.machines.set(id, this.#lazy.get(id) ?? machine)

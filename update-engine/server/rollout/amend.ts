@@ -7,7 +7,7 @@ import { productOfGroup } from './product.ts'
 // Changes to a machine that come from the server's side: an answer, another version, a corrected clock.
 
 /** These reasons pass by themselves or by a command, so a machine that had its turn keeps it. */
-const PASSING: ReadonlySet<ReasonCode> = new Set([
+const TEMPORARY: ReadonlySet<ReasonCode> = new Set([
   'paused',
   'halted',
   'unavailable',
@@ -38,7 +38,7 @@ export function withReason(
   }
   // A failed machine keeps its failure reason.
   if (state === 'failed') return machine
-  const keepsTurn = grant?.rollout === rollout.version && PASSING.has(reason.code)
+  const keepsTurn = grant?.rollout === rollout.version && TEMPORARY.has(reason.code)
   return withState(machine, 'waiting', reason, keepsTurn ? grant : undefined)
 }
 

@@ -88,7 +88,7 @@ export function hear(known: Machine | undefined, told: Told, now: number): Heard
     machine = { ...machine, group, state: 'waiting', reason: undefined, grant: undefined }
   }
   noteBoot(machine, report)
-  if (told.isCheck) noteWishes(machine, report)
+  if (told.isCheck) noteChoices(machine, report)
   if (machine.state === 'silent') {
     news.push({ kind: 'heard', text: 'is back in contact' })
     machine = { ...machine, state: 'installed', reason: undefined }
@@ -126,7 +126,7 @@ function noteBoot(machine: Machine, { told: { bootId }, now, news }: Report): vo
 }
 
 /** Keeps what a person decided on the machine, so that it is known between checks too. */
-function noteWishes(machine: Machine, { told: { pin, left = [] }, news }: Report): void {
+function noteChoices(machine: Machine, { told: { pin, left = [] }, news }: Report): void {
   if (pin !== undefined) machine.pin = pin
   else if (machine.pin !== undefined) delete machine.pin
   const [before, after] = [machine.left ?? [], left.slice(0, VERSIONS_MAX)]
