@@ -44,7 +44,6 @@ export class MockServer {
     return server
   }
 
-  /** `readers` counts the stream's readers. */
   get readers(): number {
     return this.#streams.size
   }

@@ -16,18 +16,17 @@ export interface OmahaPackage {
 
 /** The response to an update check: a version and its location, or the reason why there is none. */
 export type CheckAnswer =
-  /** `isBack` is our addition: the group is taken back, so the version is lower than the running one. */
+  /** `isBack` is our addition: the group is rolled back, so the version is lower than the running one. */
   | { status: 'ok'; version: string; codebases: string[]; packages: OmahaPackage[]; isBack?: boolean }
   | { status: 'noupdate'; reason?: string }
   /** `error-internal` and others of the protocol. */
   | { status: `error-${string}` }
 
-/** The response for one application. */
 export interface AppAnswer {
   appId: string
   /** `ok`, or an error of the protocol. */
   status: string
-  /** `events` counts the events that were taken. */
+  /** The number of events that were accepted. */
   events: number
   hasPing: boolean
   check?: CheckAnswer

@@ -17,9 +17,7 @@ export interface OmahaEvent {
 /** The step of an update that an event represents. */
 export type Step = 'downloading' | 'downloaded' | 'installed' | 'good' | 'failed'
 
-/** Kinds of events. */
 export const EVENT_TYPES = { update: 3, downloading: 13, downloaded: 14, installed: 800 } as const
-/** The result codes of events. */
 export const EVENT_RESULTS = { error: 0, success: 1, successAfterReboot: 2 } as const
 
 const STEPS: Readonly<Record<string, Step>> = {

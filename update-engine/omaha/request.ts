@@ -2,9 +2,8 @@ import { UserError } from '#lib/errors.ts'
 import { type OmahaEvent, plainCode } from './events.ts'
 import { escapeXml, openTag, readXml, type XmlElement } from './xml.ts'
 
-/** The size limit of a request. */
 export const REQUEST_BYTES_MAX = 64 * 1024
-/** Applications of one request; machines send one. */
+/** Real machines send one application in a request. */
 const APPS_MAX = 16
 const EVENTS_MAX = 32
 /** The longest text that a machine may report about itself; more is cut off. */
@@ -12,7 +11,6 @@ const TEXT_MAX = 512
 
 /** The application id of Orlop's machines, unless their settings give another. */
 export const ORLOP_APP = '{0f6b6c1e-5a3d-4a55-9c0a-2f6f1f0f7a11}'
-/** The id of Flatcar's machines. */
 export const FLATCAR_APP = '{e96281a6-d1af-4bde-9a0a-97b76e56dc57}'
 
 /** A machine's request, with its update checks and events. */
@@ -28,12 +26,11 @@ export interface OmahaRequest {
 export interface AppRequest {
   appId: string
   version: string
-  /** The group. */
+  /** The machine's group. */
   track: string
   board: string
   machineId: string
   bootId: string
-  /** The machine's display name. */
   alias: string
   oem: string
   oemVersion: string
@@ -44,13 +41,12 @@ export interface AppRequest {
   events: OmahaEvent[]
 }
 
-/** `Check` asks for an update. */
 export interface Check {
   /** The machine takes only versions with this prefix. */
   targetVersionPrefix?: string
   /** Our addition: this version is installed, and waits for the restart. */
   waiting?: string
-  /** Our addition: a person left these versions on this machine, so it does not take them. The latest come first. */
+  /** Our addition: versions that a user rejected on this machine, the latest first. */
   left?: string[]
 }
 

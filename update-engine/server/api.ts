@@ -7,7 +7,7 @@
 export type MachineState =
   /** Runs the version of its group, or a later one. */
   | 'current'
-  /** Gets nothing yet; its reason says why. */
+  /** Has no offer yet; its reason says why. */
   | 'waiting'
   | 'offered'
   | 'downloading'
@@ -15,7 +15,7 @@ export type MachineState =
   /** Installed; starts it with its next boot. */
   | 'installed'
   | 'failed'
-  /** Was to restart into the new version, and has not been heard of since. */
+  /** Has not been seen since it installed the new version. */
   | 'silent'
 
 /** `ReasonCode` says why a machine is offered nothing, in the order in which this is decided. */
@@ -45,7 +45,6 @@ export interface Reason {
   text: string
 }
 
-/** Part of a roll-out. */
 export interface Stage {
   /** Machines out of 10,000 that may have the version. */
   permyriad: number
@@ -68,7 +67,6 @@ export type StallCause =
   /** No machine that needs the version is heard. */
   | 'no-machines'
 
-/** The roll-out of a version to the machines of a group. */
 export interface Rollout {
   version: string
   state: 'running' | 'paused' | 'halted' | 'done'
@@ -91,7 +89,7 @@ export interface Rollout {
   mayResume?: true
   /** Present while a `running` roll-out cannot advance. The text names machines and cause. */
   stalled?: { cause: StallCause; text: string; since: string }
-  /** Machines with a higher version are taken back to this one. */
+  /** Machines with a higher version are rolled back to this one. */
   isBack?: boolean
   /** The version that most machines ran when the roll-out began. `back` goes there by default. */
   before?: string
@@ -139,14 +137,13 @@ export interface Group {
   versions: Record<string, number>
   /** The newest version that can be set, if it is above the one that is set or, without one, above that of a machine. */
   newer?: string
-  /** The server knows of a version to which the group could be taken back. */
+  /** The server knows a version to which the group could be rolled back. */
   canGoBack?: true
   /** Why the version that is set could not be set now, for example because it was revoked since. */
   obstacle?: string
   rollout?: Rollout
 }
 
-/** A machine in a list. */
 export interface MachineRow {
   id: string
   /** The machine's display name, or its id if it has reported none. */
@@ -159,7 +156,7 @@ export interface MachineRow {
   address?: string
   /** The `TARGET` of its update.conf. */
   pin?: string
-  /** Versions that a person left on it. */
+  /** Versions that a user rejected on it, by a rollback or a reset. */
   left?: string[]
   /** It was not heard for a day. */
   isRetired?: true
@@ -235,7 +232,7 @@ export type RolloutCommand =
   | { action: 'pause' | 'resume' | 'halt'; why?: string }
   | { action: 'target'; version: string; why?: string }
 
-/** The same route takes a group back, by default to `Rollout.before`. */
+/** The same route rolls a group back, by default to `Rollout.before`. */
 export interface BackCommand {
   action: 'back'
   version?: string
@@ -259,7 +256,7 @@ export interface ReleaseList {
   hint?: string
 }
 
-/** The end of a signed document. Machines take no update from an expired one. */
+/** The expiry of a signed document. Machines refuse an expired one. */
 export interface Expiry {
   expires: string
   state: 'valid' | 'expiring' | 'expired'

@@ -20,7 +20,7 @@ export interface Stock {
 const DAY_MS = 86_400_000
 /** A channel is signed daily for seven days, so this warning comes after four missed days. */
 const CHANNEL_WARN_MS = 3 * DAY_MS
-/** The keys of the root are offline, and with several people. */
+/** Renewing the root takes time: its keys are offline and held by several people. */
 const ROOT_WARN_MS = 30 * DAY_MS
 
 /** Says whether a channel expires soon. One that is signed for a short time gets its warning after half of that. */
@@ -123,7 +123,7 @@ function hintFor(stock: Stock, group: string, count: number, now: number): strin
   return channelExpiry(channel, now).warning
 }
 
-/** The channels as the API has them. */
+/** Lists the channels for the API. */
 export function listChannels(stock: Stock, now: number): ChannelList {
   const channels = [...stock.channels.values()].map(channel => viewChannel(stock, channel, now))
   const list: ChannelList = { channels, problems: [...stock.problems] }
@@ -145,7 +145,6 @@ function viewChannel(stock: Stock, channel: Channel, now: number): ChannelView {
   return { name, created: channel.created, ...channelExpiry(channel, now), releases, revoked }
 }
 
-/** A change in the expiry of a channel, or of the root document. */
 export interface ExpiryEvent {
   kind: 'expiring' | 'expired' | 'renewed'
   text: string

@@ -3,13 +3,12 @@ import { compareVersions } from '../release/version.ts'
 import type { MachineList, MachineRow, MachineState, ReasonCode } from './api.ts'
 import { type Machine, orderable } from './rollout/model.ts'
 
-/** A query for the list of machines. */
 export interface Wanted {
   group?: string
   state?: string
   version?: string
   reason?: string
-  /** Part of a name, id or address, in small letters. */
+  /** Part of a name, id or address, in lower case. */
   search?: string
   retired?: string
   /** The latest time at which a machine may have been heard. */
@@ -20,7 +19,7 @@ export interface Wanted {
   limit: number
 }
 
-/** The place of a machine in a list: by what it is sorted, its name and its id. */
+/** The sort key of a machine; also the cursor of a page. */
 type Key = [value: string | number, name: string, id: string]
 
 const LIMIT = 100
@@ -117,7 +116,7 @@ function readKey(text: string): Key {
   throw new UserError('invalid after; use the value from the previous response')
 }
 
-/** The machines that fit, sorted, and how many there are. */
+/** Returns one page of the matching machines, and their total number. */
 export function listMachines(
   machines: Iterable<Machine>,
   wanted: Wanted,
@@ -161,7 +160,7 @@ function firstOf(items: readonly Item[], count: number, compare: (a: Item, b: It
   return first.sort(compare).slice(0, count)
 }
 
-/** A machine as lists have it. */
+/** Converts a machine to a row of the API. */
 export function rowOf(machine: Machine, isRetired = false): MachineRow {
   const { id, alias, group, version, state, reason, address, pin, left, lastSeen } = machine
   return {
@@ -196,7 +195,7 @@ function keyOf(machine: Machine, sort: Wanted['sort']): Key {
   return [sort === 'version' ? machine.version : machine.lastSeen, name, machine.id]
 }
 
-/** The place of each version among those that there are: few, on many machines. */
+/** Ranks the distinct versions once: they are few, and comparing versions is slow. */
 function rankVersions(items: readonly Item[], after: Key | undefined): Map<string | number, number> {
   const versions = new Set(items.map(({ machine }) => machine.version))
   if (after !== undefined) versions.add(String(after[0]))

@@ -78,7 +78,6 @@ function readArguments(args: string[]) {
   }
 }
 
-/** Refuses unknown and repeated flags. */
 function checkFlags(names: readonly string[]): void {
   for (const [at, name] of names.entries()) {
     if (name === 'help') continue

@@ -3,14 +3,12 @@ import { UserError } from '#lib/errors.ts'
 /** The command line is wrong, as opposed to the work that it asks for: exit status 2. */
 export class ServeUsageError extends UserError {}
 
-/** A flag, for parsing and for the help. */
 export interface ServeFlag {
   type: 'boolean' | 'string'
   /** The placeholder for the value in the help. */
   value?: string
   help: string
   default?: string
-  /** The flag may be repeated. */
   multiple?: boolean
 }
 

@@ -10,7 +10,6 @@ const MACHINES_MAX = 1_000_000
 const SILENT_MINUTES_MIN = 55
 const TIME = /^([01]\d|2[0-3]):[0-5]\d$/
 
-/** The rules of a policy. */
 export const POLICY_KEYS: readonly string[] = [
   'stages',
   'limit',

@@ -2,7 +2,6 @@ import { printable } from '#lib/printable.ts'
 import { nearest } from '#lib/text/nearest.ts'
 import { type Given, SERVE_FLAGS, SERVE_TASKS, ServeUsageError } from './options.ts'
 
-/** One way to call the program. */
 interface Form {
   /** The words that select it, for messages. */
   name: string

@@ -6,7 +6,7 @@ import type { Fleet, FleetEvent } from './rollout/fleet.ts'
 import { type Group, type Machine, orderable } from './rollout/model.ts'
 import { productOfGroup } from './rollout/product.ts'
 
-/** More points than a page has room for say nothing more. */
+/** A chart has no room for more points. */
 const POINTS_MAX = 300
 /** Versions that a chart can tell apart; those of few machines are summed up. */
 const SERIES_MAX = 12
@@ -18,7 +18,7 @@ export interface ServerEvent extends Omit<FleetEvent, 'kind' | 'group'> {
   channel?: string
 }
 
-/** A group as the API has it. */
+/** Converts a group for the API. */
 export function viewGroup(fleet: Fleet, group: Group, now: number, stock?: Stock): GroupView {
   const count = countGroup(fleet, group.id)
   return {
@@ -73,7 +73,7 @@ function viewRollout(fleet: Fleet, group: Group, now: number): RolloutView {
   }
 }
 
-/** Something that happened, as the API has it. A machine has the name by which people call it now. */
+/** Converts an event for the API, with the machine's current display name. */
 export function viewHappening(
   { at, kind, text, group, channel, machine, version, log }: ServerEvent & { at: number },
   machines: ReadonlyMap<string, Machine>,

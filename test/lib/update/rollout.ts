@@ -14,7 +14,6 @@ const GROUP = 'stable'
 /** `NOTICED_MS` allows for the ticks and counting that the server needs to notice a failed or silent machine. */
 const NOTICED_MS = 5 * MINUTE
 
-/** `Play` holds the parameters of a simulation. */
 export interface Play {
   seed: number
   machines: number

@@ -1,14 +1,11 @@
 import { eventOf, type OmahaEvent } from '../../omaha/events.ts'
 
-/** The possible outcomes of an update on a machine. */
 export type Fate = 'good' | 'fell-back' | 'vanished' | 'not-installed'
 
-/** The behaviour of fake machines. */
 export interface FakeSettings {
   /** Returns the next number below 1 from a seeded sequence. */
   random: () => number
   fate: (version: string) => Fate
-  /** The interval between update checks. */
   pollMs: number
   downloadMs: number
   /** Until an installed version is started. */
@@ -17,7 +14,6 @@ export interface FakeSettings {
   bootPrefix?: string
 }
 
-/** The next request of a fake machine. */
 export interface FakeRequest {
   version: string
   bootId: string

@@ -4,7 +4,6 @@ import type { Session } from '../api.ts'
 import { hostOf, isLocalHost, isProxied } from '../proxy.ts'
 import type { TokenGate } from './tokens.ts'
 
-/** The identity and role of a caller. */
 export interface Visitor {
   role: Session['role']
   name: string

@@ -19,7 +19,6 @@ import { change } from './changes.ts'
 import type { Kept, Store } from './store.ts'
 import type { TokenGate } from './tokens.ts'
 
-/** The state that the API handlers use. */
 export interface ApiDesk {
   fleet: Fleet
   store: Store
@@ -43,7 +42,7 @@ const HISTORY_MAX = 200
 const SIGN_IN_BYTES_MAX = 1024
 const DAY_MS = 86_400_000
 
-/** An answer in JSON. */
+/** Builds a JSON response. */
 export function json(status: number, value: unknown, headers = ''): Reply {
   return { status, headers: JSON_HEADERS + headers, body: JSON.stringify(value) }
 }

@@ -37,7 +37,7 @@ export function exportState(folder: string, warn?: (line: string) => void): stri
   }
 }
 
-/** Writes an export to a file, whole or not at all. @throws UserError */
+/** Writes an export to a file atomically. @throws UserError */
 export async function exportToFile(folder: string, file: string, log: (line: string) => void): Promise<void> {
   if (resolve(file).startsWith(resolve(databaseFile(folder))))
     throw new UserError(`${file} belongs to the database`, 'choose another file for the export')

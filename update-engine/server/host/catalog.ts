@@ -15,10 +15,9 @@ import { listChannels, type Stock } from '../channels.ts'
 import type { Product } from '../rollout/product.ts'
 import { readFlatcar } from './flatcar.ts'
 
-/** A release that can be offered. */
 export interface Offerable {
   version: string
-  /** Below the base of the server, with a slash at its end. */
+  /** Relative to the URL of the server, with a trailing slash. */
   path: string
   packages: OmahaPackage[]
   notes?: string
@@ -29,7 +28,7 @@ export interface Offerable {
 export interface Catalog extends Stock {
   /** By system and rising version. */
   releases: Readonly<Record<Product, ReadonlyMap<string, Offerable>>>
-  /** The lowest version that may take each. */
+  /** For each release, the lowest version that may update to it. */
   floors: ReadonlyMap<string, string | undefined>
   /** Lines for the log: the problems, and the documents that expire soon. */
   warnings: string[]

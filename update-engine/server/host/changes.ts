@@ -10,7 +10,6 @@ import { isOwnPage, type Visitor } from './access.ts'
 import type { ApiDesk } from './api.ts'
 import { ApiError, bodyOf, decode, groupOf, machineOf, unknown } from './api-request.ts'
 
-/** A request that changes something. */
 interface Change {
   /** The group or machine that the path names. */
   id: string

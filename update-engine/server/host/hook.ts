@@ -9,7 +9,7 @@ const WAITING_MAX = 100
 const TRIES_MAX = 10
 const TIMEOUT_MS = 10_000
 const PAUSE_MS = 2000
-/** Of the refusals, only a timeout and a rate limit pass by themselves. */
+/** The only 4xx statuses that are worth a retry: timeout and rate limit. */
 const TRANSIENT = [408, 429]
 
 interface Problem {
@@ -25,7 +25,6 @@ export class Hook {
   readonly #waiting: Happening[] = []
   readonly #ended = new AbortController()
   readonly #pauseMs: number
-  /** The message that is being sent. */
   #sending: Happening | undefined
 
   constructor(url: string, log: (line: string) => void, pauseMs = PAUSE_MS) {

@@ -11,13 +11,12 @@ import { groupOf, type Product, productOfApp } from '../rollout/product.ts'
 import { type Catalog, offerableOf } from './catalog.ts'
 import type { Store } from './store.ts'
 
-/** The state needed to answer a machine. */
 export interface OmahaDesk {
   fleet: Fleet
   store: Store
   catalog: Catalog
   now: number
-  /** `base` says where this server is reached, without a slash at its end. */
+  /** The URL of this server, without a trailing slash. */
   base: string
   /** The address from which the request came. */
   address?: string | undefined

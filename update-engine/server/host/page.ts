@@ -1,6 +1,5 @@
 import { bundlePage } from '../page/host/bundle.ts'
 
-/** A file of the page, as a browser gets it. */
 export interface PageFile {
   type: string
   bytes: Uint8Array

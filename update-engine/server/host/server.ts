@@ -19,14 +19,13 @@ import { State, type StateSettings } from './state.ts'
 import { NO_TOKEN } from './tokens.ts'
 import { UpdatePath } from './update-path.ts'
 
-/** `ServerSettings` says how an update server is run. */
 export interface ServerSettings extends StateSettings {
   host: string
   port: number
   tls?: TlsOptions | undefined
   /** Folders of releases. */
   releases: readonly string[]
-  /** `url` says where machines reach the files of releases; by default, by the name under which they asked. */
+  /** The base URL of release files. By default it is derived from each request. */
   url?: string | undefined
   /** A secret suffix of the update path. Without one, any machine may ask. */
   secret?: string | undefined
@@ -44,7 +43,7 @@ const PLAIN = ['/health', '/metrics']
 const HIDDEN_HOST =
   'a proxy hides the host name of this server, so machines would download from localhost; set --url to the URL of the proxy'
 
-/** Answers machines and people. */
+/** Serves Omaha requests, release files, the API and the page. */
 export class UpdateServer {
   readonly state: State
   readonly #settings: ServerSettings

@@ -26,7 +26,6 @@ const FOR_HOOK: ReadonlySet<string> = new Set([
   'moving',
 ])
 
-/** The settings of a server's `State`. */
 export interface StateSettings {
   /** Folder of its database. */
   data: string
@@ -78,7 +77,7 @@ export class State {
     this.fleet.load(this.store.groups(), this.store.machines(), now())
   }
 
-  /** Takes the folders of releases as they were read just now. */
+  /** Applies a fresh scan of the release folders. */
   setCatalog(catalog: Catalog): void {
     this.#catalog = catalog
     this.fleet.setFloors(catalog.floors)

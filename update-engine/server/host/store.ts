@@ -8,7 +8,6 @@ import { readGroups, readMachines } from './rows.ts'
 import type { Batch } from './writer.ts'
 import { type Writing, WritingThread } from './writing.ts'
 
-/** An event in its stored form. */
 export type Kept = ServerEvent & { number: number; at: number }
 
 /** `Sample` says how many machines were in each state and had each version, at a moment. */

@@ -3,7 +3,6 @@ import type { DatabaseSync } from 'node:sqlite'
 import { promisify } from 'node:util'
 import { UserError } from '#lib/errors.ts'
 
-/** The permissions of a token. */
 export type Role = 'admin' | 'viewer'
 
 const derive = promisify(scrypt) as (secret: string, salt: Uint8Array, bytes: number) => Promise<Buffer>
@@ -26,7 +25,7 @@ export function checkTokenName(name: string): void {
     throw new UserError(`invalid token name '${name}'`, 'use letters, digits, dots and dashes')
 }
 
-/** Makes a token, and gives it: only its hash is kept. @throws UserError */
+/** Creates a token and returns it. Only its hash is stored. @throws UserError */
 export async function makeToken(database: DatabaseSync, name: string, role: Role): Promise<string> {
   checkTokenName(name)
   const names = database
@@ -51,7 +50,7 @@ export function removeToken(database: DatabaseSync, name: string): void {
   if (changes === 0) throw new UserError(`there is no token ${name}`, 'see orlop serve token --list')
 }
 
-/** Names and roles. */
+/** Lists the name and role of each token. */
 export function listTokens(database: DatabaseSync): { name: string; role: Role }[] {
   const rows = database.prepare('SELECT name, role FROM tokens ORDER BY name').all()
   return rows.map(({ name, role }) => ({ name: String(name), role: role === 'admin' ? 'admin' : 'viewer' }))

@@ -6,7 +6,7 @@ const UPDATE = /^\/v1\/update(?:\/(?<secret>[^/]+))?\/?$/
 /** A secret may only contain characters that need no escaping in a URL path. */
 const SECRET = /^[\w.~-]{16,128}$/
 
-/** The path at which machines ask: for everybody, or with a secret at its end that only the machines know. */
+/** The path of update checks, which may end in a secret that only the machines know. */
 export class UpdatePath {
   readonly #hash: Buffer | undefined
 
@@ -14,7 +14,7 @@ export class UpdatePath {
     this.#hash = secret === undefined ? undefined : hashOf(secret)
   }
 
-  /** `admits` tells whether a machine may ask at this path. Undefined when it is another one. */
+  /** Checks the secret of an update path. Returns undefined for any other path. */
   admits(path: string): boolean | undefined {
     const found = UPDATE.exec(path)
     if (found === null) return undefined

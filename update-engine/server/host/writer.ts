@@ -2,7 +2,7 @@ import type { DatabaseSync, StatementSync } from 'node:sqlite'
 import { failpoint } from '#lib/failpoint.ts'
 import { connect, databaseFile, describeDatabaseError, lineOf } from './database.ts'
 
-/** Rows that are written in one go, all or none. */
+/** Rows that are written in one transaction. */
 export interface Batch {
   /** A response waits until a durable batch is on the disk. Other batches of the last second may be lost. */
   isDurable: boolean

@@ -9,7 +9,7 @@ export interface Writing {
   close(): Promise<void>
 }
 
-/** Writes in a thread of its own: a disk that is slow holds up those who wait for it, and nobody else. */
+/** Writes in its own thread, so that a slow disk delays only the requests that wait for it. */
 export class WritingThread implements Writing {
   readonly #worker: Worker
   readonly #waiting: ((problem: string | undefined) => void)[] = []

@@ -17,7 +17,7 @@ import { Live } from './live.ts'
 import { ACTIVITY_MAX, type Model, type Question, takeGroup, takeHappening, takeMachines } from './model.ts'
 import { stateLines, versionLines } from './series.ts'
 
-/** The first rows come quickly, the rest in few answers. */
+/** The first page is small, so that it appears quickly. */
 const FIRST_ROWS = 100
 const MORE_ROWS = 1_000
 /** A changed list of up to this many rows reloads automatically after a moment. A longer one waits for the user. */
@@ -106,7 +106,6 @@ export class App {
     ])
   }
 
-  /** Changes the filter and reloads the list. */
   filter(change: Partial<Filter>): void {
     this.set({ filter: { ...this.model.filter, ...change } })
     this.#remember()
@@ -122,7 +121,7 @@ export class App {
     await this.#fetchRows(Math.min(MORE_ROWS, Math.max(FIRST_ROWS, rows)), undefined)
   }
 
-  /** Fetches on until that many rows are there. */
+  /** Fetches pages until that many rows are loaded. */
   async more(rows: number): Promise<void> {
     // After a failure somebody presses the button, or the next minute tries again.
     if (this.#isListing || this.model.listError !== undefined) return
@@ -146,7 +145,7 @@ export class App {
     }
   }
 
-  /** Shows so many hours of the past. */
+  /** Loads the charts for the last `hours` hours. */
   async loadTimelines(hours: number = this.model.hours): Promise<void> {
     this.set({ hours })
     const to = new Date(now()).toISOString()
@@ -178,7 +177,7 @@ export class App {
     this.set({ question: { group, action } })
   }
 
-  /** Does what the person decided about the roll-out in question. */
+  /** Sends the command that the user confirmed. */
   async command(command: RolloutCommand | BackCommand): Promise<string | undefined> {
     const id = this.model.question?.group.id ?? ''
     return await this.change('POST', `groups/${encodeURIComponent(id)}/rollout`, command)

@@ -1,6 +1,6 @@
 import { parseVisible } from './visible.ts'
 
-/** A server that takes longer is as good as gone. */
+/** A slower server counts as unreachable. */
 const ANSWER_MS = 15_000
 
 /** The server rejected a request, with a message. */

@@ -13,7 +13,7 @@ export interface Filter {
   sort: string
 }
 
-/** The list as it is when nobody has chosen anything. */
+/** The default filter. */
 export const ALL: Filter = {
   group: '',
   state: '',
@@ -53,7 +53,7 @@ export function placeOf(filter: Filter, machine: string | undefined): string {
   return new URLSearchParams(machine === undefined ? words : [...words, ['machine', machine]]).toString()
 }
 
-/** The reverse of `placeOf`; words that it does not know are left out. */
+/** The reverse of `placeOf`. Unknown parameters are ignored. */
 export function readPlace(place: string): { filter: Filter; machine: string | undefined } {
   const words = new URLSearchParams(place)
   const filter = Object.fromEntries(
@@ -62,7 +62,7 @@ export function readPlace(place: string): { filter: Filter; machine: string | un
   return { filter, machine: words.get('machine') ?? undefined }
 }
 
-/** Adds what followed. A machine that moved in between two answers is kept once, where it came first. */
+/** Appends the next page. A machine that appears on two pages keeps its first position. */
 export function append(loaded: Loaded, answer: MachineList): Loaded {
   const known = new Set(loaded.rows.map(({ id }) => id))
   const rows = [...loaded.rows, ...answer.machines.filter(({ id }) => !known.has(id))]

@@ -4,9 +4,8 @@ import { parseVisible } from './visible.ts'
 /** The delay before a retry after the server refused the stream. The browser retries a lost connection itself. */
 const RETRY_MS = 5_000
 
-/** The callbacks for the event stream. */
 export interface Listener {
-  /** The stream has begun, for the first time or anew: what happened before is not in it. */
+  /** The stream has opened or reopened. It does not replay earlier events. */
   opened(): void
   lost(): void
   event<Name extends keyof StreamEvents>(name: Name, value: StreamEvents[Name]): void
@@ -38,7 +37,6 @@ export class Live {
       )
   }
 
-  /** Closes the stream. */
   close(): void {
     clearTimeout(this.#retry)
     this.#source?.close()

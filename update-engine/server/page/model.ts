@@ -13,10 +13,9 @@ import { EMPTY, type Filter, type Loaded, patch } from './list.ts'
 import type { Lines } from './series.ts'
 import { phaseOf } from './words.ts'
 
-/** With more events than that the newest are fetched anew: older ones come when somebody asks for them. */
+/** Beyond this many events the newest are fetched again, and older ones load on request. */
 export const ACTIVITY_MAX = 1_000
 
-/** Events of one machine that are kept. */
 const HISTORY_MAX = 1_000
 
 /** The confirmation shown before a roll-out changes. */
@@ -31,13 +30,11 @@ export interface Panel {
   id: string
 }
 
-/** All that the page shows. */
 export interface Model {
   role: Session['role'] | undefined
   /** The role comes from a token that was typed here. */
   isSignedIn: boolean
   link: 'opening' | 'live' | 'lost'
-  /** `heardAt` says when the server was last heard. */
   heardAt: number
   groups: readonly Group[]
   /** The first answer has come. */
@@ -65,7 +62,7 @@ export interface Model {
   said: string
 }
 
-/** The page before anything came. */
+/** Returns the model before the first response. */
 export function newModel(filter: Filter, chosen: string | undefined, now: number): Model {
   return {
     role: undefined,
@@ -93,7 +90,7 @@ export function newModel(filter: Filter, chosen: string | undefined, now: number
   }
 }
 
-/** Takes a group as it is now, and says so when its roll-out has changed. */
+/** Applies a group's new state, and announces a change of its roll-out. */
 export function takeGroup(model: Model, group: Group): Partial<Model> {
   const at = model.groups.findIndex(({ id }) => id === group.id)
   const before = model.groups[at]?.rollout
@@ -104,7 +101,7 @@ export function takeGroup(model: Model, group: Group): Partial<Model> {
   return { groups, said: `Roll-out of ${now.version} to ${group.name}: ${phaseOf(now)}` }
 }
 
-/** Takes machines as they are now. */
+/** Applies the new states of machines. */
 export function takeMachines(model: Model, news: ReadonlyMap<string, MachineRow>): Partial<Model> {
   const fresh = model.life && news.get(model.life.id)
   const list = patch(model.list, news, model.filter)
@@ -114,7 +111,7 @@ export function takeMachines(model: Model, news: ReadonlyMap<string, MachineRow>
   return { list, life: { ...fresh, firstSeen, history } }
 }
 
-/** Takes an event: it belongs to the activity, and to the machine that it happened to. */
+/** Adds an event to the activity and to the history of its machine. */
 export function takeHappening(model: Model, event: Happening): Partial<Model> {
   const news: Partial<Model> = {}
   if (isNotable(event)) news.activity = [event, ...model.activity]

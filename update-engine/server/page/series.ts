@@ -1,21 +1,19 @@
 import type { MachineState, Timeline } from '../api.ts'
 import { MOVING } from './words.ts'
 
-/** Lines that can still be told apart. */
+/** More lines cannot be told apart. */
 const LINES_MAX = 5
 /** The server sums up small ones under this name, and so does the page. */
 const OTHERS = 'others'
 /** This colour is reserved for failures. */
 const RED = 6
 
-/** The data of a chart. */
 export interface Lines {
   /** Seconds since 1970. */
   times: number[]
   lines: Line[]
 }
 
-/** One series of machine counts. */
 export interface Line {
   name: string
   /** `color` selects one of the page's colours: `--line-1` and so on. */

@@ -9,7 +9,7 @@ export interface StateWords {
   means: string
 }
 
-/** Every state, in the order in which somebody who looks for trouble reads them. */
+/** Every state, the most urgent first. */
 export const STATES: Readonly<Record<MachineState, StateWords>> = {
   failed: { mark: '✕', name: 'Failed', means: 'rolled back to the previous version, or could not install' },
   silent: {
@@ -64,7 +64,7 @@ export function stateWords({ state, reason, isRetired }: MachineRow): StateWords
   return isRetired ? RETIRED : ((reason && SPECIAL[reason.code]) ?? STATES[state])
 }
 
-/** The state of a roll-out as people see it. */
+/** The state of a roll-out as the page shows it. */
 export type Phase = Rollout['state'] | 'stalled'
 
 /** A running roll-out that cannot advance is shown as stalled. */
@@ -78,7 +78,6 @@ export const MOVING: readonly MachineState[] = ['offered', 'downloading', 'downl
 const counts = new Intl.NumberFormat('en')
 const clock = new Intl.DateTimeFormat('en-GB', { hour: '2-digit', minute: '2-digit' })
 const day = new Intl.DateTimeFormat('en-GB', { day: 'numeric', month: 'short' })
-/** A non-breaking space. */
 const NO_BREAK = '\u00a0'
 const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS
@@ -136,7 +135,6 @@ export function sumStates(groups: readonly Group[]): Record<MachineState, number
   return sums
 }
 
-/** A one-line summary of the fleet. */
 export interface Verdict {
   level: 'bad' | 'warn' | 'moving' | 'good'
   text: string

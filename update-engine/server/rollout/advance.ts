@@ -4,7 +4,6 @@ import type { Rollout, Tally } from './model.ts'
 
 const MINUTE_MS = 60_000
 
-/** An automatic transition of a roll-out. */
 export type Advance = 'halt' | 'stage' | 'done' | undefined
 
 /** Returns the failure count and ratio at which a roll-out halts. In the first stage, one failure is enough. */
@@ -17,7 +16,7 @@ export function isTooMany(failed: number, good: number, limit: Policy['limit']):
   return failed > 0 && failed >= limit.failures && failed / (failed + good) >= limit.ratio
 }
 
-/** Says whether a roll-out halts, goes on to its next stage, or is through. */
+/** Says whether a roll-out halts, advances to its next stage, or is done. */
 export function advance(rollout: Rollout, tally: Tally, policy: Policy, now: number): Advance {
   if (rollout.state !== 'running' && rollout.state !== 'done') return undefined
   const limit = limitOf(rollout, policy)

@@ -6,7 +6,7 @@ import { productOfGroup } from './product.ts'
 
 // Changes to a machine that come from the server's side: an answer, another version, a corrected clock.
 
-/** These reasons pass by themselves or by a command, so a machine that had its turn keeps it. */
+/** These reasons are temporary, so a machine that had its turn keeps it. */
 const TEMPORARY: ReadonlySet<ReasonCode> = new Set([
   'paused',
   'halted',

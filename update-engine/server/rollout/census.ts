@@ -3,13 +3,13 @@ import { eligibility, type Question, sharedReason } from './decide.ts'
 import { ABSENT_MS, LIVE_MS, ROUND_MS } from './hearing.ts'
 import { type Floors, type Group, type Machine, orderable, type Rollout, UNDER_WAY } from './model.ts'
 
-/** Trouble lasts when the next attempt has not cured it. */
+/** Trouble counts as lasting once the next attempt has failed too. */
 export const TROUBLE_MS = ROUND_MS
 /** An update that takes longer, or waits longer for its restart, holds up its roll-out. */
 export const OVERDUE_MS = 24 * ROUND_MS
 const NAMES_MAX = 5
 
-/** Machines of one kind: how many, the names of a few, and what is the matter with the first. */
+/** A set of machines: their number, a few names, and the problem of the first. */
 export interface Some {
   count: number
   names: string[]
@@ -22,18 +22,18 @@ export interface Census {
   retired: number
   /** A machine that was last heard at this time or before is retired. */
   retiredUntil: number
-  /** They run the version or need none, and those that run exactly this one. */
+  /** Machines that need no update; `exact` counts those that run exactly this version. */
   current: number
   exact: number
-  /** They take the version when it is their turn. */
+  /** Machines that will install the version when their stage comes. */
   able: number
-  /** They would, but have missed their last checks. */
+  /** Machines that could install it, but have missed their last checks. */
   absent: Some
-  /** They may not take it. */
+  /** Machines that cannot install it. */
   blocked: Some
-  /** Those of them that lack a release in between. */
+  /** The blocked machines for which an intermediate release is missing. */
   unreachable: number
-  /** Under way, but not getting on. */
+  /** Machines that are updating without progress, by cause. */
   trouble: Some
   restart: Some
   slow: Some

@@ -7,7 +7,6 @@ import { LIVE_MS } from './hearing.ts'
 import { type Group, orderable, type Rollout } from './model.ts'
 import { productOfGroup } from './product.ts'
 
-/** The maximum length of the reason that an operator gives for a command. */
 const WHY_MAX = 500
 
 /** A command that cannot be done. `field` names what is wrong in it. */
@@ -135,7 +134,7 @@ function checkBack(fleet: Fleet, { id, rollout }: Group, version: string): void 
     throw new CommandError(`group ${id} has no version above ${version} to roll back from`, 'version')
 }
 
-/** The version below `version` that most machines run. Retired machines have no say. */
+/** The version below `version` that most machines run, not counting retired ones. */
 function commonestBelow(fleet: Fleet, { id }: Group, version: string): string | undefined {
   const members = [...fleet.count(id).machines].map(one => fleet.machines.get(one)!)
   const latest = members.reduce((time, { lastSeen }) => Math.max(time, lastSeen), 0)

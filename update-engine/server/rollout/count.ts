@@ -90,7 +90,6 @@ export class GroupCount {
     this.#begun = this.#begun.map(at => Math.min(at, now))
   }
 
-  /** Returns the counts on which decisions are based. */
   tally({ policy }: Group, now: number, listeningSince: number): Tally {
     const since = now - (policy.periodLimit?.minutes ?? 0) * MINUTE_MS
     while (this.#gone < this.#begun.length && this.#begun[this.#gone]! <= since) this.#gone += 1

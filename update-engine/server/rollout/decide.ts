@@ -5,7 +5,6 @@ import { hasReached, hasTurn, orderable, UNDER_WAY } from './model.ts'
 import { productOfGroup } from './product.ts'
 import { describeWindow, isOpen } from './window.ts'
 
-/** The inputs for deciding whether a machine gets an offer now. */
 export interface Question {
   group: Group
   machine: Machine
@@ -27,7 +26,7 @@ export interface Question {
 /** A version to offer, or why there is none. */
 export type Decision = { offer: string; isBack?: boolean } | { reason: Reason }
 
-/** Releases that may have to be taken one after the other. */
+/** The longest chain of intermediate releases. */
 const FLOORS_MAX = 64
 
 /** Decides who gets which version, in the order in which `ReasonCode` has the reasons. */

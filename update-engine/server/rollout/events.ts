@@ -12,7 +12,6 @@ export interface FleetEvents {
   removedGroup?(group: Group): void
 }
 
-/** Something that happened. */
 export interface FleetEvent extends Omit<MachineEvent, 'kind'> {
   kind:
     | MachineEvent['kind']

@@ -24,7 +24,6 @@ import { named, stallOf } from './stall.ts'
 
 export type { FleetEvent, FleetEvents }
 
-/** A request of a machine. */
 export interface Asked extends Told {
   isOnDemand: boolean
 }
@@ -100,7 +99,7 @@ export class Fleet {
     this.#obstacles = obstacles
   }
 
-  /** The group of that name, made when it is new. Undefined when there are too many. */
+  /** Returns a group, and creates it if needed. Undefined when there are too many. */
   group(id: string): Group | undefined {
     const known = this.groups.get(id)
     if (known !== undefined || this.groups.size >= FLEET_MAX.groups) return known
@@ -134,7 +133,7 @@ export class Fleet {
     this.#events.news({ kind: 'removed', text: `${who} removed the group`, group: id })
   }
 
-  /** Forgets machines, and returns how many of them were known. One that asks again joins anew. */
+  /** Forgets machines until they check in again, and returns how many were known. */
   remove(ids: Iterable<string>, who: string, now: number): number {
     const known = [...new Set(ids)].flatMap(id => this.machines.get(id) ?? [])
     for (const [group, machines] of Map.groupBy(known, machine => machine.group)) {
@@ -335,7 +334,7 @@ export class Fleet {
     this.#events.news({ kind: 'policy', text: `${who} changed the rules of the group`, group: id })
   }
 
-  /** The limit that holds now, and when the next stage begins. */
+  /** The current failure limit, and when the next stage begins. */
   outlook({ id, rollout, policy }: Group, now: number) {
     if (rollout === undefined) return undefined
     const tally = this.#tally(id, now)

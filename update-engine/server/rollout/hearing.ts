@@ -53,7 +53,7 @@ export class Hearing {
     return true
   }
 
-  /** Learns from the machines that are not updating whether requests get through. */
+  /** Infers from the machines that are not updating whether requests get through. */
   consult(machines: Iterable<Machine>, now: number): void {
     let [witnesses, missed] = [0, 0]
     for (const { state, lastSeen } of machines) {
@@ -65,7 +65,7 @@ export class Hearing {
     this.#isInDoubt = Math.max(witnesses, missed) >= WITNESSES_MIN && missed > witnesses * MISSED_RATIO
   }
 
-  /** After how many minutes a machine is silent. While others miss their checks too, it gets one more. */
+  /** The minutes until a machine counts as silent. While others miss checks too, it may miss two. */
   patience(silentMinutes: number): number {
     return this.#isInDoubt ? Math.max(silentMinutes, ABSENT_MS / 60_000) : silentMinutes
   }

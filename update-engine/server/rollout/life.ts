@@ -22,11 +22,10 @@ export interface Told {
   pin?: string | undefined
   /** This version is installed, and waits for the restart. */
   waiting?: string | undefined
-  /** Versions that a person left on the machine. */
+  /** Versions that a user rejected on the machine. */
   left?: readonly string[] | undefined
 }
 
-/** Something that happened to a machine. */
 export interface MachineEvent {
   kind:
     | 'joined'
@@ -50,7 +49,6 @@ export interface MachineEvent {
   code?: number
 }
 
-/** A machine after a request, and the events that the request caused. */
 export interface Heard {
   machine: Machine
   news: MachineEvent[]
@@ -125,7 +123,7 @@ function noteBoot(machine: Machine, { told: { bootId }, now, news }: Report): vo
   machine.sharedAt = now
 }
 
-/** Keeps what a person decided on the machine, so that it is known between checks too. */
+/** Stores the machine's pin and rejected versions, which only checks report. */
 function noteChoices(machine: Machine, { told: { pin, left = [] }, news }: Report): void {
   if (pin !== undefined) machine.pin = pin
   else if (machine.pin !== undefined) delete machine.pin

@@ -10,14 +10,12 @@ export interface Group {
   rollout?: Rollout
 }
 
-/** The roll-out of a version to the machines of a group. */
 export interface Rollout {
   version: string
   state: 'running' | 'paused' | 'halted' | 'done'
   stages: Stage[]
   stage: number
   startedAt: number
-  /** `stageAt` says when the stage began. */
   stageAt: number
   /** `goodAt` says when a machine was last found good. */
   goodAt: number
@@ -28,7 +26,7 @@ export interface Rollout {
   isSelfHalted?: boolean
   /** The silent machines on which that halt rests. It ends when each has turned up without having restarted. */
   suspects?: string[]
-  /** Machines with a higher version are taken back to this one. */
+  /** Machines with a higher version are rolled back to this one. */
   isBack?: boolean
   /** The version that most machines ran when it began. */
   before?: string
@@ -63,7 +61,6 @@ export interface Grant {
   isVoid?: boolean
 }
 
-/** A machine, as known from its reports. */
 export interface Machine {
   id: string
   /** The display name; may be empty. */
@@ -72,7 +69,6 @@ export interface Machine {
   /** The version as reported. `orderable` makes it comparable. */
   version: string
   state: MachineState
-  /** `reason` says why the machine gets no update. */
   reason: Reason | undefined
   grant: Grant | undefined
   /** Versions that failed on it. */
@@ -82,7 +78,7 @@ export interface Machine {
   address?: string
   /** The machine takes only versions with this prefix. */
   pin?: string
-  /** Versions that a person left on it. */
+  /** Versions that a user rejected on it, by a rollback or a reset. */
   left?: string[]
   /** The IDs of its latest boots, the present one last. */
   boots?: string[]
@@ -132,7 +128,6 @@ export const UNDER_WAY: ReadonlySet<MachineState> = new Set([
   'installed',
 ])
 
-/** The policy of a group that has not been configured. */
 export const DEFAULT_POLICY: Readonly<Policy> = {
   stages: [
     { permyriad: 100, soakMinutes: 60 },

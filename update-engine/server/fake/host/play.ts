@@ -7,7 +7,6 @@ import { decodeAnswer } from '../../../omaha/answer.ts'
 import { encodeRequest, ORLOP_APP } from '../../../omaha/request.ts'
 import { FakeMachine } from '../machine.ts'
 
-/** The settings of a simulated fleet. */
 export interface PlaySettings {
   url: string
   machines: number
@@ -60,7 +59,7 @@ export async function playFleet(settings: PlaySettings): Promise<void> {
   }
 }
 
-/** @throws UserError when nobody answers there, or somebody else */
+/** @throws UserError unless an update server answers at the URL */
 async function findServer(url: string, agent: ClientAgent): Promise<void> {
   try {
     // No machine sends a GET here, and the 405 that refuses it identifies an update server.

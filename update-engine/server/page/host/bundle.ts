@@ -2,7 +2,6 @@ import { readFile } from 'node:fs/promises'
 import { basename, join, resolve } from 'node:path'
 import type { PageFile } from '../../host/page.ts'
 
-/** The page, and what it was made of. */
 export interface PageBundle {
   files: Map<string, PageFile>
   /**

@@ -1,7 +1,7 @@
 import { brotliCompressSync, brotliDecompressSync } from 'node:zlib'
 import type { PageFile } from '../../host/page.ts'
 
-/** Files as one text, for a program that carries them: a third of their size. */
+/** Compresses files into one string for the bundle, at a third of their size. */
 export function packFiles(files: ReadonlyMap<string, PageFile>): string {
   const list = [...files].map(([path, { type, bytes }]) => [path, type, Buffer.from(bytes).toString('utf8')])
   return brotliCompressSync(JSON.stringify(list)).toString('base64')

@@ -62,7 +62,7 @@ function legendEntry({ name, color, counts }: Line, index: number, at: number): 
   )
 }
 
-/** Draws until the returned function is called, anew when the colours of the page change. */
+/** Draws the chart, and redraws it when the colour scheme changes, until the returned function is called. */
 function keepPlot(
   place: HTMLElement,
   data: Lines,

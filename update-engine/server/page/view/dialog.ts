@@ -19,7 +19,7 @@ interface DialogProps {
   children?: ComponentChildren
 }
 
-/** A modal form. It shows what the server says against a change, and closes when the change is made. */
+/** A modal form. It shows the server's error, or closes when the change is made. */
 export function Dialog({ app, title, isWide, action, children }: DialogProps): ComponentChild {
   const dialog = useRef<HTMLDialogElement>(null)
   const [{ isSent, error }, setState] = useState<{ isSent: boolean; error?: string }>({ isSent: false })

@@ -14,7 +14,7 @@ const COLUMNS: { name: string; sort?: string }[] = [
   { name: 'Group' },
   { name: 'Seen', sort: 'lastSeen' },
 ]
-/** Rows that Page Up and Page Down pass over. */
+/** The rows that Page Up and Page Down move by. */
 const PAGE_ROWS = 20
 
 /**

@@ -8,7 +8,7 @@ import { Grid } from './grid.ts'
 import type { View } from './page.ts'
 import { textOf } from './value.ts'
 
-/** The machines: how many are in each state, and the list of those that somebody looks for. */
+/** Shows the number of machines in each state, and the filtered list. */
 export function Machines(view: View): ComponentChild {
   const { app, model } = view
   const { listError } = model
@@ -111,7 +111,7 @@ function Choices({ app, model }: View): ComponentChild {
   )
 }
 
-/** `Total` shows how many there are, and the way back to all of them. */
+/** Shows the number of matches, and a button that clears the filter. */
 function Total({ app, model }: Pick<View, 'app' | 'model'>): ComponentChild {
   const { list, filter } = model
   const all = { ...ALL, sort: filter.sort }

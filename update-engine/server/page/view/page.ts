@@ -14,7 +14,6 @@ import { Rollouts } from './rollouts.ts'
 import { SignIn } from './sign-in.ts'
 import { textOf } from './value.ts'
 
-/** The props that every part of the page receives. */
 export interface View {
   app: App
   model: Model
@@ -24,7 +23,7 @@ export interface View {
 
 const MARKS = { bad: '✕', warn: '!', moving: '◔', good: '●' } as const
 
-/** The title says the most important of it, for a tab that is in the background. */
+/** Puts the fleet's status in the title, where a background tab shows it. */
 export function titleOf({ groups, channels, isLoaded, link }: Model): string {
   if (link === 'lost') return '? Updates: connection lost'
   const { level, text } = judge(groups, channels)

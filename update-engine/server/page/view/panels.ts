@@ -15,7 +15,6 @@ const NAMES_MAX = 5
 const UNSEEN_DAYS_MAX = 3650
 const JOINS_AGAIN = 'Past events stay in the history, and a machine that checks in again is added again.'
 
-/** The dialog of each kind of panel. */
 export const PANELS: Readonly<Record<Panel['kind'], (props: Props) => ComponentChild>> = {
   channel: ChannelDialog,
   rules: RulesDialog,

@@ -37,7 +37,7 @@ const TEXTS: Record<Question['action'], { title: string; text: string; button: s
   },
 }
 
-/** Asks before a roll-out changes, and shows what the server says against it. */
+/** Asks for confirmation before a roll-out changes, and shows the server's error. */
 export function QuestionDialog({ app, model, question }: View & { question: Question }): ComponentChild {
   const { action } = question
   const group = model.groups.find(({ id }) => id === question.group.id) ?? question.group

@@ -18,7 +18,6 @@ const ACTIONS: Record<Question['action'], string> = {
   target: 'Set version',
   back: 'Roll back',
 }
-/** The actions available for a roll-out in each state. */
 const POSSIBLE: Record<Rollout['state'], Question['action'][]> = {
   running: ['pause', 'halt', 'target'],
   paused: ['resume', 'halt', 'target'],

@@ -5,13 +5,13 @@ import { useLayoutEffect, useReducer, useRef, useState } from 'preact/hooks'
 /** As in page.css: a line, and on narrow screens two. */
 const ROW_PX = 28
 const NARROW_ROW_PX = 52
-/** The heads, which stay at the top while the rows scroll. */
+/** The height of the sticky header row. */
 const HEADS_PX = 28
 const narrow = matchMedia('(max-width: 700px)')
-/** Rows that exist above and below those in sight. */
+/** Rows that are rendered above and below the visible ones. */
 const SPARE_ROWS = 10
 
-/** The rows that are to exist. */
+/** The range of rows to render. */
 export interface Rows {
   scroller: RefObject<HTMLDivElement | null>
   items: { index: number; top: number }[]
