@@ -24,7 +24,7 @@ t.test('a message outlasts an outage; one that is refused or unsent is logged', 
     [...'aaaaaabc'].map(text => `group web: ${text}`),
   )
   t.strictSame(lines, [
-    'web hook: the server answered 404; left out: group web: b',
+    'web hook: the server answered 404; dropped: group web: b',
     'web hook: the server is stopping; dropped: group web: c',
     'web hook: the server is stopping; dropped: group web: d',
   ])
