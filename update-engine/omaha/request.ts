@@ -2,16 +2,14 @@ import { UserError } from '#lib/errors.ts'
 import { type OmahaEvent, plainCode } from './events.ts'
 import { escapeXml, openTag, readXml, type XmlElement } from './xml.ts'
 
+export { FLATCAR_APP, ORLOP_APP } from './apps.ts'
+
 export const REQUEST_BYTES_MAX = 64 * 1024
 /** Real machines send one application in a request. */
 const APPS_MAX = 16
 const EVENTS_MAX = 32
 /** The longest text that a machine may report about itself; more is cut off. */
 const TEXT_MAX = 512
-
-/** The application id of Orlop's machines, unless their settings give another. */
-export const ORLOP_APP = '{0f6b6c1e-5a3d-4a55-9c0a-2f6f1f0f7a11}'
-export const FLATCAR_APP = '{e96281a6-d1af-4bde-9a0a-97b76e56dc57}'
 
 /** A machine's request, with its update checks and events. */
 export interface OmahaRequest {

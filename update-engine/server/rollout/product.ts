@@ -1,4 +1,4 @@
-import { FLATCAR_APP, ORLOP_APP } from '../../omaha/request.ts'
+import { FLATCAR_APP, ORLOP_APP } from '../../omaha/apps.ts'
 
 /** Systems whose machines the server knows. A release for one is never offered to another. */
 export type Product = 'orlop' | 'flatcar'
