@@ -91,7 +91,7 @@ t.test('a restart that does not come, and an offer that is not taken', t => {
   const deaf = new Scene(7, AT_ONCE)
   deaf.target()
   deaf.pass(25 * HOUR)
-  t.match(stall(deaf), { cause: 'slow', text: /is not installed on (m\d, ){4}m\d and 2 more$/ })
+  t.match(stall(deaf), { cause: 'slow', text: /is still not installed on (m\d, ){4}m\d and 2 more$/ })
   t.end()
 })
 
@@ -127,7 +127,7 @@ t.test('a roll-out that nobody needs is done, but not while machines are only of
   scene.pass(3 * HOUR)
   scene.target()
   scene.pass(3 * HOUR)
-  t.match(scene.server.rollout, { stage: 0, stall: { cause: 'no-machines', text: /from m2$/ } })
+  t.match(scene.server.rollout, { stage: 0, stall: { cause: 'no-machines', text: /with m2$/ } })
   scene.pass(DAY)
   t.strictSame(scene.told('done'), ['all eligible machines already run version 1.1.0 or later'])
   t.equal(scene.server.fleet.count('stable').census.retired, 1)
