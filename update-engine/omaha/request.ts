@@ -75,8 +75,8 @@ function readApp(app: XmlElement): AppRequest {
     version: textOf(app, 'version'),
     track: textOf(app, 'track'),
     board: textOf(app, 'board'),
-    machineId: textOf(app, 'machineid').replace(/^\{(.*)\}$/, '$1'),
-    bootId: textOf(app, 'bootid').replace(/^\{(.*)\}$/, '$1'),
+    machineId: withoutBraces(textOf(app, 'machineid')),
+    bootId: withoutBraces(textOf(app, 'bootid')),
     alias: textOf(app, 'machinealias'),
     oem: textOf(app, 'oem'),
     oemVersion: textOf(app, 'oemversion'),
@@ -115,6 +115,10 @@ function readEvent(event: XmlElement): OmahaEvent {
 function textOf({ attributes }: XmlElement, name: string): string {
   const text = attributes.get(name) ?? ''
   return text.length <= TEXT_MAX ? text : text.slice(0, TEXT_MAX).toWellFormed()
+}
+
+function withoutBraces(id: string): string {
+  return id.startsWith('{') && id.endsWith('}') ? id.slice(1, -1) : id
 }
 
 function numberOf(element: XmlElement, name: string): number {

@@ -123,15 +123,16 @@ export function listMachines(
   isRetired: (machine: Machine) => boolean = () => false,
 ): MachineList {
   const { sort, isReversed, after, limit, retired } = wanted
-  const fitting: Item[] = []
+  const fitting: Machine[] = []
   for (const machine of machines)
     if (fits(machine, wanted) && (retired === undefined || isRetired(machine) === (retired === 'true')))
-      fitting.push({ key: keyOf(machine, sort), machine })
-  const compare = comparator(sort === 'version' ? rankVersions(fitting, after) : undefined)
-  const sign = isReversed ? -1 : 1
-  const behind = after === undefined ? fitting : fitting.filter(({ key }) => compare(key, after) * sign > 0)
-  const page = firstOf(behind, limit, (a, b) => compare(a.key, b.key) * sign)
-  const last = behind.length > limit ? page.at(-1) : undefined
+      fitting.push(machine)
+  const ascending = comparator(sort === 'version' ? rankVersions(fitting, after) : undefined)
+  const compare = isReversed ? (a: Key, b: Key): number => ascending(b, a) : ascending
+  // One more than the limit shows whether another page follows.
+  const found = firstOf(fitting, limit + 1, wanted, compare)
+  const page = found.slice(0, limit)
+  const last = found.length > limit ? page.at(-1) : undefined
   return {
     machines: page.map(({ machine }) => rowOf(machine, isRetired(machine))),
     total: fitting.length,
@@ -145,19 +146,27 @@ interface Item {
 }
 
 /**
- * Returns the first `count` items in order. The rest stay unsorted, because the page often asks for a few out of many.
+ * Returns the first `count` machines after the cursor, in order. Checks wait meanwhile, so the others are not sorted,
+ * and their keys are dropped at once: the collector would copy every key that is kept.
  */
-function firstOf(items: readonly Item[], count: number, compare: (a: Item, b: Item) => number): Item[] {
+function firstOf(
+  machines: readonly Machine[],
+  count: number,
+  { sort, after }: Wanted,
+  compare: (a: Key, b: Key) => number,
+): Item[] {
+  const byKey = (a: Item, b: Item): number => compare(a.key, b.key)
   const first: Item[] = []
-  let worst: Item | undefined
-  for (const item of items) {
-    if (worst !== undefined && compare(item, worst) >= 0) continue
-    first.push(item)
-    if (first.length < 2 * count) continue
-    first.sort(compare).length = count
-    worst = first.at(-1)
+  let worst: Key | undefined
+  for (const machine of machines) {
+    const key = keyOf(machine, sort)
+    if (worst !== undefined && compare(key, worst) >= 0) continue
+    if (after !== undefined && compare(key, after) <= 0) continue
+    if (first.push({ key, machine }) < 2 * count) continue
+    first.sort(byKey).length = count
+    worst = first.at(-1)!.key
   }
-  return first.sort(compare).slice(0, count)
+  return first.sort(byKey).slice(0, count)
 }
 
 /** Converts a machine to a row of the API. */
@@ -185,7 +194,11 @@ function fits(machine: Machine, { group, state, version, reason, search, seenUnt
   if (reason !== undefined && machine.reason?.code !== reason) return false
   if (seenUntil !== undefined && machine.lastSeen > seenUntil) return false
   if (search === undefined) return true
-  return [machine.id, machine.alias, machine.address ?? ''].some(text => text.toLowerCase().includes(search))
+  return contains(machine.alias, search) || contains(machine.id, search) || contains(machine.address, search)
+}
+
+function contains(text: string | undefined, part: string): boolean {
+  return text?.toLowerCase().includes(part) === true
 }
 
 function keyOf(machine: Machine, sort: Wanted['sort']): Key {
@@ -196,8 +209,8 @@ function keyOf(machine: Machine, sort: Wanted['sort']): Key {
 }
 
 /** Ranks the distinct versions once: they are few, and comparing versions is slow. */
-function rankVersions(items: readonly Item[], after: Key | undefined): Map<string | number, number> {
-  const versions = new Set(items.map(({ machine }) => machine.version))
+function rankVersions(machines: readonly Machine[], after: Key | undefined): Map<string | number, number> {
+  const versions = new Set(machines.map(({ version }) => version))
   if (after !== undefined) versions.add(String(after[0]))
   const sorted = [...versions].sort((a, b) => compareVersions(orderable(a), orderable(b)) || (a < b ? -1 : 1))
   return new Map(sorted.map((version, rank) => [version, rank]))

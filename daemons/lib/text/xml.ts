@@ -104,8 +104,8 @@ function findTags(text: string, rules: XmlRules, fail: (problem: string, at: num
       fail(`more than ${elementsMax} elements`, from)
     PLAIN_ATTRIBUTE.lastIndex = at
     for (let found = PLAIN_ATTRIBUTE.exec(text); found !== null; found = PLAIN_ATTRIBUTE.exec(text)) {
-      if (attributes.has(found[1]!)) fail(`duplicate attribute: ${found[1]}`, from)
-      attributes.set(found[1]!, found[2]!)
+      const { size } = attributes
+      if (attributes.set(found[1]!, found[2]!).size === size) fail(`duplicate attribute: ${found[1]}`, from)
       at = PLAIN_ATTRIBUTE.lastIndex
     }
   }

@@ -140,7 +140,7 @@ export const DEFAULT_POLICY: Readonly<Policy> = {
 
 /** Returns a machine's version in comparable form. An invalid version counts as the oldest. */
 export function orderable(version: string): string {
-  const plain = version.split('+', 1)[0]!
+  const plain = version.includes('+') ? version.slice(0, version.indexOf('+')) : version
   return VERSION.test(plain) ? plain : '0.0.0'
 }
 

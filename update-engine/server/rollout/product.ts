@@ -8,6 +8,7 @@ const GROUP_MAX = 64
 
 /** The system that an application's id stands for, with braces or without. */
 export function productOfApp(appId: string): Product | undefined {
+  if (appId === ORLOP_APP) return 'orlop'
   const plain = appId.toLowerCase().replace(/^\{(.*)\}$/, '$1')
   if (plain === ORLOP_APP.slice(1, -1)) return 'orlop'
   return plain === FLATCAR_APP.slice(1, -1) ? 'flatcar' : undefined
