@@ -62,6 +62,8 @@ t.test('small groups and limits', t => {
   t.strictSame(verdict({ machines: 3, fate: () => 'fell-back' }), halted)
   const policy = { concurrentMax: 5, periodLimit: { machines: 20, minutes: 60 } }
   t.strictSame(verdict({ machines: 200, policy, hours: 30 }), done(200))
+  // Five at once never reach twenty an hour, so the rate limit needs a run of its own.
+  t.strictSame(verdict({ machines: 100, policy: { periodLimit: policy.periodLimit } }), done(100))
   t.end()
 })
 
