@@ -2,7 +2,6 @@ import { createHash } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { describeFailure, errorCode, UserError } from '#lib/errors.ts'
-import { namesIn } from '#lib/host/files.ts'
 import { readBounded } from '#lib/host/text.ts'
 import type { OmahaPackage } from '../../omaha/answer.ts'
 import { ARCH, CHANNEL_TYPE, type Channel, decodeChannel } from '../../release/channel.ts'
@@ -13,7 +12,7 @@ import { decodeRoot, ROOT_TYPE } from '../../release/root.ts'
 import { compareVersions, VERSION } from '../../release/version.ts'
 import { listChannels, type Stock } from '../channels.ts'
 import type { Product } from '../rollout/product.ts'
-import { readFlatcar } from './flatcar.ts'
+import { namesIn, readFlatcar } from './flatcar.ts'
 
 export interface Offerable {
   version: string

@@ -1,14 +1,13 @@
 import { createHash } from 'node:crypto'
 import { createReadStream } from 'node:fs'
-import { stat } from 'node:fs/promises'
+import { readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
-import { isAbsent, namesIn } from '#lib/host/files.ts'
+import { errorCode } from '#lib/errors.ts'
+import { isAbsent } from '#lib/host/files.ts'
 import { printable } from '#lib/printable.ts'
 import type { OmahaPackage } from '../../omaha/answer.ts'
 import { VERSION } from '../../release/version.ts'
 import type { Offerable } from './catalog.ts'
-
-export { namesIn }
 
 /** `FOLDER` is where Flatcar's own server has its updates: a copy of that folder beside our releases will do. */
 const FOLDER = 'amd64-usr'
@@ -73,6 +72,16 @@ async function readPackage(folder: string, name: string): Promise<OmahaPackage |
     return hashed
   } catch (error) {
     if (isAbsent(error)) return undefined // It was removed meanwhile.
+    throw error
+  }
+}
+
+/** Unlike the shared `namesIn`, this fails on a file in place of a folder, so that the operator sees the mistake. */
+export async function namesIn(folder: string): Promise<string[]> {
+  try {
+    return (await readdir(folder)).sort()
+  } catch (error) {
+    if (errorCode(error) === 'ENOENT') return []
     throw error
   }
 }
