@@ -98,7 +98,7 @@ export class MockFleet {
           log: LOG,
         },
         this.#event(22, 'installed', 'installed 0.3.0, and restarts'),
-        this.#event(40, 'downloading', 'fetches 0.3.0'),
+        this.#event(40, 'downloading', 'is downloading 0.3.0'),
       )
     return { ...row, firstSeen: this.time(50_000), history }
   }

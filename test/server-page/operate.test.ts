@@ -161,7 +161,7 @@ t.test('trouble, a stall and an expiring channel are shown, and the group is tak
   t.equal((await api('groups/stable')).body.rollout.stalled.cause, 'trouble')
   const { page, dialog, press, confirm, look, errors } = await signIn(t, served)
   await page.locator('tbody.stalled .why').getByText(reason).waitFor()
-  for (const name of ['Trouble', 'Pinned', 'Rejected manually'])
+  for (const name of ['Trouble', 'Pinned', 'Left by hand'])
     await page.getByRole('gridcell', { name, exact: true }).waitFor()
 
   const day = 86_400_000

@@ -44,7 +44,7 @@ export interface Check {
   targetVersionPrefix?: string
   /** Our addition: this version is installed, and waits for the restart. */
   waiting?: string
-  /** Our addition: versions that a user rejected on this machine, the latest first. */
+  /** Our addition: versions that were left by hand on this machine, the latest first. */
   left?: string[]
 }
 

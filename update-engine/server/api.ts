@@ -156,7 +156,7 @@ export interface MachineRow {
   address?: string
   /** The `TARGET` of its update.conf. */
   pin?: string
-  /** Versions that a user rejected on it, by a rollback or a reset. */
+  /** Versions that were left by hand on it, by a rollback or a reset. */
   left?: string[]
   /** It was not heard for a day. */
   isRetired?: true

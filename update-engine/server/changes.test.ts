@@ -45,7 +45,7 @@ t.test('PATCH changes the rules that it names, and keeps the others', async t =>
     [{ silentMinutes: 90, limit: { failure: 1 } }, /limit: unknown key "failure"/],
     [{ periodLimit: { machines: 1 } }, /minutes is missing/],
     [{ concurrentMax: 0 }, /concurrentMax must be/],
-    ['[]', /must be an object/],
+    ['[]', /must be a JSON object/],
   ])
     t.match(await patch(body), { status: 400, body: { error } }, String(error))
   const viewer = await makeToken(server().state.store.database, 'bob', 'viewer')

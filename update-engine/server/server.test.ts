@@ -38,7 +38,7 @@ t.test('a roll-out: one machine first, then all, by the floor', async t => {
     codebases: [`${server().url}/release/amd64/1.1.0/`],
     packages: [{ name: 'release.json' }],
   })
-  t.match(offers.find(({ check }) => check.status === 'noupdate').check.reason, /turn later/)
+  t.match(offers.find(({ check }) => check.status === 'noupdate').check.reason, /in a later stage/)
 
   for (const step of ['downloading', 'downloaded', 'installed'])
     t.match(await ask(first, { check: undefined, events: [eventOf(step)] }), { events: 1, check: undefined })
@@ -73,7 +73,9 @@ t.test('a roll-out: one machine first, then all, by the floor', async t => {
     'good',
   ])
   t.match((await api('activity?limit=1')).body, { events: [{ kind: 'stage' }], after: /^\d+$/ })
-  t.match((await api('timeline?by=version')).body, { times: [String], series: [{ name: String }] })
+  const { times, series } = (await api('timeline?by=version')).body
+  t.ok(times.length > 1 && times.every(time => Date.parse(time) > 0), `${times.length} times`)
+  t.strictSame(series.map(({ name }) => name).sort(), ['1.0.0', '1.2.0'])
   t.strictSame((await api('releases')).body, { releases: [{ version: '1.2.0' }, { version: '1.1.0' }] })
 })
 
@@ -93,14 +95,14 @@ t.test('a version that falls back is halted, and the hook hears of it', async t 
   const failed = await ask('m1', { events: [eventOf('failed', { errorCode: 44, reason })] })
   t.match(failed.check, {
     status: 'noupdate',
-    reason: /halted: 1 of 1 machines failed with .*: name-of-m1; name-of-m1 went back .*: containerd/,
+    reason: /halted: 1 of 1 machines failed with .*: name-of-m1; name-of-m1 rolled back .*: containerd/,
   })
   const { body } = await api('machines/m1')
   t.match(body, {
     state: 'failed',
     reason: { text: /rolled back from 1\.1\.0 \(44\): containerd/ },
-    history: [{ kind: 'failed', name: 'name-of-m1', log: 'exit "1" <&>', text: /not active/ }],
   })
+  t.match(body.history[0], { kind: 'failed', name: 'name-of-m1', log: 'exit "1" <&>', text: /not active/ })
   const { events } = (await api('activity')).body
   t.match(
     events.find(({ machine }) => machine === 'm1'),
@@ -254,7 +256,7 @@ t.test('bad requests get one line', async t => {
     const answer = await fetch(`${server().url}/v1/update/`, { method: 'POST', body })
     return `${answer.status} ${await answer.text()}`
   }
-  t.match(await post('<app a"b>'), /^400 [^\n]+ line 1, column \d+\n$/)
+  t.match(await post('<app a"b>'), /^400 [^\n]+ line 1, column 7: [^\n]+\n$/)
   t.match(await post('x'.repeat(70_000)), /^413 /)
   const cases = [
     ['groups/none', undefined, 404],

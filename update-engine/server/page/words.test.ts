@@ -112,7 +112,7 @@ t.test('trouble, a pin and a version that was left show in the state of a machin
   const name = (code, more) => stateWords({ state: 'waiting', reason: { code }, ...more }).name
   t.strictSame(
     [name('interrupted'), name('pinned'), name('left'), name('stage'), name('left', { isRetired: true })],
-    ['Trouble', 'Pinned', 'Rejected manually', 'Waiting', 'Retired'],
+    ['Trouble', 'Pinned', 'Left by hand', 'Waiting', 'Retired'],
   )
 })
 

@@ -33,7 +33,7 @@ export const REASONS: Readonly<Record<ReasonCode, string>> = {
   'failed-before': 'Version failed before',
   floor: 'Needs an intermediate version',
   pinned: 'Pinned to another version',
-  left: 'Rejected manually',
+  left: 'Left by hand',
   unavailable: 'Version unavailable',
   'shared-id': 'Shared machine ID',
   window: 'Outside the update window',
@@ -54,7 +54,7 @@ const SPECIAL: Readonly<Partial<Record<ReasonCode, StateWords>>> = {
   pinned: { mark: '–', name: 'Pinned', means: 'installs only versions that match its TARGET' },
   left: {
     mark: '–',
-    name: 'Rejected manually',
+    name: 'Left by hand',
     means: 'installs the version again after update_engine_client -update -retry',
   },
 }

@@ -95,7 +95,7 @@ function isPinnedTo(version: string, pin: string, group: string): boolean {
 
 /** The reason of a machine on which a person left `version`. */
 export function leftReason(version: string): Reason {
-  const text = `version ${version} was rejected manually on this machine; update_engine_client -update -retry installs it again`
+  const text = `version ${version} was left by hand on this machine; update_engine_client -update -retry installs it again`
   return { code: 'left', text }
 }
 

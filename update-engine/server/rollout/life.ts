@@ -22,7 +22,7 @@ export interface Told {
   pin?: string | undefined
   /** This version is installed, and waits for the restart. */
   waiting?: string | undefined
-  /** Versions that a user rejected on the machine. */
+  /** Versions that were left by hand on the machine. */
   left?: readonly string[] | undefined
 }
 
@@ -123,7 +123,7 @@ function noteBoot(machine: Machine, { told: { bootId }, now, news }: Report): vo
   machine.sharedAt = now
 }
 
-/** Stores the machine's pin and rejected versions, which only checks report. */
+/** Stores the machine's pin and left versions, which only checks report. */
 function noteChoices(machine: Machine, { told: { pin, left = [] }, news }: Report): void {
   if (pin !== undefined) machine.pin = pin
   else if (machine.pin !== undefined) delete machine.pin
@@ -135,7 +135,7 @@ function noteChoices(machine: Machine, { told: { pin, left = [] }, news }: Repor
   if (version !== undefined && machine.sharedAt === undefined)
     news.push({
       kind: 'left',
-      text: `had ${version} rejected manually, and runs ${machine.version}`,
+      text: `left ${version} by hand, and runs ${machine.version}`,
       version,
     })
 }
@@ -242,7 +242,7 @@ function judge(machine: Machine, report: Report): Machine {
   // It was good, and somebody has put it back.
   if (state === 'current') return { ...machine, state: 'waiting', grant: undefined }
   if (state !== 'installed' || !told.isCheck || told.waiting === version) return machine
-  if (machine.left?.includes(version)) return cancelled(machine, ': it was rejected manually', news)
+  if (machine.left?.includes(version)) return cancelled(machine, ': it was left by hand', news)
   const isAnotherBoot = grant.bootId !== undefined && grant.bootId !== told.bootId
   if (!isAnotherBoot || (grant.isNamed && machine.reason !== undefined))
     return grant.isNamed ? cancelled(machine, '', news) : machine

@@ -78,7 +78,7 @@ export interface Machine {
   address?: string
   /** The machine takes only versions with this prefix. */
   pin?: string
-  /** Versions that a user rejected on it, by a rollback or a reset. */
+  /** Versions that were left by hand on it, by a rollback or a reset. */
   left?: string[]
   /** The IDs of its latest boots, the present one last. */
   boots?: string[]

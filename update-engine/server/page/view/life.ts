@@ -59,7 +59,7 @@ function facts(life: MachineLife, group: string, now: number): ComponentChild {
     ['Why', life.reason?.text ?? (life.state === 'current' ? '' : means)],
     ['Version', life.version],
     ['Pinned to', life.pin ?? ''],
-    ['Rejected manually', life.left?.join(', ') ?? ''],
+    ['Left by hand', life.left?.join(', ') ?? ''],
     ['Group', group],
     ['Address', life.address ?? ''],
     ['Last seen', `${ago(life.lastSeen, now)}, ${when(life.lastSeen, now)}`],
