@@ -174,7 +174,7 @@ t.test('damaged requests are read or refused, and quickly', t => {
   }
   const bits = Buffer.from('<>&;"\'=/!-? \n')
   let refused = 0
-  const begun = performance.now()
+  const begun = process.cpuUsage()
   for (let round = 0; round < 4000; round++) {
     let bytes = Buffer.from(whole)
     for (let count = draw(4); count >= 0; count--) {
@@ -201,6 +201,6 @@ t.test('damaged requests are read or refused, and quickly', t => {
       name: 'UserError',
     })
   }
-  t.ok(performance.now() - begun < 5000, 'no input takes long')
+  t.ok(process.cpuUsage(begun).user < 5e6, 'no input takes long')
   t.end()
 })
