@@ -275,11 +275,14 @@ t.test('a server in trouble is not asked more than it can answer', async t => {
   await until(t, () => server.readers, 1)
   const { asked } = server
   asked.clear()
+  const begun = performance.now()
   for (let round = 0; round < 200; round++) {
     server.emit('missed', {})
     await new Promise(resolve => setTimeout(resolve, 10))
   }
-  t.ok((asked.get('groups') ?? 0) <= 2, `${asked.get('groups')} times for 200 events`)
+  // The page reloads every 3 seconds at most, and a busy host stretches the loop.
+  const allowed = 1 + Math.ceil((performance.now() - begun) / 3000)
+  t.ok((asked.get('groups') ?? 0) <= allowed, `${asked.get('groups')} times for 200 events`)
 
   server.broken = 'machines'
   await grid(page).press('End')

@@ -27,7 +27,7 @@ t.test('wrong usage ends with 2, and creates nothing', async t => {
     ['--data=', /--data is empty/],
     ['--data D --listen 8000', /--listen must be HOST:PORT/],
     ['--data D --tls-key k', /must be used together/],
-    ['--data D --hook chat', /--hook must be an address/],
+    ['--data D --hook chat', /--hook must be a URL/],
     ['--data D --role viewer', /--role does not apply to serve/],
     ['--data D --data other', /--data is given twice/],
     ['--data D --lisen x', /did you mean .?--listen/],
