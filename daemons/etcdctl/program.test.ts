@@ -42,11 +42,11 @@ function node(fields: Partial<EtcdNode>): EtcdNode {
 t.test('settings: a flag before the environment, newer names of the endpoints before older ones', t => {
   const read = (words: string[], env: Record<string, string> = {}) =>
     readSettings(parseFlags(GLOBAL_FLAGS, words).flags, env)
-  t.same(read([]).endpoints, ['http://127.0.0.1:2379', 'http://127.0.0.1:4001'])
-  t.same(read(['-C', 'a,b']).endpoints, ['a', 'b'])
-  t.same(read(['-C', 'a', '--endpoint', 'b']).endpoints, ['b'])
-  t.same(read(['--endpoint', 'b'], { ETCDCTL_ENDPOINTS: 'c', ETCDCTL_PEERS: 'd' }).endpoints, ['c'])
-  t.same(read([], { ETCDCTL_PEERS: 'd' }).endpoints, ['d'])
+  t.strictSame(read([]).endpoints, ['http://127.0.0.1:2379', 'http://127.0.0.1:4001'])
+  t.strictSame(read(['-C', 'a,b']).endpoints, ['a', 'b'])
+  t.strictSame(read(['-C', 'a', '--endpoint', 'b']).endpoints, ['b'])
+  t.strictSame(read(['--endpoint', 'b'], { ETCDCTL_ENDPOINTS: 'c', ETCDCTL_PEERS: 'd' }).endpoints, ['c'])
+  t.strictSame(read([], { ETCDCTL_PEERS: 'd' }).endpoints, ['d'])
   const env = { ETCDCTL_CERT_FILE: 'c', ETCDCTL_KEY_FILE: 'k', ETCDCTL_CA_FILE: 'a', ETCDCTL_USERNAME: 'u:p' }
   t.match(read(['--key-file', 'other'], env), {
     certFile: 'c',
@@ -76,7 +76,7 @@ t.test('formats', t => {
     prevNode: node({ value: 'old' }),
     index: 7,
   }
-  t.same(renderResponse(response, 'simple'), { out: '<v>\n', err: '' })
+  t.strictSame(renderResponse(response, 'simple'), { out: '<v>\n', err: '' })
   t.equal(renderResponse({ ...response, action: 'delete' }, 'simple').out, 'PrevNode.Value: old\n')
   t.equal(
     renderResponse(response, 'extended').out,
@@ -86,7 +86,7 @@ t.test('formats', t => {
     renderResponse(response, 'json').out,
     '{"action":"compareAndSwap","node":{"key":"/k","value":"\\u003cv\\u003e","nodes":null,"createdIndex":1,"modifiedIndex":2,"expiration":"T","ttl":5},"prevNode":{"key":"/k","value":"old","nodes":null,"createdIndex":1,"modifiedIndex":2}}\n',
   )
-  t.same(renderResponse(response, 'xml'), { out: '', err: 'Unsupported output format: xml\n' })
+  t.strictSame(renderResponse(response, 'xml'), { out: '', err: 'Unsupported output format: xml\n' })
   const below = [node({ key: '/k/d', dir: true, nodes: [node({ key: '/k/d/f' })] }), node({ key: '/k/g' })]
   const listing = { ...response, node: node({ dir: true, nodes: below }) }
   t.equal(renderListing(listing, true), '/k/d/\n/k/d/f\n/k/g\n')

@@ -87,7 +87,7 @@ t.test('a unit that comes about is told of', async t => {
     seconds: 3,
   })
   const short = await play(scene, ['u'], { attempts: 1 })
-  t.same(short.late, [{ name: 'u', why: '' }], 'one attempt is two seconds')
+  t.strictSame(short.late, [{ name: 'u', why: '' }], 'one attempt is two seconds')
   t.equal(short.seconds, 2)
 })
 
@@ -219,7 +219,7 @@ t.test('thousands of units cost one look, and each has its own end', async t => 
   }
   const began = process.cpuUsage()
   const played = await play(() => scene, names, { attempts: 1 })
-  t.same(played.late, [{ name: 'u@7', why: '' }])
+  t.strictSame(played.late, [{ name: 'u@7', why: '' }])
   t.equal(played.out.split('\n').length, 10_000)
   t.equal(played.asked, 2 + 2 * 8, 'one look at all of them, then at the one that is left')
   // Measure CPU time, because other processes may delay this one.

@@ -60,7 +60,7 @@ t.test('a member that was away for long', async t => {
 
   await away.ready()
   await caughtUp(away, cluster.members)
-  t.same(await readBack(away, writers, false), [], 'it has everything that was acknowledged')
+  t.strictSame(await readBack(away, writers, false), [], 'it has everything that was acknowledged')
   // The cut may have lost only the answer to a complete snapshot. The sender then does not know that it arrived.
   if (program.isOurs)
     t.ok(
@@ -71,6 +71,6 @@ t.test('a member that was away for long', async t => {
   await away.start()
   await away.ready()
   await caughtUp(away, cluster.members)
-  t.same(await readBack(away, writers, false), [], 'and keeps it')
-  t.same(cluster.accidents, [], 'no member ended by itself')
+  t.strictSame(await readBack(away, writers, false), [], 'and keeps it')
+  t.strictSame(cluster.accidents, [], 'no member ended by itself')
 })

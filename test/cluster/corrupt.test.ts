@@ -53,7 +53,7 @@ t.test('a flipped bit in the middle of the log', { skip }, async t => {
   await change(path, offset + (bytes >> 1), 1, byte => byte ^ 1)
 
   const { code, signal, log } = await member.startAndEnd(TIMEOUT_MS)
-  t.same({ code, signal }, { code: 1, signal: null }, 'it refuses to start')
+  t.strictSame({ code, signal }, { code: 1, signal: null }, 'it refuses to start')
   t.match(log, `${basename(path)} is corrupt at byte ${offset}`, 'it says where')
   t.match(log, /remove it from the cluster/, 'it says what to do')
   t.notMatch(log, /^ +at /m, 'without a stack')

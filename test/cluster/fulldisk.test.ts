@@ -67,9 +67,13 @@ async function start(t: Test, size: number): Promise<Cluster> {
 async function checkKept(t: Test, cluster: Cluster, filler: Filler): Promise<void> {
   for (const member of cluster.members) {
     await caughtUp(member, cluster.members)
-    t.same(await readBack(member, filler, false), [], `${member.name} has what was acknowledged, and no more`)
+    t.strictSame(
+      await readBack(member, filler, false),
+      [],
+      `${member.name} has what was acknowledged, and no more`,
+    )
   }
-  t.same(cluster.accidents, [], 'no member ended by itself')
+  t.strictSame(cluster.accidents, [], 'no member ended by itself')
 }
 
 t.test('no member has room', { skip }, async t => {

@@ -55,15 +55,19 @@ t.test(`the leader is killed ${KILLS} times, seed ${SEED}`, async t => {
     `no write for ${middle.toFixed(0)} ms in the middle, ${failovers.at(-1)?.toFixed(0)} ms at most; ` +
       `${promised.size} writes acknowledged, ${unknown.size} open, ${refused} reached nobody; ${program.name}`,
   )
-  t.same(cluster.accidents, [], 'no member ended by itself')
+  t.strictSame(cluster.accidents, [], 'no member ended by itself')
   t.ok(promised.size > KILLS * WRITERS, 'there was load')
   t.ok(unknown.size > 0, 'the kills were felt')
   t.ok(leaders.size > 1, 'more than one member led')
   if (program.isOurs)
     t.ok(middle < FAILOVER_MS_MAX, `half of the failovers took less than ${FAILOVER_MS_MAX} ms`)
   for (const member of cluster.members) {
-    t.same(await readBack(member, writers, true), [], `${member.name} has everything, asked with a quorum`)
+    t.strictSame(
+      await readBack(member, writers, true),
+      [],
+      `${member.name} has everything, asked with a quorum`,
+    )
     await caughtUp(member, cluster.members)
-    t.same(await readBack(member, writers, false), [], `${member.name} has everything by itself`)
+    t.strictSame(await readBack(member, writers, false), [], `${member.name} has everything by itself`)
   }
 })

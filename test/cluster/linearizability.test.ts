@@ -59,17 +59,17 @@ t.test(`${SECONDS} s of faults with seed ${SEED}`, async t => {
   t.comment(`${cluster.reigns} leaders, ${nemesis.strikes.length} faults, ${program.name}`)
 
   t.equal(failure, undefined, 'the cluster recovers from every fault')
-  t.same(cluster.accidents, [], 'no member ends by itself')
-  t.same(clients.surprises.slice(0, 5), [], 'every answer is one of the protocol')
+  t.strictSame(cluster.accidents, [], 'no member ends by itself')
+  t.strictSame(clients.surprises.slice(0, 5), [], 'every answer is one of the protocol')
   t.equal(explain(clients), undefined, 'the histories are linearizable')
 
-  t.same(
+  t.strictSame(
     nemesis.strikes.filter(({ wasFelt }) => !wasFelt).map(({ fault }) => fault),
     [],
     'every fault was felt',
   )
   const missing = FAULTS.filter(fault => nemesis.strikes.every(strike => strike.fault !== fault))
-  t.same(missing, [], 'every kind of fault happened')
+  t.strictSame(missing, [], 'every kind of fault happened')
   t.ok(cluster.reigns >= 2, 'the leader changed')
   t.ok(answered > started / 2, 'most operations were answered')
   t.ok(refused > 0 && unknown > 0, 'some reached nobody, and of some nobody knows')

@@ -23,7 +23,7 @@ t.test('deaths of a leader', async t => {
   t.teardown(() => cluster.close())
   for (let kill = 0; kill < KILLS; kill++)
     await t.test(`death ${kill + 1}`, t => loseLeader(t, cluster, `/v2/keys/queue${kill}`))
-  t.same(cluster.accidents, [], 'no member ended by itself')
+  t.strictSame(cluster.accidents, [], 'no member ended by itself')
 })
 
 async function loseLeader(t: Test, cluster: Cluster, queue: string): Promise<void> {
@@ -66,6 +66,6 @@ async function loseLeader(t: Test, cluster: Cluster, queue: string): Promise<voi
     const missing = numbers.filter(
       number => isAcknowledged(told[number]!) && !values.includes(`post ${number}`),
     )
-    t.same(missing, [], `${member.name}: everything acknowledged is there`)
+    t.strictSame(missing, [], `${member.name}: everything acknowledged is there`)
   }
 }

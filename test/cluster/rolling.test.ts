@@ -28,7 +28,7 @@ t.test('every member is restarted, the leader each time', async t => {
     await writers.acknowledged(WRITES_BETWEEN)
     writers.longestGapMs = 0
     const exit = await leader.terminate(END_TIMEOUT_MS)
-    t.same(exit, { code: null, signal: 'SIGTERM' }, `${leader.name} ends by the signal`)
+    t.strictSame(exit, { code: null, signal: 'SIGTERM' }, `${leader.name} ends by the signal`)
     await writers.acknowledged(WRITES_BETWEEN)
     t.comment(`no write for ${writers.longestGapMs.toFixed(0)} ms at most`)
     t.ok(writers.longestGapMs < HANDOVER_MS_MAX, 'nobody waited for an election')
@@ -39,7 +39,11 @@ t.test('every member is restarted, the leader each time', async t => {
   await writers.stop()
   for (const member of cluster.members) {
     await caughtUp(member, cluster.members)
-    t.same(await readBack(member, writers, false), [], `${member.name} has everything that was acknowledged`)
+    t.strictSame(
+      await readBack(member, writers, false),
+      [],
+      `${member.name} has everything that was acknowledged`,
+    )
   }
-  t.same(cluster.accidents, [], 'no member ended by itself')
+  t.strictSame(cluster.accidents, [], 'no member ended by itself')
 })

@@ -39,7 +39,7 @@ t.test('every member of the first release is replaced', { skip: releasedIsMissin
     await member.start()
     await member.ready()
     await writers.acknowledged(WRITES_BETWEEN)
-    t.same(
+    t.strictSame(
       [...writers.failedAt].filter(url => url !== member.clientUrl),
       [],
       'no request to another one failed',
@@ -48,7 +48,11 @@ t.test('every member of the first release is replaced', { skip: releasedIsMissin
   await writers.stop()
   for (const member of cluster.members) {
     await caughtUp(member, cluster.members)
-    t.same(await readBack(member, writers, false), [], `${member.name} has everything that was acknowledged`)
+    t.strictSame(
+      await readBack(member, writers, false),
+      [],
+      `${member.name} has everything that was acknowledged`,
+    )
   }
-  t.same(cluster.accidents, [], 'no member ended by itself')
+  t.strictSame(cluster.accidents, [], 'no member ended by itself')
 })

@@ -51,8 +51,8 @@ for (const script of scripts) {
     const ours = await answersOf(script, ownClient, server)
     for (const step of stepsOf(script.items)) {
       if (process.env.ORLOP_RECORD !== '1')
-        t.same(theirs.get(step), step.expected, `original: ${title(step)}`)
-      t.same(ours.get(step), theirs.get(step), `ours: ${title(step)}`)
+        t.strictSame(theirs.get(step), step.expected, `original: ${title(step)}`)
+      t.strictSame(ours.get(step), theirs.get(step), `ours: ${title(step)}`)
     }
   })
 }
@@ -60,7 +60,7 @@ for (const script of scripts) {
 for (const script of scripts) {
   t.test(`${script.name} by the original's client, from our server`, async t => {
     const answers = await answersOf(script, programClient(etcdctl), process.execPath, OURS)
-    for (const step of stepsOf(script.items)) t.same(answers.get(step), step.expected, title(step))
+    for (const step of stepsOf(script.items)) t.strictSame(answers.get(step), step.expected, title(step))
   })
 }
 

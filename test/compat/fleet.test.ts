@@ -22,7 +22,7 @@ t.test('units over the etcd of Debian', async t => {
   const files = { 'u@.service': UNIT, 'g.service': `${UNIT}\n[X-Fleet]\nGlobal=true\n` }
   const names = [1, 2, 3, 4, 5, 6].map(n => `u@${n}.service`)
   t.match(await f.fleetctl(['start', ...names], { files }), { status: 0, err: '' })
-  t.same(
+  t.strictSame(
     f.machines.map(({ systemd }) => systemd.running.length),
     [2, 2, 2],
   )
@@ -31,7 +31,7 @@ t.test('units over the etcd of Debian', async t => {
   t.match(await f.fleetctl(['restart', 'u@1']), { status: 0 })
   // Wait longer than any key's TTL: all keys are renewed, and no watcher gets an event.
   await new Promise(resolve => setTimeout(resolve, TTL_MS + 1_000))
-  t.same(
+  t.strictSame(
     f.machines.map(({ systemd }) => systemd.running.length),
     [3, 3, 3],
   )

@@ -58,8 +58,8 @@ async function check(t: Test, name: string): Promise<void> {
   for (const item of items) {
     if (item.kind !== 'pair') continue
     count += 1
-    t.same(theirs?.get(item) ?? item.theirs, item.theirs, `original: ${titleOf(item)}`)
-    t.same(ours.get(item), item.reason === '' ? item.theirs : item.ours, `ours: ${titleOf(item)}`)
+    t.strictSame(theirs?.get(item) ?? item.theirs, item.theirs, `original: ${titleOf(item)}`)
+    t.strictSame(ours.get(item), item.reason === '' ? item.theirs : item.ours, `ours: ${titleOf(item)}`)
     if (item.reason !== '') t.not(item.ours.join('\n'), item.theirs.join('\n'), `differs: ${item.reason}`)
   }
 }

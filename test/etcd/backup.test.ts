@@ -55,7 +55,7 @@ t.test('a copy of a member that works, and a new cluster from it', async t => {
   t.equal((JSON.parse(body) as { node: { nodes: unknown[] } }).node.nodes.length, KEYS)
   t.ok(Number(await other.get('/busy')) <= Number(last))
   const [self, ...more] = await other.members()
-  t.same(more, [])
+  t.strictSame(more, [])
   t.match(self, { id: report.member, name: 'n2' })
   await until(
     'its address',
@@ -105,7 +105,7 @@ t.test('a log apart, and what cannot be copied', async t => {
     backUpData(into('file'), () => {}),
     /cannot write the backup to .*member: ENOTDIR/,
   )
-  t.same(await readdir(join(folder, 'file')), ['member'], 'nothing is half-written')
+  t.strictSame(await readdir(join(folder, 'file')), ['member'], 'nothing is half-written')
   const [segment] = (await readdir(walDir)).filter(file => file.endsWith('.wal'))
   const path = join(walDir, segment!)
   const bytes = await readFile(path)

@@ -42,7 +42,7 @@ t.test('a token for two, a third that becomes a proxy, and who comes too late', 
   await proxy.says('httpproxy: endpoints found')
   t.equal(await n3!.get('/a'), '1')
   const local = JSON.parse((await n3!.ask('GET', '/v2/config/local/proxy')).body) as { endpoints: string[] }
-  t.same(local.endpoints.toSorted(), [n1!.clientUrl, n2!.clientUrl].toSorted())
+  t.strictSame(local.endpoints.toSorted(), [n1!.clientUrl, n2!.clientUrl].toSorted())
 
   const late = n4!.start(t, [...flags, '--discovery-fallback', 'exit'])
   t.equal(await late.ended(), 1)

@@ -29,7 +29,7 @@ t.test('profiles, levels, outputs and no syncs', async t => {
   const profile = JSON.parse((await place.ask('GET', '/debug/pprof/profile?seconds=0.2')).body) as object
   t.match(Object.keys(profile), ['nodes', 'startTime', 'endTime', 'samples', 'timeDeltas'])
   const both = ['profile', 'heap'].map(kind => place.ask('GET', `/debug/pprof/${kind}?seconds=0.3`))
-  t.same((await Promise.all(both)).map(({ status }) => status).toSorted(), [200, 500], 'one at a time')
+  t.strictSame((await Promise.all(both)).map(({ status }) => status).toSorted(), [200, 500], 'one at a time')
   const heap = JSON.parse((await place.ask('GET', '/debug/pprof/heap?seconds=0.1')).body) as object
   t.match(Object.keys(heap), ['head', 'samples'])
   t.equal((await place.ask('GET', '/debug/pprof/profile?seconds=x')).status, 400)

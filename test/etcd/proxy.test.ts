@@ -23,7 +23,7 @@ t.test('what goes through a proxy, and whom it asks', async t => {
   const proxy = front.start(t, ['--proxy', 'on', '--initial-cluster', n1.entry, ...flags])
   await proxy.says('cannot fetch cluster info')
   const none = await front.ask('GET', '/v2/keys/')
-  t.same([none.status, none.body], [503, '{"message":"httpproxy: zero endpoints currently available"}'])
+  t.strictSame([none.status, none.body], [503, '{"message":"httpproxy: zero endpoints currently available"}'])
   const p1 = n1.start(t, [])
   await proxy.says('httpproxy: endpoints found')
 
@@ -58,7 +58,7 @@ t.test('what goes through a proxy, and whom it asks', async t => {
   const kept = JSON.parse(await readFile(join(front.folder, 'proxy/cluster'), 'utf8')) as {
     PeerURLs: string[]
   }
-  t.same(kept.PeerURLs.toSorted(), [n1.peerUrl, n2.peerUrl].toSorted())
+  t.strictSame(kept.PeerURLs.toSorted(), [n1.peerUrl, n2.peerUrl].toSorted())
   await p1.kill()
   for (let at = 0; at < 8; at++)
     t.equal((await front.ask('GET', '/v2/keys/a')).status, 200, 'the other answers')
@@ -94,7 +94,7 @@ t.test('a member that hangs is found out, and watches go on', async t => {
   p1.signal('SIGSTOP')
   const ask = () => request({ url: `${front.clientUrl}/v2/keys/a`, timeoutMs: TIMEOUT_MS })
   const answers = await Promise.all(Array.from({ length: 8 }, ask))
-  t.same(new Set(answers.map(({ status }) => status)), new Set([200]), 'the other one answers')
+  t.strictSame(new Set(answers.map(({ status }) => status)), new Set([200]), 'the other one answers')
   await proxy.says(`failed to direct request to ${n1.clientUrl}: it does not answer`)
   p1.signal('SIGCONT')
 

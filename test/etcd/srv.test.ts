@@ -62,5 +62,5 @@ t.test('founders, a proxy, and records that are no good', async t => {
   const single = run(alone!, ['--discovery-srv', 'one.test', '--discovery-srv-name', 'blue'])
   await single.says('published')
   const [member] = await alone!.members()
-  t.same(member?.peerURLs, ['http://member.one.test:2380'], 'found by address, called by name')
+  t.strictSame(member?.peerURLs, ['http://member.one.test:2380'], 'found by address, called by name')
 })

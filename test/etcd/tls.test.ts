@@ -83,12 +83,12 @@ t.test('clients show who they are, and certificates are exchanged under way', as
   const endpoints = ['--endpoints', place.clientUrl]
   const { etcdctl } = await findOriginals(process.env)
   const got = await original(etcdctl, [...client, ...endpoints, 'get', '/a'])
-  t.same(got, { status: 0, out: '1\n' }, "the original's etcdctl")
+  t.strictSame(got, { status: 0, out: '1\n' }, "the original's etcdctl")
   const refused = await original(etcdctl, ['--ca-file', caFile, ...endpoints, 'get', '/a'])
   t.not(refused.status, 0)
   t.match(refused.out, /certificate|cluster is unavailable/)
   const own = await ownEtcdctl(t, [...client, ...endpoints, 'get', '/a'])
-  t.same([own.status, own.out], [0, '1\n'], 'our etcdctl')
+  t.strictSame([own.status, own.out], [0, '1\n'], 'our etcdctl')
 
   await write(folder, 'server', testCertificate('another', { hosts }))
   await server.says('server.pem has changed and is used from now on')
@@ -97,7 +97,7 @@ t.test('clients show who they are, and certificates are exchanged under way', as
     void seen.push(subject.CN)
   place.tls = { ca, cert: alice.cert, key: alice.key, checkServerIdentity } as Place['tls']
   t.equal(await place.get('/a'), '1')
-  t.same(seen, ['another'])
+  t.strictSame(seen, ['another'])
   await writeFile(crl, testRevocationList([revoked, alice]))
   await until(
     'that the new list counts',

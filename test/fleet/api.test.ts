@@ -66,7 +66,7 @@ t.test('paths and methods', async t => {
     '{}',
     'what cannot be read is no token',
   )
-  t.same(await ask('GET', '/fleet/v1/state'), {
+  t.strictSame(await ask('GET', '/fleet/v1/state'), {
     status: 200,
     text: '{}',
     type: 'application/json',
@@ -78,7 +78,7 @@ t.test('paths and methods', async t => {
     'never 404: old clients fall',
   )
   const head = await ask('HEAD', '/fleet/v1/units')
-  t.same([head.status, head.text], [405, ''], 'HEAD is not special')
+  t.strictSame([head.status, head.text], [405, ''], 'HEAD is not special')
   t.match((await ask('GET', '/fleet/v1/discovery')).text, '"id":"fleet:v1"')
   t.match((await ask('GET', '/metrics')).text, 'fleet_engine_reconcile_count_total')
 })

@@ -60,7 +60,7 @@ t.test('leaders of the store fall, and no unit is touched', async t => {
     await f.clock.advance(BETWEEN_MS)
   }
   t.equal(terms.size, FALLS, 'each time another term')
-  t.same(calls(), before, 'nothing was stopped or started')
+  t.strictSame(calls(), before, 'nothing was stopped or started')
   // Requests still take effect while the leader is down.
   members.stop(members.leader()!, 'machine')
   await f.clock.advance(3_000)

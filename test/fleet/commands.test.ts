@@ -83,7 +83,7 @@ for (const driver of ['API', 'etcd'] as const) {
       err: /^Error creating units: many30\.service: line 1: [^\n]*\n$/,
     })
     const list = (await run('list-unit-files --no-legend', {}, { driver })).out
-    t.same(
+    t.strictSame(
       names.filter(name => list.includes(`${name}\t`)),
       names.slice(0, 30),
       'none after the one with which something is wrong',
@@ -98,11 +98,11 @@ for (const driver of ['API', 'etcd'] as const) {
 
   t.test(`not to wait, by ${driver}`, async t => {
     const files = { 'n.service': UNIT }
-    t.same(
+    t.strictSame(
       (await run('load --no-block n.service', files, { driver })).out,
       'Unit n.service inactive\nTriggered unit n.service load\n',
     )
-    t.same(
+    t.strictSame(
       (await run('start --no-block n.service', files, { driver })).out,
       'Triggered unit n.service start\n',
     )
@@ -116,7 +116,7 @@ for (const driver of ['API', 'etcd'] as const) {
       out: 'Triggered unit n.service unload\n',
       err: 'Successfully unloaded units [n.service].\n',
     })
-    t.same(await run('destroy --no-block n', files, { driver }), {
+    t.strictSame(await run('destroy --no-block n', files, { driver }), {
       status: 0,
       out: 'Destroyed n.service\n',
       err: '',
@@ -195,7 +195,7 @@ t.test('other machines', async t => {
   t.match(await ssh('idle'), { status: 1, err: 'Unit idle.service does not appear to be loaded.\n' })
   t.match(await run('status idle'), { status: 1, err: 'Unit idle.service does not appear to be loaded.\n' })
   t.match(await run('journal idle'), { status: 1, err: 'Unit idle.service does not appear to be running.\n' })
-  t.same(await run('status one idle'), {
+  t.strictSame(await run('status one idle'), {
     status: 1,
     out: 'one.service on a: active\n',
     err: 'Unit idle.service does not appear to be loaded.\n',
@@ -277,7 +277,7 @@ t.test('fd-forward joins the standard streams with a socket', async t => {
     return { status, out, err }
   }
   const [joined, nowhere, wordless] = await Promise.all([forward(path), forward('/none'), forward()])
-  t.same(joined, { status: 0, out: 'hello', err: '' })
+  t.strictSame(joined, { status: 0, out: 'hello', err: '' })
   t.match(nowhere, { status: 1, out: '', err: /^Failed dialing remote address: .*ENOENT.*\n$/ })
   t.match(wordless, { status: 1, err: 'Provide a single argument\n' })
 })

@@ -116,14 +116,14 @@ t.test('words', async t => {
   await writeFile(bad, 'etcd_servers=x\n')
   const lines = [['--version'], ['version'], ['--foo'], ['--config', '/none'], ['--config', bad]]
   const [flag, word, foo, none, wrong] = await Promise.all(lines.map(words => run(...words)))
-  t.same(flag, { status: 0, out: 'fleetd version v1.0.0-orlop\n', err: '' })
-  t.same(word, flag)
+  t.strictSame(flag, { status: 0, out: 'fleetd version v1.0.0-orlop\n', err: '' })
+  t.strictSame(word, flag)
   t.match(foo, {
     status: 1,
     out: '',
     err: /^fleetd: unknown option or word "--foo"\n\nfleetd: .*\n\nusage:/,
   })
-  t.same(none, { status: 1, out: '', err: 'fleetd: /none: no such file\n' })
+  t.strictSame(none, { status: 1, out: '', err: 'fleetd: /none: no such file\n' })
   t.match(wrong, { status: 1, err: /^fleetd: \S+bad\.conf: line 1: etcd_servers "x" is no URL/ })
 })
 
@@ -149,7 +149,7 @@ t.test('sockets and signals', async t => {
 
   process.kill(daemon.pid, 'SIGUSR1')
   await until(() => daemon.out().includes('{"Agent"'))
-  t.same(
+  t.strictSame(
     JSON.parse(
       daemon
         .out()

@@ -58,7 +58,7 @@ t.test('both drivers tell the same', async t => {
     ['why', 'u', '--json'],
   ]
   for (const words of listings)
-    t.same(await run(...words), await fleet.fleetctl(words), `${words.join(' ')} says the same`)
+    t.strictSame(await run(...words), await fleet.fleetctl(words), `${words.join(' ')} says the same`)
   t.match(
     (await run('--debug', 'cat', 'u')).err,
     /^DEBUG fleetctl: get \/_coreos\.com\/fleet\/job\/u\.service$/m,
@@ -399,7 +399,7 @@ t.test('through a tunnel', async t => {
   t.ok(id)
   child.kill('SIGTERM')
   t.equal(await new Promise(resolve => child.once('exit', resolve)), 143)
-  t.same(await readdir(temporary), [])
+  t.strictSame(await readdir(temporary), [])
   await until(() => commandOf(id!) === '')
 })
 

@@ -123,7 +123,7 @@ t.test('what goes wrong', async t => {
     out: 'Found same Unit(w.service) in Registry, nothing to do\n',
   })
   t.match(await f.fleetctl(['start', 'w.service']), { status: 0, out: /^Unit w\.service launched on/ })
-  t.same(await f.fleetctl(['start', 'w.service']), { status: 0, out: '', err: '', ran: [] })
+  t.strictSame(await f.fleetctl(['start', 'w.service']), { status: 0, out: '', err: '', ran: [] })
   t.match(
     await f.fleetctl(['submit', '--replace', 'w.service'], { files: { 'w.service': unit('Conflicts=z') } }),
     { status: 0, err: /can not replace Unit\(w\.service\) in state 'launched', use the appropriate command/ },
@@ -150,12 +150,12 @@ t.test('instances, their order, and batches', async t => {
   const started = await f.fleetctl(['start', ...names], template)
   t.equal(started.status, 0)
   t.equal(started.out.split('\n').length, names.length + 1)
-  t.same(
+  t.strictSame(
     f.machines.map(({ systemd }) => systemd.running.length),
     [10, 10],
   )
   t.equal((await f.fleetctl(['destroy', ...names])).status, 0)
-  t.same(
+  t.strictSame(
     f.machines.map(({ systemd }) => systemd.files.size),
     [0, 0],
   )

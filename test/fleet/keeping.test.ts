@@ -88,7 +88,7 @@ t.test('a daemon that does not understand it comes and goes', async t => {
   t.ok(areKept(f))
   t.equal(words(f).size, all(2))
   const after = [...f.machines.values()].slice(0, 2).map(({ systemd }) => systemd.calls.length)
-  t.same(after, calls, 'no unit was touched')
+  t.strictSame(after, calls, 'no unit was touched')
 })
 
 t.test('what a lost machine has said goes with it', async t => {
@@ -98,7 +98,7 @@ t.test('what a lost machine has said goes with it', async t => {
     await f.kill(lost)
     await f.clock.until(() => f.etcd.peek(f.keys.machineObject(lost.id)) === undefined, TTL_MS + 1_000)
     await f.clock.advance(15_000)
-    t.same(
+    t.strictSame(
       [...words(f)].filter(word => word.endsWith(lost.id)),
       [],
     )
@@ -112,12 +112,12 @@ t.test('what all have said goes when nobody is left', async t => {
   t.teardown(() => f.close())
   for (const machine of f.machines.values()) await f.kill(machine)
   await f.clock.advance(GONE_MS)
-  t.same(f.etcd.names(f.keys.states), [])
+  t.strictSame(f.etcd.names(f.keys.states), [])
   t.equal(f.etcd.peek(f.keys.keeping), undefined)
   // A daemon that does not support kept states finds no stale ones.
   f.add('old', { isOlder: true })
   await f.clock.advance(60_000)
-  t.same(
+  t.strictSame(
     [...words(f)].filter(word => !word.includes('launched') && !word.endsWith(' old')),
     [],
   )
@@ -138,11 +138,11 @@ t.test('an engine leads that does not understand it', async t => {
   const before = wordsOfOthers()
   await f.clock.advance(GONE_MS + 5_000)
   t.ok(areRenewed(f))
-  t.same(wordsOfOthers(), before, 'nothing is missing')
+  t.strictSame(wordsOfOthers(), before, 'nothing is missing')
   // The older daemon publishes its states again at its next renewal.
   await f.clock.advance(TTL_MS)
   t.equal(words(f).size, all(3))
-  t.same(
+  t.strictSame(
     [...f.machines.values()].map(({ systemd }) => systemd.calls.length),
     calls,
   )
@@ -192,7 +192,7 @@ t.test('a machine that is cut off', async t => {
   const cut = followerOf(f)
   cut.link!.isCut = true
   await f.clock.advance(70_000)
-  t.same(
+  t.strictSame(
     [...words(f)].filter(word => word.endsWith(cut.id)),
     [],
   )

@@ -85,7 +85,7 @@ t.test('all pages of 10,000 units', async t => {
       small.push((await list(few.fleet, few.backend, kind)).ms)
       const { names, ms } = await list(many.fleet, many.backend, kind)
       t.equal(names.length, 10_000)
-      t.same(names, [...names].sort())
+      t.strictSame(names, [...names].sort())
       large.push(ms)
     }
     const ms = Math.min(...large)

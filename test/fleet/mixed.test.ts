@@ -28,7 +28,7 @@ for (const driver of ['API', 'etcd', 'original'] as const) {
     const before = starts('g.service')
     const next = (): number[] => before.map(count => count + 1)
     t.match(await run('restart g.service'), { status: 0, out: 'Unit g.service launched\n', err: '' })
-    t.same(starts('g.service'), next(), 'it was restarted on both')
+    t.strictSame(starts('g.service'), next(), 'it was restarted on both')
 
     // The command does not wait for the unit to run again. It must wait for the stop, or no restart would happen.
     for (const [at, count] of starts('g.service').entries()) before[at] = count
@@ -48,7 +48,7 @@ for (const driver of ['API', 'etcd', 'original'] as const) {
       () => original.systemd.running.includes('g.service') && ours.systemd.running.includes('g.service'),
     )
     t.match(await run('stop g.service'), { status: 0, err: 'Successfully stopped units [g.service].\n' })
-    t.same([...ours.systemd.running, ...original.systemd.running], [])
+    t.strictSame([...ours.systemd.running, ...original.systemd.running], [])
     t.match(await run('destroy g.service'), { status: 0 })
   })
 

@@ -116,10 +116,10 @@ t.test('a unit that conflicts with a global one finds another machine when its o
   const lost = f.machines.get(own[0]!)!
   await f.crash(lost)
   t.ok(await f.clock.until(() => f.whereRuns('cs@1.service')[0] === other[0], TTL_MS + SOON_MS))
-  t.same(f.whereRuns('cagent.service'), [], 'the global one gives way')
+  t.strictSame(f.whereRuns('cagent.service'), [], 'the global one gives way')
   f.start(lost)
   t.ok(await f.clock.until(() => f.whereRuns('cagent.service')[0] === lost.id, 10_000), 'and runs elsewhere')
-  t.same(f.whereRuns('cs@1.service'), other)
+  t.strictSame(f.whereRuns('cs@1.service'), other)
 })
 
 t.test('an engine that leads stops when newer ones take the cluster over', async t => {
@@ -136,7 +136,7 @@ t.test('an engine that leads stops when newer ones take the cluster over', async
   t.equal(await f.read(f.keys.lease), undefined, 'and keeps nobody waiting')
   await f.put('v.service', UNIT, 'launched')
   await f.clock.advance(TTL_MS)
-  t.same(f.whereRuns('v.service'), [], 'that is for the newer ones to do')
+  t.strictSame(f.whereRuns('v.service'), [], 'that is for the newer ones to do')
   t.equal(f.whereRuns('u.service').length, 1)
 })
 
@@ -160,11 +160,11 @@ t.test('the store goes away for long: nothing stops, then or after', async t => 
   await f.clock.advance(300_000)
   f.etcd.isDown = false
   await f.clock.advance(120_000)
-  t.same(
+  t.strictSame(
     [...f.machines.values()].map(({ systemd }) => systemd.running.join()),
     before,
   )
-  t.same(
+  t.strictSame(
     [...f.machines.values()].map(({ systemd }) => systemd.calls.length),
     calls,
     'nothing was done at all',
@@ -185,7 +185,7 @@ t.test('one machine is cut off: moved, and stopped there once it knows', async t
   const here = a!.systemd.running
   a!.link!.isCut = true
   await f.clock.advance(90_000)
-  t.same(a!.systemd.running, here, 'units go on where nobody can say anything')
+  t.strictSame(a!.systemd.running, here, 'units go on where nobody can say anything')
   a!.link!.isCut = false
   await f.clock.advance(90_000)
   for (const name of ['u', 'v', 'w', 'x']) t.equal(f.whereRuns(`${name}.service`).length, 1, name)
@@ -221,12 +221,12 @@ t.test('a daemon that is killed and comes back touches nothing', async t => {
   await f.setDesired('l.service', 'launched')
   f.start(a)
   await f.clock.advance(5_000)
-  t.same(a.systemd.calls.slice(calls), ['start l.service'], 'only what changed meanwhile')
+  t.strictSame(a.systemd.calls.slice(calls), ['start l.service'], 'only what changed meanwhile')
   await f.kill(a)
   await f.setDesired('u.service', 'loaded')
   f.start(a)
   await f.clock.advance(5_000)
-  t.same(a.systemd.running, ['l.service'])
+  t.strictSame(a.systemd.running, ['l.service'])
 })
 
 t.test('leaving in order', async t => {
@@ -238,7 +238,7 @@ t.test('leaving in order', async t => {
   await f.clock.advance(5_000)
   const start = f.clock.now()
   await f.stop(machines[0]!)
-  t.same(machines[0]!.systemd.running, [])
+  t.strictSame(machines[0]!.systemd.running, [])
   t.equal(machines[0]!.systemd.files.size, 0)
   t.equal(await f.read(f.keys.machineObject('a')), undefined)
   t.ok(await f.clock.until(() => machines[1]!.systemd.running.length === 4, 20_000))
@@ -283,7 +283,7 @@ t.test('two machines with one ID: the second one waits, and does nothing', async
   await f.clock.advance(60_000)
   t.match(twin.node!.presence.trouble, /machine ID a is in use by the machine at 10\.0\.0\.1/)
   t.equal(a.node!.presence.trouble, undefined)
-  t.same(f.whereRuns('u.service'), ['a'], 'units of the first one do not run on the second')
+  t.strictSame(f.whereRuns('u.service'), ['a'], 'units of the first one do not run on the second')
   t.notOk(twin.node!.engine!.isLeader, 'nor does it take the leadership of the first for its own')
   await f.kill(a)
   await f.clock.advance(60_000)
@@ -303,7 +303,7 @@ t.test('why a unit has no machine, and when it gets one', async t => {
   const done = f.registry.store.set(f.keys.metadata('a', 'disk'), 'ssd')
   await f.clock.advance(5_000)
   await done
-  t.same(a.systemd.running, ['u.service'])
+  t.strictSame(a.systemd.running, ['u.service'])
   t.equal(await f.read(f.keys.jobKey('u.service', 'problem')), undefined)
 })
 
@@ -313,7 +313,11 @@ t.test('systemd reads its files anew when it has to, and else when things are ca
   const { systemd } = f.add('a')
   await f.put('u.service', UNIT, 'launched')
   t.ok(await f.untilRuns({ 'u.service': 1 }))
-  t.same(systemd.calls, ['link u.service', 'start u.service'], 'a unit that is new to it waits for nothing')
+  t.strictSame(
+    systemd.calls,
+    ['link u.service', 'start u.service'],
+    'a unit that is new to it waits for nothing',
+  )
   await f.clock.advance(4_000)
   t.notOk(systemd.calls.includes('reload'))
   await f.put('v.service', UNIT, 'launched')
@@ -326,12 +330,16 @@ t.test('systemd reads its files anew when it has to, and else when things are ca
   systemd.calls.length = 0
   await f.put('u.service', '[Service]\nExecStart=/bin/sleep 2\n', 'launched')
   await f.clock.advance(2_000)
-  t.same(systemd.calls, ['link u.service', 'reload', 'restart u.service'], 'a text that it has read before')
+  t.strictSame(
+    systemd.calls,
+    ['link u.service', 'reload', 'restart u.service'],
+    'a text that it has read before',
+  )
   const install = `${UNIT}\n[Install]\nWantedBy=u.service\n`
   systemd.calls.length = 0
   await f.put('w.service', install, 'launched')
   await f.clock.advance(2_000)
-  t.same(systemd.calls, ['link w.service', 'reload', 'start w.service'], 'one that others are told of')
+  t.strictSame(systemd.calls, ['link w.service', 'reload', 'start w.service'], 'one that others are told of')
   systemd.calls.length = 0
   for (let n = 1; n <= 40; n++) {
     await f.put(`x@${n}.service`, UNIT, 'launched')

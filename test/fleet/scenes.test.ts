@@ -46,7 +46,7 @@ t.test(
     await f.clock.advance(5_000)
     for (const { link } of others) link!.isCut = false
     await f.clock.advance(90_000)
-    t.same(callsOf(f), calls)
+    t.strictSame(callsOf(f), calls)
   },
 )
 
@@ -86,7 +86,7 @@ t.test('a store that was wiped looks so also when late words of daemons have lef
   await f.kill(a)
   f.start(a)
   await f.clock.advance(60_000)
-  t.same(f.whereRuns('a.service'), ['a'])
+  t.strictSame(f.whereRuns('a.service'), ['a'])
 })
 
 t.test('a new text runs also when systemd could not be asked to read it', async t => {
@@ -123,11 +123,11 @@ t.test('a unit that was let go of by half, and is wanted again, is loaded and st
     a.systemd.failing.add(`${verb} a.service`)
     await f.setDesired('a.service', 'inactive')
     await f.clock.advance(2_000)
-    t.same(a.systemd.running, [], `${verb} fails after it was stopped`)
+    t.strictSame(a.systemd.running, [], `${verb} fails after it was stopped`)
     a.systemd.calls.length = 0
     await f.setDesired('a.service', 'launched')
     await f.clock.advance(10_000)
-    t.same(a.systemd.running, ['a.service'])
+    t.strictSame(a.systemd.running, ['a.service'])
     t.ok(a.systemd.calls.includes('link a.service'), 'its link may be gone')
     await f.close()
   }
@@ -184,7 +184,7 @@ t.test('what the engine wrote of a unit that was destroyed in that moment goes',
   f.etcd.write(f.keys.jobKey('gone.service', 'target'), 'a')
   f.etcd.write(f.keys.jobKey('gone.service', 'problem'), 'none')
   await f.clock.advance(5_000)
-  t.same(f.etcd.names(f.keys.job('gone.service')), [])
+  t.strictSame(f.etcd.names(f.keys.job('gone.service')), [])
 })
 
 t.test('a round that takes long is broken off when something else is wanted', async t => {
@@ -197,7 +197,7 @@ t.test('a round that takes long is broken off when something else is wanted', as
   await f.destroy('u4.service')
   await f.clock.advance(60_000)
   t.notOk(systemd.calls.includes('start u4.service'), 'it was not wanted any more')
-  t.same(systemd.running, ['a.service', 'u1.service', 'u2.service', 'u3.service'])
+  t.strictSame(systemd.running, ['a.service', 'u1.service', 'u2.service', 'u3.service'])
 })
 
 t.test(
@@ -236,7 +236,7 @@ t.test('a machine that comes back does not say that it has launched what others 
   a.link!.isCut = false
   await f.clock.advance(30_000)
   const target = await f.read(f.keys.jobKey('a.service', 'target'))
-  t.same(f.whereRuns('a.service'), [target])
+  t.strictSame(f.whereRuns('a.service'), [target])
   t.equal(await f.read(f.keys.jobKey('a.service', 'job-state')), target)
 })
 
@@ -254,7 +254,7 @@ t.test('a unit whose time comes in the middle of a round is not restarted withou
   await f.put('z.service', UNIT, 'launched')
   await f.clock.advance(30_000)
   const own = systemd.calls.filter(call => call.endsWith(' a.service'))
-  t.same(own, ['link a.service', 'restart a.service'])
+  t.strictSame(own, ['link a.service', 'restart a.service'])
   t.equal(systemd.runs.get('a.service'), OTHER)
 })
 
@@ -270,5 +270,5 @@ t.test('a word that is renewed while the agent lets go of the unit is taken back
     if ((await f.read(f.keys.jobKey('a.service', 'job-state'))) !== undefined) left.push(afterMs)
     f.close()
   }
-  t.same(left, [])
+  t.strictSame(left, [])
 })

@@ -25,8 +25,8 @@ for (const driver of ['API', 'etcd'] as const) {
     const before = names.map(starts)
     const rolled = await run('restart --rolling t@.service', {}, { driver })
     t.match(rolled, { status: 0, err: 'Unable to restart unit t@4.service in state inactive\n' })
-    t.same(rolled.out.match(/t@\d/g), ['t@1', 't@2', 't@3'], 'one after the other')
-    t.same(
+    t.strictSame(rolled.out.match(/t@\d/g), ['t@1', 't@2', 't@3'], 'one after the other')
+    t.strictSame(
       names.map(starts),
       before.map(count => count + 1),
     )
@@ -38,7 +38,7 @@ for (const driver of ['API', 'etcd'] as const) {
       /^Unit t@\.service updated\nUnit t@1\.service updated\nUnit t@1\.service launched on \S+\nUnit t@2\.service updated\nUnit t@2\.service launched on \S+\nUnit t@3\.service updated\nUnit t@3\.service launched on \S+\nUnit t@4\.service updated\n$/,
     )
     for (const name of ['t@.service', ...names, 't@4.service']) t.equal((await run(`cat ${name}`)).out, OTHER)
-    t.same(
+    t.strictSame(
       names.map(starts),
       before.map(count => count + 2),
     )

@@ -59,10 +59,10 @@ t.test('an etcd without room', async t => {
     { status: 0, out: /^u\.service/m },
     'reads go on',
   )
-  t.same(machine.systemd.running, ['u.service'], 'what runs goes on')
+  t.strictSame(machine.systemd.running, ['u.service'], 'what runs goes on')
   await limit(f, 'unlimited')
   await until(async () => (await f.fleetctl(['stop', 'u'])).status === 0, 30_000)
-  t.same(machine.systemd.running, [])
+  t.strictSame(machine.systemd.running, [])
 })
 
 t.test('a clock that is set', async t => {
@@ -80,7 +80,7 @@ t.test('a clock that is set', async t => {
     Date.now = () => real() + jumpMs
     // Wait longer than the interval between renewals.
     await new Promise(resolve => setTimeout(resolve, 2_000))
-    t.same(machine.systemd.running, ['u.service'])
+    t.strictSame(machine.systemd.running, ['u.service'])
     t.equal(machine.systemd.starts.get('u.service'), 1, 'nothing was moved or restarted')
     t.equal((await f.fleetctl(['list-machines', '--no-legend'])).out.split('\n').length, 3)
     t.match(await f.fleetctl(['start', 'v.service'], { files }), { status: 0, out: /launched on bbbbbbbb/ })

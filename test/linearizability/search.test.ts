@@ -221,7 +221,7 @@ t.test('a refusal is explained by the smallest part that shows it', t => {
 t.test('a search that takes too long says so', t => {
   const history = simulateKey(new Random(1), { clients: 6, operations: 100, lostProbability: 0 })
   t.equal(search(KEY_MODEL, history, 10).kind, 'gave-up')
-  t.same(
+  t.strictSame(
     cutAt(history, 20).filter(({ return: end }) => end > 20 && end !== LOST),
     [],
   )

@@ -44,10 +44,10 @@ t.test(`${MINUTES} minutes of fleets`, async t => {
   ])
   t.equal(stderr, '')
   const { violation, seeds, events, placings, silent } = JSON.parse(stdout)
-  t.same(violation, null, `npm run sim -- --subject fleet --seed ${violation?.seed}`)
+  t.strictSame(violation, null, `npm run sim -- --subject fleet --seed ${violation?.seed}`)
   t.equal(status, 0)
   t.ok(placings > 5 * seeds, 'the fleets got something done')
-  if (seeds >= SEEDS_FOR_ALL) t.same(silent, [], 'every kind of fault was felt')
+  if (seeds >= SEEDS_FOR_ALL) t.strictSame(silent, [], 'every kind of fault was felt')
   t.comment(`from seed ${seed}: ${seeds} seeds, ${events} events`)
 })
 

@@ -56,12 +56,12 @@ async function campaign(t: Test, subject: string, firstSeed: number): Promise<Re
   const { status, stdout, stderr } = await simulate([...words, '--json'])
   t.equal(stderr, '')
   const report: Report = JSON.parse(stdout)
-  t.same(report.violation, null, `npm run sim -- ${words.join(' ')}`)
+  t.strictSame(report.violation, null, `npm run sim -- ${words.join(' ')}`)
   t.equal(status, 0)
   t.ok(report.committed > 50 * report.seeds, 'the clusters got something done')
   t.ok(report.elections > report.seeds)
   t.ok(report.undecided * 20 <= report.seeds + 20, `${report.undecided} histories were too hard to decide`)
-  if (report.seeds >= 50) t.same(report.silent, [], 'every kind of fault was felt')
+  if (report.seeds >= 50) t.strictSame(report.silent, [], 'every kind of fault was felt')
   t.comment(`${subject} from seed ${seed}: ${report.seeds} seeds, ${report.events} events`)
   return report
 }

@@ -25,13 +25,13 @@ t.test('nothing from outside is used within', t => {
     'process.env.X',
   ])
     t.equal(offences('x', bad).length, 1, bad)
-  t.same(offences('x', '// a Promise\n * Date\nupdate()'), [])
+  t.strictSame(offences('x', '// a Promise\n * Date\nupdate()'), [])
   let files = 0
   for (const folder of FOLDERS) {
     for (const file of readdirSync(folder, { recursive: true }) as string[]) {
       if (!file.endsWith('.ts') || file.endsWith('.test.ts') || OUTSIDE.includes(file)) continue
       files += 1
-      t.same(offences(file, readFileSync(join(folder, file), 'utf8')), [])
+      t.strictSame(offences(file, readFileSync(join(folder, file), 'utf8')), [])
     }
   }
   t.ok(files > 25, `${files} files`)

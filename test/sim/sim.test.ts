@@ -29,7 +29,7 @@ t.test('a seed gives the same run each time, and another seed another', t => {
   const hashes = new Set<string>()
   for (let seed = FIRST_SEED; seed < FIRST_SEED + 5; seed++) {
     const first = run(seed)
-    t.same(run(seed), first)
+    t.strictSame(run(seed), first)
     t.ok(first.outcome.events >= 5000)
     hashes.add(first.outcome.traceHash)
   }
@@ -62,7 +62,7 @@ for (const [subject, seeds] of [
     if (subject === 'member' && FIRST_SEED === 1)
       for (const fault of ['disk-hung', 'disks-slow', 'all-clocks-stepped', 'machine-suspended'] as const)
         t.ok(campaign.faults.count(fault) > 0, `${fault} was felt`)
-    if (campaign.seeds >= 50) t.same(campaign.faults.silent(), [])
+    if (campaign.seeds >= 50) t.strictSame(campaign.faults.silent(), [])
     t.end()
   })
 }

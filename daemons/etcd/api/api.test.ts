@@ -102,7 +102,7 @@ t.test('every route reads what stands in a URL in the same way', async t => {
   for (const path of ['/vers%69on', '/v2/st%61ts/self', '/v2/memb%65rs/le%61der', '/%68ealth'])
     t.equal((await ask('GET', path)).status, 200, path)
   t.equal((await ask('DELETE', '/v2/members/%38e9e05c52164694d')).status, 204)
-  t.same(service.changes, [['remove', '8e9e05c52164694d']])
+  t.strictSame(service.changes, [['remove', '8e9e05c52164694d']])
 })
 
 t.test('users and roles with members of the wrong type are refused, and nothing is stored', async t => {
@@ -330,7 +330,7 @@ t.test('members', async t => {
     t.match(await ask('POST', '/v2/members', { json: bad }), { status: 400, body: message }, bad)
   t.match(await ask('PUT', '/v2/members/00ABC', { json }), { status: 204, body: '' })
   t.match(await ask('DELETE', '/v2/members/abc'), { status: 204, body: '' })
-  t.same(service.changes, [
+  t.strictSame(service.changes, [
     ['add', ['http://127.0.0.1:7001']],
     ['update', 'abc', ['http://127.0.0.1:7001']],
     ['remove', 'abc'],

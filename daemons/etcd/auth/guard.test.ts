@@ -207,9 +207,9 @@ t.test(
 t.test('changes of users and roles', t => {
   const user: User = { user: 'ann', password: 'h', roles: ['a'] }
   const change = { password: '', grant: [] as string[], revoke: [] as string[] }
-  t.same(changeUser(user, { ...change, grant: ['b', '0'] }), { ...user, roles: ['0', 'a', 'b'] })
-  t.same(changeUser(user, { ...change, revoke: ['a'] }), { ...user, roles: [] })
-  t.same(changeUser(user, { ...change, password: 'new' }), { ...user, password: 'new' })
+  t.strictSame(changeUser(user, { ...change, grant: ['b', '0'] }), { ...user, roles: ['0', 'a', 'b'] })
+  t.strictSame(changeUser(user, { ...change, revoke: ['a'] }), { ...user, roles: [] })
+  t.strictSame(changeUser(user, { ...change, password: 'new' }), { ...user, password: 'new' })
   for (const [wrong, text] of [
     [{ ...change, grant: ['a'] }, 'Granting duplicate role a for user ann'],
     [{ ...change, revoke: ['b'] }, 'Revoking ungranted role b for user ann'],
@@ -219,14 +219,14 @@ t.test('changes of users and roles', t => {
   const role: Role = { role: 'r', permissions: { kv: { read: ['/b'], write: null } } }
   const none = { kv: { read: null, write: null } }
   const one = { kv: { read: ['/a'], write: ['/c'] } }
-  t.same(changeRole(role, one, none), {
+  t.strictSame(changeRole(role, one, none), {
     role: 'r',
     permissions: { kv: { read: ['/a', '/b'], write: ['/c'] } },
   })
   t.match(changeRole(role, { kv: { read: ['/b'], write: null } }, none), { status: 409 })
   t.match(changeRole(role, none, one), { status: 400 })
   t.ok(allows({ role: 'root', permissions: none }, '/x', true, true))
-  t.same(readBasic('basic YTpiOmM='), { user: 'a', password: 'b:c' })
+  t.strictSame(readBasic('basic YTpiOmM='), { user: 'a', password: 'b:c' })
   t.equal(readBasic('Basic YWI='), undefined, 'no colon')
   t.end()
 })

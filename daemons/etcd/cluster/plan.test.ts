@@ -77,7 +77,7 @@ t.test('founding', t => {
     name: 'p1',
     peerUrls: ['http://127.0.0.1:36380'],
   })
-  t.same(
+  t.strictSame(
     [alone.id, alone.clusterId],
     ['7de024a39b9cb2f6', '92f854ab602d9eec'],
     'as the original numbers them',
@@ -89,13 +89,13 @@ t.test('founding', t => {
   ])
   const origin = foundingOrigin(cluster, 'x', OWN)
   const ids = origin.founders.map(({ id }) => BigInt(`0x${id}`))
-  t.same(
+  t.strictSame(
     ids,
     ids.toSorted((a, b) => (a < b ? -1 : 1)),
     'in the order of ids as numbers',
   )
   const other = foundingOrigin(cluster, 'x', { name: 'n2', peerUrls: [URL2] })
-  t.same({ ...other, id: '' }, { ...origin, id: '' }, 'all see the same cluster')
+  t.strictSame({ ...other, id: '' }, { ...origin, id: '' }, 'all see the same cluster')
   t.not(foundingOrigin(cluster, 'y', OWN).clusterId, origin.clusterId, 'tokens tell clusters apart')
   const wrong: [cluster: [string, string[]][], own: typeof OWN, line: RegExp, hint: RegExp][] = [
     [
@@ -158,13 +158,13 @@ t.test('joining', t => {
     ['n2', [URL2]],
   ])
   const origin = joiningOrigin(cluster, running, OWN)
-  t.same(origin, {
+  t.strictSame(origin, {
     id: 'a1',
     clusterId: 'c',
     founders: [],
     peers: [{ id: 'a2', name: 'n2', peerUrls: [URL2] }],
   })
-  t.same(decodeOrigin(encodeOrigin(origin)), origin)
+  t.strictSame(decodeOrigin(encodeOrigin(origin)), origin)
   const hint = /'etcdctl member add n1 http:\/\/10\.0\.0\.1:2380' has printed/
   t.throws(() => joiningOrigin(new Map([['n1', [URL1]]]), running, OWN), {
     message: /^error validating peerURLs \[a1: .*; a2: .*\]: member count is unequal$/,
@@ -194,8 +194,8 @@ t.test('joining', t => {
 
 t.test('a member that lost its disk', t => {
   const others = [member('a2', 'n2', URL2), member('a3', 'n3', URL3)]
-  t.same(rejoinStep([member('a1', 'n1', URL1), ...others], [URL1]), { kind: 'remove', id: 'a1' })
-  t.same(rejoinStep(others, [URL1]), { kind: 'add' })
+  t.strictSame(rejoinStep([member('a1', 'n1', URL1), ...others], [URL1]), { kind: 'remove', id: 'a1' })
+  t.strictSame(rejoinStep(others, [URL1]), { kind: 'add' })
   t.match(rejoinStep([member('b1', '', URL1), ...others], [URL1]), { kind: 'join', self: { id: 'b1' } })
   t.throws(() => rejoinStep([member('a1', 'n1', URL1)], [URL1]), {
     message: /no other member/,
@@ -218,8 +218,8 @@ t.test('files of a data directory', t => {
     '{"id":"a","clusterId":"b","founders":[{"id":"a","name":1,"peerUrls":[]}],"peers":[]}',
   ])
     t.equal(decodeOrigin(text), undefined, text)
-  t.same(decodeProxyCluster(encodeProxyCluster([URL1])), [URL1])
-  t.same(encodeProxyCluster([URL1]), `{"PeerURLs":["${URL1}"]}`)
+  t.strictSame(decodeProxyCluster(encodeProxyCluster([URL1])), [URL1])
+  t.strictSame(encodeProxyCluster([URL1]), `{"PeerURLs":["${URL1}"]}`)
   for (const text of ['', '[]', 'null', '{"PeerURLs":[1]}', '{"PeerURLs":"x"}'])
     t.equal(decodeProxyCluster(text), undefined, text)
   t.end()

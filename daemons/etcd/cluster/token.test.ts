@@ -37,18 +37,22 @@ t.test('sizes', t => {
 
 t.test('who counts', t => {
   const [a, b, c] = [registration('a', 5), registration('b', 7), registration('c', 9)]
-  t.same(judgeToken([], 2, 'a'), { kind: 'open', isRegistered: false, found: [] })
-  t.same(judgeToken([a], 2, 'a'), { kind: 'open', isRegistered: true, found: [a] })
-  t.same(judgeToken([b, a], 2, 'a'), { kind: 'complete', found: [a, b] }, 'in the order in which they came')
-  t.same(judgeToken([c, b, a], 2, 'c'), { kind: 'full', found: [a, b] }, 'the first ones do')
-  t.same(judgeToken([c, b, a], 2, 'x').kind, 'full')
-  t.same(judgeToken([c, b, a], 3, 'c').kind, 'complete')
+  t.strictSame(judgeToken([], 2, 'a'), { kind: 'open', isRegistered: false, found: [] })
+  t.strictSame(judgeToken([a], 2, 'a'), { kind: 'open', isRegistered: true, found: [a] })
+  t.strictSame(
+    judgeToken([b, a], 2, 'a'),
+    { kind: 'complete', found: [a, b] },
+    'in the order in which they came',
+  )
+  t.strictSame(judgeToken([c, b, a], 2, 'c'), { kind: 'full', found: [a, b] }, 'the first ones do')
+  t.strictSame(judgeToken([c, b, a], 2, 'x').kind, 'full')
+  t.strictSame(judgeToken([c, b, a], 3, 'c').kind, 'complete')
   t.end()
 })
 
 t.test('founders', t => {
   const found = [registration('a', 1), registration('b', 2, 'b=http://10.0.0.2:1,b=http://10.0.0.2:2')]
-  t.same(
+  t.strictSame(
     [...clusterOfToken(found)],
     [
       ['a', ['http://10.0.0.1:2380']],
@@ -70,11 +74,11 @@ t.test('founders', t => {
 })
 
 t.test('URLs of tokens', t => {
-  t.same(parseTokenUrl('https://discovery.example/abc/'), {
+  t.strictSame(parseTokenUrl('https://discovery.example/abc/'), {
     origin: 'https://discovery.example',
     path: '/abc',
   })
-  t.same(parseTokenUrl('http://10.0.0.1:2379/v2/keys/x/y'), {
+  t.strictSame(parseTokenUrl('http://10.0.0.1:2379/v2/keys/x/y'), {
     origin: 'http://10.0.0.1:2379',
     path: '/v2/keys/x/y',
   })
@@ -88,26 +92,32 @@ t.test('URLs of tokens', t => {
 })
 
 t.test('records', t => {
-  t.same(srvNames('d.example', ''), {
+  t.strictSame(srvNames('d.example', ''), {
     secure: '_etcd-server-ssl._tcp.d.example',
     plain: '_etcd-server._tcp.d.example',
   })
-  t.same(srvNames('d', 'blue'), { secure: '_etcd-server-ssl-blue._tcp.d', plain: '_etcd-server-blue._tcp.d' })
+  t.strictSame(srvNames('d', 'blue'), {
+    secure: '_etcd-server-ssl-blue._tcp.d',
+    plain: '_etcd-server-blue._tcp.d',
+  })
   const [one, two] = [
     { name: 'one.d.', port: 2380 },
     { name: 'two.d', port: 2381 },
   ]
   const own = { name: 'n1', peerUrls: ['http://10.0.0.2:2381'] }
   const isTwo = (record: { name: string }) => record.name === 'two.d'
-  t.same(
+  t.strictSame(
     [...clusterOfRecords({ secure: [], plain: [one, two] }, own, isTwo)],
     [
       ['0', ['http://one.d:2380']],
       ['n1', ['http://two.d:2381']],
     ],
   )
-  t.same([...clusterOfRecords({ secure: [two], plain: [one, two] }, own, isTwo).values()].flat().length, 3)
-  t.same(
+  t.strictSame(
+    [...clusterOfRecords({ secure: [two], plain: [one, two] }, own, isTwo).values()].flat().length,
+    3,
+  )
+  t.strictSame(
     clusterOfRecords({ secure: [two], plain: [two] }, own, isTwo).get('n1'),
     ['http://two.d:2381'],
     'only as it speaks itself',
@@ -115,7 +125,7 @@ t.test('records', t => {
   t.throws(() => clusterOfRecords({ secure: [], plain: [one] }, own, isTwo), {
     message: /^couldn't find local name "n1" .*: no record is that of http:\/\/10\.0\.0\.2:2381$/,
   })
-  t.same(
+  t.strictSame(
     [...clusterOfRecords({ secure: [], plain: [one] }, own, isTwo, true).keys()],
     ['0'],
     'a proxy need not be there',

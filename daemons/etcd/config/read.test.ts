@@ -29,7 +29,7 @@ function texts(notices: readonly Notice[]): string {
 
 t.test('defaults are those of the original', t => {
   const { config, notices } = run([])
-  t.same(notices, [])
+  t.strictSame(notices, [])
   t.match(config, {
     name: 'default',
     dataDir: 'default.etcd',
@@ -67,7 +67,7 @@ t.test('one dash or two, the environment, and a file before both', t => {
   t.equal(given.config.name, 'default', 'an empty variable is none')
   t.match(texts(given.notices), 'info recognized and used environment variable ETCD_DATA_DIR=/d')
   t.match(texts(run([], { ETCD_NOPE: '1' }).notices), 'warn unrecognized environment variable ETCD_NOPE=1')
-  t.same(run([], { ETCD_VERSION: '3' }).notices, [])
+  t.strictSame(run([], { ETCD_VERSION: '3' }).notices, [])
   const file = run(
     ['--name', 'flag'],
     { ETCD_NAME: 'env' },
@@ -229,7 +229,7 @@ t.test('files that are wrong', async t => {
     t.match(start, { kind: 'end', status: 1, err: line }, JSON.stringify(value))
     t.match(start.kind === 'end' && start.err, /^[^\n]*\n$/)
   }
-  t.same(await readYaml('name: n1\ncors: [a]\n', 'f'), { name: 'n1', cors: ['a'] })
+  t.strictSame(await readYaml('name: n1\ncors: [a]\n', 'f'), { name: 'n1', cors: ['a'] })
   await t.rejects(readYaml('a: [\n', 'f'), new UserError('x').constructor)
   await t.rejects(readYaml('a: b: c\n', 'f.yml'), { name: 'UserError', message: /^f\.yml: [^\n]*$/ })
 })
@@ -260,13 +260,13 @@ t.test('flags of old versions, and flags without effect, are told', t => {
     t.match(texts(old.notices), line)
   const old2 = { ETCD_ADDR: '10.0.0.1:4001', ETCD_CA_FILE: 'old', ETCD_TRUSTED_CA_FILE: 'new' }
   const both = run([], { ...old2, ETCD_ADVERTISE_CLIENT_URLS: 'http://10.0.0.1:2379' })
-  t.same(both.config.advertiseClientUrls, ['http://10.0.0.1:2379'], 'what is left over changes nothing')
+  t.strictSame(both.config.advertiseClientUrls, ['http://10.0.0.1:2379'], 'what is left over changes nothing')
   t.equal(both.config.clientTls.trustedCaFile, 'new')
   t.match(
     texts(both.notices),
     /ETCD_ADDR is of an old version and has no effect beside --advertise-client-urls/,
   )
-  t.same(run([], old2).config.advertiseClientUrls, ['http://10.0.0.1:4001'], 'alone it counts')
+  t.strictSame(run([], old2).config.advertiseClientUrls, ['http://10.0.0.1:4001'], 'alone it counts')
   t.match(read(['-addr', 'a:1', '--advertise-client-urls', 'http://a:1']), { err: /cannot set both --addr/ })
   const capitals = run(['--listen-client-urls', 'HTTP://:1', '--advertise-client-urls', 'Http://Host:1'])
   t.match(capitals.config, { listenClientUrls: ['http://:1'], advertiseClientUrls: ['http://Host:1'] })
@@ -291,7 +291,7 @@ t.test('flags of old versions, and flags without effect, are told', t => {
     'auth-token',
   ])
     t.match(texts(idle.notices), `warn --${name} has no effect: `)
-  t.same(run(['--pre-vote', '--enable-v2', '--auth-token', 'simple', '--metrics', 'basic']).notices, [])
+  t.strictSame(run(['--pre-vote', '--enable-v2', '--auth-token', 'simple', '--metrics', 'basic']).notices, [])
   const risks = run([
     '--unsafe-no-fsync',
     '--enable-pprof',
@@ -341,8 +341,8 @@ t.test('authorities demand certificates, and that is told', t => {
       demandsCertificates('client', config.clientTls),
       demandsCertificates('peer', config.peerTls),
     ]
-    t.same(found, demands, args.join(' '))
-    if (line === '') t.same(notices, [])
+    t.strictSame(found, demands, args.join(' '))
+    if (line === '') t.strictSame(notices, [])
     else t.match(texts(notices), line)
   }
   t.end()
@@ -356,7 +356,7 @@ t.test('levels, outputs and ciphers', t => {
     'default,stdout,stderr,/l',
   ])
   t.equal(config.logLevel, 'warn')
-  t.same(
+  t.strictSame(
     [...config.packageLevels],
     [
       ['*', 'warn'],
@@ -364,7 +364,7 @@ t.test('levels, outputs and ciphers', t => {
       ['etcdserver/api', 'error'],
     ],
   )
-  t.same(config.logOutputs, ['stderr', 'stdout', '/l'])
+  t.strictSame(config.logOutputs, ['stderr', 'stdout', '/l'])
   t.equal(run(['--log-package-levels', 'DEBUG']).config.logLevel, 'debug')
   t.equal(run(['--log-package-levels', 'DEBUG', '--log-level', 'error']).config.logLevel, 'error')
   t.equal(run(['--debug', '--log-level', 'error']).config.logLevel, 'debug')

@@ -46,15 +46,15 @@ t.test('every call', async t => {
   await ask(done => file.write(5, many, done))
   await ask(done => file.write(0, [], done))
   await ask(done => file.sync(done))
-  t.same(synced, [path])
+  t.strictSame(synced, [path])
   t.equal(await ask<number>(done => file.size(done)), 3005)
-  t.same(await ask<Uint8Array>(done => file.read(0, 5, done)), Buffer.from('\0\0\0ab'))
-  t.same(await ask<Uint8Array>(done => file.read(5, 9999, done)), Buffer.concat(many))
+  t.strictSame(await ask<Uint8Array>(done => file.read(0, 5, done)), Buffer.from('\0\0\0ab'))
+  t.strictSame(await ask<Uint8Array>(done => file.read(5, 9999, done)), Buffer.concat(many))
   await ask(done => file.truncate(10_000, done))
-  t.same(await ask<Uint8Array>(done => file.read(9999, 2, done)), Buffer.from([0]))
+  t.strictSame(await ask<Uint8Array>(done => file.read(9999, 2, done)), Buffer.from([0]))
   await ask(done => file.close(done))
   await ask(done => disk.rename(path, join(folder, 'other'), done))
-  t.same(await ask<string[]>(done => disk.list(folder, done)), ['other'])
+  t.strictSame(await ask<string[]>(done => disk.list(folder, done)), ['other'])
   await ask(done => disk.syncFolder(folder, done))
   await ask(done => disk.remove(join(folder, 'other'), done))
   await t.rejects(
@@ -87,7 +87,7 @@ t.test('short writes and long ones answer after the call, with what went wrong',
     )
     t.equal(isAnswered, false, `${length} bytes`)
     await written
-    t.same(await ask<Uint8Array>(done => file.read(length, length, done)), Buffer.alloc(length, 7))
+    t.strictSame(await ask<Uint8Array>(done => file.read(length, length, done)), Buffer.alloc(length, 7))
     await t.rejects(
       ask(done => locked.write(0, [Buffer.alloc(length)], done)),
       { code: 'EBADF' },
@@ -107,8 +107,8 @@ t.test('a log on it', async t => {
   await Promise.all(answers)
   await ask(done => log.close(done))
   const opened = await ask<Opened>(done => openLog(disk, folder, NO_MARK, SMALL, done))
-  t.same(summary(opened.entries), summary(Array.from({ length: 300 }, (_, at) => entry(at + 1))))
-  t.same(opened.hardState, hardState(1, 299))
+  t.strictSame(summary(opened.entries), summary(Array.from({ length: 300 }, (_, at) => entry(at + 1))))
+  t.strictSame(opened.hardState, hardState(1, 299))
   await ask(done => opened.log.close(done))
 })
 

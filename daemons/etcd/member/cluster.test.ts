@@ -326,7 +326,7 @@ t.test('one member makes a cluster of its own, with all it has', async t => {
   world.run(2000)
   t.equal(alone.error, undefined)
   t.equal(alone.member!.role, 'leader')
-  t.same(
+  t.strictSame(
     alone.member!.members().map(({ id }) => id),
     [leader.id],
   )
@@ -408,7 +408,7 @@ t.test('a removal that meets a voter removes nobody', async t => {
     const asked = via === 'leader' ? leader : follower!
     asked.member!.enter().proposer.proposeChange(removal, result => void results.push(result))
     world.run(10_000)
-    t.same(leader.member!.raft.configuration.voters.toSorted(), THREE, `proposed on the ${via}`)
+    t.strictSame(leader.member!.raft.configuration.voters.toSorted(), THREE, `proposed on the ${via}`)
     t.ok(results[0] instanceof Failure, 'its proposer is told')
     leader.member!.removeMember(voter!.id, () => {})
     world.run(3000)

@@ -16,7 +16,7 @@ t.test('ids are those of the original', async t => {
   t.not(memberId(['http://a:1'], '', 5), memberId(['http://a:1'], '', 6))
   t.equal(memberId(['http://b:1', 'http://a:1'], 'x'), memberId(['http://a:1', 'http://b:1'], 'x'))
   t.equal(clusterId(['f', '10']), clusterId(['10', 'f']))
-  t.same(['10', 'f', 'ff', '2'].toSorted(compareIds), ['2', 'f', '10', 'ff'])
+  t.strictSame(['10', 'f', 'ff', '2'].toSorted(compareIds), ['2', 'f', '10', 'ff'])
 })
 
 t.test('the clock of most', async t => {
@@ -81,7 +81,7 @@ t.test('sessions travel as bytes', async t => {
 t.test('the context of a change', async t => {
   const context = { session: 7, sequence: 8, peerUrls: ['http://a:1', 'http://ü:2'] }
   const bytes = encodeContext(context)
-  t.same(decodeContext(bytes), context)
+  t.strictSame(decodeContext(bytes), context)
   for (let length = 0; length < bytes.length; length++) t.throws(() => decodeContext(bytes.slice(0, length)))
   bytes[0] = 2
   t.throws(() => decodeContext(bytes), /format 2/)

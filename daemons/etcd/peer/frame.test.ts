@@ -58,7 +58,7 @@ t.test('frames come out as they went in, wherever they are cut', t => {
       at += length
     }
     const { frames, reader } = readAll(cuts)
-    t.same(frames, wanted, `seed ${seed}, round ${round}`)
+    t.strictSame(frames, wanted, `seed ${seed}, round ${round}`)
     t.notOk(reader.isWithin)
   }
   t.end()
@@ -78,7 +78,7 @@ t.test('a frame cut short is waited for', t => {
   const frame = encodeFrame(Kind.MESSAGE, Buffer.from('hello'))
   for (let length = 0; length < frame.length; length++) {
     const { frames, reader } = readAll([frame.subarray(0, length)])
-    t.same(frames, [])
+    t.strictSame(frames, [])
     t.equal(reader.isWithin, length > 0)
   }
   t.end()
@@ -92,7 +92,7 @@ t.test('no byte of a frame may be another one', t => {
       bad[at]! ^= 1 << bit
       // A damaged length makes the reader wait, up to the bound. It rejects all other damage.
       try {
-        t.same(readAll([bad]).frames, [], `byte ${at}, bit ${bit}`)
+        t.strictSame(readAll([bad]).frames, [], `byte ${at}, bit ${bit}`)
         t.ok(at < 4, `byte ${at}, bit ${bit} is noticed`)
       } catch (error) {
         t.type(error, FrameError)
@@ -119,7 +119,7 @@ t.test('noise never passes for a frame', t => {
     const noise = Buffer.from(Array.from({ length: Math.floor(random() * 60) }, () => random() * 256))
     if (noise.length > 4 && random() < 0.8) noise.writeUInt32BE(Math.floor(random() * 40), 0)
     try {
-      t.same(readAll([noise], 64).frames, [], `seed ${seed}, round ${round}`)
+      t.strictSame(readAll([noise], 64).frames, [], `seed ${seed}, round ${round}`)
     } catch (error) {
       t.type(error, FrameError)
     }
@@ -130,8 +130,8 @@ t.test('noise never passes for a frame', t => {
 t.test('small frames hold what was put into them', t => {
   const bodyOf = (frame: Buffer) => frame.subarray(FRAME_HEAD_BYTES)
   t.equal(decodePing(bodyOf(encodePing(12.5))), 12.5)
-  t.same(decodePong(bodyOf(encodePong(12.5, 99))), { stamp: 12.5, wallClockMs: 99 })
-  t.same(decodeEnd(bodyOf(encodeEnd(2 ** 40, 0xffffffff))), { length: 2 ** 40, checksum: 0xffffffff })
+  t.strictSame(decodePong(bodyOf(encodePong(12.5, 99))), { stamp: 12.5, wallClockMs: 99 })
+  t.strictSame(decodeEnd(bodyOf(encodeEnd(2 ** 40, 0xffffffff))), { length: 2 ** 40, checksum: 0xffffffff })
   t.equal(decodeVerdict(bodyOf(encodeVerdict(true))), true)
   t.equal(decodeVerdict(bodyOf(encodeVerdict(false))), false)
   for (const frame of [encodePing(1), encodePong(1, 1), encodeEnd(1, 1), encodeVerdict(true)])
@@ -142,7 +142,7 @@ t.test('small frames hold what was put into them', t => {
   t.throws(() => decodeVerdict(Buffer.of(2)), FrameError)
   t.throws(() => decodePing(bodyOf(encodePing(Number.NaN))), FrameError)
   const body = Buffer.from('chunk')
-  t.same(Buffer.concat([frameHead(Kind.CHUNK, body), body]), encodeFrame(Kind.CHUNK, body))
+  t.strictSame(Buffer.concat([frameHead(Kind.CHUNK, body), body]), encodeFrame(Kind.CHUNK, body))
   t.end()
 })
 
@@ -169,7 +169,7 @@ t.test('a batch is its frames in order, in memory that is not used again', t => 
     const whole = Buffer.concat(pieces)
     t.equal(whole.length, bytes)
     t.equal(batch.bytes, 0)
-    t.same(readAll(pieces).frames, wanted, `seed ${seed}, round ${round}`)
+    t.strictSame(readAll(pieces).frames, wanted, `seed ${seed}, round ${round}`)
     taken.push({ pieces, whole: whole.toString('latin1') })
   }
   t.ok(

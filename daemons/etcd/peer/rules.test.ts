@@ -42,10 +42,10 @@ t.test('members keep all 64 bits of their ids', t => {
   }))
   const text = encodeMembers(members)
   t.match(text, '"id":18446744073709551615,')
-  t.same(decodeMembers(text), members)
+  t.strictSame(decodeMembers(text), members)
   const original =
     '[{"id":9073661055398834934,"peerURLs":["http://127.0.0.1:36380"]},{"id":1,"peerURLs":null}]\n'
-  t.same(
+  t.strictSame(
     decodeMembers(original)?.map(({ id, peerUrls, name }) => [id, peerUrls, name]),
     [
       ['7dec1ea7d357f2f6', ['http://127.0.0.1:36380'], ''],
@@ -72,7 +72,7 @@ t.test('members keep all 64 bits of their ids', t => {
 t.test('versions', t => {
   const text = encodeVersions({ server: '3.4.23', cluster: '3.4.0' })
   t.equal(text, '{"etcdserver":"3.4.23","etcdcluster":"3.4.0"}')
-  t.same(decodeVersions(text), { server: '3.4.23', cluster: '3.4.0' })
+  t.strictSame(decodeVersions(text), { server: '3.4.23', cluster: '3.4.0' })
   for (const bad of ['etcd 2.0.0', 'null', '[]', '{"etcdserver":"1"}'])
     t.equal(decodeVersions(bad), undefined, bad)
   t.end()
@@ -80,7 +80,7 @@ t.test('versions', t => {
 
 t.test('waiting longer each time, up to a second', t => {
   const most = new Backoff(() => 0)
-  t.same(
+  t.strictSame(
     [1, 2, 3, 4, 5, 6].map(() => most.next()),
     [100, 200, 400, 800, 1000, 1000],
   )
@@ -95,7 +95,7 @@ t.test('mean and deviation', t => {
   const latency = new Latency()
   t.equal(latency.standardDeviation, 0)
   for (const ms of [2, 4, 4, 4, 5, 5, 7, 9]) latency.add(ms)
-  t.same(
+  t.strictSame(
     [latency.average, latency.standardDeviation, latency.minimum, latency.maximum, latency.current],
     [5, 2, 2, 9, 9],
   )
@@ -114,7 +114,7 @@ t.test('whose certificate is a member of ours', t => {
   t.ok(isAllowed({ ...files, allowedHostname: '10.0.0.1' }, shown))
   t.notOk(isAllowed({ ...files, allowedHostname: 'node2.example' }, shown))
   t.notOk(isAllowed({ ...files, allowedHostname: 'node1.example', allowedCommonName: 'x' }, shown))
-  t.same(serverOptions(files), { ...files, requestCert: false, rejectUnauthorized: false })
+  t.strictSame(serverOptions(files), { ...files, requestCert: false, rejectUnauthorized: false })
   t.equal(serverOptions({ ...files, allowedCommonName: 'etcd' }).rejectUnauthorized, true)
   t.equal(clientOptions(files).rejectUnauthorized, true)
   t.equal(clientOptions({ ...files, skipsVerification: true }).rejectUnauthorized, false)

@@ -11,13 +11,13 @@ t.test('whom to ask', t => {
     return state / 2_147_483_647
   }
   const director = new Director(5000, random)
-  t.same(director.turn(0), [], 'nobody is known')
+  t.strictSame(director.turn(0), [], 'nobody is known')
   director.update(['a', 'b', 'c', 'b'])
-  t.same(director.urls, ['a', 'b', 'c'])
+  t.strictSame(director.urls, ['a', 'b', 'c'])
   const firsts = new Set<string>()
   for (let at = 0; at < 100; at++) {
     const turn = director.turn(0).map(({ url }) => url)
-    t.same(turn.toSorted(), ['a', 'b', 'c'])
+    t.strictSame(turn.toSorted(), ['a', 'b', 'c'])
     firsts.add(turn[0]!)
   }
   t.equal(firsts.size, 3, 'each comes first at times')
@@ -39,8 +39,8 @@ t.test('whom to ask', t => {
   director.update(['b', 'd'])
   t.equal(at(6001), 'bd', 'who has gone comes back as new')
   for (const endpoint of director.turn(6001)) director.failed(endpoint, 6001)
-  t.same(director.turn(6002), [])
-  t.same(director.urls, ['b', 'd'], 'they are known nevertheless')
+  t.strictSame(director.turn(6002), [])
+  t.strictSame(director.urls, ['b', 'd'], 'they are known nevertheless')
   t.end()
 })
 
@@ -58,7 +58,7 @@ t.test('headers on the way', t => {
     ['Accept', 'a'],
     ['Accept', 'b'],
   ]
-  t.same(
+  t.strictSame(
     [...forwardHeaders(sent, '10.0.0.1')],
     [
       ['Authorization', 'Basic x'],
@@ -66,8 +66,8 @@ t.test('headers on the way', t => {
       ['X-Forwarded-For', '10.0.0.9, 10.0.0.1'],
     ],
   )
-  t.same([...forwardHeaders([], '10.0.0.1')], [['X-Forwarded-For', '10.0.0.1']])
-  t.same([...forwardHeaders([], '')], [], 'a unix socket has no address')
+  t.strictSame([...forwardHeaders([], '10.0.0.1')], [['X-Forwarded-For', '10.0.0.1']])
+  t.strictSame([...forwardHeaders([], '')], [], 'a unix socket has no address')
   const got = [
     'X-Etcd-Index',
     '4',
@@ -84,7 +84,7 @@ t.test('headers on the way', t => {
     'Set-Cookie',
     'b',
   ]
-  t.same(backwardHeaders(got), [
+  t.strictSame(backwardHeaders(got), [
     ['X-Etcd-Index', '4'],
     ['Set-Cookie', 'a'],
     ['Set-Cookie', 'b'],

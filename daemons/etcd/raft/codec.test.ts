@@ -160,10 +160,10 @@ t.test('an entry is what it was, alone and in a row', t => {
       if (plain(decodeEntry(bytes)) !== plain(entry)) t.fail(`${type} ${number}`)
       const row = new Uint8Array(bytes.length + 4)
       t.equal(writeEntry(row, 2, entry), bytes.length + 2)
-      t.same([...row.subarray(2, -2)], [...bytes])
+      t.strictSame([...row.subarray(2, -2)], [...bytes])
     }
   }
-  t.same(
+  t.strictSame(
     [...encodeEntry({ term: 2, index: 300, type: 'config', data: Uint8Array.of(9) })],
     [2, 2, 172, 2, 9],
     'form',
@@ -190,8 +190,8 @@ t.test('a change of members is what it was', t => {
 t.test('founders stand in the log in their order', t => {
   const founders = ['a', 'b'].map(member => ({ member, context: new Uint8Array(0) }))
   const { hardState, entries } = foundingLog(founders)
-  t.same(hardState, { term: 1, vote: '', commit: 2 })
-  t.same(
+  t.strictSame(hardState, { term: 1, vote: '', commit: 2 })
+  t.strictSame(
     entries.map(({ term, index, data }) => [term, index, decodeChange(data).member]),
     [
       [1, 1, 'a'],

@@ -16,7 +16,7 @@ t.test('ids that share a half convert as BigInt does, remembered or forgotten', 
     const found = random() < 0.5 ? wordsOfId(id) : wordsOfHalves(high, low)
     if (found.id !== id || found.high !== high || found.low !== low) wrong.push({ id, found })
   }
-  t.same(wrong, [])
+  t.strictSame(wrong, [])
 })
 
 t.test('an id written with zeros before it does not change how others read it', async t => {

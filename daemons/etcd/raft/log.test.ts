@@ -28,8 +28,8 @@ t.test('a log from disk is checked', t => {
   t.throws(() => new Log(undefined, entriesOf([1, 1]), 1, 2), /entry 2 was applied, 1 committed/)
   const start = { index: 5, term: 2, configuration: NOBODY }
   const log = logOf([2, 3], 0, start)
-  t.same([log.first, log.last, log.committed, log.applied, log.stable], [6, 7, 5, 5, 7])
-  t.same(
+  t.strictSame([log.first, log.last, log.committed, log.applied, log.stable], [6, 7, 5, 5, 7])
+  t.strictSame(
     [log.termOf(4), log.termOf(5), log.termOf(7), log.termOf(8), log.termOf(-3)],
     [NO_TERM, 2, 3, NO_TERM, NO_TERM],
   )
@@ -105,8 +105,8 @@ t.test('the place of agreement skips terms that are too new', t => {
 t.test('a slice ends where its bytes do, and has one entry always', t => {
   const log = logOf([1, 1, 1, 1])
   const lengths = [1, 42, 83, 84, 126, 1000].map(bytes => log.slice(1, 4, bytes).length)
-  t.same(lengths, [1, 1, 1, 2, 3, 4])
-  t.same(
+  t.strictSame(lengths, [1, 1, 1, 2, 3, 4])
+  t.strictSame(
     log.slice(3, 4, 1000).map(({ index }) => index),
     [3, 4],
   )
@@ -120,7 +120,7 @@ t.test('entries are handed over once, when they are committed and durable', t =>
   for (const entry of entriesOf([1, 1, 1])) log.append(entry)
   log.commit(3)
   t.notOk(log.hasToApply)
-  t.same(log.nextToApply(1000), [], 'not durable')
+  t.strictSame(log.nextToApply(1000), [], 'not durable')
   t.equal(log.takeEntries().length, 3)
   const write = log.startWrite()
   log.finishWrites(write)
@@ -133,7 +133,7 @@ t.test('entries are handed over once, when they are committed and durable', t =>
   t.throws(() => log.compact(3), /entry 3 is to be forgotten, 2 is applied/)
   log.compact(2)
   log.compact(1)
-  t.same([log.first, log.last, log.termOf(2), log.termOf(1)], [3, 3, 1, NO_TERM])
+  t.strictSame([log.first, log.last, log.termOf(2), log.termOf(1)], [3, 3, 1, NO_TERM])
   t.end()
 })
 
@@ -164,12 +164,12 @@ t.test('an installed snapshot replaces all and is durable with its own write', t
   log.takeEntries()
   const before = log.startWrite()
   log.install({ meta: { index: 3, term: 2, configuration: NOBODY }, data: new Uint8Array(0) }, false)
-  t.same([log.first, log.last, log.committed, log.applied], [4, 3, 3, 3])
+  t.strictSame([log.first, log.last, log.committed, log.applied], [4, 3, 3, 3])
   log.finishWrites(before)
   t.ok(log.installing, 'the write before it says nothing about it')
   log.merge(3, 2, entriesOf([2], 4), false)
   log.commit(4)
-  t.same(log.nextToApply(1000), [])
+  t.strictSame(log.nextToApply(1000), [])
   t.equal(log.takeSnapshot()?.meta.index, 3)
   t.equal(log.takeEntries().length, 1)
   log.finishWrites(log.startWrite())

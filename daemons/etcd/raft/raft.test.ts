@@ -48,19 +48,19 @@ t.test('a single member: saved, durable, committed, applied', t => {
   t.equal(raft.propose(Uint8Array.of(1)), 'appended')
   t.equal(raft.propose(Uint8Array.of(2)), 'appended')
   const ready = raft.ready()
-  t.same(
+  t.strictSame(
     ready.entries.map(({ index }) => index),
     [2, 3],
   )
   t.ok(ready.mustSync)
-  t.same(ready.committed, [], 'not durable yet')
+  t.strictSame(ready.committed, [], 'not durable yet')
   t.notOk(raft.hasReady())
 
   // The next one need not wait.
   raft.propose(Uint8Array.of(3))
   const next = raft.ready()
   t.equal(next.write, ready.write + 1)
-  t.same(next.entries.length, 1)
+  t.strictSame(next.entries.length, 1)
   raft.persisted(next.write)
   const after = raft.ready()
   t.equal(after.committed.length, 3)
@@ -92,8 +92,8 @@ t.test('a vote is given when it is durable, once a term', t => {
   }
   ask('2')
   const ready = raft.ready()
-  t.same(ready.hardState, { term: 5, vote: '2', commit: 0 })
-  t.same(ready.messages, [])
+  t.strictSame(ready.hardState, { term: 5, vote: '2', commit: 0 })
+  t.strictSame(ready.messages, [])
   t.notOk(raft.hasReady())
   raft.persisted(ready.write)
   t.match(raft.ready().messages, [{ type: 'voteAnswer', to: '2', term: 5, reject: false }])
@@ -110,9 +110,12 @@ t.test('a restart goes on with what the disk holds', t => {
     snapshot: { index: 1, term: 1, configuration: THREE },
     entries: entriesOf([2, 4], 2),
   })
-  t.same([raft.term, raft.vote, raft.committedIndex, raft.appliedIndex, raft.lastIndex], [4, '3', 2, 1, 3])
+  t.strictSame(
+    [raft.term, raft.vote, raft.committedIndex, raft.appliedIndex, raft.lastIndex],
+    [4, '3', 2, 1, 3],
+  )
   const [ready] = run(raft)
-  t.same(
+  t.strictSame(
     ready?.committed.map(({ index }) => index),
     [2],
   )
@@ -121,8 +124,8 @@ t.test('a restart goes on with what the disk holds', t => {
 
 t.test('a term that only the entries know is taken up without a vote', t => {
   const raft = raftOf({ hardState: { term: 1, vote: '2', commit: 0 }, entries: entriesOf([1, 3]) })
-  t.same([raft.term, raft.vote], [3, ''])
-  t.same(run(raft)[0]?.hardState, { term: 3, vote: '', commit: 0 })
+  t.strictSame([raft.term, raft.vote], [3, ''])
+  t.strictSame(run(raft)[0]?.hardState, { term: 3, vote: '', commit: 0 })
   t.end()
 })
 
@@ -149,9 +152,9 @@ t.test('a snapshot that comes late, or holds no more than the log, replaces noth
   }
   t.match(send(1, 1).messages, [{ type: 'appendAnswer', index: 1, reject: false }], 'old')
   t.match(send(2, 1).messages, [{ index: 2 }], 'the log has it; what follows stays')
-  t.same([raft.committedIndex, raft.lastIndex], [2, 3])
+  t.strictSame([raft.committedIndex, raft.lastIndex], [2, 3])
   t.match(send(3, 3).messages, [{ index: 3 }], 'the log has something else')
-  t.same([raft.firstIndex, raft.lastIndex, raft.termOf(3)], [4, 3, 3])
+  t.strictSame([raft.firstIndex, raft.lastIndex, raft.termOf(3)], [4, 3, 3])
   t.end()
 })
 
@@ -192,7 +195,7 @@ t.test('reads: bounded, alone at once, lost with the leader', t => {
   t.equal(raft.readIndex(1), 'taken')
   t.equal(raft.readIndex(2), 'taken')
   t.equal(raft.readIndex(3), 'busy')
-  t.same(
+  t.strictSame(
     run(raft).flatMap(({ readStates }) => readStates),
     [
       { context: 1, index: 1 },
@@ -206,7 +209,7 @@ t.test('reads: bounded, alone at once, lost with the leader', t => {
   t.equal(follower.readIndex(7), 'taken')
   t.match(follower.ready().messages, [{ type: 'readIndex', to: '2', term: 0 }])
   follower.step(newMessage('heartbeat', '1', '3', 4))
-  t.same(follower.ready().readStates, [{ context: 7, index: READ_LOST }])
+  t.strictSame(follower.ready().readStates, [{ context: 7, index: READ_LOST }])
   t.end()
 })
 
@@ -220,7 +223,7 @@ t.test('a question to a leader that does not answer is given up', t => {
     raft.step(newMessage('heartbeat', '1', '2', 3))
     raft.tick()
   }
-  t.same(
+  t.strictSame(
     run(raft).flatMap(({ readStates }) => readStates),
     [{ context: 7, index: READ_LOST }],
   )
@@ -241,7 +244,7 @@ t.test('a member of nothing waits, founders elect one of them', t => {
   founder.applied(committed[0]!.index)
   t.ok(founder.campaign())
   run(founder)
-  t.same([founder.role, founder.term], ['leader', 2])
+  t.strictSame([founder.role, founder.term], ['leader', 2])
   t.end()
 })
 
@@ -249,12 +252,12 @@ t.test('changes make one step or say why not', t => {
   const now = { voters: ['1', '2'], learners: ['3'] }
   const next = (kind: ChangeKind, member: string): unknown =>
     nextConfiguration(now, { kind, member, context: NO_DATA })
-  t.same(next('addVoter', '4'), { voters: ['1', '2', '4'], learners: ['3'] })
-  t.same(next('addLearner', '4'), { voters: ['1', '2'], learners: ['3', '4'] })
-  t.same(next('promote', '3'), { voters: ['1', '2', '3'], learners: [] })
-  t.same(next('remove', '1'), { voters: ['2'], learners: ['3'] })
-  t.same(next('remove', '3'), { voters: ['1', '2'], learners: [] })
-  t.same(next('demote', '1'), { voters: ['2'], learners: ['3', '1'] })
+  t.strictSame(next('addVoter', '4'), { voters: ['1', '2', '4'], learners: ['3'] })
+  t.strictSame(next('addLearner', '4'), { voters: ['1', '2'], learners: ['3', '4'] })
+  t.strictSame(next('promote', '3'), { voters: ['1', '2', '3'], learners: [] })
+  t.strictSame(next('remove', '1'), { voters: ['2'], learners: ['3'] })
+  t.strictSame(next('remove', '3'), { voters: ['1', '2'], learners: [] })
+  t.strictSame(next('demote', '1'), { voters: ['2'], learners: ['3', '1'] })
   t.match(next('addVoter', '3'), /is a member already/)
   t.match(next('addLearner', '1'), /is a member already/)
   t.match(next('promote', '1'), /is no learner/)

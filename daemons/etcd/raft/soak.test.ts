@@ -26,7 +26,7 @@ t.test('what the paper promises holds under faults', t => {
 
 t.test('a seed repeats its run', t => {
   const options = { seed: 7, steps: STEPS, changes: true }
-  t.same(soak(options), soak(options))
+  t.strictSame(soak(options), soak(options))
   t.end()
 })
 

@@ -15,7 +15,7 @@ t.test('as the original writes them', t => {
     weight => formatLine('capnslog', AT_MS, weight, 'a', '')[27],
   )
   t.equal(letters.join(''), 'DINWEC')
-  t.same(JSON.parse(formatLine('zap', AT_MS, 'critical', 'a', 'b')), {
+  t.strictSame(JSON.parse(formatLine('zap', AT_MS, 'critical', 'a', 'b')), {
     level: 'fatal',
     ts: '2026-11-23T15:50:15.324Z',
     caller: 'a',
@@ -31,7 +31,7 @@ t.test('as the original writes them', t => {
 })
 
 t.test('levels', t => {
-  t.same(['debug', 'INFO', 'Notice', 'warning', 'CRITICAL', 'loud', ''].map(parseLevel), [
+  t.strictSame(['debug', 'INFO', 'Notice', 'warning', 'CRITICAL', 'loud', ''].map(parseLevel), [
     'debug',
     'info',
     'info',

@@ -69,9 +69,9 @@ t.test('what was saved is found', t => {
   const large = Buffer.alloc(2 * CHUNK_BYTES_MAX + 5, 'abcdefg')
   save(disk, store, 30, [Buffer.from('x'), Buffer.alloc(0), large, Buffer.from('y')])
   const copy = disk.clone()
-  t.same(load(copy, newStore(copy)), [30, `x${large.toString()}y`])
-  t.same(load(disk, store, 30), [20, ''])
-  t.same(load(disk, store, 20), [10, 'state 10'])
+  t.strictSame(load(copy, newStore(copy)), [30, `x${large.toString()}y`])
+  t.strictSame(load(disk, store, 30), [20, ''])
+  t.strictSame(load(disk, store, 20), [10, 'state 10'])
   t.equal(load(disk, store, 10), undefined)
   t.end()
 })
@@ -82,7 +82,7 @@ t.test('the oldest go, and the log is told how far it may', t => {
   t.equal(save(disk, store, 1).index, 1)
   t.equal(save(disk, store, 2).index, 1)
   t.equal(save(disk, store, 3).index, 2)
-  t.same(
+  t.strictSame(
     disk.paths(),
     [2, 3].map(index => `${FOLDER}/${snapshotFile(meta(index))}`),
   )
@@ -169,7 +169,7 @@ t.test('no room, and a failing disk', t => {
   disk.capacity = 2000
   const full = finish<Mark>(disk, done => store.save(meta(20), [Buffer.alloc(5000, 1)].values(), done))
   t.equal(full.error?.code, 'ENOSPC')
-  t.same(disk.paths(), [`${FOLDER}/${snapshotFile(meta(10))}`], 'nothing is left of it')
+  t.strictSame(disk.paths(), [`${FOLDER}/${snapshotFile(meta(10))}`], 'nothing is left of it')
   disk.capacity = ALL
   for (const word of ['open', 'write', 'sync', 'rename', 'syncFolder', 'list']) {
     disk.fault = call => (call.startsWith(word) ? { code: 'EIO', message: 'planned' } : undefined)
@@ -218,7 +218,7 @@ t.test('the newest may never be marked: two are kept at least, and those that no
   t.equal(save(disk, store, 3).index, 2)
   const { error } = finish<void>(disk, done => store.removeBehind(2, done))
   t.equal(error, undefined)
-  t.same(load(disk, store), [2, 'state 2'])
+  t.strictSame(load(disk, store), [2, 'state 2'])
   t.equal(save(disk, store, 4).index, 2, 'what was removed counts no more')
   t.end()
 })

@@ -44,16 +44,20 @@ t.test('what is encoded comes back', t => {
     ] as const) {
       const wanted = { store: 'v2', session, sequence, operation, clockMs: 0 }
       const bytes = encodeCommand(session, sequence, operation)
-      t.same(decodeCommand(bytes), wanted, operation.type)
-      t.same(decodeCommand(new Uint8Array(bytes)), wanted, 'from plain bytes')
+      t.strictSame(decodeCommand(bytes), wanted, operation.type)
+      t.strictSame(decodeCommand(new Uint8Array(bytes)), wanted, 'from plain bytes')
       const expires = 'expiresAtMs' in operation && operation.expiresAtMs !== 0
       const clocked = encodeCommand(session, sequence, operation, 1_800_000_000_001)
-      t.same(decodeCommand(clocked), { ...wanted, clockMs: expires ? 1_800_000_000_001 : 0 }, 'with a clock')
+      t.strictSame(
+        decodeCommand(clocked),
+        { ...wanted, clockMs: expires ? 1_800_000_000_001 : 0 },
+        'with a clock',
+      )
     }
   }
   const small = encodeCommand(0, 1, OPERATIONS[0]!)
   t.equal(small.length, 4 + 1 + 1 + 1 + 4 + 2 + 300, 'a set costs little more than its path and value')
-  t.same([...small.subarray(0, 4)], [1, 1, 0, 0], 'the format is fixed: old logs must stay readable')
+  t.strictSame([...small.subarray(0, 4)], [1, 1, 0, 0], 'the format is fixed: old logs must stay readable')
   t.end()
 })
 
@@ -82,7 +86,7 @@ t.test('bytes that logs hold already keep their meaning', t => {
     ['01010600ac0202000000c585317a42', { type: 'sync', nowMs: 1_800_000_000_000 }],
   ]
   for (const [hex, operation] of stored) {
-    t.same(
+    t.strictSame(
       decodeCommand(Buffer.from(hex, 'hex')),
       { store: 'v2', session: 300, sequence: 2, operation, clockMs: 0 },
       operation.type,
@@ -107,11 +111,11 @@ t.test('an expiry moves to the clock of the leader', t => {
   const moved = retimeCommand(slow, 1_800_000_030_000)
   const operation = ttl(1_800_000_040_000)
   const there = { store: 'v2', session: 300, sequence: 2, operation, clockMs: 1_800_000_030_000 }
-  t.same(decodeCommand(moved), there, 'ten seconds to live by either clock')
+  t.strictSame(decodeCommand(moved), there, 'ten seconds to live by either clock')
   t.ok(slow.equals(copy), 'what was handed over stays')
   t.equal(retimeCommand(moved, 1_800_000_030_000), moved, 'the second time nothing is to do')
   const back = decodeCommand(retimeCommand(slow, 1_799_999_000_000)).operation
-  t.same(back, ttl(1_799_999_010_000), 'a clock that is ahead')
+  t.strictSame(back, ttl(1_799_999_010_000), 'a clock that is ahead')
   for (const operation of OPERATIONS) {
     const plain = encodeCommand(1, 1, operation)
     t.equal(retimeCommand(plain, 5), plain, `${operation.type} without a clock stays`)

@@ -31,17 +31,21 @@ t.test('each parameter is checked, in the order of the original', t => {
   ]
   for (const [place, [parameter, code, cause]] of wrong.entries()) {
     for (const method of ['GET', 'PUT', 'DELETE'] as const)
-      t.same(refusalOf(method, parameter), [code, cause, 0], `${method} ${parameter}`)
+      t.strictSame(refusalOf(method, parameter), [code, cause, 0], `${method} ${parameter}`)
     const all = wrong.slice(place).map(([text]) => text)
-    t.same(refusalOf('GET', all.reverse().join('&')), [code, cause, 0], `${parameter} is first`)
+    t.strictSame(refusalOf('GET', all.reverse().join('&')), [code, cause, 0], `${parameter} is first`)
   }
-  t.same(refusalOf('PUT', 'wait=true'), [209, '"wait" can only be used with GET requests', 0])
-  t.same(refusalOf('HEAD', 'wait=1'), [209, '"wait" can only be used with GET requests', 0])
-  t.same(refusalOf('PUT', 'wait=true&prevValue='), [209, '"wait" can only be used with GET requests', 0])
+  t.strictSame(refusalOf('PUT', 'wait=true'), [209, '"wait" can only be used with GET requests', 0])
+  t.strictSame(refusalOf('HEAD', 'wait=1'), [209, '"wait" can only be used with GET requests', 0])
+  t.strictSame(refusalOf('PUT', 'wait=true&prevValue='), [
+    209,
+    '"wait" can only be used with GET requests',
+    0,
+  ])
   t.equal(refusalOf('PUT', 'wait=false'), undefined)
-  t.same(refusalOf('PUT', 'refresh=true&value=x'), [211, 'A value was provided on a refresh', 0])
-  t.same(refusalOf('PUT', 'refresh=true'), [212, 'No TTL value set', 0])
-  t.same(refusalOf('PUT', 'refresh=true&ttl='), [212, 'No TTL value set', 0])
+  t.strictSame(refusalOf('PUT', 'refresh=true&value=x'), [211, 'A value was provided on a refresh', 0])
+  t.strictSame(refusalOf('PUT', 'refresh=true'), [212, 'No TTL value set', 0])
+  t.strictSame(refusalOf('PUT', 'refresh=true&ttl='), [212, 'No TTL value set', 0])
   t.equal(refusalOf('PUT', 'refresh=true&ttl=0&value='), undefined)
   t.end()
 })
@@ -53,7 +57,7 @@ t.test('numbers and truth values are those of Go', t => {
     t.equal(refusalOf('GET', `waitIndex=${good}`), undefined, good)
   for (const bad of ['', '1.0', '1e3', '0x1', ' 1', '1 ', '%2B1', '18446744073709551616', '9'.repeat(5000)])
     t.equal(refusalOf('GET', `waitIndex=${bad}`)?.[0], 203, bad.slice(0, 30))
-  t.same(refusalOf('GET', 'recursive'), refusalOf('GET', 'recursive='), 'no = is empty')
+  t.strictSame(refusalOf('GET', 'recursive'), refusalOf('GET', 'recursive='), 'no = is empty')
   t.end()
 })
 
@@ -157,7 +161,7 @@ t.test('parameters become what is to be done', t => {
   for (const [line, wanted] of cases) {
     const [method = '', query = '', body = ''] = line.split(' ')
     const found = readRequest(method as Method, '/a', query, body, NOW_MS + 0.7)
-    t.same('kind' in found && found.kind === 'write' ? found.operation : found, wanted, line)
+    t.strictSame('kind' in found && found.kind === 'write' ? found.operation : found, wanted, line)
   }
   const quiet = readRequest('PUT', '/a', 'noValueOnSuccess=1', '', NOW_MS)
   t.match(quiet, { kind: 'write', noValueOnSuccess: true })
@@ -216,7 +220,11 @@ t.test('forms', t => {
       `long and ${text}`,
     )
   t.equal(decodePath(`/${long}+`), `/${long}+`)
-  t.same(refusalOf('PUT', 'ttl=%', 'value=%1'), [210, 'invalid URL escape "%1"', 0], 'the body comes first')
+  t.strictSame(
+    refusalOf('PUT', 'ttl=%', 'value=%1'),
+    [210, 'invalid URL escape "%1"', 0],
+    'the body comes first',
+  )
   t.equal(decodePath('/a+b%2fc%C3%A9'), '/a+b/cé')
   t.equal(decodePath('/a%2'), undefined)
   t.end()
@@ -255,9 +263,9 @@ t.test('paths', t => {
   for (const [path, wanted] of clean) t.equal(cleanPath(path), wanted, path)
   t.equal(keyPath('/'), '/1')
   t.equal(keyPath('/../0/x'), '/1/0/x')
-  t.same(['/1', '/1/a', '/1a', '/', '[/1', ''].map(strip), ['', '/a', '/1a', '/', '[/1', ''])
+  t.strictSame(['/1', '/1/a', '/1a', '/', '[/1', ''].map(strip), ['', '/a', '/1a', '/', '[/1', ''])
   const names = ['a', 'B', 'é', '\ue000', '\uffff', '😀', 'ab', '']
   const byBytes = names.toSorted((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b)))
-  t.same(names.toSorted(compareBytes), byBytes)
+  t.strictSame(names.toSorted(compareBytes), byBytes)
   t.end()
 })

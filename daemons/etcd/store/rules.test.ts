@@ -248,7 +248,7 @@ for (const [rule, steps] of Object.entries(RULES)) {
     const store = freshStore()
     for (const [line, status, index, body] of steps) {
       const answer = ask(store, line)
-      t.same([answer.status, answer.index, answer.body], [status, index, `${body}\n`], line)
+      t.strictSame([answer.status, answer.index, answer.body], [status, index, `${body}\n`], line)
     }
     t.end()
   })
@@ -298,7 +298,7 @@ t.test('a refresh keeps the value and counts', t => {
   ]
   for (const [line, status, index, body] of steps) {
     const answer = ask(store, line)
-    t.same([answer.status, answer.index, answer.body], [status, index, `${body}\n`], line)
+    t.strictSame([answer.status, answer.index, answer.body], [status, index, `${body}\n`], line)
   }
   t.end()
 })
@@ -335,8 +335,12 @@ t.test('times to live', t => {
   const before = store.index
   sync(NOW_MS + 5000)
   const [first, second] = store.state.history.list().slice(-2)
-  t.same([first?.action, first?.path, first?.index], ['expire', '/1/b', before + 1], 'the earliest first')
-  t.same([second?.action, second?.path, second?.index], ['expire', '/1/d', before + 2])
+  t.strictSame(
+    [first?.action, first?.path, first?.index],
+    ['expire', '/1/b', before + 1],
+    'the earliest first',
+  )
+  t.strictSame([second?.action, second?.path, second?.index], ['expire', '/1/d', before + 2])
   t.equal(second?.node.value, undefined)
   t.ok(second?.prevNode?.due, 'the old node tells when it was to expire')
   t.equal(store.expiring, 0, 'what was in the directory went with it')
@@ -372,7 +376,7 @@ t.test('what happens is counted', t => {
     'DELETE /a?prevIndex=8',
   ])
     ask(store, line)
-  t.same(
+  t.strictSame(
     { ...store.stats },
     {
       getsSuccess: 1,

@@ -197,15 +197,19 @@ t.test('who watches goes on through a restore, or is closed where the past is go
   for (let count = 0; count < 3; count++) set(ahead, '/1/a', '2')
   const copy = () => decodeSnapshot(finish(new SnapshotWriter(ahead.state)))
   behind.restore(copy())
-  t.same([missed.waiting, missed.closed, poll.waiting, poll.closed], [3, false, 1, true])
-  t.same([later.waiting, later.closed, other.closed, sink.woken], [0, false, false, 2])
+  t.strictSame([missed.waiting, missed.closed, poll.waiting, poll.closed], [3, false, 1, true])
+  t.strictSame([later.waiting, later.closed, other.closed, sink.woken], [0, false, false, 2])
   t.equal(behind.watchers.count, 3)
   set(behind, '/1/a', '3')
-  t.same([missed.waiting, behind.index], [4, 5])
+  t.strictSame([missed.waiting, behind.index], [4, 5])
 
   for (let count = 0; count < 2000; count++) set(ahead, '/1/x', '2')
   behind.restore(copy())
-  t.same([missed.closed, other.closed, behind.watchers.count], [true, true, 0], 'events between are gone')
+  t.strictSame(
+    [missed.closed, other.closed, behind.watchers.count],
+    [true, true, 0],
+    'events between are gone',
+  )
   t.equal(hashState(behind.state), hashState(ahead.state))
   t.end()
 })

@@ -70,7 +70,7 @@ t.test('who is told', t => {
       const store = new Store()
       const watcher = watch(store, wish + mode)
       change(store)
-      t.same(drain(watcher), seen, `${wish}${mode}: ${change}`)
+      t.strictSame(drain(watcher), seen, `${wish}${mode}: ${change}`)
       t.equal(watcher.closed, mode === '' && seen.length > 0)
       t.equal(store.watchers.count, watcher.closed ? 0 : 1)
     }
@@ -99,13 +99,13 @@ t.test('who removes a directory tells all that watch in it', t => {
     set(store, '/1/d/x/y')
     const watcher = watch(store, wish)
     remove(store, '/1/d')
-    t.same(drain(watcher), seen, wish)
+    t.strictSame(drain(watcher), seen, wish)
     const expiring = new Store()
     set(expiring, '/1/d/x/y')
     apply(expiring, { type: 'update', path: '/1/d', value: '', expiresAtMs: 5, refresh: true })
     const other = watch(expiring, wish)
     apply(expiring, { type: 'sync', nowMs: 5 })
-    t.same(
+    t.strictSame(
       drain(other),
       seen.map(text => text.replace('delete', 'expire').replace('2', '3')),
       `expiry: ${wish}`,
@@ -116,7 +116,11 @@ t.test('who removes a directory tells all that watch in it', t => {
   const below = watch(hidden, '/1/d/_h/x')
   const above = watch(hidden, '/1 deep stream')
   remove(hidden, '/1/d')
-  t.same([drain(below), drain(above)], [['delete /1/d 2'], ['delete /1/d 2']], 'hidden keys go like others')
+  t.strictSame(
+    [drain(below), drain(above)],
+    [['delete /1/d 2'], ['delete /1/d 2']],
+    'hidden keys go like others',
+  )
   t.end()
 })
 
@@ -130,7 +134,7 @@ t.test('a removed file tells a stream twice, a long poll once', t => {
     set(store, '/1/a')
     const watcher = watch(store, wish)
     apply(store, { type: 'compareAndDelete', path: '/1/a', prevValue: 'v', prevIndex: 0 })
-    t.same(drain(watcher), Array(count).fill('compareAndDelete /1/a 2'), wish)
+    t.strictSame(drain(watcher), Array(count).fill('compareAndDelete /1/a 2'), wish)
   }
   t.end()
 })
@@ -144,9 +148,9 @@ t.test('a refresh is told to nobody, now or later', t => {
   const swap = { path: '/1/a', value: '', expiresAtMs: 1e12, refresh: true, prevValue: 'v', prevIndex: 0 }
   apply(store, { type: 'compareAndSwap', ...swap })
   const later = watch(store, '/1/a', 2)
-  t.same([drain(now), drain(later), store.index], [[], [], 4])
+  t.strictSame([drain(now), drain(later), store.index], [[], [], 4])
   set(store, '/1/a')
-  t.same([drain(now), drain(later)], [['set /1/a 5'], ['set /1/a 5']])
+  t.strictSame([drain(now), drain(later)], [['set /1/a 5'], ['set /1/a 5']])
   t.end()
 })
 
@@ -170,7 +174,7 @@ t.test('the past is told from the history', t => {
   for (const [wish, waitIndex, seen] of cases) {
     const watcher = watch(store, wish, waitIndex)
     t.equal(watcher.startIndex, 6)
-    t.same(drain(watcher), seen, `${wish} from ${waitIndex}`)
+    t.strictSame(drain(watcher), seen, `${wish} from ${waitIndex}`)
     t.equal(watcher.closed, seen.length > 0 && !wish.includes('stream'))
     store.watchers.remove(watcher)
   }
@@ -178,10 +182,10 @@ t.test('the past is told from the history', t => {
   const late = watch(store, '/1/a stream', 1)
   drain(late)
   set(store, '/1/a')
-  t.same(drain(late), ['set /1/a 7'], 'a stream goes on after its past')
+  t.strictSame(drain(late), ['set /1/a 7'], 'a stream goes on after its past')
   const future = watch(store, '/1/a', 10)
   for (let index = 8; index <= 11; index++) set(store, '/1/a')
-  t.same(drain(future), ['set /1/a 10'], 'and one that asked for the future waits for it')
+  t.strictSame(drain(future), ['set /1/a 10'], 'and one that asked for the future waits for it')
   t.end()
 })
 
@@ -192,14 +196,14 @@ t.test('the history holds a thousand events', t => {
   for (let count = 0; count < 1000; count++) set(store, '/1/a')
   t.equal(store.state.history.start, 1)
   for (let count = 0; count < 501; count++) set(store, '/0/x')
-  t.same([store.state.history.start, store.state.history.last], [502, 1501])
-  t.same(
+  t.strictSame([store.state.history.start, store.state.history.last], [502, 1501])
+  t.strictSame(
     store.watch('/1/a', false, false, 501, NO_SINK),
     new StoreError(401, 'the requested history has been cleared [502/501]', 1501),
   )
-  t.same(drain(watch(store, '/1/a', 502)), ['set /1/a 502'], 'the oldest is there')
-  t.same(drain(watch(store, '/1/a', 1001)), [])
-  t.same(drain(watch(store, '/0/x', 1501)), ['set /0/x 1501'], 'and the newest')
+  t.strictSame(drain(watch(store, '/1/a', 502)), ['set /1/a 502'], 'the oldest is there')
+  t.strictSame(drain(watch(store, '/1/a', 1001)), [])
+  t.strictSame(drain(watch(store, '/0/x', 1501)), ['set /0/x 1501'], 'and the newest')
   t.end()
 })
 
@@ -211,10 +215,10 @@ t.test('who does not take what waits is dropped', t => {
     set(store, '/1/a')
     other.take()
   }
-  t.same([slow.closed, slow.waiting], [false, WATCHER_EVENTS_MAX])
+  t.strictSame([slow.closed, slow.waiting], [false, WATCHER_EVENTS_MAX])
   set(store, '/1/a')
-  t.same([slow.closed, slow.overflowed, slow.waiting], [true, true, WATCHER_EVENTS_MAX])
-  t.same([other.closed, other.waiting, store.watchers.count], [false, 1, 1])
+  t.strictSame([slow.closed, slow.overflowed, slow.waiting], [true, true, WATCHER_EVENTS_MAX])
+  t.strictSame([other.closed, other.waiting, store.watchers.count], [false, 1, 1])
   set(store, '/1/a')
   t.equal(drain(slow).length, WATCHER_EVENTS_MAX, 'what waited can still be sent')
   t.end()

@@ -25,9 +25,9 @@ t.test('what was appended is there after a start, also over many segments', t =>
   t.ok(log.segments.length > 3, `${log.segments.length} segments`)
   const { error, value } = reopen(disk.clone())
   t.equal(error, undefined)
-  t.same(value.identity, IDENTITY)
-  t.same(value.hardState, hardState(2, 200))
-  t.same(
+  t.strictSame(value.identity, IDENTITY)
+  t.strictSame(value.hardState, hardState(2, 200))
+  t.strictSame(
     summary(value.entries),
     summary(Array.from({ length: 200 }, (_, at) => entry(at + 1, 2, (at + 1) % 90))),
   )
@@ -38,7 +38,7 @@ t.test('what was appended is there after a start, also over many segments', t =>
   append(again, second.log, hardState(3, 201, ''), [entry(201, 3)])
   const third = reopen(again.clone()).value
   t.equal(third.entries.length, 201)
-  t.same(third.hardState, hardState(3, 201, ''))
+  t.strictSame(third.hardState, hardState(3, 201, ''))
   t.end()
 })
 
@@ -74,9 +74,9 @@ t.test('appends that arrive during a sync share the next one', t => {
       }),
       undefined,
     )
-  t.same(answered, [], 'nothing is answered at once')
+  t.strictSame(answered, [], 'nothing is answered at once')
   disk.run()
-  t.same(
+  t.strictSame(
     answered,
     Array.from({ length: 100 }, (_, at) => at + 1),
     'in order',
@@ -91,7 +91,7 @@ t.test('later entries replace those that contradict them', t => {
   append(disk, log, hardState(1, 0), [entry(1), entry(2), entry(3), entry(4)])
   append(disk, log, hardState(2, 2), [entry(3, 2)])
   const { value } = reopen(disk.clone())
-  t.same(summary(value.entries), summary([entry(1), entry(2), entry(3, 2)]))
+  t.strictSame(summary(value.entries), summary([entry(1), entry(2), entry(3, 2)]))
   t.end()
 })
 
@@ -100,9 +100,9 @@ t.test('a hard state that need not be durable goes along', t => {
   append(disk, log, hardState(1, 0), [entry(1), entry(2)])
   log.remember(hardState(1, 1))
   disk.run()
-  t.same(reopen(disk.clone()).value.hardState, hardState(1, 0))
+  t.strictSame(reopen(disk.clone()).value.hardState, hardState(1, 0))
   append(disk, log, undefined, [entry(3)])
-  t.same(reopen(disk.clone()).value.hardState, hardState(1, 1))
+  t.strictSame(reopen(disk.clone()).value.hardState, hardState(1, 1))
   append(disk, log, undefined, [])
   t.equal(reopen(disk.clone()).value.entries.length, 3, 'an empty append is one')
   t.end()
@@ -118,7 +118,7 @@ t.test('starting from a snapshot', t => {
   t.ok(log.segments.length < before, `${before} segments, then ${log.segments.length}`)
   const after = reopen(disk.clone(), { term: 1, index: 100 })
   t.equal(after.error, undefined)
-  t.same(
+  t.strictSame(
     after.value.entries.map(({ index }) => index),
     Array.from({ length: 100 }, (_, at) => at + 101),
   )
@@ -134,18 +134,18 @@ t.test('starting from a snapshot', t => {
   t.equal(finish<void>(disk, done => log.mark({ term: 5, index: 1000 }, done)).error, undefined)
   append(disk, log, hardState(5, 1001), [entry(1001, 5)])
   const far = reopen(disk.clone(), { term: 5, index: 1000 })
-  t.same(summary(far.value.entries), summary([entry(1001, 5)]))
+  t.strictSame(summary(far.value.entries), summary([entry(1001, 5)]))
   t.end()
 })
 
 t.test('a new log is made once', t => {
   const { disk, log } = newLog()
-  t.same(finish<boolean>(disk, done => hasLog(disk, FOLDER, done)).value, true)
-  t.same(finish<boolean>(new MemoryDisk(), done => done(undefined, false)).value, false)
+  t.strictSame(finish<boolean>(disk, done => hasLog(disk, FOLDER, done)).value, true)
+  t.strictSame(finish<boolean>(new MemoryDisk(), done => done(undefined, false)).value, false)
   const second = finish<Log>(disk, done => createLog(disk, FOLDER, IDENTITY, SMALL, done))
   t.equal(second.error?.code, 'EEXIST')
   const empty = new MemoryDisk()
-  t.same(finish<boolean>(empty, done => hasLog(empty, FOLDER, done)).value, false)
+  t.strictSame(finish<boolean>(empty, done => hasLog(empty, FOLDER, done)).value, false)
   t.equal(reopen(empty).error?.code, 'ENOENT')
   t.equal(finish<void>(disk, done => log.close(done)).error, undefined)
   t.equal(log.append(undefined, [entry(1)], () => t.fail())?.code, 'ECLOSED')
@@ -181,7 +181,7 @@ t.test('a full disk', t => {
     if (log.isLow) t.ok(index > 1, 'low before nothing fits')
   }
   t.equal(refused.code, 'ENOSPC')
-  t.same(spaces, [true])
+  t.strictSame(spaces, [true])
   t.equal(log.failure, undefined)
   t.equal(reopen(disk.clone()).value.entries.length, index - 1, 'all that was acknowledged is there')
   t.equal(log.append(undefined, [entry(index, 1, 100)], () => t.fail())?.code, 'ENOSPC', 'again')
@@ -191,7 +191,7 @@ t.test('a full disk', t => {
   disk.capacity = 1e6
   log.retrySpace()
   disk.run()
-  t.same(spaces, [true, false])
+  t.strictSame(spaces, [true, false])
   for (; index < 100; index++) append(disk, log, hardState(1, index), [entry(index, 1, 100)])
   t.equal(reopen(disk.clone()).value.entries.length, 99)
   t.end()
@@ -222,7 +222,7 @@ t.test('an append longer than any segment', t => {
   append(disk, log, hardState(1, 0), [entry(1, 1, 50_000)])
   append(disk, log, hardState(1, 1), [entry(2, 1, 5000)])
   const { value } = reopen(disk.clone())
-  t.same(
+  t.strictSame(
     value.entries.map(({ data }) => data.length),
     [50_000, 5000],
   )
@@ -321,6 +321,6 @@ t.test('reading for a backup changes nothing', t => {
   t.equal(error, undefined)
   t.equal(value.entries.length, 2)
   t.ok(value.torn)
-  for (const [at, path] of torn.paths().entries()) t.same(Buffer.from(torn.get(path)!), bytes[at])
+  for (const [at, path] of torn.paths().entries()) t.strictSame(Buffer.from(torn.get(path)!), bytes[at])
   t.end()
 })

@@ -48,42 +48,49 @@ function steps(jobs: Job[], has: Held[], broken: string[] = []): string[] {
 }
 
 t.test('from nothing', t => {
-  t.same(steps([job('a', 'launched'), job('b', 'loaded'), job('c', 'inactive')], []), [
+  t.strictSame(steps([job('a', 'launched'), job('b', 'loaded'), job('c', 'inactive')], []), [
     'load a',
     'load b',
     'reload',
     'start a',
   ])
-  t.same(steps([job('a', 'launched', { target: 'other' })], []), [])
-  t.same(steps([job('a', 'launched', { target: undefined, text: '[X-Fleet]\nGlobal=true\n' })], []), [
+  t.strictSame(steps([job('a', 'launched', { target: 'other' })], []), [])
+  t.strictSame(steps([job('a', 'launched', { target: undefined, text: '[X-Fleet]\nGlobal=true\n' })], []), [
     'load a',
     'reload',
     'start a',
   ])
-  t.same(steps([job('a', 'launched', { text: '[X-Fleet]\nGlobal=true\nMachineMetadata=z=2\n' })], []), [])
+  t.strictSame(
+    steps([job('a', 'launched', { text: '[X-Fleet]\nGlobal=true\nMachineMetadata=z=2\n' })], []),
+    [],
+  )
   const conflicting = ['a', 'b'].map(name =>
     job(name, 'launched', { text: '[X-Fleet]\nGlobal=true\nConflicts=*\n' }),
   )
-  t.same(steps(conflicting, []), ['load a', 'reload', 'start a'], 'the first by name')
+  t.strictSame(steps(conflicting, []), ['load a', 'reload', 'start a'], 'the first by name')
   t.end()
 })
 
 t.test('from what is there', t => {
   const a = job('a', 'launched')
-  t.same(steps([a], [held(a, 'launched')]), [], 'what is as it should be is not touched')
-  t.same(steps([a], [held(a, 'loaded')]), ['start a'])
-  t.same(steps([job('a', 'loaded')], [held(a, 'launched')]), ['stop a'])
-  t.same(steps([job('a', 'inactive')], [held(a, 'launched')]), ['unload a', 'reload'])
-  t.same(steps([], [held(a, 'loaded')]), ['unload a', 'reload'])
-  t.same(steps([], [held(a, 'launched')], ['a']), [], 'one that cannot be read goes on')
-  t.same(
+  t.strictSame(steps([a], [held(a, 'launched')]), [], 'what is as it should be is not touched')
+  t.strictSame(steps([a], [held(a, 'loaded')]), ['start a'])
+  t.strictSame(steps([job('a', 'loaded')], [held(a, 'launched')]), ['stop a'])
+  t.strictSame(steps([job('a', 'inactive')], [held(a, 'launched')]), ['unload a', 'reload'])
+  t.strictSame(steps([], [held(a, 'loaded')]), ['unload a', 'reload'])
+  t.strictSame(steps([], [held(a, 'launched')], ['a']), [], 'one that cannot be read goes on')
+  t.strictSame(
     steps([a], [held(a, 'launched', { hash: 'x' })]),
     ['load a', 'reload', 'restart a'],
     'another text: in place',
   )
-  t.same(steps([a], [held(a, 'loaded', { hash: 'x' })]), ['load a', 'reload', 'start a'])
-  t.same(steps([job('a', 'loaded')], [held(a, 'launched', { hash: 'x' })]), ['load a', 'reload', 'stop a'])
-  t.same(steps([a], [held(a, 'launched', { hash: 'x', hasInstall: true })]), [
+  t.strictSame(steps([a], [held(a, 'loaded', { hash: 'x' })]), ['load a', 'reload', 'start a'])
+  t.strictSame(steps([job('a', 'loaded')], [held(a, 'launched', { hash: 'x' })]), [
+    'load a',
+    'reload',
+    'stop a',
+  ])
+  t.strictSame(steps([a], [held(a, 'launched', { hash: 'x', hasInstall: true })]), [
     'unload a',
     'load a',
     'reload',
@@ -94,17 +101,17 @@ t.test('from what is there', t => {
 
 t.test('restarts', t => {
   const asked = job('a', 'launched', { restart: { id: '1' } })
-  t.same(steps([asked], [held(asked, 'launched')]), ['restart a'])
-  t.same(steps([asked], [held(asked, 'launched', { restart: '1' })]), [], 'once')
-  t.same(steps([asked], [held(asked, 'loaded')]), ['start a'], 'a start is one as well')
-  t.same(
+  t.strictSame(steps([asked], [held(asked, 'launched')]), ['restart a'])
+  t.strictSame(steps([asked], [held(asked, 'launched', { restart: '1' })]), [], 'once')
+  t.strictSame(steps([asked], [held(asked, 'loaded')]), ['start a'], 'a start is one as well')
+  t.strictSame(
     steps(
       [{ ...asked, restart: { id: '2', machines: ['other'] } }],
       [held(asked, 'launched', { restart: '1' })],
     ),
     [],
   )
-  t.same(
+  t.strictSame(
     steps([{ ...asked, restart: { id: '2', machines: [ME] } }], [held(asked, 'launched', { restart: '1' })]),
     ['restart a'],
   )
@@ -114,7 +121,7 @@ t.test('restarts', t => {
 t.test('what is remembered', t => {
   const a = job('a', 'launched')
   const before = new Map([['a', held(a, 'launched', { restart: '1' })]])
-  t.same(decodeMemory(encodeMemory(before)).get('a'), { ...before.get('a'), isUnsure: false })
+  t.strictSame(decodeMemory(encodeMemory(before)).get('a'), { ...before.get('a'), isUnsure: false })
   for (const text of [undefined, '', '{', '[1]', '[{"name":"a"}]', 'null'])
     t.equal(decodeMemory(text).size, 0, String(text))
   const files = new Map([
@@ -123,7 +130,7 @@ t.test('what is remembered', t => {
     ['c', '['],
   ])
   const statuses = new Map([['b', { name: 'b', load: 'loaded', active: 'activating', sub: '' }]])
-  t.same(
+  t.strictSame(
     [...adopt(files, decodeMemory(encodeMemory(before)), statuses).values()],
     [
       held(a, 'launched', { restart: '1' }),

@@ -15,7 +15,7 @@ t.test('a text that failed is tried again later and later, another one at once',
     now += pauses.at(-1)!
     t.ok(troubles.mayTry('u', 'one'))
   }
-  t.same(pauses, [1_000, 2_000, 4_000, 8_000, 16_000, 32_000, 60_000, 60_000])
+  t.strictSame(pauses, [1_000, 2_000, 4_000, 8_000, 16_000, 32_000, 60_000, 60_000])
   troubles.add('u', 'again', 'one')
   t.ok(troubles.mayTry('u', 'two'), 'another text has not failed')
   t.ok(troubles.mayTry('u', 'one', 'restart'), 'nor has a restart that somebody asks for now')
@@ -24,6 +24,6 @@ t.test('a text that failed is tried again later and later, another one at once',
   t.equal(troubles.nextMs(1_000_000), 1_000, 'it begins anew')
   t.equal(troubles.message('u'), 'it fails too')
   troubles.keepOnly(new Set(['other']))
-  t.same(troubles.entries(), [])
+  t.strictSame(troubles.entries(), [])
   t.end()
 })

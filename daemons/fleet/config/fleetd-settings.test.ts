@@ -20,7 +20,7 @@ t.test('nothing at all', t => {
     rebalanceMax: 0,
     disableEngine: false,
   })
-  t.same(warnings, [])
+  t.strictSame(warnings, [])
   t.end()
 })
 
@@ -38,11 +38,11 @@ foo=1
     FLEET_OTHER: 'x',
     PATH: '/',
   })
-  t.same(settings.etcdServers, ['http://10.0.0.1:2379', 'http://10.0.0.2:2379'])
-  t.same(settings.metadata, { region: 'eu', disk: 'ssd' })
+  t.strictSame(settings.etcdServers, ['http://10.0.0.1:2379', 'http://10.0.0.2:2379'])
+  t.strictSame(settings.metadata, { region: 'eu', disk: 'ssd' })
   t.equal(settings.agentTtlMs, 20_000)
   t.equal(settings.publicIp, '10.0.0.9')
-  t.same(warnings, [
+  t.strictSame(warnings, [
     `${FILE}: line 5: enable_grpc is ignored: machines of the fleet speak only through etcd`,
     `${FILE}: line 6: there is no setting foo`,
     'FLEET_OTHER: there is no setting other',
@@ -84,9 +84,9 @@ disable_engine=true
   ]
   for (const [what, text] of forms) {
     t.not(text, plain, what)
-    t.same(read(text), { settings, warnings: [] }, what)
+    t.strictSame(read(text), { settings, warnings: [] }, what)
   }
-  t.same(read('[fleet]\npublic_ip=10.0.0.9\n').warnings, [
+  t.strictSame(read('[fleet]\npublic_ip=10.0.0.9\n').warnings, [
     `${FILE}: line 2: public_ip is not read: settings stand before any section, not in [fleet]`,
   ])
   t.equal(read('etcd_password=a#b;c').settings.etcdPassword, 'a#b;c', 'within a word they are no comment')

@@ -39,55 +39,64 @@ function told(decisions: readonly Decision[]): string[] {
 const moves = (...given: Parameters<typeof plan>): string[] => told(plan(...given).decisions)
 
 t.test('the least loaded machine, then by ID', t => {
-  t.same(moves([unit('u'), unit('v'), unit('w'), unit('x')], [C, B, A]), ['+u a', '+v b', '+w c', '+x a'])
-  t.same(moves([unit('u', '', 'a'), unit('v')], [A, B]), ['+v b'])
-  t.same(moves([unit('u', '', 'a', 'inactive'), unit('v', '', undefined, 'inactive')], [A]), ['-u a'])
-  t.same(moves([unit('g', 'Global=true'), unit('u')], [A, B]), ['+u a'])
-  t.same(moves([unit('u', '', 'gone')], [A]), ['-u gone', '+u a'])
-  t.same(moves([unit('u', '', 'gone')], [A], { awaited: new Set(['gone']) }), [])
-  t.same(moves([unit('u', 'Global=true', 'a')], [A]), ['-u a'])
+  t.strictSame(moves([unit('u'), unit('v'), unit('w'), unit('x')], [C, B, A]), [
+    '+u a',
+    '+v b',
+    '+w c',
+    '+x a',
+  ])
+  t.strictSame(moves([unit('u', '', 'a'), unit('v')], [A, B]), ['+v b'])
+  t.strictSame(moves([unit('u', '', 'a', 'inactive'), unit('v', '', undefined, 'inactive')], [A]), ['-u a'])
+  t.strictSame(moves([unit('g', 'Global=true'), unit('u')], [A, B]), ['+u a'])
+  t.strictSame(moves([unit('u', '', 'gone')], [A]), ['-u gone', '+u a'])
+  t.strictSame(moves([unit('u', '', 'gone')], [A], { awaited: new Set(['gone']) }), [])
+  t.strictSame(moves([unit('u', 'Global=true', 'a')], [A]), ['-u a'])
   t.end()
 })
 
 t.test('constraints', t => {
-  t.same(moves([unit('u', 'MachineID=b')], [A, B]), ['+u b'])
-  t.same(moves([unit('u', 'MachineID=12345678')], [A, machine('1234567890')]), ['+u 1234567890'])
+  t.strictSame(moves([unit('u', 'MachineID=b')], [A, B]), ['+u b'])
+  t.strictSame(moves([unit('u', 'MachineID=12345678')], [A, machine('1234567890')]), ['+u 1234567890'])
   const ssd = machine('b', { disk: 'ssd', zone: '1' })
-  t.same(moves([unit('u', 'MachineMetadata=disk=ssd')], [A, ssd]), ['+u b'])
-  t.same(moves([unit('u', 'MachineMetadata="disk=hdd" "disk=ssd" "zone=1"')], [A, ssd]), ['+u b'])
-  t.same(moves([unit('u', 'MachineMetadata="disk=ssd" "zone=2"')], [A, ssd]), [])
-  t.same(moves([unit('u', 'MachineMetadata=disk=ssd', 'a')], [A, ssd]), ['-u a', '+u b'])
-  t.same(
+  t.strictSame(moves([unit('u', 'MachineMetadata=disk=ssd')], [A, ssd]), ['+u b'])
+  t.strictSame(moves([unit('u', 'MachineMetadata="disk=hdd" "disk=ssd" "zone=1"')], [A, ssd]), ['+u b'])
+  t.strictSame(moves([unit('u', 'MachineMetadata="disk=ssd" "zone=2"')], [A, ssd]), [])
+  t.strictSame(moves([unit('u', 'MachineMetadata=disk=ssd', 'a')], [A, ssd]), ['-u a', '+u b'])
+  t.strictSame(
     moves(
       [1, 2, 3, 4, 5].map(n => unit(`u@${n}`, 'Conflicts=u@*')),
       [A, B, C],
     ),
     ['+u@1 a', '+u@2 b', '+u@3 c'],
   )
-  t.same(moves([unit('u', '', 'a'), unit('v', 'Conflicts=u')], [A]), [], 'one way is both ways')
-  t.same(moves([unit('u', 'Conflicts=v', 'a'), unit('v')], [A]), [])
-  t.same(moves([unit('u', 'Conflicts=*')], [A]), ['+u a'], 'never with itself')
+  t.strictSame(moves([unit('u', '', 'a'), unit('v', 'Conflicts=u')], [A]), [], 'one way is both ways')
+  t.strictSame(moves([unit('u', 'Conflicts=v', 'a'), unit('v')], [A]), [])
+  t.strictSame(moves([unit('u', 'Conflicts=*')], [A]), ['+u a'], 'never with itself')
   t.end()
 })
 
 t.test('global units give way to those that are placed', t => {
   const agent = unit('agent', 'Global=true\nConflicts=db*')
-  t.same(moves([unit('db', '', 'a'), agent], [A]), [], 'where it is')
-  t.same(moves([unit('db', '', 'gone'), agent], [A, B]), ['-db gone', '+db a'], 'after a loss')
-  t.same(moves([unit('db'), unit('x', '', 'a'), agent], [A, B]), ['+db b'], 'and when it is new')
+  t.strictSame(moves([unit('db', '', 'a'), agent], [A]), [], 'where it is')
+  t.strictSame(moves([unit('db', '', 'gone'), agent], [A, B]), ['-db gone', '+db a'], 'after a loss')
+  t.strictSame(moves([unit('db'), unit('x', '', 'a'), agent], [A, B]), ['+db b'], 'and when it is new')
   const elsewhere = unit('agent', 'Global=true\nConflicts=db*\nMachineMetadata=x=y')
-  t.same(
+  t.strictSame(
     moves([unit('db'), unit('u', '', 'b'), unit('v', '', 'b'), elsewhere], [machine('a', { x: 'y' }), B]),
     ['+db b'],
     'a machine without it is preferred',
   )
   const heavy = unit('agent', 'Global=true\nConflicts=db*\nMemoryReservation=1G')
   const small = machine('a', {}, 1024 ** 3)
-  t.same(moves([unit('db', 'MemoryReservation=1G'), heavy], [small]), ['+db a'], 'its memory is free then')
-  t.same(moves([unit('u', 'MemoryReservation=1G'), heavy], [small]), [], 'and else is not')
+  t.strictSame(
+    moves([unit('db', 'MemoryReservation=1G'), heavy], [small]),
+    ['+db a'],
+    'its memory is free then',
+  )
+  t.strictSame(moves([unit('u', 'MemoryReservation=1G'), heavy], [small]), [], 'and else is not')
   // A unit that requires a global unit is not placed where it would displace that unit.
-  t.same(moves([unit('u', 'MachineOf=g\nConflicts=g'), unit('g', 'Global=true')], [A]), [])
-  t.same(
+  t.strictSame(moves([unit('u', 'MachineOf=g\nConflicts=g'), unit('g', 'Global=true')], [A]), [])
+  t.strictSame(
     moves(
       [
         unit('u', 'MachineOf=h\nConflicts=g'),
@@ -106,39 +115,38 @@ t.test('on machines of the original, global units give way only to names before 
   const old = { ...machine('a'), boot: '' }
   const agent = unit('agent', 'Global=true\nConflicts=db*')
   const { decisions, problems } = plan([unit('db', '', 'a'), agent], [old])
-  t.same(told(decisions), ['-db a'], 'it would not run there')
+  t.strictSame(told(decisions), ['-db a'], 'it would not run there')
   t.equal(problems.get('db'), 'no machine can run it: 1 machine runs agent, with which it conflicts')
-  t.same(moves([unit('db', '', 'a'), agent], [old, B]), ['-db a', '+db b'])
-  t.same(moves([unit('db'), unit('monitor', 'Global=true\nConflicts=db*')], [old]), ['+db a'])
+  t.strictSame(moves([unit('db', '', 'a'), agent], [old, B]), ['-db a', '+db b'])
+  t.strictSame(moves([unit('db'), unit('monitor', 'Global=true\nConflicts=db*')], [old]), ['+db a'])
   t.end()
 })
 
 t.test('units that belong together', t => {
-  t.same(moves([unit('ping', '', 'b'), unit('pong', 'MachineOf=ping')], [A, B]), ['+pong b'])
-  t.same(moves([unit('a1'), unit('ping', 'MachineOf=pong'), unit('pong', 'MachineOf=ping')], [A, B]), [
+  t.strictSame(moves([unit('ping', '', 'b'), unit('pong', 'MachineOf=ping')], [A, B]), ['+pong b'])
+  t.strictSame(moves([unit('a1'), unit('ping', 'MachineOf=pong'), unit('pong', 'MachineOf=ping')], [A, B]), [
     '+a1 a',
     '+pong b',
     '+ping b',
   ])
-  t.same(moves([unit('a', 'MachineOf=b'), unit('b', 'MachineOf=c'), unit('c', 'MachineID=c')], [A, B, C]), [
-    '+c c',
-    '+b c',
-    '+a c',
-  ])
-  t.same(moves([unit('ping', '', 'gone'), unit('pong', 'MachineOf=ping', 'gone')], [A, B]), [
+  t.strictSame(
+    moves([unit('a', 'MachineOf=b'), unit('b', 'MachineOf=c'), unit('c', 'MachineID=c')], [A, B, C]),
+    ['+c c', '+b c', '+a c'],
+  )
+  t.strictSame(moves([unit('ping', '', 'gone'), unit('pong', 'MachineOf=ping', 'gone')], [A, B]), [
     '-ping gone',
     '-pong gone',
     '+ping a',
     '+pong a',
   ])
-  t.same(moves([unit('ping', 'MachineID=b', 'a'), unit('pong', 'MachineOf=ping', 'a')], [A, B]), [
+  t.strictSame(moves([unit('ping', 'MachineID=b', 'a'), unit('pong', 'MachineOf=ping', 'a')], [A, B]), [
     '-ping a',
     '-pong a',
     '+ping b',
     '+pong b',
   ])
-  t.same(moves([unit('a', 'MachineOf=b'), unit('b', 'Conflicts=a')], [A]), ['+b a'])
-  t.same(
+  t.strictSame(moves([unit('a', 'MachineOf=b'), unit('b', 'Conflicts=a')], [A]), ['+b a'])
+  t.strictSame(
     moves(
       [unit('u', 'MachineOf=g'), unit('g', 'Global=true\nMachineMetadata=x=y')],
       [A, machine('b', { x: 'y' })],
@@ -150,16 +158,20 @@ t.test('units that belong together', t => {
 
 t.test('replacing', t => {
   const standing = [unit('r0', '', 'a'), unit('r1', '', 'b'), unit('r2', 'MachineOf=r1', 'b')]
-  t.same(moves([...standing, unit('kick', 'Replaces=r0')], [A, B]), ['+kick a', '-r0 a', '+r0 b'])
-  t.same(moves([unit('u', '', 'a'), unit('k', 'Replaces=u', 'a')], [A, B]), ['-u a', '+u b'])
-  t.same(moves([unit('u', '', 'a'), unit('k', 'Replaces=u', 'a')], [A]), [], 'nowhere to go: it stays')
-  t.same(moves([unit('u', 'Replaces=v', 'a'), unit('v', 'Replaces=u', 'a')], [A, B]), [], 'both: neither')
-  t.same(
+  t.strictSame(moves([...standing, unit('kick', 'Replaces=r0')], [A, B]), ['+kick a', '-r0 a', '+r0 b'])
+  t.strictSame(moves([unit('u', '', 'a'), unit('k', 'Replaces=u', 'a')], [A, B]), ['-u a', '+u b'])
+  t.strictSame(moves([unit('u', '', 'a'), unit('k', 'Replaces=u', 'a')], [A]), [], 'nowhere to go: it stays')
+  t.strictSame(
+    moves([unit('u', 'Replaces=v', 'a'), unit('v', 'Replaces=u', 'a')], [A, B]),
+    [],
+    'both: neither',
+  )
+  t.strictSame(
     moves([unit('k', 'Replaces=u', 'a'), unit('l', 'Replaces=u', 'b'), unit('u', '', 'a')], [A, B]),
     [],
     'it is not driven to and fro between two',
   )
-  t.same(
+  t.strictSame(
     moves([unit('k', 'Replaces=u', 'a'), unit('u')], [A, B, C]),
     ['+u b'],
     'a machine without its replacer',
@@ -171,12 +183,16 @@ t.test('reservations', t => {
   const small = machine('a', {}, 1024 ** 3)
   const units = [1, 2, 3].map(n => unit(`u${n}`, 'MemoryReservation=512M'))
   const { decisions, problems } = plan(units, [small])
-  t.same(told(decisions), ['+u1 a', '+u2 a'])
-  t.same(
+  t.strictSame(told(decisions), ['+u1 a', '+u2 a'])
+  t.strictSame(
     [...problems],
     [['u3', 'no machine can run it: 1 machine has 0 B of memory left, 512 MiB are reserved']],
   )
-  t.same(moves([unit('u', 'MemoryReservation=9G', 'a')], [small]), [], 'what runs is not taken away for that')
+  t.strictSame(
+    moves([unit('u', 'MemoryReservation=9G', 'a')], [small]),
+    [],
+    'what runs is not taken away for that',
+  )
   t.end()
 })
 
@@ -202,10 +218,10 @@ t.test('reasons', t => {
 
 t.test('evening out', t => {
   const full = ['u', 'v', 'w', 'x'].map(name => unit(name, '', 'a'))
-  t.same(moves(full, [A, B]), [], 'only if it is wanted')
-  t.same(moves(full, [A, B], { rebalanceMax: 1 }), ['-x a', '+x b'])
-  t.same(moves(full, [A, B], { rebalanceMax: 9 }), ['-x a', '+x b', '-w a', '+w b'])
-  t.same(
+  t.strictSame(moves(full, [A, B]), [], 'only if it is wanted')
+  t.strictSame(moves(full, [A, B], { rebalanceMax: 1 }), ['-x a', '+x b'])
+  t.strictSame(moves(full, [A, B], { rebalanceMax: 9 }), ['-x a', '+x b', '-w a', '+w b'])
+  t.strictSame(
     moves(
       full.map(({ name }) => unit(name, 'Rebalance=no', 'a')),
       [A, B],
@@ -213,7 +229,7 @@ t.test('evening out', t => {
     ),
     [],
   )
-  t.same(moves([unit('u', '', 'a'), unit('v', 'MachineOf=u', 'a')], [A, B], { rebalanceMax: 9 }), [])
+  t.strictSame(moves([unit('u', '', 'a'), unit('v', 'MachineOf=u', 'a')], [A, B], { rebalanceMax: 9 }), [])
   t.end()
 })
 

@@ -74,6 +74,6 @@ t.test('an entry that goes while it is looked at is not taken from who comes fir
     onReturn: () => {},
   })
   await presence.run(ending.signal)
-  t.same(asked, ['create', 'get', 'create'], 'nothing is written over')
+  t.strictSame(asked, ['create', 'get', 'create'], 'nothing is written over')
   t.type(presence.trouble, 'string')
 })

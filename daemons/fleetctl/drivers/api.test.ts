@@ -28,7 +28,7 @@ t.test('many units are put by a few requests, each once', async t => {
   t.ok(await client.putBulk(unitsOf(60)))
   t.equal(asked.length, 3)
   const names = asked.flatMap(([, body]) => (JSON.parse(body) as { units: UnitBody[] }).units)
-  t.same(new Set(names.map(({ name }) => name)), new Set(unitsOf(60).map(({ name }) => name)))
+  t.strictSame(new Set(names.map(({ name }) => name)), new Set(unitsOf(60).map(({ name }) => name)))
   t.equal(names.length, 60)
 })
 

@@ -41,7 +41,7 @@ async function play(
   asked = 0
   const endMs = now
   const { status } = await patient.stream('/fleet/v1/events')
-  t.same(
+  t.strictSame(
     [status, asked, (now - endMs) / 1000],
     [reply.status, played.asked, played.seconds],
     'a stream is no other',
@@ -51,10 +51,10 @@ async function play(
 }
 
 t.test('what is late is asked for again', async t => {
-  t.same(await play([DONE]), { reply: DONE, asked: 1, seconds: 0 })
-  t.same(await play([LATE, LATE, DONE]), { reply: DONE, asked: 3, seconds: 2 })
-  t.same(await play([{ ...LATE, retryAfter: '3' }, DONE]), { reply: DONE, asked: 2, seconds: 3 })
-  t.same(
+  t.strictSame(await play([DONE]), { reply: DONE, asked: 1, seconds: 0 })
+  t.strictSame(await play([LATE, LATE, DONE]), { reply: DONE, asked: 3, seconds: 2 })
+  t.strictSame(await play([{ ...LATE, retryAfter: '3' }, DONE]), { reply: DONE, asked: 2, seconds: 3 })
+  t.strictSame(
     await play([LATE, REFUSED]),
     { reply: REFUSED, asked: 2, seconds: 1 },
     'until it is refused for good',
@@ -67,7 +67,7 @@ t.test('what is refused for good, or for long, is not', async t => {
     retryAfter,
   }))
   for (const reply of [REFUSED, { ...LATE, status: 500 }, { ...LATE, status: 429 }, ...others])
-    t.same(await play([reply, DONE]), { reply, asked: 1, seconds: 0 }, JSON.stringify(reply))
+    t.strictSame(await play([reply, DONE]), { reply, asked: 1, seconds: 0 }, JSON.stringify(reply))
 })
 
 t.test('and not for longer than the user gives one request', async t => {

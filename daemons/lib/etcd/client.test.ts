@@ -59,7 +59,10 @@ t.test('the next endpoint serves, and is asked first from then on', async t => {
   t.match(await client.keys.get('/k'), { index: 9, node: { value: 'v' } })
   await client.keys.set('/k', 'x')
   t.equal(broken.seen.length, 1)
-  t.same(good.seen, ['GET /v2/keys/k?quorum=false&recursive=false&sorted=false', 'PUT /v2/keys/k value=x'])
+  t.strictSame(good.seen, [
+    'GET /v2/keys/k?quorum=false&recursive=false&sorted=false',
+    'PUT /v2/keys/k value=x',
+  ])
   t.equal(good.sockets.size, 1, 'over one connection')
 })
 
@@ -87,7 +90,7 @@ t.test('many writes go by one request where a member takes them', async t => {
   const [first, second] = (await open(t, [ours.url]).keys.setAll(writes))!
   t.match(first, { node: { key: '/a', modifiedIndex: 7 } })
   t.match(second, { code: 105, about: '/b' })
-  t.same(ours.seen, [
+  t.strictSame(ours.seen, [
     'POST /v2/writes [{"key":"/a","value":"1","ttl":9},{"key":"/b","prevExist":false,"value":"2"}]',
   ])
   const original = await serve(t, (_, response) => {
@@ -124,7 +127,7 @@ t.test('several events of one answer, each once', async t => {
   })
   const watcher = open(t, [server.url]).keys.watch('/k', { afterIndex: 2, several: true })
   const indexes = [await watcher.next(), await watcher.next(), await watcher.next()]
-  t.same(
+  t.strictSame(
     indexes.map(({ node }) => node.modifiedIndex),
     [3, 4, 7],
   )
@@ -197,7 +200,7 @@ t.test('redirections are followed, not for ever', async t => {
     response.writeHead(307, { location: request.url ?? '' }).end()
   })
   t.match(await open(t, [moved.url]).keys.set('/k', 'v'), { index: 9 })
-  t.same(good.seen, ['PUT /v2/keys/k value=v'])
+  t.strictSame(good.seen, ['PUT /v2/keys/k value=v'])
   await t.rejects(open(t, [loop.url]).keys.get('/k'), { message: /too many redirects/ })
 })
 
@@ -228,7 +231,7 @@ t.test('sync takes the members for endpoints, with credentials', async t => {
   })
   const client = open(t, [first.url], { credentials: { username: 'u', password: 'p:q' } })
   await client.sync()
-  t.same(client.endpoints, [good.url])
+  t.strictSame(client.endpoints, [good.url])
   t.equal(authorization, `Basic ${Buffer.from('u:p:q').toString('base64')}`)
   await client.keys.get('/k')
   t.equal(good.seen.length, 1)
@@ -243,7 +246,7 @@ t.test('an endpoint that works stays beside members that cannot be reached', asy
   })
   const client = open(t, [given.url])
   await client.sync(undefined, { keepsServing: true })
-  t.same(client.endpoints, [published, given.url])
+  t.strictSame(client.endpoints, [published, given.url])
   await client.keys.get('/k')
   t.equal(given.seen.length, 2, 'and is asked first')
 })

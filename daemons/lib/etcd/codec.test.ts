@@ -158,35 +158,35 @@ t.test('what no etcd answers is refused', t => {
 
 t.test('members, users, roles', t => {
   const member = { id: '1f', name: '', peerURLs: ['http://p'], clientURLs: [] }
-  t.same(decodeMembers(reply(200, JSON.stringify({ members: [member] }))), [member])
-  t.same(decodeMembers(reply(200, '{"members":null}')), [])
-  t.same(decodeUser({ user: 'u', roles: ['r', { role: 's' }] }), { user: 'u', roles: ['r', 's'] })
-  t.same(decodeUser({ user: 'u' }).roles, [])
-  t.same(decodeRole({ role: 'r', permissions: { kv: { read: ['/a'], write: null } } }), {
+  t.strictSame(decodeMembers(reply(200, JSON.stringify({ members: [member] }))), [member])
+  t.strictSame(decodeMembers(reply(200, '{"members":null}')), [])
+  t.strictSame(decodeUser({ user: 'u', roles: ['r', { role: 's' }] }), { user: 'u', roles: ['r', 's'] })
+  t.strictSame(decodeUser({ user: 'u' }).roles, [])
+  t.strictSame(decodeRole({ role: 'r', permissions: { kv: { read: ['/a'], write: null } } }), {
     role: 'r',
     read: ['/a'],
     write: null,
   })
-  t.same(decodeApiError(reply(409, '{"message":"no"}')), new ApiError(409, 'no'))
+  t.strictSame(decodeApiError(reply(409, '{"message":"no"}')), new ApiError(409, 'no'))
   t.end()
 })
 
 t.test('endpoints take turns', t => {
   const rotation = new Rotation(['a', 'b', 'c'])
-  t.same(rotation.turn(), ['a', 'b', 'c'])
+  t.strictSame(rotation.turn(), ['a', 'b', 'c'])
   rotation.served('b')
-  t.same(rotation.turn(), ['b', 'c', 'a'])
+  t.strictSame(rotation.turn(), ['b', 'c', 'a'])
   rotation.failed('c')
-  t.same(rotation.turn(), ['a', 'b', 'c'])
+  t.strictSame(rotation.turn(), ['a', 'b', 'c'])
   rotation.served('gone')
-  t.same(rotation.turn(), ['a', 'b', 'c'])
+  t.strictSame(rotation.turn(), ['a', 'b', 'c'])
   rotation.served('c')
   rotation.replace(['x', 'c', 'y'])
-  t.same(rotation.turn(), ['c', 'y', 'x'], 'what is known to work stays first')
+  t.strictSame(rotation.turn(), ['c', 'y', 'x'], 'what is known to work stays first')
   rotation.replace(['y', 'x', 'c'])
-  t.same(rotation.endpoints, ['x', 'c', 'y'], 'the same set in another order changes nothing')
+  t.strictSame(rotation.endpoints, ['x', 'c', 'y'], 'the same set in another order changes nothing')
   rotation.replace(['z'])
-  t.same(rotation.turn(), ['z'])
+  t.strictSame(rotation.turn(), ['z'])
   t.throws(() => rotation.replace([]), /no endpoints/)
   t.throws(() => new Rotation([]), /no endpoints/)
   const seen = new Set(['a', 'b', 'c'].map((_, n) => new Rotation(['a', 'b', 'c'], () => n / 3).turn()[0]))

@@ -30,7 +30,7 @@ t.test('paths are cleaned as by Go', t => {
     ['/a//b', 'x=\xff', '/a/b?x=%FF'],
   ]
   for (const [path, query, location] of targets)
-    t.same(cleanTarget(path, query), location === undefined ? undefined : { location }, path)
+    t.strictSame(cleanTarget(path, query), location === undefined ? undefined : { location }, path)
   t.equal(cleanTarget('/a%zz', ''), 'invalid')
   t.equal(cleanTarget('/a%4', ''), 'invalid')
   t.equal(cleanPath('a/b'), '/a/b')
@@ -40,19 +40,19 @@ t.test('paths are cleaned as by Go', t => {
 
 t.test('refusals have the bytes of the original', t => {
   const nosniff = 'Content-Type: text/plain; charset=utf-8\r\nX-Content-Type-Options: nosniff\r\n'
-  t.same(notFound(), { status: 404, headers: nosniff, body: '404 page not found\n' })
-  t.same(methodNotAllowed(['GET', 'PUT']), {
+  t.strictSame(notFound(), { status: 404, headers: nosniff, body: '404 page not found\n' })
+  t.strictSame(methodNotAllowed(['GET', 'PUT']), {
     status: 405,
     headers: `Allow: GET,PUT\r\n${nosniff}`,
     body: 'Method Not Allowed\n',
   })
-  t.same(jsonMessage(404, 'No such member: <x>').body, '{"message":"No such member: \\u003cx\\u003e"}')
-  t.same(movedPermanently('GET', '/a?b&c'), {
+  t.strictSame(jsonMessage(404, 'No such member: <x>').body, '{"message":"No such member: \\u003cx\\u003e"}')
+  t.strictSame(movedPermanently('GET', '/a?b&c'), {
     status: 301,
     headers: 'Content-Type: text/html; charset=utf-8\r\nLocation: /a?b&c\r\n',
     body: '<a href="/a?b&amp;c">Moved Permanently</a>.\n\n',
   })
-  t.same(movedPermanently('PUT', '/a'), { status: 301, headers: 'Location: /a\r\n', body: '' })
+  t.strictSame(movedPermanently('PUT', '/a'), { status: 301, headers: 'Location: /a\r\n', body: '' })
   t.equal(statusLine(412), 'HTTP/1.1 412 Precondition Failed\r\n')
   t.equal(statusLine(299), 'HTTP/1.1 299 status code 299\r\n')
   t.end()
@@ -107,7 +107,7 @@ t.test('deadlines come no earlier than asked, and once', t => {
     wheel.advance(),
     wheel.advance(),
   ]
-  t.same(due, [[], ['a'], ['c'], ['b'], [], []])
+  t.strictSame(due, [[], ['a'], ['c'], ['b'], [], []])
   t.equal(wheel.size, 0)
   t.end()
 })
@@ -117,10 +117,10 @@ t.test('lines from any cut', t => {
   for (let cut = 0; cut <= bytes.length; cut++) {
     const splitter = new LineSplitter(100)
     const lines = [...splitter.push(bytes.subarray(0, cut))!, ...splitter.push(bytes.subarray(cut))!]
-    t.same([...lines, splitter.end()], ['{"a":"é"}', '', '{"b":1}', 'last'])
+    t.strictSame([...lines, splitter.end()], ['{"a":"é"}', '', '{"b":1}', 'last'])
   }
   const splitter = new LineSplitter(4)
-  t.same(splitter.push(Buffer.from('1234\n123')), ['1234'])
+  t.strictSame(splitter.push(Buffer.from('1234\n123')), ['1234'])
   t.equal(splitter.push(Buffer.from('45\n')), undefined)
   t.end()
 })

@@ -9,7 +9,7 @@ t.test('types are read as Go reads them', t => {
     ['form', 'form'],
     ['multipart/form-data; boundary="a\\"b"', 'multipart/form-data'],
   ]
-  for (const [value, type] of good) t.same(parseMediaType(value), { type }, value)
+  for (const [value, type] of good) t.strictSame(parseMediaType(value), { type }, value)
   const bad: [value: string, problem: string][] = [
     ['', 'mime: no media type'],
     ['; a=b', 'mime: no media type'],
@@ -20,6 +20,6 @@ t.test('types are read as Go reads them', t => {
     ['text/plain; =x', 'mime: invalid media parameter'],
     ['text/plain; a="b', 'mime: invalid media parameter'],
   ]
-  for (const [value, problem] of bad) t.same(parseMediaType(value), { problem }, value)
+  for (const [value, problem] of bad) t.strictSame(parseMediaType(value), { problem }, value)
   t.end()
 })

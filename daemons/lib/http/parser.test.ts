@@ -88,7 +88,7 @@ t.test('headers are found whatever their case', t => {
   t.equal(request.header('host'), 'a')
   t.equal(request.header('content'), undefined)
   t.equal(request.header('origin'), undefined)
-  t.same([...request.body], [...bytes('value=\xff\r\n')])
+  t.strictSame([...request.body], [...bytes('value=\xff\r\n')])
   t.end()
 })
 
@@ -235,6 +235,6 @@ t.test('garbage is refused or waited on, and any cut of it gives the same', t =>
     const [whole, cut] = [JSON.stringify(read([all])), JSON.stringify(read(parts))]
     if (whole !== cut) different.push(`seed ${seed}, round ${round}: ${JSON.stringify(text)}`)
   }
-  t.same(different, [])
+  t.strictSame(different, [])
   t.end()
 })

@@ -72,7 +72,7 @@ t.test('what is said arrives, and so do the ends', async t => {
   target.socket.end('x'.repeat(3_000_000))
   await until('the answer', TIMEOUT_MS, () => caller.hasEnded)
   t.equal(caller.text.length, 3_000_000, 'the other direction goes on after one end')
-  t.same([links.way(0, 1).bytes, links.way(1, 0).bytes], [13, 3_000_000])
+  t.strictSame([links.way(0, 1).bytes, links.way(1, 0).bytes], [13, 3_000_000])
   t.equal(links.strangers, 0)
 })
 

@@ -24,20 +24,20 @@ export async function demonstrate(t: Test, f: LiveFleet, driver: Driver): Promis
 }
 
 async function bringUp(t: Test, f: LiveFleet, run: Run): Promise<void> {
-  t.same(await run('list-machines'), {
+  t.strictSame(await run('list-machines'), {
     status: 0,
     out: 'MACHINE\t\tIP\t\tMETADATA\naaaaaaaa...\t10.0.0.1\t-\nbbbbbbbb...\t10.0.0.2\t-\ncccccccc...\t10.0.0.3\t-\n',
     err: '',
     ran: [],
   })
-  t.same(await run('submit', 'hello.service'), {
+  t.strictSame(await run('submit', 'hello.service'), {
     status: 0,
     out: 'Unit hello.service inactive\n',
     err: '',
     ran: [],
   })
   t.match((await run('why', 'hello')).out, /^Unit hello\.service: it is neither loaded nor started\nMACHINE/)
-  t.same(await run('load', 'hello.service'), {
+  t.strictSame(await run('load', 'hello.service'), {
     status: 0,
     out: 'Unit hello.service loaded on aaaaaaaa.../10.0.0.1\n',
     err: '',
@@ -47,13 +47,13 @@ async function bringUp(t: Test, f: LiveFleet, run: Run): Promise<void> {
     (await run('list-units')).out,
     'UNIT\t\tMACHINE\t\t\tACTIVE\t\tSUB\nhello.service\taaaaaaaa.../10.0.0.1\tinactive\tdead\n',
   )
-  t.same(await run('start', 'hello.service'), {
+  t.strictSame(await run('start', 'hello.service'), {
     status: 0,
     out: 'Unit hello.service launched on aaaaaaaa.../10.0.0.1\n',
     err: '',
     ran: [],
   })
-  t.same(f.machines[0]!.systemd.running, ['hello.service'])
+  t.strictSame(f.machines[0]!.systemd.running, ['hello.service'])
 }
 
 async function look(t: Test, f: LiveFleet, run: Run, driver: Driver): Promise<void> {
@@ -68,7 +68,7 @@ async function look(t: Test, f: LiveFleet, run: Run, driver: Driver): Promise<vo
   )
   const [hash] = [(await run('list-units', '--full', '--no-legend', '--fields=hash')).out.trim()]
   t.match(hash, /^[0-9a-f]{40}$/)
-  t.same(JSON.parse((await run('list-units', '--json')).out), [
+  t.strictSame(JSON.parse((await run('list-units', '--json')).out), [
     {
       agentState: 'launched',
       hash,
@@ -88,7 +88,7 @@ async function look(t: Test, f: LiveFleet, run: Run, driver: Driver): Promise<vo
   })
   t.equal((await run('cat', 'hello')).out, HELLO)
   t.match((await run('why', 'hello')).out, /^Unit hello\.service: it is on machine a{32}\n/)
-  t.same((await f.fleetctl(['status', 'hello'], { machineId: 'a'.repeat(32), driver })).ran, [
+  t.strictSame((await f.fleetctl(['status', 'hello'], { machineId: 'a'.repeat(32), driver })).ran, [
     'systemctl status --no-pager -l hello.service',
   ])
   t.match(
@@ -115,7 +115,7 @@ async function takeDown(t: Test, f: LiveFleet, run: Run): Promise<void> {
     out: 'Unit hello.service launched on aaaaaaaa.../10.0.0.1\n',
   })
   t.equal(f.machines[0]!.systemd.starts.get('hello.service'), 2, 'restart restarts')
-  t.same(await run('stop', 'hello'), {
+  t.strictSame(await run('stop', 'hello'), {
     status: 0,
     out: 'Unit hello.service loaded on aaaaaaaa.../10.0.0.1\n',
     err: 'Successfully stopped units [hello.service].\n',
@@ -137,7 +137,12 @@ async function takeDown(t: Test, f: LiveFleet, run: Run): Promise<void> {
     status: 0,
     err: 'Unable to restart unit hello.service in state inactive\n',
   })
-  t.same(await run('destroy', 'hello'), { status: 0, out: 'Destroyed hello.service\n', err: '', ran: [] })
+  t.strictSame(await run('destroy', 'hello'), {
+    status: 0,
+    out: 'Destroyed hello.service\n',
+    err: '',
+    ran: [],
+  })
   t.match(await run('destroy', 'hello'), { status: 0, out: '', err: 'Units not found in registry\n' })
   t.equal((await run('list-unit-files')).out, 'UNIT\tHASH\tDSTATE\tSTATE\tTARGET\n')
 }

@@ -66,12 +66,12 @@ t.test('reads see what was written; errors have the names of the system', t => {
   )
   bench.write(file, 510, filled(3, 1), filled(2, 2))
   const read = bench.read('/d/a') as Uint8Array
-  t.same([read.length, ...read.subarray(508)], [515, 0, 0, 1, 1, 1, 2, 2])
+  t.strictSame([read.length, ...read.subarray(508)], [515, 0, 0, 1, 1, 1, 2, 2])
   bench.do(done => file.truncate(511, done))
   bench.do(done => file.truncate(514, done))
-  t.same([...(bench.read('/d/a') as Uint8Array).subarray(509)], [0, 1, 0, 0, 0])
+  t.strictSame([...(bench.read('/d/a') as Uint8Array).subarray(509)], [0, 1, 0, 0, 0])
   bench.do(done => view.rename('/d/a', '/d/b', done))
-  t.same(
+  t.strictSame(
     bench.do(done => view.list('/d', done)),
     ['e', 'b'],
   )
@@ -95,13 +95,13 @@ t.test('what was synced survives a crash, whatever was not; a process that is ki
     bench.do(done => file.sync(done))
     bench.write(file, SECTOR_BYTES, filled(2 * SECTOR_BYTES, 2))
     bench.disk.kill()
-    t.same([...new Set(bench.read('/a') as Uint8Array)], [1, 2])
+    t.strictSame([...new Set(bench.read('/a') as Uint8Array)], [1, 2])
     bench.write(file, SECTOR_BYTES, filled(2 * SECTOR_BYTES, 3))
     bench.disk.crash()
     const bytes = bench.read('/a') as Uint8Array
     t.equal(bytes.length, 4 * SECTOR_BYTES)
     const sectors = [0, 1, 2, 3].map(at => new Set(bytes.subarray(at * 512, at * 512 + 512)))
-    t.same([sectors[0], sectors[3]], [new Set([1]), new Set([1])])
+    t.strictSame([sectors[0], sectors[3]], [new Set([1]), new Set([1])])
     for (const sector of sectors) t.equal(sector.size, 1, 'a sector is written as a whole')
     const [first, second] = [[...sectors[1]!][0], [...sectors[2]!][0]]
     if (first !== second) torn += 1
@@ -144,10 +144,10 @@ t.test('names are durable after the sync of their folder only', t => {
     bench.disk.crash()
     const names = bench.do<string[]>(done => bench.view.list('/', done)) as string[]
     t.ok(names.includes('a') !== names.includes('b'), 'a rename happens or not')
-    t.same(bench.read(names.includes('a') ? '/a' : '/b'), filled(1, 7))
+    t.strictSame(bench.read(names.includes('a') ? '/a' : '/b'), filled(1, 7))
     outcomes.add(names.toSorted().join(''))
   }
-  t.same([...outcomes].toSorted(), ['a', 'ac', 'b', 'bc'])
+  t.strictSame([...outcomes].toSorted(), ['a', 'ac', 'b', 'bc'])
   t.end()
 })
 
@@ -208,7 +208,7 @@ t.test('a flipped bit is in what was durable, is felt, and goes when it is writt
   t.equal(bits().length, 1)
   t.ok(bench.faults.count('bit-flipped') > 0)
   bench.write(file, 0, filled(600, 0))
-  t.same(bits(), [])
+  t.strictSame(bits(), [])
   t.end()
 })
 

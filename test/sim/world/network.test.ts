@@ -21,11 +21,11 @@ t.test('a calm network carries everything in order, and a copy', t => {
   bytes[0] = 2
   network.send('a', 'b', bytes)
   schedule.runUntil(10_000)
-  t.same(arrived, [
+  t.strictSame(arrived, [
     ['b', 'a', 1, 1000],
     ['b', 'a', 2, 1000],
   ])
-  t.same(faults.table(), {})
+  t.strictSame(faults.table(), {})
   t.end()
 })
 
@@ -45,7 +45,7 @@ t.test('loss, repetition, order and room are counted, and enabled faults that ne
   t.ok(count('path-full') > 0)
   const carried = 1000 - count('message-lost') + count('message-duplicated') - count('path-full')
   t.equal(arrived.length, carried)
-  t.same(faults.silent(), ['disk-full'])
+  t.strictSame(faults.silent(), ['disk-full'])
   t.end()
 })
 
@@ -62,13 +62,13 @@ t.test('a cut path carries nothing, the other way does; a filter sees everything
     schedule.runUntil(schedule.nowUs + 10_000)
     return arrived.splice(0).map(([to, from]) => `${from}${to}`)
   }
-  t.same(round(), ['ba'])
-  t.same(seen, ['ab', 'ba', 'ac'])
+  t.strictSame(round(), ['ba'])
+  t.strictSame(seen, ['ab', 'ba', 'ac'])
   network.setFilter(undefined)
   network.heal()
-  t.same(round(), ['ab', 'ba', 'ac'])
+  t.strictSame(round(), ['ab', 'ba', 'ac'])
   network.detach('c')
-  t.same(round(), ['ab', 'ba'])
+  t.strictSame(round(), ['ab', 'ba'])
   t.end()
 })
 
@@ -89,7 +89,7 @@ for (const mode of ['isolate', 'split', 'one-way'] as const) {
     t.ok(held > 20 && held < 80, `${held} of 100 rounds were divided`)
     if (mode === 'one-way') t.ok(asymmetric > 20)
     else t.ok(asymmetric < 10, 'only at the edges of a partition')
-    t.same(faults.silent(), [])
+    t.strictSame(faults.silent(), [])
     t.end()
   })
 }

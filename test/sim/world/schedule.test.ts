@@ -9,7 +9,7 @@ t.test('the heap gives out by time, then by sequence', t => {
   const items = Array.from({ length: 2000 }, (_, sequence) => ({ time: random.below(50), sequence }))
   for (const item of random.shuffle(items)) heap.push(item)
   const sorted = items.toSorted((a, b) => a.time - b.time || a.sequence - b.sequence)
-  t.same(
+  t.strictSame(
     items.map(() => heap.pop()),
     sorted,
   )
@@ -23,10 +23,10 @@ t.test('a stream repeats by its name and seed, and owes nothing to the others', 
   const one = new Random(1)
   const before = draw(one.stream('disk'))
   draw(one)
-  t.same(draw(one.stream('disk')), before)
-  t.notSame(draw(one.stream('network')), before)
-  t.notSame(draw(new Random(2).stream('disk')), before)
-  t.notSame(draw(new Random(2 ** 40 + 1).stream('disk')), before, 'the upper bits of a seed count')
+  t.strictSame(draw(one.stream('disk')), before)
+  t.strictNotSame(draw(one.stream('network')), before)
+  t.strictNotSame(draw(new Random(2).stream('disk')), before)
+  t.strictNotSame(draw(new Random(2 ** 40 + 1).stream('disk')), before, 'the upper bits of a seed count')
   for (const seed of [-1, 0.5, Number.NaN, 2 ** 53]) t.throws(() => new Random(seed), RangeError)
   t.throws(() => one.pick([]), RangeError)
   t.end()
@@ -59,10 +59,10 @@ t.test('events happen in order; those of the paused wait, those of the ended nev
   plan(15, b, 'called off').cancelled = true
   a.paused = true
   schedule.runUntil(100)
-  t.same(happened, ['world', 'b1'])
+  t.strictSame(happened, ['world', 'b1'])
   schedule.resume(a)
   schedule.runUntil(100)
-  t.same(happened, ['world', 'b1', 'a1', 'a2'])
+  t.strictSame(happened, ['world', 'b1', 'a1', 'a2'])
   plan(1, b, 'b2')
   schedule.end(b)
   schedule.runUntil(200)

@@ -36,7 +36,7 @@ t.test('the pages of the peer port', async t => {
       cluster: answered['x-etcd-cluster-id'],
     }
   }
-  t.same(await get('/members'), {
+  t.strictSame(await get('/members'), {
     status: 200,
     body:
       '[{"id":9070289934633186038,"peerURLs":["http://a:1"],"name":"n1","clientURLs":["http://a:2"]},' +
@@ -74,8 +74,8 @@ t.test('what is fetched at the start', async t => {
   const member = await serve(t)
   member.members = MEMBERS
   const dead = 'http://127.0.0.1:1'
-  t.same(await fetchMembers([dead, member.url], 2000), { clusterId: 'c1', members: MEMBERS })
-  t.same(await fetchVersion([dead, member.url], 2000), { server: '3.4.23', cluster: '3.4.0' })
+  t.strictSame(await fetchMembers([dead, member.url], 2000), { clusterId: 'c1', members: MEMBERS })
+  t.strictSame(await fetchVersion([dead, member.url], 2000), { server: '3.4.23', cluster: '3.4.0' })
   member.hasStarted = false
   await t.rejects(fetchMembers([dead, member.url], 2000), {
     name: 'UserError',
@@ -105,11 +105,11 @@ t.test('members with certificates', async t => {
   await until('connected', () => a.transport.activeCount + b.transport.activeCount === 2)
   for (let index = 0; index < 200; index++) a.send('b', index, index * 50)
   await until('arrived', () => b.messages.length === 200)
-  t.same(
+  t.strictSame(
     b.messages.map(({ index, entries }) => [index, entries[0]!.data.length]),
     Array.from({ length: 200 }, (_, index) => [index, index * 50]),
   )
-  t.same((await fetchMembers([b.url], 2000, made.get('etcd'))).members, MEMBERS)
+  t.strictSame((await fetchMembers([b.url], 2000, made.get('etcd'))).members, MEMBERS)
   await t.rejects(fetchMembers([b.url], 2000, made.get('guest')), { message: /it answers 403/ })
   await t.rejects(fetchMembers([b.url], 2000, made.get('unsigned')), { name: 'UserError' })
 

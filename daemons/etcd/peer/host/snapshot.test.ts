@@ -77,13 +77,13 @@ t.test('fifty megabytes, while messages go on', async t => {
     await until('the message', () => b.messages.length === during)
   }
   t.equal(delivered, true)
-  t.same(offered?.snapshot?.meta, META)
+  t.strictSame(offered?.snapshot?.meta, META)
   t.equal(offered?.term, 2)
-  t.same(sink.ends, ['done'])
+  t.strictSame(sink.ends, ['done'])
   t.equal(sink.bytes, 50_000_000)
   t.equal(sink.hash.digest('hex'), hashOf(chunksOf(20, 2_500_000)))
   t.ok(during > 10, `${during} messages arrived meanwhile`)
-  t.same(a.unreachables, [])
+  t.strictSame(a.unreachables, [])
 })
 
 t.test('an empty one, and one that the receiver does not accept', async t => {
@@ -101,8 +101,8 @@ t.test('an empty one, and one that the receiver does not accept', async t => {
     t.equal(answers.length, count - 1, 'not within the call')
     await until('answered', () => answers.length === count)
   }
-  t.same(answers, [true, false])
-  t.same(
+  t.strictSame(answers, [true, false])
+  t.strictSame(
     sinks.map(({ ends, bytes }) => [ends, bytes]),
     [
       [['done'], 0],
@@ -122,7 +122,7 @@ t.test('one that is not wanted, and nobody to send one to', async t => {
   message.to = 'dd'
   a.transport.sendSnapshot(message, chunksOf(1, 1), told => answers.push(told))
   await until('answered', () => answers.length === 2)
-  t.same(answers, [false, false])
+  t.strictSame(answers, [false, false])
 })
 
 t.test('half of one is none', async t => {
@@ -135,14 +135,14 @@ t.test('half of one is none', async t => {
   way.cut()
   await until('both know', () => delivered !== undefined && sink.ends.length > 0)
   t.equal(delivered, false)
-  t.same(sink.ends, ['failed'])
+  t.strictSame(sink.ends, ['failed'])
   // The way is free for another one.
   const next = new TestSink()
   b.onOffer = () => next
   delivered = undefined
   a.transport.sendSnapshot(snapshotMessage(), chunksOf(2, 10), told => (delivered = told))
   await until('delivered', () => delivered === true)
-  t.same([next.ends, next.bytes], [['done'], 20])
+  t.strictSame([next.ends, next.bytes], [['done'], 20])
 })
 
 t.test('a damaged one is none', async t => {
@@ -157,7 +157,7 @@ t.test('a damaged one is none', async t => {
   a.transport.sendSnapshot(snapshotMessage(), chunksOf(3, 100_000), told => (delivered = told))
   await until('both know', () => delivered !== undefined && sink.ends.length > 0)
   t.equal(delivered, false)
-  t.same(sink.ends, ['failed'])
+  t.strictSame(sink.ends, ['failed'])
   t.match(b.log.join('\n'), /snapshot of member a has not arrived: a frame was damaged/)
 })
 
@@ -169,8 +169,8 @@ t.test('leaving while one is on its way', async t => {
   a.transport.sendSnapshot(snapshotMessage(), chunksOf(1000, 100_000), told => answers.push(told))
   await until('some of it', () => sink.bytes > 0)
   a.transport.setPeers(new Map())
-  t.same(answers, [])
+  t.strictSame(answers, [])
   await until('both know', () => answers.length > 0 && sink.ends.length > 0)
-  t.same(answers, [false])
-  t.same(sink.ends, ['failed'])
+  t.strictSame(answers, [false])
+  t.strictSame(sink.ends, ['failed'])
 })

@@ -74,14 +74,14 @@ t.test('three members tell each other much, and all of it arrives in order', asy
     for (const from of members) {
       const indexes = to.messages.filter(message => message.from === from.id).map(({ index }) => index)
       if (from !== to)
-        t.same(
+        t.strictSame(
           indexes,
           Array.from({ length: 1000 }, (_, at) => at),
           `${from.id} → ${to.id}`,
         )
     }
     t.ok(to.messages.every(({ entries, index }) => entries[0]!.data.every(byte => byte === index % 256)))
-    t.same(to.unreachables, [])
+    t.strictSame(to.unreachables, [])
   }
   const [statistics] = members[0]!.transport.statistics()
   t.match(statistics, { id: 'b', isActive: true, successes: 1000, failures: 0 })
@@ -121,7 +121,7 @@ t.test('a connection that is killed is told of once and comes again', async t =>
     await until('told', () => a.unreachables.length === round)
   }
   await until('connected again', () => a.transport.activeCount === 1)
-  t.same(a.unreachables, ['b', 'b', 'b'])
+  t.strictSame(a.unreachables, ['b', 'b', 'b'])
   way.close()
   await until('lost', () => a.transport.activeCount === 0)
   await until('tried in vain', () => a.log.some(line => line.startsWith('cannot reach')))
@@ -141,9 +141,9 @@ t.test('a peer that does not read: a bound, drops, one word about it, and then i
   const { failures, successes } = a.transport.statistics()[0]!
   t.ok(successes >= 32 && successes <= 34, `${successes} megabytes wait`)
   t.equal(failures, 100 - successes)
-  t.same(a.unreachables, [], 'not within the call')
+  t.strictSame(a.unreachables, [], 'not within the call')
   await until('told', () => a.unreachables.length > 0)
-  t.same(a.unreachables, ['b'])
+  t.strictSame(a.unreachables, ['b'])
   sockets[0]!.resume()
   t.match(a.log.join('\n'), /messages to member b at .* are dropped: it does not take them as fast/)
   const before = a.transport.statistics()[0]!.successes
@@ -182,7 +182,7 @@ t.test('a member that was paused itself gives up no peer', async t => {
   await until('arrived', () => b.messages.length === index)
   a.send('b', ++index)
   await until('arrived', () => b.messages.length === index)
-  t.same([a.unreachables, b.unreachables], [[], []])
+  t.strictSame([a.unreachables, b.unreachables], [[], []])
 })
 
 t.test('another cluster, another member, one that was removed', async t => {
@@ -224,7 +224,7 @@ t.test('a member is looked for at all its URLs, and found where it has moved', a
   t.teardown(() => way.close())
   a.transport.setPeers(new Map([['b', [way.url, b.url]]]))
   t.equal(a.transport.activeCount, 1)
-  t.same(a.unreachables, [], 'where it is connected is still right')
+  t.strictSame(a.unreachables, [], 'where it is connected is still right')
   a.transport.setPeers(new Map([['b', [way.url]]]))
   await until('lost', () => a.unreachables.length === 1)
   await until('found again', () => a.transport.activeCount === 1)
@@ -259,7 +259,7 @@ t.test('who calls is answered, also where nobody knows of it', async t => {
   say('propose', 3)
   say('appendAnswer', 4)
   await until('also where it was believed to be elsewhere', () => a.messages.length > 1)
-  t.same(
+  t.strictSame(
     a.messages.map(({ type, from, context }) => [type, from, context]),
     [
       ['heartbeatAnswer', 'b', 2],
@@ -292,10 +292,10 @@ t.test('who is no peer any more hears the last word and nothing else', async t =
   a.transport.setPeers(new Map([['a', [a.url]]]))
   a.send('b', 2)
   await until('the last word', () => b.messages.length === 1)
-  t.same(a.transport.statistics(), [])
+  t.strictSame(a.transport.statistics(), [])
   await until('b has lost the way to a', () => b.unreachables.length > 0)
   await until('and finds it again, as a was told of no removal', () => b.transport.activeCount === 1)
-  t.same(a.unreachables, [])
+  t.strictSame(a.unreachables, [])
   t.equal(b.messages.length, 1)
 })
 
@@ -314,12 +314,12 @@ t.test('damaged bytes end their connection and nothing else', async t => {
   a.send('b', 1, 200)
   await until('lost', () => a.unreachables.includes('b'))
   t.match(b.log.join('\n'), /stream of member a cannot be read on: a frame was damaged/)
-  t.same(b.messages, [])
+  t.strictSame(b.messages, [])
   await until('connected again', () => a.transport.activeCount === 1)
   a.send('b', 2, 200)
   c.send('b', 3)
   await until('arrived', () => b.messages.length === 2)
-  t.same(c.unreachables, [])
+  t.strictSame(c.unreachables, [])
 })
 
 t.test('a message that is not for us, or of somebody else, ends the connection', async t => {
@@ -330,7 +330,7 @@ t.test('a message that is not for us, or of somebody else, ends the connection',
   a.send('b', 1)
   await until('lost', () => a.unreachables.length === 1)
   t.match(b.log.join('\n'), /a message from dd to b/)
-  t.same(b.messages, [])
+  t.strictSame(b.messages, [])
 })
 
 t.test('after closing nothing is told', async t => {
@@ -342,7 +342,7 @@ t.test('after closing nothing is told', async t => {
   a.transport.setPeers(new Map([['b', [b.url]]]))
   await until('b is alone', () => b.unreachables.length > 0)
   await until('b is refused', () => b.log.some(line => /503/.test(line)))
-  t.same([a.messages, a.unreachables, a.transport.statistics()], [[], [], []])
+  t.strictSame([a.messages, a.unreachables, a.transport.statistics()], [[], [], []])
 })
 
 t.test('the difference of clocks', async t => {

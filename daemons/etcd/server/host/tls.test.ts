@@ -32,13 +32,13 @@ t.test('a certificate of its own, made once', async t => {
   const urls = ['https://127.0.0.1:2379', 'https://[::1]:2379', 'https://localhost:2379', 'https://:2380']
   const settings = { ...NONE, autoTls: true }
   const paths = await findCertificate(settings, urls, folder)
-  t.same(paths, { cert: join(folder, 'cert.pem'), key: join(folder, 'key.pem') })
+  t.strictSame(paths, { cert: join(folder, 'cert.pem'), key: join(folder, 'key.pem') })
   const text = await readFile(paths!.cert)
   const certificate = new X509Certificate(text)
   t.ok(certificate.checkIP('127.0.0.1') && certificate.checkIP('::1') && certificate.checkHost('localhost'))
   readMaterial(paths!, settings)
-  t.same(await findCertificate(settings, urls, folder), paths)
-  t.same(await readFile(paths!.cert), text, 'a second start shows the same')
+  t.strictSame(await findCertificate(settings, urls, folder), paths)
+  t.strictSame(await readFile(paths!.cert), text, 'a second start shows the same')
   const { privateKey: key, publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' })
   const now = Date.now()
   const ending = makeCertificate(
@@ -106,7 +106,7 @@ t.test('what files hold, and what they do not', async t => {
   const [wrong, junk] = [await file('wrong', other.key), await file('junk', 'junk')]
   const [ca, crl] = [await file('ca', one.ca), await file('crl', testRevocationList([other]))]
   const material = readMaterial({ cert, key }, { ...NONE, trustedCaFile: ca, crlFile: crl })
-  t.same(Object.keys(material), ['cert', 'key', 'ca', 'crl'])
+  t.strictSame(Object.keys(material), ['cert', 'key', 'ca', 'crl'])
   const none = join(folder, 'none')
   const cases: [paths: { cert: string; key: string }, settings: Partial<TlsSettings>, line: RegExp][] = [
     [{ cert, key: none }, {}, /^open .*\/none: no such file or directory$/],

@@ -48,7 +48,7 @@ t.test('states of a listing, of all units and of one', t => {
     ['a.service', 'm2', '2'],
   ]
   for (const node of [all, ofA])
-    t.same(
+    t.strictSame(
       listedStates(node).map(({ name, machineId, node: { value } }) => [name, machineId, value]),
       expected,
     )

@@ -77,8 +77,8 @@ t.test(
       })
     }
     t.equal(await registry.putUnits(units), index)
-    t.same(bulks, [40, 40], 'one text alone is no bulk')
-    t.same([...tries.keys()].slice(1), ['/f/job/u@5.service/object', '/f/job/u@5.service/target-state'])
+    t.strictSame(bulks, [40, 40], 'one text alone is no bulk')
+    t.strictSame([...tries.keys()].slice(1), ['/f/job/u@5.service/object', '/f/job/u@5.service/target-state'])
 
     registry.store.setAll = async () => undefined
     await registry.putUnits(units)
@@ -98,5 +98,5 @@ t.test('a store that is not there is not asked again', async t => {
   const gone = new ClusterError([new EndpointError('connection refused', true)])
   const { registry, tries } = open(() => gone)
   await t.rejects(registry.putUnits(units), gone)
-  t.same([...tries.values()], [1])
+  t.strictSame([...tries.values()], [1])
 })

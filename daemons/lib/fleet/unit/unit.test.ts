@@ -65,7 +65,7 @@ t.test('a value that goes on in the next line, as people and their editors write
   t.equal(options.length, 3)
   t.equal(optionsProblem(options), undefined)
   t.equal(serializeUnit(options), '[Service]\nExecStart=docker run \\\n-e A=b \\\n-e C=d\n')
-  t.same(
+  t.strictSame(
     parseUnit(serializeUnit(options)).map(({ name }) => name),
     ['ExecStart'],
   )
@@ -181,20 +181,23 @@ t.test('what a unit asks for', t => {
     readRequirements(name, fleet(lines))
   t.equal(read('MachineID=a\nX-ConditionMachineID=b').machineId, 'a')
   t.equal(read('X-ConditionMachineBootID=b').machineId, 'b')
-  t.same(read('MachineOf=%p@%i.socket\nX-ConditionMachineOf=x.service').peers, ['foo@1.socket', 'x.service'])
-  t.same(read('MachineOf="%n" "%N.x"').peers, ['foo@1.service', 'foo@1.x'])
-  t.same(
+  t.strictSame(read('MachineOf=%p@%i.socket\nX-ConditionMachineOf=x.service').peers, [
+    'foo@1.socket',
+    'x.service',
+  ])
+  t.strictSame(read('MachineOf="%n" "%N.x"').peers, ['foo@1.service', 'foo@1.x'])
+  t.strictSame(
     [...read('MachineMetadata="a=1" "a=2" "b=3"\nMachineMetadata=bad').metadata],
     [
       ['a', new Set(['1', '2'])],
       ['b', new Set(['3'])],
     ],
   )
-  t.same(
+  t.strictSame(
     read('Conflicts=a* b\nX-Conflicts=c').conflicts.map(({ text }) => text),
     ['a*', 'b', 'c'],
   )
-  t.same(
+  t.strictSame(
     read('Replaces=a b').replaces.map(({ text }) => text),
     ['a b'],
   )
@@ -208,7 +211,7 @@ t.test('what a unit asks for', t => {
   ] as const)
     t.equal(read(`Global=${value}`).isGlobal, isGlobal, value)
   t.equal(read('Global=true\nGlobal=false').isGlobal, false)
-  t.same(read('MemoryReservation=1.5G\nCPUReservation=50%').reserves, {
+  t.strictSame(read('MemoryReservation=1.5G\nCPUReservation=50%').reserves, {
     memoryBytes: 1_610_612_736,
     cpuMillis: 500,
   })
@@ -265,23 +268,26 @@ t.test('what is refused', t => {
     optionsProblem([{ section: 'A]', name: 'b', value: 'c' }])?.startsWith('line 1: found garbage'),
     true,
   )
-  t.same(optionsWarnings(fleet('global=true\nFoo=1\nGlobal=false')), [
+  t.strictSame(optionsWarnings(fleet('global=true\nFoo=1\nGlobal=false')), [
     'unrecognized requirement in [X-Fleet] section: "global"; did you mean Global?',
     'unrecognized requirement in [X-Fleet] section: "Foo"',
   ])
-  t.same(optionsWarnings(parseUnit('[Service]\nExecStart=/bin/sleep\u00a01')), [
+  t.strictSame(optionsWarnings(parseUnit('[Service]\nExecStart=/bin/sleep\u00a01')), [
     'ExecStart has a no-break space, which parts no words: put a plain one',
   ])
-  t.same(optionsWarnings(parseUnit('[X-fleet]\nGlobal=true\n[X-Fleet]\nConflicts=db *@%i.service #7\n')), [
-    'nobody reads section [X-fleet]; did you mean [X-Fleet]?',
-    'Conflicts "db" is the name of no unit; did you mean db.service?',
-    'Conflicts "#7" is the name of no unit',
-  ])
+  t.strictSame(
+    optionsWarnings(parseUnit('[X-fleet]\nGlobal=true\n[X-Fleet]\nConflicts=db *@%i.service #7\n')),
+    [
+      'nobody reads section [X-fleet]; did you mean [X-Fleet]?',
+      'Conflicts "db" is the name of no unit; did you mean db.service?',
+      'Conflicts "#7" is the name of no unit',
+    ],
+  )
   t.end()
 })
 
 t.test('amounts', t => {
-  t.same(['512', '1K', '1.5m', '2GiB', '1TB', '', 'x', '-1'].map(parseMemory), [
+  t.strictSame(['512', '1K', '1.5m', '2GiB', '1TB', '', 'x', '-1'].map(parseMemory), [
     512,
     1024,
     1_572_864,
@@ -291,7 +297,7 @@ t.test('amounts', t => {
     undefined,
     undefined,
   ])
-  t.same(['1', '0.25', '100m', '50%', '1x'].map(parseCpu), [1000, 250, 100, 500, undefined])
+  t.strictSame(['1', '0.25', '100m', '50%', '1x'].map(parseCpu), [1000, 250, 100, 500, undefined])
   t.equal(formatMemory(1_610_612_736), '1.5 GiB')
   t.end()
 })

@@ -49,7 +49,7 @@ t.test('idle connections go for new ones, busy ones stay', async t => {
   await once(silent, 'connect')
   const watch = await use(port, ASK.replace('/', '/wait'))
   const used = await use(port)
-  t.same(errors, [])
+  t.strictSame(errors, [])
   const next = await use(port)
   await ended(silent)
   t.match(errors, [/^3 connections are open, .*ulimit -n/])

@@ -52,7 +52,7 @@ t.test('strangers learn why they are turned away, and nothing else', async t => 
   for (const maxVersion of ['TLSv1.2', 'TLSv1.3'] as const) {
     const good = await speak(port, { maxVersion, cert: alice.cert, key: alice.key })
     t.match(good.text, /^HTTP\/1\.1 200 OK\r\n/)
-    t.same(asked.splice(0), ['alice'])
+    t.strictSame(asked.splice(0), ['alice'])
     const unsigned = testCertificate('mallory', { isUnsigned: true })
     const cases: [shown: ConnectionOptions, why: string][] = [
       [{}, "tls: client didn't provide a certificate"],
@@ -76,7 +76,7 @@ t.test('strangers learn why they are turned away, and nothing else', async t => 
         )
     }
   }
-  t.same(asked, [], 'no request of theirs was read')
+  t.strictSame(asked, [], 'no request of theirs was read')
   const agent = new ClientAgent({ tls: { ca } })
   t.teardown(() => agent.close())
   await t.rejects(request({ url: `https://127.0.0.1:${port}/`, agent }), {
@@ -91,7 +91,7 @@ t.test('who hangs up within the handshake is not held', async t => {
   await once(look, 'connect')
   look.end()
   await once(look.resume(), 'close')
-  t.same(errors, [], 'a look whether the port is open is no failure')
+  t.strictSame(errors, [], 'a look whether the port is open is no failure')
   const refusing: TLSSocket = connectTls({ port, host: '127.0.0.1', cert, key })
   await once(refusing, 'error')
   while (server.connectionCount > 0) await new Promise(setImmediate)

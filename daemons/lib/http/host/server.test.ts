@@ -80,7 +80,7 @@ t.test('clients of others: fetch, node:http, and ours', async t => {
   t.teardown(() => agent.close())
   for (const method of ['GET', 'PUT', 'DELETE', 'PATCH', 'PURGE']) {
     const { status, body } = await request({ url, method, body: 'x', agent })
-    t.same([status, body.toString()], [200, `${method} /v2/keys/a?b=c x`])
+    t.strictSame([status, body.toString()], [200, `${method} /v2/keys/a?b=c x`])
   }
   const pool = new Agent({ keepAlive: true, maxSockets: 1 })
   t.teardown(() => pool.destroy())
@@ -116,7 +116,7 @@ t.test('answers leave in the order of requests', async t => {
   socket.write(one('/1') + one('/2') + one('/now') + one('/3') + one('/now', 'Connection: close\r\n'))
   const text = await readToEnd(socket)
   const bodies = text.split(/HTTP\/1\.1 200 OK\r\n[\s\S]*?\r\n\r\n/).slice(1)
-  t.same(bodies, ['first Ã©', '6\r\nsecond\r\n0\r\n\r\n', 'now', 'third', 'now'])
+  t.strictSame(bodies, ['first Ã©', '6\r\nsecond\r\n0\r\n\r\n', 'now', 'third', 'now'])
 })
 
 t.test('a connection is not read beyond its bound of waiting requests', async t => {
@@ -204,11 +204,11 @@ t.test('a watch: headers at once, lines as they come, an end', async t => {
   t.equal(answer.headers['transfer-encoding'], 'chunked')
   const lines = answer.lines[Symbol.asyncIterator]()
   watch!.write('{"a":"é"}\n{"b"')
-  t.same(await lines.next(), { done: false, value: '{"a":"é"}' })
+  t.strictSame(await lines.next(), { done: false, value: '{"a":"é"}' })
   watch!.write(':1}\n')
-  t.same(await lines.next(), { done: false, value: '{"b":1}' })
+  t.strictSame(await lines.next(), { done: false, value: '{"b":1}' })
   watch!.finish()
-  t.same(await lines.next(), { done: true, value: undefined })
+  t.strictSame(await lines.next(), { done: true, value: undefined })
 })
 
 t.test('a client that goes away is told of once', async t => {

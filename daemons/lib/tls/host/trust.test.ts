@@ -22,9 +22,9 @@ t.test('files and folders are found where OpenSSL finds them', t => {
   symlinkSync('../bundle.pem', `${folder}/b/bundle.pem`)
   symlinkSync('../gone.pem', `${folder}/b/gone.pem`)
   const bundle = { SSL_CERT_FILE: `${folder}/bundle.pem` }
-  t.same(certificatesOf({ ...bundle, SSL_CERT_DIR: `${folder}/none` }), [one.trim(), two.trim()])
+  t.strictSame(certificatesOf({ ...bundle, SSL_CERT_DIR: `${folder}/none` }), [one.trim(), two.trim()])
   const folders = { SSL_CERT_FILE: `${folder}/none`, SSL_CERT_DIR: `${folder}/a:${folder}/b` }
-  t.same(
+  t.strictSame(
     certificatesOf(folders),
     [one, one, two].map(pem => pem.trim()),
   )
