@@ -8,6 +8,8 @@ import { ClientAgent, type ClientTls, request } from '#lib/http/host/client.ts'
 const ROOT = resolve(import.meta.dirname, '../../..')
 /** Polling returns as soon as it succeeds, so this is only a limit. A busy host can be slow to start a process. */
 const TIMEOUT_MS = 90_000
+/** The limit for a program's first line. Loading its modules can take minutes at a low priority on a busy host. */
+const START_TIMEOUT_MS = 300_000
 const ASK_TIMEOUT_MS = 15_000
 const POLL_MS = 20
 
@@ -27,8 +29,12 @@ export async function ownFolder(t: Test): Promise<string> {
 }
 
 /** `until` polls until `look` returns a value. On timeout it throws with the last error. */
-export async function until<T>(what: string, look: () => Promise<T | undefined> | T | undefined): Promise<T> {
-  const deadline = performance.now() + TIMEOUT_MS
+export async function until<T>(
+  what: string,
+  look: () => Promise<T | undefined> | T | undefined,
+  timeoutMs = TIMEOUT_MS,
+): Promise<T> {
+  const deadline = performance.now() + timeoutMs
   let problem = ''
   while (performance.now() < deadline) {
     try {
@@ -39,7 +45,7 @@ export async function until<T>(what: string, look: () => Promise<T | undefined> 
     }
     await new Promise(done => setTimeout(done, POLL_MS))
   }
-  throw new Error(`in vain: ${what}; ${problem}`)
+  throw new Error(`waited ${timeoutMs / 1000} s for ${what}; ${problem}`)
 }
 
 /** `Program` represents one run of one of our programs. */
@@ -82,6 +88,8 @@ export class Program {
   /** `says` resolves once the log contains `text`, and rejects if the program exits without logging it. */
   async says(text: string | RegExp): Promise<void> {
     const has = () => (typeof text === 'string' ? this.log.includes(text) : text.test(this.log))
+    const hasStarted = () => this.log !== '' || this.out !== '' || this.status !== undefined
+    await until('the first line of the program', hasStarted, START_TIMEOUT_MS)
     const hasOrEnded = () => has() || this.status !== undefined || undefined
     await until(`${text} in the log`, hasOrEnded).catch((error: Error) => {
       throw new Error(`${error.message}\n${this.log}`)
