@@ -1,13 +1,55 @@
 // Members whose calls to the disk block in the kernel.
 
 import t from 'tap'
-import { until } from './lib/program.ts'
+import { type LineResponse, openLines } from '#lib/http/host/client.ts'
+import { ownFolder, Place, until } from './lib/program.ts'
 import { leaderOf, Unlucky } from './lib/unlucky.ts'
 
 const ONE = [undefined]
 const THREE = [undefined, undefined, undefined]
 
 t.setTimeout(0)
+
+/** A proxy picks members at random, so it takes many watches to have some at each. */
+const PROXIED = 30
+
+const watch = (at: Place, query: string): Promise<LineResponse> =>
+  openLines({ url: `${at.clientUrl}/v2/keys/${query}` })
+const bodyOf = async ({ lines }: LineResponse): Promise<string> => (await Array.fromAsync(lines)).join('')
+
+t.test('a member whose disk hangs ends its watches and refuses new ones, and a proxy moves them', async t => {
+  const members = await Unlucky.found(t, THREE)
+  const leader = await leaderOf(members)
+  const hanging = members.find(member => member !== leader)!
+  const front = new Place('front', await ownFolder(t))
+  const initial = members.map(({ entry }) => entry).join()
+  await front.start(t, ['--proxy', 'on', '--initial-cluster', initial]).says('httpproxy: endpoints found')
+  const proxied = (key: string) =>
+    Promise.all(Array.from({ length: PROXIED }, () => watch(front, `${key}?wait=true`)))
+  const missing = async (watches: LineResponse[], key: string) =>
+    (await Promise.all(watches.map(bodyOf))).filter(body => !body.includes(`"key":"/${key}"`))
+  const direct = [await watch(hanging, 'a?wait=true'), await watch(hanging, 'a?wait=true&stream=true')]
+  const early = await proxied('a')
+  const release = hanging.hang()
+  t.equal(await leader.set('/a', '1'), 201)
+  let bodies: string[] | undefined
+  void Promise.all(direct.map(bodyOf)).then(all => (bodies = all))
+  t.strictSame(await until('the end of the watches', () => bodies), ['', ''])
+  t.match(await hanging.ask('GET', '/v2/keys/a?wait=true'), {
+    status: 500,
+    body: '"errorCode":300,"message":"Raft Internal Error","cause":"etcdserver: the disk of this member does not answer"',
+  })
+  t.match((await hanging.ask('GET', '/metrics')).body, /^etcd_debugging_store_watchers 0$/m)
+  const late = await proxied('b')
+  t.equal(await leader.set('/b', '1'), 201)
+  t.strictSame(await missing(early, 'a'), [], 'watches that were open get the event from another member')
+  t.strictSame(await missing(late, 'b'), [], 'new ones go to another member')
+  release()
+  await hanging.healthIs(true)
+  const again = await watch(hanging, 'c?wait=true')
+  t.equal(await leader.set('/c', '1'), 201)
+  t.match(await bodyOf(again), '"key":"/c"')
+})
 
 t.test('a leader whose fdatasync blocks hands over, writes go on, and its /health is false', async t => {
   const members = await Unlucky.found(t, THREE)

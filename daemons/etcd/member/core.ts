@@ -106,6 +106,10 @@ export class MemberCore {
     return this.#leader === '' ? 0 : Math.round(wallMs - nowMs + this.#electedMs)
   }
 
+  get isDiskDown(): boolean {
+    return this.stalls.savingMs >= this.proposer.timeoutMs
+  }
+
   // Inputs.
 
   /** `start` runs once the disk has been read. */
@@ -127,7 +131,7 @@ export class MemberCore {
     const answer = this.effects.answering(done)
     if (this.moment.isFull) this.#refuse('noSpace', answer)
     else if (this.isStopping) this.#refuse('stopped', answer)
-    else if (this.stalls.savingMs >= this.proposer.timeoutMs) this.#refuse('diskHangs', answer)
+    else if (this.isDiskDown) this.#refuse('diskHangs', answer)
     else this.proposer.propose(operation, answer)
   }
 

@@ -152,6 +152,10 @@ export class RunningMember implements Member {
     return this.#disk?.waitMs ?? 0
   }
 
+  get isDiskDown(): boolean {
+    return this.#core.isDiskDown
+  }
+
   get storeTimeMs(): number {
     return this.#core.clock.wallMs(this.#env.now())
   }

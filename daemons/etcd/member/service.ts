@@ -36,6 +36,8 @@ export interface MemberService {
   readonly counters: Counters
   /** `diskWaitMs` says how long the oldest call to the disk has waited, or 0. */
   readonly diskWaitMs?: number
+  /** The log has waited for the disk for the time limit of a request, so nothing newer has been applied. */
+  readonly isDiskDown?: boolean
   /** `storeTimeMs` is the time by which keys expire, in milliseconds since 1970. Without it, the wall clock is. */
   readonly storeTimeMs?: number
   /** `wallAheadMs` says how far the wall clock is ahead of the store's time. */

@@ -1,6 +1,6 @@
 import type { Response } from '#lib/http/response.ts'
-import type { MemberService } from '../../member/service.ts'
-import { StoreError } from '../../store/errors.ts'
+import { FAILURE_TEXTS, type MemberService } from '../../member/service.ts'
+import { RAFT_INTERNAL, StoreError } from '../../store/errors.ts'
 import type { Event } from '../../store/event.ts'
 import { pieceOfEvent } from '../../store/render.ts'
 import type { WatchRequest } from '../../store/request.ts'
@@ -8,6 +8,9 @@ import type { Watcher, WatchSink } from '../../store/watcher.ts'
 import type { Watchers } from '../../store/watchers.ts'
 import { type ApiContext, clusterHeader, JSON_TYPE, storeTime } from '../context.ts'
 import { raftHeaders } from '../keys.ts'
+
+/** How often `Watches` checks whether the member has fallen behind. */
+const CHECK_MS = 500
 
 /**
  * `Watches` keeps a watcher in the store and an open response for each client that watches (docs/protocols/etcd.md,
@@ -19,12 +22,19 @@ export class Watches {
   readonly #render: Render
   readonly #head: string
   readonly #open = new Set<Watch>()
+  readonly #timer: NodeJS.Timeout
 
   constructor(context: ApiContext) {
     const { service } = context
     this.#service = service
     this.#render = event => pieceOfEvent(event, storeTime(context), service.wallAheadMs)
     this.#head = JSON_TYPE + clusterHeader(service)
+    this.#timer = setInterval(() => this.#isBehind && this.#endAll(), CHECK_MS).unref()
+  }
+
+  /** The other members go on while this one's disk hangs, so its watches would miss their events. */
+  get #isBehind(): boolean {
+    return this.#service.isDiskDown === true && this.#service.members().length > 1
   }
 
   /** `size` counts the clients that watch. */
@@ -34,6 +44,7 @@ export class Watches {
 
   /** `begin` starts a watch, or returns the error that prevents it. */
   begin(wanted: WatchRequest, response: Response, cors: string): StoreError | undefined {
+    if (this.#isBehind) return new StoreError(RAFT_INTERNAL, FAILURE_TEXTS.diskHangs, 0)
     const { store } = this.#service
     const { path, recursive, stream, waitIndex, several = false } = wanted
     const watch = new Watch(response, this.#render, this.#open, several ? store.watchers : undefined)
@@ -53,7 +64,12 @@ export class Watches {
 
   /** `close` ends all watches when the server stops. Their clients then ask another member. */
   close(): void {
-    for (const watch of [...this.#open]) watch.end()
+    clearInterval(this.#timer)
+    this.#endAll()
+  }
+
+  #endAll(): void {
+    for (const watch of [...this.#open]) watch.cancel()
   }
 }
 
@@ -106,6 +122,12 @@ class Watch implements WatchSink {
       response.write(this.#render(event))
     }
     if (watcher.closed && watcher.waiting === 0) this.end()
+  }
+
+  /** `cancel` ends a watch whose watcher is still in the store. A response that has ended never calls `onClose`. */
+  cancel(): void {
+    this.#response.onClose?.()
+    this.end()
   }
 
   end(): void {

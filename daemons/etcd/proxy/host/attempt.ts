@@ -70,6 +70,10 @@ export class Attempt {
     }
   }
 
+  get #isLast(): boolean {
+    return this.#at >= this.#turn.length || this.#mayBeDone
+  }
+
   #ask(endpoint: Endpoint): void {
     const { method } = this.#request
     const { config, pulse, failed, answered } = this.#options
@@ -114,6 +118,11 @@ export class Attempt {
       if (refusal !== undefined) {
         this.#mayBeDone = false
         fail(new Error(certificateRefused(String(refusal))))
+        return
+      }
+      // A member whose disk hangs refuses watches. The last member's refusal is passed on to the client.
+      if (answer.statusCode === 500 && isWatch(this.#request.target) && !this.#isLast) {
+        fail(new Error('it refuses watches with status 500'))
         return
       }
       endWait()
@@ -179,15 +188,20 @@ export class Attempt {
     }
     let lastByte: number | undefined
     let isLost = false
-    const endWait = this.#options.pulse.wait(endpoint, error => {
-      isLost = true
-      answer.destroy()
-      this.#options.failed(endpoint, error)
+    /** `resume` continues a watch at the next member if it has sent nothing yet, and returns whether it did. */
+    const resume = (): boolean => {
       const isSilent = lastByte === undefined && method === 'GET' && answer.statusCode === 200
       const index = String(answer.headers['x-etcd-index'])
       this.#resumed = isSilent ? resumedWatch(this.#resumed ?? target, index) : undefined
       if (this.#resumed !== undefined) this.next()
-      else if (isWatch(target) && (lastByte ?? NEWLINE) === NEWLINE) response.finish()
+      return this.#resumed !== undefined
+    }
+    const endWait = this.#options.pulse.wait(endpoint, error => {
+      isLost = true
+      answer.destroy()
+      this.#options.failed(endpoint, error)
+      if (resume()) return
+      if (isWatch(target) && (lastByte ?? NEWLINE) === NEWLINE) response.finish()
       else response.abort()
     })
     this.#destroy = () => {
@@ -203,7 +217,7 @@ export class Attempt {
     answer.on('close', endWait)
     answer.on('end', () => {
       endWait()
-      if (!isLost) response.finish()
+      if (!isLost && !this.#isCancelled && !resume()) response.finish()
     })
     // A body that breaks off must not look whole to the client.
     answer.on('error', () => {
