@@ -76,16 +76,16 @@ async function play(
   return played
 }
 
-t.test('a unit that comes about is told of', async t => {
+const outcome = ({ late, seconds }: Played) => ({ late, seconds })
+
+t.test('a unit that reaches its state is reported', async t => {
   const scene = (s: number): Scene => ({
     units: [at('u', s < 3 ? {} : { machineID: ID, currentState: 'launched' })],
     states: [],
   })
-  t.match(await play(scene, ['u']), {
-    late: [],
-    out: 'Unit u launched on aaaaaaaa.../10.0.0.1\n',
-    seconds: 3,
-  })
+  const played = await play(scene, ['u'])
+  t.strictSame(outcome(played), { late: [], seconds: 3 })
+  t.equal(played.out, 'Unit u launched on aaaaaaaa.../10.0.0.1\n')
   const short = await play(scene, ['u'], { attempts: 1 })
   t.strictSame(short.late, [{ name: 'u', why: '' }], 'one attempt is two seconds')
   t.equal(short.seconds, 2)
@@ -168,20 +168,28 @@ t.test('what systemd says is believed', async t => {
     units: [],
     states: [s < 300 ? state('u', 'activating', 'start') : state('u', 'active', 'running')],
   })
-  t.match(await play(slow, ['u'], { isSystemd: true }), { late: [], seconds: 300 }, 'slow is not wrong')
+  t.strictSame(
+    outcome(await play(slow, ['u'], { isSystemd: true })),
+    { late: [], seconds: 300 },
+    'slow is not wrong',
+  )
   const oneshot = { units: [], states: [state('u', 'inactive', 'dead')] }
-  t.match(await play(() => oneshot, ['u'], { isSystemd: true }), { late: [], seconds: 0 }, 'done is done')
+  t.strictSame(
+    outcome(await play(() => oneshot, ['u'], { isSystemd: true })),
+    { late: [], seconds: 0 },
+    'done is done',
+  )
 })
 
 t.test('an agent that does not say what it had done is believed when time has passed', async t => {
   const wait = async (states: (s: number) => UnitStateBody[], hadFailed: boolean): Promise<Played> =>
     await play(s => ({ units: [], states: states(s) }), ['u'], { isSystemd: true, hadFailed })
   const ended = await wait(() => [state('u', 'inactive', 'dead')], false)
-  t.match(ended, { late: [], seconds: 10 }, 'it has run to its end, or was not started yet')
+  t.strictSame(outcome(ended), { late: [], seconds: 10 }, 'it has run to its end, or was not started yet')
   const late = await wait(s => [state('u', s < 4 ? 'inactive' : 'active', '')], false)
-  t.match(late, { late: [], seconds: 4 })
+  t.strictSame(outcome(late), { late: [], seconds: 4 })
   const again = await wait(s => [state('u', s < 4 ? 'failed' : 'active', '')], true)
-  t.match(again, { late: [], seconds: 4 }, 'a failure from before the start')
+  t.strictSame(outcome(again), { late: [], seconds: 4 }, 'a failure from before the start')
   t.match(
     await wait(() => [state('u', 'failed', '')], false),
     { late: [{ name: 'u' }], seconds: 0 },

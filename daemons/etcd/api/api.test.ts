@@ -444,10 +444,10 @@ t.test('variables', async t => {
       lead: '8e9e05c52164694d',
       raftState: 'StateLeader',
       applied: 4,
-      progress: {},
       leadtransferee: '0',
     },
   })
+  t.strictSame(JSON.parse(body)['raft.status'].progress, {})
   t.match(await ask('POST', '/debug/vars'), { status: 405 })
 })
 

@@ -66,7 +66,7 @@ async function look(t: Test, f: LiveFleet, run: Run, driver: Driver): Promise<vo
     'UNIT\t\tHASH\tDSTATE\t\tSTATE\t\tTARGET\nhello.service\t' +
       `${(await run('list-unit-files', '--no-legend', '--fields=hash')).out.trim()}\tlaunched\tlaunched\taaaaaaaa.../10.0.0.1\n`,
   )
-  const [hash] = [(await run('list-units', '--full', '--no-legend', '--fields=hash')).out.trim()]
+  const hash = (await run('list-units', '--full', '--no-legend', '--fields=hash')).out.trim()
   t.match(hash, /^[0-9a-f]{40}$/)
   t.strictSame(JSON.parse((await run('list-units', '--json')).out), [
     {
@@ -98,7 +98,7 @@ async function look(t: Test, f: LiveFleet, run: Run, driver: Driver): Promise<vo
   t.match((await run('ssh', 'hello', 'echo', 'foo')).ran[0], /core@10\.0\.0\.1 -- echo foo$/)
   const [status, journal] = [await run('status', 'hello'), await run('journal', '--lines', '2', 'hello')]
   if (driver === 'API') {
-    t.match(status, { status: 0, out: 'hello.service on a: active\n', ran: [] })
+    t.strictSame(status, { status: 0, out: 'hello.service on a: active\n', err: '', ran: [] })
     t.equal(journal.out, 'hello.service line 1 on a\nhello.service line 2 on a\n')
   } else {
     // fleetctl asks the machine by SSH instead of a daemon, as the original did.
@@ -123,11 +123,12 @@ async function takeDown(t: Test, f: LiveFleet, run: Run): Promise<void> {
   })
   t.match(await run('stop', 'hello'), { status: 0, out: '', err: 'Successfully stopped units [].\n' })
   // The agent and the engine remove the unit concurrently, so a reader in between still sees its machine.
-  t.match(await run('unload', 'hello'), {
+  const unloaded = await run('unload', 'hello')
+  t.strictSame(unloaded.ran, [])
+  t.match(unloaded, {
     status: 0,
     out: /^Unit hello\.service inactive(?: on aaaaaaaa\.\.\.\/10\.0\.0\.1)?\n$/,
     err: 'Successfully unloaded units [hello.service].\n',
-    ran: [],
   })
   t.match(await run('stop', 'hello'), {
     status: 1,

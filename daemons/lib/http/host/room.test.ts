@@ -81,7 +81,9 @@ t.test('bodies that are on their way', async t => {
   const [one, two] = [await begin(), await begin()]
   for (const socket of [one, two]) t.equal(await answerOf(socket), 'HTTP/1.1 100 Continue')
   t.equal(await answerOf(await begin()), 'HTTP/1.1 503 Service Unavailable')
-  t.match(await use(port), {}, 'small requests go on')
+  const small = connect(port, '127.0.0.1').on('error', () => {})
+  small.write(ASK)
+  t.equal(await answerOf(small), 'HTTP/1.1 200 OK', 'small requests go on')
   one.write('x'.repeat(100_000))
   t.equal(await answerOf(one), 'HTTP/1.1 200 OK')
   const three = await begin()
