@@ -3,6 +3,7 @@ import { mkdir, readdir, rename, rm } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { errorCode, UserError } from '#lib/errors.ts'
 import { syncDirectory } from '#lib/host/durable.ts'
+import { namesIn } from '#lib/host/files.ts'
 import { nodeDisk } from '../../host/disk.ts'
 import type { DiskError } from '../../member/env.ts'
 import { type DataFolders, type MemberState, readState, writeState } from '../state.ts'
@@ -58,6 +59,7 @@ export async function backUpData(plan: BackupPlan, note: (line: string) => void)
     if (walApart !== undefined) await moveTo(wal, walApart)
     await moveTo(partial, target)
   } catch (error) {
+    // A failed cleanup must not hide the error.
     for (const left of [partial, wal]) await rm(left, { recursive: true, force: true }).catch(() => undefined)
     throw new UserError(`cannot write the backup to ${plan.backupDir}: ${(error as DiskError).message}`)
   }
@@ -74,15 +76,19 @@ async function readAll(folders: DataFolders, note: (line: string) => void): Prom
       })
     } catch (error) {
       const { code, message } = error as DiskError
-      if (!(await isThere(folders.wal))) throw new UserError(`there is no log of a member in ${folders.wal}`)
+      if (await lacksLog(folders.wal)) throw new UserError(`there is no log of a member in ${folders.wal}`)
       const isMoving = code === 'ENOENT' || code === 'EMARK'
       if (!isMoving || tries >= TRIES_MAX) throw new UserError(`cannot read ${folders.wal}: ${message}`)
     }
   }
 }
 
-async function isThere(folder: string): Promise<boolean> {
-  return (await readdir(folder).catch(() => [])).some(file => file.endsWith('.wal'))
+/** A folder that cannot be read may hold a log, so the caller reports the error of reading. */
+function lacksLog(folder: string): Promise<boolean> {
+  return namesIn(folder).then(
+    names => !names.some(name => name.endsWith('.wal')),
+    () => false,
+  )
 }
 
 async function refuseExisting(folder: string): Promise<void> {

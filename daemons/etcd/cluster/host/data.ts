@@ -1,9 +1,10 @@
 import { constants, existsSync } from 'node:fs'
-import { access, mkdir, readdir, readFile, rm } from 'node:fs/promises'
+import { access, mkdir, rm } from 'node:fs/promises'
 import { userInfo } from 'node:os'
 import { join } from 'node:path'
 import { errorCode, UserError } from '#lib/errors.ts'
 import { replaceFile, syncDirectory } from '#lib/host/durable.ts'
+import { namesIn, readIfThere } from '#lib/host/files.ts'
 import { decodeOrigin, decodeProxyCluster, encodeOrigin, encodeProxyCluster, ORIGIN_FILE } from '../origin.ts'
 import type { DataState, Origin } from '../plan.ts'
 
@@ -73,7 +74,7 @@ export class DataFolder {
         `${member} was written by another etcd, whose files this one does not read`,
         'copy its keys with etcdctl from a running member, or give another --data-dir',
       )
-    const wal = await list(this.walFolder)
+    const wal = await namesIn(this.walFolder)
     const isMember = wal.some(file => file.endsWith('.wal')) || existsSync(join(member, ORIGIN_FILE))
     const isProxy = existsSync(join(this.path, 'proxy', 'cluster'))
     if (isMember) return isProxy ? 'both' : 'member'
@@ -82,7 +83,7 @@ export class DataFolder {
 
   /** `readOrigin` returns undefined if no origin is recorded, which matters only to a newly created member. */
   async readOrigin(): Promise<Origin | undefined> {
-    const text = await readOr(join(this.path, 'member', ORIGIN_FILE))
+    const text = (await readIfThere(join(this.path, 'member', ORIGIN_FILE)))?.toString()
     if (text === undefined) return undefined
     const origin = decodeOrigin(text)
     if (origin === undefined) throw new UserError(`${this.path}/member/${ORIGIN_FILE} is damaged`)
@@ -97,7 +98,7 @@ export class DataFolder {
 
   /** The peer URLs that a proxy asks; undefined when there is no such file. */
   async readProxy(): Promise<string[] | undefined> {
-    const text = await readOr(join(this.path, 'proxy', 'cluster'))
+    const text = (await readIfThere(join(this.path, 'proxy', 'cluster')))?.toString()
     if (text === undefined) return undefined
     const urls = decodeProxyCluster(text)
     if (urls === undefined)
@@ -112,7 +113,7 @@ export class DataFolder {
 
   /** `isDiscovering` tells whether this directory was about to register an id under a token. */
   async isDiscovering(url: string, id: string): Promise<boolean> {
-    const text = await readOr(join(this.path, 'discovery.json'))
+    const text = (await readIfThere(join(this.path, 'discovery.json')))?.toString()
     return text === JSON.stringify({ url, id })
   }
 
@@ -134,7 +135,7 @@ export class DataFolder {
 
 /** `checkAccess` throws unless a folder can be listed, and the logs below it can be written. A missing folder is fine. */
 async function checkAccess(folder: string): Promise<void> {
-  for (const name of await list(folder)) {
+  for (const name of await namesIn(folder)) {
     if (name === 'wal' || name === 'snap') await checkAccess(join(folder, name))
     else if (name.endsWith('.wal')) await access(join(folder, name), constants.R_OK | constants.W_OK)
   }
@@ -151,23 +152,5 @@ function userName(): string {
     return userInfo().username
   } catch {
     return String(process.getuid?.()) // A container may run as a user without an account.
-  }
-}
-
-async function list(path: string): Promise<string[]> {
-  try {
-    return await readdir(path)
-  } catch (error) {
-    if (errorCode(error) === 'ENOENT') return []
-    throw error
-  }
-}
-
-async function readOr(path: string): Promise<string | undefined> {
-  try {
-    return await readFile(path, 'utf8')
-  } catch (error) {
-    if (errorCode(error) === 'ENOENT') return undefined
-    throw error
   }
 }

@@ -22,6 +22,7 @@ export interface Resolver {
 export function makeResolver(servers: string): Resolver {
   const dns = dnsResolver(servers)
   return {
+    // A name that does not resolve, for whatever reason, has no addresses to compare.
     async addresses(host) {
       if (servers === '') {
         const found = await lookup(host, { all: true }).catch(() => [])

@@ -63,11 +63,10 @@ export async function findCertificate(
 }
 
 function isFresh(path: string): boolean {
-  if (!existsSync(path)) return false
   try {
     return Date.parse(new X509Certificate(readFileSync(path)).validTo) > Date.now() + FRESH_DAYS_MIN * DAY_MS
   } catch {
-    return false
+    return false // A missing or unreadable certificate is made again.
   }
 }
 

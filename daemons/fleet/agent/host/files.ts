@@ -1,7 +1,7 @@
 import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { errorCode } from '#lib/errors.ts'
 import { hasUnitSuffix } from '#lib/fleet/unit/name.ts'
+import { readIfThere } from '#lib/host/files.ts'
 import type { UnitFiles } from '../files.ts'
 
 /** The agent's state file. It lies beside the unit directory, which holds only units. */
@@ -45,12 +45,7 @@ export class UnitDirectory implements UnitFiles {
   }
 
   async recall(): Promise<string | undefined> {
-    try {
-      return await readFile(this.#memory, 'utf8')
-    } catch (error) {
-      if (errorCode(error) === 'ENOENT') return undefined
-      throw error
-    }
+    return (await readIfThere(this.#memory))?.toString()
   }
 
   async remember(text: string): Promise<void> {

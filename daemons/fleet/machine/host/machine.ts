@@ -63,6 +63,7 @@ export interface LocalMachineOptions {
 
 /** The first global address of the interface of the default route, or of any; `''` while there is none. */
 async function findAddress(): Promise<string> {
+  // Without the routes, any interface will do.
   const routes = await readFile(ROUTES, 'utf8').catch(() => '')
   const interfaces = networkInterfaces()
   const name = defaultInterface(routes)
