@@ -22,9 +22,10 @@ t.test('three founders; one leaves in order, one is killed, one is added, one ha
   t.equal(await n2.get('/b'), '2')
 
   const foreign = new Place('n4', folder)
+  // biome-ignore format: a flag and its value share a line
   const unannounced = foreign.start(t, [
-    ...['--initial-cluster', `${initial},${foreign.entry}`],
-    ...['--initial-cluster-state', 'existing'],
+    '--initial-cluster', `${initial},${foreign.entry}`,
+    '--initial-cluster-state', 'existing',
   ])
   t.equal(await unannounced.ended(), 1)
   t.match(unannounced.log, /error validating peerURLs .*: member count is unequal; .*etcdctl member add n4/)
@@ -52,9 +53,10 @@ t.test('a member that is added and removed', async t => {
   await p1.says('published')
   const added = await n1.ask('POST', '/v2/members', JSON.stringify({ peerURLs: [n2.peerUrl] }))
   t.equal(added.status, 201)
+  // biome-ignore format: a flag and its value share a line
   const p2 = n2.start(t, [
-    ...['--initial-cluster', `${n1.entry},${n2.entry}`],
-    ...['--initial-cluster-state', 'existing'],
+    '--initial-cluster', `${n1.entry},${n2.entry}`,
+    '--initial-cluster-state', 'existing',
   ])
   await p2.says('published')
   t.equal(await n2.set('/x', 'y'), 201)

@@ -11,9 +11,8 @@ t.test('a token for two, a third that becomes a proxy, and who comes too late', 
   await backing.says('published')
   const url = `http://${ownAddress()}:8087`
   const address = new URL(url).host
-  const service = new Program(t, 'daemons/discovery/main.ts', [
-    ...['--addr', address, '--host', url, '--etcd', store.clientUrl],
-  ])
+  const serving = ['--addr', address, '--host', url, '--etcd', store.clientUrl]
+  const service = new Program(t, 'daemons/discovery/main.ts', serving)
   await service.says('listening')
   t.match((await request({ url: `${url}/health` })).body.toString(), 'OK')
   const bad = await request({ url: `${url}/new?size=x` })

@@ -11,9 +11,10 @@ t.test('profiles, levels, outputs and no syncs', async t => {
   const folder = await ownFolder(t)
   const place = new Place('n1', folder)
   const file = join(folder, 'log')
+  // biome-ignore format: a flag and its value share a line
   const server = place.start(t, [
-    ...['--enable-pprof', '--unsafe-no-fsync', '--max-wals', '3', '--log-outputs', `stderr,${file}`],
-    ...['--log-package-levels', 'embed=ERROR'],
+    '--enable-pprof', '--unsafe-no-fsync', '--max-wals', '3', '--log-outputs', `stderr,${file}`,
+    '--log-package-levels', 'embed=ERROR',
   ])
   await server.says('published')
   t.equal(await place.set('/a', '1'), 201)
@@ -48,9 +49,10 @@ t.test('cipher suites', async t => {
   const { cert, key, ca } = testCertificate('server', { hosts: [place.address] })
   await writeFile(join(folder, 'cert'), cert)
   await writeFile(join(folder, 'key'), key)
+  // biome-ignore format: a flag and its value share a line
   const server = place.start(t, [
-    ...['--cert-file', join(folder, 'cert'), '--key-file', join(folder, 'key')],
-    ...['--cipher-suites', 'TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384'],
+    '--cert-file', join(folder, 'cert'), '--key-file', join(folder, 'key'),
+    '--cipher-suites', 'TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384',
   ])
   await server.says('published')
   const speak = (ciphers: string, maxVersion: 'TLSv1.2' | 'TLSv1.3') =>

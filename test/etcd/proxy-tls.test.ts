@@ -13,9 +13,10 @@ async function write(folder: string, name: string, { cert, key, ca }: TestCertif
     await writeFile(`${paths[at]}.new`, text)
     await rename(`${paths[at]}.new`, paths[at]!)
   }
+  // biome-ignore format: a flag and its value share a line
   return ['', 'peer-'].flatMap(prefix => [
-    ...[`--${prefix}cert-file`, paths[0]!, `--${prefix}key-file`, paths[1]!],
-    ...[`--${prefix}trusted-ca-file`, paths[2]!, `--${prefix}client-cert-auth`],
+    `--${prefix}cert-file`, paths[0]!, `--${prefix}key-file`, paths[1]!,
+    `--${prefix}trusted-ca-file`, paths[2]!, `--${prefix}client-cert-auth`,
   ])
 }
 

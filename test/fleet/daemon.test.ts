@@ -134,7 +134,7 @@ t.test('sockets and signals', async t => {
   const ask = (path: string, place: { socketPath?: string; url?: string }): Promise<ClientResponse> =>
     request({
       url: `${place.url ?? 'http://fleet'}${path}`,
-      ...(place.socketPath === undefined ? {} : { socketPath: place.socketPath }),
+      socketPath: place.socketPath,
     })
   const places = [{ socketPath: one }, { socketPath: two }, { url: `http://127.0.0.1:${daemon.ports[2]}` }]
   await until(async () => (await ask('/fleet/v1/machines', places[0]!)).status === 200, 30_000)

@@ -119,7 +119,9 @@ function anySeed(): number {
 async function runOne(wishes: Wishes, seed: number, planted: string | undefined): Promise<boolean> {
   const { runOnce } = await importSimulator(planted)
   const outcome = runOnce(seed, {
-    ...{ subject: wishes.subject, events: wishes.events, planted },
+    subject: wishes.subject,
+    events: wishes.events,
+    planted,
     verbose: wishes.verbose ? line => print([line]) : undefined,
   })
   if (wishes.json) print([JSON.stringify(jsonOfRun(outcome))])

@@ -17,7 +17,13 @@ export const WRITES = '/v2/writes'
 export const WRITES_MAX = 1000
 /** Fields of a write beside its key: the parameters of `PUT /v2/keys`. */
 const FIELDS: ReadonlySet<string> = new Set([
-  ...['value', 'dir', 'ttl', 'refresh', 'prevExist', 'prevValue', 'prevIndex'],
+  'value',
+  'dir',
+  'ttl',
+  'refresh',
+  'prevExist',
+  'prevValue',
+  'prevIndex',
 ])
 
 /** A write of a list, or why it is refused. */

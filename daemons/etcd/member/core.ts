@@ -86,7 +86,10 @@ export class MemberCore {
     this.raft = new Raft({
       id: this.id,
       configuration: meta?.configuration ?? { voters: [], learners: [] },
-      ...{ hardState, entries, random, snapshot: meta },
+      hardState,
+      entries,
+      random,
+      snapshot: meta,
       settings: { electionTicks, heartbeatTicks, ...settings, demoteFirst: true },
     })
     if (meta !== undefined) this.raft.snapshotTaken({ meta, data: NOTHING })

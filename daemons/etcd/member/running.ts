@@ -61,7 +61,9 @@ export class RunningMember implements Member {
     const { log, snapshots, meta } = recovered
     this.#stored = snapshots
     this.#journal = new Journal({
-      ...{ log, snapshots, snapshotIndex: meta?.index ?? 0 },
+      log,
+      snapshots,
+      snapshotIndex: meta?.index ?? 0,
       setTimer: (delayMs, callback) => void env.setTimer(delayMs, callback),
       failed: ({ code, message }) => this.enter().exit(code === 'ECORRUPT' ? 'corrupt' : 'disk', message),
     })

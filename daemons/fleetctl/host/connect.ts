@@ -21,7 +21,7 @@ export async function connectApi(options: ConnectOptions): Promise<ApiTransport>
   const { url, socketPath } = place
   const common = {
     agent,
-    ...(socketPath === undefined ? {} : { socketPath }),
+    socketPath,
     ...(options.timeoutMs > 0 ? { timeoutMs: options.timeoutMs } : {}),
   }
   const explain = (error: unknown): never => {
@@ -78,8 +78,8 @@ async function readTls(options: ConnectOptions): Promise<ClientTls> {
   const { ca, cert, key } = await readCertificates(options)
   return {
     rejectUnauthorized: !options.skipVerify,
-    ...(ca === undefined ? {} : { ca }),
-    ...(cert === undefined ? {} : { cert }),
-    ...(key === undefined ? {} : { key }),
+    ca,
+    cert,
+    key,
   }
 }

@@ -7,7 +7,7 @@ export interface CertificateRequest {
   /** Common name of its owner. */
   commonName: string
   /** Organisation of its owner; none when absent. */
-  organisation?: string
+  organisation?: string | undefined
   /** Addresses and DNS names that it is good for. */
   hosts: readonly string[]
   /** The owner's public key, on the curve P-256. */
@@ -24,7 +24,7 @@ export interface CertificateRequest {
 /** `Issuer` identifies the signer and holds its key. */
 export interface Issuer {
   commonName: string
-  organisation?: string
+  organisation?: string | undefined
   /** Private key on the curve P-256. */
   key: KeyObject
 }

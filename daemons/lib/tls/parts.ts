@@ -12,7 +12,13 @@ const KEY_ID = 0x80
 const PEM_LINE_CHARS = 64
 
 /** A name of RFC 5280, 4.1.2.4. */
-export function nameOf({ commonName, organisation }: { commonName: string; organisation?: string }): Buffer {
+export function nameOf({
+  commonName,
+  organisation,
+}: {
+  commonName: string
+  organisation?: string | undefined
+}): Buffer {
   const parts = organisation === undefined ? [] : [attribute(ORGANISATION, organisation)]
   return sequence(...parts, attribute(COMMON_NAME, commonName))
 }

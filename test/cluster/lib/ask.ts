@@ -52,7 +52,7 @@ export async function ask(
     url: url + path,
     method,
     timeoutMs,
-    ...(agent === undefined ? {} : { agent }),
+    agent,
     ...(body === undefined ? {} : { body, headers: { 'Content-Type': 'application/x-www-form-urlencoded' } }),
   })
   return { status, headers, text: bytes.toString('utf8') }

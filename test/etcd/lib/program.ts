@@ -153,11 +153,12 @@ export class Place {
   }
 
   get flags(): string[] {
+    // biome-ignore format: a flag and its value share a line
     return [
-      ...['--name', this.name, '--data-dir', this.folder],
-      ...['--listen-client-urls', this.clientUrl, '--advertise-client-urls', this.clientUrl],
-      ...['--listen-peer-urls', this.peerUrl, '--initial-advertise-peer-urls', this.peerUrl],
-      ...['--heartbeat-interval', '50', '--election-timeout', '500'],
+      '--name', this.name, '--data-dir', this.folder,
+      '--listen-client-urls', this.clientUrl, '--advertise-client-urls', this.clientUrl,
+      '--listen-peer-urls', this.peerUrl, '--initial-advertise-peer-urls', this.peerUrl,
+      '--heartbeat-interval', '50', '--election-timeout', '500',
     ]
   }
 

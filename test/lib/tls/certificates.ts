@@ -64,7 +64,7 @@ function certify(
   return makeCertificate(
     {
       commonName,
-      ...(organisation === undefined ? {} : { organisation }),
+      organisation,
       hosts,
       publicKey,
       serial: randomBytes(16),

@@ -122,7 +122,7 @@ async function byDiscovery(options: BootstrapOptions): Promise<Origin | string[]
       mayBeRegistered: await data.isDiscovering(url, id),
       beforeRegister: () => data.markDiscovery(url, id),
       log: options.log,
-      ...(options.signal === undefined ? {} : { signal: options.signal }),
+      signal: options.signal,
     })
     const cluster = clusterOfToken(stand.found)
     if (stand.kind === 'full') {
@@ -149,7 +149,7 @@ async function proxyUrls(options: BootstrapOptions): Promise<string[]> {
   if (config.discovery !== '') {
     checkDiscovery(config)
     const { log, signal } = options
-    const found = await readToken({ url: config.discovery, log, ...(signal === undefined ? {} : { signal }) })
+    const found = await readToken({ url: config.discovery, log, signal })
     return [...clusterOfToken(found).values()].flat()
   }
   if (config.discoverySrv !== '') {

@@ -25,7 +25,7 @@ export interface DiscoveryOptions {
   /** Called before it registers; durable when it resolves. */
   beforeRegister(): Promise<void>
   log(line: string): void
-  signal?: AbortSignal
+  signal?: AbortSignal | undefined
   /** Tests override the retry delay. */
   retryMs?: number
 }
@@ -166,7 +166,7 @@ class Discovery {
         url: `${this.#origin + this.#path}?recursive=true&wait=true&waitIndex=${index}`,
         timeoutMs: WATCH_TIMEOUT_MS,
         bodyBytesMax: BODY_BYTES_MAX,
-        ...(signal === undefined ? {} : { signal }),
+        signal,
       })
     } catch (error) {
       if (!(error instanceof ClientError) || signal?.aborted) throw error
@@ -192,7 +192,7 @@ class Discovery {
       const { status, headers, body } = await request({
         ...options,
         bodyBytesMax: BODY_BYTES_MAX,
-        ...(signal === undefined ? {} : { signal }),
+        signal,
       })
       if (status >= 500) {
         await this.#pauseAfter(new Error(`it answers ${status}`))

@@ -18,9 +18,9 @@ export interface PeerTls {
   cert?: string | Buffer
   key?: string | Buffer
   /** The trusted CAs for both directions; Node's by default. */
-  ca?: string | Buffer
+  ca?: string | Buffer | undefined
   /** Lists of revoked certificates. */
-  crl?: string | Buffer
+  crl?: string | Buffer | undefined
   /** The allowed cipher suites in OpenSSL's notation; Node's by default. */
   ciphers?: string
   /** Connecting peers must present a certificate signed by `ca`. */
@@ -79,6 +79,5 @@ function checkServer(tls: PeerTls, host: string, certificate: PeerCertificate): 
 
 function materials({ cert, key, ca, crl, ciphers }: PeerTls): SecureContextOptions {
   const own = cert === undefined || key === undefined ? {} : { cert, key }
-  const trust = { ...(ca === undefined ? {} : { ca }), ...(crl === undefined ? {} : { crl }) }
-  return { ...own, ...trust, ...(ciphers === undefined ? {} : { ciphers }) }
+  return { ...own, ca, crl, ...(ciphers === undefined ? {} : { ciphers }) }
 }

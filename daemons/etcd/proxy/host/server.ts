@@ -139,9 +139,9 @@ function reply(response: Response, { status, headers, body }: Reply): void {
 
 function clientTlsOf({ ca, cert, key, skipVerify }: TlsFiles): ClientTls {
   return {
-    ...(ca === undefined ? {} : { ca }),
-    ...(cert === undefined ? {} : { cert }),
-    ...(key === undefined ? {} : { key }),
+    ca,
+    cert,
+    key,
     rejectUnauthorized: skipVerify !== true,
   }
 }

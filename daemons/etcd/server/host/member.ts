@@ -203,7 +203,7 @@ export class MemberServer {
       transport: () => this.#transport,
       version: VERSION,
       connectionsMax: this.#peersMax,
-      ...(tls === undefined ? {} : { tls: peerTls }),
+      tls: tls === undefined ? undefined : peerTls,
       log: line => log('info', 'rafthttp', line),
     })
   }

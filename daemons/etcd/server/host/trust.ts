@@ -12,8 +12,8 @@ export function peerTlsOf(material: Material, { peerTls: settings, ciphers }: Co
   if (cert === undefined && ca === undefined && !skipsVerification) return undefined
   return {
     ...(cert === undefined || key === undefined ? {} : { cert, key }),
-    ...(ca === undefined ? {} : { ca }),
-    ...(crl === undefined ? {} : { crl }),
+    ca,
+    crl,
     ...(ciphers === '' ? {} : { ciphers }),
     clientCertAuth: demandsCertificates('peer', settings),
     skipsVerification,
@@ -49,9 +49,10 @@ export function clientPortOptions(
   if (cert === undefined || key === undefined) return undefined
   const asks = demandsCertificates('client', clientTls)
   return {
-    ...{ cert, key },
-    ...(ca === undefined ? {} : { ca }),
-    ...(crl === undefined ? {} : { crl }),
+    cert,
+    key,
+    ca,
+    crl,
     ...(ciphers === '' ? {} : { ciphers }),
     requestCert: asks,
     rejectUnauthorized: asks,

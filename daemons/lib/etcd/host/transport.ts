@@ -138,7 +138,7 @@ export class HttpTransport implements Transport {
     if (request.body !== undefined) headers['content-length'] = Buffer.byteLength(request.body)
     if (authorization !== undefined) headers.authorization = authorization
     const socketPath = this.#socketOf(url)
-    const common = { method: request.method, headers, ...(socketPath === undefined ? {} : { socketPath }) }
+    const common = { method: request.method, headers, socketPath }
     if (url.protocol === 'http:') return http.request(url, { ...common, agent: this.#http })
     if (url.protocol !== 'https:')
       throw new EndpointError(`unsupported protocol scheme "${url.protocol.slice(0, -1)}"`, false)
@@ -163,10 +163,10 @@ function failureOf(error: unknown, outgoing: http.ClientRequest): EndpointError 
 function secureOptions({ ca, cert, key, skipVerify }: TlsFiles): https.AgentOptions {
   const checks = skipVerify === true ? { rejectUnauthorized: false } : {}
   return {
-    ...(ca === undefined ? {} : { ca }),
+    ca,
     ...checks,
-    ...(cert === undefined ? {} : { cert }),
-    ...(key === undefined ? {} : { key }),
+    cert,
+    key,
   }
 }
 

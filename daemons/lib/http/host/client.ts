@@ -70,11 +70,11 @@ export interface ClientOptions {
   timeoutMs?: number
   /** The longest time without any data. By default there is no limit. */
   silenceMs?: number
-  signal?: AbortSignal
+  signal?: AbortSignal | undefined
   /** Without one, the connection ends with the answer. */
-  agent?: ClientAgent
+  agent?: ClientAgent | undefined
   /** Speak over this unix socket instead of the host of the URL. */
-  socketPath?: string
+  socketPath?: string | undefined
   /** The size limit of the response body. */
   bodyBytesMax?: number
 }
