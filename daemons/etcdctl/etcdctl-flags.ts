@@ -48,9 +48,9 @@ export const GLOBAL_FLAGS: readonly FlagSpec[] = [
     type: 'string',
     usage: `client URLs of members, separated by commas (default: "${DEFAULT_ENDPOINTS}")`,
   },
-  { names: ['cert-file'], type: 'string', usage: 'certificate to show to servers (PEM)' },
+  { names: ['cert-file'], type: 'string', usage: 'client certificate (PEM)' },
   { names: ['key-file'], type: 'string', usage: 'private key of that certificate (PEM)' },
-  { names: ['ca-file'], type: 'string', usage: 'authorities whose servers are trusted (PEM)' },
+  { names: ['ca-file'], type: 'string', usage: 'trusted CAs (PEM)' },
   {
     names: ['username', 'u'],
     type: 'string',
@@ -103,6 +103,6 @@ export function parseEndpoint(word: string): string {
   const full = /^[a-z][a-z0-9+.-]*:\/\//i.test(text) ? text : `http://${text}`
   const url = URL.parse(full)
   if (url === null || url.hostname === '' || !/^https?:$/.test(url.protocol))
-    throw new Error(`endpoint ${JSON.stringify(word)} is no http or https URL`)
+    throw new Error(`endpoint ${JSON.stringify(word)} is not an http or https URL`)
   return full.replace(/\/+$/, '')
 }

@@ -131,7 +131,11 @@ t.test('ends of the program', async t => {
   const backup = ['backup', '--data-dir', 'd', '--backup-dir', 'b']
   t.match(await run(backup), { status: 1, err: 'there is nothing to copy\n' })
   const saved = await run(backup, { backUp: async () => ({ index: 7, member: 'a', cluster: 'c' }) })
-  t.match(saved, { status: 0, out: '', err: /^saved all up to index 7 as member a of cluster c in b\n$/ })
+  t.match(saved, {
+    status: 0,
+    out: '',
+    err: /^saved everything up to index 7 as member a of cluster c in b\n$/,
+  })
   t.match(await run(['--nope']), { status: 1, err: 'flag provided but not defined: -nope\n' })
   t.match(await run(['get', 'k']), { status: 2, err: /^Error: {2}client: etcd cluster is unavailable/ })
   t.match(await run(['--no-sync', 'get', 'k']), {
@@ -139,7 +143,7 @@ t.test('ends of the program', async t => {
     err: /error #0: dial tcp 127\.0\.0\.1:1: connect/,
   })
   t.match(await run(['--no-sync', 'set', 'k']), { status: 1, err: 'Error:  value required\n' })
-  t.match(await run(['--endpoints', 'http://', 'ls']), { status: 1, err: /is no http or https URL\n$/ })
+  t.match(await run(['--endpoints', 'http://', 'ls']), { status: 1, err: /is not an http or https URL\n$/ })
   t.match(await run(['--cert-file', 'c', 'ls']), {
     status: 1,
     err: 'KeyFile and CertFile must both be present[key: , cert: c]\n',

@@ -11,7 +11,7 @@ import { passedSockets } from './sockets.ts'
 
 const CONFIG_FILE = '/etc/fleet/fleet.conf'
 const CONFIG_BYTES_MAX = 1024 * 1024
-const USAGE = `fleetd: runs units somewhere in the cluster, whatever dies
+const USAGE = `fleetd: schedules systemd units across a cluster and moves them when a machine fails
 
 usage: fleetd [--config FILE]
        fleetd --version
@@ -40,7 +40,7 @@ export async function main(args: string[]): Promise<number> {
   const words = first?.includes('=') ? [second, ...more] : more
   if (args.length > 0 && (given === undefined || words.some(word => word !== undefined))) {
     const wrong = given === undefined ? first! : words.find(word => word !== undefined)!
-    process.stderr.write(`fleetd: unknown option or word ${JSON.stringify(wrong)}\n\n${USAGE}`)
+    process.stderr.write(`fleetd: unknown argument ${JSON.stringify(wrong)}\n\n${USAGE}`)
     return 1
   }
   return await run(given)
@@ -82,7 +82,7 @@ async function reload(daemon: FleetDaemon, file: string | undefined): Promise<vo
   } catch (error) {
     const line = describeFailure(error)
     if (line === undefined) throw error
-    log.error(`the configuration stays as it was: ${line}`)
+    log.error(`keeping the old configuration: ${line}`)
   }
 }
 

@@ -17,12 +17,15 @@ export class FleetMetrics {
       'When this engine became the leader, in seconds since 1970.',
       () => (this.#leaderSinceMs === undefined ? undefined : this.#leaderSinceMs / 1000),
     )
-    this.#tasks = this.#metrics.counter('fleet_engine_task_count_total', 'Decisions carried out.')
+    this.#tasks = this.#metrics.counter('fleet_engine_task_count_total', 'Scheduling decisions carried out.')
     this.#taskFailures = this.#metrics.counter(
       'fleet_engine_task_failure_count_total',
-      'Decisions that the store did not take.',
+      'Scheduling decisions that etcd rejected.',
     )
-    this.#reconciles = this.#metrics.counter('fleet_engine_reconcile_count_total', 'Rounds of the engine.')
+    this.#reconciles = this.#metrics.counter(
+      'fleet_engine_reconcile_count_total',
+      'Reconciliations of the engine.',
+    )
     this.#failures = this.#metrics.counter(
       'fleet_engine_reconcile_failure_count_total',
       'Units that lost their machine or found none.',

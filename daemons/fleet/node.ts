@@ -138,7 +138,7 @@ export class FleetNode {
     const units = await this.agent.unloadAll()
     const late = new AbortController()
     const left = this.#leave(units).catch((error: unknown) =>
-      log.warn(`left without telling the cluster: ${reason(error)}`),
+      log.warn(`could not deregister from the cluster: ${reason(error)}`),
     )
     await Promise.race([left, clock.sleep(LEAVE_MS, late.signal)])
     late.abort()

@@ -149,7 +149,7 @@ async function findSource(argument: string, name: string, creation: Creation): P
   const differs = known !== undefined && local !== undefined && hashUnit(local.options) !== hashUnit(options)
   if (differs) {
     const remedy = replace
-      ? `It stays so; fleetctl submit --replace ${local.path} replaces it as well.`
+      ? `The registry is unchanged; fleetctl submit --replace ${local.path} replaces the template too.`
       : 'Add --replace to override.'
     io.err(
       `WARNING: Unit ${template} in registry differs from local template unit file ${local.path}. ${remedy}\n`,

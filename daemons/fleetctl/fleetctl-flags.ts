@@ -28,17 +28,17 @@ export const GLOBAL_FLAGS: readonly FlagSpec[] = [
     default: '/_coreos.com/fleet/',
     usage: 'where in etcd the registry is, for --driver=etcd',
   },
-  { names: ['ca-file', 'etcd-cafile'], type: 'string', usage: 'trusted authorities for https, PEM' },
-  { names: ['cert-file', 'etcd-certfile'], type: 'string', usage: 'certificate to show, PEM' },
+  { names: ['ca-file', 'etcd-cafile'], type: 'string', usage: 'trusted CAs for https, PEM' },
+  { names: ['cert-file', 'etcd-certfile'], type: 'string', usage: 'client certificate, PEM' },
   { names: ['key-file', 'etcd-keyfile'], type: 'string', usage: 'its key, PEM' },
-  { names: ['insecure-skip-verify'], type: 'bool', usage: 'do not check who answers to https' },
+  { names: ['insecure-skip-verify'], type: 'bool', usage: 'do not verify the certificate of the server' },
   { names: ['tunnel'], type: 'string', usage: 'go through this SSH host, HOST[:PORT]' },
   { names: ['ssh-username'], type: 'string', default: 'core', usage: 'user on the machines' },
   {
     names: ['ssh-timeout'],
     type: 'string',
     default: '10',
-    usage: 'seconds for an SSH connection to come about',
+    usage: 'SSH connect timeout in seconds',
   },
   {
     names: ['strict-host-key-checking'],
@@ -50,7 +50,7 @@ export const GLOBAL_FLAGS: readonly FlagSpec[] = [
     names: ['known-hosts-file'],
     type: 'string',
     default: '~/.fleetctl/known_hosts',
-    usage: 'keys of the machines that were seen before',
+    usage: 'file of known SSH host keys',
   },
   {
     names: ['request-timeout'],
@@ -59,7 +59,7 @@ export const GLOBAL_FLAGS: readonly FlagSpec[] = [
     usage: 'seconds for a request, by default 3 to an etcd and 30 to the API; 0 is no limit',
   },
   { names: ['experimental-api'], type: 'bool', default: 'true', usage: 'deprecated', hidden: true },
-  { names: ['debug'], type: 'bool', usage: 'say on stderr what is asked' },
+  { names: ['debug'], type: 'bool', usage: 'print requests to stderr' },
 ]
 
 const ENV_PREFIX = 'FLEETCTL_'
@@ -135,7 +135,7 @@ function readEndpoints(text: string, driver: Settings['driver'], io: Io): string
     .filter(endpoint => endpoint !== '')
   if (endpoints.length === 0) throw new Failure(`${UNABLE}: no endpoint is given`)
   if (driver === 'etcd') return endpoints.map(parseStoreEndpoint)
-  if (endpoints.length > 1) io.err(`WARN: only the first endpoint is asked: ${endpoints[0]}\n`)
+  if (endpoints.length > 1) io.err(`WARN: only the first endpoint is used: ${endpoints[0]}\n`)
   return [endpoints[0]!]
 }
 
@@ -144,7 +144,7 @@ function parseStoreEndpoint(endpoint: string): string {
   const url = URL.parse(endpoint)
   if (!/^[a-zA-Z][a-zA-Z0-9+.-]*:\/\//.test(endpoint)) throw new Failure(`${UNABLE}: URL scheme undefined`)
   if (url === null || url.hostname === '' || !/^https?:$/.test(url.protocol))
-    throw new Failure(`${UNABLE}: etcd endpoint ${JSON.stringify(endpoint)} is no http or https URL`)
+    throw new Failure(`${UNABLE}: etcd endpoint ${JSON.stringify(endpoint)} is not an http or https URL`)
   return endpoint.replace(/\/+$/, '')
 }
 

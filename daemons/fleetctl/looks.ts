@@ -63,11 +63,12 @@ export async function lookAtState(view: View, name: string, wanted: TargetState)
   }
   // A unit that the engine cannot place carries a reason until it gets a machine.
   const news = reason === undefined ? '' : `Unit ${name} cannot be placed: ${reason}`
-  if (machineID === undefined) return wait(`Unit ${name} was given no machine, and no engine says why`, news)
+  if (machineID === undefined)
+    return wait(`Unit ${name} was not scheduled, and no engine has given a reason`, news)
   const machine = `its machine ${shortId(machineID)}...`
   return unit.currentState === wanted
-    ? wait(`Unit ${name} keeps ${machine}: no engine takes it from there`, news)
-    : wait(`Unit ${name} is not ${wanted}: ${machine} does nothing about it`, news)
+    ? wait(`Unit ${name} is still on ${machine}: no engine has unscheduled it`, news)
+    : wait(`Unit ${name} is not ${wanted}: ${machine} does not react`, news)
 }
 
 /** `lookAtGlobal` does the check of `lookAtState` for a global unit, on every machine that can run it. */
@@ -84,7 +85,7 @@ export async function lookAtGlobal(
   const all = view.states(name)
   const [first] = all
   if (wanted === 'inactive' && first !== undefined)
-    return wait(`Unit ${name} stays: machine ${shortId(first.machineID ?? '')}... does nothing about it`)
+    return wait(`Unit ${name} is still loaded: machine ${shortId(first.machineID ?? '')}... does not react`)
   if (wanted === 'inactive') return { kind: 'done', line: await view.line(name, wanted) }
   const hosts = why.machines.filter(({ problem }) => !problem).map(({ id }) => id)
   if (hosts.length === 0) {
@@ -99,14 +100,14 @@ export async function lookAtGlobal(
   if (look.kind === 'failed') return look
   const silent = hosts.find(id => !states.some(({ machineID }) => machineID === id))
   if (silent !== undefined)
-    return wait(`Unit ${name} is not ${wanted}: machine ${shortId(silent)}... does nothing about it`)
+    return wait(`Unit ${name} is not ${wanted}: machine ${shortId(silent)}... does not react`)
   return look.kind === 'done' ? { kind: 'done', line: await view.line(name, wanted) } : look
 }
 
 function unwanted(name: string, wanted: TargetState, desired: TargetState): Look {
   return {
     kind: 'failed',
-    reason: `Unit ${name} is not to be ${wanted} any more: somebody wants it ${desired}`,
+    reason: `Unit ${name} will not be ${wanted}: its desired state was changed to ${desired}`,
   }
 }
 
@@ -167,9 +168,9 @@ export function lookAtSystemd(name: string, states: readonly UnitStateBody[], ex
     (restart === undefined || state.restart === restart)
   const open = states.find(state => !isDone(state))
   if (states.length > 0 && open === undefined) return DONE
-  if (open === undefined) return wait(`no machine tells of unit ${name}`)
-  if (isOld(open)) return wait(`Unit ${name} has not got its new text where it is`, refusalIn(name, open))
-  if (isEarly(open)) return wait(`Unit ${name} has not been started where it is`, refusalIn(name, open))
+  if (open === undefined) return wait(`no machine reports unit ${name}`)
+  if (isOld(open)) return wait(`Unit ${name} has not been updated on its machine`, refusalIn(name, open))
+  if (isEarly(open)) return wait(`Unit ${name} has not been started on its machine`, refusalIn(name, open))
   return isSure(open) ? lookAtOpen(name, open, isGlobal) : wait('')
 }
 
@@ -183,7 +184,7 @@ function lookAtOpen(name: string, state: UnitStateBody, isGlobal: boolean): Look
   if (state.systemdLoadState !== 'loaded')
     return wait(`Unit ${name} cannot run: systemd says that it is ${state.systemdLoadState}`)
   if (state.systemdSubState === 'auto-restart')
-    return wait(`Unit ${name} fails and is started again and again${seeJournal(name, state, isGlobal)}`)
+    return wait(`Unit ${name} keeps failing and restarting${seeJournal(name, state, isGlobal)}`)
   return state.systemdActiveState === 'activating' || state.systemdActiveState === 'deactivating'
     ? wait('')
     : wait(`Unit ${name} does not change: it is ${state.systemdActiveState}`, refusalIn(name, state))

@@ -129,7 +129,7 @@ function checkGlobals(words: readonly string[]): void {
     parseFlags(GLOBAL_FLAGS, words)
   } catch (error) {
     if (!(error instanceof FlagError)) throw error
-    throw new Failure(`${unknownFlag(error)}; run "fleetctl help" for the options there are`, USAGE_STATUS)
+    throw new Failure(`${unknownFlag(error)}; run "fleetctl help" for a list of options`, USAGE_STATUS)
   }
 }
 
@@ -162,7 +162,7 @@ function findCommand(name: string): Command {
   const hint =
     matching.length > 1
       ? `it may be ${matching.map(command => command.name).join(', ')}`
-      : 'run "fleetctl help" for the commands there are'
+      : 'run "fleetctl help" for a list of commands'
   throw new Failure(`unknown command ${JSON.stringify(name)} for "fleetctl"; ${hint}`, USAGE_STATUS)
 }
 

@@ -97,7 +97,7 @@ t.test('a start that will never be ends with the truth', async t => {
     [
       'nobody places it',
       { units: [at('u')], states: [] },
-      /^Unit u was given no machine, and no engine says why$/,
+      /^Unit u was not scheduled, and no engine has given a reason$/,
       60,
     ],
     [
@@ -109,7 +109,7 @@ t.test('a start that will never be ends with the truth', async t => {
     [
       'its machine is silent',
       { units: [at('u', placed)], states: [] },
-      /^Unit u is not launched: its machine aaaaaaaa\.\.\. does nothing about it$/,
+      /^Unit u is not launched: its machine aaaaaaaa\.\.\. does not react$/,
       60,
     ],
     ['it is gone', { units: [], states: [] }, /^Unit u does not exist$/, 0],
@@ -148,7 +148,7 @@ t.test('what systemd says is believed', async t => {
     [
       'it fails again and again',
       [state('u', 'activating', 'auto-restart')],
-      /^Unit u fails and is started again and again; see: fleetctl journal u$/,
+      /^Unit u keeps failing and restarting; see: fleetctl journal u$/,
       60,
     ],
     [
@@ -157,7 +157,7 @@ t.test('what systemd says is believed', async t => {
       /^Unit u cannot run: systemd says that it is bad-setting$/,
       60,
     ],
-    ['nobody tells of it', [], /^no machine tells of unit u$/, 60],
+    ['nobody tells of it', [], /^no machine reports unit u$/, 60],
   ]
   for (const [what, states, why, seconds] of cases) {
     const played = await play(() => ({ units: [], states }), ['u'], { isSystemd: true })
@@ -215,7 +215,7 @@ t.test('a state of before the start is no end of it', async t => {
   }
   const never = { units: [], states: [{ ...state('u', 'inactive', 'dead'), agentState: 'loaded' as const }] }
   const played = await play(() => never, ['u'], { isSystemd: true })
-  t.equal(played.late[0]?.why, 'Unit u has not been started where it is')
+  t.equal(played.late[0]?.why, 'Unit u has not been started on its machine')
   t.equal(played.seconds, 60)
 })
 

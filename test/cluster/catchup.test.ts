@@ -64,7 +64,7 @@ t.test('a member that was away for long', async t => {
   // The cut may have lost only the answer to a complete snapshot. The sender then does not know that it arrived.
   if (program.isOurs)
     t.ok(
-      present.some(({ log }) => /handed a snapshot of|could not hand a snapshot to/.test(log)),
+      present.some(({ log }) => /sent a snapshot of|failed to send a snapshot to/.test(log)),
       'by a snapshot: the entries are gone',
     )
   await away.kill()

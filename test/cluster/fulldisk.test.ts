@@ -87,7 +87,7 @@ t.test('no member has room', { skip }, async t => {
   t.equal(refusal.status, 500)
   t.match(JSON.parse(refusal.text), { errorCode: 300, cause: 'etcdserver: no space' }, 'a clear error')
   await until('a line in the log', TIMEOUT_MS, () =>
-    leader.log.includes('no space left: writes are refused, reads go on'),
+    leader.log.includes('no space left: writes are refused, reads still work'),
   )
   for (const quorum of [false, true])
     for (const member of cluster.members) {

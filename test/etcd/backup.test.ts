@@ -29,7 +29,7 @@ t.test('a copy of a member that works, and a new cluster from it', async t => {
   t.ok(report.index >= KEYS)
   await t.rejects(
     backUpData(plan, () => {}),
-    /backup.member is there already: give another --backup-dir/,
+    /backup.member already exists: give another --backup-dir/,
   )
   const last = await place.get('/busy')
   t.equal((await place.ask('DELETE', '/v2/keys/k?recursive=true')).status, 200)

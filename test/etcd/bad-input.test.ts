@@ -21,7 +21,7 @@ t.test('other clusters, other versions, and who is no member', async t => {
   await ends(
     t,
     n2.start(t, flags),
-    /cluster ID mismatch: the member at http:.*:2380 is of cluster \w+, and the flags found cluster \w+; all founders need the same --initial-cluster /,
+    /cluster ID mismatch: the member at http:.*:2380 belongs to cluster \w+, but the flags describe cluster \w+; all initial members need the same --initial-cluster /,
   )
   t.notOk((await readdir(n2.folder)).includes('member'), 'nothing was founded')
   await ends(
@@ -78,7 +78,7 @@ t.test('data directories that are none of ours, or damaged', async t => {
   await ends(
     t,
     place.start(t, []),
-    /cannot open the data of .*\.wal.*\d+.*; the disk has damaged it: move .* away and start with --rejoin, or restore a backup/,
+    /cannot open the data of .*\.wal.*\d+.*; the data is corrupt: move .* away and start with --rejoin, or restore a backup/,
   )
   await mkdir(join(place.folder, 'proxy'))
   await writeFile(join(place.folder, 'proxy/cluster'), '{"PeerURLs":[]}')

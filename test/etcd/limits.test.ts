@@ -23,7 +23,7 @@ t.test('clients that keep connections and ask nothing', async t => {
       sockets.push(socket)
       await once(socket, 'connect')
     }
-  await server.says(/connections are open, and there may be no more: .*ulimit -n, is 256/)
+  await server.says(/connections are open, which is the limit: .*ulimit -n, is 256/)
   const { body } = await place.ask('GET', '/metrics')
   const open = Number(/^process_open_fds (\d+)$/m.exec(body)?.[1])
   t.ok(open > FILES_MAX / 2 && open < FILES_MAX, `${open} files are open`)

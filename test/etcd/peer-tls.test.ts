@@ -77,7 +77,7 @@ t.test('mistakes, in one line', async t => {
   await writeFile(files[1], key)
   const cases: [args: string[], line: RegExp][] = [
     [[], /TLS key\/cert \(--cert-file, --key-file\) must be provided for client url https:/],
-    [['--cert-file', files[0], '--key-file', files[1]], /the key of .* is not that of the certificate/],
+    [['--cert-file', files[0], '--key-file', files[1]], /the key of .* does not match the certificate/],
   ]
   for (const [args, line] of cases) {
     const run = new Program(t, ETCD, [...place.flags, ...args])

@@ -74,7 +74,7 @@ t.test('the data directory of another cluster', async t => {
   t.equal(await wrong.ended(), 1)
   t.match(
     wrong.log,
-    /the data directory .* is that of member \w+ of cluster \w+, but the member at .* is of cluster/,
+    /the data directory .* belongs to member \w+ of cluster \w+, but the member at .* is of cluster/,
   )
   await rm(`${ours.folder}-copy`, { recursive: true })
 })

@@ -49,9 +49,9 @@ t.test('founders, a proxy, and records that are no good', async t => {
     [
       'others.test',
       servers,
-      /couldn't find local name "alone" .*: no record is that of http:.*; --initial-advertise-peer-urls must be/,
+      /couldn't find local name "alone" .*: no SRV record matches http:.*; --initial-advertise-peer-urls must be/,
     ],
-    ['port.test', servers, /no record is that of/],
+    ['port.test', servers, /no SRV record matches/],
     ['none.test', 'nowhere', /ORLOP_DNS_SERVERS: nowhere is no list of addresses/],
   ]
   for (const [domain, names, line] of bad) {

@@ -51,6 +51,6 @@ t.test('tokens that are bad, foreign, used up or damaged', async t => {
   t.equal(await emptied.ended(), 1)
   t.match(
     emptied.log,
-    /discovery: found duplicate id .*; a token is for one founding only: make a new one .*--rejoin/,
+    /discovery: found duplicate id .*; a token can bootstrap only one cluster: make a new one .*--rejoin/,
   )
 })

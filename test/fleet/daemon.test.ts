@@ -121,7 +121,7 @@ t.test('words', async t => {
   t.match(foo, {
     status: 1,
     out: '',
-    err: /^fleetd: unknown option or word "--foo"\n\nfleetd: .*\n\nusage:/,
+    err: /^fleetd: unknown argument "--foo"\n\nfleetd: .*\n\nusage:/,
   })
   t.strictSame(none, { status: 1, out: '', err: 'fleetd: /none: no such file\n' })
   t.match(wrong, { status: 1, err: /^fleetd: \S+bad\.conf: line 1: etcd_servers "x" is no URL/ })
@@ -177,7 +177,7 @@ t.test('sockets and signals', async t => {
 
   await configure('token_limit=none')
   process.kill(daemon.pid, 'SIGHUP')
-  await until(() => daemon.err().includes('the configuration stays as it was'))
+  await until(() => daemon.err().includes('keeping the old configuration'))
   t.match(daemon.err(), /line 5: token_limit must be a number from 1 to 65535/)
   t.equal((await ask('/fleet/v1/machines', places[0]!)).status, 200)
 

@@ -128,7 +128,7 @@ t.test('what is wrong with the way there', async t => {
     [
       etcd,
       ['--endpoint=unix:///x', 'list-units'],
-      /^Unable to initialize client: etcd endpoint "unix:\/\/\/x" is no http or https URL\n$/,
+      /^Unable to initialize client: etcd endpoint "unix:\/\/\/x" is not an http or https URL\n$/,
     ],
     [etcd, ['--endpoint=foo', 'list-units'], /^Unable to initialize client: URL scheme undefined\n$/],
     [etcd, ['--endpoint=,', 'list-units'], /^Unable to initialize client: no endpoint is given\n$/],
@@ -207,7 +207,7 @@ t.test('what is wrong with the way there', async t => {
   )
   t.match(await plain({}, '--endpoint', `${machine.url},http://127.0.0.1:1`, 'list-machines'), {
     status: 0,
-    err: `WARN: only the first endpoint is asked: ${machine.url}\n`,
+    err: `WARN: only the first endpoint is used: ${machine.url}\n`,
   })
 })
 
@@ -444,6 +444,6 @@ t.test('certificates', async t => {
   )
   t.match(await plain({}, `--ca-file=${await put('bad.pem', 'x')}`, ...words), {
     status: 1,
-    err: /bad\.pem holds nothing in PEM form/,
+    err: /bad\.pem is not a PEM file/,
   })
 })

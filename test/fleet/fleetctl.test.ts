@@ -90,11 +90,11 @@ t.test('what goes wrong', async t => {
   t.equal(hopeless.status, 1)
   t.match(
     hopeless.err,
-    /Unit n\.service cannot be placed: no machine can run it: 1 machine has not the metadata disk=ssd/,
+    /Unit n\.service cannot be placed: no machine can run it: 1 machine lacks the metadata disk=ssd/,
   )
   t.match(
     (await f.fleetctl(['why', 'n'])).out,
-    /^Unit n\.service: no machine can run it.*\nMACHINE\t+VERDICT\naaaaaaaa\.\.\.\/10\.0\.0\.1\thas not the metadata disk=ssd\n$/,
+    /^Unit n\.service: no machine can run it.*\nMACHINE\t+VERDICT\naaaaaaaa\.\.\.\/10\.0\.0\.1\tlacks the metadata disk=ssd\n$/,
   )
 
   systemd.failing.add('start bad.service')

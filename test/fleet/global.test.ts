@@ -29,7 +29,7 @@ for (const driver of ['API', 'etcd'] as const) {
     t.equal(starts('g.service'), before + 4)
     t.match(await run('journal g'), {
       status: 1,
-      err: /^Unable to retrieve journal of global unit g\.service; say of which machine by --machine\.\n$/,
+      err: /^Unable to retrieve journal of global unit g\.service; choose a machine with --machine\.\n$/,
     })
     t.match(await run('stop g'), { status: 0, out: 'Triggered global unit g.service stop\n' })
     t.match(await run('destroy g'), { status: 0 })
@@ -68,7 +68,7 @@ for (const driver of ['API', 'etcd'] as const) {
       await start('MachineMetadata=disk=tape\n', '--block-attempts=1'),
       {
         status: 1,
-        err: /^Unit g\.service runs nowhere: it is global, and no machine can run it: each of 2 machines has not the metadata disk=tape\nError waiting for units: timed out waiting for unit g\.service/,
+        err: /^Unit g\.service runs nowhere: it is global, and no machine can run it: each of 2 machines lacks the metadata disk=tape\nError waiting for units: timed out waiting for unit g\.service/,
       },
       'no machine has what it asks for',
     )

@@ -75,7 +75,7 @@ for (const driver of ['API', 'etcd', 'original'] as const) {
     t.match((await run('journal u')).ran, [/ core@10\.0\.0\.2 -- journalctl --unit u\.service /])
     t.match(await run('why u'), {
       status: 0,
-      out: /^Unit u\.service: it is on machine b{32}\n.*\naaaaaaaa\S+\thas not the metadata own=no\nbbbbbbbb\S+\tcan run it\n$/,
+      out: /^Unit u\.service: it is on machine b{32}\n.*\naaaaaaaa\S+\tlacks the metadata own=no\nbbbbbbbb\S+\tcan run it\n$/,
     })
     t.match(await run('why none'), { status: 1, err: 'Unit none.service does not exist.\n' })
     t.match(await run('destroy u'), { status: 0 })

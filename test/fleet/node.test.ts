@@ -298,7 +298,7 @@ t.test('why a unit has no machine, and when it gets one', async t => {
   await f.clock.advance(5_000)
   t.equal(
     await f.read(f.keys.jobKey('u.service', 'problem')),
-    'no machine can run it: 1 machine has not the metadata disk=ssd',
+    'no machine can run it: 1 machine lacks the metadata disk=ssd',
   )
   const done = f.registry.store.set(f.keys.metadata('a', 'disk'), 'ssd')
   await f.clock.advance(5_000)

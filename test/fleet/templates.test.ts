@@ -84,7 +84,7 @@ t.test('an instance gets the text of the local template where that is wanted', a
   t.match(await run('submit --replace t@1.service t@2.service', newer), {
     status: 0,
     out: 'Unit t@1.service inactive\nUnit t@2.service inactive\n',
-    err: /^(WARNING: .* It stays so; fleetctl submit --replace t@\.service replaces it as well\.\n){2}$/,
+    err: /^(WARNING: .* The registry is unchanged; fleetctl submit --replace t@\.service replaces the template too\.\n){2}$/,
   })
   for (const name of ['t@1', 't@2']) t.equal((await run(`cat ${name}`)).out, OTHER)
   t.equal((await run('cat t@')).out, UNIT, 'the template itself was not named')

@@ -200,8 +200,11 @@ t.test('many writes in one request, each for itself', async t => {
     [[], 'the body must be a list of writes in JSON'],
     [[{ key: '/f' }, null], 'write 2: key must be a path that begins with /'],
     [[{ key: '/f' }, { key: 'f' }], 'write 2: key must be a path that begins with /'],
-    [[{ key: '/f', val: 'x' }], 'write 1: val is not known, or has no plain value'],
-    [[{ key: '/f', value: ['x'] }], 'write 1: value is not known, or has no plain value'],
+    [[{ key: '/f', val: 'x' }], 'write 1: val is an unknown field, or is not a string, number or boolean'],
+    [
+      [{ key: '/f', value: ['x'] }],
+      'write 1: value is an unknown field, or is not a string, number or boolean',
+    ],
     [Array(1001).fill({ key: '/f' }), '1001 writes are too many for one request: 1000 may come'],
   ] as const)
     t.match(await post(body), { status: 400, body: JSON.stringify({ message }) })

@@ -24,9 +24,9 @@ export function memberMetrics(service: MemberService, version: string, facts: ()
   ofStore(metrics, service)
   ofPeers(metrics, service)
   const fixed = (labels: Record<string, string>) => (): readonly Sample[] => [{ labels, value: 1 }]
-  metrics.gauges('etcd_server_version', 'Which version is running.', fixed({ server_version: version }))
-  metrics.gauges('etcd_server_id', 'Which member this is.', fixed({ server_id: service.id }))
-  metrics.gauges('etcd_cluster_version', 'On which version the cluster agreed.', () => {
+  metrics.gauges('etcd_server_version', 'Version of the server.', fixed({ server_version: version }))
+  metrics.gauges('etcd_server_id', 'ID of this member.', fixed({ server_id: service.id }))
+  metrics.gauges('etcd_cluster_version', 'Version of the cluster.', () => {
     const { clusterVersion } = service
     return clusterVersion === undefined
       ? []
@@ -42,31 +42,31 @@ function ofConsensus(metrics: Metrics, service: MemberService): void {
     metrics.total(name, help, () => [{ labels: {}, value: read() }])
   const isTrue = (value: boolean) => (value ? 1 : 0)
   metrics.gauge('etcd_server_has_leader', 'Whether a leader is known.', () => isTrue(service.leader !== ''))
-  metrics.gauge('etcd_server_is_leader', 'Whether this member leads.', () =>
+  metrics.gauge('etcd_server_is_leader', 'Whether this member is the leader.', () =>
     isTrue(service.role === 'leader'),
   )
-  metrics.gauge('etcd_server_is_learner', 'Whether this member does not vote.', () =>
+  metrics.gauge('etcd_server_is_learner', 'Whether this member is a learner.', () =>
     isTrue(service.members().some(({ id, isLearner }) => id === service.id && isLearner)),
   )
   metrics.gauge(
     'etcd_server_proposals_committed_total',
-    'Index up to which is committed.',
+    'Last committed index.',
     () => service.committedIndex,
   )
-  metrics.gauge(
-    'etcd_server_proposals_applied_total',
-    'Index up to which is applied.',
-    () => service.appliedIndex,
-  )
-  metrics.gauge('etcd_server_proposals_pending', 'Proposals that wait.', () => counters.proposalsPending)
-  total('etcd_server_leader_changes_seen_total', 'Leaders that were seen.', () => counters.leaderChanges)
+  metrics.gauge('etcd_server_proposals_applied_total', 'Last applied index.', () => service.appliedIndex)
+  metrics.gauge('etcd_server_proposals_pending', 'Pending proposals.', () => counters.proposalsPending)
+  total('etcd_server_leader_changes_seen_total', 'Leader changes seen.', () => counters.leaderChanges)
   total('etcd_server_proposals_failed_total', 'Proposals that failed.', () => counters.proposalsFailed)
   total(
     'etcd_server_heartbeat_send_failures_total',
     'Heartbeats not sent.',
     () => counters.heartbeatSendFailures,
   )
-  total('etcd_server_slow_apply_total', 'Entries that took long to apply.', () => counters.slowApplies)
+  total(
+    'etcd_server_slow_apply_total',
+    'Batches of entries that were slow to apply.',
+    () => counters.slowApplies,
+  )
   metrics.gauge(
     'etcd_disk_wal_write_bytes_total',
     'Bytes written to the log.',
@@ -97,10 +97,10 @@ function ofStore(metrics: Metrics, { store }: MemberService): void {
   metrics.total('etcd_debugging_store_reads_total', 'Reads of the store.', () => [
     action('get', stats.getsSuccess),
   ])
-  metrics.total('etcd_debugging_store_reads_failed_total', 'Reads of what is not there.', () => [
+  metrics.total('etcd_debugging_store_reads_failed_total', 'Reads of missing keys.', () => [
     action('get', stats.getsFail),
   ])
-  metrics.total('etcd_debugging_store_writes_total', 'Changes of the store.', () => [
+  metrics.total('etcd_debugging_store_writes_total', 'Writes to the store.', () => [
     action('compareAndDelete', stats.compareAndDeleteSuccess),
     action('compareAndSwap', stats.compareAndSwapSuccess),
     action('create', stats.createSuccess),
@@ -108,7 +108,7 @@ function ofStore(metrics: Metrics, { store }: MemberService): void {
     action('set', stats.setsSuccess),
     action('update', stats.updateSuccess),
   ])
-  metrics.total('etcd_debugging_store_writes_failed_total', 'Changes that were refused.', () => [
+  metrics.total('etcd_debugging_store_writes_failed_total', 'Failed writes to the store.', () => [
     action('compareAndDelete', stats.compareAndDeleteFail),
     action('compareAndSwap', stats.compareAndSwapFail),
     action('create', stats.createFail),
@@ -119,7 +119,7 @@ function ofStore(metrics: Metrics, { store }: MemberService): void {
   metrics.total('etcd_debugging_store_expires_total', 'Keys that have expired.', () => [
     { labels: {}, value: stats.expireCount },
   ])
-  metrics.gauge('etcd_debugging_store_watchers', 'Clients that watch.', () => store.watchers.count)
+  metrics.gauge('etcd_debugging_store_watchers', 'Active watchers.', () => store.watchers.count)
 }
 
 function ofPeers(metrics: Metrics, service: MemberService): void {
@@ -127,10 +127,10 @@ function ofPeers(metrics: Metrics, service: MemberService): void {
     service.peers().map(peer => ({ labels: { To: peer.id }, value: read(peer) }))
   metrics.total(
     'etcd_network_peer_sent_bytes_total',
-    'Bytes to a peer.',
+    'Bytes sent to a peer.',
     each(peer => peer.bytesSent),
   )
-  metrics.total('etcd_network_peer_received_bytes_total', 'Bytes from a peer.', () =>
+  metrics.total('etcd_network_peer_received_bytes_total', 'Bytes received from a peer.', () =>
     service.peers().map(({ id, bytesReceived }) => ({ labels: { From: id }, value: bytesReceived })),
   )
   metrics.total(
@@ -138,7 +138,7 @@ function ofPeers(metrics: Metrics, service: MemberService): void {
     'Messages that were lost.',
     each(peer => peer.sendFailures),
   )
-  metrics.gauges('etcd_network_active_peers', 'Peers that are reached.', () =>
+  metrics.gauges('etcd_network_active_peers', 'Connected peers.', () =>
     service
       .peers()
       .map(({ id, isActive }) => ({ labels: { Local: service.id, Remote: id }, value: isActive ? 1 : 0 })),
@@ -148,18 +148,18 @@ function ofPeers(metrics: Metrics, service: MemberService): void {
 function ofProcess(metrics: Metrics, facts: () => ProcessFacts): void {
   const gauge = (name: string, help: string, read: (facts: ProcessFacts) => number | undefined) =>
     metrics.gauge(name, help, () => read(facts()))
-  metrics.total('process_cpu_seconds_total', 'Time of processors, in seconds.', () => [
+  metrics.total('process_cpu_seconds_total', 'CPU time, in seconds.', () => [
     { labels: {}, value: facts().cpuSeconds },
   ])
-  gauge('process_resident_memory_bytes', 'Memory in use.', ({ residentBytes }) => residentBytes)
-  gauge('process_virtual_memory_bytes', 'Memory reserved.', ({ virtualBytes }) => virtualBytes)
+  gauge('process_resident_memory_bytes', 'Resident memory, in bytes.', ({ residentBytes }) => residentBytes)
+  gauge('process_virtual_memory_bytes', 'Virtual memory, in bytes.', ({ virtualBytes }) => virtualBytes)
   gauge(
     'process_start_time_seconds',
-    'Start, in seconds since 1970.',
+    'Start time, in seconds since 1970.',
     ({ startedAtSeconds }) => startedAtSeconds,
   )
   gauge('process_open_fds', 'Open files.', ({ openFiles }) => openFiles)
-  gauge('process_max_fds', 'Files that may be open.', ({ openFilesMax }) => openFilesMax)
+  gauge('process_max_fds', 'Limit of open files.', ({ openFilesMax }) => openFilesMax)
   gauge('os_fd_used', 'Open files.', ({ openFiles }) => openFiles)
-  gauge('os_fd_limit', 'Files that may be open.', ({ openFilesMax }) => openFilesMax)
+  gauge('os_fd_limit', 'Limit of open files.', ({ openFilesMax }) => openFilesMax)
 }

@@ -20,18 +20,18 @@ export class Traffic {
   readonly #unhealthy: Counter
 
   constructor(metrics: Metrics) {
-    this.#received = metrics.counter('etcd_http_received_total', 'Requests for keys that were understood.')
+    this.#received = metrics.counter('etcd_http_received_total', 'Valid requests for keys.')
     this.#failed = metrics.counter('etcd_http_failed_total', 'Requests for keys that were refused or failed.')
     const name = 'etcd_http_successful_duration_seconds'
-    const family = metrics.histograms(name, 'How long requests for keys took that came about.', DURATIONS)
+    const family = metrics.histograms(name, 'Duration of successful requests for keys.', DURATIONS)
     for (const kind of KINDS) {
       const labels = labelText({ method: kind })
       this.#labels.set(kind, labels)
       this.#durations.set(kind, family.of({ method: kind }))
     }
-    this.#watches = metrics.counter('etcd_debugging_store_watch_requests_total', 'Watches that were begun.')
-    this.#healthy = metrics.counter('etcd_server_health_success', 'Answers that this member is healthy.')
-    this.#unhealthy = metrics.counter('etcd_server_health_failures', 'Answers that it is not.')
+    this.#watches = metrics.counter('etcd_debugging_store_watch_requests_total', 'Watches started.')
+    this.#healthy = metrics.counter('etcd_server_health_success', 'Successful health checks.')
+    this.#unhealthy = metrics.counter('etcd_server_health_failures', 'Failed health checks.')
     // The counters start at 0, so that their first increase is visible.
     for (const counter of [this.#watches, this.#healthy, this.#unhealthy]) counter.add(0)
   }

@@ -121,7 +121,7 @@ export function readWrites(body: string, nowMs: number): Write[] | string {
   }
   if (!Array.isArray(list) || list.length === 0) return 'the body must be a list of writes in JSON'
   if (list.length > WRITES_MAX)
-    return `${list.length} writes are too many for one request: ${WRITES_MAX} may come`
+    return `${list.length} writes are too many for one request: ${WRITES_MAX} are allowed`
   const writes: Write[] = []
   for (const [at, item] of list.entries()) {
     const { key: given, ...fields } = (typeof item === 'object' ? item : null) ?? {}
@@ -130,7 +130,8 @@ export function readWrites(body: string, nowMs: number): Write[] | string {
     // A request's path arrives normalized, but this key does not. It must be normalized before the permission check.
     const key = canonicalPath(given)
     const wrong = Object.entries(fields).find(([name, value]) => !FIELDS.has(name) || !isPlain(value))
-    if (wrong !== undefined) return `write ${at + 1}: ${wrong[0]} is not known, or has no plain value`
+    if (wrong !== undefined)
+      return `write ${at + 1}: ${wrong[0]} is an unknown field, or is not a string, number or boolean`
     const wanted = readRequest('PUT', key, '', encodeForm(fields as Record<string, string>), nowMs)
     // A PUT never parses as a read or a watch.
     writes.push({ key, wanted: wanted as WriteRequest | StoreError })

@@ -54,7 +54,7 @@ export function readState(
         if (error?.code === 'EMARK' && stored !== undefined) return readAfter(stored.meta.index)
         if (error !== undefined) return fail(error)
         if (log.torn !== undefined)
-          note(`${log.torn.path}: ${log.torn.bytes} bytes at its end are torn: left out`)
+          note(`${log.torn.path}: ${log.torn.bytes} bytes of an incomplete write at its end are ignored`)
         load(stored, log, done)
       })
     })

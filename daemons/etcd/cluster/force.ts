@@ -27,7 +27,8 @@ const LEAVE_OUT = 'start without the flag (or ETCD_FORCE_NEW_CLUSTER)'
  * So the flag acts once, and only a person can make it act again.
  */
 export function forceStep({ others, answering, isSpent, markPath }: ForceFacts): ForceStep {
-  if (others.length === 0) return { kind: 'force', line: `${FLAG} removes nobody: this is the only member` }
+  if (others.length === 0)
+    return { kind: 'force', line: `${FLAG} removes no member: this is the only member` }
   if (answering.length > 0) {
     const hasMajority = 2 * (answering.length + 1) > others.length + 1
     const spends = isSpent || hasMajority

@@ -56,7 +56,7 @@ t.test('what a start begins with', t => {
     member: Object.fromEntries(Object.keys(flags).map(name => [name, 'restart'])),
     proxy: {
       ...Object.fromEntries(Object.keys(flags).map(name => [name, 'proxy'])),
-      force: '/d is that of a proxy: there is no data to make a cluster of',
+      force: '/d belongs to a proxy: it has no data to start a cluster from',
     },
     both: Object.fromEntries(
       Object.keys(flags).map(name => [name, 'invalid datadir. Both member and proxy directories exist.']),
@@ -145,7 +145,7 @@ t.test('founding', t => {
   checkNotBootstrapped(origin, known(''))
   checkNotBootstrapped(origin, known('n1', 'abc'))
   t.throws(() => checkNotBootstrapped(origin, known('n1', origin.id, 'other')), {
-    message: `cluster ID mismatch: the member at ${URL2} is of cluster other, and the flags found cluster ${origin.clusterId}`,
+    message: `cluster ID mismatch: the member at ${URL2} belongs to cluster other, but the flags describe cluster ${origin.clusterId}`,
     hint: /same --initial-cluster and --initial-cluster-token; .*--rejoin/,
   })
   t.end()

@@ -47,7 +47,7 @@ export function firstStep(state: DataState, config: Config): FirstStep {
     )
   if (state === 'proxy') {
     if (config.forceNewCluster)
-      throw new UserError(`${config.dataDir} is that of a proxy: there is no data to make a cluster of`)
+      throw new UserError(`${config.dataDir} belongs to a proxy: it has no data to start a cluster from`)
     return 'proxy'
   }
   if (state === 'member') return 'restart'
@@ -103,8 +103,8 @@ export function checkNotBootstrapped(origin: Origin, answers: readonly PeerAnswe
   for (const { url, clusterId: cluster, members } of answers) {
     if (cluster !== origin.clusterId)
       throw new UserError(
-        `cluster ID mismatch: the member at ${url} is of cluster ${cluster}, and the flags found cluster ${origin.clusterId}`,
-        'all founders need the same --initial-cluster and --initial-cluster-token; what runs already is joined: etcdctl member add, then --initial-cluster-state existing, or --rejoin if this member lost its disk',
+        `cluster ID mismatch: the member at ${url} belongs to cluster ${cluster}, but the flags describe cluster ${origin.clusterId}`,
+        'all initial members need the same --initial-cluster and --initial-cluster-token; to join a running cluster, use etcdctl member add, then --initial-cluster-state existing, or --rejoin if this member lost its disk',
       )
     if (members.some(({ id, name }) => id === origin.id && name !== ''))
       throw new UserError(

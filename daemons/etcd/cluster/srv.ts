@@ -39,7 +39,7 @@ export function clusterOfRecords(
     }
   if (!cluster.has(own.name) && !isStranger)
     throw new UserError(
-      `couldn't find local name "${own.name}" in the initial cluster configuration: no record is that of ${own.peerUrls.join(', ')}`,
+      `couldn't find local name "${own.name}" in the initial cluster configuration: no SRV record matches ${own.peerUrls.join(', ')}`,
       '--initial-advertise-peer-urls must be a name and port of the records',
     )
   return cluster

@@ -85,7 +85,7 @@ t.test('URLs of tokens', t => {
   for (const url of ['', 'abc', 'http://host', 'http://host/', 'ftp://host/t', 'http://host/new?size=3'])
     t.throws(
       () => parseTokenUrl(url),
-      { message: `--discovery: ${url} is no URL of a token`, hint: /new\?size=3/ },
+      { message: `--discovery: ${url} is not a discovery token URL`, hint: /new\?size=3/ },
       url,
     )
   t.end()
@@ -123,7 +123,7 @@ t.test('records', t => {
     'only as it speaks itself',
   )
   t.throws(() => clusterOfRecords({ secure: [], plain: [one] }, own, isTwo), {
-    message: /^couldn't find local name "n1" .*: no record is that of http:\/\/10\.0\.0\.2:2381$/,
+    message: /^couldn't find local name "n1" .*: no SRV record matches http:\/\/10\.0\.0\.2:2381$/,
   })
   t.strictSame(
     [...clusterOfRecords({ secure: [], plain: [one] }, own, isTwo, true).keys()],

@@ -82,8 +82,8 @@ export function parseTokenUrl(text: string): { origin: string; path: string } {
   const url = URL.canParse(text) ? new URL(text) : undefined
   if (url === undefined || !/^https?:$/.test(url.protocol) || url.pathname === '/' || url.search !== '')
     throw new UserError(
-      `--discovery: ${text} is no URL of a token`,
-      `make one: curl -w '\\n' 'https://HOST/new?size=3', and give all of what it prints`,
+      `--discovery: ${text} is not a discovery token URL`,
+      `make one: curl -w '\\n' 'https://HOST/new?size=3', and give the whole URL that it prints`,
     )
   return { origin: url.origin, path: url.pathname.replace(/\/+$/, '') }
 }

@@ -37,7 +37,7 @@ function opensslName(name: string): string {
   if (whole === undefined || !KNOWN.has(short))
     throw new UserError(
       `unexpected TLS cipher suite ${JSON.stringify(name)}`,
-      'such as TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256; only suites with ECDHE are spoken',
+      'such as TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256; only ECDHE suites are supported',
     )
   return `ECDHE-${signature}-${short}`
 }

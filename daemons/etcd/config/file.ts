@@ -104,5 +104,5 @@ function flagText(value: unknown, where: string): string {
 function scalar(value: unknown, where: string): string {
   if (typeof value === 'string') return value
   if (typeof value === 'number' || typeof value === 'boolean') return String(value)
-  throw new UserError(`${where}: must be a text, a number, true or false`)
+  throw new UserError(`${where}: must be a string, a number, true or false`)
 }

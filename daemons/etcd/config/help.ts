@@ -4,11 +4,11 @@ import { FLAG_GROUPS } from './flags.ts'
 /** `VERSION` is reported to clients, so that tools which compare versions keep working. */
 export const VERSION = '3.4.23'
 
-const INTRODUCTION = `etcd: a replicated store of keys and values
+const INTRODUCTION = `etcd: a replicated key-value store
 
 usage: etcd [flags]
 
-One node, for a try:
+One node, to try it out:
    etcd --data-dir /tmp/one
    curl http://127.0.0.1:2379/v2/keys/message -XPUT -d value="Hello world"
 

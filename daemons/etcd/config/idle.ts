@@ -3,20 +3,20 @@ import type { Config, Notice, TlsSettings } from './config.ts'
 import { demandsCertificates } from './demand.ts'
 import { isEncrypted } from './urls.ts'
 
-const V3 = 'it is about the v3 API, which is not spoken here'
-const TUNING = 'it tunes what is built differently here'
+const V3 = 'it applies to the v3 API, which is not supported'
+const TUNING = 'this implementation has no such setting'
 
 /**
  * `IDLE` lists flags that are accepted only so that the original's command lines work. Each row says why the flag has
  * no effect, and which values match the behaviour anyway.
  */
 const IDLE: readonly (readonly [name: string, why: string, ...harmless: string[]])[] = [
-  ['max-wals', 'files of the log go when a snapshot has what they hold'],
-  ['max-request-bytes', 'as in the original, it is about the v3 API; requests of v2 may have 10 MiB'],
-  ['pre-vote', 'a member asks before it disturbs a leader, always', 'true'],
-  ['enable-v2', 'the v2 API is what this server is', 'true'],
+  ['max-wals', 'log files are removed once a snapshot covers them'],
+  ['max-request-bytes', 'as in the original, it applies to the v3 API; v2 requests are limited to 10 MiB'],
+  ['pre-vote', 'pre-vote is always on', 'true'],
+  ['enable-v2', 'the v2 API is always on', 'true'],
   ['auth-token', V3, 'simple'],
-  ['metrics', 'the further metrics are those of the v3 API', 'basic'],
+  ['metrics', 'the extra metrics belong to the v3 API', 'basic'],
   ['auto-compaction-mode', V3],
   ['auto-compaction-retention', V3, '0'],
   ['enable-grpc-gateway', V3],
@@ -26,10 +26,7 @@ const IDLE: readonly (readonly [name: string, why: string, ...harmless: string[]
   ['experimental-enable-lease-checkpoint', V3],
   ['experimental-enable-v2v3', V3],
   ['experimental-initial-corrupt-check', V3],
-  [
-    'experimental-peer-skip-client-san-verification',
-    'names in certificates of clients are not verified in any case',
-  ],
+  ['experimental-peer-skip-client-san-verification', 'names in client certificates are never verified'],
   ['experimental-warning-apply-duration', TUNING],
   ['grpc-keepalive-interval', V3],
   ['grpc-keepalive-min-time', V3],
@@ -75,12 +72,12 @@ export function riskNotices(config: Config): Notice[] {
   if (config.unsafeNoFsync)
     warn(
       'etcdserver',
-      'nothing is synced to the disk (--unsafe-no-fsync): a power cut loses what was acknowledged',
+      'nothing is synced to the disk (--unsafe-no-fsync): a power cut loses acknowledged writes',
     )
   if (config.enablePprof)
     warn(
       'etcdmain',
-      'whoever reaches the client port can see profiles and slow the server down (--enable-pprof)',
+      'anyone who can reach the client port can see profiles and slow the server down (--enable-pprof)',
     )
   return notices
 }
@@ -90,12 +87,16 @@ function authorityNotices(kind: 'client' | 'peer', tls: TlsSettings): string[] {
   const prefix = kind === 'peer' ? '--peer-' : '--'
   if (demandsCertificates(kind, tls))
     return [
-      `${kind} urls of https are for those who show a certificate of ${tls.trustedCaFile}: ${prefix}trusted-ca-file demands it, also without ${prefix}client-cert-auth`,
+      `${kind} https URLs require a certificate signed by ${tls.trustedCaFile}: ${prefix}trusted-ca-file enforces that even without ${prefix}client-cert-auth`,
     ]
   if (tls.trustedCaFile !== '')
-    return [`${prefix}trusted-ca-file has no effect: members make their certificates (${prefix}auto-tls)`]
+    return [
+      `${prefix}trusted-ca-file has no effect: members generate their own certificates (${prefix}auto-tls)`,
+    ]
   if (kind === 'client' && tls.crlFile !== '')
-    return ['--client-crl-file has no effect without --trusted-ca-file: nobody shows a certificate']
+    return [
+      '--client-crl-file has no effect without --trusted-ca-file: clients are not asked for a certificate',
+    ]
   return []
 }
 

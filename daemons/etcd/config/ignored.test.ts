@@ -19,7 +19,7 @@ t.test('a flag, variable or key without effect is named', async t => {
   t.strictSame(await told(['--config-file=f', '--debug'], { ETCD_DATA_DIR: '/d' }, text), [
     'f: ignored keys without a value: cors, peer-transport-security.key-file',
     'f: --name is given more than once; the last value is used',
-    'ignored beside the configuration file: --debug, ETCD_DATA_DIR',
+    'ignored because a configuration file is given: --debug, ETCD_DATA_DIR',
   ])
   t.match(
     (await told([], {}, 'data_dir: /d')).join(),

@@ -33,7 +33,7 @@ export function readPackageLevels(text: string): Map<string, LogLevel> {
     const level = parseLevel(part.slice(equals + 1).trim())
     if (level === undefined || name === '')
       throw new UserError(
-        `${JSON.stringify(part)} is no PACKAGE=LEVEL`,
+        `${JSON.stringify(part)} is not of the form PACKAGE=LEVEL`,
         `a level is one of ${[...LEVELS.keys()].join(', ')}`,
       )
     levels.set(name, level)

@@ -155,7 +155,7 @@ t.test('what is refused, in one line that names the flag', t => {
     [['--logger', 'x'], /must be one of capnslog, zap/],
     [
       ['--log-package-levels', 'raft=LOUD'],
-      /--log-package-levels: "raft=LOUD" is no PACKAGE=LEVEL; a level is one of TRACE, /,
+      /--log-package-levels: "raft=LOUD" is not of the form PACKAGE=LEVEL; a level is one of TRACE, /,
     ],
     [
       ['--cipher-suites', 'TLS_RSA_WITH_RC4_128_SHA'],
@@ -217,7 +217,7 @@ t.test('files that are wrong', async t => {
   for (const [value, line] of [
     [['a'], /etcd\.yml: must be a mapping of flags/],
     [{ nmae: 'x' }, /etcd\.yml: nmae: /],
-    [{ name: { a: 1 } }, /etcd\.yml: name: must be a text, a number, true or false/],
+    [{ name: { a: 1 } }, /etcd\.yml: name: must be a string, a number, true or false/],
     [{ 'client-transport-security': 'x' }, /client-transport-security: must be a mapping/],
     [
       { 'client-transport-security': { 'cert-fiel': 'x' } },
@@ -252,8 +252,8 @@ t.test('flags of old versions, and flags without effect, are told', t => {
   })
   t.match(old.config.clientTls, { trustedCaFile: 'ca', clientCertAuth: true })
   for (const line of [
-    /--addr is of an old version; use --advertise-client-urls/,
-    /--v is of an old version and has no effect/,
+    /--addr is deprecated; use --advertise-client-urls/,
+    /--v is deprecated and has no effect/,
     /--peers .* no effect/,
     /--ca-file .* use --trusted-ca-file and --client-cert-auth/,
   ])
@@ -262,10 +262,7 @@ t.test('flags of old versions, and flags without effect, are told', t => {
   const both = run([], { ...old2, ETCD_ADVERTISE_CLIENT_URLS: 'http://10.0.0.1:2379' })
   t.strictSame(both.config.advertiseClientUrls, ['http://10.0.0.1:2379'], 'what is left over changes nothing')
   t.equal(both.config.clientTls.trustedCaFile, 'new')
-  t.match(
-    texts(both.notices),
-    /ETCD_ADDR is of an old version and has no effect beside --advertise-client-urls/,
-  )
+  t.match(texts(both.notices), /ETCD_ADDR is deprecated and is overridden by --advertise-client-urls/)
   t.strictSame(run([], old2).config.advertiseClientUrls, ['http://10.0.0.1:4001'], 'alone it counts')
   t.match(read(['-addr', 'a:1', '--advertise-client-urls', 'http://a:1']), { err: /cannot set both --addr/ })
   const capitals = run(['--listen-client-urls', 'HTTP://:1', '--advertise-client-urls', 'Http://Host:1'])
@@ -324,16 +321,16 @@ t.test('authorities demand certificates, and that is told', t => {
     [
       [...https, ...files, ...ca],
       [true, false],
-      /^warn client urls of https .* certificate of ca: --trusted-ca-file/,
+      /^warn client https URLs require a certificate signed by ca: --trusted-ca-file/,
     ],
-    [[...https, '--auto-tls', ...ca], [true, false], /--trusted-ca-file demands it/],
+    [[...https, '--auto-tls', ...ca], [true, false], /--trusted-ca-file enforces that/],
     [
       [...https, ...files, '--client-crl-file', 'r'],
       [false, false],
       /--client-crl-file has no effect without/,
     ],
-    [peer, [false, false], /--peer-trusted-ca-file has no effect: members make their certificates/],
-    [[...peer, '--peer-cert-file', 'c', '--peer-key-file', 'k'], [false, true], /^warn peer urls of https/],
+    [peer, [false, false], /--peer-trusted-ca-file has no effect: members generate their own certificates/],
+    [[...peer, '--peer-cert-file', 'c', '--peer-key-file', 'k'], [false, true], /^warn peer https URLs/],
   ]
   for (const [args, demands, line] of cases) {
     const { config, notices } = run(args)

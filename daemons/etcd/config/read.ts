@@ -67,7 +67,7 @@ export function readStart(
       const ignored = besideFile(flags, env)
       flags = readFile(file, notices)
       if (ignored.length > 0)
-        note(notices, 'warn', `ignored beside the configuration file: ${ignored.join(', ')}`)
+        note(notices, 'warn', `ignored because a configuration file is given: ${ignored.join(', ')}`)
     }
     addOldNames(flags, fromEnvironment, notices)
     const config = buildConfig(flags)
@@ -161,14 +161,14 @@ function addOldNames(flags: Flags, fromEnvironment: ReadonlySet<string>, notices
   const isLeftOver = (old: string, name: string): boolean => {
     if (!fromEnvironment.has(old) || !flags.given(name)) return false
     const variable = `ETCD_${old.toUpperCase().replaceAll('-', '_')}`
-    note(notices, 'warn', `${variable} is of an old version and has no effect beside --${name}`)
+    note(notices, 'warn', `${variable} is deprecated and is overridden by --${name}`)
     return true
   }
   for (const [old, name] of OLD_NAMES) {
     if (!flags.given(old) || isLeftOver(old, name)) continue
     if (flags.given(name)) throw new UserError(`cannot set both --${old} and --${name}`, `use --${name} only`)
     flags.set(name, `http://${flags.text(old)}`)
-    note(notices, 'warn', `--${old} is of an old version; use --${name}`)
+    note(notices, 'warn', `--${old} is deprecated; use --${name}`)
   }
   for (const [old, ca, demand] of [
     ['ca-file', 'trusted-ca-file', 'client-cert-auth'],
@@ -177,10 +177,10 @@ function addOldNames(flags: Flags, fromEnvironment: ReadonlySet<string>, notices
     if (!flags.given(old) || flags.text(old) === '') continue
     if (!fromEnvironment.has(old) || !flags.given(ca)) flags.set(ca, flags.text(old))
     flags.set(demand, 'true')
-    note(notices, 'warn', `--${old} is of an old version; use --${ca} and --${demand}`)
+    note(notices, 'warn', `--${old} is deprecated; use --${ca} and --${demand}`)
   }
   for (const name of IGNORED.keys())
-    if (flags.given(name)) note(notices, 'warn', `--${name} is of an old version and has no effect`)
+    if (flags.given(name)) note(notices, 'warn', `--${name} is deprecated and has no effect`)
 }
 
 function note(notices: Notice[], level: 'info' | 'warn', text: string): void {

@@ -201,5 +201,5 @@ function map(error: NodeJS.ErrnoException | null): DiskError | undefined {
 }
 
 function stuck(path: string): DiskError {
-  return { code: 'EIO', message: `${path}: the system takes no more bytes` }
+  return { code: 'EIO', message: `${path}: a write made no progress` }
 }

@@ -153,7 +153,7 @@ export class Changes {
   #refuseId(id: MemberId): ChangeRefusal | undefined {
     const { roster } = this.#needs
     if (roster.removed.has(id)) return { refused: 'idRemoved', why: `member ${id} was removed` }
-    if (roster.find(id) !== undefined) return { refused: 'idExists', why: `there is a member ${id}` }
+    if (roster.find(id) !== undefined) return { refused: 'idExists', why: `member ${id} already exists` }
     return undefined
   }
 
@@ -181,7 +181,7 @@ export class Changes {
   }
 
   #refuseLeaderless(): ChangeRefusal | undefined {
-    return this.#needs.hasLeader() ? undefined : { refused: 'failed', why: 'no member leads' }
+    return this.#needs.hasLeader() ? undefined : { refused: 'failed', why: 'there is no leader' }
   }
 
   #connected(): Map<MemberId, number> {

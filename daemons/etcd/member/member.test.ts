@@ -65,7 +65,7 @@ t.test(
       const again = world.start('a1', [], settings)
       world.leader()
       t.equal(again.error, undefined)
-      t.match(again.lines.join('\n'), /came before a crash/)
+      t.match(again.lines.join('\n'), /a crash came before the log recorded them/)
       t.equal(again.member!.store.index, 3 + 60 * life)
     }
   },

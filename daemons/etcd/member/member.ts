@@ -50,7 +50,7 @@ export function startMember(
     }
     const member = new RunningMember(full, env, recovered, disk)
     onSpace = isLow =>
-      full.log(isLow ? 'no space left: writes are refused, reads go on' : 'there is space again')
+      full.log(isLow ? 'no space left: writes are refused, reads still work' : 'there is space again')
     member.begin(makeNetwork(member))
     done(undefined, member)
   })

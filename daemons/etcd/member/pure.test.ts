@@ -95,8 +95,11 @@ t.test('strict changes of members', async t => {
   t.equal(refuseAdding('a0', members('x'), new Map(), now), undefined, 'from one to two')
   t.match(refuseAdding('a0', members('x', ''), connected('a1'), now), /only 1 of 2/)
   t.equal(refuseAdding('a0', members('x', 'y', 'z'), connected('a1', 'a2'), now), undefined)
-  t.match(refuseAdding('a0', members('x', 'y', 'z'), connected('a1'), now), /a2 is not reached/)
-  t.match(refuseAdding('a0', members('x', 'y'), new Map([['a1', now - 10]]), now), /a1 is not reached/)
+  t.match(refuseAdding('a0', members('x', 'y', 'z'), connected('a1'), now), /a2 has not been connected/)
+  t.match(
+    refuseAdding('a0', members('x', 'y'), new Map([['a1', now - 10]]), now),
+    /a1 has not been connected/,
+  )
   t.match(refuseRemoving('a0', 'a0', members('x'), new Map(), now), /only 0 of the 0/)
   t.match(refuseRemoving('a0', 'a0', members('x', ''), new Map(), now), /only 0 of the 1/)
   t.equal(refuseRemoving('a0', 'a2', members('x', 'y', 'z'), connected('a1'), now), undefined, 'it is away')

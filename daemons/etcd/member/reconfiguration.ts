@@ -27,7 +27,8 @@ export function refuseAdding(
   if (!(started === 1 && total === 2) && started < quorumOf(total))
     return `only ${started} of ${voters.length} members have started, a cluster of ${total} needs ${quorumOf(total)}`
   const missing = voters.find(({ id }) => !isConnected(id, self, connected, nowMs))
-  if (missing !== undefined) return `member ${missing.id} is not reached for ${CONNECTED_MS_MIN} ms yet`
+  if (missing !== undefined)
+    return `member ${missing.id} has not been connected for ${CONNECTED_MS_MIN} ms yet`
   return undefined
 }
 
@@ -44,12 +45,12 @@ export function refuseRemoving(
   if (left.length === voters.length) return undefined
   const started = left.filter(isStarted).length
   if (started < quorumOf(left.length))
-    return `only ${started} of the ${left.length} members that are left have started`
+    return `only ${started} of the ${left.length} remaining members have started`
   // Removing a disconnected member is safe, because it is not part of the current majority.
   if (id !== self && (connected.get(id) ?? 0) === 0) return undefined
   const active = voters.filter(member => isConnected(member.id, self, connected, nowMs)).length
   if (active - 1 < quorumOf(left.length))
-    return `only ${active} members are reached for ${CONNECTED_MS_MIN} ms`
+    return `only ${active} members have been connected for ${CONNECTED_MS_MIN} ms`
   return undefined
 }
 

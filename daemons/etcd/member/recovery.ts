@@ -156,7 +156,7 @@ class Recovery {
           }
           const index = stored?.meta.index ?? 0
           this.#options.note(
-            `snapshots behind ${index} came before a crash that the log tells nothing of: they go`,
+            `removing snapshots after index ${index}: a crash came before the log recorded them`,
           )
           this.#snapshots.removeBehind(index, this.#ok(next))
         })
@@ -225,7 +225,7 @@ class Recovery {
   #noteRepair(repaired: Repair | undefined): void {
     if (repaired === undefined) return
     const { path, offset, bytes } = repaired
-    this.#options.note(`log ${path}: cut off ${bytes} bytes at ${offset} that a crash had torn`)
+    this.#options.note(`log ${path}: cut off ${bytes} bytes at ${offset} that a crash left incomplete`)
   }
 
   #ok<T>(next: (value: T) => void): Answer<T> {

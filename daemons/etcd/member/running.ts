@@ -259,7 +259,7 @@ export class RunningMember implements Member {
   }
 
   removed(): void {
-    this.enter().leave('the others say that this member was removed from the cluster')
+    this.enter().leave('other members report that this member was removed from the cluster')
   }
 
   // The loop.

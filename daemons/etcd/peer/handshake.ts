@@ -63,7 +63,7 @@ export function greetingHeaders(greeting: OwnGreeting): Record<string, string> {
 export function judgeGreeting(greeting: Greeting, host: Host): GreetingRefusal | undefined {
   const { protocol, clusterId, from, to, version } = greeting
   if (from === undefined || !ID.test(from))
-    return { status: 400, why: `the header ${FROM_HEADER} holds no member id` }
+    return { status: 400, why: `the header ${FROM_HEADER} has no valid member id` }
   if (clusterId !== host.clusterId)
     return {
       status: 412,

@@ -113,7 +113,8 @@ export class FrameReader {
 
   #take(bytes: Buffer, start: number, end: number): void {
     const body = bytes.subarray(start + PREFIX_BYTES, end)
-    if (crc32(body) !== bytes.readUInt32BE(start + 4)) throw new FrameError('a frame was damaged on its way')
+    if (crc32(body) !== bytes.readUInt32BE(start + 4))
+      throw new FrameError('a frame was corrupted in transit')
     this.kind = body[0]!
     this.body = bytes.subarray(start + FRAME_HEAD_BYTES, end)
   }

@@ -130,7 +130,7 @@ export class ByteReader {
       const byte = this.byte()
       value += (byte & 127) * factor
       if (byte < 128) {
-        if (byte === 0 && count > 0) this.#fail('a number has zeros before it')
+        if (byte === 0 && count > 0) this.#fail('a number has leading zeros')
         if (value > Number.MAX_SAFE_INTEGER) break
         return value
       }

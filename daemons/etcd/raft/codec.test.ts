@@ -138,7 +138,7 @@ t.test('what is wrong is said', t => {
   t.throws(() => decodeMessage(changed(10, 0)), /a member has the id 0/)
   t.throws(() => decodeMessage(Buffer.concat([bytes, bytes])), /bytes follow it/)
   const wide = Buffer.concat([bytes.subarray(0, 19), Buffer.of(128, 0), bytes.subarray(20)])
-  t.throws(() => decodeMessage(wide), /a number has zeros before it/)
+  t.throws(() => decodeMessage(wide), /a number has leading zeros/)
   const huge = Buffer.concat([
     bytes.subarray(0, 19),
     Buffer.alloc(7, 255),

@@ -127,9 +127,10 @@ export function decodeMessage(bytes: Uint8Array): Message {
     throw new FormatError(`Cannot read a message of version ${version}, only ${VERSION}`)
   const tag = reader.byte()
   const type = MESSAGE_TAGS[tag - 1]
-  if (type === undefined) throw new FormatError(`Cannot read message: no type ${tag}`)
+  if (type === undefined) throw new FormatError(`Cannot read message: unknown type ${tag}`)
   const flags = reader.byte()
-  if (flags > (FLAG_REJECT | FLAG_SNAPSHOT)) throw new FormatError(`Cannot read message: no flags ${flags}`)
+  if (flags > (FLAG_REJECT | FLAG_SNAPSHOT))
+    throw new FormatError(`Cannot read message: unknown flags ${flags}`)
   const to = reader.member()
   const message = newMessage(type, to, reader.member(), reader.varint())
   message.index = reader.varint()
@@ -155,7 +156,7 @@ function putEntryHead(writer: ByteWriter, entry: Entry): void {
 function takeEntryHead(reader: ByteReader): { term: number; index: number; type: Entry['type'] } {
   const tag = reader.byte()
   const type = ENTRY_TAGS[tag - 1]
-  if (type === undefined) throw new FormatError(`Cannot read entry: no type ${tag}`)
+  if (type === undefined) throw new FormatError(`Cannot read entry: unknown type ${tag}`)
   return { term: reader.varint(), index: reader.varint(), type }
 }
 

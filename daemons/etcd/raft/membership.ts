@@ -44,14 +44,14 @@ export function nextConfiguration(now: Configuration, change: MembershipChange):
         ? { voters: [...voters, member], learners }
         : { voters, learners: [...learners, member] }
     case 'promote':
-      if (!isLearner) return `${member} is no learner`
+      if (!isLearner) return `${member} is not a learner`
       return { voters: [...voters, member], learners }
     case 'remove':
       if (!isVoter && !isLearner) return `${member} is no member`
       if (voters.length === 0) return `${member} is the last voter`
       return { voters, learners }
     case 'demote':
-      if (!isVoter) return `${member} is no voter`
+      if (!isVoter) return `${member} is not a voter`
       if (voters.length === 0) return `${member} is the last voter`
       return { voters, learners: [...learners, member] }
   }
@@ -135,7 +135,7 @@ export function decodeChange(bytes: Uint8Array): MembershipChange {
   if (version !== VERSION) throw new FormatError(`Cannot read a change of members of version ${version}`)
   const tag = reader.byte()
   const kind = KINDS[tag - 1]
-  if (kind === undefined) throw new FormatError(`Cannot read a change of members: no kind ${tag}`)
+  if (kind === undefined) throw new FormatError(`Cannot read a change of members: unknown kind ${tag}`)
   const member = reader.member()
   const context = reader.block()
   reader.end()

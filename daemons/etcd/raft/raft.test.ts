@@ -260,9 +260,9 @@ t.test('changes make one step or say why not', t => {
   t.strictSame(next('demote', '1'), { voters: ['2'], learners: ['3', '1'] })
   t.match(next('addVoter', '3'), /is a member already/)
   t.match(next('addLearner', '1'), /is a member already/)
-  t.match(next('promote', '1'), /is no learner/)
+  t.match(next('promote', '1'), /is not a learner/)
   t.match(next('remove', '9'), /is no member/)
-  t.match(next('demote', '3'), /is no voter/)
+  t.match(next('demote', '3'), /is not a voter/)
   const last = { voters: ['1'], learners: ['2'] }
   t.match(nextConfiguration(last, { kind: 'remove', member: '1', context: NO_DATA }), /is the last voter/)
   t.end()

@@ -62,7 +62,7 @@ export function encodeHeader(meta: SnapshotMeta): Uint8Array {
  */
 export function headerBodyBytes(bytes: Uint8Array): number {
   if (bytes.length < HEADER_START_BYTES || MAGIC.compare(bytes, 0, MAGIC.length) !== 0)
-    throw new SnapshotFormatError('it does not begin as a snapshot of this version does')
+    throw new SnapshotFormatError('it is not a snapshot of this version')
   const length = get32(bytes, 8)
   if (length < BODY_START_BYTES || length > HEADER_BODY_BYTES_MAX)
     throw new SnapshotFormatError(`its header claims ${length} bytes`)
@@ -82,7 +82,7 @@ export function decodeHeader(bytes: Uint8Array): SnapshotMeta {
   const voters = get32(bytes, at + 16)
   const learners = get32(bytes, at + 20)
   if (BODY_START_BYTES + (voters + learners) * ID_BYTES !== length)
-    throw new SnapshotFormatError('its header names another number of members than it has')
+    throw new SnapshotFormatError('its header has a wrong member count')
   const term = get64(bytes, at)
   const index = get64(bytes, at + 8)
   at += BODY_START_BYTES

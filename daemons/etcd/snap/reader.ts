@@ -90,8 +90,7 @@ class SnapshotReader {
   #end(): void {
     this.#read(FOOTER_BYTES, footer => {
       checkFooter(footer, this.#checksum, this.#chunks, this.#dataBytes)
-      if (this.#offset + FOOTER_BYTES !== this.#size)
-        throw new SnapshotFormatError('something follows its end')
+      if (this.#offset + FOOTER_BYTES !== this.#size) throw new SnapshotFormatError('data follows its end')
       this.#done(undefined, this.#meta!)
     })
   }

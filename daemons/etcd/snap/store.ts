@@ -162,7 +162,7 @@ export class SnapshotStore {
         } else if (error !== undefined && error.code !== 'ECORRUPT') {
           done(error, undefined)
         } else {
-          this.#setAside(path, error?.message ?? 'it is not the snapshot that its name says', error => {
+          this.#setAside(path, error?.message ?? 'its contents do not match its name', error => {
             if (error !== undefined) done(error, undefined)
             else this.#tryNext(candidates, done)
           })
@@ -173,7 +173,7 @@ export class SnapshotStore {
 
   #setAside(path: string, why: string, done: Answer): void {
     this.#options.note?.(
-      `snapshot ${path} cannot be used: ${why}; it is renamed .broken, an older one is tried`,
+      `snapshot ${path} cannot be used: ${why}; renaming it to .broken and trying an older one`,
     )
     this.#disk.rename(path, `${path}.broken`, error => {
       if (error !== undefined) done(error)

@@ -114,13 +114,13 @@ export class ByteReader {
       const byte = this.byte()
       value += (byte & 0x7f) * scale
       if (byte < 0x80) {
-        if (byte === 0 && count > 0) this.fail('has a number that is longer than it need be')
+        if (byte === 0 && count > 0) this.fail('has a number with an overlong encoding')
         if (!Number.isSafeInteger(value)) this.fail('has a number above 2^53-1')
         return value
       }
       scale *= 0x80
     }
-    return this.fail('has a number without end')
+    return this.fail('has an unterminated number')
   }
 
   /** A whole number of either sign, in a double. */
@@ -128,7 +128,7 @@ export class ByteReader {
     if (this.left < 8) this.fail('is cut off')
     const value = this.#bytes.readDoubleLE(this.#at)
     this.#at += 8
-    if (!Number.isSafeInteger(value)) this.fail('has a time that is no whole number')
+    if (!Number.isSafeInteger(value)) this.fail('has a time that is not an integer')
     return value
   }
 
@@ -143,7 +143,7 @@ export class ByteReader {
   /** A byte that says yes (1) or no (0). */
   flag(): boolean {
     const value = this.byte()
-    if (value > 1) this.fail(`has ${value} where yes or no belongs`)
+    if (value > 1) this.fail(`has ${value} where a boolean is expected`)
     return value === 1
   }
 

@@ -215,10 +215,10 @@ function decodeOperation(
   }
   const value = reader.text()
   const expiresAtMs = flags & EXPIRES ? reader.integer() : PERMANENT
-  if (flags & EXPIRES && expiresAtMs === PERMANENT) reader.fail('has an expiry that is none')
+  if (flags & EXPIRES && expiresAtMs === PERMANENT) reader.fail('has an invalid expiry')
   if (flags & CLOCKED) {
     command.clockMs = reader.integer()
-    if (command.clockMs === 0) reader.fail('has a clock that is none')
+    if (command.clockMs === 0) reader.fail('has an invalid clock')
   }
   const refresh = (flags & REFRESH) !== 0
   switch (type) {

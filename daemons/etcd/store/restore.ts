@@ -64,9 +64,9 @@ export class SnapshotReader {
   #frame(bytes: Buffer): void {
     const reader = new ByteReader(bytes, WHAT)
     while (reader.left > 0) {
-      if (this.#ended) reader.fail('goes on after its end')
+      if (this.#ended) reader.fail('has data after its end')
       const tag = reader.byte()
-      if (this.#index === undefined && tag !== records.TAG_BEGIN) reader.fail('does not begin as one')
+      if (this.#index === undefined && tag !== records.TAG_BEGIN) reader.fail('has no valid header')
       this.#record(tag, reader)
     }
   }
@@ -74,7 +74,7 @@ export class SnapshotReader {
   #record(tag: number, reader: ByteReader): void {
     switch (tag) {
       case records.TAG_BEGIN: {
-        if (this.#index !== undefined) reader.fail('begins twice')
+        if (this.#index !== undefined) reader.fail('has two headers')
         const magic = reader.text()
         if (magic !== records.SNAPSHOT_MAGIC) reader.fail(`has a format this version does not know`)
         this.#index = reader.varint()

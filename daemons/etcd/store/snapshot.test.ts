@@ -157,7 +157,7 @@ t.test('what is cut off or damaged is refused in one line', t => {
     )
   t.throws(
     () => decodeSnapshot(Buffer.concat([bytes, Buffer.from([1, 0, 0, 0, 7])])),
-    /goes on after its end/,
+    /has data after its end/,
   )
   const other = Buffer.from(bytes)
   other.write('X', 6)

@@ -96,7 +96,7 @@ export class History implements RecordVisitor {
     }
     const place = entry.index - index - 1
     if (place > 0 && this.#entries.length === 0)
-      throw new MarkError(`the log begins at entry ${entry.index}, behind the snapshot at ${index}`)
+      throw new MarkError(`the log begins at entry ${entry.index}, after the snapshot at ${index}`)
     if (place > this.#entries.length)
       throw new HistoryError(`entry ${entry.index} follows entry ${index + this.#entries.length}`)
     this.#entries.length = place
@@ -123,7 +123,7 @@ export class History implements RecordVisitor {
     // A snapshot taken here whose mark was not written before the crash is as good: its entries are all here.
     const isOwn = this.#termAtSnapshot === term && this.#hardState.commit >= index
     if (!this.#marked && !isOwn)
-      throw new MarkError(`the log knows nothing of a snapshot at index ${index} of term ${term}`)
+      throw new MarkError(`the log has no record of a snapshot at index ${index} of term ${term}`)
     const last = index + this.#entries.length
     const { commit } = this.#hardState
     if (commit > last)

@@ -218,7 +218,7 @@ export class Log {
     const waiting = this.#waiting.length
     const appends = this.#waitingDone.length
     if (appends > 0 && (waiting + bytes > WAITING_BYTES_MAX || appends >= WAITING_APPENDS_MAX))
-      return problem('EAGAIN', 'too much waits for the log')
+      return problem('EAGAIN', 'too many writes are queued for the log')
     if (this.#next.hasFailed) {
       const room = this.#size - this.#offset - this.#flyingBytes
       if (frameBytes(waiting + bytes + HARD_STATE_BODY_BYTES) > room) return this.#full()

@@ -103,7 +103,7 @@ class Scanner {
         if (history.heads !== headsBefore + 1) throw new RangeError('the head of the segment is out of place')
         const name = this.#segments[this.#place]!
         if (isFirst && (history.lastIndex + 1 !== name.index || history.segment !== name.sequence))
-          throw new RangeError('the head of the segment says another place than its name')
+          throw new RangeError('the head of the segment does not match its name')
         isFirst = false
       },
       onEnd: (error, end, thrown) => {

@@ -53,11 +53,11 @@ export function judgeTail(tail: Uint8Array, offset: number, chain: Chain): strin
     if (lastNonzero(tail, 0, HEADER_BYTES) >= 0) return 'a frame has a damaged header'
     return judgeHeadless(tail, offset, chain)
   }
-  if (header.offset !== offset) return `a frame stands here that belongs at byte ${header.offset}`
+  if (header.offset !== offset) return `this frame belongs at byte ${header.offset}`
   if (header.number !== chain.number + 1 || header.previous !== chain.check)
     return `frame ${header.number} does not continue frame ${chain.number}`
   const length = frameBytes(header.bodyBytes)
-  if (tail.length > length) return `frame ${header.number} is damaged, and more was written behind it`
+  if (tail.length > length) return `frame ${header.number} is damaged, and more was written after it`
   if (tail.length < length) return undefined
   if (zeroSectorsIn(tail, 0, length, offset) > header.zeroSectors) return undefined
   return `frame ${header.number} is damaged, and none of its sectors is missing`
@@ -68,12 +68,11 @@ function judgeHeadless(tail: Uint8Array, offset: number, chain: Chain): string |
   const sectorEnd = Math.min(tail.length, SECTOR_BYTES - (offset % SECTOR_BYTES))
   if (lastNonzero(tail, 0, sectorEnd) >= 0)
     return 'the header of a frame is zeros and the rest of its sector is not'
-  if (tail.length > LENGTH_MAX)
-    return 'zeros stand where a frame was, and more is behind than one frame can have'
+  if (tail.length > LENGTH_MAX) return 'a frame is zeroed, and more data follows than one frame can hold'
   for (let at = sectorEnd; at < tail.length; at += HEADER_BYTES) {
     const header = readHeader(tail, at)
     if (header !== undefined && header.offset === offset + at && header.number > chain.number)
-      return `frame ${chain.number + 1} is missing, and frame ${header.number} stands behind it`
+      return `frame ${chain.number + 1} is missing, and frame ${header.number} follows it`
   }
   return undefined
 }

@@ -121,7 +121,7 @@ export class Agent {
         if (!this.#isAdopted) await this.#adopt()
         pauseMs = await this.#round()
       } catch (error) {
-        log.warn(`the agent could not do its round: ${reason(error)}`)
+        log.warn(`agent reconciliation failed: ${reason(error)}`)
       }
       await this.#wakeup.wait(clock, pauseMs, signal)
       await clock.sleep(GATHER_MS, signal)
@@ -159,7 +159,7 @@ export class Agent {
     const held = adopt(texts, remembered, new Map(statuses.map(status => [status.name, status])))
     for (const [name, entry] of held) this.#held.set(name, entry)
     this.#isAdopted = true
-    if (held.size > 0) log.info(`goes on with ${held.size} units that are here already`)
+    if (held.size > 0) log.info(`resuming with ${held.size} units that are already loaded`)
     this.#options.onHeld()
   }
 
@@ -219,7 +219,7 @@ export class Agent {
     const isWiped = this.#held.size > 0 && this.#options.jobs.isWiped
     if (isWiped && !this.#isWarned)
       this.#options.log.error(
-        `the registry has no units at all, as if it was wiped; the ${this.#held.size} units here go on until it has one again`,
+        `the registry has no units at all, as if it was wiped; the ${this.#held.size} units here keep running until it has one again`,
       )
     this.#isWarned = isWiped
     return isWiped
@@ -303,8 +303,7 @@ export class Agent {
     try {
       await this.#options.systemd.reload()
     } catch (error) {
-      if (!this.#isReloadTold)
-        this.#options.log.error(`could not have systemd read units again: ${reason(error)}`)
+      if (!this.#isReloadTold) this.#options.log.error(`systemd daemon-reload failed: ${reason(error)}`)
       this.#isReloadTold = true
       return false
     }

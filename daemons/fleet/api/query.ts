@@ -29,7 +29,7 @@ export class Query {
     if (text === '') return otherwise
     const value = Number(text)
     if (!/^\d+$/.test(text) || value > max)
-      throw new ApiRefusal(400, `invalid ${key} ${JSON.stringify(text)}: a whole number from 0 to ${max}`)
+      throw new ApiRefusal(400, `invalid ${key} ${JSON.stringify(text)}: must be an integer from 0 to ${max}`)
     return value
   }
 

@@ -43,12 +43,12 @@ foo=1
   t.equal(settings.agentTtlMs, 20_000)
   t.equal(settings.publicIp, '10.0.0.9')
   t.strictSame(warnings, [
-    `${FILE}: line 5: enable_grpc is ignored: machines of the fleet speak only through etcd`,
+    `${FILE}: line 5: enable_grpc is ignored: machines communicate only through etcd`,
     `${FILE}: line 6: there is no setting foo`,
     'FLEET_OTHER: there is no setting other',
     `${FILE}: line 3: metadata region=us is left out: a machine has one value of region, the last`,
-    `${FILE}: line 3: metadata "bad" is left out: write it as key=value`,
-    `${FILE}: line 3: metadata "=x" is left out: write it as key=value`,
+    `${FILE}: line 3: metadata "bad" is ignored: write it as key=value`,
+    `${FILE}: line 3: metadata "=x" is ignored: write it as key=value`,
   ])
   t.end()
 })
@@ -87,7 +87,7 @@ disable_engine=true
     t.strictSame(read(text), { settings, warnings: [] }, what)
   }
   t.strictSame(read('[fleet]\npublic_ip=10.0.0.9\n').warnings, [
-    `${FILE}: line 2: public_ip is not read: settings stand before any section, not in [fleet]`,
+    `${FILE}: line 2: public_ip is ignored: settings must come before any section, not in [fleet]`,
   ])
   t.equal(read('etcd_password=a#b;c').settings.etcdPassword, 'a#b;c', 'within a word they are no comment')
   t.equal(read('etcd_password="a # b"').settings.etcdPassword, 'a # b')
@@ -102,11 +102,11 @@ t.test('what is wrong is named', t => {
     ['etcd_servers=', `${FILE}: line 1: etcd_servers names no server`],
     [
       'etcd_servers=10.0.0.1',
-      `${FILE}: line 1: etcd_servers "10.0.0.1" is no URL such as http://127.0.0.1:2379`,
+      `${FILE}: line 1: etcd_servers "10.0.0.1" is not a URL such as http://127.0.0.1:2379`,
     ],
     [
       'units_directory=',
-      `${FILE}: line 1: units_directory must be a path from the root, such as /run/fleet/units/`,
+      `${FILE}: line 1: units_directory must be an absolute path, such as /run/fleet/units/`,
     ],
     ['token_limit=99.5', `${FILE}: line 1: token_limit must be a number from 1 to 65535`],
     ['\n\nagent_ttl=\\\n 30', `${FILE}: line 3: agent_ttl must be a duration of at least 1s, such as 30s`],

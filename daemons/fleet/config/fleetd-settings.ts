@@ -58,10 +58,10 @@ const DEFAULTS: Readonly<Record<string, string>> = {
 }
 /** The original's keys that have no effect here, each with the reason. */
 const IGNORED: Readonly<Record<string, string>> = {
-  enable_grpc: 'machines of the fleet speak only through etcd',
+  enable_grpc: 'machines communicate only through etcd',
   disable_watches: 'changes are always followed by an indexed watch',
-  verify_units: 'it has been without effect for long',
-  authorized_keys_file: 'it has been without effect for long',
+  verify_units: 'it is obsolete',
+  authorized_keys_file: 'it is obsolete',
 }
 const ENV_PREFIX = 'FLEET_'
 const TTL_MS_MIN = 1_000
@@ -105,7 +105,9 @@ export function readSettings(
     const source = `${file}: line ${number}`
     if (section === '') take(key, value, source)
     else
-      warnings.push(`${source}: ${key} is not read: settings stand before any section, not in [${section}]`)
+      warnings.push(
+        `${source}: ${key} is ignored: settings must come before any section, not in [${section}]`,
+      )
   }
   for (const [name, value] of Object.entries(env)) {
     if (!name.startsWith(ENV_PREFIX) || value === undefined) continue
@@ -161,7 +163,7 @@ class Reader {
       if (!/^https?:\/\/[^/\s]+\/?$/.test(server))
         throw this.#error(
           'etcd_servers',
-          `${JSON.stringify(hideLogins(server))} is no URL such as http://127.0.0.1:2379`,
+          `${JSON.stringify(hideLogins(server))} is not a URL such as http://127.0.0.1:2379`,
         )
     }
     if (servers.length === 0) throw this.#error('etcd_servers', 'names no server')
@@ -192,8 +194,7 @@ class Reader {
   /** Requires an absolute path, because the path is passed to systemd. */
   #directory(key: string): string {
     const path = this.#values[key]!.replace(/\/+$/, '')
-    if (!path.startsWith('/'))
-      throw this.#error(key, `must be a path from the root, such as ${DEFAULTS[key]}`)
+    if (!path.startsWith('/')) throw this.#error(key, `must be an absolute path, such as ${DEFAULTS[key]}`)
     return path
   }
 
@@ -224,10 +225,10 @@ function metadataWarnings(text: string): string[] {
     if (word.trim() === '') return []
     const pair = pairs[at]
     if (pair === undefined)
-      return [`metadata ${JSON.stringify(word.trim())} is left out: write it as key=value`]
+      return [`metadata ${JSON.stringify(word.trim())} is ignored: write it as key=value`]
     return last.get(pair[0]) === at
       ? []
-      : [`metadata ${word.trim()} is left out: a machine has one value of ${pair[0]}, the last`]
+      : [`metadata ${word.trim()} is ignored: only the last value of ${pair[0]} counts`]
   })
 }
 

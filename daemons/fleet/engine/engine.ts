@@ -110,7 +110,9 @@ export class Engine {
       }
     }
     await watching
-    await this.#lease.release().catch((error: unknown) => log.warn(`the lease stays: ${reason(error)}`))
+    await this.#lease
+      .release()
+      .catch((error: unknown) => log.warn(`could not release the lease: ${reason(error)}`))
   }
 
   /** Returns false if engines of a newer version own the cluster. */
@@ -200,7 +202,7 @@ class LeaderSession {
   /** Newer engines take a cluster over by raising its version: from then on it is theirs. */
   #heedVersion(): void {
     if (!isNewer(this.#version.tree.group('version').get(''))) return
-    this.#options.log.info('the cluster is led by newer engines from now on')
+    this.#options.log.info('the cluster has moved to a newer engine version: this engine stops')
     this.#isOver = true
     this.#wakeup.request()
   }
@@ -238,7 +240,7 @@ class LeaderSession {
       await this.#clear()
       return waitMs > 0 ? waitMs : ROUND_MS
     } catch (error) {
-      log.warn(`the engine could not do its round: ${reason(error)}`)
+      log.warn(`engine reconciliation failed: ${reason(error)}`)
       return RETRY_MS
     }
   }

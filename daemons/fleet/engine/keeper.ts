@@ -61,7 +61,7 @@ export class Keeper {
       try {
         pauseMs = await this.#turn()
       } catch (error) {
-        log.debug(`states are not kept: ${reason(error)}`)
+        log.debug(`could not maintain unit states: ${reason(error)}`)
       }
       await this.#wakeup.wait(clock, pauseMs, signal)
     }
@@ -103,7 +103,7 @@ export class Keeper {
     if (!(await registry.prolong(keys.keeping, value, ttlSeconds))) {
       if (!(await this.#options.confirm())) return
       await store.set(keys.keeping, value, { ttlSeconds })
-      log.info('the states of units are kept by the leader from now on')
+      log.info('the leader maintains unit states from now on')
     }
     this.#isKeeping = true
     this.#dueAt = dueAt
@@ -123,7 +123,7 @@ export class Keeper {
     const { registry, confirm, log } = this.#options
     if (!(await confirm())) return
     await ignore(ErrorCode.keyNotFound, registry.store.delete(registry.keys.keeping))
-    if (this.#isKeeping) log.info('a daemon is there that does not know of states that are kept')
+    if (this.#isKeeping) log.info('an older fleetd is present, so the leader stops maintaining unit states')
     this.#isKeeping = false
     this.#isMortal = true
     this.#dueAt = Number.NEGATIVE_INFINITY

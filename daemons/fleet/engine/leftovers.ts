@@ -61,7 +61,7 @@ export class Leftovers {
     while (!signal.aborted) {
       const now = clock.now()
       try {
-        if (!machines.isFresh) throw new Error('nobody knows who is there')
+        if (!machines.isFresh) throw new Error('the list of machines is unknown')
         if (now >= this.#statesAt) {
           await this.#takeAway(await this.#states())
           this.#statesAt = now + AGAIN_MS
@@ -71,7 +71,7 @@ export class Leftovers {
           this.#heartbeatsAt = now + AGAIN_MS
         }
       } catch (error) {
-        log.debug(`what lost machines have said is still there: ${reason(error)}`)
+        log.debug(`could not remove the states of lost machines: ${reason(error)}`)
         await clock.sleep(RETRY_MS, signal)
       }
       const dueAt = Math.min(this.#statesAt, this.#heartbeatsAt)
@@ -132,7 +132,7 @@ export class Leftovers {
       const done = store.delete(key, { prevIndex: index })
       await ignore(ErrorCode.compareFailed, ignore(ErrorCode.keyNotFound, done))
     })
-    if (left.length > 0) log.info(`took away ${left.length} words of machines that are gone`)
+    if (left.length > 0) log.info(`removed ${left.length} keys of lost machines`)
   }
 }
 

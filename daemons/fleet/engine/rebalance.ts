@@ -19,7 +19,7 @@ export function rebalance(plan: Plan, units: ReadonlyMap<string, ScheduleUnit>, 
     board.take(unit.name)
     board.place(unit, to)
     const machine = from.machine.id
-    decisions.push({ type: 'unschedule', unit: unit.name, machine, reason: 'the load is evened out' })
+    decisions.push({ type: 'unschedule', unit: unit.name, machine, reason: 'rebalancing' })
     decisions.push({ type: 'schedule', unit: unit.name, machine: to.machine.id })
   }
 }

@@ -211,7 +211,7 @@ t.test('reasons', t => {
   )
   t.equal(
     why([unit('u', 'MachineMetadata=a=b')], [A, B]),
-    'no machine can run it: each of 2 machines has not the metadata a=b',
+    'no machine can run it: each of 2 machines lacks the metadata a=b',
   )
   t.end()
 })

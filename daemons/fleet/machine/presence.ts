@@ -146,7 +146,7 @@ export class Presence {
       this.#trouble = reason(error)
       this.#isLate = error instanceof ClusterError && !isUnreachable(error)
       const silentMs = clock.now() - this.#lastBeatAt
-      if (!this.#isFailing) log.warn(`the sign of life was not taken: ${this.#trouble}`)
+      if (!this.#isFailing) log.warn(`the heartbeat failed: ${this.#trouble}`)
       if (this.#value !== undefined && silentMs >= ttlMs) {
         log.error('Server monitor triggered: Monitor timed out before successful heartbeat')
         this.#value = undefined

@@ -106,7 +106,7 @@ export class Mirror {
       } catch (error) {
         if (signal.aborted) break
         if (hasCode(error, ErrorCode.historyCleared) || this.#watching.signal.aborted) continue
-        if (this.#isFresh) log.warn(`lost sight of ${directory}: ${reason(error)}`)
+        if (this.#isFresh) log.warn(`cannot watch ${directory}: ${reason(error)}`)
         this.#isFresh = false
         await clock.sleep(pause, signal)
         pause = Math.min(pause * 2, RETRY_MS_MAX)

@@ -1,8 +1,8 @@
 /** Results of a start job that leave the unit inactive in systemd, just like a unit that was never started. */
 const PROBLEMS: ReadonlyMap<string, string> = new Map([
   ['dependency', 'a unit that it requires did not start'],
-  ['assert', 'what its Assert options ask for is not so on this machine'],
-  ['unsupported', 'systemd on this machine does not know units of its type'],
+  ['assert', 'one of its Assert options failed on this machine'],
+  ['unsupported', 'systemd on this machine does not support units of its type'],
 ])
 /** The most units to track, including those of other programs. */
 const UNITS_MAX = 1_000

@@ -14,7 +14,7 @@ export const WAITING: readonly FlagSpec[] = [
     names: ['block-attempts'],
     type: 'int',
     default: '0',
-    usage: 'wait so many times 2 seconds; 0 is as long as there is hope',
+    usage: 'wait at most this many times 2 seconds; 0 waits until the unit fails or is stuck',
   },
 ]
 

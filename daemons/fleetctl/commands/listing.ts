@@ -64,7 +64,7 @@ export const LISTING_COMMANDS: readonly Command[] = [
     name: 'list-units',
     summary: 'List the current state of units in the cluster',
     usage: '',
-    description: `Lists units that are loaded or started, with the state that systemd has of them: a line for each machine
+    description: `Lists units that are loaded or started, with their systemd state: a line for each machine
 that has the unit. For all units, placed or not, see list-unit-files.
 
 fleetctl list-units --fields unit,machine
@@ -85,7 +85,7 @@ fleetctl list-units --no-legend | grep failed`,
     name: 'list-unit-files',
     summary: 'List the units that exist in the cluster',
     usage: '',
-    description: `Lists all units with what they are wanted to be and what they are, whether they have a machine or not.
+    description: `Lists all units with their desired and current state, whether they have a machine or not.
 
 fleetctl list-unit-files --fields unit,dstate,reason   why units have no machine`,
     flags: [fieldsFlag(UNIT_COLUMNS, 'unit,hash,dstate,state,target'), FULL, NO_LEGEND, JSON_FLAG],
@@ -108,7 +108,7 @@ fleetctl list-unit-files --fields unit,dstate,reason   why units have no machine
     name: 'list-machines',
     summary: 'List the machines in the cluster',
     usage: '',
-    description: `Lists the machines that are there now, with address and metadata.
+    description: `Lists the active machines, with address and metadata.
 
 fleetctl list-machines --full`,
     flags: [fieldsFlag(MACHINE_COLUMNS, 'machine,ip,metadata'), FULL, NO_LEGEND, JSON_FLAG],

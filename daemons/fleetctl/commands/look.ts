@@ -25,9 +25,9 @@ export const LOOK_COMMANDS: readonly Command[] = [
   },
   {
     name: 'why',
-    summary: 'Tell why a unit is where it is, or nowhere',
+    summary: 'Explain where a unit is scheduled, or why it is not',
     usage: 'UNIT',
-    description: `Says in a sentence why a unit has its machine or none, and of each machine what keeps the unit from it.
+    description: `Explains why a unit has its machine or none, and for each machine why it cannot run the unit.
 
 fleetctl why hello.service`,
     flags: [{ names: ['json'], type: 'bool', usage: 'as JSON' }],
@@ -53,7 +53,7 @@ fleetctl why hello.service`,
   },
   {
     name: 'events',
-    summary: 'Tell what changes in the cluster until it is interrupted',
+    summary: 'Print changes in the cluster until interrupted',
     usage: '',
     description:
       'Prints a line for each change of a unit, of its state, or of a machine.\n\nfleetctl events --json | jq .',
@@ -61,9 +61,7 @@ fleetctl why hello.service`,
     async run({ flags, io, connect }) {
       const events = await (await connect()).events()
       if (events === undefined)
-        throw new Failure(
-          'this fleetd does not tell of events; the registry does: --driver=etcd with an --endpoint of etcd',
-        )
+        throw new Failure('this fleetd does not support events; use --driver=etcd with an --endpoint of etcd')
       for await (const event of events)
         io.out(`${flags.on('json') ? JSON.stringify(event) : describe(event)}\n`)
       return 0

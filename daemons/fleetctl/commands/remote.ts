@@ -8,7 +8,7 @@ import { isGlobal } from './listing.ts'
 import { runThere, SSH_PORT } from './there.ts'
 
 const BY_SSH: FlagSpec = { names: ['ssh'], type: 'bool', usage: 'by SSH, not by the API' }
-const MACHINE: FlagSpec = { names: ['machine'], type: 'string', usage: 'ID of the machine, or its beginning' }
+const MACHINE: FlagSpec = { names: ['machine'], type: 'string', usage: 'machine ID, or a prefix of it' }
 
 /** Commands that contact another machine. */
 export const REMOTE_COMMANDS: readonly Command[] = [
@@ -16,7 +16,7 @@ export const REMOTE_COMMANDS: readonly Command[] = [
     name: 'status',
     summary: 'Output the status of one or more units in the cluster',
     usage: 'UNIT...',
-    description: `Prints what systemctl status says where the unit is; of a global unit, on each machine.
+    description: `Prints systemctl status from the unit's machine, or from each machine for a global unit.
 
 fleetctl status hello.service
 fleetctl status --ssh hello.service`,
@@ -33,9 +33,9 @@ fleetctl journal hello.service
 fleetctl journal --machine=8a6c94dd agent.service
 fleetctl journal --lines 100 -f hello.service`,
     flags: [
-      { names: ['lines'], type: 'int', default: '10', usage: 'how many of the last' },
-      { names: ['follow', 'f'], type: 'bool', usage: 'go on with new ones' },
-      { names: ['output'], type: 'string', default: 'short', usage: 'format, as of journalctl' },
+      { names: ['lines'], type: 'int', default: '10', usage: 'number of recent lines' },
+      { names: ['follow', 'f'], type: 'bool', usage: 'keep printing new lines' },
+      { names: ['output'], type: 'string', default: 'short', usage: 'output format, as in journalctl' },
       { names: ['sudo'], type: 'bool', usage: 'with --ssh: read it as root' },
       MACHINE,
       SSH_PORT,
@@ -47,7 +47,7 @@ fleetctl journal --lines 100 -f hello.service`,
     name: 'ssh',
     summary: 'Open interactive shell on a machine in the cluster, or run a command there',
     usage: '[MACHINE|UNIT] [COMMAND...]',
-    description: `Opens a shell on a machine, named by the beginning of its ID or by a unit that it runs.
+    description: `Opens a shell on a machine, named by a prefix of its ID or by a unit that it runs.
 
 fleetctl ssh 8a6c94dd
 fleetctl ssh hello.service docker ps
@@ -145,7 +145,7 @@ async function journalMachine({ flags }: Context, client: Client, unit: UnitBody
   const { name, machineID, currentState } = unit
   if (flags.given('machine')) return (await findMachine(client, flags.text('machine'))).id
   if (isGlobal(unit))
-    throw new Failure(`Unable to retrieve journal of global unit ${name}; say of which machine by --machine.`)
+    throw new Failure(`Unable to retrieve journal of global unit ${name}; choose a machine with --machine.`)
   if (currentState === 'inactive' || machineID === undefined)
     throw new Failure(`Unit ${name} does not appear to be running.`)
   return machineID
@@ -177,7 +177,7 @@ async function machineOrUnit(client: Client, word: string): Promise<string> {
     throw new Failure(`ambiguous argument, both machine and unit found for \`${word}\`.
 Say which by --machine or --unit.`)
   if (machines.length > 1)
-    throw new Failure(`${word} begins the IDs of ${machines.length} machines; give more of it`)
+    throw new Failure(`${word} is a prefix of the IDs of ${machines.length} machines; give more of it`)
   if (machines.length === 1) return machines[0]!.id
   if (unit === undefined) throw new Failure('Unable to proceed: could not find matching unit or machine')
   return await machineOfUnit(client, word)
@@ -198,7 +198,7 @@ async function findMachine(client: Client, prefix: string): Promise<MachineBody>
   throw new Failure(
     found.length === 0
       ? `no machine has an ID that begins with ${prefix}`
-      : `${prefix} begins the IDs of ${found.length} machines; give more of it`,
+      : `${prefix} is a prefix of the IDs of ${found.length} machines; give more of it`,
   )
 }
 

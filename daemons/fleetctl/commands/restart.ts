@@ -23,7 +23,7 @@ export const RESTART_COMMANDS: readonly Command[] = [
     name: 'restart',
     summary: 'Instruct systemd to restart one or more units in the cluster.',
     usage: 'UNIT...',
-    description: `Restarts units where they run, and waits until they run again. A template stands for all units made of it.
+    description: `Restarts units where they run, and waits until they run again. A template stands for all its instances.
 
 fleetctl restart hello.service
 fleetctl restart --rolling web@1.service web@2.service   one after the other
@@ -34,10 +34,10 @@ fleetctl restart --rolling agent.service                 a global unit machine b
   },
   {
     name: 'update',
-    summary: 'Give one or more units another text without changing what they are wanted to be',
+    summary: 'Replace the contents of one or more units without changing their desired state',
     usage: 'UNIT...',
     description: `Takes the texts of units from local files. Units that run are restarted with the new text where they are, and
-waited for. With a template, all units made of it get the new text.
+waited for. With a template, all its instances get the new text.
 
 fleetctl update hello.service
 fleetctl update --rolling web@.service   one after the other; the first that fails ends it`,
@@ -85,7 +85,7 @@ async function findMeant({ words, io }: Context, client: Client): Promise<UnitBo
     const named = view.unit(name)
     const meant = isTemplate(name) ? await instancesOf(client, name) : [named]
     for (const unit of meant) if (unit !== undefined) all.set(unit.name, unit)
-    if (named !== undefined && meant.length === 0) io.err(`No unit was made of template ${name}\n`)
+    if (named !== undefined && meant.length === 0) io.err(`There is no instance of template ${name}\n`)
     isFound ||= named !== undefined || meant.length > 0
   }
   if (!isFound) io.err('Units not found in registry\n')

@@ -15,7 +15,7 @@ import { isGlobal } from './listing.ts'
 const REPLACE: FlagSpec = {
   names: ['replace'],
   type: 'bool',
-  usage: 'take the local text where the registry has another',
+  usage: 'use the local file if the registry has a different version',
 }
 const SIGN: FlagSpec = { names: ['sign'], type: 'bool', usage: 'deprecated', hidden: true }
 /** Limits the wait after `destroy`. The states of an unresponsive machine stay until their TTL expires. */
@@ -40,7 +40,7 @@ fleetctl submit --replace hello.service     with another text`,
     name: 'load',
     summary: 'Schedule one or more units in the cluster, first submitting them if necessary.',
     usage: 'UNIT...',
-    description: `Gives units a machine, whose systemd learns of them, and does not start them.
+    description: `Schedules units and loads them into systemd on their machines, without starting them.
 
 fleetctl load hello.service`,
     flags: [REPLACE, SIGN, ...WAITING],
@@ -66,7 +66,7 @@ fleetctl start --block-attempts=20 hello.service    wait 40 seconds at most`,
     summary: 'Instruct systemd to stop one or more units in the cluster.',
     usage: 'UNIT...',
     description:
-      'Stops units, and waits until they are; they stay on their machines.\n\nfleetctl stop hello.service',
+      'Stops units and waits for that; they stay on their machines.\n\nfleetctl stop hello.service',
     flags: WAITING,
     run: async context => await lower(context, 'loaded', 'stop'),
   },
@@ -75,7 +75,7 @@ fleetctl start --block-attempts=20 hello.service    wait 40 seconds at most`,
     summary: 'Unschedule one or more units in the cluster.',
     usage: 'UNIT...',
     description:
-      'Stops units and takes them from their machines; they stay in the cluster.\n\nfleetctl unload hello.service',
+      'Stops units and removes them from their machines; they stay in the cluster.\n\nfleetctl unload hello.service',
     flags: WAITING,
     run: async context => await lower(context, 'inactive', 'unload'),
   },
@@ -83,7 +83,7 @@ fleetctl start --block-attempts=20 hello.service    wait 40 seconds at most`,
     name: 'destroy',
     summary: 'Destroy one or more units in the cluster',
     usage: 'UNIT...',
-    description: `Stops units and takes them out of the cluster. It waits until their machines have let go of them.
+    description: `Stops units and removes them from the cluster. It waits until their machines have unloaded them.
 
 fleetctl destroy hello.service
 fleetctl destroy --no-block hello.service`,

@@ -187,7 +187,7 @@ export class ApiClient implements Client {
 async function* eventsOf(lines: AsyncIterable<string>): AsyncGenerator<EventBody> {
   for await (const line of lines) {
     if (line === 'event: lost')
-      throw new RequestError('events came faster than they could be read; begin anew')
+      throw new RequestError('events came faster than they could be read; run the command again')
     if (line.startsWith(`${EVENT_PREFIX}{"`)) yield JSON.parse(line.slice(EVENT_PREFIX.length)) as EventBody
   }
 }

@@ -201,7 +201,7 @@ async function tell<T>(ask: () => Promise<T>): Promise<T> {
     return await ask()
   } catch (error) {
     const sentence = hasCode(error, ErrorCode.historyCleared)
-      ? 'events came faster than they could be read; begin anew'
+      ? 'events came faster than they could be read; run the command again'
       : storeSentence(error)
     if (sentence === undefined) throw error
     throw new RequestError(sentence, { cause: error })

@@ -19,5 +19,5 @@ async function read(path: string): Promise<string | undefined> {
   } catch (error) {
     throw new Failure(`Unable to initialize client: ${describeFailure(error) ?? path}`)
   }
-  throw new Failure(`Unable to initialize client: ${path} holds nothing in PEM form`)
+  throw new Failure(`Unable to initialize client: ${path} is not a PEM file`)
 }

@@ -64,7 +64,7 @@ export class ChunkedBody {
   #takeFraming(byte: number): Refusal | undefined {
     // A client may not spend our time on a body of one byte in each of a million chunks with long extensions.
     if (++this.#overhead > OVERHEAD_BASE_BYTES_MAX + this.#body.length * OVERHEAD_PER_BYTE_MAX)
-      return malformed('chunks with too much around them')
+      return malformed('too much chunk overhead')
     switch (this.#state) {
       case 'size':
         return this.#takeSize(byte)

@@ -92,7 +92,7 @@ function minorVersion(bytes: Buffer, at: number): number | Refusal {
   const major = bytes[at + 5]! - ZERO
   const minor = bytes[at + 7]! - ZERO
   if (major < 0 || major > 9 || minor < 0 || minor > 9) return malformed('invalid protocol version')
-  if (major !== 1) return new Refusal(505, 'only HTTP/1.0 and HTTP/1.1 are spoken here')
+  if (major !== 1) return new Refusal(505, 'only HTTP/1.0 and HTTP/1.1 are supported')
   return minor === 0 ? 0 : 1
 }
 

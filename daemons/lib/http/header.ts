@@ -9,7 +9,7 @@ const VALUE = /^[\t\x20-\x7e]*$/
  * constant blocks are built once. Throws if the name or value would break out of its line: that is a bug of the caller.
  */
 export function headerLine(name: string, value: string): string {
-  assert(NAME.test(name), `${JSON.stringify(name)} is no name of a header`)
+  assert(NAME.test(name), `${JSON.stringify(name)} is not a valid header name`)
   assert(VALUE.test(value), `the header ${name} cannot hold ${JSON.stringify(value)}`)
   return `${name}: ${value}\r\n`
 }

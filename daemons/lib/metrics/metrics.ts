@@ -60,7 +60,7 @@ export class Metrics {
   }
 
   #add<T extends Metric>(metric: T): T {
-    if (!NAME.test(metric.name)) throw new RangeError(`${metric.name} is no name of a metric`)
+    if (!NAME.test(metric.name)) throw new RangeError(`${metric.name} is not a valid metric name`)
     if (this.#metrics.has(metric.name)) throw new RangeError(`there are two metrics ${metric.name}`)
     this.#metrics.set(metric.name, metric)
     return metric

@@ -29,9 +29,8 @@ const REFUSALS = new Set([
 export function certificateFault(error: unknown): string | undefined {
   if (!(error instanceof Error) || !REFUSALS.has(errorCode(error) ?? '')) return undefined
   // After the semicolon, Node suggests one of its own command line options.
-  return `its certificate is not taken: ${error.message.split(';', 1)[0]}`
+  return `its certificate is rejected: ${error.message.split(';', 1)[0]}`
 }
 
 /** `CERTIFICATE_HINT` advises the user after a rejected certificate. */
-export const CERTIFICATE_HINT =
-  'is the address right, and is its authority in /etc/ssl/certs of this machine?'
+export const CERTIFICATE_HINT = 'is the address right, and is its CA in /etc/ssl/certs of this machine?'

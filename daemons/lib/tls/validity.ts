@@ -20,7 +20,7 @@ export function validityProblem(pem: string, nowMs: number): string | undefined 
     untilMs = Math.min(untilMs, Date.parse(validTo))
   }
   if (fromMs > nowMs) return `is not valid before ${dateOf(fromMs)}: is the clock right?`
-  if (untilMs <= nowMs) return `has expired on ${dateOf(untilMs)}: others refuse it`
+  if (untilMs <= nowMs) return `expired on ${dateOf(untilMs)}: others refuse it`
   const days = Math.ceil((untilMs - nowMs) / DAY_MS)
   if (days > WARNING_DAYS) return undefined
   return `expires in ${days} ${days === 1 ? 'day' : 'days'}, on ${dateOf(untilMs)}`

@@ -120,7 +120,7 @@ export class Oracle {
     for (const [at, unit] of here.entries()) {
       for (const other of here.slice(at + 1))
         if (conflict(unit, other)) found.push(`${unit.name} and ${other.name} conflict on ${machine.id}`)
-      if (!this.#hasZone(machine, unit.wish)) found.push(`${machine.id} has not the metadata of ${unit.name}`)
+      if (!this.#hasZone(machine, unit.wish)) found.push(`${machine.id} lacks the metadata of ${unit.name}`)
       for (const peer of unit.wish.isGlobal ? [] : unit.wish.peers)
         if (!here.some(({ name }) => name === peer)) found.push(`${unit.name} is without ${peer}`)
     }

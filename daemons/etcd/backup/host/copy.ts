@@ -94,7 +94,7 @@ function lacksLog(folder: string): Promise<boolean> {
 async function refuseExisting(folder: string): Promise<void> {
   try {
     if ((await readdir(folder)).length === 0) await rm(folder, { recursive: true })
-    else throw new UserError(`${folder} is there already: give another --backup-dir`)
+    else throw new UserError(`${folder} already exists: give another --backup-dir`)
   } catch (error) {
     if (errorCode(error) === 'ENOENT') return
     if (error instanceof UserError) throw error

@@ -40,7 +40,7 @@ function openLog(path: string, done: Answer<File>): void {
     return
   }
   const refuse = (done: Answer): void =>
-    void process.nextTick(done, problem('EROFS', `${path} is read, not written`))
+    void process.nextTick(done, problem('EROFS', `${path} is open for reading only`))
   done(undefined, {
     size: done => void process.nextTick(done, undefined, bytes.length),
     read: (offset, length, done) =>

@@ -53,7 +53,7 @@ export async function bootstrap(options: BootstrapOptions): Promise<Role> {
   const step = firstStep(state, config)
   if (step === 'restart') {
     if (config.proxy !== 'off' || config.discovery !== '' || config.rejoin)
-      log(`${config.dataDir} is that of a member: --proxy, --discovery and --rejoin have no effect`)
+      log(`${config.dataDir} holds a member's data: --proxy, --discovery and --rejoin have no effect`)
     return { kind: 'member', origin: await data.readOrigin() }
   }
   if (step === 'proxy') {

@@ -143,7 +143,7 @@ async function checkAccess(folder: string): Promise<void> {
 
 function accessHint(folder: string): string {
   const user = userName()
-  if (existsSync(folder)) return `give it to the user that etcd runs as: sudo chown -R ${user}: ${folder}`
+  if (existsSync(folder)) return `make the user that etcd runs as its owner: sudo chown -R ${user}: ${folder}`
   return `etcd runs as ${user}, who must be able to enter the folders above it and own it: sudo install -d -m 700 -o ${user} ${folder}`
 }
 

@@ -97,7 +97,7 @@ class Discovery {
     if (wasThere && !mayBeRegistered)
       throw new UserError(
         `discovery: found duplicate id (${id} is registered under ${this.#options.url} already, and this data directory is empty)`,
-        'a token is for one founding only: make a new one for a new cluster; if this member lost its disk, start it with --rejoin and --initial-cluster instead',
+        'a token can bootstrap only one cluster: make a new one for a new cluster; if this member lost its disk, start it with --rejoin and --initial-cluster instead',
       )
     if (!wasThere) {
       await this.#options.beforeRegister()
@@ -126,7 +126,7 @@ class Discovery {
     if (config.answer.errorCode !== undefined || config.answer.node?.value === undefined)
       throw new UserError(
         `discovery: size key not found (${textOf(config.answer)})`,
-        `${this.#options.url} is no token, or has expired: make a new one`,
+        `${this.#options.url} is not a token, or has expired: make a new one`,
       )
     const size = readSize(config.answer.node.value)
     const { answer, index } = await this.#get('')
@@ -202,7 +202,7 @@ class Discovery {
       const answer = parseAnswer(body.toString('utf8'))
       if (answer === undefined)
         throw new UserError(
-          `discovery: bad discovery endpoint (${this.#options.url} answers ${status}, not as a store of keys)`,
+          `discovery: bad discovery endpoint (${this.#options.url} answers ${status}, not like an etcd v2 server)`,
           'give the URL as the discovery service has printed it',
         )
       return { answer, index: Number(headers['x-etcd-index'] ?? answer.index ?? 0) }
@@ -220,7 +220,7 @@ class Discovery {
     const { log, signal, retryMs = RETRY_MS } = this.#options
     const delayMs = retryMs * 2 ** Math.min(this.#failures, RETRY_DOUBLINGS_MAX)
     this.#failures += 1
-    log(`discovery: ${this.#origin}: ${error.message}; asking again in ${delayMs / 1000} s`)
+    log(`discovery: ${this.#origin}: ${error.message}; retrying in ${delayMs / 1000} s`)
     await pause(delayMs, undefined, signal === undefined ? {} : { signal })
   }
 }

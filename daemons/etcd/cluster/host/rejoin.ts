@@ -39,20 +39,20 @@ export async function rejoin(options: RejoinOptions): Promise<Origin> {
     if (step.kind === 'join') return originOf(step.self, running)
     const gone = step.kind === 'remove' ? step.id : ''
     const endpoints = running.members.filter(({ id }) => id !== gone).flatMap(({ clientUrls }) => clientUrls)
-    if (endpoints.length === 0) throw new UserError('no other member says where clients reach it')
+    if (endpoints.length === 0) throw new UserError('no other member advertises a client URL')
     const client = new EtcdClient({ endpoints, tls: options.tls, headerTimeoutMs: HEADER_TIMEOUT_MS })
     try {
       if (step.kind === 'remove') {
-        log(`removing member ${step.id}, which this one was before it lost its data`)
+        log(`removing member ${step.id}, this member's ID before it lost its data`)
         await client.members.remove(step.id)
       } else {
-        log(`adding this member anew with peer URLs ${peerUrls.join(', ')}`)
+        log(`re-adding this member with peer URLs ${peerUrls.join(', ')}`)
         const { id } = await client.members.add(peerUrls[0]!)
         if (peerUrls.length > 1) await client.members.update(id, peerUrls)
       }
     } catch (error) {
       if (!isPassing(error) || tries >= TRIES_MAX) throw explain(error)
-      log(`the others refuse for now (${firstLine(error)}); asking again in ${retryMs / 1000} s`)
+      log(`the others refuse for now (${firstLine(error)}); retrying in ${retryMs / 1000} s`)
       await pause(retryMs)
     } finally {
       client.close()
@@ -68,11 +68,11 @@ function isPassing(error: unknown): boolean {
 function explain(error: unknown): unknown {
   if (error instanceof ApiError && error.status === 401)
     return new UserError(
-      'the cluster demands a password for changes of its members',
+      'the cluster requires a password for membership changes',
       "run 'etcdctl -u root member remove ID' and 'etcdctl -u root member add NAME URL', then start it with --initial-cluster-state existing",
     )
   if (error instanceof ApiError || isPassing(error))
-    return new UserError(`cannot take part again: ${firstLine(error)}`, 'is the majority of the members up?')
+    return new UserError(`cannot rejoin: ${firstLine(error)}`, 'is the majority of the members up?')
   return error
 }
 

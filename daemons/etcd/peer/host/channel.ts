@@ -130,7 +130,7 @@ export class Channel {
     }
     const isFull = this.#batch.bytes + socket.writableLength > QUEUE_BYTES_MAX
     if (isFull || !this.#batch.message(message)) {
-      this.#lose(isFull ? 'it does not take them as fast as they come' : 'one is larger than any may be')
+      this.#lose(isFull ? 'it reads them too slowly' : 'one exceeds the size limit')
       return
     }
     this.#successes += 1
@@ -270,7 +270,7 @@ export class Channel {
       }
     } catch (error) {
       if (!(error instanceof FrameError || error instanceof FormatError)) throw error
-      this.#owner.log(`${this.#name()} does not answer as a member does: ${error.message}`)
+      this.#owner.log(`${this.#name()} sent an invalid response: ${error.message}`)
       this.#socket?.destroy()
     }
   }
@@ -290,7 +290,7 @@ export class Channel {
   }
 
   #pong(stamp: number, wallClockMs: number): void {
-    if (stamp !== this.#pingAt) throw new FrameError('a pong for no ping')
+    if (stamp !== this.#pingAt) throw new FrameError('an unexpected pong')
     const { env } = this.#owner
     const tripMs = env.now() - stamp
     this.#answeredAt = env.now()

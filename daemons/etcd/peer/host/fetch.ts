@@ -90,7 +90,7 @@ async function ask<T>(
     const header = headers[CLUSTER_HEADER.toLowerCase()]
     const clusterId = typeof header === 'string' && CLUSTER_ID.test(header) ? header : undefined
     const value = decode(body.toString(), clusterId)
-    return value === undefined ? `its answer to ${path} is not that of a peer` : { value }
+    return value === undefined ? `its answer to ${path} is not a valid peer response` : { value }
   } catch (error) {
     if (error instanceof ClientError) return error.message
     throw error

@@ -89,7 +89,7 @@ export class Inbound {
       }
     } catch (error) {
       if (!(error instanceof FrameError || error instanceof FormatError)) throw error
-      this.#owner.log(`the stream of member ${this.from} cannot be read on: ${error.message}`)
+      this.#owner.log(`invalid stream from member ${this.from}: ${error.message}`)
       this.close()
     }
     return undefined

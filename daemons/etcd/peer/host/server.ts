@@ -31,7 +31,7 @@ const JSON_TYPE = headerBlock([['Content-Type', 'application/json']])
 const REFUSALS_KEPT_MAX = 256
 /** Node gives no reason when it hangs up. The original's message is included for people who search for it. */
 const HUNG_UP =
-  'a member hangs up so when it does not take the certificate here (remote error: tls: bad certificate)'
+  'a member disconnects like this when it rejects the certificate of this one (remote error: tls: bad certificate)'
 
 /** `PeerServerOptions` configures the server of the peer port. */
 export interface PeerServerOptions {

@@ -42,10 +42,10 @@ export class SnapshotReceiver {
     this.#offer = offer
     socket.setTimeout(IDLE_MS_MAX, () => {
       // The member may take as long as it needs to make the snapshot durable. The sender has its own timeout.
-      if (this.#state !== 'verdict') this.#fail(`nothing came for ${IDLE_MS_MAX} ms`)
+      if (this.#state !== 'verdict') this.#fail(`no data for ${IDLE_MS_MAX} ms`)
     })
     socket.on('data', bytes => this.#read(bytes))
-    socket.on('end', () => this.#fail('the connection was ended'))
+    socket.on('end', () => this.#fail('the connection was closed'))
     socket.on('close', () => {
       this.#fail('the connection was lost')
       onClose()
@@ -63,7 +63,7 @@ export class SnapshotReceiver {
     while (!this.#socket.destroyed && this.#next()) {
       const { kind, body } = this.#reader
       if (this.#state === 'message') this.#begin(kind, body)
-      else if (this.#state === 'verdict') this.#fail('more follows its end')
+      else if (this.#state === 'verdict') this.#fail('data follows its end')
       else if (this.#state === 'chunks') this.#go(kind, body)
     }
   }
@@ -127,7 +127,7 @@ export class SnapshotReceiver {
   #problemOf(body: Buffer): string | undefined {
     try {
       const { length, checksum } = decodeEnd(body)
-      if (length !== this.#length) return `${this.#length} bytes have come of ${length}`
+      if (length !== this.#length) return `received ${this.#length} of ${length} bytes`
       return checksum === this.#checksum ? undefined : 'its checksum is wrong'
     } catch (error) {
       if (error instanceof FrameError) return error.message
@@ -145,7 +145,7 @@ export class SnapshotReceiver {
     this.#sink = undefined
     this.#socket.destroy()
     if (sink === undefined) return
-    this.#owner.log(`a snapshot of member ${this.from} has not arrived: ${why}`)
+    this.#owner.log(`failed to receive a snapshot from member ${this.from}: ${why}`)
     sink.failed()
   }
 }

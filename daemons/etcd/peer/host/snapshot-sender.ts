@@ -53,7 +53,7 @@ export class SnapshotSender {
   cancel(): void {
     this.#cancelDial?.()
     this.#cancelDial = undefined
-    setImmediate(() => this.#finish(false, 'called off'))
+    setImmediate(() => this.#finish(false, 'cancelled'))
   }
 
   #dialled(dialled: Dialled): void {
@@ -65,10 +65,10 @@ export class SnapshotSender {
     const { socket, rest } = dialled
     this.#socket = socket
     const reader = new FrameReader(VERDICT_BYTES_MAX)
-    socket.setTimeout(IDLE_MS_MAX, () => this.#finish(false, `nothing happened for ${IDLE_MS_MAX} ms`))
+    socket.setTimeout(IDLE_MS_MAX, () => this.#finish(false, `no progress for ${IDLE_MS_MAX} ms`))
     socket.on('data', bytes => this.#read(reader, bytes))
     socket.on('drain', () => this.#pump())
-    socket.on('end', () => this.#finish(false, 'the connection was ended'))
+    socket.on('end', () => this.#finish(false, 'the connection was closed'))
     socket.on('close', () => this.#finish(false, 'the connection was lost'))
     if (rest.length > 0) this.#read(reader, rest)
     const { snapshot } = this.#message
@@ -124,8 +124,8 @@ export class SnapshotSender {
     this.#socket?.destroy()
     this.#chunks.return?.()
     const { to } = this.#message
-    if (delivered) this.#owner.log(`handed a snapshot of ${this.#length} bytes to member ${to}`)
-    else this.#owner.log(`could not hand a snapshot to member ${to}: ${why}`)
+    if (delivered) this.#owner.log(`sent a snapshot of ${this.#length} bytes to member ${to}`)
+    else this.#owner.log(`failed to send a snapshot to member ${to}: ${why}`)
     this.#done(delivered)
   }
 }

@@ -158,7 +158,7 @@ t.test('a damaged one is none', async t => {
   await until('both know', () => delivered !== undefined && sink.ends.length > 0)
   t.equal(delivered, false)
   t.strictSame(sink.ends, ['failed'])
-  t.match(b.log.join('\n'), /snapshot of member a has not arrived: a frame was damaged/)
+  t.match(b.log.join('\n'), /failed to receive a snapshot from member a: a frame was corrupted/)
 })
 
 t.test('leaving while one is on its way', async t => {

@@ -145,7 +145,7 @@ t.test('a peer that does not read: a bound, drops, one word about it, and then i
   await until('told', () => a.unreachables.length > 0)
   t.strictSame(a.unreachables, ['b'])
   sockets[0]!.resume()
-  t.match(a.log.join('\n'), /messages to member b at .* are dropped: it does not take them as fast/)
+  t.match(a.log.join('\n'), /messages to member b at .* are dropped: it reads them too slowly/)
   const before = a.transport.statistics()[0]!.successes
   await until('there is room again', () => {
     a.send('b', 1)
@@ -313,7 +313,7 @@ t.test('damaged bytes end their connection and nothing else', async t => {
   }
   a.send('b', 1, 200)
   await until('lost', () => a.unreachables.includes('b'))
-  t.match(b.log.join('\n'), /stream of member a cannot be read on: a frame was damaged/)
+  t.match(b.log.join('\n'), /invalid stream from member a: a frame was corrupted/)
   t.strictSame(b.messages, [])
   await until('connected again', () => a.transport.activeCount === 1)
   a.send('b', 2, 200)

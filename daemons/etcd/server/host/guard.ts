@@ -38,8 +38,8 @@ export function guardMember(
 }
 
 const CURE_OTHER =
-  'find the member whose disk was set back, or that runs twice, and start it with --rejoin and an empty data directory'
+  'find the member whose disk was rolled back, or that runs twice, and start it with --rejoin and an empty data directory'
 
 function cureOwn(dataDir: string): string {
-  return `was its disk set back, or replaced by a copy? Move ${dataDir} away and start with --rejoin`
+  return `was its disk rolled back, or replaced by a copy? Move ${dataDir} away and start with --rejoin`
 }

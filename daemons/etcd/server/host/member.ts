@@ -164,8 +164,8 @@ export class MemberServer {
     if (urls.length === known.length && urls.every(url => hasUrl(known, url))) return
     member.updateMember(member.id, urls, refusal => {
       const { log } = this.#options
-      if (refusal === undefined) log('info', 'etcdserver', `other members find this one at ${urls.join(' ')}`)
-      else log('warn', 'etcdserver', `cannot say where other members find this one: ${refusal.why}`)
+      if (refusal === undefined) log('info', 'etcdserver', `advertised the peer URLs ${urls.join(' ')}`)
+      else log('warn', 'etcdserver', `cannot advertise the peer URLs: ${refusal.why}`)
     })
   }
 
@@ -300,6 +300,6 @@ export class MemberServer {
 
 function hintFor(code: string | undefined, data: DataFolder): string | undefined {
   if (code === 'ECORRUPT' || code === 'EMARK')
-    return `the disk has damaged it: move ${data.path} away and start with --rejoin, or restore a backup`
+    return `the data is corrupt: move ${data.path} away and start with --rejoin, or restore a backup`
   return code === 'EVERSION' ? 'start the newer version again' : undefined
 }

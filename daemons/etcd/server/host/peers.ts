@@ -24,9 +24,9 @@ export async function findForeignPeer(
     // A URL that this cluster does not know may have been reassigned to another cluster.
     if (!known.has(canonicalUrl(url)) && known.size > 1) continue
     return (
-      `the data directory ${dataDir} is that of member ${member.id} of cluster ${member.clusterId}, ` +
+      `the data directory ${dataDir} belongs to member ${member.id} of cluster ${member.clusterId}, ` +
       `but the member at ${url} is of cluster ${answer.clusterId}; give the right --data-dir, ` +
-      'or an empty one to found or join with'
+      'or an empty one to start or join a cluster'
     )
   }
   return undefined

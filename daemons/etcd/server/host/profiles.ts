@@ -34,7 +34,7 @@ export class Profiles {
     const seconds = Number(new URLSearchParams(request.query).get('seconds') || SECONDS_DEFAULT)
     if (!(seconds > 0 && seconds <= SECONDS_MAX))
       return textError(400, `seconds must be from 1 to ${SECONDS_MAX}`)
-    if (this.#isBusy) return textError(500, 'another profile is being made')
+    if (this.#isBusy) return textError(500, 'another profile is being recorded')
     this.#isBusy = true
     try {
       const body = JSON.stringify(await record(kind, seconds * 1000))
@@ -45,7 +45,7 @@ export class Profiles {
       ])
       return { status: 200, headers, body }
     } catch (error) {
-      return textError(500, `there is no profile: ${(error as Error).message}`)
+      return textError(500, `profiling failed: ${(error as Error).message}`)
     } finally {
       this.#isBusy = false
     }

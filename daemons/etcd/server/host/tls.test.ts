@@ -87,7 +87,7 @@ t.test('a certificate that ends is told of before', async t => {
   const date = '\\d{4}-\\d\\d-\\d\\dT\\d\\d:\\d\\d:\\d\\dZ'
   const expected = [
     `soon expires in 12 days, on ${date}$`,
-    `over has expired on ${date}: others refuse it$`,
+    `over expired on ${date}: others refuse it$`,
     `early is not valid before ${date}: is the clock right\\?$`,
   ]
   t.equal(lines.length, expected.length)
@@ -111,7 +111,7 @@ t.test('what files hold, and what they do not', async t => {
   const cases: [paths: { cert: string; key: string }, settings: Partial<TlsSettings>, line: RegExp][] = [
     [{ cert, key: none }, {}, /^open .*\/none: no such file or directory$/],
     [{ cert, key: folder }, {}, /^open .*: EISDIR/],
-    [{ cert, key: wrong }, {}, /^the key of .*wrong is not that of the certificate .*cert/],
+    [{ cert, key: wrong }, {}, /^the key of .*wrong does not match the certificate .*cert/],
     [{ cert, key: junk }, {}, /junk holds no private key in PEM/],
     [{ cert: junk, key }, {}, /junk holds no certificate in PEM/],
     [{ cert, key }, { trustedCaFile: junk }, /junk holds no certificate in PEM/],

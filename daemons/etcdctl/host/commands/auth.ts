@@ -6,10 +6,10 @@ import { splitUser, withClient } from '../connect.ts'
 
 const ROLES = textFlag('roles', 'names of roles, separated by commas')
 const ACCESS = [
-  textFlag('path', 'key, or beginning of keys when it ends in *'),
-  boolFlag('read', 'to read'),
-  boolFlag('write', 'to write'),
-  boolFlag('readwrite', 'to read and write', 'rw'),
+  textFlag('path', 'key, or key prefix when it ends in *'),
+  boolFlag('read', 'read access'),
+  boolFlag('write', 'write access'),
+  boolFlag('readwrite', 'read and write access', 'rw'),
 ]
 
 /** Commands on users. */
@@ -23,14 +23,14 @@ export const USER_COMMANDS: Command = {
     { name: 'remove', usage: 'remove a user', operands: '<user>', run: removeUser },
     {
       name: 'grant',
-      usage: 'give a user roles',
+      usage: 'grant roles to a user',
       operands: '<user>',
       flags: [ROLES],
       run: c => roles(c, 'grant'),
     },
     {
       name: 'revoke',
-      usage: 'take roles from a user',
+      usage: 'revoke roles from a user',
       operands: '<user>',
       flags: [ROLES],
       run: c => roles(c, 'revoke'),
@@ -50,14 +50,14 @@ export const ROLE_COMMANDS: Command = {
     { name: 'remove', usage: 'remove a role', operands: '<role>', run: removeRole },
     {
       name: 'grant',
-      usage: 'let a role reach keys',
+      usage: 'grant a role access to keys',
       operands: '<role>',
       flags: ACCESS,
       run: c => access(c, 'grant'),
     },
     {
       name: 'revoke',
-      usage: 'no longer let a role reach keys',
+      usage: 'revoke access to keys from a role',
       operands: '<role>',
       flags: ACCESS,
       run: c => access(c, 'revoke'),
@@ -68,10 +68,10 @@ export const ROLE_COMMANDS: Command = {
 /** Commands that turn authentication on and off. */
 export const AUTH_COMMANDS: Command = {
   name: 'auth',
-  usage: 'switch the check of users on and off',
+  usage: 'enable or disable authentication',
   commands: [
-    { name: 'enable', usage: 'ask everybody who he is', run: call => toggle(call, true) },
-    { name: 'disable', usage: 'let everybody do everything', run: call => toggle(call, false) },
+    { name: 'enable', usage: 'enable authentication', run: call => toggle(call, true) },
+    { name: 'disable', usage: 'disable authentication', run: call => toggle(call, false) },
   ],
 }
 

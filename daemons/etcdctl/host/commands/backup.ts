@@ -4,16 +4,16 @@ import { ExitCode, plainFailure } from '../../exit.ts'
 /** `etcdctl backup`: reads a data directory of our server, running or not, and asks no server for anything. */
 export const BACKUP_COMMAND: Command = {
   name: 'backup',
-  usage: 'copy the data directory of a member, for a new cluster to begin from',
+  usage: 'copy the data directory of a member, to start a new cluster from',
   description: [
     'The member may run meanwhile. The copy has new ids and no other members: give it to the user of etcd, start an',
     'etcd on it, then add members.',
   ],
   flags: [
     textFlag('data-dir', 'the data directory'),
-    textFlag('wal-dir', 'the directory of the log, when it is apart'),
-    textFlag('backup-dir', 'where the copy goes'),
-    textFlag('backup-wal-dir', 'where the copy of the log goes, when it is to be apart'),
+    textFlag('wal-dir', 'the log directory, if it is separate'),
+    textFlag('backup-dir', 'directory for the copy'),
+    textFlag('backup-wal-dir', 'directory for the copy of the log, to keep it separate'),
     boolFlag('with-v3', 'has no effect'),
   ],
   run: async ({ flags, io }) => {
@@ -28,7 +28,7 @@ export const BACKUP_COMMAND: Command = {
     try {
       const { index, member, cluster } = await io.backUp(plan, line => io.err(`${line}\n`))
       io.err(
-        `saved all up to index ${index} as member ${member} of cluster ${cluster} in ${plan.backupDir}\n`,
+        `saved everything up to index ${index} as member ${member} of cluster ${cluster} in ${plan.backupDir}\n`,
       )
       return ExitCode.success
     } catch (error) {

@@ -4,8 +4,8 @@ import { ExitCode, failure } from '../../exit.ts'
 import { renderListing, renderResponse } from '../../format.ts'
 import { type Connection, withClient } from '../connect.ts'
 
-const TTL = intFlag('ttl', 'life time in seconds')
-const SORT = boolFlag('sort', 'sort what is listed')
+const TTL = intFlag('ttl', 'time to live in seconds')
+const SORT = boolFlag('sort', 'sort the listing')
 const QUORUM = boolFlag('quorum', 'read through the leader, never stale', 'q')
 const DASH = [
   "A value that begins with '-' may be taken for a flag.",
@@ -21,7 +21,7 @@ export const KEY_COMMANDS = {
     usage: 'make a key that does not exist yet',
     operands: '<key> <value>',
     description: DASH.with(3, '$ mk -- <key> <value>'),
-    flags: [boolFlag('in-order', 'make a key with a name that grows, in the directory <key>'), TTL],
+    flags: [boolFlag('in-order', 'create an in-order key in the directory <key>'), TTL],
     run: call => writing(call, make, true),
   },
   mkdir: {
@@ -77,7 +77,7 @@ export const KEY_COMMANDS = {
   },
   setdir: {
     name: 'setdir',
-    usage: 'make a directory, or give one a life time',
+    usage: 'make a directory, or set its time to live',
     operands: '<key>',
     flags: [TTL],
     run: call => writing(call, directory({}), false),
@@ -92,7 +92,7 @@ export const KEY_COMMANDS = {
   },
   updatedir: {
     name: 'updatedir',
-    usage: 'give a directory that exists a life time',
+    usage: 'set the time to live of an existing directory',
     operands: '<key>',
     flags: [TTL],
     run: call => writing(call, directory({ prevExist: true }), false),

@@ -9,12 +9,12 @@ export const MEMBER_COMMANDS: Command = {
   name: 'member',
   usage: 'list, add, remove and update members',
   commands: [
-    { name: 'list', usage: 'list the members and who leads', run: list },
+    { name: 'list', usage: 'list the members and mark the leader', run: list },
     { name: 'add', usage: 'add a member', operands: '<name> <peerURL>', run: add },
-    { name: 'remove', usage: 'remove a member for ever', operands: '<memberID>', run: remove },
+    { name: 'remove', usage: 'remove a member permanently', operands: '<memberID>', run: remove },
     {
       name: 'update',
-      usage: 'change where a member listens for its peers',
+      usage: 'change the peer URLs of a member',
       operands: '<memberID> <peerURLs>',
       run: update,
     },

@@ -13,7 +13,7 @@ export const WATCH_COMMANDS = {
     usage: 'wait for a change of a key and show it',
     operands: '<key>',
     flags: [
-      boolFlag('forever', 'go on until Ctrl-C', 'f'),
+      boolFlag('forever', 'keep watching until Ctrl-C', 'f'),
       AFTER,
       boolFlag('recursive', 'changes below the key too', 'r'),
     ],

@@ -160,7 +160,7 @@ export class ApiServer {
     const output = query.first('output') || 'short'
     if (!isOutput(output))
       throw new ApiRefusal(400, `invalid output ${JSON.stringify(output)}: one of ${OUTPUTS.join(', ')}`)
-    if (this.#journals >= JOURNALS_MAX) throw new ApiRefusal(503, 'too many journals are read')
+    if (this.#journals >= JOURNALS_MAX) throw new ApiRefusal(503, 'too many clients are reading journals')
     this.#journals++
     try {
       const follow = query.flag('follow')
@@ -183,7 +183,7 @@ export class ApiServer {
       throw new ApiRefusal(502, `machine ${machineId} is not this one`)
     // Status 501 makes fleetctl fall back to SSH.
     if (api === '')
-      throw new ApiRefusal(501, `machine ${machineId} has no API that other machines can ask: use SSH`)
+      throw new ApiRefusal(501, `machine ${machineId} has no API that other machines can reach: use SSH`)
     const query = new URLSearchParams(request.query)
     query.set('machineID', machineId)
     const url = `${api}/fleet/v1/units/${encodeURIComponent(name)}/${kind}?${query.toString()}`

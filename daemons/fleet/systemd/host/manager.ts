@@ -118,7 +118,7 @@ export class DbusManager implements UnitManager {
   }
 
   #connection(): Promise<BusConnection> {
-    if (this.#isClosed) return Promise.reject(new Error('systemd is not asked any more'))
+    if (this.#isClosed) return Promise.reject(new Error('the connection to systemd is closed'))
     this.#connecting ??= this.#connect().catch((error: unknown) => {
       this.#connecting = undefined
       throw error

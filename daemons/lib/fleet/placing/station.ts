@@ -130,8 +130,7 @@ export function machineProblem({ requirements }: Candidate, machine: Machine): s
   const { machineId, metadata } = requirements
   if (machineId !== undefined && machineId !== machine.id && machineId !== machine.id.slice(0, 8))
     return `is not the machine ${machineId} that MachineID names`
-  if (!matchesMetadata(metadata, machine.metadata))
-    return `has not the metadata ${describeMetadata(metadata)}`
+  if (!matchesMetadata(metadata, machine.metadata)) return `lacks the metadata ${describeMetadata(metadata)}`
   return undefined
 }
 

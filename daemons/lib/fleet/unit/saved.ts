@@ -61,6 +61,6 @@ function blame(lines: readonly string[], number: number, reason: string): UnitSy
     else if (!COMMENT.test(line)) break
   }
   return empty > 0 && before > 0 && GOES_ON.test(lines[before - 1]!)
-    ? new UnitSyntaxError(empty, `this empty line ends what line ${before} began`)
+    ? new UnitSyntaxError(empty, `this empty line ends the continuation of line ${before}`)
     : new UnitSyntaxError(number, reason)
 }

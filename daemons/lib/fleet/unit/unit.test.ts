@@ -273,14 +273,14 @@ t.test('what is refused', t => {
     'unrecognized requirement in [X-Fleet] section: "Foo"',
   ])
   t.strictSame(optionsWarnings(parseUnit('[Service]\nExecStart=/bin/sleep\u00a01')), [
-    'ExecStart has a no-break space, which parts no words: put a plain one',
+    'ExecStart has a no-break space, which does not separate words: use a plain space',
   ])
   t.strictSame(
     optionsWarnings(parseUnit('[X-fleet]\nGlobal=true\n[X-Fleet]\nConflicts=db *@%i.service #7\n')),
     [
-      'nobody reads section [X-fleet]; did you mean [X-Fleet]?',
-      'Conflicts "db" is the name of no unit; did you mean db.service?',
-      'Conflicts "#7" is the name of no unit',
+      'unknown section [X-fleet]; did you mean [X-Fleet]?',
+      'Conflicts "db" is not a unit name; did you mean db.service?',
+      'Conflicts "#7" is not a unit name',
     ],
   )
   t.end()

@@ -32,7 +32,7 @@ export function optionsProblem(options: readonly UnitOption[]): string | undefin
 export function optionsWarnings(options: readonly UnitOption[]): string[] {
   const sections = [...new Set(options.map(({ section }) => section))]
     .filter(name => name !== FLEET_SECTION && name.toLowerCase() === FLEET_SECTION.toLowerCase())
-    .map(name => `nobody reads section [${name}]; did you mean [${FLEET_SECTION}]?`)
+    .map(name => `unknown section [${name}]; did you mean [${FLEET_SECTION}]?`)
   const names = new FleetOptions(options).unknown().map(name => {
     const near = knownOptions().find(known => known.toLowerCase() === name.toLowerCase())
     const hint = near === undefined ? '' : `; did you mean ${near}?`
@@ -45,7 +45,7 @@ export function optionsWarnings(options: readonly UnitOption[]): string[] {
 function blankWarnings(options: readonly UnitOption[]): string[] {
   return options
     .filter(({ value }) => value.includes(NO_BREAK_SPACE))
-    .map(({ name }) => `${name} has a no-break space, which parts no words: put a plain one`)
+    .map(({ name }) => `${name} has a no-break space, which does not separate words: use a plain space`)
 }
 
 /**

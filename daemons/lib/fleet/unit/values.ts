@@ -66,7 +66,7 @@ export function patternWarnings(options: readonly UnitOption[]): string[] {
       .filter(name => name !== '' && !/[*?[\\]/.test(name) && nameProblem(name) !== undefined)
       .map(name => {
         const hint = nameProblem(`${name}.service`) === undefined ? `; did you mean ${name}.service?` : ''
-        return `${key} ${JSON.stringify(name)} is the name of no unit${hint}`
+        return `${key} ${JSON.stringify(name)} is not a unit name${hint}`
       }),
   )
 }

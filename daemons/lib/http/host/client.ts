@@ -152,7 +152,7 @@ export async function openLines(options: ClientOptions): Promise<LineResponse> {
 class Call {
   readonly #options: ClientOptions
   readonly #request: ClientRequest
-  readonly #onAbort = () => this.#cut(new ClientError('aborted', 'the request was called off'))
+  readonly #onAbort = () => this.#cut(new ClientError('aborted', 'the request was cancelled'))
   #timer: NodeJS.Timeout | undefined = undefined
   #cause: ClientError | undefined = undefined
   #isConnected = false

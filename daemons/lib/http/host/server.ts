@@ -214,7 +214,7 @@ export class HttpServer implements ConnectionOwner {
     const { guestsMax } = this.#room
     this.#options.onError?.(
       new Error(
-        `${guestsMax} connections are open, and there may be no more: those that ask nothing are ended for others (the limit of open files, ulimit -n, is ${descriptorsMax() ?? 'unknown'})`,
+        `${guestsMax} connections are open, which is the limit: idle ones are closed to admit new ones (the limit of open files, ulimit -n, is ${descriptorsMax() ?? 'unknown'})`,
       ),
     )
   }

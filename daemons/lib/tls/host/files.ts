@@ -33,7 +33,7 @@ export function readTlsFiles(paths: TlsPaths): TlsContents {
       `${paths.key} holds no private key in PEM, or one that needs a password`,
     )
   if (cert !== undefined && key !== undefined) {
-    const mismatch = `the key of ${paths.key} is not that of the certificate ${paths.cert}`
+    const mismatch = `the key of ${paths.key} does not match the certificate ${paths.cert}`
     checkContext({ cert }, `${paths.cert} holds an invalid certificate`)
     // OpenSSL keeps a place for each type of key, so a context accepts an RSA key beside an EC certificate.
     if (!new X509Certificate(cert).checkPrivateKey(createPrivateKey(key))) throw new UserError(mismatch)

@@ -68,7 +68,7 @@ t.test('a pair that is replaced step by step', async t => {
   writeFileSync(paths.cert, NEW.cert)
   const { privateKey } = generateKeyPairSync('ed25519')
   writeFileSync(paths.key, privateKey.export({ type: 'pkcs8', format: 'pem' }))
-  t.strictSame(look(), refusal('the key of key is not that of the certificate cert'), 'a key of another type')
+  t.strictSame(look(), refusal('the key of key does not match the certificate cert'), 'a key of another type')
   writeFileSync(paths.key, OLD.key)
   t.strictSame(look(), [], 'the same problem is logged once')
   writeFileSync(paths.key, NEW.key)
