@@ -2,9 +2,7 @@ import type { FlagSpec, Flags } from '#lib/cli/flags.ts'
 import type { Settings } from './etcdctl-flags.ts'
 import type { Io } from './io.ts'
 
-/** One call of a command. */
 export interface Call {
-  /** The command's own flags. */
   flags: Flags
   /** The positional arguments. */
   words: readonly string[]
@@ -12,7 +10,6 @@ export interface Call {
   io: Io
 }
 
-/** A command, or a group of them. */
 export interface Command {
   name: string
   /** One line for the help. */

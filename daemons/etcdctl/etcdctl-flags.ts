@@ -1,7 +1,6 @@
 import type { FlagSpec, Flags } from '#lib/cli/flags.ts'
 import type { Io } from './io.ts'
 
-/** `Settings` holds the values of the global flags and the environment. */
 export interface Settings {
   debug: boolean
   sync: boolean
@@ -24,7 +23,6 @@ export interface Settings {
 
 const DEFAULT_ENDPOINTS = 'http://127.0.0.1:2379,http://127.0.0.1:4001'
 
-/** Flags that come before the command. */
 export const GLOBAL_FLAGS: readonly FlagSpec[] = [
   { names: ['debug'], type: 'bool', usage: 'show each request as a curl command' },
   {
@@ -96,7 +94,7 @@ export function readSettings(flags: Flags, env: Io['env']): Settings {
  * The base URL that a word means; plain `host` and `host:port` mean http. (The original took `host:port` up to 2.0
  * and then refused it with a parser's message.)
  *
- * @throws Error naming the word when it is no URL of a server
+ * @throws Error naming the word when it is not the URL of a server
  */
 export function parseEndpoint(word: string): string {
   const text = word.trim()

@@ -1,7 +1,6 @@
 import { goJson } from '#lib/cli/quote.ts'
 import type { EtcdNode, KeysResponse } from '#lib/etcd/types.ts'
 
-/** Text for both streams. */
 export interface Rendered {
   out: string
   err: string

@@ -2,9 +2,7 @@ import type { FlagSpec } from '#lib/cli/flags.ts'
 import { columns, describeFlags } from '#lib/cli/help.ts'
 import type { Command } from './command.ts'
 
-/** Asks for help, with every command. */
 export const HELP_FLAG: FlagSpec = { names: ['help', 'h'], type: 'bool', usage: 'show help' }
-/** Asks for the version. */
 export const VERSION_FLAG: FlagSpec = { names: ['version', 'v'], type: 'bool', usage: 'print the version' }
 
 /** The help of the program. */

@@ -6,5 +6,4 @@ export interface Log {
   error(line: string): void
 }
 
-/** `SILENT` discards all lines. */
 export const SILENT: Log = { debug() {}, info() {}, warn() {}, error() {} }

@@ -110,7 +110,7 @@ export class FleetNode {
   }
 
   /**
-   * `areStatesKept` says whether a machine's states last as long as its sign of life. If so, readers must ignore a lost
+   * `areStatesKept` says whether a machine's states last as long as its heartbeat. If so, readers must ignore a lost
    * machine's.
    */
   get areStatesKept(): boolean {

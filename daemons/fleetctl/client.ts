@@ -17,7 +17,6 @@ export class RequestError extends Error {
   }
 }
 
-/** `JournalOptions` selects the lines of a journal. */
 export interface JournalOptions {
   machineId: string
   lines: number

@@ -3,7 +3,6 @@ import type { Client } from './client.ts'
 import type { Settings } from './fleetctl-flags.ts'
 import type { Io } from './io.ts'
 
-/** `Context` holds the inputs of a command. */
 export interface Context {
   flags: Flags
   words: readonly string[]
@@ -13,7 +12,6 @@ export interface Context {
   connect: () => Promise<Client>
 }
 
-/** A command of the program. */
 export interface Command {
   name: string
   /** One line. */

@@ -64,7 +64,6 @@ export const GLOBAL_FLAGS: readonly FlagSpec[] = [
 
 const ENV_PREFIX = 'FLEETCTL_'
 const UNABLE = 'Unable to initialize client'
-/** `Settings` holds the values of the global flags. */
 export interface Settings {
   /** Through the API of a fleetd, or at the registry itself. */
   driver: 'API' | 'etcd'

@@ -11,7 +11,6 @@ export class Failure extends Error {
   }
 }
 
-/** A whole answer of the API. */
 export interface ApiReply {
   status: number
   body: string
@@ -19,7 +18,6 @@ export interface ApiReply {
   retryAfter?: string | undefined
 }
 
-/** A streamed answer of the API. */
 export interface ApiStream {
   status: number
   lines: AsyncIterable<string>
@@ -35,13 +33,11 @@ export interface ApiTransport {
   close(): void
 }
 
-/** The registry's etcd. */
 export interface StoreConnection {
   keys: KeyStore
   close(): void
 }
 
-/** `ConnectOptions` says how the API, or the registry's etcd, is reached. */
 export interface ConnectOptions {
   /** One URL for the API, or any number for etcd. */
   endpoints: readonly string[]
@@ -55,7 +51,6 @@ export interface ConnectOptions {
   ssh: SshOptions
 }
 
-/** `SshOptions` says how the OpenSSH client is called. */
 export interface SshOptions {
   user: string
   timeoutSeconds: number

@@ -1,6 +1,5 @@
 import type { Io } from './io.ts'
 
-/** `Voice` writes to standard output and standard error. */
 export type Voice = Pick<Io, 'out' | 'err'>
 
 /** `Lines` buffers the output of concurrent tasks and prints it in the order of the tasks. */

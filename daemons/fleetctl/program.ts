@@ -18,7 +18,6 @@ import { GLOBAL_FLAGS, readSettings, type Settings } from './fleetctl-flags.ts'
 import { commandHelp, programHelp } from './help.ts'
 import { Failure, type Io } from './io.ts'
 
-/** The exit status for wrong usage. */
 const USAGE_STATUS = 2
 const HELP_FLAG: FlagSpec = { names: ['help', 'h'], type: 'bool', usage: 'show this help' }
 
@@ -45,7 +44,6 @@ const VERIFY_COMMAND: Command = {
   },
 }
 
-/** Every command, by name. */
 export const COMMANDS: readonly Command[] = [
   ...LISTING_COMMANDS,
   ...LOOK_COMMANDS,

@@ -14,7 +14,6 @@ const REST = 2
 /** The longest wait for a stuck unit, unless the caller has set a number of attempts. */
 const HOPELESS_MS = 60_000
 
-/** `Patience` says how long to wait. */
 export interface Patience {
   io: Io
   client: Client

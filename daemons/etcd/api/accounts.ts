@@ -19,7 +19,6 @@ import { StoreError } from '../store/errors.ts'
 import { quote } from '../store/quote.ts'
 import { type ApiContext, clusterHeader, jsonReply, send } from './context.ts'
 
-/** `AUTH` is the URL path of users and roles. */
 export const AUTH = '/v2/auth'
 const NO_PERMISSIONS: Permissions = { kv: { read: null, write: null } }
 const DONE: Reply = { status: 200, headers: 'Content-Type: application/json\r\n', body: '' }

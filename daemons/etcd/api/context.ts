@@ -5,7 +5,6 @@ import type { Response } from '#lib/http/response.ts'
 import type { MemberService } from '../member/service.ts'
 import type { Traffic } from './traffic.ts'
 
-/** `ApiContext` holds the dependencies that the parts of the API share. */
 export interface ApiContext {
   service: MemberService
   /** The version that `/version` reports. */
@@ -23,9 +22,7 @@ export interface ApiContext {
  */
 export type Part = (request: Request, path: string, response: Response, cors: string) => void
 
-/** The content type of JSON answers. */
 export const JSON_TYPE = headerBlock([['Content-Type', 'application/json']])
-/** The content type of plain text answers. */
 export const TEXT_TYPE = headerBlock([['Content-Type', 'text/plain; charset=utf-8']])
 
 /** `storeTime` returns the time from which answers count times to live. This member's wall clock may be wrong. */

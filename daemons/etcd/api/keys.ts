@@ -18,7 +18,6 @@ import { type ApiContext, clusterHeader, JSON_TYPE, send, storeTime } from './co
 import type { Watches } from './host/watches.ts'
 import { type Kind, kindOf, type Traffic } from './traffic.ts'
 
-/** `KEYS` is the URL path of the keys. */
 export const KEYS = '/v2/keys'
 /** The largest form, the same as in Go. */
 export const FORM_BYTES_MAX = 10 * 1024 * 1024

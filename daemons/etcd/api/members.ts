@@ -9,7 +9,6 @@ import { quote } from '../store/quote.ts'
 import { INSUFFICIENT } from './accounts.ts'
 import { type ApiContext, clusterHeader, jsonReply, send } from './context.ts'
 
-/** `MEMBERS` is the URL path of the members. */
 export const MEMBERS = '/v2/members'
 const METHODS = ['GET', 'POST', 'DELETE', 'PUT']
 const JSON_TYPE = 'application/json'

@@ -5,7 +5,6 @@ import { quote } from '../store/quote.ts'
 import { renderStats } from '../store/stats.ts'
 import { type ApiContext, jsonReply } from './context.ts'
 
-/** `STATISTICS` is the URL path of the statistics. */
 export const STATISTICS = '/v2/stats'
 /** `STATES` maps each Raft role to its name in the API. */
 export const STATES = {

@@ -11,7 +11,6 @@ export interface MemoryFacts {
   externalBytes: number
 }
 
-/** `VariableFacts` holds the process data for `/debug/vars`. */
 export interface VariableFacts {
   commandLine: readonly string[]
   openFilesMax: number | undefined

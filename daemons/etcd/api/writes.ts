@@ -11,9 +11,7 @@ import { type ApiContext, clusterHeader, JSON_TYPE, send, storeTime } from './co
 import { answerFailure } from './keys.ts'
 import type { Traffic } from './traffic.ts'
 
-/** `WRITES` is the URL path for writing many keys in one request. */
 export const WRITES = '/v2/writes'
-/** The most writes in one request. */
 export const WRITES_MAX = 1000
 /** Fields of a write beside its key: the parameters of `PUT /v2/keys`. */
 const FIELDS: ReadonlySet<string> = new Set([

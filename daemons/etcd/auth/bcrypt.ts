@@ -15,7 +15,7 @@ const TEXT_ROUNDS = 64
 
 /**
  * `Bcrypt` computes a `$2a$` hash (Provos and Mazières 1999) in steps. bcrypt is slow on purpose, so the caller lets
- * other work run between steps.
+ * other work run between steps. The package bcryptjs yields only every 100 ms, which is a whole Raft heartbeat.
  */
 export class Bcrypt {
   readonly #salt: Uint8Array

@@ -10,7 +10,6 @@ const AT_ONCE_MAX = 64
 /** The most requests that wait for one hash. */
 const WAITING_MAX = 65_536
 
-/** `PasswordEnv` gives `Passwords` randomness and scheduling. */
 export interface PasswordEnv {
   randomBytes(length: number): Uint8Array
   /** Calls back in another turn. */

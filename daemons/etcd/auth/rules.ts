@@ -27,7 +27,6 @@ export class AuthError {
   }
 }
 
-/** The name of the user and of the role that may do everything. */
 export const ROOT = 'root'
 /** The role of clients that send no credentials. */
 export const GUEST = 'guest'
@@ -58,7 +57,6 @@ export function rolesOf(user: User): string[] {
   return user.user === ROOT && !roles.includes(ROOT) ? [...roles, ROOT].toSorted() : roles
 }
 
-/** `UserChange` describes an update to a user. */
 export interface UserChange {
   /** Hash of the new password; '' keeps the old one. */
   password: string

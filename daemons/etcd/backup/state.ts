@@ -11,7 +11,6 @@ import { createLog, NO_MARK, readLog } from '../wal/open.ts'
 import { problem } from '../wal/problem.ts'
 import type { Identity, Mark } from '../wal/record.ts'
 
-/** `DataFolders` says where a member keeps its data. */
 export interface DataFolders {
   wal: string
   snap: string

@@ -1,6 +1,5 @@
 import type { ClusterMember } from '../member/service.ts'
 
-/** `ForceFacts` is what a member knows when it starts with `--force-new-cluster`. */
 export interface ForceFacts {
   /** The other members in its own list. */
   others: readonly ClusterMember[]

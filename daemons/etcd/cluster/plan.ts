@@ -25,7 +25,6 @@ export interface Origin {
   peers: readonly Founder[]
 }
 
-/** `DataState` classifies the contents of a data directory. */
 export type DataState = 'empty' | 'member' | 'proxy' | 'both'
 
 /**

@@ -1,6 +1,5 @@
 import { UserError } from '#lib/errors.ts'
 
-/** `SrvRecord` holds the target of a DNS SRV record. */
 export interface SrvRecord {
   name: string
   port: number

@@ -2,7 +2,6 @@ import { UserError } from '#lib/errors.ts'
 import { readInitialCluster } from '../config/urls.ts'
 import type { MemberId } from '../raft/types.ts'
 
-/** `Registration` is one member's entry under a discovery token. */
 export interface Registration {
   id: MemberId
   /** `name=url,name=url`. */
@@ -19,7 +18,6 @@ export type TokenStand =
   /** All are there, without this member. */
   | { kind: 'full'; found: readonly Registration[] }
 
-/** The largest cluster that a token can be for. */
 export const TOKEN_SIZE_MAX = 100
 
 /**

@@ -10,7 +10,6 @@ export interface TlsSettings {
   autoTls: boolean
 }
 
-/** `PeerTlsSettings` adds the settings that only the peer port has. */
 export interface PeerTlsSettings extends TlsSettings {
   allowedCommonName: string
   allowedHostname: string
@@ -77,7 +76,6 @@ export interface Config {
   logOutputs: readonly string[]
 }
 
-/** `Start` says whether a command line runs the server or exits at once. */
 export type Start =
   | { kind: 'run'; config: Config; notices: readonly Notice[] }
   /** Print `out` and `err`, and exit with `status`. */

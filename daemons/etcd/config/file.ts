@@ -37,7 +37,7 @@ const NESTED: ReadonlyMap<string, ReadonlyMap<string, string>> = new Map([
 const FLAG_NAMES = new Set(FLAGS.flatMap(({ names }) => names))
 
 /**
- * Flags as a configuration file gives them, in the order of the file: names and texts. A key that is no flag is
+ * Flags as a configuration file gives them, in the order of the file: names and texts. A key that is not a flag is
  * refused, as it is a typing error more often than anything else.
  *
  * @param value the YAML document

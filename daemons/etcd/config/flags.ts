@@ -1,6 +1,5 @@
 import type { FlagSpec, FlagType } from '#lib/cli/flags.ts'
 
-/** A heading of the help and the flags below it. */
 export interface FlagGroup {
   title: string
   flags: readonly FlagSpec[]
@@ -147,7 +146,6 @@ export const OLD_NAMES: ReadonlyMap<string, string> = new Map([
   ['peer-bind-addr', 'listen-peer-urls'],
 ])
 
-/** The flags as the help shows them. */
 export const FLAG_GROUPS: readonly FlagGroup[] = [
   { title: 'Member', flags: MEMBER.map(toSpec) },
   { title: 'Clustering', flags: CLUSTERING.map(toSpec) },
@@ -156,7 +154,6 @@ export const FLAG_GROUPS: readonly FlagGroup[] = [
   { title: 'Logging and other', flags: LOGGING.map(toSpec) },
 ]
 
-/** Every flag that is understood. */
 export const FLAGS: readonly FlagSpec[] = [
   ...FLAG_GROUPS.flatMap(({ flags }) => flags),
   ...[...ACCEPTED, ...OLD].map(toSpec),

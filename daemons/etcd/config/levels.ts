@@ -1,6 +1,5 @@
 import { UserError } from '#lib/errors.ts'
 
-/** `LogLevel` sets the lowest severity that is logged. */
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error'
 
 const LEVELS: ReadonlyMap<string, LogLevel> = new Map([

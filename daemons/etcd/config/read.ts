@@ -9,7 +9,6 @@ import { idleNotices, riskNotices } from './idle.ts'
 import { hideSecrets, shownValue } from './secrets.ts'
 import { wordForFlag, wordOfVariable } from './words.ts'
 
-/** `ConfigFile` holds a configuration file as parsed YAML. */
 export interface ConfigFile {
   path: string
   value: unknown

@@ -24,7 +24,6 @@ const OPEN_TRIES_MAX = 300
 
 type OpenDone = (error: NodeJS.ErrnoException | null, descriptor: number) => void
 
-/** `NodeDiskOptions` configures the disk and lets a caller observe it. */
 export interface NodeDiskOptions {
   /** Called after each sync of a file, with how long it took in milliseconds. */
   onSync?: (path: string, durationMs: number) => void

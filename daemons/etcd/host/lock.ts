@@ -8,7 +8,6 @@ const START_FIELD = 19
 /** `releaseSoon` waits this long. A lock that stays does no harm, because the next start takes it over. */
 const RELEASE_MS_MAX = 1000
 
-/** A lock that this process holds. */
 export interface Lock {
   /** Releases the lock. */
   release(): void

@@ -17,7 +17,6 @@ interface Leaving {
   sinceMs: number
 }
 
-/** `ChangesNeeds` lists the parts of the member that `Changes` uses. */
 export interface ChangesNeeds {
   id: MemberId
   moment: Pick<Moment, 'nowMs' | 'wallMs' | 'peers'>

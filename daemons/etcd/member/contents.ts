@@ -20,7 +20,6 @@ const PIECE_BYTES_MAX = 64 * 1024 * 1024
 const WHAT = 'the snapshot'
 const HEADER_BYTES_FIRST = 4096
 
-/** `Contents` holds the state read from a snapshot. */
 export interface Contents {
   sessions: Sessions
   store: StoreState
@@ -74,7 +73,7 @@ export class ContentsReader {
   #sessions: Sessions | undefined
   readonly #store = new SnapshotReader()
 
-  /** @throws UserError for bytes that are no snapshot of a version that is known here */
+  /** @throws UserError for bytes that are not a snapshot of a version that is known here */
   push(piece: Uint8Array): void {
     const bytes = Buffer.from(piece.buffer, piece.byteOffset, piece.byteLength)
     this.#rest = this.#rest.length === 0 ? Buffer.from(bytes) : Buffer.concat([this.#rest, bytes])

@@ -42,7 +42,6 @@ export interface Disk {
   syncFolder(path: string, done: Answer): void
 }
 
-/** An open file. */
 export interface File {
   size(done: Answer<number>): void
   /** Up to `length` bytes; fewer only at the end of the file. */

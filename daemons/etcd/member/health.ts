@@ -1,6 +1,5 @@
 import type { Failure } from './service.ts'
 
-/** `HealthNeeds` lists the parts of the member that `checkHealth` uses. */
 export interface HealthNeeds {
   leader: string
   readBarrier: (done: (failure: Failure | undefined) => void) => void

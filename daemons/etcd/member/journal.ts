@@ -45,7 +45,6 @@ export class Journal {
   /** Saves that the log accepted but could not write, in order. */
   #returned: Save[] = []
   #own: Own | undefined
-  /** A snapshot is being written. */
   #isWriting = false
   #isInstalling = false
   #isRetrying = false

@@ -6,7 +6,6 @@ import { RunningMember } from './running.ts'
 import type { MemberService } from './service.ts'
 import { WatchedDisk } from './watched-disk.ts'
 
-/** `Member` is a running member. It serves requests, receives network events and can be stopped. */
 export interface Member extends MemberService, NetworkEvents {
   /**
    * `whenPublished` calls back once the member is ready for clients: there is a leader, and this member's record and

@@ -9,7 +9,6 @@ import type { Founder } from './recovery.ts'
  */
 export type ExitReason = 'disk' | 'corrupt' | 'removed'
 
-/** `MemberOptions` configures a member. A member that has a log takes its id and cluster from there. */
 export interface MemberOptions {
   id: MemberId
   clusterId: string
@@ -22,7 +21,6 @@ export interface MemberOptions {
   peers?: ReadonlyMap<MemberId, readonly string[]>
   /** The client URLs that the member publishes. */
   clientUrls: readonly string[]
-  /** A line for the operator's log. */
   log: (line: string) => void
   /** A line about trouble; by default it goes to `log`. */
   warn?: (line: string) => void
@@ -63,7 +61,6 @@ export interface Probe {
   turned(): void
 }
 
-/** The options with their defaults. */
 export type FullOptions = Required<Omit<MemberOptions, 'probe' | 'warn'>> & {
   warn?: (line: string) => void
   probe: Probe | undefined

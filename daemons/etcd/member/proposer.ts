@@ -11,7 +11,6 @@ import { Failure, type FailureKind } from './service.ts'
 
 /** A request times out after this long plus two election timeouts (docs/protocols/etcd.md, "Transport"). */
 const REQUEST_MS = 5000
-/** The longest entry. */
 const ENTRY_BYTES_MAX = 16 * 1024 * 1024
 /** A session id is a random even number from 2 to below this bound. Membership changes use the next odd one. */
 const SESSION_MAX = 2 ** 52
@@ -33,7 +32,6 @@ export function retimeWork(message: Message, nowMs: number): void {
   for (const entry of message.entries) entry.data = retimeCommand(entry.data, nowMs)
 }
 
-/** `ProposerNeeds` lists the parts of the member that `Proposer` uses. */
 export interface ProposerNeeds {
   id: MemberId
   raft: Pick<Raft, 'leader' | 'role' | 'term' | 'propose' | 'proposeChange'>

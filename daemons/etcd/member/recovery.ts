@@ -16,7 +16,6 @@ import { encodeContext } from './change.ts'
 import { type Contents, ContentsReader } from './contents.ts'
 import type { Answer, Disk, DiskError } from './env.ts'
 
-/** `Recovered` holds the state that a member starts with. */
 export interface Recovered {
   id: MemberId
   clusterId: string
@@ -31,7 +30,6 @@ export interface Recovered {
   isNew: boolean
 }
 
-/** A founding member. */
 export interface Founder {
   id: MemberId
   name: string
@@ -44,7 +42,6 @@ export interface RecoveryOptions {
   clusterId: string
   walFolder: string
   snapFolder: string
-  /** Snapshots to keep. */
   snapshotsRetained: number
   /** All founding members in the same order everywhere; empty for one that joins. */
   founders: readonly Founder[]

@@ -10,7 +10,6 @@ const MEMBERS = '/0/members'
 const REMOVED = '/0/removed_members'
 const VERSION = '/0/version'
 const LEAVING = 'leaving'
-/** The path of the `ClockRecord`. */
 export const CLOCK_PATH = '/0/clock'
 
 /** `ClockRecord` says how far the wall clock is ahead of the store's time, according to the leader of `term`. */
@@ -32,7 +31,7 @@ export class Roster {
   version: string | undefined
   clock = NO_STEP
 
-  /** Reads the records anew; they are few and change rarely. */
+  /** Reads the records again; they are few and change rarely. */
   read(store: Store, configuration: Configuration): void {
     const { tree } = store.state
     const removed = new Set(tree.find(REMOVED)?.children?.keys())

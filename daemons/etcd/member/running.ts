@@ -44,7 +44,6 @@ export class RunningMember implements Member {
   #isWoken = false
   /** The exception that interrupted an input; see `#input`. */
   #broken: { error: unknown } | undefined
-  /** The callback of `stop`. */
   #stopped: (() => void) | undefined
 
   /** @param disk the one that `recovered` writes to */

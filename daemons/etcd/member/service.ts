@@ -75,7 +75,6 @@ export interface MemberService {
   peers(): readonly PeerStatistics[]
 }
 
-/** A member as the cluster has agreed on it. */
 export interface ClusterMember {
   id: MemberId
   /** '' until it has started for the first time. */
@@ -140,7 +139,6 @@ export interface ChangeRefusal {
   why: string
 }
 
-/** `PeerStatistics` holds the transport's measurements of another member. */
 export interface PeerStatistics {
   id: MemberId
   isActive: boolean

@@ -22,7 +22,6 @@ const KEPT_PART = 1 / 16
 
 const NOTHING = new Uint8Array(0)
 
-/** `SnapshotNeeds` lists the parts of the member that `Snapshots` uses. */
 export interface SnapshotNeeds {
   moment: Pick<Moment, 'nowMs'>
   raft: Raft

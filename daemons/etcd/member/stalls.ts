@@ -16,7 +16,6 @@ const FADING = 0.98
 /** A member whose disk hangs gives Raft one tick in this many, so that the others campaign first. */
 const SLOWED_TICKS = 4
 
-/** `StallsNeeds` lists the parts of the member that `Stalls` uses. */
 export interface StallsNeeds {
   raft: Raft
   options: Pick<FullOptions, 'electionTicks' | 'tickMs'>

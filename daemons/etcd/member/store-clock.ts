@@ -16,7 +16,6 @@ const WINDOW_MS = 5000
 /** An epoch is `term * EPOCHS + jumps`, so a leader's time may jump this often in one term. */
 const EPOCHS = 2 ** 20
 
-/** `StoreClockNeeds` lists the parts of the member that `StoreClock` uses. */
 export interface StoreClockNeeds {
   raft: Pick<Raft, 'role' | 'term' | 'propose' | 'unapplied'>
   machine: Pick<StateMachine, 'timed' | 'roster' | 'store'>

@@ -10,7 +10,6 @@ interface Waiting {
   untilMs: number
 }
 
-/** `TransfersNeeds` lists the parts of the member that `Transfers` uses. */
 export interface TransfersNeeds {
   id: MemberId
   raft: Pick<Raft, 'leader' | 'members' | 'transfer'>

@@ -23,7 +23,6 @@ const SPACE_MS = 3000
 /** The delay after a handover that failed. A leader takes no writes during a handover, so it needs time for them. */
 const HAND_OVER_PAUSE_MS = 2000
 
-/** `UpkeepNeeds` lists the parts of the member that `Upkeep` uses. */
 export interface UpkeepNeeds {
   id: MemberId
   options: Pick<FullOptions, 'name' | 'clientUrls' | 'clusterVersion' | 'tickMs'>
@@ -155,7 +154,7 @@ export class Upkeep {
     })
   }
 
-  /** Only one version speaks this protocol, so what the leader speaks all do. */
+  /** The leader proposes its own cluster version, since every release has the same one. */
   #agreeOnVersion(): void {
     this.#isVersioning = true
     this.#needs.proposer.propose(versionRecord(this.#needs.options.clusterVersion), () => {

@@ -28,7 +28,6 @@ export const Kind = {
   /** The result of a snapshot transfer: `1` when it was accepted, else `0`. */
   VERDICT: 6,
 } as const
-/** One of the values of `Kind`. */
 export type Kind = (typeof Kind)[keyof typeof Kind]
 
 const PING_BYTES = 8

@@ -3,7 +3,6 @@ import type { ClusterMember } from '../member/service.ts'
 /** Ids are 64 bit and are written as JSON integers, which JavaScript's numbers would round. */
 const ID_MAX = 2n ** 64n - 1n
 
-/** `PeerVersions` holds the versions that a peer reports. */
 export interface PeerVersions {
   /** The program's version, such as `3.4.23`. */
   server: string

@@ -11,7 +11,7 @@ export interface IdWords {
 export const RECENT_MAX = 16
 
 /**
- * `recent` remembers conversions, because every message names two members: converting them anew, and then hashing the
+ * `recent` remembers conversions, because every message names two members: converting them again, and then hashing the
  * new strings, took about 4 % of a quorum read. No result depends on what it holds.
  */
 const recent: IdWords[] = []

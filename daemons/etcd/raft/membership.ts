@@ -21,7 +21,6 @@ import type { Configuration, Entry, HardState, MemberId } from './types.ts'
  */
 export type ChangeKind = 'addVoter' | 'addLearner' | 'promote' | 'remove' | 'demote'
 
-/** A change of members as it is stored in the log. */
 export interface MembershipChange {
   kind: ChangeKind
   member: MemberId

@@ -1,4 +1,3 @@
-/** `VoteResult` gives the state of an election so far. */
 export type VoteResult = 'won' | 'lost' | 'open'
 
 /** `majority` says how many of so many voters are a majority: any two majorities share a voter. */

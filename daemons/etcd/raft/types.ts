@@ -38,7 +38,6 @@ export interface SnapshotMeta {
   configuration: Configuration
 }
 
-/** A snapshot of what the entries have built. */
 export interface Snapshot {
   meta: SnapshotMeta
   /** In memory; the host may leave it empty and stream the state beside. */

@@ -16,17 +16,13 @@ import { crc32c } from '../wal/crc32c.ts'
 export const HEADER_START_BYTES = 16
 /** Bytes before the data of a chunk. */
 export const CHUNK_START_BYTES = 8
-/** Bytes of a footer. */
 export const FOOTER_BYTES = 24
-/** Most bytes of data in one chunk. */
 export const CHUNK_BYTES_MAX = 1024 * 1024
-/** Most members that a snapshot can name. */
 export const MEMBERS_MAX = 4096
 
 const MAGIC = Buffer.from('OrlSnap1')
 const BODY_START_BYTES = 24
 const ID_BYTES = 8
-/** Most bytes of the body of a header. */
 export const HEADER_BODY_BYTES_MAX = BODY_START_BYTES + MEMBERS_MAX * ID_BYTES
 
 /** `SnapshotFormatError` reports a file that is damaged, truncated or not a snapshot. */

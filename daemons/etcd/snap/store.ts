@@ -8,17 +8,14 @@ import type { Mark } from '../wal/record.ts'
 import { CHUNK_BYTES_MAX, encodeChunkStart, encodeFooter, encodeHeader } from './format.ts'
 import { type ChunkReceiver, readSnapshot } from './reader.ts'
 
-/** The default number of snapshots to keep. */
 const RETAINED = 5
 /** Fewer are never kept: the newest may not be marked in the log yet, and if it never is, the one before it counts. */
 const RETAINED_MIN = 2
 const FILE = /^([0-9a-f]{16})-([0-9a-f]{16})\.snap$/
 
-/** Settings. */
 export interface SnapshotOptions {
   /** Snapshots to keep; 0 keeps all, 1 keeps two. */
   retained?: number
-  /** A line for the operator's log. */
   note?: (line: string) => void
 }
 

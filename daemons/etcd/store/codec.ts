@@ -163,7 +163,7 @@ export function decodeCommand(bytes: Uint8Array): Command {
 /**
  * Moves the expiry of a command from the clock of its proposer to that of the leader, which expires keys. Otherwise a
  * member whose clock is behind writes keys that are gone at once, and one whose clock is ahead writes keys that stay
- * too long. Call it before the entry is in the log. Bytes without an expiry, or that are no command, come back as they
+ * too long. Call it before the entry is in the log. Bytes without an expiry, or that are not a command, come back as they
  * are.
  *
  * @param nowMs wall clock of the leader

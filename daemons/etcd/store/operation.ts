@@ -35,7 +35,6 @@ export interface CreateOperation {
   unique: boolean
 }
 
-/** Changes a node that must exist. */
 export interface UpdateOperation {
   type: 'update'
   path: string

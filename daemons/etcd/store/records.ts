@@ -18,7 +18,6 @@ export const TAG_END = 7
 
 /** The first text of a snapshot, after TAG_BEGIN; another format gets another one. */
 export const SNAPSHOT_MAGIC = 'orlop-store-v2/1'
-/** Bytes of a frame's length. */
 export const FRAME_HEADER_BYTES = 4
 
 const HAS_VALUE = 1

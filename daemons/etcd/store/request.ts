@@ -21,10 +21,8 @@ const NANOSECONDS_PER_MS = 1_000_000n
 /** The methods of /v2/keys; any other is answered 405 before it comes here. */
 export type Method = 'GET' | 'HEAD' | 'PUT' | 'POST' | 'DELETE'
 
-/** `KeysRequest` is a parsed and validated request. */
 export type KeysRequest = WriteRequest | ReadRequest | WatchRequest
 
-/** A request for a change, which must be replicated. */
 export interface WriteRequest {
   kind: 'write'
   operation: Operation
@@ -41,7 +39,6 @@ export interface ReadRequest {
   quorum: boolean
 }
 
-/** A request to watch for changes. */
 export interface WatchRequest {
   kind: 'watch'
   path: string
@@ -56,7 +53,6 @@ export interface WatchRequest {
   several?: true
 }
 
-/** The parameters after they were checked. */
 interface Parameters {
   prevIndex: number
   waitIndex: number

@@ -29,7 +29,7 @@ export class SnapshotReader {
   #read = 0
   #ended = false
 
-  /** @throws UserError for bytes that are no snapshot of this format */
+  /** @throws UserError for bytes that are not a snapshot of this format */
   push(piece: Uint8Array): void {
     this.#pieces.push(piece)
     this.#pieceBytes += piece.length

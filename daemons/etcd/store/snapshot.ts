@@ -28,7 +28,7 @@ interface Level {
  * Writes the store as it is now, chunk by chunk, while operations go on. Nothing is copied in advance:
  *
  * 1. A file never changes, and every change has a higher index than all before. So a node of the tree belongs to the
- *    snapshot if its modifiedIndex is not above the index at which the snapshot began; newer ones are passed over.
+ *    snapshot if its modifiedIndex is not above the index at which the snapshot began; newer ones are skipped.
  * 2. The walk uses the live maps. Insertions and removals, behind or ahead of it, do not disturb it.
  * 3. An unwritten node of the snapshot is noted once when it leaves the tree: the node holds the number of the snapshot
  *    that has it. The notes are written after the walk.

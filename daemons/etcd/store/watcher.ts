@@ -7,7 +7,6 @@ export const WATCHER_EVENTS_MAX = 100
 /** The empty queue that all idle watchers share. */
 const NOTHING: Event[] = []
 
-/** A `WatchSink` sends events to a client. */
 export interface WatchSink {
   /**
    * Events wait in the watcher, or it was closed. Called while the store works: it may take from this watcher and

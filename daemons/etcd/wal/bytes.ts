@@ -24,7 +24,7 @@ export function get32(bytes: Uint8Array, at: number): number {
 /**
  * Writes a term, an index or a length in 64 bits.
  *
- * @throws RangeError when it is no whole number from 0 to 2^53-1
+ * @throws RangeError when it is not an integer from 0 to 2^53-1
  */
 export function put64(bytes: Uint8Array, at: number, value: number): void {
   if (!Number.isSafeInteger(value) || value < 0) throw new RangeError(`${value} does not fit into the log`)
@@ -46,7 +46,7 @@ export function get64(bytes: Uint8Array, at: number): number {
 /**
  * Writes the id of a member or a cluster in 64 bits; '' (nobody) is 0.
  *
- * @throws RangeError when it is no hex number without padding
+ * @throws RangeError when it is not a hex number without padding
  */
 export function putId(bytes: Uint8Array, at: number, id: MemberId | ''): void {
   if (id !== '' && !ID.test(id)) throw new RangeError(`${JSON.stringify(id)} is not the id of a member`)

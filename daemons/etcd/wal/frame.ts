@@ -37,7 +37,6 @@ export interface Chain {
   check: number
 }
 
-/** A frame's header. */
 export interface FrameHeader {
   bodyBytes: number
   zeroSectors: number

@@ -39,7 +39,6 @@ import {
  * 5. A hard state that differs in its commit only need not be durable: `remember` it, the next frame takes it along.
  */
 
-/** Most bytes of one append. */
 export const APPEND_BYTES_MAX = 32 * 1024 * 1024
 /** `WAITING_BYTES_MAX` bounds the bytes that may wait for a sync beside one append. */
 export const WAITING_BYTES_MAX = 8 * 1024 * 1024

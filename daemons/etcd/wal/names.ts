@@ -1,4 +1,3 @@
-/** A segment of the log by its name. */
 export interface SegmentName {
   /** From 0, without gaps. */
   sequence: number

@@ -21,7 +21,6 @@ const SLICE_BYTES = 256 * 1024
 /** A member without a snapshot. */
 export const NO_MARK: Mark = { term: 0, index: 0 }
 
-/** A log that was opened. */
 export interface Opened extends Contents {
   log: Log
   /** The torn tail that was cut off, for the operator's log; undefined if there was none. */

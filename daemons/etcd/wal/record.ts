@@ -37,7 +37,6 @@ export const MARK_BODY_BYTES = RECORD_BYTES + MARK_BYTES
 /** The log was written by a later version of this program. */
 export class VersionError extends Error {}
 
-/** `Identity` says whose log it is. */
 export interface Identity {
   member: MemberId
   cluster: MemberId

@@ -11,7 +11,6 @@ export interface SegmentEnd {
   chain: Chain
 }
 
-/** `SegmentReading` holds the inputs and callbacks of `readSegment`. */
 export interface SegmentReading {
   file: File
   size: number

@@ -39,7 +39,7 @@ import {
 const LENGTH_MAX = frameBytes(BODY_BYTES_MAX)
 
 /**
- * Judges bytes that are no frame of the chain.
+ * Judges bytes that are not a frame of the chain.
  *
  * @param tail from where the next frame would begin up to the last byte of the segment that is not zero; not empty
  * @param offset of the tail in the segment

@@ -17,7 +17,6 @@ export const VERSION = '3.4.23'
 const { mk, mkdir, rm, rmdir, get, ls, set, setdir, update, updatedir } = KEY_COMMANDS
 const KEYS: readonly Command[] = [mk, mkdir, rm, rmdir, get, ls, set, setdir, update, updatedir]
 const WATCHES: readonly Command[] = [WATCH_COMMANDS.watch, WATCH_COMMANDS['exec-watch']]
-/** Every command, in the order of the help. */
 export const COMMANDS: readonly Command[] = [
   BACKUP_COMMAND,
   HEALTH_COMMAND,

@@ -12,7 +12,6 @@ import { adopt, decodeMemory, encodeMemory } from './memory.ts'
 import { type Held, type Step, stepsTo } from './steps.ts'
 import { Troubles } from './troubles.ts'
 
-/** `AgentOptions` holds the dependencies of an agent. */
 export interface AgentOptions {
   jobs: Jobs
   systemd: UnitManager
@@ -23,7 +22,7 @@ export interface AgentOptions {
   /** This machine as the registry has it; undefined while that is not known. */
   machine: () => Machine | undefined
   /**
-   * `isMember` says whether this machine is a member of the cluster now: the store has accepted its sign of life, not
+   * `isMember` says whether this machine is a member of the cluster now: the store has accepted its heartbeat, not
    * another's.
    */
   isMember: () => boolean
@@ -66,7 +65,7 @@ const STALE_MS_MAX = 60_000
  * The agent acts only on a fresh copy of the registry, and only while its machine is a member of the cluster. While the
  * store is unreachable it does nothing, and units keep running. A machine that was cut off or suspended may have lost
  * its units to others, and the second of two machines with one ID has none. Both wait until the store accepts their
- * sign of life. A wiped store, recognized by the missing directory of jobs, is no reason to stop anything.
+ * heartbeat. A wiped store, recognized by the missing directory of jobs, is no reason to stop anything.
  */
 export class Agent {
   readonly #options: AgentOptions

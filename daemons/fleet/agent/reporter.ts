@@ -10,7 +10,6 @@ import { Wakeup } from '../wakeup.ts'
 import type { Held } from './steps.ts'
 import type { Troubles } from './troubles.ts'
 
-/** `ReporterOptions` holds the dependencies of a reporter. */
 export interface ReporterOptions {
   registry: Registry
   systemd: UnitManager
@@ -40,7 +39,6 @@ const ASK_MS = 5_000
 /** Changes that come together are published together. */
 const GATHER_MS = 100
 const RETRY_MS = 1_000
-/** The maximum length of the reason published with a state. */
 const REASON_CHARS_MAX = 400
 /** Writes that are under way at once. */
 const WRITES_MAX = 32
@@ -101,7 +99,7 @@ export class Reporter {
   /**
    * Marks the published states as uncertain.
    *
-   * @param isLost whether this machine's sign of life had expired, so that others may have deleted its states
+   * @param isLost whether this machine's heartbeat had expired, so that others may have deleted its states
    */
   forget(isLost: boolean): void {
     this.#askedAt = Number.NEGATIVE_INFINITY

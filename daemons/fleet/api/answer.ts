@@ -2,7 +2,6 @@ import { compactBody } from '#lib/fleet/shapes.ts'
 import { FLEET_VERSION } from '#lib/fleet/version.ts'
 import { headerBlock } from '#lib/http/header.ts'
 
-/** A whole answer. */
 export interface Answer {
   status: number
   /** The Content-Type; undefined for none. */

@@ -18,7 +18,6 @@ export interface Trouble {
 
 /** `Backend` connects the HTTP API to the daemon. Any failure of the store rejects, and becomes a 500. */
 export interface Backend {
-  /** ID of the machine it runs on. */
   readonly machineId: string
   /** `unavailable` tells why nothing can be answered now, such as no cluster store; undefined when all is well. */
   unavailable(): Trouble | undefined

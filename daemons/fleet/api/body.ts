@@ -17,7 +17,6 @@ export interface MetadataChange {
 }
 
 const OPTIONS_MAX = 4096
-/** The maximum number of units in one bulk request. */
 const BULK_MAX = 1024
 const CHANGES_MAX = 1024
 const METADATA_PATH = /^\/([^/]+)\/metadata\/([A-Za-z0-9_.-]+)$/

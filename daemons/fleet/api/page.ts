@@ -2,7 +2,6 @@ import { ApiRefusal } from './answer.ts'
 import type { Part } from './backend.ts'
 import type { Query } from './query.ts'
 
-/** `PageToken` identifies one page of a listing. */
 export interface PageToken {
   limit: number
   /** From 1. */

@@ -16,7 +16,6 @@ import { ENGINE_VERSION, LeaderLease } from './lease.ts'
 import { Leftovers } from './leftovers.ts'
 import { type Decision, type Plan, schedule } from './schedule.ts'
 
-/** `EngineOptions` says how the engine is run. */
 export interface EngineOptions {
   registry: Registry
   jobs: Jobs
@@ -26,7 +25,7 @@ export interface EngineOptions {
   machineId: string
   /** `isMember` says whether this machine is a member of the cluster now; of two with one ID, one is. */
   isMember: () => boolean
-  /** The TTL of a sign of life. */
+  /** The TTL of a heartbeat. */
   agentTtlMs: number
   /** The lease lives five times as long. */
   intervalMs: number
@@ -247,7 +246,7 @@ class LeaderSession {
 
   /**
    * Returns the machines to plan with. Early in a session, missing machines that have units get time to report, even if
-   * they were seen before: after an outage, the store first expires the old signs of life.
+   * they were seen before: after an outage, the store first expires the old heartbeats.
    */
   #present(): { machines: Machine[]; awaited: Set<string>; waitMs: number } {
     const { clock, jobs } = this.#options

@@ -8,7 +8,6 @@ import type { Log } from '../log.ts'
 import { type Mirror, reason } from '../registry/mirror.ts'
 import { Wakeup } from '../wakeup.ts'
 
-/** `KeeperOptions` holds the dependencies and timings of a keeper. */
 export interface KeeperOptions {
   registry: Registry
   clock: Clock

@@ -6,7 +6,6 @@ import type { Clock } from '../clock.ts'
 /** The version that engines agree on; a cluster with a higher version is left to newer engines. */
 export const ENGINE_VERSION = 1
 
-/** `LeaseStep` names the next action on the lease. */
 export type LeaseStep = 'acquire' | 'renew' | 'steal' | 'follow'
 
 /** Decides by who holds the lease: a pure function. An engine of a lower version is not waited for. */

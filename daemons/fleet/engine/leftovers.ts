@@ -9,7 +9,6 @@ import type { Jobs } from '../registry/jobs.ts'
 import { type Mirror, reason } from '../registry/mirror.ts'
 import { Wakeup } from '../wakeup.ts'
 
-/** `LeftoverOptions` holds the dependencies of `Leftovers`. */
 export interface LeftoverOptions {
   registry: Registry
   jobs: Jobs

@@ -3,7 +3,6 @@ import type { Clock } from '../clock.ts'
 /** Longer sleeps would overflow Node's timers. */
 const TIMER_MS_MAX = 2 ** 31 - 1
 
-/** The system's monotonic clock. */
 export const systemClock: Clock = {
   now: () => performance.timeOrigin + performance.now(),
   sleep: (ms, signal) =>

@@ -7,12 +7,11 @@ import type { Log } from '../log.ts'
 import { reason } from '../registry/mirror.ts'
 import { Wakeup } from '../wakeup.ts'
 
-/** `PresenceOptions` says how presence is kept. */
 export interface PresenceOptions {
   registry: Registry
   clock: Clock
   log: Log
-  /** The TTL of the sign of life, which is renewed after half of it. */
+  /** The TTL of the heartbeat, which is renewed after half of it. */
   ttlMs: number
   disableEngine: boolean
   /** The machine as it is now; its metadata are those of the configuration. */
@@ -22,7 +21,7 @@ export interface PresenceOptions {
   /**
    * Called when copies of the store may be stale: the store is back after an outage, or has lost this machine.
    *
-   * @param isLost whether the sign of life had expired, so that the others considered this machine dead
+   * @param isLost whether the heartbeat had expired, so that the others considered this machine dead
    */
   onReturn: (isLost: boolean) => void
 }
@@ -35,7 +34,7 @@ const NO_OVERLAY: ReadonlyMap<string, string> = new Map()
 /** The trouble reported while a request to the store is still pending. */
 const NO_ANSWER = 'it has not answered yet'
 
-/** The renewal interval and the longest retry delay of a sign of life, as fractions of its TTL. */
+/** The renewal interval and the longest retry delay of a heartbeat, as fractions of its TTL. */
 const BEAT_PART = 1 / 2
 const RETRY_PART = 1 / 6
 
@@ -45,7 +44,7 @@ const RETRY_PART = 1 / 6
  * and one retry delay are enough if this machine has seen the store answer for a whole TTL. If it has not, as when all
  * machines are switched on, the others get that whole TTL.
  *
- * @param ttlMs the TTL of a sign of life
+ * @param ttlMs the TTL of a heartbeat
  * @param steadyMs how long every beat of this machine has succeeded
  */
 export function patienceMs(ttlMs: number, steadyMs: number): number {

@@ -7,7 +7,7 @@ import type { Log } from '../log.ts'
 /** Pauses between attempts to read a store that does not answer. */
 const RETRY_MS_MIN = 250
 const RETRY_MS_MAX = 5_000
-/** A listing that takes longer is tried anew. */
+/** A listing that takes longer is tried again. */
 const READ_TIMEOUT_MS = 30_000
 /** The mirror lists again at this interval, because a watch on a partitioned member may stay silent for ever. */
 const REREAD_MS = 10 * 60_000
@@ -20,7 +20,6 @@ const REREAD_MS = 10 * 60_000
  */
 export type OnChange = (groups: ReadonlySet<string> | undefined, file?: string) => void
 
-/** `MirrorOptions` holds the directory to mirror and the mirror's dependencies. */
 export interface MirrorOptions {
   store: KeyStore
   directory: string

@@ -7,7 +7,6 @@ import { Lines, type Voice } from '../lines.ts'
 import { View } from '../view.ts'
 import type { Late, Patience } from '../waits.ts'
 
-/** Flags of commands that wait. */
 export const WAITING: readonly FlagSpec[] = [
   { names: ['no-block'], type: 'bool', usage: 'do not wait' },
   {

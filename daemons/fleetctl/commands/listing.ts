@@ -58,7 +58,6 @@ export function isGlobal({ name, options = [] }: UnitBody): boolean {
   return readRequirements(name, options).isGlobal
 }
 
-/** Commands that list. */
 export const LISTING_COMMANDS: readonly Command[] = [
   {
     name: 'list-units',

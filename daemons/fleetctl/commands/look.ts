@@ -6,7 +6,6 @@ import type { Command } from '../command.ts'
 import { Failure } from '../io.ts'
 import { tabulate } from '../table.ts'
 
-/** Commands that inspect one unit or follow events. */
 export const LOOK_COMMANDS: readonly Command[] = [
   {
     name: 'cat',

@@ -10,7 +10,6 @@ import { runThere, SSH_PORT } from './there.ts'
 const BY_SSH: FlagSpec = { names: ['ssh'], type: 'bool', usage: 'by SSH, not by the API' }
 const MACHINE: FlagSpec = { names: ['machine'], type: 'string', usage: 'machine ID, or a prefix of it' }
 
-/** Commands that contact another machine. */
 export const REMOTE_COMMANDS: readonly Command[] = [
   {
     name: 'status',

@@ -17,7 +17,6 @@ import { SSH_PORT } from './there.ts'
 
 const ROLLING: FlagSpec = { names: ['rolling'], type: 'bool', usage: 'one after the other' }
 
-/** Commands that restart units in place. */
 export const RESTART_COMMANDS: readonly Command[] = [
   {
     name: 'restart',
@@ -46,7 +45,6 @@ fleetctl update --rolling web@.service   one after the other; the first that fai
   },
 ]
 
-/** `Target` names a unit to restart. */
 interface Target {
   unit: UnitBody
   /** The machines to restart it on; undefined for all that run it. */

@@ -22,7 +22,6 @@ const SIGN: FlagSpec = { names: ['sign'], type: 'bool', usage: 'deprecated', hid
 const DESTROY_ATTEMPTS = 20
 const USAGE_STATUS = 2
 
-/** Commands that change the desired state of units. */
 export const STATE_COMMANDS: readonly Command[] = [
   {
     name: 'submit',

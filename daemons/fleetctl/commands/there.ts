@@ -4,7 +4,6 @@ import type { Context } from '../command.ts'
 import { Failure } from '../io.ts'
 import { remoteWords, sshArguments } from '../ssh.ts'
 
-/** Flag of commands that may go to a machine by SSH. */
 export const SSH_PORT: FlagSpec = {
   names: ['ssh-port'],
   type: 'int',

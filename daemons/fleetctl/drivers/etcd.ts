@@ -163,7 +163,7 @@ export class RegistryClient implements Client {
     for (;;) {
       const { node } = await tell(() => watcher.next())
       for (const event of await this.#eventsOf(node.key)) {
-        // Skip duplicates: daemons that cannot renew their signs of life silently keep rewriting them.
+        // Skip duplicates: daemons that cannot renew their heartbeats silently keep rewriting them.
         const [key, text] = [`${event.type} ${event.name} ${event.state?.machineID}`, JSON.stringify(event)]
         if (told.get(key) === text) continue
         told.set(key, text)

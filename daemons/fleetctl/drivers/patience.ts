@@ -1,6 +1,5 @@
 import type { ApiReply, ApiStream, ApiTransport, Io } from '../io.ts'
 
-/** `Patience` says how long to keep retrying. */
 export interface Patience {
   io: Pick<Io, 'now' | 'sleep'>
   /** The user's timeout for one request; 0 is no limit. */

@@ -40,7 +40,6 @@ export function hasCode(error: unknown, code: number): error is EtcdError {
 
 /** `ApiError` holds an error message from the members or auth API. */
 export class ApiError extends Error {
-  /** HTTP status. */
   readonly status: number
 
   constructor(status: number, message: string) {

@@ -1,7 +1,6 @@
 import { ApiError, EtcdError, ProtocolError } from './errors.ts'
 import type { EtcdNode, KeysResponse, Member, Role, User } from './types.ts'
 
-/** A raw HTTP response. */
 export interface Reply {
   status: number
   /** Header by its lower-case name, or undefined. */

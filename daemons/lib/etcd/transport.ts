@@ -1,7 +1,6 @@
 import type { EtcdRequest } from './request.ts'
 import type { Reply } from './response.ts'
 
-/** `SendOptions` says how one request is sent to one endpoint. */
 export interface SendOptions {
   /** Aborts the request. The promise rejects with the signal's reason. */
   signal: AbortSignal

@@ -25,7 +25,6 @@ export interface KeysResponse {
   index: number
 }
 
-/** A member of the cluster. */
 export interface Member {
   /** 64 bit in lower-case hex. */
   id: string
@@ -43,15 +42,14 @@ export interface Role {
   write: string[] | null
 }
 
-/** A user of the auth API. */
 export interface User {
   user: string
   roles: string[]
 }
 
-/** Conditions and life time of a write. */
+/** Conditions and TTL of a write. */
 export interface WriteOptions {
-  /** Life time in whole seconds; absent or 0 lives for ever. */
+  /** TTL in whole seconds; absent or 0 lives for ever. */
   ttlSeconds?: number
   /** Only when the value is this; `''` is no condition. */
   prevValue?: string
@@ -70,7 +68,6 @@ export interface KeyWrite {
   options?: WriteOptions
 }
 
-/** `ReadOptions` says how a key is read. */
 export interface ReadOptions {
   recursive?: boolean
   sorted?: boolean

@@ -23,14 +23,12 @@ export interface Capacity {
   cpuMillis: number
 }
 
-/** A machine of the cluster. */
 export interface Machine {
   /** The ID in /etc/machine-id. */
   id: string
   /** `''` when unknown. */
   ip: string
   metadata: Readonly<Record<string, string>>
-  /** The version of its fleetd. */
   version: string
   capacity: Capacity
   /**

@@ -5,7 +5,6 @@ import type { TargetState, UnitOption } from './model.ts'
  * original does not have are marked; its clients ignore them.
  */
 
-/** A unit. */
 export interface UnitBody {
   name: string
   options?: UnitOption[]
@@ -16,7 +15,6 @@ export interface UnitBody {
   reason?: string
 }
 
-/** A unit on a machine. */
 export interface UnitStateBody {
   name: string
   hash?: string
@@ -32,7 +30,6 @@ export interface UnitStateBody {
   reason?: string
 }
 
-/** A machine. */
 export interface MachineBody {
   id: string
   primaryIP?: string
@@ -55,7 +52,6 @@ export interface LookBody {
   states: UnitStateBody[]
 }
 
-/** An error. */
 export interface ErrorBody {
   error: { code: number; message: string }
 }
@@ -92,9 +88,7 @@ export interface WhyBody {
 
 /** Ours: answer of `GET /fleet/v1/units/N/status?machineID=`. */
 export interface StatusBody {
-  /** The output of `systemctl status`. */
   output: string
-  /** Its exit status. */
   status: number
 }
 

@@ -73,7 +73,7 @@ function hexDigit(code: number): number {
 
 /**
  * UTF-8 as Go reads it: every byte that belongs to no character becomes one U+FFFD. (The decoders of the web make one of
- * several such bytes.) So values that are no text are kept as the text that clients would be shown.
+ * several such bytes.) So values that are not text are kept as the text that clients would be shown.
  */
 export function decodeUtf8(bytes: Buffer): string {
   const text = bytes.toString('utf8')

@@ -24,7 +24,7 @@ export function headerBlock(pairs: readonly (readonly [name: string, value: stri
 const DAYS = ['Sun', 'Mon', 'Tue', 'Wed', 'Thu', 'Fri', 'Sat']
 const MONTHS = ['Jan', 'Feb', 'Mar', 'Apr', 'May', 'Jun', 'Jul', 'Aug', 'Sep', 'Oct', 'Nov', 'Dec']
 
-/** The line `Date: …`, made anew once a second. */
+/** The line `Date: …`, made again once a second. */
 export class DateLine {
   #second = Number.NaN
   #line = ''

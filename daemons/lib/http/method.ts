@@ -9,7 +9,7 @@ for (const method of ['GET', 'PUT', 'POST', 'HEAD', 'PATCH', 'TRACE', 'DELETE', 
   KNOWN[method.length] = alike.set(method.charCodeAt(0), method)
 }
 
-/** The method in these bytes, or undefined when they are no token. A known one costs no new string. */
+/** The method in these bytes, or undefined when they are not a token. A known one costs no new string. */
 export function methodOf(bytes: Buffer, start: number, end: number): string | undefined {
   const known = KNOWN[end - start]?.get(bytes[start]!)
   if (known !== undefined && matches(bytes, start, known)) return known

@@ -21,7 +21,6 @@ export const Step = {
   /** No further request can be read; `refusal` says why. */
   REFUSED: 3,
 } as const
-/** One of the values of `Step`. */
 export type Step = (typeof Step)[keyof typeof Step]
 
 /**

@@ -67,7 +67,6 @@ export class Metrics {
   }
 }
 
-/** A value with its labels. */
 export interface Sample {
   labels: Labels
   value: number

@@ -2,9 +2,7 @@ import { createPublicKey, type KeyObject, sign } from 'node:crypto'
 import { bitString, element, identifier, integer, octetString, sequence, time, yes } from './der.ts'
 import { AUTHORITY_KEY_ID, authorityKey, ECDSA_WITH_SHA256, extension, keyId, nameOf, pem } from './parts.ts'
 
-/** `CertificateRequest` holds the contents of a new certificate. */
 export interface CertificateRequest {
-  /** Common name of its owner. */
   commonName: string
   /** Organisation of its owner; none when absent. */
   organisation?: string | undefined

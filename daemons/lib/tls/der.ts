@@ -1,5 +1,5 @@
 /**
- * DER, as far as certificates need it (ITU-T X.690). Each function gives the whole element: tag, length, contents.
+ * DER, as far as certificates need it (ITU-T X.690). Each function returns a whole element: tag, length, contents.
  */
 
 /** Tags of X.690, section 8, and of the context. */
@@ -13,10 +13,10 @@ const UTC_TIME = 0x17
 const GENERALIZED_TIME = 0x18
 const SEQUENCE = 0x30
 const SET = 0x31
-/** From this year on times have four digits of the year (RFC 5280, 4.1.2.5). */
+/** Times from this year on have a four-digit year (RFC 5280, 4.1.2.5). */
 const GENERALIZED_FROM_YEAR = 2050
 
-/** An element of any tag. */
+/** `element` encodes the contents under a tag, with the shortest form of the length. */
 export function element(tag: number, ...contents: readonly Uint8Array[]): Buffer {
   const body = Buffer.concat(contents)
   const { length } = body
@@ -26,17 +26,17 @@ export function element(tag: number, ...contents: readonly Uint8Array[]): Buffer
   return Buffer.concat([Buffer.from([tag, 0x80 | size.length, ...size]), body])
 }
 
-/** Elements one after the other. */
+/** `sequence` encodes a SEQUENCE. */
 export function sequence(...elements: readonly Uint8Array[]): Buffer {
   return element(SEQUENCE, ...elements)
 }
 
-/** A set of one element. */
+/** `setOf` encodes a SET of one element, which needs no sorting. */
 export function setOf(only: Uint8Array): Buffer {
   return element(SET, only)
 }
 
-/** A whole number that is not negative, from its bytes, the most significant one first. */
+/** `integer` encodes an unsigned big-endian number as an INTEGER. */
 export function integer(bytes: Uint8Array): Buffer {
   let start = 0
   while (start < bytes.length - 1 && bytes[start] === 0) start += 1
@@ -47,27 +47,27 @@ export function integer(bytes: Uint8Array): Buffer {
     : element(INTEGER, magnitude.length === 0 ? Buffer.from([0]) : magnitude)
 }
 
-/** True; false is the default wherever certificates have a truth value, and left out. */
+/** `yes` encodes the BOOLEAN true. False is the default of every boolean in a certificate, so DER omits it. */
 export function yes(): Buffer {
   return element(BOOLEAN, Buffer.from([0xff]))
 }
 
-/** Bits, of which the last `unused` of the last byte do not count. */
+/** `bitString` encodes a BIT STRING. `unused` counts the padding bits in the last byte. */
 export function bitString(bytes: Uint8Array, unused = 0): Buffer {
   return element(BIT_STRING, Buffer.from([unused]), bytes)
 }
 
-/** Bytes. */
+/** `octetString` encodes an OCTET STRING. */
 export function octetString(bytes: Uint8Array): Buffer {
   return element(OCTET_STRING, bytes)
 }
 
-/** Text. */
+/** `text` encodes a UTF8String. */
 export function text(value: string): Buffer {
   return element(UTF8_STRING, Buffer.from(value, 'utf8'))
 }
 
-/** An object identifier, such as `2.5.4.3`. */
+/** `identifier` encodes an OBJECT IDENTIFIER, such as `2.5.4.3`. */
 export function identifier(dotted: string): Buffer {
   const [first = 0, second = 0, ...rest] = dotted.split('.').map(Number)
   const bytes: number[] = []
@@ -80,7 +80,7 @@ export function identifier(dotted: string): Buffer {
   return element(OBJECT_IDENTIFIER, Buffer.from(bytes))
 }
 
-/** A moment, to the second. */
+/** `time` encodes a UTCTime or GeneralizedTime, in whole seconds. */
 export function time(ms: number): Buffer {
   const digits = new Date(ms).toISOString().replaceAll(/\.\d+|[-:T]/g, '')
   if (new Date(ms).getUTCFullYear() < GENERALIZED_FROM_YEAR)

@@ -3,7 +3,6 @@ import type { Issuer } from './certificate.ts'
 import { bitString, element, identifier, integer, sequence, time } from './der.ts'
 import { AUTHORITY_KEY_ID, authorityKey, ECDSA_WITH_SHA256, extension, nameOf, pem } from './parts.ts'
 
-/** `RevocationRequest` holds the contents of a certificate revocation list. */
 export interface RevocationRequest {
   /** The serial numbers of the issuer's revoked certificates. */
   serials: readonly Uint8Array[]

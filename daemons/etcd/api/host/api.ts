@@ -22,7 +22,6 @@ import { WRITES, Writes } from '../writes.ts'
 import { processFacts, variableFacts } from './process.ts'
 import { Watches } from './watches.ts'
 
-/** `ApiOptions` holds the member and the settings of the API. */
 export interface ApiOptions {
   service: MemberService
   /** Version of this program, such as `3.4.23`. */
@@ -31,7 +30,6 @@ export interface ApiOptions {
   cors?: readonly string[]
   /** Host names that plain HTTP requests may use; empty or `*` allows any. */
   hostWhitelist?: readonly string[]
-  /** The cost of hashing new passwords. */
   bcryptCost?: number
   /** A client's certificate names a user. */
   clientCertAuth?: boolean

@@ -22,7 +22,6 @@ export interface BackupPlan {
   backupWalDir: string
 }
 
-/** `BackupReport` describes the backup that was written. */
 export interface BackupReport {
   /** The index of the last log entry in the backup. */
   index: number

@@ -25,12 +25,10 @@ import { rejoin } from './rejoin.ts'
 const FOUNDING_ASK_MS = 1_000
 const JOINING_ASK_MS = 5_000
 
-/** `Role` says whether the process runs as a member or as a proxy. */
 export type Role =
   /** `origin` is undefined for a member whose log is whole. */
   { kind: 'member'; origin: Origin | undefined } | { kind: 'proxy'; peerUrls: readonly string[] }
 
-/** `BootstrapOptions` holds the settings and dependencies of `bootstrap`. */
 export interface BootstrapOptions {
   config: Config
   data: DataFolder

@@ -14,7 +14,6 @@ const BODY_BYTES_MAX = 1024 * 1024
 const RETRY_MS = 2_000
 const RETRY_DOUBLINGS_MAX = 7
 
-/** `DiscoveryOptions` describes the member that registers under a token. */
 export interface DiscoveryOptions {
   url: string
   id: MemberId
@@ -37,7 +36,7 @@ export type Discovered = Extract<TokenStand, { kind: 'complete' | 'full' }>
  * `discoverCluster` registers a member under a token and waits for the others (docs/protocols/etcd.md, "Discovery"). It
  * tries failed connections again for ever.
  *
- * @throws UserError when the token or the server's certificate is no good, with what to do about it
+ * @throws UserError when the token or the server's certificate is invalid, with what to do about it
  */
 export async function discoverCluster(options: DiscoveryOptions): Promise<Discovered> {
   return await new Discovery(options).run()
@@ -46,7 +45,7 @@ export async function discoverCluster(options: DiscoveryOptions): Promise<Discov
 /**
  * `readToken` reads the registrations under a token without registering. Proxies use it.
  *
- * @throws UserError when the token is no good
+ * @throws UserError when the token is invalid
  */
 export async function readToken(
   options: Omit<DiscoveryOptions, 'id' | 'value' | 'mayBeRegistered' | 'beforeRegister'>,

@@ -5,7 +5,6 @@ import { canonicalHost, canonicalUrl, isAddress, parseTarget, urlOf } from '../.
 import type { SameUrls } from '../plan.ts'
 import { clusterOfRecords, type SrvRecord, srvNames } from '../srv.ts'
 
-/** `Resolver` looks up names in DNS. */
 export interface Resolver {
   /** Addresses of a host; empty when it has none. */
   addresses(host: string): Promise<readonly string[]>
@@ -17,7 +16,7 @@ export interface Resolver {
  * `makeResolver` uses this machine's resolver, or the given servers, which then resolve addresses too.
  *
  * @param servers such as `10.0.0.1,127.0.0.1:5353`, of the variable ORLOP_DNS_SERVERS; '' for those of the machine
- * @throws UserError when these are no addresses
+ * @throws UserError when these are not addresses
  */
 export function makeResolver(servers: string): Resolver {
   const dns = dnsResolver(servers)

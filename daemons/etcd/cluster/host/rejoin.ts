@@ -12,7 +12,6 @@ const TRIES_MAX = 30
 const RETRY_MS = 2_000
 const HEADER_TIMEOUT_MS = 8_000
 
-/** `RejoinOptions` holds the inputs for rejoining a cluster after the member lost its disk. */
 export interface RejoinOptions {
   peerUrls: readonly string[]
   /** The members as one of the others sees them now. */

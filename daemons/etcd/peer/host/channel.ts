@@ -18,7 +18,6 @@ import type { ConnectionOwner } from './owner.ts'
  * way to one follower (`inflightBytesMax`), so that it is full only when the peer does not read.
  */
 const QUEUE_BYTES_MAX = 32 * 1024 * 1024
-/** The interval between pings. */
 const PING_MS = 1000
 /** A peer counts as alive if it answered within this time. A machine without power looks connected for a while. */
 const ANSWERING_MS = 2500

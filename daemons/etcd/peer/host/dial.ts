@@ -10,7 +10,6 @@ const DIAL_TIMEOUT_MS = 3000
 /** The most bytes of a refusal that are logged. */
 const REFUSAL_BYTES_MAX = 1024
 
-/** `Dial` says whom to connect to, and for what. */
 export interface Dial {
   /** A peer URL. */
   url: string
@@ -19,7 +18,6 @@ export interface Dial {
   tls: PeerTls | undefined
 }
 
-/** `DialFailure` says why there is no connection. */
 export interface DialFailure {
   /** The HTTP status of a refusal; 0 when there was no answer. */
   status: number

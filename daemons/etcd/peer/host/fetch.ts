@@ -8,7 +8,6 @@ import { clientOptions, type PeerTls } from './tls.ts'
 const BODY_BYTES_MAX = 1024 * 1024
 const CLUSTER_ID = /^[0-9a-f]{1,16}$/
 
-/** `FetchedCluster` describes the cluster as a peer reports it. */
 export interface FetchedCluster {
   clusterId: string
   members: ClusterMember[]

@@ -17,7 +17,6 @@ const UNSENT_BYTES_MAX = 64 * 1024
 /** The stream of messages of one peer to us; answers go back on it where there is no stream to the peer. */
 export class Inbound {
   readonly from: MemberId
-  /** The peer's remote address. */
   readonly address: string
   readonly #socket: Socket
   readonly #owner: ConnectionOwner

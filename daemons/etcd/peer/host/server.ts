@@ -33,7 +33,6 @@ const REFUSALS_KEPT_MAX = 256
 const HUNG_UP =
   'a member disconnects like this when it rejects the certificate of this one (remote error: tls: bad certificate)'
 
-/** `PeerServerOptions` configures the server of the peer port. */
 export interface PeerServerOptions {
   /** The member, or undefined until it has started; asked at each request. */
   service(): MemberService | undefined

@@ -19,7 +19,6 @@ export interface PeerTls {
   key?: string | Buffer
   /** The trusted CAs for both directions; Node's by default. */
   ca?: string | Buffer | undefined
-  /** Lists of revoked certificates. */
   crl?: string | Buffer | undefined
   /** The allowed cipher suites in OpenSSL's notation; Node's by default. */
   ciphers?: string

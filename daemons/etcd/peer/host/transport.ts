@@ -18,7 +18,6 @@ import type { PeerTls } from './tls.ts'
 const INBOUND_MAX = 64
 const RUN_BYTES = 8
 
-/** `TransportOptions` configures a `PeerTransport`. */
 export interface TransportOptions {
   id: MemberId
   clusterId: string

@@ -18,7 +18,6 @@ const DIAL_WAITS_MAX = 10
 const LAST_DIAL_MS_MAX = 20_000
 const NEWLINE = 0x0a
 
-/** `AttemptOptions` holds the dependencies of an `Attempt`. */
 export interface AttemptOptions {
   agent: ClientAgent
   config: Config
@@ -230,7 +229,7 @@ export class Attempt {
  * `after` calls `act` after a time, or never for 0. It first lets pending I/O run, since timers come first in a
  * process that was too busy to look.
  *
- * @returns calls it off
+ * @returns cancels it
  */
 function after(ms: number, act: () => void): () => void {
   if (ms <= 0) return () => {}

@@ -3,7 +3,6 @@ import type { Endpoint } from '../director.ts'
 /** After a request has waited this long, the member is probed. */
 const PATIENCE_MS = 1_000
 
-/** `PulseOptions` holds the dependencies of `Pulse`. */
 export interface PulseOptions {
   /** `ask` sends a request that the member can answer alone. It rejects if no answer comes in time. */
   ask(url: string): Promise<void>

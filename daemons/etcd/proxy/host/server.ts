@@ -20,10 +20,8 @@ const FETCH_TIMEOUT_MS = 5_000
 const CLOSE_GRACE_MS = 500
 const JSON_TYPE = 'Content-Type: application/json\r\n'
 
-/** `ProxyOptions` configures a `ProxyServer`. */
 export interface ProxyOptions {
   config: Config
-  /** The members' peer URLs. */
   peerUrls: readonly string[]
   /** Keeps the peer URLs for the next start. */
   save(peerUrls: readonly string[]): Promise<void>

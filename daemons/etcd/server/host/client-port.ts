@@ -6,7 +6,6 @@ const WAITING_MAX = 1024
 /** The limit on the total size of their bodies. */
 const WAITING_BYTES_MAX = 64 * 1024 * 1024
 
-/** Answers requests of clients. */
 export type Handler = (request: Request, response: Response) => void
 
 /** `RequestGate` queues client requests from the moment the port listens until there is a handler. */

@@ -7,17 +7,14 @@ import { JSON_TYPE } from '../../api/context.ts'
 import { canonicalHost, canonicalUrl, isEncrypted, parseTarget } from '../../config/urls.ts'
 import { UNAUTHORIZED } from '../../store/errors.ts'
 
-/** A server and where it listens. */
 interface Listener {
   server: HttpServer
   address: Address
   url: string
 }
 
-/** `ListenersOptions` configures a group of listeners. */
 export interface ListenersOptions {
   urls: readonly string[]
-  /** The TLS options for https URLs. */
   tls: TlsOptions | undefined
   make(tls: TlsOptions | undefined, plainToo: boolean): HttpServer
 }

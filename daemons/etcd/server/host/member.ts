@@ -34,7 +34,6 @@ const UNKNOWN: Pick<Origin, 'id' | 'clusterId'> = { id: '0', clusterId: '0' }
 /** A client limit below this is logged as a warning. */
 const CLIENTS_FEW = 256
 
-/** `ServerOptions` configures a `MemberServer`. */
 export interface ServerOptions {
   config: Config
   data: DataFolder

@@ -25,7 +25,6 @@ import {
 } from './tls.ts'
 import { clientFilesOf, clientPortOptions, peerTlsOf } from './trust.ts'
 
-/** A `Service` can be shut down gracefully. */
 interface Service {
   stop(): Promise<void>
 }

@@ -12,7 +12,6 @@ const ACCESS = [
   boolFlag('readwrite', 'read and write access', 'rw'),
 ]
 
-/** Commands on users. */
 export const USER_COMMANDS: Command = {
   name: 'user',
   usage: 'add, show, change and remove users',
@@ -39,7 +38,6 @@ export const USER_COMMANDS: Command = {
   ],
 }
 
-/** Commands on roles. */
 export const ROLE_COMMANDS: Command = {
   name: 'role',
   usage: 'add, show, change and remove roles',
@@ -65,7 +63,6 @@ export const ROLE_COMMANDS: Command = {
   ],
 }
 
-/** Commands that turn authentication on and off. */
 export const AUTH_COMMANDS: Command = {
   name: 'auth',
   usage: 'enable or disable authentication',

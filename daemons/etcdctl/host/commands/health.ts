@@ -7,7 +7,6 @@ import { withClient } from '../connect.ts'
 
 const CHECK_INTERVAL_S = 10
 
-/** Asks every member whether it is healthy. */
 export const HEALTH_COMMAND: Command = {
   name: 'cluster-health',
   usage: 'ask every member whether it is healthy',

@@ -14,7 +14,6 @@ const DASH = [
   '$ set -- <key> <value>',
 ]
 
-/** Commands that read and write keys and directories. */
 export const KEY_COMMANDS = {
   mk: {
     name: 'mk',

@@ -4,7 +4,6 @@ import type { Call, Command } from '../../command.ts'
 import { ExitCode, plainFailure } from '../../exit.ts'
 import { withClient } from '../connect.ts'
 
-/** Commands on the members of the cluster. */
 export const MEMBER_COMMANDS: Command = {
   name: 'member',
   usage: 'list, add, remove and update members',

@@ -6,7 +6,6 @@ import { attempt, keyOf, print } from './keys.ts'
 
 const AFTER = intFlag('after-index', 'show what happened after this index')
 
-/** Commands that follow keys. */
 export const WATCH_COMMANDS = {
   watch: {
     name: 'watch',

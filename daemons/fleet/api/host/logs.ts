@@ -19,7 +19,6 @@ export interface SystemdUnitsOptions {
   journal?: JournalOptions | undefined
 }
 
-/** The limit on the output of `systemctl status`. */
 const STATUS_BYTES_MAX = 1024 * 1024
 /** `COREDUMP_UIDS` lists the users whose crash reports are trusted. systemd-coredump reports as root. */
 const COREDUMP_UIDS = [0]

@@ -13,7 +13,6 @@ import { Query } from '../query.ts'
 import { type Route, routeOf } from '../route.ts'
 import { answer } from '../service.ts'
 
-/** `ApiOptions` says how the API is served. */
 export interface ApiOptions {
   backend: Backend
   local: LocalUnits

@@ -55,7 +55,6 @@ export class LocalMachine {
   }
 }
 
-/** `LocalMachineOptions` holds the configured properties of a machine. */
 export interface LocalMachineOptions {
   publicIp: string
   metadata: Readonly<Record<string, string>>

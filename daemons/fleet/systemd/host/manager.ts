@@ -17,7 +17,6 @@ const RULES = [
 ]
 /** The timeout of a call. systemd answers nothing during a reload, so this matches `systemctl daemon-reload`. */
 const ANSWER_MS = 180_000
-/** The delay before reconnecting, if there are listeners. */
 const RECONNECT_MS = 1_000
 /** Changes within this time are reported as one. */
 const COALESCE_MS = 50

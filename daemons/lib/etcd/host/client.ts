@@ -11,7 +11,6 @@ import type { Transport } from '../transport.ts'
 import { KeysClient } from './keys.ts'
 import { HttpTransport, type TlsFiles } from './transport.ts'
 
-/** `ClientOptions` says how a client reaches its cluster. */
 export interface ClientOptions {
   /** Base URLs, such as `http://127.0.0.1:2379`; at least one. */
   endpoints: readonly string[]

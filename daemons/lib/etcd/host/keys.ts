@@ -134,7 +134,7 @@ export class Watcher {
   /**
    * Waits for the next event.
    *
-   * @throws EtcdError with code 401 when the events since the last one are forgotten: read the key anew, then watch
+   * @throws EtcdError with code 401 when the events since the last one are forgotten: read the key again, then watch
    * from the index of that answer
    */
   async next(signal?: AbortSignal): Promise<KeysResponse> {

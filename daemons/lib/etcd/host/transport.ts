@@ -20,7 +20,6 @@ export interface TlsFiles {
   skipVerify?: boolean | undefined
 }
 
-/** Limits of the connections of a client. */
 export interface TransportOptions {
   tls?: TlsFiles | undefined
   /** The timeout for connecting; 0 is no limit. */

@@ -3,10 +3,8 @@ import { parseUnit, UnitSyntaxError } from '../unit/file.ts'
 import { type Requirements, readRequirements } from '../unit/requirements.ts'
 import { decodeJob, decodeRestart, type RestartDemand } from './codec.ts'
 
-/** A unit in the registry. */
 export interface Job {
   name: string
-  /** The hash of the unit's text. */
   hash: string
   /** The text as stored in the registry; old daemons kept comments and spacing. */
   text: string
@@ -30,7 +28,6 @@ export interface BrokenJob {
   target: string | undefined
 }
 
-/** The parsed text of a unit. */
 export interface ParsedText {
   hash: string
   text: string

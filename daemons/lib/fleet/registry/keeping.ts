@@ -10,7 +10,7 @@ import type { Subtree } from './subtree.ts'
  *
  * 1. The leader gives the states directory a TTL, renews it, and announces that in `lease/states`.
  * 2. While that key exists, machines write their keys with a TTL so long that they need not renew them.
- * 3. A machine's sign of life covers all its keys. When it expires, the leader deletes them, and readers ignore them
+ * 3. A machine's heartbeat covers all its keys. When it expires, the leader deletes them, and readers ignore them
  *    until then.
  * 4. Without a leader that keeps states, the directory and the key expire, along with the leftovers of dead machines.
  *    Live machines write their keys again and renew them themselves.

@@ -20,7 +20,6 @@ export interface Requirements {
   stays: boolean
 }
 
-/** Section of a unit file that is for fleet. */
 export const FLEET_SECTION = 'X-Fleet'
 
 /** Names that the same option has had, the present one first. */

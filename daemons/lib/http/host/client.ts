@@ -59,7 +59,6 @@ export class ClientAgent {
   }
 }
 
-/** A request to some server. */
 export interface ClientOptions {
   url: string | URL
   /** `GET` when not given. */
@@ -87,7 +86,6 @@ export interface ClientResponse {
   body: Buffer
 }
 
-/** A streamed response. */
 export interface LineResponse {
   status: number
   /** Names in lower case. */

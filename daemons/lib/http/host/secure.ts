@@ -17,7 +17,6 @@ const HANDSHAKE_TIMEOUT_MS = 10_000
 /** The time that a rejected client gets to send its request and read the reason. */
 const STRANGER_MS_MAX = 3_000
 
-/** `SecureEvents` holds the callbacks for the outcome of a handshake. */
 export interface SecureEvents {
   /**
    * Called for an accepted client. `raw` is the socket passed to `accept`; undefined for a unix socket, which has no

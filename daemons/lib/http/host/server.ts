@@ -20,7 +20,6 @@ const TICK_MS = 250
 /** TCP keep-alive detects clients whose machine has vanished, as in the original. */
 const KEEP_ALIVE_MS = 30_000
 
-/** `ServerOptions` says how a server is made. */
 export interface ServerOptions {
   /** Called for each complete request. If it throws, or returns a promise that rejects, the answer is a 500. */
   onRequest(request: Request, response: Response): unknown

@@ -4,7 +4,6 @@ import { createSecureContext, type SecureContextOptions } from 'node:tls'
 import { errorCode, UserError } from '../../errors.ts'
 import { decodeText } from '../../text/decode.ts'
 
-/** The kinds of files that one end of a TLS connection reads. */
 export const KINDS = ['cert', 'key', 'ca', 'crl'] as const
 
 /** The version of a pipe. */

@@ -1,12 +1,10 @@
 import { describeFailure, UserError } from '../../errors.ts'
 import { KINDS, PIPE, readTlsFiles, type TlsContents, type TlsPaths, versionOf } from './files.ts'
 
-/** The interval between looks at the files. */
 const LOOK_MS = 1_000
 /** The most problems that are logged between two good states of the files. */
 const PROBLEMS_MAX = 16
 
-/** `RenewalOptions` configures a `Renewal`. */
 export interface RenewalOptions {
   paths: TlsPaths
   /** The contents that the program uses now. */
