@@ -116,7 +116,7 @@ t.test('a start that will never be ends with the truth', async t => {
     [
       'somebody has stopped it',
       { units: [at('u', { ...placed, desiredState: 'loaded' })], states: [] },
-      /^Unit u is not to be launched any more: somebody wants it loaded$/,
+      /^Unit u will not be launched: its desired state was changed to loaded$/,
       0,
     ],
     [
@@ -136,7 +136,7 @@ t.test('a start that will never be ends with the truth', async t => {
     states: [],
   }
   t.match((await play(() => left, ['u'], { wanted: 'inactive' })).late[0], {
-    why: 'Unit u keeps its machine aaaaaaaa...: no engine takes it from there',
+    why: 'Unit u is still on its machine aaaaaaaa...: no engine has unscheduled it',
   })
   const told = await play(() => ({ units: [at('u', { reason: 'no room' })], states: [] }), ['u'])
   t.equal(told.err, 'Unit u cannot be placed: no room\n', 'once, and at once')

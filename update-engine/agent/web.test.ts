@@ -110,7 +110,7 @@ t.test('when all fail, one line names the answer of each, without secrets', asyn
   const line = await lineOf(source.range('file', PART))
   const answers = [
     `${signed.url}/base/file answers with 400 from ${store.url}`,
-    `${unsigned.url}/base/file: its certificate is not taken: self-signed certificate`,
+    `${unsigned.url}/base/file: its certificate is rejected: self-signed certificate`,
     `${dead.url}/base/file answers with 521`,
   ]
   t.ok(line.startsWith(`all 3 mirrors fail: ${answers.join('; ')}; `), line)

@@ -46,7 +46,7 @@ foo=1
     `${FILE}: line 5: enable_grpc is ignored: machines communicate only through etcd`,
     `${FILE}: line 6: there is no setting foo`,
     'FLEET_OTHER: there is no setting other',
-    `${FILE}: line 3: metadata region=us is left out: a machine has one value of region, the last`,
+    `${FILE}: line 3: metadata region=us is ignored: only the last value of region counts`,
     `${FILE}: line 3: metadata "bad" is ignored: write it as key=value`,
     `${FILE}: line 3: metadata "=x" is ignored: write it as key=value`,
   ])

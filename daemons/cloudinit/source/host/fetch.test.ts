@@ -145,7 +145,7 @@ t.test('https, and never from it to http', async t => {
   await t.rejects(get(`${url}/plain`, { ca }), { message: /is redirected from https to http:/ })
   const lines: string[] = []
   await t.rejects(get(url, { log: line => lines.push(line) }), {
-    message: /: its certificate is not taken: .*; is the address right/,
+    message: /: its certificate is rejected: .*; is the address right/,
   })
   t.strictSame(lines, [], 'which is final: it is not asked again')
 })

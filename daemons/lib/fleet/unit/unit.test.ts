@@ -77,8 +77,8 @@ t.test('a value that goes on in the next line, as people and their editors write
   )
   const bad: [text: string, message: string][] = [
     ['# c\n[A\nb=1\n[B]\nd=2\n', 'line 2: unable to find end of section'],
-    ['[A]\nb=c \\ \n\n  d\n', 'line 3: this empty line ends what line 2 began'],
-    ['[A]\nb=c \\\n# comment\n\n  d\n', 'line 4: this empty line ends what line 2 began'],
+    ['[A]\nb=c \\ \n\n  d\n', 'line 3: this empty line ends the continuation of line 2'],
+    ['[A]\nb=c \\\n# comment\n\n  d\n', 'line 4: this empty line ends the continuation of line 2'],
     ['[A]\nb=c \\\n# comment\n  d\ne\n', 'line 5: unexpected newline encountered while parsing option name'],
   ]
   for (const [text, message] of bad) t.throws(() => readUnit(text), { message }, JSON.stringify(text))
