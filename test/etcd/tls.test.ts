@@ -72,7 +72,11 @@ t.test('clients show who they are, and certificates are exchanged under way', as
     )
     t.match(server.log.slice(before), why, what)
   }
-  await t.rejects(request({ url: place.clientUrl.replace('https', 'http') }), 'plain HTTP is not spoken')
+  await t.rejects(
+    request({ url: place.clientUrl.replace('https', 'http') }),
+    { name: 'ClientError', kind: 'broken' },
+    'plain HTTP is refused',
+  )
   const stranger = new ClientAgent({ tls: { ca } })
   await t.rejects(request({ url: `${metrics}/metrics`, agent: stranger }), /didn't provide a certificate/)
   stranger.close()

@@ -82,7 +82,11 @@ t.test('the context of a change', async t => {
   const context = { session: 7, sequence: 8, peerUrls: ['http://a:1', 'http://ü:2'] }
   const bytes = encodeContext(context)
   t.strictSame(decodeContext(bytes), context)
-  for (let length = 0; length < bytes.length; length++) t.throws(() => decodeContext(bytes.slice(0, length)))
+  for (let length = 0; length < bytes.length; length++)
+    t.throws(() => decodeContext(bytes.slice(0, length)), {
+      name: 'UserError',
+      message: 'a change of members is cut off',
+    })
   bytes[0] = 2
   t.throws(() => decodeContext(bytes), /format 2/)
 })

@@ -167,7 +167,7 @@ t.test('what is cut off, too long or of the future is refused', t => {
   )
   t.throws(() => decodeCommand(changed(3, 128 + 32)), /has flags 160/)
   t.throws(() => decodeCommand(changed(3, 1 + 32)), /has flags 33/)
-  t.throws(() => encodeCommand(-1, 0, OPERATIONS[0]!), 'a number that cannot be counted')
+  t.throws(() => encodeCommand(-1, 0, OPERATIONS[0]!), { code: 'ERR_ASSERTION' }, 'a negative session')
   t.end()
 })
 

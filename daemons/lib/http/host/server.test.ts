@@ -544,7 +544,10 @@ t.test('an exception in a handler fails its request, and no other', async t => {
   const text = await readToEnd(socket)
   t.strictSame(text.match(/(?<=HTTP\/1\.1 )\d+/g), ['500', '500', '500', '200', '200'])
   t.notMatch(text, /a bug/, 'details stay in the log')
-  await t.rejects(fetch(`http://127.0.0.1:${port}/begun`).then(answer => answer.text()))
+  await t.rejects(
+    fetch(`http://127.0.0.1:${port}/begun`).then(answer => answer.text()),
+    { cause: { code: /^(UND_ERR_SOCKET|ECONNRESET)$/ } },
+  )
   t.equal(
     logged.filter(line => /^internal error in a request: RangeError: a bug\n +at /.test(line)).length,
     5,

@@ -45,8 +45,8 @@ t.test('a server whose authority only the machine knows, beside a damaged file',
     serve(testCertificate('x', options)).then(url =>
       t.rejects(request({ url }), { name: 'ClientError', kind: 'untrusted', message }),
     )
-  await refused({ isUnsigned: true }, /not taken: self-signed certificate/)
-  await refused({ hosts: ['other.test'] }, /is not taken: Hostname.*127\.0\.0\.1/)
+  await refused({ isUnsigned: true }, /is rejected: self-signed certificate/)
+  await refused({ hosts: ['other.test'] }, /is rejected: Hostname.*127\.0\.0\.1/)
   const late = testCertificate('late', { isUnsigned: true })
   const url = await serve({ cert: late.cert, key: late.key })
   await t.rejects(request({ url }), { kind: 'untrusted' })
