@@ -65,7 +65,7 @@ t.test('endpoints', t => {
   t.equal(parseEndpoint('127.0.0.1:4001'), 'http://127.0.0.1:4001')
   t.equal(parseEndpoint('localhost'), 'http://localhost')
   for (const word of ['', 'ftp://h', 'http://', 'h:port', 'unix://x'])
-    t.throws(() => parseEndpoint(word), /is no http/)
+    t.throws(() => parseEndpoint(word), /is not an http/)
   t.end()
 })
 

@@ -223,7 +223,7 @@ t.test('events, and what another machine has to tell', async t => {
   )
   t.match(await ask('GET', `/fleet/v1/units/e.service/journal?lines=x&machineID=${machine.id}`), {
     status: 400,
-    text: /invalid lines .*a whole number from 0 to 10000/,
+    text: /invalid lines .*must be an integer from 0 to 10000/,
   })
   t.match(await ask('GET', `/fleet/v1/units/e.service/journal?output=x&machineID=${machine.id}`), {
     status: 400,

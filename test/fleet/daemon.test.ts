@@ -124,7 +124,7 @@ t.test('words', async t => {
     err: /^fleetd: unknown argument "--foo"\n\nfleetd: .*\n\nusage:/,
   })
   t.strictSame(none, { status: 1, out: '', err: 'fleetd: /none: no such file\n' })
-  t.match(wrong, { status: 1, err: /^fleetd: \S+bad\.conf: line 1: etcd_servers "x" is no URL/ })
+  t.match(wrong, { status: 1, err: /^fleetd: \S+bad\.conf: line 1: etcd_servers "x" is not a URL/ })
 })
 
 t.test('sockets and signals', async t => {

@@ -205,7 +205,7 @@ t.test('many writes in one request, each for itself', async t => {
       [{ key: '/f', value: ['x'] }],
       'write 1: value is an unknown field, or is not a string, number or boolean',
     ],
-    [Array(1001).fill({ key: '/f' }), '1001 writes are too many for one request: 1000 may come'],
+    [Array(1001).fill({ key: '/f' }), '1001 writes are too many for one request: 1000 are allowed'],
   ] as const)
     t.match(await post(body), { status: 400, body: JSON.stringify({ message }) })
   t.equal((await ask('GET', '/v2/keys/f')).status, 404, 'nothing of what is refused as a whole is written')

@@ -132,9 +132,9 @@ t.test('what is wrong is said', t => {
     return copy
   }
   t.throws(() => decodeMessage(changed(0, 2)), /message of version 2, only 1/)
-  t.throws(() => decodeMessage(changed(1, 0)), /no type 0/)
-  t.throws(() => decodeMessage(changed(1, 14)), /no type 14/)
-  t.throws(() => decodeMessage(changed(2, 4)), /no flags 4/)
+  t.throws(() => decodeMessage(changed(1, 0)), /unknown type 0/)
+  t.throws(() => decodeMessage(changed(1, 14)), /unknown type 14/)
+  t.throws(() => decodeMessage(changed(2, 4)), /unknown flags 4/)
   t.throws(() => decodeMessage(changed(10, 0)), /a member has the id 0/)
   t.throws(() => decodeMessage(Buffer.concat([bytes, bytes])), /bytes follow it/)
   const wide = Buffer.concat([bytes.subarray(0, 19), Buffer.of(128, 0), bytes.subarray(20)])
@@ -168,7 +168,7 @@ t.test('an entry is what it was, alone and in a row', t => {
     [2, 2, 172, 2, 9],
     'form',
   )
-  t.throws(() => decodeEntry(Uint8Array.of(3, 1, 1)), /no type 3/)
+  t.throws(() => decodeEntry(Uint8Array.of(3, 1, 1)), /unknown type 3/)
   t.throws(() => decodeEntry(Uint8Array.of(1, 1)), /it ends early/)
   t.end()
 })
@@ -182,7 +182,7 @@ t.test('a change of members is what it was', t => {
       t.throws(() => decodeChange(bytes.subarray(0, length)), FormatError)
     t.throws(() => decodeChange(Buffer.concat([bytes, Buffer.of(0)])), /1 bytes follow it/)
   }
-  t.throws(() => decodeChange(Uint8Array.of(1, 6)), /no kind 6/)
+  t.throws(() => decodeChange(Uint8Array.of(1, 6)), /unknown kind 6/)
   t.throws(() => decodeChange(Uint8Array.of(2)), /of version 2/)
   t.end()
 })

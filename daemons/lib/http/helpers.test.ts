@@ -76,8 +76,8 @@ t.test('a header cannot break out of its line', t => {
   t.equal(headerBlock([['A', 'b']]), 'A: b\r\n')
   for (const value of ['a\r\nB: c', 'a\n', 'a\0', 'é'])
     t.throws(() => headerLine('A', value), /cannot hold/, value)
-  t.throws(() => headerLine('A:', 'b'), /no name/)
-  t.throws(() => headerLine('', 'b'), /no name/)
+  t.throws(() => headerLine('A:', 'b'), /not a valid header name/)
+  t.throws(() => headerLine('', 'b'), /not a valid header name/)
   t.end()
 })
 

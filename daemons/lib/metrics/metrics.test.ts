@@ -69,7 +69,7 @@ t.test('what cannot be', t => {
   const metrics = new Metrics()
   metrics.counter('a', '')
   t.throws(() => metrics.counter('a', ''), /two metrics a/)
-  t.throws(() => metrics.counter('a-b', ''), /no name/)
+  t.throws(() => metrics.counter('a-b', ''), /not a valid metric name/)
   t.throws(() => metrics.histogram('b', '', [1, 1]), /do not ascend/)
   t.equal(metrics.text(), '', 'nothing was counted')
   t.end()

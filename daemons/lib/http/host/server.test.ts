@@ -469,8 +469,8 @@ t.test('the client says what went wrong', async t => {
   const controller = new AbortController()
   const called = request({ url: `${url}/hang`, signal: controller.signal })
   setImmediate(() => controller.abort())
-  await t.rejects(called, { message: /called off/ })
-  await t.rejects(request({ url, signal: AbortSignal.abort() }), { message: /called off/ })
+  await t.rejects(called, { message: /cancelled/ })
+  await t.rejects(request({ url, signal: AbortSignal.abort() }), { message: /cancelled/ })
 })
 
 /** An authority, and certificates of it for a server on 127.0.0.1 and for a client. */
