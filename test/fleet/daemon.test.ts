@@ -168,6 +168,8 @@ t.test('sockets and signals', async t => {
   await until(async () =>
     (await ask('/fleet/v1/machines', places[1]!)).body.toString().includes('"zone":"y"'),
   )
+  // The new metadata can be listed before the daemon has the answer to its heartbeat. Until then units get a 503.
+  await until(async () => (await ask('/fleet/v1/units', places[2]!)).status === 200)
   t.match(daemon.err(), `INFO fleetd: Reloading configuration from ${config}`)
   t.match(
     (await ask('/fleet/v1/units?nextPageToken=ZAACAA==', places[2]!)).body.toString(),

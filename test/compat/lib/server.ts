@@ -13,7 +13,8 @@ export interface Server extends Names {
   stop(): Promise<void>
 }
 
-const READY_TIMEOUT_MS = 60_000
+/** Only a limit. Loading the modules of a member can take minutes at a low priority on a busy host. */
+const READY_TIMEOUT_MS = 300_000
 const READY_POLL_MS = 25
 
 /**
