@@ -18,8 +18,8 @@ export interface PeerTls {
   cert?: string | Buffer
   key?: string | Buffer
   /** The trusted CAs for both directions; Node's by default. */
-  ca?: string | Buffer | undefined
-  crl?: string | Buffer | undefined
+  ca?: string | Buffer
+  crl?: string | Buffer
   /** The allowed cipher suites in OpenSSL's notation; Node's by default. */
   ciphers?: string
   /** Connecting peers must present a certificate signed by `ca`. */
@@ -78,5 +78,6 @@ function checkServer(tls: PeerTls, host: string, certificate: PeerCertificate): 
 
 function materials({ cert, key, ca, crl, ciphers }: PeerTls): SecureContextOptions {
   const own = cert === undefined || key === undefined ? {} : { cert, key }
-  return { ...own, ca, crl, ...(ciphers === undefined ? {} : { ciphers }) }
+  const trust = { ...(ca === undefined ? {} : { ca }), ...(crl === undefined ? {} : { crl }) }
+  return { ...own, ...trust, ...(ciphers === undefined ? {} : { ciphers }) }
 }

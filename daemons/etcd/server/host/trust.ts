@@ -12,8 +12,8 @@ export function peerTlsOf(material: Material, { peerTls: settings, ciphers }: Co
   if (cert === undefined && ca === undefined && !skipsVerification) return undefined
   return {
     ...(cert === undefined || key === undefined ? {} : { cert, key }),
-    ca,
-    crl,
+    ...(ca === undefined ? {} : { ca }),
+    ...(crl === undefined ? {} : { crl }),
     ...(ciphers === '' ? {} : { ciphers }),
     clientCertAuth: demandsCertificates('peer', settings),
     skipsVerification,
@@ -51,8 +51,8 @@ export function clientPortOptions(
   return {
     cert,
     key,
-    ca,
-    crl,
+    ...(ca === undefined ? {} : { ca }),
+    ...(crl === undefined ? {} : { crl }),
     ...(ciphers === '' ? {} : { ciphers }),
     requestCert: asks,
     rejectUnauthorized: asks,
