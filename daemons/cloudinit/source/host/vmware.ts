@@ -5,7 +5,6 @@ import { textOf } from '#lib/text/decode.ts'
 import { complaint, type Runner } from '../../apply/host/machine.ts'
 import { type Asking, GUESTINFO_PREFIX, type Guestinfo, readGuestinfo } from '../guestinfo.ts'
 import { networkFiles } from '../networkd.ts'
-import { parseOvfEnvironment } from '../ovfenv.ts'
 import { GUESTINFO_PROGRAMS } from '../source.ts'
 import { METADATA_BYTES_MAX, readBounded } from './files.ts'
 import { newReading, type Reading, readPart, takeMetadata } from './reading.ts'
@@ -30,6 +29,8 @@ export async function readGuestinfoByProgram(root: string, run: Runner): Promise
 export async function readOvfFile(path: string, shown = path): Promise<Reading> {
   const bytes = await readBounded(path, METADATA_BYTES_MAX, shown)
   if (bytes === undefined) throw new UserError(`${shown}: no such file or directory`)
+  // Loaded here, so that a boot without an OVF environment does not load the XML parser.
+  const { parseOvfEnvironment } = await import('../ovfenv.ts')
   const properties = parseOvfEnvironment(textOf(bytes, shown))
   return await read(shown, async key => properties.get(`${GUESTINFO_PREFIX}${key}`))
 }
