@@ -266,11 +266,10 @@ t.test('what is not as it was signed never reaches the boot loader', async t => 
       'the root hash is a wrong one',
       async () => {
         const root = blocksOf(NEW)
-        const plain = await mirror.release({ version: '1.1.0', root })
+        await mirror.release({ version: '1.1.0', root })
         const envelope = JSON.parse(await readFile(release('release.json'), 'utf8'))
         const document = JSON.parse(Buffer.from(envelope.payload, 'base64').toString())
         document.root.verity.rootHash = 'ab'.repeat(32)
-        t.ok(plain)
         await mirror.channel([await mirror.release({ version: '1.1.0', root }, { root: document.root })])
       },
       /assembled image has the root hash/,

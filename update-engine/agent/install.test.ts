@@ -1,6 +1,6 @@
 // What an installation does to the disk, in which order, and when the disk fails.
-import { closeSync, openSync, readFileSync, readlinkSync, writeSync } from 'node:fs'
-import { open, readFile, realpath } from 'node:fs/promises'
+import { closeSync, openSync, readdirSync, readFileSync, readlinkSync, writeSync } from 'node:fs'
+import { open, readFile, readlink, realpath, rm } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import t from 'tap'
 import { setFailpoints } from '#lib/failpoint.ts'
@@ -108,4 +108,12 @@ t.test('a newer root in the image revokes the keys of the stored one', async t =
   await machine.write('var/lib/update_engine/root.json', mirror.rootDocument(2))
   await machine.write('usr/share/orlop/root.json', mirror.rootDocument(3, [makeKey()]))
   t.match(await update(), { hasFailed: true, reason: /stable.json has 0 of the 1 required signatures/ })
+})
+
+t.test('the target slot is closed when the running one cannot be opened', async t => {
+  const { update, path } = await setUp(t)
+  await rm(path('run/orlop/dev/root-a'))
+  t.match(await update(), { hasFailed: true, reason: /root-a: no such file/ })
+  const links = readdirSync('/proc/self/fd').map(fd => readlink(`/proc/self/fd/${fd}`).catch(() => 'closed'))
+  t.notMatch((await Promise.all(links)).join('\n'), /root-b/)
 })

@@ -170,7 +170,7 @@ export const SERVICES: Case[] = [
     config: section('locksmith', '    window-start: "4:00"\n    window-length: 24h\n'),
     plan: [`unit locksmithd.service: ${UNTIL}`],
     findings: [
-      'line 3:3: warning: locksmithd will refuse these settings: reboot window: a length of 24h leaves no time outside; it must be less than a day',
+      'line 3:3: warning: locksmithd will refuse these settings: reboot window: a length of 24h would never close; it must be less than a day',
     ],
   },
   {
