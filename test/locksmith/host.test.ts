@@ -54,7 +54,7 @@ t.test('the bus', async t => {
   bus.answers.set('Manager.PreparingForShutdown', ['b', false])
   bus.answers.set('Manager.SystemState', ['s', 'stopping'])
   t.equal(await isGoingDown(bus.env), true)
-  await t.rejects(reboot({ DBUS_SYSTEM_BUS_ADDRESS: 'unix:path=/nowhere/bus' }), /no D-Bus answers/)
+  await t.rejects(reboot({ DBUS_SYSTEM_BUS_ADDRESS: 'unix:path=/nowhere/bus' }), /cannot connect to D-Bus/)
 })
 
 t.test('people', async t => {

@@ -61,7 +61,7 @@ t.test('extensions come along, and the old ones stay for a way back', async t =>
   t.match(status, { operation: 'UPDATED_NEED_REBOOT', newVersion: '1.1.0' }, status.reason)
   t.strictSame(
     machine.lines.filter(line => line.startsWith('extension ')),
-    ['extension tree is here for version 1.1.0'],
+    ['tree', 'nfs'].map(name => `extension ${name} is here for version 1.1.0`),
   )
   const sets = await store.read()
   for (const version of ['1.0.0', '1.1.0']) {
