@@ -88,7 +88,7 @@ t.test('the packed package, where it is installed', async t => {
     const own = await run(command, ['build', '--variant', 'lab'], place)
     t.match(own, { status: 1, stderr: /image\/variants\/lab\.json: unknown key "colour"/ })
     const both = await run(command, ['build', '--variant', 'nope'], place)
-    t.match(both, { status: 1, stderr: /there is lab, metal, minimal/ })
+    t.match(both, { status: 1, stderr: /known variants: lab, metal, minimal/ })
   })
 })
 
