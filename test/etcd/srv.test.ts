@@ -52,7 +52,7 @@ t.test('founders, a proxy, and records that are no good', async t => {
       /couldn't find local name "alone" .*: no SRV record matches http:.*; --initial-advertise-peer-urls must be/,
     ],
     ['port.test', servers, /no SRV record matches/],
-    ['none.test', 'nowhere', /ORLOP_DNS_SERVERS: nowhere is no list of addresses/],
+    ['none.test', 'nowhere', /ORLOP_DNS_SERVERS: nowhere is not a list of addresses/],
   ]
   for (const [domain, names, line] of bad) {
     const failed = run(alone!, ['--discovery-srv', domain], names)

@@ -151,7 +151,7 @@ t.test('a file is the same unit however it was saved', async t => {
   const old = { 'w.service': Buffer.from(UNIT.replace('One', 'Für alle'), 'latin1') }
   t.match(await fleet.fleetctl(['update', 'w.service'], { files: old }), {
     status: 1,
-    err: /^w\.service: line 2: is no UTF-8 but an older code page: byte FC \('ü' in Windows-1252\); save it as UTF-8\n$/,
+    err: /^w\.service: line 2: is not UTF-8 but an older code page: byte FC \('ü' in Windows-1252\); save it as UTF-8\n$/,
   })
   await run('destroy w')
 })

@@ -100,7 +100,7 @@ t.test('files and names that are none', async t => {
     ],
     ['x.service', '[Service]\nExecStart=/bin/true\nfoo', /x\.service: line 3: /],
     ['x.service', '[Service]\nExecStart=/bin/true\n[Unit] more\n', /x\.service: line 3: /],
-    ['x.service', '\u0000\u0001\u0002', /x\.service: line 1: is no text: it has a NUL character\n$/],
+    ['x.service', '\u0000\u0001\u0002', /x\.service: line 1: is not text: it has a NUL character\n$/],
     ['x.service', 'nothing', /the file has no section with an option in it\n$/],
     ['dir/..service', UNIT, /^(?!.*\n.*\n)/],
     ['@.service', UNIT, /unit name cannot start in "@"/],
