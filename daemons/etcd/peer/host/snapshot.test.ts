@@ -61,7 +61,8 @@ class TestSink implements SnapshotSink {
 }
 
 t.test('fifty megabytes, while messages go on', async t => {
-  const { a, b } = await pair(t, worldAt(1))
+  // Both ends share this process. On a busy host a pong can take 5 s, which at normal speed drops the connection.
+  const { a, b } = await pair(t, worldAt(1 / 10))
   const sink = new TestSink()
   let offered: Message | undefined
   b.onOffer = message => {

@@ -109,7 +109,7 @@ const TIMEOUT_MS = 60_000
 export async function until(what: string, isSo: () => boolean): Promise<void> {
   const deadline = performance.now() + TIMEOUT_MS
   while (!isSo()) {
-    if (performance.now() > deadline) throw new Error(`in vain: ${what}`)
+    if (performance.now() > deadline) throw new Error(`waited ${TIMEOUT_MS / 1000} s for ${what}`)
     await new Promise(done => setTimeout(done, 1))
   }
 }
