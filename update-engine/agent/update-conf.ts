@@ -1,7 +1,7 @@
 import { UserError } from '#lib/errors.ts'
 import { AGENT_KEYS, bytesIn, isDisabled, mirrorsIn } from '#lib/update-conf/keys.ts'
 import { readConf } from '#lib/update-conf/read.ts'
-import { ORLOP_APP } from '../omaha/request.ts'
+import { ORLOP_APP } from '../omaha/apps.ts'
 
 /** `Settings` merges the two `update.conf` files: the operator's in /etc/coreos, and the image's. */
 export interface Settings {
