@@ -78,7 +78,7 @@ t.test('the timer counts from the last check, whoever asks for the status', asyn
     printf 'SERVER=${server.forMachines}\\nMIRROR=${releases.mirror}\\n' > /etc/coreos/update.conf
     printf '[Timer]\\nOnBootSec=\\nOnBootSec=1\\nOnUnitInactiveSec=40min\\nRandomizedDelaySec=0\\n' > /run/systemd/system/update-engine.timer.d/soon.conf
     ${CLOSE_WINDOW}; systemctl restart update-engine.timer
-    ${once("grep 'no version is given out' /run/update_engine/status.json")}`)
+    ${once("grep 'no version is set' /run/update_engine/status.json")}`)
   const ended = once('systemctl show -P ActiveState update-engine | grep -x inactive')
   await sh(ended)
   const due = await sh(timer)
