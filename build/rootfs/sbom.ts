@@ -10,6 +10,8 @@ export interface BundledSoftware {
   licence: string
   /** Package URL, such as `pkg:npm/openpgp@6.3.2`. */
   purl: string
+  /** The contents of its licence files. */
+  texts?: string[]
 }
 
 /** Groups of the lock of which something is in the image. */

@@ -179,3 +179,10 @@ t.test('over-pruning and wrong layouts are told', async t => {
     message: /unknown key "direktories"/,
   })
 })
+
+t.test('the libraries in the binary have their licence texts and are in the SBOM', async t => {
+  const library = { name: '@a/b', version: '1', licence: 'MIT', purl: 'pkg:npm/%40a/b@1', texts: ['free'] }
+  const root = await composeRoot({ ...input(), bundled: [library] })
+  t.equal(text(root, 'usr/share/licenses/npm/@a/b/copyright'), 'free\n')
+  t.match(JSON.parse(root.sbom).packages.at(-1), { name: '@a/b', versionInfo: '1', licenseDeclared: 'MIT' })
+})

@@ -96,6 +96,8 @@ export async function composeRoot(input: RootInput): Promise<Root> {
   for (const entry of input.kernel.entries) tree.put({ ...entry, mtime: Math.min(entry.mtime, lock.date) })
   for (const entry of await readOverlay(join(imageFolder, 'overlay'), lock.date)) tree.put(entry)
   putBinary(maker, input)
+  for (const { name, texts = [] } of input.bundled ?? [])
+    if (texts.length > 0) maker.file(`usr/share/licenses/npm/${name}/copyright`, `${texts.join('\n\n')}\n`)
   maker.file('usr/lib/sysctl.d/50-orlop.conf', input.sysctl)
   maker.file(CERTIFICATES_PATH, certificates)
   putAccounts(tree, accounts, lock.date)
