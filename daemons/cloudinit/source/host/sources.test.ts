@@ -363,7 +363,7 @@ t.test('an OVF environment, on its disc and in a file', async t => {
   t.equal(text(await find(t, {}, { root, explicit: [{ kind: 'ovf', argument: path }] })), 'from the disc')
   await put('/', { [path]: OVF.slice(0, -3) })
   t.match((await find(t, {}, { root, explicit: [{ kind: 'ovf', argument: path }] })).failures, [
-    /line 2: <\/Environme> closes nothing/,
+    /line 2, column 110: missing end tag for element Environment/,
   ])
   t.match((await find(t, {}, { root, explicit: [{ kind: 'ovf', argument: `${path}x` }] })).failures, [
     /no such file/,
