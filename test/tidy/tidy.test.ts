@@ -8,6 +8,7 @@ import t from 'tap'
 import { readApt } from '../../build/deb/host/apt.ts'
 import { candidatesOf, DEFAULT_MIRRORS, namedMirror, parseAptProxy } from '../../build/deb/mirrors.ts'
 import { checkArrows, checkDataFolders, checkPrograms } from './arrows.ts'
+import { checkAssertions } from './assertions.ts'
 import { checkManifest } from './manifest.ts'
 import { checkPurity } from './purity.ts'
 import { checkRaces } from './races.ts'
@@ -59,22 +60,22 @@ t.test('imports follow the arrows of the architecture', t => {
     if (problem === undefined) t.equal(found, '', `${path}: ${text}`)
     else t.match(found, problem, `${path}: ${text}`)
   }
-  t.same(checkArrows(sources), [])
+  t.strictSame(checkArrows(sources), [])
   t.end()
 })
 
 t.test('programs are found where they are, in a checkout and in the package', t => {
   for (const text of ["new URL('./a.ts', import.meta.url)", "join(import.meta.dirname, '../b/main.ts')"])
     t.match(checkPrograms([file('build/x.ts', text)]), [/name it in build\/place\.ts/], text)
-  t.same(checkPrograms(sources), [])
+  t.strictSame(checkPrograms(sources), [])
   t.end()
 })
 
 t.test('image/ and kernel-config/ hold no code', t => {
   for (const name of ['a.ts', 'deep/a.py', 'a.mjs', 'a.js'])
     t.match(checkDataFolders([file(`image/${name}`, '')]), [/is code/], name)
-  t.same(checkDataFolders([file('image/initrd/init', '#!/bin/sh')]), [])
-  t.same(checkDataFolders(sources), [])
+  t.strictSame(checkDataFolders([file('image/initrd/init', '#!/bin/sh')]), [])
+  t.strictSame(checkDataFolders(sources), [])
   t.end()
 })
 
@@ -92,12 +93,12 @@ t.test('pure files are pure', t => {
     for (const path of ['build/a.ts', 'build/page/a.ts', 'daemons/new/a.ts', 'update-engine/a.ts'])
       t.match(checkPurity([file(path, text)]).join('\n'), problem, `${path}: ${text}`)
     for (const path of ['build/host/a.ts', 'build/cli/main.ts', 'build/a.test.ts'])
-      t.same(checkPurity([file(path, text)]), [], `${path}: ${text}`)
+      t.strictSame(checkPurity([file(path, text)]), [], `${path}: ${text}`)
   }
   const innocent =
     "// process.env\nimport type { A } from './host/b.ts'\nconst a = record.process.pid + 'Date.now'"
-  t.same(checkPurity([file('build/a.ts', innocent)]), [])
-  t.same(checkPurity(sources), [])
+  t.strictSame(checkPurity([file('build/a.ts', innocent)]), [])
+  t.strictSame(checkPurity(sources), [])
   t.end()
 })
 
@@ -113,7 +114,7 @@ t.test('nothing is read, waited over and written back', t => {
   ]
   for (const [text, isWrong] of planted)
     t.equal(checkRaces([file('build/a.ts', text)]).length, isWrong ? 1 : 0, text)
-  t.same(checkRaces(sources), [])
+  t.strictSame(checkRaces(sources), [])
   t.end()
 })
 
@@ -136,20 +137,40 @@ t.test('one rule decides on redirects', t => {
 t.test('files and functions fit', t => {
   const long = `export function f(a: number): void {\n${'  a\n'.repeat(69)}}\n`
   t.match(checkLength([file('build/a.ts', long)]), [/a\.ts:1 is a function of 71 lines/])
-  t.same(checkLength([file('build/a.ts', long.replace('  a\n', ''))]), [])
+  t.strictSame(checkLength([file('build/a.ts', long.replace('  a\n', ''))]), [])
   t.match(checkLength([file('build/a.ts', '// long\n'.repeat(3000))]), [/has 24000 bytes/])
-  t.same(checkLength([file('build/a.test.ts', '// long\n'.repeat(3000))]), [])
-  t.same(checkLength(sources), [])
+  t.strictSame(checkLength([file('build/a.test.ts', '// long\n'.repeat(3000))]), [])
+  t.strictSame(checkLength(sources), [])
   t.end()
 })
 
 t.test('work is finished and things say what they are', t => {
   t.match(checkMarks([file('docs/a.md', `one\n${'TO'}${'DO'}: two`)]), [/a\.md:2/])
-  t.same(checkMarks(sources), [])
+  t.strictSame(checkMarks(sources), [])
   t.match(checkDocs([file('build/a.ts', 'export function f() {}')]), [/exports f without/])
   t.match(checkDocs([file('build/a.ts', '// note\nexport class A {}')]), [/exports A without/])
-  t.same(checkDocs([file('build/a.ts', 'export const A = 1\nexport type B = 2\nexport interface C {}')]), [])
-  t.same(checkDocs(sources), [])
+  t.strictSame(
+    checkDocs([file('build/a.ts', 'export const A = 1\nexport type B = 2\nexport interface C {}')]),
+    [],
+  )
+  t.strictSame(checkDocs(sources), [])
+  t.end()
+})
+
+t.test('every check can fail', t => {
+  const planted = [
+    ['t.match(a, { broken: [], state: 1 })', /a\.test\.ts:2: in t\.match, \[\] matches/],
+    ['t.match(f(a, b), [\n[],\n1])', /\[\] matches/],
+    ['t.has(a, {})', /in t\.has, \{\} matches/],
+    ['t.match(a, [])', /\[\] matches/],
+    ['t.same(a, 1)', /use strictSame/],
+    ['t.match(f([], {}), { a: g(1, []), b: /\\[\\]/, c: "[]" })', /^$/],
+    ['t.match({ a: [] }, b)', /^$/],
+    ['t.strictSame(a, { broken: [] })', /^$/],
+  ]
+  for (const [text, problem] of planted)
+    t.match(checkAssertions([file('a.test.ts', `import t from 'tap'\n${text}`)]).join(), problem, text)
+  t.strictSame(checkAssertions(sources), [])
   t.end()
 })
 
@@ -185,23 +206,23 @@ t.test('references lead somewhere', t => {
     if (problem === undefined) t.equal(found, '', `${path}: ${text}`)
     else t.match(found, problem, `${path}: ${text}`)
   }
-  t.same(checkReferences(sources), [])
+  t.strictSame(checkReferences(sources), [])
   t.end()
 })
 
 t.test('no key, no name of one machine, no broken JSON', async t => {
   t.match(checkSecrets([file('image/a', `-----BEGIN OPENSSH ${'PRIVATE'} KEY-----`)]), [/image\/a/])
-  t.same(checkSecrets([file('image/a', '-----BEGIN PGP PUBLIC KEY BLOCK-----')]), [])
-  t.same(checkSecrets(sources), [])
+  t.strictSame(checkSecrets([file('image/a', '-----BEGIN PGP PUBLIC KEY BLOCK-----')]), [])
+  t.strictSame(checkSecrets(sources), [])
   t.match(checkPlaces([file('a', 'x\nget http://mirror.example/debian')], ['mirror.example']), [/a:2/])
   for (const place of [`/${'work'}/main/x`, `/${'home'}/somebody/x`])
     t.match(checkPlaces([file('a', place)], []), [/folder of one machine/], place)
-  t.same(checkPlaces([file('a', '/home/core/x, /root/x, ~/work')], []), [])
+  t.strictSame(checkPlaces([file('a', '/home/core/x, /root/x, ~/work')], []), [])
   const hosts = await packageHosts()
   t.ok(hosts.length > 0, 'this machine has package sources')
-  t.same(checkPlaces(sources, hosts), [])
+  t.strictSame(checkPlaces(sources, hosts), [])
   t.match(checkJson([file('image/a.json', '{')]), [/image\/a\.json/])
-  t.same(checkJson(sources), [])
+  t.strictSame(checkJson(sources), [])
 })
 
 t.test('dependencies are exact, used and declared', async t => {
@@ -211,19 +232,19 @@ t.test('dependencies are exact, used and declared', async t => {
     /nothing uses d/,
   ])
   t.match(checkManifest({ dependencies: { '@x/a': '1.0.0' } }, code), [/lacks c/])
-  t.same(checkManifest({ dependencies: { '@x/a': '1.0.0', c: 'npm:@y/c@1.0.0' } }, code), [])
+  t.strictSame(checkManifest({ dependencies: { '@x/a': '1.0.0', c: 'npm:@y/c@1.0.0' } }, code), [])
   const own = [
     file('a/package.json', '{"name": "ours", "dependencies": {"c": "1.0.0", "e": "2.0.0"}}'),
     file('build/a.ts', "import c from 'c'\nimport ours from 'ours'"),
   ]
   const root = { workspaces: ['a'], dependencies: { c: '1.0.0' } }
-  t.same(checkManifest(root, own), ['package.json: nothing uses e'])
+  t.strictSame(checkManifest(root, own), ['package.json: nothing uses e'])
   t.match(checkManifest({ name: 'top', workspaces: ['a'], dependencies: { c: '2.0.0' } }, own), [
     /nothing uses e/,
     /top: c 2\.0\.0 is 1\.0\.0 for another/,
   ])
   t.match(checkManifest({ dependencies: { c: '1.0.0' } }, own), [/lacks ours/])
-  t.same(checkManifest(JSON.parse(await readFile(join(ROOT, 'package.json'), 'utf8')), sources), [])
+  t.strictSame(checkManifest(JSON.parse(await readFile(join(ROOT, 'package.json'), 'utf8')), sources), [])
 })
 
 /** `packageHosts` lists the hosts that this machine gets Debian and npm packages from, except its own names. */
