@@ -1,4 +1,4 @@
-import { dirname, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import type { TargetState, UnitOption } from '#lib/fleet/model.ts'
 import type { UnitBody } from '#lib/fleet/shapes.ts'
 import { plainText } from '#lib/fleet/text.ts'
@@ -98,9 +98,13 @@ export async function readLocal(
   argument: string,
   io: CreationIo,
 ): Promise<(Source & { isTemplate: boolean }) | undefined> {
-  const { template: templateName, isTemplate, instance } = splitName(nameFromArgument(argument))
-  const bytes = await io.readFile(argument)
-  if (bytes !== undefined) return { options: parse(bytes, argument), path: argument, isTemplate: false }
+  const name = nameFromArgument(argument)
+  const { template: templateName, isTemplate, instance } = splitName(name)
+  // The argument may lack the suffix that the name has.
+  for (const path of basename(argument) === name ? [argument] : [argument, join(dirname(argument), name)]) {
+    const bytes = await io.readFile(path)
+    if (bytes !== undefined) return { options: parse(bytes, path), path, isTemplate: false }
+  }
   if (instance === '' || isTemplate) return undefined
   const path = join(dirname(argument), templateName)
   const template = await io.readFile(path)

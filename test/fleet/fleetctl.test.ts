@@ -109,6 +109,12 @@ t.test('what goes wrong', async t => {
   )
   const submitted = await f.fleetctl(['submit', 'w.service'], { files: { 'w.service': unit('Foo=1') } })
   t.match(submitted, { status: 0, err: /unrecognized requirement in \[X-Fleet\] section: "Foo"/ })
+  t.strictSame(
+    await f.fleetctl(['submit', 'units/short'], { files: { 'units/short.service': unit('Global=false') } }),
+    { status: 0, out: 'Unit short.service inactive\n', err: '', ran: [] },
+    'the suffix is added to a path too',
+  )
+  await f.fleetctl(['destroy', 'short'])
   const other = { 'w.service': unit('Global=false') }
   t.match(await f.fleetctl(['submit', 'w.service'], { files: other }), {
     status: 0,
