@@ -158,6 +158,8 @@ t.test('the server says when, and never what', async t => {
   await configure('TARGET=1.1.0\n')
   target('1.2.0')
   t.match(await check(), { reason: /pinned to 1\.1\.0/ })
+  // A census now finds no machine to go first. Lifting the pin must not have to wait for the next one.
+  server.state.fleet.tick(Date.now() + 60_000)
   await configure('')
   await mirror.channel([await mirror.release({ version: '1.1.0', root: blocksOf(range(5, 200)) })])
   t.match(await check(), { operation: 'IDLE', reason: /offers 1\.2\.0, which is not taken/ })

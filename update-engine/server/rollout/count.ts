@@ -115,7 +115,7 @@ export class GroupCount {
     }
   }
 
-  /** Counts a machine that joined after the last `survey`. */
+  /** Counts a machine that joined, or lost its pin, after the last `survey`. */
   joined(machine: Machine, group: Group): void {
     if (machine.state !== 'waiting') return
     this.census.able += 1

@@ -176,7 +176,8 @@ export class Fleet {
     const isDurable = news.some(({ kind }) => !CASUAL.has(kind))
     this.#put(machine, known, isDurable)
     this.#tell(machine, news)
-    if (known?.group !== group.id && 'offer' in this.#decide(machine, now, { isOnDemand: true }))
+    const isNewcomer = known?.group !== group.id || known.pin !== machine.pin
+    if (isNewcomer && 'offer' in this.#decide(machine, now, { isOnDemand: true }))
       this.count(group.id).joined(machine, group)
     if (known?.state === 'silent' && machine.state === 'installed' && known.grant?.bootId === asked.bootId)
       this.#take(group.id, afterFalseAlarm(group, this.#tally(group.id, now), machine), now)
