@@ -11,7 +11,7 @@ t.test('who is let in', t => {
   const host = { protocol: 'p/1', clusterId: 'c1', id: 'b', wasRemoved: (id: string) => id === 'dead' }
   const good: Greeting = { protocol: 'p/1', clusterId: 'c1', from: 'a', to: 'b', version: '1.0' }
   const cases: [Partial<Greeting>, number | undefined, RegExp][] = [
-    [{}, undefined, /^/],
+    [{}, undefined, /^$/],
     [{ clusterId: 'c2' }, 412, /cluster ID mismatch: member a is of cluster c2, this one of c1/],
     [{ clusterId: undefined }, 412, /of cluster \(none\)/],
     [{ to: 'c' }, 412, /member a looks for member c, this one is b/],
