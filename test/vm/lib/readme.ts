@@ -5,7 +5,7 @@ import type { Terminal } from '../../../build/vm/machine/host/terminal.ts'
 import { ROOT } from './image.ts'
 import type { Orlop } from './orlop.ts'
 
-/** A command of the README, with the lines that stand below it. */
+/** A command of a page, with the lines that stand below it. */
 export interface Step {
   line: string
   output: string[]
@@ -15,35 +15,42 @@ export interface Step {
 const VARYING: readonly [RegExp, string][] = [
   [/\b[0-9a-f]{8}\.\.\./g, 'ID'],
   [/\b(tcg|kvm)\b/g, 'ACCELERATOR'],
+  [/\b[A-Z][a-z]{2} \d\d \d\d:\d\d:\d\d\b/g, 'TIME'],
+  [/\[\d+\]:/g, '[PID]:'],
   [/\s+/g, ' '],
 ]
+/** A session, or a file that the reader is told to save. */
+const BLOCK = /(?:Save this as `([^`]+)`:\n\n```\w*|^```console)\n(.*?)^```$/gms
 const MACHINE = /(?<=core-0|172\.17\.8\.10)[1-3]/g
 
-/** The README's commands, typed one after another in the checkout. */
+/** The commands of the README or of another page, typed one after another. */
 export class Readme {
   /** The steps that were not typed yet. */
   readonly left: Step[] = []
-  /** The numbers of the machines that play the README's core-01, core-02 and core-03: fleet chooses anew each time. */
+  /** The numbers of the machines that play the page's core-01, core-02 and core-03, since fleet's choice varies. */
   roles: readonly string[] = ['1', '2', '3']
-  readonly #orlop: Orlop
+  readonly #orlop: Pick<Orlop, 'shell'>
   /** The last output of each step, with the carriage returns by which a line replaces a progress bar. */
   readonly #printed = new Map<Step, string>()
 
-  constructor(orlop: Orlop) {
+  constructor(orlop: Pick<Orlop, 'shell'>, page = 'README.md') {
     this.#orlop = orlop
-    const text = readFileSync(join(ROOT, 'README.md'), 'utf8')
-    for (const [, block] of text.matchAll(/^```console\n(.*?)^```$/gms))
-      for (const line of block!.trimEnd().split('\n')) {
-        if (line.startsWith('$ ')) this.left.push({ line: line.slice(2), output: [] })
-        else if (line !== '…') this.left.at(-1)!.output.push(line)
-      }
+    const text = readFileSync(join(ROOT, page), 'utf8')
+    for (const [, name, block] of text.matchAll(BLOCK)) {
+      if (name !== undefined) this.left.push({ line: `cat > ${name} <<'END'\n${block}END`, output: [] })
+      else
+        for (const line of block!.trimEnd().split('\n')) {
+          if (line.startsWith('$ ')) this.left.push({ line: line.slice(2), output: [] })
+          else if (line !== '…') this.left.at(-1)!.output.push(line)
+        }
+    }
   }
 
   /** Takes the next step. @throws Error when its command lacks these words */
   next(words: string): Step {
     const step = this.left.shift()
     if (step?.line.includes(words)) return step
-    throw new Error(`the README's next command is '${step?.line}', and the test expects '${words}'`)
+    throw new Error(`the page's next command is '${step?.line}', and the test expects '${words}'`)
   }
 
   open(step: Step): Terminal {
@@ -53,18 +60,19 @@ export class Readme {
     return terminal
   }
 
-  /** Types a step. `missing` lists the README's lines that it did not print. @throws Error when it fails */
+  /** Types a step. `missing` lists the page's lines that it did not print. @throws Error when it fails */
   async run(step: Step, terminal: Terminal = this.open(step)): Promise<{ text: string; missing: string[] }> {
     const status = await terminal.ended
     if (status !== 0) throw new Error(`${step.line} ended with status ${status}:\n${terminal.text}`)
     return { text: terminal.text, missing: this.missing(step) }
   }
 
-  /** The README's lines of a step that its last run did not print. */
-  missing(step: Step): string[] {
+  /** The page's lines of a step that its last run did not print. */
+  missing(step: Step, { anyMachine = false } = {}): string[] {
+    const plain = (line: string): string => steady(anyMachine ? line.replace(MACHINE, 'N') : line)
     const text = stripVTControlCharacters(this.#printed.get(step) ?? '')
-    const printed = new Set(text.split(/[\r\n]/).map(steady))
-    return step.output.filter(line => !printed.has(steady(this.#cast(line))))
+    const printed = new Set(text.split(/[\r\n]/).map(plain))
+    return step.output.filter(line => !printed.has(plain(this.#cast(line))))
   }
 
   #cast(text: string): string {

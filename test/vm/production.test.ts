@@ -1,0 +1,152 @@
+// These tests run the commands of docs/production.md on three machines, from the certificates to the restore. The
+// machines of `orlop up` stand in for installed ones; releases and the installer have tests of their own.
+
+import { execFile } from 'node:child_process'
+import { mkdir, mkdtemp, readFile, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import t from 'tap'
+import { patience } from '../lib/pace.ts'
+import { openLaboratory, ROOT, testImage } from './lib/image.ts'
+import { keepMachines } from './lib/keeper.ts'
+import { Orlop } from './lib/orlop.ts'
+
+const BLOCK_MS = 600_000
+const NAMES = ['core-01', 'core-02', 'core-03']
+
+t.setTimeout(0)
+const home = await mkdtemp(join(tmpdir(), 'orlop-home-'))
+const orlop = new Orlop(home)
+const keeper = keepMachines(home)
+t.teardown(() => keeper.end())
+const { cache } = await openLaboratory()
+await testImage({ quick: true })
+
+const page = await readFile(join(ROOT, 'docs/production.md'), 'utf8')
+const blocks = [...page.matchAll(/^```sh\n(.*?)^```$/gms)].map(([, text]) => here(text))
+const user = join(home, 'user')
+await mkdir(join(user, '.ssh'), { recursive: true })
+await mkdir(join(user, 'bin'))
+// The machines' addresses exist only on their own switch.
+await writeFile(
+  join(user, 'bin/ssh'),
+  `#!/bin/sh\nname=core-0\${1#core@172.17.8.10}\nshift\nPATH=\${PATH#*:} exec '${process.execPath}' build/cli/main.ts ssh $name -- "$*"\n`,
+  { mode: 0o755 },
+)
+const key = Buffer.from(`\0\0\0\vssh-ed25519\0\0\0 ${'x'.repeat(32)}`).toString('base64')
+await writeFile(join(user, '.ssh/id_ed25519.pub'), `ssh-ed25519 ${key} test\n`)
+
+t.test('machines boot without their certificates, and wait', async t => {
+  await run(t, 'CN=etcd-ca')
+  await run(t, 'subjectAltName')
+  await run(t, 'cp image/examples/production.yml')
+  const copy = join(user, 'cluster/production.yml')
+  await writeFile(copy, here(await readFile(copy, 'utf8')))
+  await run(t, 'orlop -- validate')
+  for (const name of NAMES) await up(name)
+  t.equal(
+    await said('core-01', 'systemctl is-system-running --wait; systemctl --failed --no-legend'),
+    'running',
+  )
+  t.equal(await said('core-01', 'systemctl is-active etcd fleet; true'), 'inactive\ninactive')
+})
+
+t.test('the cluster starts, and has no plain port', async t => {
+  await run(t, 'sudo install -d')
+  await untilWhole()
+  t.match(await run(t, 'etcdctl cluster-health'), /cluster is healthy.*Available: 1/s)
+  const ports = await said(
+    'core-01',
+    "ss -Htln | awk '{ print $4 }' | grep -v ^127. | sed 's/.*://' | sort -un",
+  )
+  t.strictSame(ports.split('\n'), ['22', '2379', '2380'])
+  const ask = 'curl -sS -m 60 --cacert /etc/ssl/etcd/ca.pem https://172.17.8.102'
+  const own = '--cert /etc/ssl/etcd/cert.pem --key /etc/ssl/etcd/key.pem'
+  t.match(await said('core-01', `${ask}:2379/version ${own}`), /etcdserver/)
+  for (const port of [2379, 2380])
+    t.match(
+      await said('core-01', `${ask}:${port}/version 2>&1; echo $?`),
+      /^curl: .*\n(35|52|55|56)$/,
+      `${port}`,
+    )
+})
+
+t.test('a machine restarts under the lock, and frees it', async t => {
+  const boot = 'cat /proc/sys/kernel/random/boot_id'
+  const before = await said('core-02', boot)
+  await orlop.run('ssh', 'core-02', '--', 'sudo locksmithctl reboot')
+  t.match(await said('core-01', 'locksmithctl status'), 'Available: 0')
+  await orlop.until('a free lock', async () =>
+    (await asked('core-01', 'locksmithctl status')).includes('Available: 1'),
+  )
+  t.not(await said('core-02', boot), before)
+})
+
+t.test('a backup is restored', async t => {
+  await said('core-01', `etcdctl set /value old && ${start('old')}`)
+  await run(t, 'etcdctl backup')
+  await said('core-01', `etcdctl set /value new && ${start('new')}`)
+  await run(t, 'sudo systemctl stop etcd')
+  await untilWhole()
+  for (const name of NAMES) t.equal(await said(name, 'etcdctl get --quorum /value'), 'old', name)
+  for (const name of NAMES)
+    await orlop.until(`only the unit of the backup on ${name}`, async () => {
+      return (await asked(name, 'systemctl is-active old new')) === 'active\ninactive'
+    })
+})
+
+t.test('a lost machine is replaced', async t => {
+  await orlop.shown('destroy', 'core-03')
+  await up('core-03')
+  await said('core-03', take('echo ETCD_REJOIN=true'))
+  await run(t, 'sudo install -d')
+  await untilWhole()
+  t.equal(await said('core-03', 'etcdctl get --quorum /value'), 'old')
+})
+
+function here(text) {
+  return text.replaceAll('10.0.0.10', '172.17.8.10')
+}
+
+/** The first block of the page that has these words. */
+function take(words) {
+  const block = blocks.find(text => text.includes(words))
+  if (block === undefined) throw new Error(`docs/production.md has no command with '${words}'`)
+  return block
+}
+
+async function run(t, words) {
+  const PATH = `${join(user, 'bin')}:${process.env.PATH}`
+  const env = { ...process.env, HOME: user, ORLOP_HOME: home, ORLOP_CACHE: cache.root, PATH }
+  const options = { cwd: ROOT, env, timeout: patience(BLOCK_MS) }
+  const running = promisify(execFile)('bash', ['-eo', 'pipefail', '-c', take(words)], options)
+  running.child.stdin.end()
+  const { stdout } = await running
+  t.comment(`${words}: ${stdout}`)
+  return stdout
+}
+
+function up(name) {
+  return orlop.shown('up', name, '--user-data', join(user, `cluster/${name}.yml`))
+}
+
+function start(name) {
+  const unit = '[Service]\\nExecStart=/bin/sleep infinity\\n[X-Fleet]\\nGlobal=true\\n'
+  return `printf '${unit}' > ${name}.service && fleetctl start ${name}`
+}
+
+async function said(name, command) {
+  return (await orlop.said(name, command)).replaceAll('\r', '').trim()
+}
+
+async function asked(name, command) {
+  return (await orlop.run('ssh', name, '--', command)).text.replaceAll('\r', '').trim()
+}
+
+async function untilWhole() {
+  await orlop.until('three healthy members and three machines', async () => {
+    const text = await asked('core-01', 'etcdctl cluster-health; fleetctl list-machines --fields ip')
+    return text.match(/^member \w+ is healthy/gm)?.length === 3 && text.match(/^172\./gm)?.length === 3
+  })
+}
