@@ -203,6 +203,10 @@ t.test('which answers send a client on', t => {
     'client: etcd member E takes no writes: etcdserver: no space',
   )
   t.equal(
+    memberFailure('E', 500, '', '{"cause":"etcdserver: the disk of this member does not answer"}')?.message,
+    'client: etcd member E takes no writes: etcdserver: the disk of this member does not answer',
+  )
+  t.equal(
     memberFailure('E', 502, 'Bad Gateway')?.message,
     'client: etcd member E returns server error [Bad Gateway]',
   )

@@ -75,7 +75,7 @@ export class Rotation {
 
 /**
  * `memberFailure` returns an error for a status that calls for the next endpoint, or undefined for a real answer. It
- * uses the original's wording, and adds a message for a full disk, which the original does not survive.
+ * uses the original's wording, and adds a message for a disk that is full or hangs.
  */
 export function memberFailure(
   endpoint: string,
@@ -84,11 +84,9 @@ export function memberFailure(
   body = '',
 ): EndpointError | undefined {
   if (status < 500 || status > 599) return undefined
-  if (body.includes(NO_SPACE))
-    return new EndpointError(
-      `client: etcd member ${hideLogins(endpoint)} takes no writes: ${NO_SPACE}`,
-      false,
-    )
+  const trouble = DISK_TROUBLES.find(text => body.includes(text))
+  if (trouble !== undefined)
+    return new EndpointError(`client: etcd member ${hideLogins(endpoint)} takes no writes: ${trouble}`, false)
   if (status === 500 || status === 503)
     return new EndpointError(`client: etcd member ${hideLogins(endpoint)} has no leader`, false)
   return new EndpointError(
@@ -97,5 +95,5 @@ export function memberFailure(
   )
 }
 
-/** `NO_SPACE` is the error message of our members when their disk is full. */
-const NO_SPACE = 'etcdserver: no space'
+/** The errors of our members for a disk that is full or hangs. */
+const DISK_TROUBLES = ['etcdserver: no space', 'etcdserver: the disk of this member does not answer']
