@@ -100,6 +100,14 @@ t.test('a file with a password is closed to other users, and stays so', async t 
   t.equal(await mode(), 0o600)
 })
 
+t.test("the update server's secret closes the file, and its plain address does not", async t => {
+  const path = join(t.testdir(), 'update.conf')
+  await saveConf(path, [{ name: 'SERVER', value: 'https://a.example/v1/update/' }])
+  t.equal((await stat(path)).mode & 0o777, 0o644)
+  await saveConf(path, [{ name: 'SERVER', value: 'https://a.example/v1/update/s3cret' }])
+  t.equal((await stat(path)).mode & 0o777, 0o600)
+})
+
 t.test('a password in MIRROR is a secret too', async t => {
   const path = join(t.testdir(), 'update.conf')
   await saveConf(path, [{ name: 'MIRROR', value: 'https://a.example,https://joe:s3cret@b.example' }])

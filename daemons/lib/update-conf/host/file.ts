@@ -28,7 +28,7 @@ export async function loadConf(path: string, place: string = path): Promise<Load
     const { text, warnings = [] } = decodeConf(bytes, place)
     const isExposed = (mode & OTHERS_READ) !== 0 && hasSecret(text)
     const exposed = isExposed
-      ? [`${place} has a password that every user can read; run chmod 600 ${place}`]
+      ? [`${place} has a secret that every user can read; run chmod 600 ${place}`]
       : []
     return { path: place, text, warnings: [...warnings, ...exposed], bytes, mode }
   } catch (error) {
@@ -39,7 +39,7 @@ export async function loadConf(path: string, place: string = path): Promise<Load
 
 /**
  * Sets values in an update.conf, and returns whether it changed. The file keeps its other lines and its mode, except
- * that a password closes it to other users.
+ * that a secret closes it to other users.
  *
  * @param template the file to start from if there is none at `path`
  */
@@ -61,6 +61,8 @@ export async function saveConf(
 function hasSecret(text: string): boolean {
   return readLines(text).some(one => {
     if (one.key === undefined) return false
+    // With --secret-file, the update server's secret is the last part of its address.
+    if (one.key === 'SERVER') return /\/\/[^/\s]*@|\/v1\/update\/[^/\s]/.test(one.value)
     return one.key === 'MIRROR' ? /\/\/[^/\s]*@/.test(one.value) : isSecret(one.key) && one.value !== ''
   })
 }
