@@ -13,6 +13,7 @@ import { keepMachines } from './lib/keeper.ts'
 import { Orlop } from './lib/orlop.ts'
 
 const BLOCK_MS = 600_000
+const SSH_FAILED = 255
 const NAMES = ['core-01', 'core-02', 'core-03']
 
 t.setTimeout(0)
@@ -65,17 +66,14 @@ t.test('the cluster starts, and has no plain port', async t => {
   const own = '--cert /etc/ssl/etcd/cert.pem --key /etc/ssl/etcd/key.pem'
   t.match(await said('core-01', `${ask}:2379/version ${own}`), /etcdserver/)
   for (const port of [2379, 2380])
-    t.match(
-      await said('core-01', `${ask}:${port}/version 2>&1; echo $?`),
-      /^curl: .*\n(35|52|55|56)$/,
-      `${port}`,
-    )
+    t.match(await said('core-01', `${ask}:${port}/version`), "didn't provide a certificate", `${port}`)
 })
 
 t.test('a machine restarts under the lock, and frees it', async t => {
   const boot = 'cat /proc/sys/kernel/random/boot_id'
   const before = await said('core-02', boot)
-  await orlop.run('ssh', 'core-02', '--', 'sudo locksmithctl reboot')
+  // The restart may cut the connection before the command has ended.
+  await run(t, 'locksmithctl reboot').catch(error => t.equal(error.code, SSH_FAILED, error.message))
   t.match(await said('core-01', 'locksmithctl status'), 'Available: 0')
   await orlop.until('a free lock', async () =>
     (await asked('core-01', 'locksmithctl status')).includes('Available: 1'),
