@@ -1,6 +1,7 @@
 // locksmithctl against the real store: what it prints, and what is in the store afterwards.
 
 import t from 'tap'
+import { UserError } from '#lib/errors.ts'
 import { RebootLock } from '../../daemons/locksmith/core/lock.ts'
 import { Places } from '../../daemons/locksmith/core/places.ts'
 import { runProgram } from '../../daemons/locksmith/ctl/program.ts'
@@ -8,6 +9,7 @@ import { VirtualClock } from '../fleet/lib/clock.ts'
 import { FakeEtcd } from '../fleet/lib/etcd.ts'
 
 const KEY = '/coreos.com/updateengine/rebootlock/semaphore'
+const NOWHERE = 'http://nowhere:1'
 const NOW = '2026-05-01T12:00:00.000Z'
 
 /** A cluster store, and a machine that `locksmithctl` is called on. */
@@ -51,6 +53,10 @@ function setUp(t) {
       connect: async (settings, trace) => {
         traced = { settings, trace }
         const { client } = etcd.connect('ctl')
+        if (settings.endpoints.includes(NOWHERE)) {
+          const refuse = () => Promise.reject(new UserError('connection refused'))
+          return { lock: { read: refuse }, close: () => client.close() }
+        }
         return { lock: new RebootLock(client.keys, new Places(settings.group)), close: () => client.close() }
       },
     }
@@ -147,6 +153,13 @@ t.test('reboot takes the lock, and leaves a note by which it is given back', asy
     holding: { boot: 'boot', isByHand: true, store: { endpoints: ['http://h:1'] } },
   })
   t.equal(etcd.peek(KEY), '{"semaphore":0,"max":1,"holders":["own"]}')
+})
+
+t.test('a reboot that reaches no etcd leaves no note, which nobody could ever clear', async t => {
+  const { run, state } = setUp(t)
+  t.match(await run('-endpoint', NOWHERE, 'reboot'), { status: 1, err: /connection refused/ })
+  t.strictSame([state.holding, state.reboots], [undefined, 0])
+  t.match(await run('reboot'), { status: 0 })
 })
 
 t.test('words and flags', async t => {

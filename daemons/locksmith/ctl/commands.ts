@@ -167,9 +167,11 @@ async function lockAndReboot(
   const isOpen = before !== undefined && before.boot !== boot && need === undefined
   const judged = isOpen ? before : { need, outcomeBefore: (await machine.outcome())?.at ?? '' }
   const { outcomeBefore } = judged
+  // Read first: a record that names a wrong endpoint could never be cleared, and would block every later restart.
+  const isHeld = isHolder(await lock.read(), id)
   await machine.setHolding({ boot, at, isByHand: true, need: judged.need, outcomeBefore, store: settings })
   try {
-    if (!isHolder(await lock.read(), id)) await lock.lock(id, at)
+    if (!isHeld) await lock.lock(id, at)
   } catch (error) {
     // After any other error the write may have succeeded unconfirmed, so the record must stay.
     if (error instanceof LockError) await machine.setHolding(before)
