@@ -46,7 +46,7 @@ t.test('mistakes are told with line and key', t => {
     ['machines:\n  - mac: ""\n', 'machines.yml:2: mac has no value'],
     ['machines:\n  - uuid: ~\n', 'machines.yml:2: uuid has no value'],
     ['machines:\n  - mac: "\\n"\n', /^machines.yml:2: mac must be/],
-    ['machines:\n  - boot: disk\n    boot: disk\n', /^machines.yml:3: "boot" is there/],
+    ['machines:\n  - boot: disk\n    boot: disk\n', /^machines.yml:3: "boot" is already defined/],
     ['machines:\n  - kernel: a ; shell\n', /kernel has ';'/],
     ['machines:\n  - kernel: "a #b"\n', /kernel has '#'/],
     ['machines:\n  - kernel: a\\\n', /kernel has '\\'/],

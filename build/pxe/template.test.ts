@@ -110,7 +110,7 @@ t.test('a value that cannot be kept is refused with its line', t => {
     ['#!/usr/bin/awk -f\nBEGIN { print "{{v}}" }\n', '"', /^u:2: \{\{v}} cannot be kept/],
     ['#!/bin/sh\necho "{{v}}"\n', 'a\r\n', /^u:2: \{\{v}} has a NUL or a carriage return/],
     [`${CLOUD}${'{{v}}'.repeat(100)}`, 'a'.repeat(100_000), /^u:4: \{\{v}} makes the file longer than/],
-    [`${CLOUD}${'{{v}}'.repeat(10_001)}`, '', /^u:4: more than 10000 places/],
+    [`${CLOUD}${'{{v}}'.repeat(10_001)}`, '', /^u:4: more than 10000 placeholders/],
   ]
   for (const [template, v, message] of cases)
     t.throws(() => fillTemplate(template, new Map([['v', v]]), 'u'), { name: 'UserError', message })
