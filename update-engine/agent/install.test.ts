@@ -1,4 +1,4 @@
-// What an installation does to the disk, in which order, and when the disk fails.
+// These tests check the writes of an installation, their order, and a disk that fails.
 import { closeSync, openSync, readdirSync, readFileSync, readlinkSync, writeSync } from 'node:fs'
 import { open, readFile, readlink, realpath, rm } from 'node:fs/promises'
 import { basename, join } from 'node:path'

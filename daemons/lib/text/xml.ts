@@ -11,7 +11,7 @@ export interface XmlElement {
   children: XmlElement[]
 }
 
-/** What a document may contain. A limit that is left out does not apply. */
+/** The limits of a document. A limit that is left out does not apply. */
 export interface XmlRules {
   depthMax: number
   elementsMax?: number
