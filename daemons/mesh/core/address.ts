@@ -77,7 +77,7 @@ export function endpointOf(text: unknown, portDefault?: number): string | undefi
   const [, host, digits] = /^([^:]+)(?::([1-9]\d{0,4}))?$/.exec(text.toLowerCase()) ?? []
   const port = digits === undefined ? portDefault : Number(digits)
   if (!isHostName(host) || port === undefined || port > 65535) return undefined
-  if (isAddress(host as unknown)) return isUnicast(host) ? `${host}:${port}` : undefined
+  if (ADDRESS.test(host)) return isUnicast(host) ? `${host}:${port}` : undefined
   // A resolver reads `127.1` and `0x7f000001` as addresses.
   return /(^|\.)(localhost|\d+|0x[\da-f]*)$/.test(host) ? undefined : `${host}:${port}`
 }

@@ -106,7 +106,12 @@ export type Effect =
   /** Send the line and a newline, or nothing if it is null, and close. */
   | { readonly kind: 'answer-knock'; readonly id: number; readonly line: string | null }
   /** The body is empty unless the status is 200. */
-  | { readonly kind: 'answer-poll'; readonly id: number; readonly status: 200 | 304 | 403; readonly body: string }
+  | {
+      readonly kind: 'answer-poll'
+      readonly id: number
+      readonly status: 200 | 304 | 403
+      readonly body: string
+    }
   | { readonly kind: 'answer-command'; readonly id: number; readonly result: Result }
   /** Tell systemd. It comes once. */
   | { readonly kind: 'ready' }

@@ -56,8 +56,8 @@ export interface Roster {
   readonly closed: boolean
   readonly allowed: { readonly serial: number; readonly list: readonly string[] }
   readonly members: readonly Member[]
-  /** Keys that never come back. */
-  readonly removed: readonly Mark[]
+  /** Keys that never come back, each with the address that it had. */
+  readonly removed: readonly (Mark & { readonly address: string })[]
   /** Those removed keys that must not know the secret either. */
   readonly banned: readonly Mark[]
   /** The SHA-256 of each secret that was given up. */

@@ -1,0 +1,57 @@
+// Answering a knock: docs/protocols/mesh.md, "The door".
+
+import { reasonOf } from './hear.ts'
+import { blocks, has, withMember } from './merge.ts'
+import { decodeKnock, type Knock, type Refusal, type Welcome } from './messages.ts'
+import { resetIfDown } from './peers.ts'
+import { MEMBERS_MAX } from './roster.ts'
+import { describe, logRarely, outbid, type State, setRoster } from './state.ts'
+import { isUp, type Member } from './types.ts'
+
+/** `onKnock` returns the door's answer, or null if the knock deserves none. */
+export function onKnock(state: State, from: string, secret: string, line: string): string | null {
+  // The answer holds the secret, which may have changed since the handshake.
+  if (secret !== state.roster.secret) return null
+  try {
+    return JSON.stringify(answer(state, decodeKnock(line)))
+  } catch (error) {
+    logRarely(state, 'door', `ignored a knock from ${from}: ${reasonOf(error)}`)
+    return null
+  }
+}
+
+/** `holderOf` finds the member that has a machine's address under another key, and is not known to have gone. */
+export function holderOf(state: State, { key, addresses }: Member): Member | undefined {
+  const rival = state.roster.members.find(
+    member => member.addresses[0] === addresses[0] && member.key !== key,
+  )
+  if (rival === undefined) return undefined
+  // This machine and guests are no peers.
+  const peer = state.peers.get(rival.key)
+  return peer === undefined || isUp(peer.state) ? rival : undefined
+}
+
+function answer(state: State, { member, known }: Knock): Welcome | Refusal {
+  const refusal = refusalOf(state, member)
+  if (refusal !== undefined) {
+    if (refusal.error !== 'self' && refusal.error !== 'stale')
+      logRarely(state, 'door', `refused ${describe(member)}: ${refusal.error}`)
+    return refusal
+  }
+  if (known !== undefined && blocks(known, state.own)) outbid(state, known.serial)
+  setRoster(state, withMember(state.roster, member))
+  resetIfDown(state, state.peers.get(member.key)!)
+  return { member: state.own, roster: state.roster }
+}
+
+function refusalOf(state: State, member: Member): Refusal | undefined {
+  const { members, removed } = state.roster
+  if (member.key === state.own.key) return { error: 'self' }
+  if (has(removed, member.key)) return { error: 'removed' }
+  const holder = holderOf(state, member)
+  if (holder !== undefined) return { error: 'taken', by: holder.name }
+  const serials = members.filter(rival => blocks(rival, member)).map(rival => rival.serial)
+  if (serials.length > 0) return { error: 'stale', serial: Math.max(...serials) }
+  const count = withMember(state.roster, member).members.length
+  return count > MEMBERS_MAX && count > members.length ? { error: 'full' } : undefined
+}

@@ -1,0 +1,91 @@
+// Strict reading of JSON objects. An error names the field and never shows its value, which may be a secret.
+
+import { UserError } from '#lib/errors.ts'
+
+export type Fields = Readonly<Record<string, unknown>>
+
+/** `JSON.stringify` recurses, so what is kept unread must be shallow. */
+const DEPTH_MAX = 16
+
+/** `invalid` makes the error for a field. */
+export function invalid(path: string, wanted: string): UserError {
+  return new UserError(`invalid ${path}: must be ${wanted}`)
+}
+
+/** `check` returns the value if it passes the test. */
+export function check<T>(
+  value: unknown,
+  path: string,
+  test: (value: unknown) => value is T,
+  wanted: string,
+): T {
+  if (!test(value)) throw invalid(path, wanted)
+  return value
+}
+
+/** `objectOf` accepts an object that is no list. */
+export function objectOf(value: unknown, path: string): Fields {
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) throw invalid(path, 'an object')
+  return value as Fields
+}
+
+/** `listOf` reads each item of a list. */
+export function listOf<T>(
+  value: unknown,
+  path: string,
+  max: number,
+  read: (item: unknown, path: string) => T,
+): T[] {
+  if (!Array.isArray(value) || value.length > max) throw invalid(path, `a list of at most ${max}`)
+  return value.map((item, index) => read(item, `${path}[${index}]`))
+}
+
+/** `countOf` accepts a whole number from 0 on. */
+export function countOf(value: unknown, path: string): number {
+  if (!Number.isSafeInteger(value) || (value as number) < 0) throw invalid(path, 'a whole number')
+  return value as number
+}
+
+/** `flagOf` accepts true and false. */
+export function flagOf(value: unknown, path: string): boolean {
+  if (typeof value !== 'boolean') throw invalid(path, 'true or false')
+  return value
+}
+
+/** `textOf` accepts a string that matches the pattern. */
+export function textOf(value: unknown, path: string, pattern: RegExp, wanted: string): string {
+  if (typeof value !== 'string' || !pattern.test(value)) throw invalid(path, wanted)
+  return value
+}
+
+/** `parseObject` reads JSON that a program wrote. The message of `JSON.parse` is dropped, because it quotes the text. */
+export function parseObject(text: string, path: string, bytesMax: number): Fields {
+  if (Buffer.byteLength(text) > bytesMax) throw invalid(path, `at most ${bytesMax} bytes`)
+  let value: unknown
+  try {
+    value = JSON.parse(text)
+  } catch {
+    throw invalid(path, 'JSON')
+  }
+  if (isDeeper(value, DEPTH_MAX)) throw invalid(path, `at most ${DEPTH_MAX} levels deep`)
+  return objectOf(value, path)
+}
+
+function isDeeper(value: unknown, levels: number): boolean {
+  if (typeof value !== 'object' || value === null) return false
+  if (levels === 0) return true
+  for (const name in value) if (isDeeper((value as Fields)[name], levels - 1)) return true
+  return false
+}
+
+/** `withUnknown` appends the other fields of `all` to `known`, sorted, so that equal values have equal text. */
+export function withUnknown<T extends object>(known: T, all: object): T {
+  const names = Object.keys(all).filter(name => !Object.hasOwn(known, name))
+  if (names.length === 0) return known
+  return { ...known, ...Object.fromEntries(names.sort().map(name => [name, (all as Fields)[name]])) }
+}
+
+/** `compareText` orders by code units, which no locale changes. */
+export function compareText(one: string, other: string): number {
+  return one < other ? -1 : one > other ? 1 : 0
+}
