@@ -5,6 +5,7 @@ import { machineOf } from '#lib/fleet/registry/machines.ts'
 import { filesOf } from '#lib/fleet/registry/reader.ts'
 import { Registry } from '#lib/fleet/registry/registry.ts'
 import type { KeyStore } from '#lib/fleet/registry/store.ts'
+import { ActiveList } from './agent/active.ts'
 import { Agent } from './agent/agent.ts'
 import type { UnitFiles } from './agent/files.ts'
 import { Reporter } from './agent/reporter.ts'
@@ -23,6 +24,8 @@ export interface NodeOptions {
   keys: Keys
   systemd: UnitManager
   files: UnitFiles
+  /** Replaces the list of active services. Without it, the node keeps none. */
+  writeActive?: (text: string) => Promise<void>
   clock: Clock
   log: Log
   /** The ID in /etc/machine-id. */
@@ -54,6 +57,7 @@ export class FleetNode {
   onReturn: (() => void) | undefined
   readonly #options: NodeOptions
   readonly #reporter: Reporter
+  readonly #active: ActiveList | undefined
   readonly #self: Mirror
   readonly #leases: Mirror
   readonly #ending = new AbortController()
@@ -81,8 +85,14 @@ export class FleetNode {
       jobs,
       machine: () => this.#machine(),
       isMember,
-      onHeld: () => this.#reporter.wake(),
+      onHeld: () => {
+        this.#reporter.wake()
+        this.#active?.wake()
+      },
     })
+    const held = () => (this.agent.isReady ? this.agent.held.keys() : undefined)
+    const write = options.writeActive
+    this.#active = write && new ActiveList({ systemd, clock, log, held, write })
     this.#reporter = new Reporter({
       registry,
       systemd,
@@ -121,7 +131,7 @@ export class FleetNode {
   start(): void {
     const { signal } = this.#ending
     const mirrors = [this.jobs.mirror, this.#self, this.#leases]
-    const parts = [this.presence, ...mirrors, this.agent, this.#reporter, this.engine]
+    const parts = [this.presence, ...mirrors, this.agent, this.#reporter, this.#active, this.engine]
     this.#running = Promise.all(parts.map(part => part?.run(signal)))
   }
 
@@ -136,6 +146,7 @@ export class FleetNode {
     const { log, clock } = this.#options
     await this.kill()
     const units = await this.agent.unloadAll()
+    await this.#active?.update()
     const late = new AbortController()
     const left = this.#leave(units).catch((error: unknown) =>
       log.warn(`could not deregister from the cluster: ${reason(error)}`),

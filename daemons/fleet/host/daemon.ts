@@ -105,11 +105,13 @@ export class FleetDaemon {
     const machine = await LocalMachine.open({ publicIp, metadata })
     const client = await connect(settings, log)
     const systemd = new DbusManager({ isUser: settings.systemdUser, env: this.#env })
+    const files = new UnitDirectory(settings.unitsDirectory)
     const node = new FleetNode({
       store: client.keys,
       keys: new Keys(settings.etcdKeyPrefix),
       systemd,
-      files: new UnitDirectory(settings.unitsDirectory),
+      files,
+      writeActive: text => files.writeActive(text),
       clock: systemClock,
       log,
       machineId: machine.id,

@@ -6,6 +6,8 @@ import type { UnitFiles } from '../files.ts'
 
 /** The agent's state file. It lies beside the unit directory, which holds only units. */
 const MEMORY = 'agent.json'
+/** The list of active services, which meshd reads. It lies there too. */
+const ACTIVE = 'active'
 const FILE_BYTES_MAX = 1024 * 1024
 
 /**
@@ -50,6 +52,11 @@ export class UnitDirectory implements UnitFiles {
 
   async remember(text: string): Promise<void> {
     await replace(this.#memory, text)
+  }
+
+  /** Replaces the list of active services. */
+  async writeActive(text: string): Promise<void> {
+    await replace(join(dirname(this.#directory), ACTIVE), text)
   }
 }
 
