@@ -1,0 +1,164 @@
+// The rules of the firewall (docs/protocols/mesh.md).
+
+import { DOOR_PORT, type Guard, POLL_PORT, type Settings } from '../core/types.ts'
+import { LINK, type NftSet, setOf, type Table } from './table.ts'
+
+/** What the firewall needs to know about containers. */
+export interface Containers {
+  /** Every block that this boot has seen. */
+  range: readonly string[]
+  block: string | undefined
+  /** Subnets whose containers reach one another. No two pairs may overlap in both parts: nft refuses that. */
+  pairs: readonly (readonly [theirs: string, ours: string])[]
+  /** The addresses of the containers that may use guarded ports. */
+  trusted: readonly string[]
+  /** Docker's bridges that users have named. */
+  bridges: readonly string[]
+  /** Under flannel with `ip_masq`, its network: what leaves it is masqueraded. */
+  masquerade: string | undefined
+}
+
+/** Containers ask for names here, on port 53. */
+export const DNS_ADDRESS = '169.254.53.53'
+/** systemd-resolved listens on this port in its place, so that a container can publish port 53 on all addresses. */
+export const DNS_PORT = 2385
+
+const ADDRESSES = 'type ipv4_addr;'
+const NETWORKS = 'type ipv4_addr; flags interval; auto-merge;'
+const PORTS = 'type inet_service;'
+const INSIDE = ['lo', LINK, 'docker0', 'br-*', 'cni0']
+const TO_RESOLVED = `ip daddr ${DNS_ADDRESS} meta l4proto { tcp, udp } th dport 53 dnat ip to ${DNS_ADDRESS}:${DNS_PORT}`
+/** The metadata service of clouds gives out the user-data, and so the secret. */
+const METADATA = 'ip daddr 169.254.169.254 tcp dport 80'
+
+const GUARD_CHAINS: Table['chains'] = {
+  guard: {
+    hook: undefined,
+    rules: [
+      'iif lo return',
+      `iifname "${LINK}" ip saddr @members return`,
+      'iifname @inside ip saddr @trusted return',
+      'ip saddr @allowed return',
+      'update @strangers { ip saddr }',
+      'jump shut',
+    ],
+  },
+  // A packet with a member's address that did not come through the tunnel is forged.
+  wire: {
+    hook: 'filter hook prerouting priority -150',
+    rules: [
+      'iifname @inside accept',
+      `udp dport ${DOOR_PORT} accept`,
+      'meta l4proto { tcp, udp } ct original proto-dst @plain accept',
+      'ip saddr @members jump shut',
+    ],
+  },
+  public: {
+    hook: 'nat hook prerouting priority -90',
+    rules: [`iifname "${LINK}" dnat ip to ip daddr map @public`],
+  },
+  input: {
+    hook: 'filter hook input priority -10',
+    rules: [`tcp dport ${POLL_PORT} iifname != "${LINK}" drop`, 'tcp dport @ports jump guard'],
+  },
+  // Docker masquerades containers, so other machines would take them for this one.
+  forward: {
+    hook: 'filter hook forward priority -10',
+    rules: [
+      'ct direction reply accept',
+      `ip daddr @members tcp dport ${POLL_PORT} drop`,
+      'ip daddr @members tcp dport @ports jump guard',
+      `${METADATA} jump guard`,
+      'ct status dnat meta l4proto tcp ct original proto-dst @ports jump guard',
+    ],
+  },
+  // etcd believes whom it calls, so it may call only through a tunnel.
+  output: {
+    hook: 'filter hook output priority -10',
+    rules: [
+      'oifname @inside accept',
+      `ip daddr @members tcp dport ${POLL_PORT} drop`,
+      'ip daddr @allowed accept',
+      'tcp sport @ports jump shut',
+      'ct direction original tcp dport @ports jump shut',
+    ],
+  },
+}
+
+const CONTAINER_CHAINS: Table['chains'] = {
+  net_in: {
+    hook: 'filter hook prerouting priority -150',
+    rules: [
+      'iifname @inside accept',
+      'ip saddr @range drop',
+      'ip daddr @range drop',
+      `ip daddr ${DNS_ADDRESS} drop`,
+    ],
+  },
+  net_forward: {
+    hook: 'filter hook forward priority -5',
+    rules: [
+      'ct state established,related accept',
+      `oifname "${LINK}" ip daddr @range ip saddr != @block drop`,
+      `iifname "${LINK}" ip saddr @range ct status ! dnat ip saddr . ip daddr != @pairs drop`,
+    ],
+  },
+  net_out: { hook: 'filter hook postrouting priority 0', rules: ['oifname != @inside ip daddr @range drop'] },
+}
+
+/** Their priority is ahead of Docker's, which would give these packets to a container that publishes port 53. */
+export const NAMES_CHAINS: Table['chains'] = {
+  names_in: { hook: 'nat hook prerouting priority -110', rules: [TO_RESOLVED] },
+  names_out: { hook: 'nat hook output priority -110', rules: [TO_RESOLVED] },
+}
+
+/**
+ * `guardTable` returns the sets and chains that keep strangers from the guarded ports. While the guard is open, it only
+ * notes them.
+ *
+ * @param translations such as `203.0.113.5 : 10.0.0.5`, for an own address that no card has; by default they stay
+ */
+export function guardTable(
+  { ports, plain }: Pick<Settings, 'ports' | 'plain'>,
+  guard: Guard,
+  translations?: readonly string[],
+): Table {
+  return {
+    sets: {
+      ports: setOf(PORTS, ports),
+      plain: setOf(PORTS, plain),
+      inside: { ...insideSet([]), keepsOthers: true },
+      members: setOf(ADDRESSES, guard.members),
+      trusted: setOf(ADDRESSES, undefined),
+      allowed: setOf(NETWORKS, guard.allowed),
+      strangers: setOf(`${ADDRESSES} flags dynamic; timeout 10m; size 256;`, undefined),
+      public: { ...setOf('type ipv4_addr : ipv4_addr;', translations), kind: 'map' },
+    },
+    chains: { shut: { hook: undefined, rules: guard.closed ? ['drop'] : [] }, ...GUARD_CHAINS },
+  }
+}
+
+/** `containerTable` returns the sets and chains that keep containers' networks apart, and their sources true. */
+export function containerTable({ range, block, pairs, trusted, bridges, masquerade }: Containers): Table {
+  // The priority is one before that of Docker's masquerading, and the first translation counts.
+  const source = [`oifname "${LINK}" ip saddr @block ip daddr @range snat ip to ip saddr`]
+  if (masquerade !== undefined) source.push(`ip saddr @block ip daddr != ${masquerade} masquerade`)
+  return {
+    sets: {
+      inside: insideSet(bridges),
+      trusted: setOf(ADDRESSES, trusted),
+      range: setOf(NETWORKS, range),
+      block: setOf(NETWORKS, block === undefined ? [] : [block]),
+      pairs: setOf(
+        'type ipv4_addr . ipv4_addr; flags interval;',
+        pairs.map(pair => pair.join(' . ')),
+      ),
+    },
+    chains: { ...CONTAINER_CHAINS, net_source: { hook: 'nat hook postrouting priority 99', rules: source } },
+  }
+}
+
+function insideSet(bridges: readonly string[]): NftSet {
+  const names = [...INSIDE, ...bridges].map(name => `"${name}"`)
+  return setOf('type ifname; flags interval;', names)
+}

@@ -1,0 +1,102 @@
+// What the kernel should have. Every value has been validated by the core, or by the reader of flannel's leases.
+
+import { DOOR_PORT, type PeerView, type Settings, type View } from '../core/types.ts'
+import {
+  END_RULE,
+  MACHINES_RULE,
+  MACHINES_TABLE,
+  type Plan,
+  plainRule,
+  type Route,
+  TUNNEL_RULE,
+  TUNNEL_TABLE,
+  type Tunnel,
+} from './config.ts'
+import { type Containers, containerTable, DNS_ADDRESS, guardTable, NAMES_CHAINS } from './firewall.ts'
+
+export type { Containers }
+
+/** It keeps the mapping of a NAT alive. */
+const KEEPALIVE_SECONDS = 25
+
+export interface MeshFacts {
+  settings: Pick<Settings, 'ports' | 'plain'>
+  view: View
+  mtu: number
+  /** The addresses of the machine's cards. */
+  local: readonly string[]
+  containers: Containers
+}
+
+export interface FlannelFacts {
+  port: number
+  mtu: number
+  block: string
+  peers: readonly { key: string; block: string; endpoint: string }[]
+  containers: Containers
+}
+
+/** `plan` returns the configuration of a member of the mesh. */
+export function plan({ settings, view, mtu, local, containers }: MeshFacts): Plan {
+  const { address, addresses } = view.self
+  // A provider's NAT turns the public address into the private one, but not within the tunnel.
+  const outer = addresses.filter(other => other !== address && !local.includes(other))
+  const guard = guardTable(
+    settings,
+    view,
+    outer.map(other => `${other} : ${address}`),
+  )
+  // Towards a block that is routed but not in the range, Docker would masquerade a container as this machine, and
+  // that block's gateway would let it use the guarded ports.
+  const range = [...containers.range, ...view.peers.flatMap(({ block }) => block ?? [])]
+  const network = containerTable({ ...containers, range })
+  const bypasses = settings.plain.flatMap(port =>
+    (['tcp', 'udp'] as const).flatMap(protocol => [
+      plainRule(protocol, 'dport', port),
+      plainRule(protocol, 'sport', port),
+    ]),
+  )
+  return {
+    link: { isUp: true, hasKey: true, mtu, port: DOOR_PORT, addresses: [address, DNS_ADDRESS] },
+    tunnels: view.peers.map(tunnelTo),
+    routes: view.peers.flatMap(peer => routesTo(peer, address)),
+    // In this order, SSH never goes into a tunnel for a moment.
+    rules: [END_RULE, ...bypasses, MACHINES_RULE, TUNNEL_RULE],
+    table: {
+      sets: { ...guard.sets, ...network.sets },
+      chains: { ...guard.chains, ...network.chains, ...NAMES_CHAINS },
+    },
+  }
+}
+
+/** `planFlannel` returns the configuration of flannel without a secret: only blocks go into tunnels, and nothing is guarded. */
+export function planFlannel({ port, mtu, block, peers, containers }: FlannelFacts): Plan {
+  const source = block.split('/')[0]!
+  return {
+    link: { isUp: true, hasKey: true, mtu, port, addresses: [source] },
+    tunnels: peers.map(({ key, block, endpoint }) => ({
+      key,
+      allowedIps: [block],
+      endpoint,
+      keepaliveSeconds: KEEPALIVE_SECONDS,
+    })),
+    routes: peers.map(({ block }) => ({ to: block, table: TUNNEL_TABLE, source })),
+    rules: [TUNNEL_RULE],
+    table: containerTable(containers),
+  }
+}
+
+function tunnelTo({ key, addresses, block, endpoint, state }: PeerView): Tunnel {
+  return {
+    key,
+    allowedIps: [...addresses.map(address => `${address}/32`), ...(block === null ? [] : [block])].sort(),
+    endpoint: endpoint ?? undefined,
+    keepaliveSeconds: state === 'guest' ? 0 : KEEPALIVE_SECONDS,
+  }
+}
+
+function routesTo({ addresses, block, routed, state }: PeerView, source: string): Route[] {
+  const table = state === 'guest' ? TUNNEL_TABLE : MACHINES_TABLE
+  const routes = routed ? addresses.map(address => ({ to: `${address}/32`, table, source })) : []
+  return block === null ? routes : [...routes, { to: block, table: TUNNEL_TABLE, source }]
+}

@@ -1,0 +1,281 @@
+// The image's `ip` and `nft` on the host's kernel, in four namespaces. A pair of virtual cards stands in for the tunnel.
+//
+//     wire ── eth0 ─┬─ machine ─┬─ mesh0 ── peer
+//                   └─ docker0 ── containers
+
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import t from 'tap'
+import { DEFAULTS } from '../../daemons/mesh/core/settings.ts'
+import { defaultSource, tunnelMtu } from '../../daemons/mesh/kernel/cards.ts'
+import { guardTable } from '../../daemons/mesh/kernel/firewall.ts'
+import {
+  Kernel,
+  loadTable,
+  readCards,
+  readRoutes,
+  readStrangers,
+} from '../../daemons/mesh/kernel/host/kernel.ts'
+import { plan, planFlannel } from '../../daemons/mesh/kernel/plan.ts'
+import { temporaryFolder } from '../cli/lib/folder.ts'
+import { MockKernel } from '../lib/mesh-kernel.ts'
+import { factsOf, NO_CONTAINERS, peerAt } from '../lib/mesh-views.ts'
+import { patience } from '../lib/pace.ts'
+import { canUnshare, Namespace, openNetworkTools } from './lib/namespace.ts'
+
+const [SELF, PUBLIC, PEER, GUEST] = ['192.0.2.1', '198.51.100.1', '192.0.2.2', '10.183.0.1']
+const [STRANGER, ALLOWED] = ['192.0.2.50', '192.0.2.60']
+/** The rule on the metadata service gets this address in place of the real one. */
+const METADATA = '192.0.2.254'
+const [ORDINARY, TRUSTED, SAME_NETWORK, OTHER_NETWORK] = [
+  '10.184.8.2',
+  '10.184.8.3',
+  '10.184.16.2',
+  '10.184.17.2',
+]
+const PORTS = [...DEFAULTS.ports, 22, 80, 2382, 2383]
+const DROPPED = 'dropped'
+const DROPPED_MS = 500
+
+const CONTAINERS = {
+  range: ['10.184.8.0/21', '10.184.16.0/21', '10.184.24.0/21'],
+  block: '10.184.8.0/21',
+  pairs: [['10.184.16.0/24', '10.184.8.0/24']],
+  trusted: [TRUSTED],
+  bridges: ['shop'],
+  masquerade: undefined,
+}
+const PEERS = [
+  peerAt(2, { block: '10.184.16.0/21' }),
+  peerAt(9, { addresses: [GUEST], state: 'guest', endpoint: null }),
+]
+const MORE = {
+  self: peerAt(1, { addresses: [SELF, PUBLIC] }),
+  allowed: [`${ALLOWED}/32`],
+  containers: CONTAINERS,
+}
+/** What Docker does for its bridge, for `-p 4001:80`, `-p 8080:80` and `-p 53:53/udp`. */
+const DOCKER = `table ip nat {
+  chain in { type nat hook prerouting priority -100;
+    fib daddr type local tcp dport { 4001, 8080 } dnat to ${ORDINARY}:80; fib daddr type local udp dport 53 dnat to ${ORDINARY}; }
+  chain out { type nat hook postrouting priority 100; ip saddr 10.184.8.0/24 oifname != "docker0" masquerade; }
+}`
+
+t.setTimeout(patience(300_000))
+
+/** Each row is a namespace, a source, a destination, and the source that the server sees there. */
+async function expect(t, rows, action = 'reach') {
+  const seen = await Promise.all(
+    rows.map(([namespace, from, to, wanted]) => {
+      const [, host, port] = /(.*):(\d+)/.exec(to)
+      return namespace.do(action, from, host, Number(port), wanted === DROPPED ? DROPPED_MS : patience(5_000))
+    }),
+  )
+  for (const [at, [, from, to, wanted]] of rows.entries())
+    t.equal(seen[at], wanted, `${from} to ${to}: ${wanted}`)
+}
+
+async function build(t) {
+  const tools = await openNetworkTools()
+  const machine = await Namespace.open(t, tools)
+  const [wire, peer, containers] = await Promise.all([1, 2, 3].map(() => Namespace.open(t, tools, machine)))
+  const outside = [STRANGER, ALLOWED, PEER, METADATA].map(address => `${address}/24`)
+  await machine.link('eth0', wire, [...outside, '10.184.16.9/32', 'fd00::50/64'])
+  await machine.link(
+    'mesh0',
+    peer,
+    [PEER, GUEST, SAME_NETWORK, OTHER_NETWORK].map(address => `${address}/32`),
+  )
+  await machine.link('docker0', containers, [`${ORDINARY}/24`, `${TRUSTED}/24`, '172.18.0.2/32'])
+  await machine.ip(
+    `address add ${SELF}/24 dev eth0`,
+    'address add fd00::1/64 dev eth0 nodad',
+    'address add 10.184.8.1/24 dev docker0',
+  )
+  await machine.ip(`route add default via ${STRANGER}`, 'route add 172.18.0.2 dev docker0')
+  await machine.do('sysctl', 'ipv4/ip_forward', '1')
+  // Otherwise the kernel itself would drop forged packets, and no rule would be proved.
+  for (const card of ['all', 'eth0', 'mesh0', 'docker0'])
+    await machine.do('sysctl', `ipv4/conf/${card}/rp_filter`, '0')
+  await machine.nft(DOCKER)
+  for (const namespace of [wire, peer]) await namespace.ip(`route add default via ${SELF} dev eth0 onlink`)
+  await containers.ip('route add default via 10.184.8.1')
+  for (const namespace of [machine, wire, peer, containers]) await namespace.do('listen', PORTS)
+  const wireGuard = new MockKernel()
+  await wireGuard.tool('ip', ['-batch', '-'], 'link add mesh0 type wireguard')
+  const tool = (program, args, input) =>
+    (program === 'wg' ? wireGuard : machine).tool(program, args, input?.replace('169.254.169.254', METADATA))
+  const keyFile = join(await temporaryFolder(t, tmpdir(), 'orlop-mesh-'), 'key')
+  return { machine, wire, peer, containers, tool, keyFile, kernel: new Kernel({ keyFile, tool }) }
+}
+
+t.test(
+  'the firewall',
+  { skip: canUnshare ? false : 'the system gives nobody a network of his own' },
+  async t => {
+    const { machine, wire, peer, containers, tool, keyFile, kernel } = await build(t)
+    const closed = plan(factsOf(PEERS, MORE))
+    /** Counts the packets of one connection that reach the machine's own servers, since a forger gets no answer. */
+    const arrivals = async (from, port) => {
+      const count = `chain c { type filter hook input priority 100; iifname "eth0" ip saddr ${from} tcp dport ${port} counter; }`
+      await machine.nft(`table ip count {}\ndelete table ip count\ntable ip count { ${count}; }`)
+      await wire.do('reach', from, SELF, port, DROPPED_MS)
+      return Number(/packets (\d+)/.exec((await tool('nft', ['list', 'table', 'ip', 'count'])).stdout)[1])
+    }
+
+    await t.test('the guard alone, as at boot', async t => {
+      await loadTable(guardTable(DEFAULTS, { closed: true, allowed: [], members: [] }), tool)
+      await expect(t, [
+        ...DEFAULTS.ports.map(port => [wire, STRANGER, `${SELF}:${port}`, DROPPED]),
+        [wire, STRANGER, `${SELF}:22`, STRANGER],
+        [machine, SELF, `${SELF}:2379`, SELF],
+        [machine, SELF, `${STRANGER}:2380`, DROPPED],
+      ])
+    })
+
+    await t.test('an open machine refuses nobody, and notes strangers', async t => {
+      await kernel.apply(plan(factsOf(PEERS, { ...MORE, closed: false })))
+      await expect(t, [
+        ...DEFAULTS.ports.map(port => [wire, STRANGER, `${SELF}:${port}`, STRANGER]),
+        [wire, 'fd00::50', 'fd00::1:2379', 'fd00::50'],
+        [wire, ALLOWED, `${SELF}:2379`, ALLOWED],
+        [machine, SELF, `${STRANGER}:2380`, SELF],
+        [containers, ORDINARY, `${PEER}:2379`, SELF],
+        [containers, ORDINARY, `${METADATA}:80`, SELF],
+        [wire, STRANGER, `${SELF}:2383`, DROPPED],
+      ])
+      t.strictSame(await readStrangers(tool), [ORDINARY, STRANGER])
+      t.ok((await arrivals(PEER, 80)) > 0, "a member's address counts on the wire")
+      await kernel.apply(closed)
+      t.strictSame(await readStrangers(tool), [ORDINARY, STRANGER], 'a change keeps them')
+    })
+
+    await t.test('strangers', async t => {
+      await expect(t, [
+        ...[...DEFAULTS.ports, 2383].map(port => [wire, STRANGER, `${SELF}:${port}`, DROPPED]),
+        ...[22, 80, 2382, 8080].map(port => [wire, STRANGER, `${SELF}:${port}`, STRANGER]),
+        [wire, 'fd00::50', 'fd00::1:2379', DROPPED],
+        [wire, STRANGER, `${ORDINARY}:80`, DROPPED],
+        [machine, SELF, `${STRANGER}:2380`, DROPPED],
+        [machine, SELF, `${STRANGER}:80`, SELF],
+      ])
+      t.equal(await arrivals(PEER, 80), 0, "a member's address does not count on the wire")
+      t.equal(await arrivals('10.184.16.9', 80), 0, "nor does a container's")
+    })
+
+    await t.test('members, guests and allowed addresses', async t => {
+      await expect(t, [
+        ...[...DEFAULTS.ports, 2383].map(port => [peer, PEER, `${SELF}:${port}`, PEER]),
+        [peer, PEER, `${PUBLIC}:2379`, PEER],
+        [peer, GUEST, `${SELF}:2379`, GUEST],
+        [machine, SELF, `${PEER}:2380`, SELF],
+        [machine, SELF, `${PEER}:2383`, SELF],
+        [wire, ALLOWED, `${SELF}:2379`, ALLOWED],
+        [wire, ALLOWED, `${SELF}:2383`, DROPPED],
+        [machine, SELF, `${ALLOWED}:2379`, SELF],
+      ])
+      await expect(
+        t,
+        [22, 2382].map(port => [wire, PEER, `${SELF}:${port}`, PEER]),
+      )
+    })
+
+    await t.test('only the label lets a container reach guarded ports', async t => {
+      const guarded = [`${SELF}:2379`, '10.184.8.1:49153', `${PEER}:2379`, `${METADATA}:80`]
+      await expect(t, [
+        ...guarded.map(to => [containers, ORDINARY, to, DROPPED]),
+        ...guarded.map((to, at) => [containers, TRUSTED, to, at < 2 ? TRUSTED : SELF]),
+        [containers, TRUSTED, `${PEER}:2383`, DROPPED],
+        [containers, ORDINARY, `${PEER}:80`, SELF],
+        [containers, ORDINARY, `${STRANGER}:80`, SELF],
+        [peer, SAME_NETWORK, `${SELF}:2379`, DROPPED],
+      ])
+    })
+
+    await t.test('containers reach their own network, with true sources', async t => {
+      await expect(t, [
+        [containers, ORDINARY, `${SAME_NETWORK}:80`, ORDINARY],
+        [peer, SAME_NETWORK, `${ORDINARY}:80`, SAME_NETWORK],
+        [peer, OTHER_NETWORK, `${ORDINARY}:80`, DROPPED],
+        [peer, OTHER_NETWORK, `${SELF}:8080`, OTHER_NETWORK],
+        [peer, PEER, `${ORDINARY}:80`, PEER],
+        [machine, SELF, `${OTHER_NETWORK}:80`, SELF],
+        [containers, '172.18.0.2', `${SAME_NETWORK}:80`, DROPPED],
+      ])
+    })
+
+    await t.test(
+      "a container outside the mesh does not pass for its machine at another machine's bridge",
+      async t => {
+        await kernel.apply(plan(factsOf(PEERS, { ...MORE, containers: NO_CONTAINERS })))
+        await expect(t, [[containers, ORDINARY, `${SAME_NETWORK}:2379`, DROPPED]])
+        await kernel.apply(closed)
+      },
+    )
+
+    await t.test('port 53 of the link is for names, whoever publishes that port', async t => {
+      await machine.do('listenUdp', '169.254.53.53', 2385)
+      await containers.do('listenUdp', ORDINARY, 53)
+      const rows = [
+        [containers, TRUSTED, '169.254.53.53:53', TRUSTED],
+        [machine, SELF, '169.254.53.53:53', SELF],
+        [wire, STRANGER, '169.254.53.53:53', DROPPED],
+        [wire, STRANGER, `${SELF}:53`, STRANGER],
+      ]
+      await expect(t, rows, 'reachUdp')
+    })
+
+    await t.test('what the kernel has is read right, and mended', async t => {
+      t.equal(await kernel.mend(), false)
+      const [cards, routes] = [await readCards(tool), await readRoutes(tool)]
+      t.strictSame([defaultSource(cards, routes), tunnelMtu(cards, routes, [SELF])], [SELF, 1420])
+      const damages = {
+        'no table': () => machine.nft('delete table inet mesh'),
+        'no rules': () => machine.nft('flush table inet mesh'),
+        'no routing rule': () => machine.ip('rule del pref 2382', 'rule del pref 2381', 'rule del pref 2383'),
+        'a link that is down': () => machine.ip('link set mesh0 down'),
+        'no address': () => machine.ip('address flush dev mesh0'),
+      }
+      for (const [name, damage] of Object.entries(damages)) {
+        await damage()
+        t.strictSame([await kernel.mend(), await kernel.mend()], [true, false], name)
+      }
+      await expect(t, [
+        [wire, STRANGER, `${SELF}:2379`, DROPPED],
+        [machine, SELF, `${PEER}:2379`, SELF],
+      ])
+    })
+
+    await t.test('100 machines with all their networks, and then none', async t => {
+      const blockOf = at => `10.${185 + (at >> 5)}.${(at & 31) * 8}`
+      const subnetOf = (block, at) =>
+        block.replace(/\d+$/, third => `${Number(third) + 1 + (at >> 2)}.${(at & 3) * 64}/26`)
+      const blocks = Array.from({ length: 99 }, (_, at) => blockOf(at))
+      const peers = blocks.map((block, at) => peerAt(at + 100, { block: `${block}.0/21` }))
+      const pairs = blocks.flatMap(block =>
+        Array.from({ length: 28 }, (_, at) => [subnetOf(block, at), subnetOf('10.184.8', at)]),
+      )
+      const range = peers.map(({ block }) => block)
+      const startMs = performance.now()
+      await kernel.apply(plan(factsOf(peers, { containers: { ...CONTAINERS, range, pairs } })))
+      t.comment(`${pairs.length} pairs took ${Math.round(performance.now() - startMs)} ms`)
+      t.equal(await kernel.mend(), false)
+      await kernel.apply(plan(factsOf([], { containers: CONTAINERS })))
+      await expect(t, [[peer, PEER, `${SELF}:2379`, DROPPED]])
+    })
+
+    await t.test('flannel without a secret', async t => {
+      await machine.nft('delete table inet mesh\ndelete table ip nat')
+      const peers = [{ key: PEERS[0].key, block: '10.184.16.0/21', endpoint: `${PEER}:8285` }]
+      const facts = { port: 8285, mtu: 1420, block: '10.184.8.0/21', peers }
+      await new Kernel({ keyFile, tool }).apply(
+        planFlannel({ ...facts, containers: { ...CONTAINERS, masquerade: '10.184.0.0/13' } }),
+      )
+      await expect(t, [
+        [containers, ORDINARY, `${SAME_NETWORK}:80`, ORDINARY],
+        [containers, ORDINARY, `${STRANGER}:80`, SELF],
+        [wire, STRANGER, `${SELF}:2379`, STRANGER],
+      ])
+    })
+  },
+)
