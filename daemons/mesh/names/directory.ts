@@ -1,0 +1,79 @@
+import { instancesOf, type Machine } from './machines.ts'
+import { addressName, machineNames, unitNames } from './name.ts'
+
+/** `Target` is a healthy address under a name. */
+export interface Target {
+  /** The key of the machine that reported it. */
+  readonly owner: string
+  readonly address: string
+  /** 0 in `Entry.addresses`. */
+  readonly port: number
+}
+
+/** `Entry` holds the answers for a known name. The order of its lists means nothing, so a reader may shuffle them. */
+export interface Entry {
+  addresses: Target[]
+  services: Target[]
+  /** The number of machines that have the name, healthy or not. */
+  owners: number
+}
+
+/** `Directory` finds the entry of a name in one step. A change of a machine touches only that machine's names. */
+export class Directory {
+  readonly #entries = new Map<string, Entry>()
+  readonly #machines = new Map<string, { machine: Machine; names: Set<string> }>()
+
+  /** @param name in lower case, without the domain */
+  find(name: string): Entry | undefined {
+    return this.#entries.get(name)
+  }
+
+  /** Replaces all machines. A report counts as unchanged while it is the same object. */
+  update(machines: readonly Machine[]): void {
+    const wanted = new Map(machines.map(machine => [machine.key, machine]))
+    for (const [key, { machine }] of this.#machines) if (!isSame(machine, wanted.get(key))) this.#remove(key)
+    for (const machine of wanted.values()) if (!this.#machines.has(machine.key)) this.#add(machine)
+  }
+
+  #remove(key: string): void {
+    for (const name of this.#machines.get(key)!.names) {
+      const entry = this.#entries.get(name)!
+      entry.addresses = entry.addresses.filter(({ owner }) => owner !== key)
+      entry.services = entry.services.filter(({ owner }) => owner !== key)
+      if (--entry.owners === 0) this.#entries.delete(name)
+    }
+    this.#machines.delete(key)
+  }
+
+  #add(machine: Machine): void {
+    const names = new Set<string>()
+    // Several units, and containers with `--network host`, share the machine's address.
+    const added = new Set<string>()
+    const put = (name: string, isHealthy: boolean, address: string, port = 0): void => {
+      const entry = this.#entries.get(name) ?? { addresses: [], services: [], owners: 0 }
+      if (!names.has(name)) entry.owners++
+      names.add(name)
+      this.#entries.set(name, entry)
+      const id = `${name} ${address} ${port}`
+      if (!isHealthy || added.has(id)) return
+      added.add(id)
+      entry[port === 0 ? 'addresses' : 'services'].push({ owner: machine.key, address, port })
+    }
+    for (const name of [...machineNames(machine.name), ...machine.report.units.flatMap(unitNames)])
+      put(name, machine.isUp, machine.address)
+    for (const { names, address, port, state } of instancesOf(machine)) {
+      for (const name of names) put(name, state === 'healthy', address)
+      if (port === null) continue
+      for (const name of names) put(name, state === 'healthy', address, port)
+      // A client may hold an SRV record from just before a drain.
+      put(addressName(address), true, address)
+    }
+    this.#machines.set(machine.key, { machine, names })
+  }
+}
+
+function isSame(one: Machine, other: Machine | undefined): boolean {
+  return (['report', 'isUp', 'block', 'address', 'name'] as const).every(
+    field => one[field] === other?.[field],
+  )
+}

@@ -1,0 +1,119 @@
+// Readers of Docker's API, version 1.44. They skip what they do not understand.
+
+import { isAddress, isNetwork } from '../core/address.ts'
+import { fieldsIn, fieldsOf } from './json.ts'
+import { isContainerId, isNetworkName } from './report.ts'
+
+/** `Container` is one that runs, also if it is paused. */
+export interface Container {
+  readonly id: string
+  readonly name: string
+  /** The ID of its image. */
+  readonly image: string
+  readonly health: 'healthy' | 'starting' | 'unhealthy'
+  readonly isHost: boolean
+  /** In the order of the networks' names. */
+  readonly addresses: readonly { readonly network: string; readonly address: string }[]
+  /** The labels `orlop.name` and `orlop.port`, unchecked. */
+  readonly nameLabel: string | undefined
+  readonly portLabel: string | undefined
+  readonly isTrusted: boolean
+}
+
+/** `Network` is a bridge network of Docker's with an IPv4 subnet. */
+export interface Network {
+  readonly name: string
+  readonly subnet: string
+  readonly isInternal: boolean
+  /** The name of its interface, if that is not `br-ID`. */
+  readonly bridge: string | undefined
+}
+
+export interface Listing {
+  readonly containers: readonly Container[]
+  readonly networks: readonly Network[]
+}
+
+export const NO_LISTING: Listing = { containers: [], networks: [] }
+export const TRUSTED_LABEL = 'orlop.trusted'
+
+/** `parseContainers` reads `GET /containers/json`, and sorts by ID. */
+export function parseContainers(answer: unknown): Container[] {
+  const containers = itemsOf(answer).flatMap((item): Container[] => {
+    const { Id: id, Names, ImageID, State, Status, Labels, HostConfig, NetworkSettings } = fieldsOf(item)
+    // The listing also has containers that wait for their restart.
+    if (!isContainerId(id) || (State !== 'running' && State !== 'paused')) return []
+    const labels = fieldsOf(Labels)
+    // `--link` adds names such as /other/alias.
+    const name = itemsOf(Names)
+      .map(textOf)
+      .find(name => name?.lastIndexOf('/') === 0)
+    const addresses = Object.entries(fieldsOf(fieldsOf(NetworkSettings).Networks)).flatMap(
+      ([network, endpoint]) => {
+        const address = fieldsOf(endpoint).IPAddress
+        return isNetworkName(network) && isAddress(address) ? [{ network, address }] : []
+      },
+    )
+    return [
+      {
+        id,
+        name: name?.slice(1) ?? '',
+        image: textOf(ImageID) ?? '',
+        health: State === 'paused' ? 'unhealthy' : healthOf(textOf(Status) ?? ''),
+        isHost: fieldsOf(HostConfig).NetworkMode === 'host',
+        addresses: addresses.sort((a, b) => (a.network < b.network ? -1 : 1)),
+        nameLabel: textOf(labels['orlop.name']),
+        portLabel: textOf(labels['orlop.port']),
+        isTrusted: labels[TRUSTED_LABEL] === 'true',
+      },
+    ]
+  })
+  return containers.sort((a, b) => (a.id < b.id ? -1 : 1))
+}
+
+/** `parseNetworks` reads `GET /networks`, and sorts by name. */
+export function parseNetworks(answer: unknown): Network[] {
+  const networks = itemsOf(answer).flatMap((item): Network[] => {
+    const { Name: name, Driver, Internal, IPAM, Options } = fieldsOf(item)
+    const subnet = itemsOf(fieldsOf(IPAM).Config)
+      .map(config => fieldsOf(config).Subnet)
+      .find(isNetwork)
+    if (Driver !== 'bridge' || !isNetworkName(name) || subnet === undefined) return []
+    const bridge = textOf(fieldsOf(Options)['com.docker.network.bridge.name'])
+    return [{ name, subnet, isInternal: Internal === true, bridge }]
+  })
+  return networks.sort((a, b) => (a.name < b.name ? -1 : 1))
+}
+
+/** `parseRun` reads `GET /containers/NAME/json`. `endedAt` changes each time that the container ends. */
+export function parseRun(answer: unknown): { id: string; endedAt: string } | undefined {
+  const { Id: id, State } = fieldsOf(answer)
+  const endedAt = textOf(fieldsOf(State).FinishedAt)
+  return isContainerId(id) && endedAt !== undefined ? { id, endedAt } : undefined
+}
+
+/** `leavesTrustToUser` reads `GET /images/ID/json`, and says whether the image is there and does not trust itself. */
+export function leavesTrustToUser(answer: unknown): boolean {
+  const { Id, Config } = fieldsOf(answer)
+  return Id !== undefined && fieldsOf(fieldsOf(Config).Labels)[TRUSTED_LABEL] !== 'true'
+}
+
+/** `deathIn` reads a line of `GET /events`, and returns the ID of the container if one has ended. */
+export function deathIn(line: string): string | undefined {
+  const { Type, Action, Actor } = fieldsIn(line)
+  return Type === 'container' && Action === 'die' ? textOf(fieldsOf(Actor).ID) : undefined
+}
+
+/** The listing has the health only in words, such as `Up 2 seconds (health: starting)`. */
+function healthOf(status: string): Container['health'] {
+  if (status.endsWith('(health: starting)')) return 'starting'
+  return status.endsWith('(unhealthy)') ? 'unhealthy' : 'healthy'
+}
+
+function itemsOf(value: unknown): unknown[] {
+  return Array.isArray(value) ? value : []
+}
+
+function textOf(value: unknown): string | undefined {
+  return typeof value === 'string' ? value : undefined
+}

@@ -1,0 +1,100 @@
+// What a machine tells the others about its containers and units (docs/protocols/mesh.md, "Names").
+
+import { isAddress, isNetwork } from '../core/address.ts'
+import { check, type Fields, listOf, objectOf } from '../core/fields.ts'
+import { isContainerName } from './name.ts'
+
+/** A block has addresses for 1,961 containers. */
+export const INSTANCES_MAX = 2_048
+export const NAMES_MAX = 8
+export const NETWORKS_MAX = 256
+export const UNITS_MAX = 4_096
+
+const STATES = ['healthy', 'starting', 'unhealthy', 'drained'] as const
+const CONTAINER_ID = /^[0-9a-f]{64}$/
+const NETWORK_NAME = /^\P{C}{1,128}$/u
+const SERVICE = /^[\w:.\\@-]{1,248}\.service$/
+
+/** `Instance` is a running container that has a name and an address. */
+export interface Instance {
+  readonly names: readonly string[]
+  readonly address: string
+  readonly port: number | null
+  /** The name of the Docker network that the address is in. */
+  readonly network: string
+  readonly container: string
+  readonly state: (typeof STATES)[number]
+}
+
+/** `Report` holds a machine's whole lists. Each report replaces the one before. */
+export type Report = {
+  /** Subnets by the name of their Docker network. */
+  readonly networks: Readonly<Record<string, string>>
+  readonly instances: readonly Instance[]
+  /** The names of fleet's active services. */
+  readonly units: readonly string[]
+}
+
+export const NO_REPORT: Report = { networks: {}, instances: [], units: [] }
+
+/**
+ * `decodeReport` checks another machine's report. A missing list is empty, and fields of later releases are ignored.
+ *
+ * @throws UserError that names the field, and quotes nothing
+ */
+export function decodeReport({ networks = {}, instances = [], units = [] }: Fields): Report {
+  return {
+    networks: decodeNetworks(networks),
+    instances: listOf(instances, 'instances', INSTANCES_MAX, decodeInstance),
+    units: listOf(units, 'units', UNITS_MAX, (unit, path) =>
+      check(unit, path, isService, 'the name of a service'),
+    ),
+  }
+}
+
+/** `isContainerId` accepts Docker's long form. */
+export function isContainerId(value: unknown): value is string {
+  return typeof value === 'string' && CONTAINER_ID.test(value)
+}
+
+/** `isNetworkName` accepts what can be printed, since Docker has almost no rule for the name of a network. */
+export function isNetworkName(value: unknown): value is string {
+  return typeof value === 'string' && NETWORK_NAME.test(value)
+}
+
+/** `isService` accepts the name of a systemd service. */
+export function isService(value: unknown): value is string {
+  return typeof value === 'string' && SERVICE.test(value)
+}
+
+/** `isPort` accepts 1 to 65535. */
+export function isPort(value: unknown): value is number {
+  return typeof value === 'number' && Number.isInteger(value) && value >= 1 && value <= 65_535
+}
+
+function decodeNetworks(value: unknown): Report['networks'] {
+  const networks = objectOf(value, 'networks')
+  return Object.fromEntries(
+    listOf(Object.keys(networks), 'networks', NETWORKS_MAX, (key, path) => {
+      const name = check(key, path, isNetworkName, 'the name of a network')
+      return [name, check(networks[name], path, isNetwork, 'a subnet')]
+    }),
+  )
+}
+
+function decodeInstance(value: unknown, path: string): Instance {
+  const { names, address, port, network, container, state } = objectOf(value, path)
+  const nameOf = (name: unknown, path: string) => check(name, path, isContainerName, '1 to 3 DNS labels')
+  return {
+    names: listOf(names, `${path}.names`, NAMES_MAX, nameOf),
+    address: check(address, `${path}.address`, isAddress, 'an IPv4 address'),
+    port: port === null ? null : check(port, `${path}.port`, isPort, 'a port or null'),
+    network: check(network, `${path}.network`, isNetworkName, 'the name of a network'),
+    container: check(container, `${path}.container`, isContainerId, '64 hex digits'),
+    state: check(state, `${path}.state`, isState, `one of ${STATES.join(', ')}`),
+  }
+}
+
+function isState(value: unknown): value is Instance['state'] {
+  return STATES.some(state => state === value)
+}
