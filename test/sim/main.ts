@@ -4,6 +4,8 @@ import { parseArgs } from 'node:util'
 import { describeFailure, UserError } from '#lib/errors.ts'
 import { simulateFleets } from '../fleet/sim/command.ts'
 import { ACTS_DEFAULT } from '../fleet/sim/run.ts'
+import { simulateMeshes } from '../mesh/sim/command.ts'
+import { ACTS_DEFAULT as MESH_ACTS_DEFAULT } from '../mesh/sim/run.ts'
 import type { Campaign } from './campaign.ts'
 import { importSimulator, type Planted, plantedBugs } from './planted.ts'
 import { describeCampaign, describeRun, describeViolation, replayCommand } from './report.ts'
@@ -16,15 +18,18 @@ const PLANTED_MINUTES_DEFAULT = 1
 
 const HELP = `Usage: npm run sim -- [options]
 
-Simulates whole clusters, or fleets, in this process, one seed after the other, and stops at the first
+Simulates whole clusters, fleets or meshes in this process, one seed after the other, and stops at the first
 thing that must never happen.
 
   --minutes N        minutes of processor time (default ${MINUTES_DEFAULT}); with --planted for each bug (default ${PLANTED_MINUTES_DEFAULT})
   --seed S           first seed; without --minutes just this one run
-  --events N         events of each run with faults (default ${EVENTS_DEFAULT}); of a fleet, things done to it (${ACTS_DEFAULT})
+  --events N         events of each run with faults (default ${EVENTS_DEFAULT}); of a fleet, things done to it (${ACTS_DEFAULT}),
+                     and of a mesh too (${MESH_ACTS_DEFAULT})
+  --machines N       machines of each mesh (default: from 2 to 20)
   --planted [NAME]   plant one bug, or each in its turn, and look for it; status 1 when one is not found
   --subject NAME     wal: Raft on the server's own log and snapshots (default); raft: Raft on a simple journal;
-                     member: all that the server runs; fleet: machines with fleetd over a store
+                     member: all that the server runs; fleet: machines with fleetd over a store;
+                     mesh: machines with meshd over a model of WireGuard
   --verbose          print what happens to machines
   --json             print the result as JSON
   --help             print this
@@ -32,8 +37,11 @@ thing that must never happen.
 The same seed and number of events give the same run, event for event.
 `
 
-/** `FLEET` is the subject that is not a cluster of members. It has its own simulator. */
+/** `FLEET` and `MESH` are not clusters of members. Each has its own simulator. */
 const FLEET = 'fleet'
+const MESH = 'mesh'
+/** The simulated network has one /24. */
+const MACHINES_MAX = 200
 const SUBJECT_DEFAULT = 'wal'
 
 interface Wishes {
@@ -41,6 +49,7 @@ interface Wishes {
   minutes: number | undefined
   seed: number | undefined
   events: number | undefined
+  machines: number | undefined
   planted: string | true | undefined
   verbose: boolean
   json: boolean
@@ -58,6 +67,7 @@ function parse(words: readonly string[]): Wishes | 'help' {
     seed: { type: 'string' },
     subject: { type: 'string' },
     events: { type: 'string' },
+    machines: { type: 'string' },
     planted: { type: 'string' },
     verbose: { type: 'boolean' },
     json: { type: 'boolean' },
@@ -71,12 +81,15 @@ function parse(words: readonly string[]): Wishes | 'help' {
   }
   if (values.help) return 'help'
   const { subject = SUBJECT_DEFAULT } = values
-  if (SUBJECTS[subject] === undefined && subject !== FLEET) {
-    const known = [...Object.keys(SUBJECTS), FLEET].join(' or ')
-    throw new UserError(`--subject must be ${known}, not '${subject}'`, 'see --help')
-  }
+  const known = [...Object.keys(SUBJECTS), FLEET, MESH]
+  if (!known.includes(subject))
+    throw new UserError(`--subject must be ${known.join(' or ')}, not '${subject}'`, 'see --help')
+  const machines = numberOf('machines', values.machines, 1, true)
+  if (machines !== undefined && (subject !== MESH || machines > MACHINES_MAX))
+    throw new UserError(`--machines is for --subject ${MESH}, and at most ${MACHINES_MAX}`, 'see --help')
   return {
     subject,
+    machines,
     minutes: numberOf('minutes', values.minutes, Number.MIN_VALUE, false),
     seed: numberOf('seed', values.seed, 0, true),
     events: numberOf('events', values.events, 1, true),
@@ -207,6 +220,8 @@ export async function main(words: readonly string[]): Promise<number> {
     }
     if (wishes.subject === FLEET)
       return (await simulateFleets(wishes, { print, clock: seconds, anySeed })) ? 0 : 1
+    if (wishes.subject === MESH)
+      return (await simulateMeshes(wishes, { print, clock: seconds, anySeed })) ? 0 : 1
     if (wishes.planted !== undefined) {
       const bugs = plantedBugs(wishes.planted === true ? undefined : wishes.planted)
       const [only] = bugs

@@ -74,8 +74,8 @@ export function parseObject(text: string, path: string, bytesMax: number): Field
 function isDeeper(value: unknown, levels: number): boolean {
   if (typeof value !== 'object' || value === null) return false
   if (levels === 0) return true
-  for (const name in value) if (isDeeper((value as Fields)[name], levels - 1)) return true
-  return false
+  const items = Array.isArray(value) ? value : Object.values(value)
+  return items.some(item => isDeeper(item, levels - 1))
 }
 
 /** `withUnknown` appends the other fields of `all` to `known`, sorted, so that equal values have equal text. */

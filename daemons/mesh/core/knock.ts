@@ -85,8 +85,7 @@ export function onKnocked(state: State, call: KnockCall, outcome: KnockOutcome):
   } else {
     try {
       const answer = decodeDoorAnswer(outcome.line)
-      // Whoever knows a retired secret is a stranger.
-      if (call.secret !== state.roster.secret && call.secret !== spareSecret(state)) return
+      if (!isUsable(state, call.secret)) return
       if ('error' in answer) onRefusal(state, call, answer)
       else onWelcome(state, call, answer, outcome.address)
     } catch (error) {
@@ -172,7 +171,13 @@ function knock(state: State, request: KnockCall, known?: Member): void {
   })
 }
 
+/** `isUsable` is false for a secret that was retired during a knock. Whoever knows only that one is a stranger. */
+function isUsable(state: State, secret: string): boolean {
+  return secret === state.roster.secret || secret === spareSecret(state)
+}
+
 function retry(state: State, call: KnockCall, known?: Member): void {
+  if (!isUsable(state, call.secret)) return
   if (call.retries < RETRIES_MAX) knock(state, { ...call, retries: call.retries + 1 }, known)
   else note(call.knocking, 'failed', 'another machine has the same key or address')
 }

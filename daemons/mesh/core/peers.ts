@@ -14,6 +14,8 @@ const TRIAL_MS = 15_000
 const POLL_PAUSE_MS = 1000
 const POLL_PAUSE_DOWN_MS = 2000
 const RESET_PAUSE_MS = 60_000
+/** One end waits this much longer. In step, each reset of one could end the session that the other's has just begun. */
+const RESET_SHIFT_MS = 15_000
 
 /** `tendPeer` does what has become due for a peer. */
 export function tendPeer(state: State, peer: Peer): void {
@@ -24,7 +26,8 @@ export function tendPeer(state: State, peer: Peer): void {
     state.pending.apply = true
   }
   // No knock succeeds at a member that has missed a new secret, so its clock must be forgiven without one.
-  if (nowMs >= peer.sinceMs + RESET_PAUSE_MS) resetIfDown(state, peer)
+  const pauseMs = RESET_PAUSE_MS + (state.own.key < peer.member.key ? 0 : RESET_SHIFT_MS)
+  if (nowMs >= Math.max(peer.sinceMs, peer.resetMs) + pauseMs) resetIfDown(state, peer)
   if (nowMs >= peer.pollDueMs) poll(state, peer)
 }
 

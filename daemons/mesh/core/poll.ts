@@ -5,6 +5,8 @@ import { emit, type Peer, type State } from './state.ts'
 import type { Report } from './types.ts'
 
 const HOLD_MS = 5000
+/** When many machines join at once, each would else make every machine send the roster to every other. */
+const ROSTER_PAUSE_MS = 1000
 
 /** `onPoll` holds a poll until `answerHeld` answers it. */
 export function onPoll(state: State, id: number, from: string, after: string): void {
@@ -28,6 +30,8 @@ export function answerHeld(state: State, peer: Peer): void {
   if (peer.heard < state.counter) {
     // Containers change far more often than members do.
     const roster = peer.heard < state.rosterCounter ? state.rosterText : undefined
+    if (roster !== undefined && state.nowMs < peer.shownMs + ROSTER_PAUSE_MS) return
+    if (roster !== undefined) peer.shownMs = state.nowMs
     const body = encodePollAnswer(`${state.word}-${state.counter}`, roster, state.reportText)
     emit(state, { kind: 'answer-poll', id, status: 200, body })
   } else if (state.nowMs >= untilMs) emit(state, { kind: 'answer-poll', id, status: 304, body: '' })

@@ -27,6 +27,8 @@ export interface Knocking {
 /** `Peer` is another machine. One that moves to another address becomes a new Peer. */
 export interface Peer {
   member: Member
+  /** Whether it was in state.json at the start. */
+  isSaved: boolean
   state: PeerState
   /** When it entered that state. */
   sinceMs: number
@@ -42,6 +44,8 @@ export interface Peer {
   rosterDigest: string
   /** The counter of the last own revision that it has heard; 0 for none. */
   heard: number
+  /** When it was last sent the roster. */
+  shownMs: number
   /** Its poll that waits for a change. */
   held: { readonly id: number; readonly untilMs: number } | undefined
   handshake: number
@@ -209,6 +213,7 @@ function followRoster(state: State): void {
 function newPeer(state: State, member: Member): Peer {
   return {
     member,
+    isSaved: false,
     state: 'new',
     sinceMs: state.nowMs,
     // With an endpoint, the tunnel gets the first chance: after a restart it mostly works.
@@ -220,6 +225,7 @@ function newPeer(state: State, member: Member): Peer {
     reportDigest: digestOf('{}'),
     rosterDigest: '',
     heard: 0,
+    shownMs: -Infinity,
     held: undefined,
     handshake: 0,
     trialUntilMs: undefined,

@@ -197,7 +197,7 @@ t.test('a peer that is down is reset at most once a minute', async t => {
   core.pass(59_999)
   core.knock({ member: member(2) })
   t.strictSame([states(core), resets()], [['down'], 1])
-  core.pass(1)
+  core.pass(15_001)
   t.equal(resets(), 1, 'also without a knock')
 })
 
@@ -226,6 +226,19 @@ t.test('polls of others', async t => {
   poll(2, second.rev)
   core.command({ kind: 'remove', names: ['core-2'], keepSecret: false, force: false })
   t.strictSame(statuses(), [403], 'a removed machine does not get the news')
+})
+
+t.test('changes of the roster within a second go out together', async t => {
+  const core = new Core(roster([1, 2]))
+  const poll = (after: string) => core.give({ kind: 'poll', id: 1, from: '172.17.8.2', after })
+  poll('')
+  poll(JSON.parse(core.take('answer-poll')[0]!.body).rev)
+  core.knock({ member: member(3) })
+  core.knock({ member: member(4) })
+  core.pass(999)
+  t.strictSame(core.take('answer-poll'), [])
+  core.pass(1)
+  t.strictSame(JSON.parse(core.take('answer-poll')[0]!.body).roster, roster([1, 2, 3, 4]))
 })
 
 t.test('an open machine routes a peer from a handshake until it is down', async t => {

@@ -48,6 +48,7 @@ export function start(boot: Boot, nowMs: number): State {
     pending: { save: false, apply: false, reset: [], effects: [] },
   }
   setRoster(state, roster)
+  for (const peer of state.peers.values()) peer.isSaved = true
   setSeeds(state, [])
   onHandshakes(state, boot.handshakes)
   if (spareSecret(state) !== undefined)
@@ -150,7 +151,10 @@ function isMeeting(state: State): boolean {
   if (openSeeds(state).some(({ knocking: { last } }) => last === 'none' || last === 'taken')) return true
   return state.peers.values().some(peer => {
     const { last } = peer.knocking
-    return !isUp(peer.state) && (last === 'taken' || (peer.state === 'new' && last !== 'failed'))
+    if (isUp(peer.state)) return false
+    // A member that is dead must not delay every restart of the others.
+    const isExpected = last === 'welcome' || (last === 'none' && !peer.isSaved)
+    return last === 'taken' || (peer.state === 'new' && isExpected)
   })
 }
 

@@ -5,6 +5,7 @@ import { BUILDER_MISTAKES } from '../../planted/builder.ts'
 import { ENGINE_MISTAKES } from '../../planted/engine.ts'
 import type { Mistake, PlantedBug } from './bug.ts'
 import { ETCD_BUGS } from './etcd.ts'
+import { MESH_BUGS } from './mesh.ts'
 import { ROLLOUT_BUGS } from './rollout.ts'
 
 /** Part of a module's address that says which bug its copy has. */
@@ -15,7 +16,7 @@ const ROOT = fileURLToPath(new URL('../../..', import.meta.url))
 export const MISTAKES: readonly Mistake[] = [...ENGINE_MISTAKES, ...BUILDER_MISTAKES]
 
 /** `BUGS` holds every bug that is planted by a change of the source. */
-export const BUGS: readonly PlantedBug[] = [...ETCD_BUGS, ...ROLLOUT_BUGS, ...MISTAKES]
+export const BUGS: readonly PlantedBug[] = [...ETCD_BUGS, ...MESH_BUGS, ...ROLLOUT_BUGS, ...MISTAKES]
 
 let isHooked = false
 
