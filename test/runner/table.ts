@@ -30,6 +30,7 @@ const SLOTS = ['update-engine', 'image/boot', 'image/initrd', 'build/disk']
 const DOWNLOADS = ['update-engine', 'daemons/lib/http']
 const KITS = ['build/kits', 'build/formats', 'build/disk', 'image/vagrant']
 const CONFIGURATION = ['daemons/cloudinit']
+const MESH = ['daemons/mesh']
 const HOST = ['build/vm', 'build/cli']
 
 export const LISTED: readonly Listed[] = [
@@ -69,6 +70,8 @@ export const LISTED: readonly Listed[] = [
     of: ['update-engine'],
   },
   { path: 'test/server/', needs: 'processes', tier: 'quick', seconds: 15, of: ['update-engine'] },
+  { path: 'test/mesh/daemon.test.ts', needs: 'processes', tier: 'quick', seconds: 25, of: MESH },
+  { path: 'test/mesh/network.test.ts', needs: 'processes', tier: 'quick', seconds: 8, of: MESH },
   { path: 'test/vm/demonstration.test.ts', needs: 'machines', tier: 'quick', seconds: 240, of: HOST },
 
   { path: 'test/release/mirrors-real.test.ts', needs: 'processes', tier: 'long', seconds: 30, of: DOWNLOADS },
@@ -81,6 +84,8 @@ export const LISTED: readonly Listed[] = [
   },
   { path: 'test/release/', needs: 'processes', tier: 'long', seconds: 20, of: ['build/release'] },
   { path: 'test/cli/disk.test.ts', needs: 'processes', tier: 'long', seconds: 15, of: ['build/cache'] },
+  { path: 'test/mesh/firewall.test.ts', needs: 'processes', tier: 'long', seconds: 15, of: MESH },
+  { path: 'test/mesh/linked.test.ts', needs: 'processes', tier: 'long', seconds: 35, of: MESH },
   { path: 'test/etcd/', needs: 'processes', tier: 'long', seconds: 15, of: STORE },
   { path: 'test/cluster/', needs: 'processes', tier: 'long', seconds: 30, of: STORE },
   { path: 'test/compat/', needs: 'processes', tier: 'long', seconds: 20, of: [...STORE, 'daemons/journald'] },

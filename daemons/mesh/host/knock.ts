@@ -19,12 +19,12 @@ export async function knock(
     checkServerIdentity: () => undefined,
     pskCallback: () => ({ identity: IDENTITY, psk: doorKey(secret) }),
   })
-  const deadline = setTimeout(() => tls.destroy(new Error('timeout')), timeoutMs)
-  tls.on('error', () => {}) // After the handshake, 'close' follows.
+  const deadline = setTimeout(() => tls.destroy(), timeoutMs)
+  tls.on('error', () => {}) // 'close' follows.
   try {
-    await once(tls, 'secureConnect')
+    await Promise.race([once(tls, 'secureConnect'), once(tls, 'close')])
     // OpenSSL counts a handshake by a pre-shared key as a resumption, and one by a certificate not.
-    if (!tls.isSessionReused()) return { kind: 'no-answer' }
+    if (tls.destroyed || !tls.isSessionReused()) return { kind: 'no-answer' }
     const address = socket.remoteAddress ?? ''
     tls.write(`${line}\n`)
     const answer = await firstLine(tls, ANSWER_BYTES_MAX)

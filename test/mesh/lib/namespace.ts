@@ -58,6 +58,16 @@ export class Namespace {
     return namespace
   }
 
+  /** The words before a command that is to run in the namespace. */
+  get entrance(): string[] {
+    return ['nsenter', '--user', '--net', '--preserve-credentials', `--target=${this.#child.pid}`]
+  }
+
+  /** The folder with `ip` and `nft`. */
+  get programs(): string {
+    return this.#tools.programs
+  }
+
   readonly tool: Tool = async (program, words, input = '') => {
     const { file, args, env } = this.#tools.command(program, words)
     const ended = await this.do('run', file, args, input, env)
@@ -70,7 +80,7 @@ export class Namespace {
   ): ReturnType<Actions[Name]> {
     const id = ++this.#lastId
     this.#child.send({ id, action, args })
-    return new Promise(resolve => this.#waiting.set(id, resolve)) as ReturnType<Actions[Name]>
+    return new Promise<unknown>(resolve => this.#waiting.set(id, resolve)) as ReturnType<Actions[Name]>
   }
 
   async ip(...lines: string[]): Promise<void> {
@@ -81,15 +91,15 @@ export class Namespace {
     await outputOf(this.tool, 'nft', ['-f', '-'], `${script}\n`)
   }
 
-  /** Links a card of this namespace to the card `eth0` of another, which gets the addresses. */
-  async link(card: string, other: Namespace, addresses: readonly string[]): Promise<void> {
+  /** Links a card of this namespace to a card of another, which gets the addresses. */
+  async link(card: string, other: Namespace, addresses: readonly string[], far = 'eth0'): Promise<void> {
     await this.ip(
-      `link add ${card} type veth peer name eth0 netns ${other.#child.pid}`,
+      `link add ${card} type veth peer name ${far} netns ${other.#child.pid}`,
       `link set ${card} up`,
     )
     const lines = addresses.map(
-      address => `address add ${address} dev eth0${address.includes(':') ? ' nodad' : ''}`,
+      address => `address add ${address} dev ${far}${address.includes(':') ? ' nodad' : ''}`,
     )
-    await other.ip(...lines, 'link set eth0 up')
+    await other.ip(...lines, `link set ${far} up`)
   }
 }

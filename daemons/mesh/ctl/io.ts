@@ -1,0 +1,13 @@
+import type { Answers, Request } from './protocol.ts'
+
+/** `Io` is meshctl's access to the outside. Its calls to the daemon throw UserError. */
+export interface Io {
+  out(text: string): void
+  err(text: string): void
+  /** Reads standard input to its end. */
+  input(): Promise<string>
+  ask<Asked extends Request>(request: Asked): Promise<Answers[Asked['kind']]>
+  /** 32 bytes of a secure generator, as hex. */
+  random(): string
+  makeKeys(): Promise<{ privateKey: string; publicKey: string }>
+}

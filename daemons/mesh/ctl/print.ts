@@ -1,0 +1,49 @@
+import type { Heard } from '../core/commands.ts'
+import type { Answers } from './protocol.ts'
+
+type Row = readonly string[]
+
+/** `statusLines` returns the output of `meshctl status`. */
+export function statusLines({ status, strangers, warnings }: Answers['status']): string[] {
+  const rows = status.lines.map(({ name, address, block, state, reason }) => [
+    name ?? '-',
+    address,
+    block ?? '-',
+    reason === null ? state : `${state}: ${reason}`,
+  ])
+  const verb = status.closed ? 'refused' : 'would have refused'
+  return [
+    `${status.closed ? 'closed' : 'open'}, epoch ${status.epoch}`,
+    ...table(['NAME', 'ADDRESS', 'BLOCK', 'STATE'], rows),
+    ...(strangers.length === 0 ? [] : [`${verb} in the last 10 minutes: ${strangers.join(', ')}`]),
+    ...warnings,
+  ]
+}
+
+/** `nameLines` returns the output of `meshctl names`, with a row for each name of each instance. */
+export function nameLines({ instances, machines }: Answers['names']): string[] {
+  const rows = instances.flatMap(({ names, address, machine, state }) =>
+    names.map(name => [name, address, machines[machine] ?? machine, state]),
+  )
+  return table(
+    ['NAME', 'ADDRESS', 'MACHINE', 'STATE'],
+    rows.sort((a, b) => (a.join(' ') < b.join(' ') ? -1 : 1)),
+  )
+}
+
+/** `heardLine` says how far a change has spread. */
+export function heardLine({ by, of, missing }: Heard): string {
+  return `heard by ${by} of ${of}${missing.length === 0 ? '' : `; not yet: ${missing.join(', ')}`}`
+}
+
+function table(head: Row, rows: readonly Row[]): string[] {
+  const widths = head.map((title, at) =>
+    rows.reduce((width, row) => Math.max(width, row[at]!.length), title.length),
+  )
+  return [head, ...rows].map(row =>
+    row
+      .map((cell, at) => cell.padEnd(widths[at]!))
+      .join('  ')
+      .trimEnd(),
+  )
+}

@@ -1,0 +1,61 @@
+import { randomBytes } from 'node:crypto'
+import { UserError } from '#lib/errors.ts'
+import { readIfThere } from '#lib/host/files.ts'
+import { isUnicast } from '../core/address.ts'
+import type { Boot, Handshakes } from '../core/effects.ts'
+import { defaultSource, localAddresses, tunnelMtu } from '../kernel/cards.ts'
+import { readCards, readDevice, readRoutes } from '../kernel/host/kernel.ts'
+import { ownKey } from '../kernel/host/key.ts'
+import type { Tool } from '../kernel/host/tool.ts'
+import { KEY_FILE, readSettings, StateFile } from './files.ts'
+import type { World } from './world.ts'
+
+/** What the daemon learns about its machine, once. */
+export interface Facts {
+  boot: Boot
+  file: StateFile
+  mtu: number
+  /** The addresses of the cards. */
+  local: readonly string[]
+}
+
+/** `readFacts` reads the files and the kernel, and makes the key at the first start. @throws UserError */
+export async function readFacts({ root, tool, hostName, log }: World): Promise<Facts> {
+  const settings = await readSettings(root)
+  const [cards, routes] = [await readCards(tool), await readRoutes(tool)]
+  const source = defaultSource(cards, routes)
+  const addresses =
+    settings.addresses.length > 0
+      ? settings.addresses
+      : source !== undefined && isUnicast(source)
+        ? [source]
+        : []
+  if (addresses.length === 0)
+    throw new UserError(
+      'this machine has no default route that gives its address',
+      'set coreos.mesh.addresses',
+    )
+  const file = new StateFile(root)
+  const boot: Boot = {
+    settings,
+    addresses,
+    key: await ownKey(root + KEY_FILE, tool),
+    saved: await file.open(log),
+    name: hostName,
+    machine: (await readIfThere(`${root}/etc/machine-id`))?.toString().trim() ?? '',
+    handshakes: await readHandshakes(tool),
+    report: {},
+    random: () => randomBytes(32).toString('hex'),
+  }
+  return {
+    boot,
+    file,
+    mtu: settings.mtu ?? tunnelMtu(cards, routes, addresses),
+    local: localAddresses(cards),
+  }
+}
+
+/** `readHandshakes` returns the time of each peer's last handshake. */
+export async function readHandshakes(tool: Tool): Promise<Handshakes> {
+  return new Map((await readDevice(tool)).tunnels.map(({ key, handshakeAt }) => [key, handshakeAt]))
+}

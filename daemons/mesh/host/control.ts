@@ -1,0 +1,173 @@
+// /run/mesh.sock: the commands of meshctl, and the instances for other programs.
+
+import { hash } from 'node:crypto'
+import { describeFailure, UserError } from '#lib/errors.ts'
+import { HttpServer } from '#lib/http/host/server.ts'
+import type { Response } from '#lib/http/response.ts'
+import { type Answers, COMMANDS_PATH, decodeRequest, type Request } from '../ctl/protocol.ts'
+import { readStrangers } from '../kernel/host/kernel.ts'
+import { clusterAddresses, etcdMembersAt } from '../units/host/cluster.ts'
+import { afterOf, LIMITS, replyJson } from './http.ts'
+import type { Member } from './member.ts'
+import type { World } from './world.ts'
+
+const INSTANCES_PATH = '/v1/instances'
+const WATCH_MS_MAX = 30_000
+const DRAIN_MS_MAX = 10_000
+const LEASE_MS_MAX = 60_000
+/** Other machines should route a new block before its first container starts, but Docker must not wait long for them. */
+const BLOCK_HEARD_MS_MAX = 2_000
+
+/** `controlServer` returns the server of the socket, which does not listen yet. */
+export function controlServer(world: World, member: Member): HttpServer {
+  return new HttpServer({
+    limits: LIMITS,
+    onError: error => world.log(error.message),
+    async onRequest({ method, path, query, body }, response) {
+      await member.started
+      if (method === 'GET' && path === INSTANCES_PATH) return watchInstances(member, afterOf(query), response)
+      if (method !== 'POST' || path !== COMMANDS_PATH)
+        return replyJson(response, { message: `unknown request; try GET ${INSTANCES_PATH}` }, 404)
+      const gone = new AbortController()
+      response.onClose = () => gone.abort()
+      try {
+        replyJson(response, await run(decodeRequest(body.toString()), world, member, gone.signal))
+      } catch (error) {
+        const message = describeFailure(error)
+        if (message !== undefined) replyJson(response, { message }, 409)
+        else if (!gone.signal.aborted) throw error
+      }
+    },
+  })
+}
+
+/** The revision is a hash of the list, so it stays the same across a restart of the daemon. */
+function watchInstances(member: Member, after: string, response: Response): void {
+  const stop = (): void => {
+    clearTimeout(timer)
+    member.off('applied', look)
+  }
+  const look = (isLate = false): void => {
+    const instances = member.network.instances()
+    const rev = hash('sha256', JSON.stringify(instances)).slice(0, 16)
+    if (rev === after && !isLate) return
+    stop()
+    replyJson(response, { rev, instances })
+  }
+  const timer = setTimeout(look, WATCH_MS_MAX, true)
+  response.onClose = stop
+  member.on('applied', look)
+  look()
+}
+
+async function run(
+  request: Request,
+  world: World,
+  member: Member,
+  signal: AbortSignal,
+): Promise<Answers[Request['kind']]> {
+  const { network } = member
+  const spread = (timeoutMs: number) => {
+    member.takeFromNetwork()
+    return member.command<'heard'>({ kind: 'wait', timeoutMs })
+  }
+  member.expectReady()
+  switch (request.kind) {
+    case 'status': {
+      const result = await member.command<'status'>(request)
+      const warnings = [...network.warnings()]
+      const seen = (await orWarn(readStrangers(world.tool), 'cannot read the firewall', warnings)) ?? []
+      return {
+        ...result,
+        strangers: seen.filter(address => !member.view.members.includes(address)),
+        warnings,
+      }
+    }
+    case 'names': {
+      const { self, peers } = member.view
+      const machines = Object.fromEntries([self, ...peers].map(({ machine, name }) => [machine, name]))
+      return { instances: network.instances(), machines }
+    }
+    case 'remove':
+      return await remove(request, world, member)
+    case 'close':
+      return await close(request.force, world, member)
+    case 'drain':
+    case 'undrain':
+      await network[request.kind](request.container)
+      return await spread(DRAIN_MS_MAX)
+    case 'docker':
+    case 'flannel': {
+      const lease =
+        request.kind === 'docker'
+          ? await network.leaseForDocker(AbortSignal.any([signal, AbortSignal.timeout(LEASE_MS_MAX)]))
+          : await network.leaseForFlannel(signal)
+      await spread(BLOCK_HEARD_MS_MAX)
+      return lease
+    }
+    default:
+      return await member.command<'secret' | 'changed' | 'allowed' | 'guest' | 'heard'>(request)
+  }
+}
+
+/** The removal counts without etcd; what needs etcd only adds warnings. */
+async function remove(
+  request: Request & { kind: 'remove' },
+  { root, tool }: World,
+  member: Member,
+): Promise<Answers['remove']> {
+  const result = await member.command<'changed'>(request)
+  const machines = result.removed.filter(({ guest }) => !guest)
+  const warnings: string[] = []
+  if (machines.length === 0) return { ...result, etcdMembers: [], warnings }
+  const [ids] = await Promise.all([
+    orWarn(
+      etcdMembersAt(
+        machines.flatMap(({ addresses }) => addresses),
+        root,
+        tool,
+      ),
+      'cannot tell whether etcd still lists it',
+      warnings,
+    ),
+    ...machines.map(({ key, name, addresses }) =>
+      orWarn(
+        member.network.release({ key, address: addresses[0]! }),
+        `cannot free the block of ${name}`,
+        warnings,
+      ),
+    ),
+  ])
+  return { ...result, etcdMembers: ids ?? [], warnings }
+}
+
+async function close(force: boolean, { root, tool }: World, member: Member): Promise<Answers['close']> {
+  if (force) return await member.command<'heard'>({ kind: 'close', force, cluster: [], strangers: {} })
+  const warnings: string[] = []
+  const cluster = await orWarn(
+    clusterAddresses(root, tool),
+    'cannot list the machines of etcd and fleet',
+    warnings,
+  )
+  if (cluster === undefined) throw new UserError(warnings[0]!, 'start etcd, or close with --force')
+  const { self, peers } = member.view
+  const strangers: Record<string, readonly string[]> = { [self.address]: await readStrangers(tool) }
+  const ask = async ({ address }: { address: string }): Promise<void> => {
+    const seen = await member.poller.strangers(address)
+    if (seen !== undefined) strangers[address] = seen
+  }
+  await Promise.all(peers.filter(({ state }) => state !== 'guest').map(ask))
+  return await member.command<'heard'>({ kind: 'close', force, cluster, strangers })
+}
+
+/** `orWarn` turns an expected failure into a warning. */
+async function orWarn<T>(work: Promise<T>, what: string, warnings: string[]): Promise<T | undefined> {
+  try {
+    return await work
+  } catch (error) {
+    const line = describeFailure(error)
+    if (line === undefined) throw error
+    warnings.push(`${what}: ${line}`)
+    return undefined
+  }
+}

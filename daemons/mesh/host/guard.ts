@@ -1,0 +1,24 @@
+import { describeFailure } from '#lib/errors.ts'
+import { DEFAULTS } from '../core/settings.ts'
+import { guardOf } from '../core/view.ts'
+import { guardTable } from '../kernel/firewall.ts'
+import { loadTable } from '../kernel/host/kernel.ts'
+import { readSettings, StateFile } from './files.ts'
+import type { World } from './world.ts'
+
+/** `loadGuard` is `meshd --guard`. It writes no file, and a file that it cannot read leaves the ports closed. */
+export async function loadGuard({ root, tool, log }: World): Promise<void> {
+  const instead =
+    <T>(what: string, fallback: T) =>
+    (error: unknown): T => {
+      const line = describeFailure(error)
+      if (line === undefined) throw error
+      log(`${line}; the guard ${what}`)
+      return fallback
+    }
+  const settings = await readSettings(root).catch(instead('closes its default ports', DEFAULTS))
+  // The broken file may have said that the cluster is closed.
+  const saved = await new StateFile(root).read().catch(instead('closes, and knows no member', null))
+  const guard = saved === null ? guardOf({ ...settings, guard: 'now' }, undefined) : guardOf(settings, saved)
+  await loadTable(guardTable(settings, guard), tool)
+}
