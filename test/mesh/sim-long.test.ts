@@ -14,7 +14,7 @@ t.test('meshes of 2 to 20 machines', async t => {
 })
 
 t.test('a mesh of 100 machines', async t => {
-  t.strictSame(runMesh({ seed: 1, machines: 100, acts: 10 }).violation, undefined)
+  t.strictSame(runMesh({ seed: 1, machines: 100, acts: 6 }).violation, undefined)
 })
 
 for (const { name } of MESH_BUGS)

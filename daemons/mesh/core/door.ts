@@ -1,8 +1,9 @@
 // Answering a knock: docs/protocols/mesh.md, "The door".
 
+import { isSame } from './fields.ts'
 import { reasonOf } from './hear.ts'
-import { blocks, has, withMember } from './merge.ts'
-import { decodeKnock, type Knock, type Refusal, type Welcome } from './messages.ts'
+import { blocks, collide, has, withMember } from './merge.ts'
+import { decodeKnock, encodeWelcome, type Knock, type Refusal } from './messages.ts'
 import { resetIfDown } from './peers.ts'
 import { MEMBERS_MAX } from './roster.ts'
 import { describe, logRarely, outbid, type State, setRoster } from './state.ts'
@@ -13,7 +14,7 @@ export function onKnock(state: State, from: string, secret: string, line: string
   // The answer holds the secret, which may have changed since the handshake.
   if (secret !== state.roster.secret) return null
   try {
-    return JSON.stringify(answer(state, decodeKnock(line)))
+    return answer(state, decodeKnock(line))
   } catch (error) {
     logRarely(state, 'door', `ignored a knock from ${from}: ${reasonOf(error)}`)
     return null
@@ -31,17 +32,17 @@ export function holderOf(state: State, { key, addresses }: Member): Member | und
   return peer === undefined || isUp(peer.state) ? rival : undefined
 }
 
-function answer(state: State, { member, known }: Knock): Welcome | Refusal {
+function answer(state: State, { member, known }: Knock): string {
   const refusal = refusalOf(state, member)
   if (refusal !== undefined) {
     if (refusal.error !== 'self' && refusal.error !== 'stale')
       logRarely(state, 'door', `refused ${describe(member)}: ${refusal.error}`)
-    return refusal
+    return JSON.stringify(refusal)
   }
   if (known !== undefined && blocks(known, state.own)) outbid(state, known.serial)
-  setRoster(state, withMember(state.roster, member))
+  if (!isSame(state.peers.get(member.key)?.member, member)) setRoster(state, withMember(state.roster, member))
   resetIfDown(state, state.peers.get(member.key)!)
-  return { member: state.own, roster: state.roster }
+  return encodeWelcome(state.own, state.rosterText)
 }
 
 function refusalOf(state: State, member: Member): Refusal | undefined {
@@ -52,6 +53,6 @@ function refusalOf(state: State, member: Member): Refusal | undefined {
   if (holder !== undefined) return { error: 'taken', by: holder.name }
   const serials = members.filter(rival => blocks(rival, member)).map(rival => rival.serial)
   if (serials.length > 0) return { error: 'stale', serial: Math.max(...serials) }
-  const count = withMember(state.roster, member).members.length
-  return count > MEMBERS_MAX && count > members.length ? { error: 'full' } : undefined
+  const isFull = members.length >= MEMBERS_MAX && !members.some(rival => collide(rival, member))
+  return isFull ? { error: 'full' } : undefined
 }

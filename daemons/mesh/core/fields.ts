@@ -85,6 +85,21 @@ export function withUnknown<T extends object>(known: T, all: object): T {
   return { ...known, ...Object.fromEntries(names.sort().map(name => [name, (all as Fields)[name]])) }
 }
 
+/** `isSame` compares two values of JSON. */
+export function isSame(one: unknown, other: unknown): boolean {
+  if (one === other) return true
+  if (typeof one !== 'object' || typeof other !== 'object' || one === null || other === null) return false
+  if (Array.isArray(one))
+    return (
+      Array.isArray(other) && one.length === other.length && one.every((item, at) => isSame(item, other[at]))
+    )
+  const names = Object.keys(one)
+  if (Array.isArray(other) || names.length !== Object.keys(other).length) return false
+  return names.every(
+    name => Object.hasOwn(other, name) && isSame((one as Fields)[name], (other as Fields)[name]),
+  )
+}
+
 /** `compareText` orders by code units, which no locale changes. */
 export function compareText(one: string, other: string): number {
   return one < other ? -1 : one > other ? 1 : 0

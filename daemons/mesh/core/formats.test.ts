@@ -28,6 +28,7 @@ const ROSTER = withEpoch(
   'ab',
 )
 const SAVED = { key: member(1).key, roster: ROSTER, endpoints: { [FULL.key]: '192.0.2.2:9' } }
+const OWN = { roster: ROSTER, rosterText: JSON.stringify(ROSTER) }
 const SETTINGS = {
   secret: secret(0),
   addresses: ['10.0.0.1', '192.0.2.1'],
@@ -192,9 +193,9 @@ t.test('messages have bounds', async t => {
     roster: undefined,
     report: {},
   })
-  t.strictSame(decodePollAnswer(encodePollAnswer('a-1', '7', '{"units":[]}')), {
+  t.strictSame(decodePollAnswer(encodePollAnswer('a-1', OWN.rosterText, '{"units":[]}')), {
     rev: 'a-1',
-    roster: 7,
+    roster: ROSTER,
     report: { units: [] },
   })
 })
@@ -228,7 +229,7 @@ t.test('damaged input is refused without a secret in the message, or is fit for 
     [{ member: FULL, known: member(1) }, decodeKnock],
     [{ member: FULL, roster: ROSTER }, decodeDoorAnswer],
     [{ error: 'taken', by: 'core-2' }, decodeDoorAnswer],
-    [{ rev: 'a-1', roster: ROSTER }, text => decodeRoster(decodePollAnswer(text).roster, 'r')],
+    [{ rev: 'a-1', roster: ROSTER }, text => decodePollAnswer(text, OWN).roster ?? null],
   ]
   for (const [value, decode] of cases) {
     const counts = { accepted: 0, refused: 0, wrong: [] as string[] }
@@ -250,6 +251,24 @@ t.test('damaged input is refused without a secret in the message, or is fit for 
     }
     t.strictSame([counts.wrong, counts.accepted > 10, counts.refused > 1000], [[], true, true])
   }
+})
+
+t.test('knowing the own roster changes no result', async t => {
+  const random = new Random(2)
+  const outcome = (text: string, own?: typeof OWN) =>
+    failureOf(() => decodePollAnswer(text, own)) ?? JSON.stringify(decodePollAnswer(text, own))
+  const whole = encodePollAnswer('a-1', OWN.rosterText, '{"units":[]}')
+  const texts = Array.from({ length: 2000 }, () => {
+    const at = random.below(whole.length)
+    return (
+      whole.slice(0, at) + random.pick(['', '1', '"x":{', '"x":1,', '}']) + whole.slice(at + random.below(2))
+    )
+  })
+  t.strictSame(
+    texts.filter(text => outcome(text, OWN) !== outcome(text)),
+    [],
+  )
+  t.equal(decodePollAnswer(whole, OWN).roster, ROSTER)
 })
 
 t.test('seeds', async t => {

@@ -10,6 +10,7 @@ const TAG_DIGITS = 16
 
 /** `hear` merges another machine's roster into the own. It throws a UserError, and changes nothing, if it cannot. */
 export function hear(state: State, theirs: Roster): void {
+  if (theirs === state.roster) return
   if (!areRelated(state.roster, theirs)) throw new UserError('its cluster was founded with another secret')
   if (has(theirs.removed, state.own.key)) throw new UserError('its roster has removed this machine')
   const { roster, exposed } = merge(state.roster, theirs)

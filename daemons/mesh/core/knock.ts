@@ -84,7 +84,7 @@ export function onKnocked(state: State, call: KnockCall, outcome: KnockOutcome):
     else note(knocking, 'failed', 'another secret')
   } else {
     try {
-      const answer = decodeDoorAnswer(outcome.line)
+      const answer = decodeDoorAnswer(outcome.line, state)
       if (!isUsable(state, call.secret)) return
       if ('error' in answer) onRefusal(state, call, answer)
       else onWelcome(state, call, answer, outcome.address)
@@ -151,7 +151,7 @@ function onMet(state: State, call: KnockCall, peer: Peer, address: string): void
   const endpoint = `${address}:${splitEndpoint(call.endpoint).port}`
   if (isMemberAddress(address) && endpoint !== state.endpoints.get(key)) {
     state.endpoints.set(key, endpoint)
-    state.pending.save = true
+    state.hasNewEndpoints = true
     state.pending.apply = true
   }
   resetIfDown(state, peer)

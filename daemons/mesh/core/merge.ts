@@ -147,6 +147,7 @@ function latestBy<T extends { readonly serial: number }>(
 
 /** The text decides a tie. That of a record begins with its key. */
 function later<T extends { readonly serial: number }>(one: T, other: T): T {
+  if (one === other) return one
   if (one.serial !== other.serial) return one.serial > other.serial ? one : other
   return JSON.stringify(one) >= JSON.stringify(other) ? one : other
 }

@@ -1,7 +1,7 @@
 // The messages of the door and the poll: docs/protocols/mesh.md. Each decoder throws a UserError.
 
 import { isHostName } from './address.ts'
-import { check, countOf, invalid, parseObject, textOf } from './fields.ts'
+import { check, countOf, type Fields, invalid, parseObject, textOf } from './fields.ts'
 import { decodeMember, decodeRoster } from './roster.ts'
 import type { Member, Report, Roster } from './types.ts'
 
@@ -27,9 +27,15 @@ export interface Welcome {
 
 export interface PollAnswer {
   readonly rev: string
-  /** Not yet decoded, since it mostly equals the own. Undefined if the asker has heard it. */
-  readonly roster: unknown
+  /** Undefined if the asker has heard it. */
+  readonly roster: Roster | undefined
   readonly report: Report
+}
+
+/** `Own` is the reader's roster. Most answers end with the same text, which then needs no second reading. */
+export interface Own {
+  readonly roster: Roster
+  readonly rosterText: string
 }
 
 /** `decodeKnock` reads the line of a knocker. */
@@ -40,12 +46,13 @@ export function decodeKnock(line: string): Knock {
 }
 
 /** `decodeDoorAnswer` reads the line of a door. */
-export function decodeDoorAnswer(line: string): Welcome | Refusal {
-  const fields = parseObject(line, 'answer', ANSWER_BYTES_MAX)
+export function decodeDoorAnswer(line: string, own?: Own): Welcome | Refusal {
+  const { fields, roster } = parseAnswer(line, own)
   const { error } = fields
   switch (error) {
     case undefined:
-      return { member: decodeMachine(fields.member, 'member'), roster: decodeRoster(fields.roster, 'roster') }
+      if (roster === undefined) throw invalid('roster', 'an object')
+      return { member: decodeMachine(fields.member, 'member'), roster }
     case 'self':
     case 'removed':
     case 'full':
@@ -59,16 +66,35 @@ export function decodeDoorAnswer(line: string): Welcome | Refusal {
   }
 }
 
-/** `encodePollAnswer` takes the roster and the report as JSON, so that each is encoded once for all askers. */
+/** `encodeWelcome` takes the roster as JSON, so that it is encoded once for all. */
+export function encodeWelcome(member: Member, roster: string): string {
+  return `{"member":${JSON.stringify(member)}${rosterAtEnd(roster)}`
+}
+
+/** `encodePollAnswer` takes the roster and the report as JSON. */
 export function encodePollAnswer(rev: string, roster: string | undefined, report: string): string {
-  const head = roster === undefined ? `{"rev":"${rev}"` : `{"rev":"${rev}","roster":${roster}`
-  return report === '{}' ? `${head}}` : `${head},${report.slice(1)}`
+  const head = report === '{}' ? `{"rev":"${rev}"` : `{"rev":"${rev}",${report.slice(1, -1)}`
+  return head + (roster === undefined ? '}' : rosterAtEnd(roster))
 }
 
 /** `decodePollAnswer` reads the body of a poll's answer. */
-export function decodePollAnswer(body: string): PollAnswer {
-  const { rev, roster, ...report } = parseObject(body, 'answer', ANSWER_BYTES_MAX)
+export function decodePollAnswer(body: string, own?: Own): PollAnswer {
+  const { fields, roster } = parseAnswer(body, own)
+  const { rev, ...report } = fields
   return { rev: textOf(rev, 'rev', /^[\w-]{1,64}$/, 'a word'), roster, report }
+}
+
+function rosterAtEnd(roster: string): string {
+  return `,"roster":${roster}}`
+}
+
+function parseAnswer(text: string, own: Own | undefined): { fields: Fields; roster: Roster | undefined } {
+  const end = rosterAtEnd(own?.rosterText ?? '')
+  const isOwn = own !== undefined && text.slice(-end.length) === end
+  const rest = isOwn ? `${text.slice(0, -end.length)}}` : text
+  const { roster, ...fields } = parseObject(rest, 'answer', ANSWER_BYTES_MAX)
+  if (isOwn) return { fields, roster: own.roster }
+  return { fields, roster: roster === undefined ? undefined : decodeRoster(roster, 'roster', own?.roster) }
 }
 
 function decodeMachine(value: unknown, path: string): Member {

@@ -3,7 +3,7 @@
 import type { Handshakes, PollOutcome } from './effects.ts'
 import { hear, reasonOf } from './hear.ts'
 import { decodePollAnswer } from './messages.ts'
-import { decodeRoster, digestOf } from './roster.ts'
+import { digestOf } from './roster.ts'
 import { call, describe, emit, log, logRarely, newKnocking, type Peer, type State } from './state.ts'
 import { isUp, type PeerState } from './types.ts'
 
@@ -88,11 +88,10 @@ function poll(state: State, peer: Peer): void {
 
 function takeAnswer(state: State, peer: Peer, body: string): boolean {
   try {
-    const { rev, roster, report } = decodePollAnswer(body)
+    const { rev, roster, report } = decodePollAnswer(body, state)
     if (roster !== undefined) {
-      const text = JSON.stringify(roster)
-      if (text !== state.rosterText) hear(state, decodeRoster(roster, 'roster'))
-      peer.rosterDigest = text === state.rosterText ? state.rosterDigest : digestOf(text)
+      hear(state, roster)
+      peer.rosterDigest = roster === state.roster ? state.rosterDigest : digestOf(JSON.stringify(roster))
     }
     peer.rev = rev
     const digest = digestOf(JSON.stringify(report))

@@ -8,6 +8,7 @@ import {
   countOf,
   flagOf,
   invalid,
+  isSame,
   listOf,
   objectOf,
   textOf,
@@ -99,15 +100,23 @@ export function decodeMember(value: unknown, path: string): Member {
   return member
 }
 
-/** `decodeRoster` checks a roster, and puts its fields and lists in order. It throws a UserError. */
-export function decodeRoster(value: unknown, path: string): Roster {
+/**
+ * `decodeRoster` checks a roster, and puts its fields and lists in order. It throws a UserError.
+ *
+ * @param checked a valid roster; records that it has too are taken from it
+ */
+export function decodeRoster(value: unknown, path: string, checked?: Roster): Roster {
   const fields = objectOf(value, path)
   if (fields.format !== 1) throw invalid(`${path}.format`, '1')
   const allowed = objectOf(fields.allowed, `${path}.allowed`)
   const networks = listOf(allowed.list, `${path}.allowed.list`, ALLOWED_MAX, (item, at) =>
     check(item, at, isNetwork, 'a network'),
   )
-  const members = listOf(fields.members, `${path}.members`, RECORDS_MAX, decodeMember)
+  const records = new Map<unknown, Member>(checked?.members.map(member => [member.key, member]))
+  const members = listOf(fields.members, `${path}.members`, RECORDS_MAX, (item, at) => {
+    const record = records.get(objectOf(item, at).key)
+    return record !== undefined && isSame(record, item) ? record : decodeMember(item, at)
+  })
   refuseRepeats(members, `${path}.members`, member => member.addresses[0]!)
   const known: Roster = {
     format: 1,

@@ -103,6 +103,8 @@ export interface State {
   /** By key. It has exactly the other machines of the roster. */
   readonly peers: Map<string, Peer>
   readonly endpoints: Map<string, string>
+  /** Endpoints are only hints, so the next tick saves them: one write for many knocks. */
+  hasNewEndpoints: boolean
   /** By endpoint. */
   readonly seeds: Map<string, Seed>
   hasSeeds: boolean

@@ -38,6 +38,7 @@ export function start(boot: Boot, nowMs: number): State {
     rosterCounter: 0,
     peers: new Map(),
     endpoints: new Map(Object.entries(saved?.endpoints ?? {})),
+    hasNewEndpoints: false,
     seeds: new Map(),
     hasSeeds: false,
     isReady: false,
@@ -138,6 +139,8 @@ function takeOutcome(state: State, input: Extract<Input, { outcome: unknown }>):
 }
 
 function tick(state: State): void {
+  state.pending.save ||= state.hasNewEndpoints
+  state.hasNewEndpoints = false
   for (const peer of state.peers.values()) tendPeer(state, peer)
   knockWhereDue(state)
   if (state.isReady || (state.nowMs < state.startMs + READY_MAX_MS && isMeeting(state))) return

@@ -61,7 +61,7 @@ export class Daemon implements Owner {
       key,
       name,
       report,
-      saved: machine.disk?.saved,
+      saved: machine.disk,
       addresses: [machine.address],
       machine: name,
     }
@@ -135,7 +135,7 @@ export class Daemon implements Owner {
         const saved = decodeSaved(effect.text, 'state.json')
         judgeSave(world, machine, saved)
         machine.secrets.add(saved.roster.secret).add(machine.settings.secret)
-        machine.disk = { text: effect.text, saved }
+        machine.disk = saved
         break
       }
       case 'apply':

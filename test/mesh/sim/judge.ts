@@ -20,7 +20,7 @@ export function judgeSave(world: World, { name, disk }: Machine, { roster }: Sav
     .find(owner => owner?.secrets.has(roster.secret))
   if (knower !== undefined)
     throw new Violation('secret', `${name} has a secret that ${knower.name} knows, which it has removed`)
-  const before = disk?.saved.roster
+  const before = disk?.roster
   if (before === undefined) return
   if (roster.epoch < before.epoch)
     throw new Violation('epoch', `${name} went from epoch ${before.epoch} to ${roster.epoch}`)
@@ -34,7 +34,7 @@ export function judgeSave(world: World, { name, disk }: Machine, { roster }: Sav
 /** `judgeApply`: strangers and banned machines are no peers, and an open machine routes none before a handshake. */
 export function judgeApply(world: World, machine: Machine, view: View): void {
   const { name, disk, kernel } = machine
-  const banned = new Set(disk?.saved.roster.banned.map(({ id }) => world.owners.get(id)))
+  const banned = new Set(disk?.roster.banned.map(({ id }) => world.owners.get(id)))
   for (const peer of view.peers) {
     const owner = world.owners.get(peer.key)
     if (owner === undefined) continue
@@ -47,7 +47,7 @@ export function judgeApply(world: World, machine: Machine, view: View): void {
 
 /** `judgeKnock`: a retired secret opens only the doors of those who must stay out. */
 export function judgeKnock({ name, disk }: Machine, secret: string): void {
-  const { roster } = disk!.saved
+  const { roster } = disk!
   if (secret !== roster.secret && roster.retired.some(({ id }) => id === hash('sha256', secret)))
     throw new Violation('retired', `${name} knocks with a retired secret`)
 }
@@ -56,7 +56,7 @@ export function judgeKnock({ name, disk }: Machine, secret: string): void {
 export function judgeShown({ name, disk, kernel }: Machine, message: string): Roster | undefined {
   const at = message.indexOf('"roster":')
   if (at === -1) return undefined
-  const roster = disk?.saved.roster
+  const roster = disk?.roster
   const from = at + '"roster":'.length
   if (roster === undefined || message.slice(from, from + textOf(roster).length) !== textOf(roster))
     throw new Violation('order', `${name} shows a roster that it has not saved`)

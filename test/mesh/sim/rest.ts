@@ -189,7 +189,7 @@ function judgeTunnels(world: World): void {
     rosterOf(one).members.some(member => member.key === key && member.addresses[0] === address)
   for (const one of world.members) {
     for (const other of reachedBy(world, one)) {
-      const host = one.disk!.saved.endpoints[other.key]?.split(':')[0] ?? ''
+      const host = one.disk!.endpoints[other.key]?.split(':')[0] ?? ''
       if (!knows(one, other) || !knows(other, one) || listenerAt(world, host)?.machine !== other) continue
       const [mine, theirs] = [rosterOf(one), rosterOf(other)]
       if (mine.epoch === 0 && theirs.epoch === 0 && mine.secret !== theirs.secret) continue
@@ -218,7 +218,7 @@ function sees(one: Machine, other: Machine): boolean {
 }
 
 function rosterOf(machine: Machine): Roster {
-  return machine.disk!.saved.roster
+  return machine.disk!.roster
 }
 
 function viewOf(machine: Machine): View {

@@ -1,5 +1,7 @@
 // One run of the simulation: a mesh is founded, suffers, heals, and is tried. The seed decides all of it.
 
+import { addressOf, spanOf } from '../../../daemons/mesh/core/address.ts'
+import { decodeRoster, firstRoster } from '../../../daemons/mesh/core/roster.ts'
 import { DEFAULTS } from '../../../daemons/mesh/core/settings.ts'
 import { DOOR_PORT } from '../../../daemons/mesh/core/types.ts'
 import { Violation } from '../../sim/check/violation.ts'
@@ -12,6 +14,9 @@ import { type Machine, type MeshFault, World } from './world.ts'
 export const ACTS_DEFAULT = 30
 /** Most mistakes show in small clusters, which are far quicker to run. */
 const SIZES = [2, 2, 3, 3, 3, 3, 4, 4, 4, 5, 5, 5, 6, 7, 10, 20]
+/** Founding costs a knock for each pair. A larger mesh is therefore one that comes back after a power cut, and grows. */
+const FOUNDERS_MAX = 50
+const NEWCOMERS = 5
 
 export interface MeshRequest {
   readonly seed: number
@@ -93,5 +98,23 @@ function found(world: World, count: number): void {
     machines.push(machine)
     world.after(random.below(3000), undefined, () => powerOn(world, machine))
   }
+  if (count > FOUNDERS_MAX) remember(machines.slice(0, count - NEWCOMERS))
   world.pass(random.pick([3000, 10_000]))
+}
+
+/** `remember` gives machines the disks that they would have after founding a mesh. */
+function remember(machines: readonly Machine[]): void {
+  const members = machines.map(({ key, address, name, settings: { endpoint } }, index) => {
+    const block = `${addressOf(spanOf(DEFAULTS.range).first + 2048 * (index + 1))}/21`
+    return { key, serial: 1, addresses: [address], name, machine: name, endpoint, block, guest: false }
+  })
+  const roster = decodeRoster(
+    { ...firstRoster(machines[0]!.settings.secret, members[0]!), members },
+    'roster',
+  )
+  const doors = machines.flatMap(({ key, address, nat, settings: { endpoint } }) =>
+    nat !== undefined && endpoint === null ? [] : [[key, endpoint ?? `${address}:${DOOR_PORT}`]],
+  )
+  for (const machine of machines)
+    machine.disk = { key: machine.key, roster, endpoints: Object.fromEntries(doors) }
 }

@@ -81,8 +81,8 @@ export interface Machine {
   readonly secrets: Set<string>
   readonly seeds: readonly string[]
   key: string
-  /** state.json, as text and decoded. */
-  disk: { readonly text: string; readonly saved: Saved } | undefined
+  /** state.json. */
+  disk: Saved | undefined
   kernel: Kernel | undefined
   daemon: Daemon | undefined
   /** The block that Docker runs with. */
