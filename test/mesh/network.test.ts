@@ -111,6 +111,7 @@ t.test(
       /^MESH_OPTS="--bip=10.184.8.1\/24 --dns=169.254.53.53 --default/,
     )
     t.strictSame(m.tools.rules, ['DOCKER-USER -i mesh0 -j ACCEPT'])
+    t.ok(m.tools.calls.includes('resolvectl domain mesh0 cluster.internal'), 'and the search domain')
 
     await place.ask('DELETE', `/v2/keys${SUBNETS}?recursive=true`)
     await m.network.mend()

@@ -2,7 +2,7 @@
 
 import { UserError } from '#lib/errors.ts'
 import { printable } from '#lib/printable.ts'
-import { contains, isAddress, isNetwork, isUnicast } from '../core/address.ts'
+import { contains, isAddress, isNetwork, isUnicast, overlap, spanOf } from '../core/address.ts'
 import { isKey } from '../core/roster.ts'
 import { defaultSource, localAddresses } from '../kernel/cards.ts'
 import type { Card, MainRoute } from '../kernel/read.ts'
@@ -10,7 +10,9 @@ import { fieldsIn, fieldsOf } from '../names/json.ts'
 import type { Environment } from '../units/environment.ts'
 import { bridgeAddress } from './docker-options.ts'
 import type { Holding } from './holding.ts'
-import { collide, type Lease, type Owner } from './lease.ts'
+import type { Lease, Owner } from './lease.ts'
+
+const OTHER_BACKEND = 'it is no lease of WireGuard; the original flanneld cannot take part'
 
 export interface FlannelSettings {
   readonly prefix: string
@@ -116,23 +118,27 @@ export function flannelPeers(
 ): { peers: FlannelPeer[]; problems: string[] } {
   const peers: FlannelPeer[] = []
   const problems: string[] = []
-  const endpoints = [self.address, ...leases.flatMap(({ address }) => address ?? [])]
+  const keys = new Set<string>()
+  const spanned = (network: string) => ({ network, span: spanOf(network) })
+  const taken = [ownBlock, self.address, ...leases.flatMap(({ address }) => address ?? [])].map(spanned)
   const problemOf = ({ key, block }: FlannelPeer): string | undefined => {
     if (!contains(network, block)) return `it lies outside ${network}`
-    if (peers.some(peer => peer.key === key)) return 'its machine has a newer one'
-    const other = [ownBlock, ...peers.map(({ block }) => block), ...endpoints].find(other =>
-      collide(other, block),
-    )
-    return other && `it overlaps ${other}`
+    if (keys.has(key)) return 'its machine has a newer one'
+    const span = spanOf(block)
+    const other = taken.find(other => overlap(other.span, span))
+    return other && `it overlaps ${other.network}`
   }
   for (const { block, key, address } of leases.toSorted((a, b) => b.index - a.index)) {
     if (key === self.key) continue
     const peer = key !== undefined && address !== undefined ? { key, address, block } : undefined
-    const problem = peer
-      ? problemOf(peer)
-      : 'it is no lease of WireGuard; the original flanneld cannot take part'
-    if (problem === undefined) peers.push(peer!)
-    else problems.push(`ignored the lease of ${block}: ${problem}`)
+    const problem = peer && problemOf(peer)
+    if (peer === undefined || problem !== undefined) {
+      problems.push(`ignored the lease of ${block}: ${problem ?? OTHER_BACKEND}`)
+      continue
+    }
+    peers.push(peer)
+    keys.add(peer.key)
+    taken.push(spanned(block))
   }
   return { peers: peers.sort((a, b) => (a.block < b.block ? -1 : 1)), problems }
 }

@@ -7,11 +7,13 @@ import { outputOf, type Tool } from '../../kernel/host/tool.ts'
 import { LINK } from '../../kernel/table.ts'
 import { DOMAIN } from '../name.ts'
 import { putFile, textIn } from './files.ts'
+import { Turns } from './turns.ts'
 
 /** `Resolved` keeps systemd-resolved set up for the mesh's names. */
 export class Resolved {
   readonly #root: string
   readonly #tool: Tool
+  readonly #turns = new Turns()
   #isReloadDue = false
   #isSetUp = false
 
@@ -22,6 +24,10 @@ export class Resolved {
 
   /** Runs the commands the first time, and again when resolved has lost the domain, as with a new link. */
   async mend(dnsPort: number): Promise<void> {
+    await this.#turns.take(() => this.#mend(dnsPort))
+  }
+
+  async #mend(dnsPort: number): Promise<void> {
     const dropIn = `[Resolve]\nDNSStubListenerExtra=${DNS_ADDRESS}:${DNS_PORT}\n`
     if (await putFile(`${this.#root}/run/systemd/resolved.conf.d/mesh.conf`, dropIn)) this.#isReloadDue = true
     const search = /^search (.*)/m.exec(await textIn(`${this.#root}/run/systemd/resolve/resolv.conf`))?.[1]

@@ -163,6 +163,8 @@ export class ContainerNetwork {
         dns: DNS_ADDRESS,
       })
       this.#troubles.set('options', warnings)
+      // A container copies the machine's search domains when it starts.
+      await this.#setUpResolved()
       return { block: holding.block, warnings }
     } catch (error) {
       await removeDockerOptions(this.#root)
@@ -190,7 +192,7 @@ export class ContainerNetwork {
   async mend(): Promise<void> {
     await this.#mends.take(async () => {
       if (this.#ending.signal.aborted) return
-      await this.#troubles.attempt('set up systemd-resolved', () => this.#resolved.mend(this.dnsPort))
+      await this.#setUpResolved()
       await this.#active.watch()
       if (this.block === undefined) return
       await this.#admit()
@@ -209,6 +211,10 @@ export class ContainerNetwork {
     this.#changed()
     await this.#admit()
     return holding
+  }
+
+  async #setUpResolved(): Promise<void> {
+    await this.#troubles.attempt('set up systemd-resolved', () => this.#resolved.mend(this.dnsPort))
   }
 
   async #admit(): Promise<void> {
