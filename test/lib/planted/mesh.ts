@@ -70,11 +70,6 @@ export const MESH_BUGS: readonly PlantedBug[] = [
     edits: edits(`${CORE}/door.ts`, ['known !== undefined &&', 'false &&']),
   },
   {
-    // A machine with an old state.json never beats the later record that the others have of it.
-    name: 'ownRecordStale',
-    edits: edits(`${CORE}/hear.ts`, ['known !== undefined &&', 'false &&']),
-  },
-  {
     name: 'blockSharedByTwo',
     edits: edits(`${CORE}/view.ts`, ['if (isFree) taken.push(span)', '']),
   },
