@@ -110,10 +110,8 @@ t.test('a lost key', async t => {
 t.test('two owners of one block part, whoever has the key and whoever starts Docker first', async t => {
   const outcomes = []
   for (const holder of [0, 1, 2]) {
-    for (const order of [
-      [1, 2],
-      [2, 1],
-    ]) {
+    // The one with the higher address is told to restart Docker, and that must be enough.
+    for (const order of [[2], [1, 2], [2, 1]]) {
       const { etcd, leases, pass, claimOf, lease, held } = setUp(t)
       const blocks = { 1: blockOf(1), 2: blockOf(1) }
       if (holder > 0) etcd.write(leaseKey(MESH_PREFIX, blockOf(1)), encodeLease(member(holder)))
@@ -122,10 +120,11 @@ t.test('two owners of one block part, whoever has the key and whoever starts Doc
         blocks[n] = await lease(n, more)
         await pass(leases.restore(MESH_PREFIX, blocks[n], claimOf(n, more)))
       }
+      await pass(leases.restore(MESH_PREFIX, blocks[1], claimOf(1)))
       outcomes.push([collide(blocks[1], blocks[2]), held().length])
     }
   }
-  t.strictSame(outcomes, Array(6).fill([false, 2]))
+  t.strictSame(outcomes, Array(9).fill([false, 2]))
 })
 
 t.test('an address that went from one machine to another takes no block along', async t => {
