@@ -177,7 +177,7 @@ core-3  192.0.2.3  -      up
     t.strictSame([peersOf(one), peersOf(two)], [keysOf(two), keysOf(one)])
     await three.daemon.kill()
     await three.start()
-    t.match((await three.ctl('status')).out, /core-1 .*another secret\ncore-2 .*another secret\n/)
+    await three.prints('status', /core-1 .*another secret\ncore-2 .*another secret\n/)
     t.strictSame([three.read(STATE).includes(secret), peersOf(one)], [false, keysOf(two)])
     secrets.push(secret)
   })

@@ -11,6 +11,7 @@ import { type FileHandle, open } from 'node:fs/promises'
 import { connect, type LookupFunction } from 'node:net'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
+import { isAbsent } from '#lib/host/files.ts'
 import { POLL_PORT } from '../../../daemons/mesh/core/types.ts'
 import { SYSTEM_WIRES, type Wires } from '../../../daemons/mesh/host/wires.ts'
 import { systemTool, type Tool } from '../../../daemons/mesh/kernel/host/tool.ts'
@@ -21,12 +22,17 @@ const [folder = '', number = '', loopback = '', program, ...args] = process.argv
 const root = join(folder, number)
 const kernel = new MockKernel(`${NET}.${number}`)
 kernel.held = heldAt(number) ?? kernel.held
-const programs = process.env.ORLOP_MESH_PROGRAMS
+const programs = process.env.ORLOP_MESH_PROGRAMS || undefined
 if (programs !== undefined) await kernel.tool('ip', ['-batch', '-'], 'link add mesh0 type wireguard')
 
 function heldAt(number: string): Held | undefined {
-  const path = join(folder, number, 'kernel.json')
-  return existsSync(path) ? JSON.parse(readFileSync(path, 'utf8')) : undefined
+  try {
+    return JSON.parse(readFileSync(join(folder, number, 'kernel.json'), 'utf8'))
+  } catch (error) {
+    // A test may delete it at any moment, for a reboot.
+    if (isAbsent(error)) return undefined
+    throw error
+  }
 }
 
 /** Whether both ends have each other's key. */

@@ -79,7 +79,11 @@ export class Machine {
   run(program: 'meshd' | 'meshctl', ...args: string[]): Program {
     const { folder, loopback } = this.#site
     const words = [folder, String(this.#number), loopback, program, ...args]
-    const env = this.place === undefined ? {} : { ORLOP_MESH_PROGRAMS: this.place.programs }
+    // A planted mistake comes by NODE_OPTIONS.
+    const env = {
+      NODE_OPTIONS: process.env.NODE_OPTIONS ?? '',
+      ORLOP_MESH_PROGRAMS: this.place?.programs ?? '',
+    }
     return new Program(this.#t, 'test/mesh/lib/inside.ts', words, env, this.place?.entrance)
   }
 
