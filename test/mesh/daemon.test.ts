@@ -243,6 +243,20 @@ t.test('an open cluster with etcd', async t => {
     )
   })
 
+  await t.test('a restart of the daemon takes no instance from a watcher', async t => {
+    const before = await instances(two)
+    await two.daemon.kill()
+    one.daemon.signal('SIGSTOP')
+    const starting = two.start()
+    await two.prints('status', /this machine/)
+    const watching = instances(two)
+    await two.ctl('status')
+    one.daemon.signal('SIGCONT')
+    t.strictSame(await watching, before)
+    await starting
+    await allUp(machines)
+  })
+
   await t.test('a drain returns when all have heard it', async t => {
     two.daemon.signal('SIGSTOP')
     let hasEnded = false

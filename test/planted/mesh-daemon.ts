@@ -39,6 +39,13 @@ export const MESH_DAEMON_MISTAKES: readonly Mistake[] = [
     grep: '/an open cluster/',
   },
   {
+    // Each restart of meshd empties the proxies of its machine.
+    name: 'instancesBeforeFirstPolls',
+    edits: edits(`${HOST}/control.ts`, ['await member.settled', '']),
+    test: 'test/mesh/daemon.test.ts',
+    grep: '/an open cluster/',
+  },
+  {
     // Closing a live cluster cuts off each machine that has no tunnel yet.
     name: 'openMachineRoutesAtOnce',
     edits: edits(`${KERNEL}/plan.ts`, ['= routed ?', '= true ?']),

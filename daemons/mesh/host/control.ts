@@ -4,10 +4,11 @@ import { hash } from 'node:crypto'
 import { describeFailure, UserError } from '#lib/errors.ts'
 import { HttpServer } from '#lib/http/host/server.ts'
 import type { Response } from '#lib/http/response.ts'
+import type { View } from '../core/types.ts'
 import { type Answers, COMMANDS_PATH, decodeRequest, type Request } from '../ctl/protocol.ts'
 import { readStrangers } from '../kernel/host/kernel.ts'
 import { clusterAddresses, etcdMembersAt } from '../units/host/cluster.ts'
-import { afterOf, LIMITS, replyJson } from './http.ts'
+import { afterOf, LIMITS, reply, replyJson } from './http.ts'
 import type { Member } from './member.ts'
 import type { World } from './world.ts'
 
@@ -17,6 +18,8 @@ const DRAIN_MS_MAX = 10_000
 const LEASE_MS_MAX = 60_000
 /** Other machines should route a new block before its first container starts, but Docker must not wait long for them. */
 const BLOCK_HEARD_MS_MAX = 2_000
+/** All watchers share the text of one view. */
+const LISTS = new WeakMap<View, { rev: string; body: string }>()
 
 /** `controlServer` returns the server of the socket, which does not listen yet. */
 export function controlServer(world: World, member: Member): HttpServer {
@@ -25,6 +28,7 @@ export function controlServer(world: World, member: Member): HttpServer {
     onError: error => world.log(error.message),
     async onRequest({ method, path, query, body }, response) {
       await member.started
+      if (response.isGone) return
       if (method === 'GET' && path === INSTANCES_PATH) return watchInstances(member, afterOf(query), response)
       if (method !== 'POST' || path !== COMMANDS_PATH)
         return replyJson(response, { message: `unknown request; try GET ${INSTANCES_PATH}` }, 404)
@@ -41,23 +45,34 @@ export function controlServer(world: World, member: Member): HttpServer {
   })
 }
 
-/** The revision is a hash of the list, so it stays the same across a restart of the daemon. */
-function watchInstances(member: Member, after: string, response: Response): void {
+async function watchInstances(member: Member, after: string, response: Response): Promise<void> {
+  // Just after a start, the list would tell a proxy that the instances of all other machines are gone.
+  await member.settled
   const stop = (): void => {
     clearTimeout(timer)
     member.off('applied', look)
   }
   const look = (isLate = false): void => {
-    const instances = member.network.instances()
-    const rev = hash('sha256', JSON.stringify(instances)).slice(0, 16)
+    const { rev, body } = listOf(member)
     if (rev === after && !isLate) return
     stop()
-    replyJson(response, { rev, instances })
+    reply(response, 200, body)
   }
   const timer = setTimeout(look, WATCH_MS_MAX, true)
   response.onClose = stop
   member.on('applied', look)
   look()
+}
+
+/** The revision is a hash of the instances, so it stays the same across a restart of the daemon. */
+function listOf({ view, network }: Member): { rev: string; body: string } {
+  const known = LISTS.get(view)
+  if (known !== undefined) return known
+  const instances = JSON.stringify(network.instances())
+  const rev = hash('sha256', instances).slice(0, 16)
+  const list = { rev, body: `{"rev":"${rev}","instances":${instances}}\n` }
+  LISTS.set(view, list)
+  return list
 }
 
 async function run(
@@ -120,23 +135,12 @@ async function remove(
   const machines = result.removed.filter(({ guest }) => !guest)
   const warnings: string[] = []
   if (machines.length === 0) return { ...result, etcdMembers: [], warnings }
+  const addresses = machines.flatMap(({ addresses }) => addresses)
+  const release = ({ key, name, addresses }: (typeof machines)[number]) =>
+    orWarn(member.network.release({ key, address: addresses[0]! }), name, warnings)
   const [ids] = await Promise.all([
-    orWarn(
-      etcdMembersAt(
-        machines.flatMap(({ addresses }) => addresses),
-        root,
-        tool,
-      ),
-      'cannot tell whether etcd still lists it',
-      warnings,
-    ),
-    ...machines.map(({ key, name, addresses }) =>
-      orWarn(
-        member.network.release({ key, address: addresses[0]! }),
-        `cannot free the block of ${name}`,
-        warnings,
-      ),
-    ),
+    orWarn(etcdMembersAt(addresses, root, tool), 'cannot tell whether etcd still lists it', warnings),
+    ...machines.map(release),
   ])
   return { ...result, etcdMembers: ids ?? [], warnings }
 }

@@ -26,6 +26,7 @@ export class Member extends EventEmitter<{ applied: [] }> {
   readonly network: ContainerNetwork
   readonly poller: Poller
   readonly #started = Promise.withResolvers<void>()
+  readonly #settled = Promise.withResolvers<void>()
   readonly #world: World
   readonly #facts: Facts
   readonly #signal: AbortSignal
@@ -81,6 +82,11 @@ export class Member extends EventEmitter<{ applied: [] }> {
   /** Resolves when `start` has ended. */
   get started(): Promise<void> {
     return this.#started.promise
+  }
+
+  /** Resolves when each other machine has first been up or down. Readiness does not wait for that. */
+  get settled(): Promise<void> {
+    return this.#settled.promise
   }
 
   get secret(): string {
@@ -206,6 +212,7 @@ export class Member extends EventEmitter<{ applied: [] }> {
     // It needs the link.
     if (!this.#hasApplied) void this.network.mend()
     this.#hasApplied = true
+    if (view.peers.every(({ state }) => state !== 'new')) this.#settled.resolve()
     this.emit('applied')
   }
 
