@@ -3,6 +3,8 @@ import { relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { BUILDER_MISTAKES } from '../../planted/builder.ts'
 import { ENGINE_MISTAKES } from '../../planted/engine.ts'
+import { MESH_DAEMON_MISTAKES } from '../../planted/mesh-daemon.ts'
+import { MESH_NAMES_MISTAKES } from '../../planted/mesh-names.ts'
 import type { Mistake, PlantedBug } from './bug.ts'
 import { ETCD_BUGS } from './etcd.ts'
 import { MESH_BUGS } from './mesh.ts'
@@ -13,7 +15,12 @@ const PARAMETER = 'planted'
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url))
 
 /** `MISTAKES` holds the bugs that ordinary test files must find. */
-export const MISTAKES: readonly Mistake[] = [...ENGINE_MISTAKES, ...BUILDER_MISTAKES]
+export const MISTAKES: readonly Mistake[] = [
+  ...ENGINE_MISTAKES,
+  ...BUILDER_MISTAKES,
+  ...MESH_DAEMON_MISTAKES,
+  ...MESH_NAMES_MISTAKES,
+]
 
 /** `BUGS` holds every bug that is planted by a change of the source. */
 export const BUGS: readonly PlantedBug[] = [...ETCD_BUGS, ...MESH_BUGS, ...ROLLOUT_BUGS, ...MISTAKES]
