@@ -33,7 +33,7 @@ export const MESH_DAEMON_MISTAKES: readonly Mistake[] = [
   },
   {
     // Clients still get the container's address when it is stopped.
-    name: 'drainReturnsEarly',
+    name: 'drainNotAwaited',
     edits: edits(`${HOST}/control.ts`, ['spread(DRAIN_MS_MAX)', 'spread(0)']),
     test: 'test/mesh/daemon.test.ts',
     grep: '/an open cluster/',
