@@ -1,13 +1,16 @@
 import { UserError } from '#lib/errors.ts'
 import type { Accounts } from './accounts.ts'
+import type { Content } from './entry.ts'
 import type { Maker } from './put.ts'
 import { parseStrict, type StrictObject } from './strict.ts'
 
-/** image/layout.json: folders, links and modes that no package brings, and where links may lead out of the image. */
+/** image/layout.json: folders, links, modes and edits that no package brings, and where links may lead out of the image. */
 export interface Layout {
   directories: { path: string; mode: number; owner: string }[]
   links: { path: string; target: string }[]
   modes: { path: string; mode: number }[]
+  /** Texts to replace in files of packages. */
+  edits?: { path: string; find: string; replace: string }[]
   /** Patterns of paths that exist only in the running system. */
   outside: string[]
 }
@@ -35,6 +38,11 @@ export function parseLayout(text: string, file: string): Layout {
     })),
     links: each('links', item => ({ path: path(item), target: item.text('target', /./, 'a path') })),
     modes: each('modes', item => ({ path: path(item), mode: mode(item) })),
+    edits: each('edits', item => ({
+      path: path(item),
+      find: item.text('find', /./, 'a text'),
+      replace: item.text('replace', /./, 'a text'),
+    })),
     outside: each('outside', item => item.patterns('paths')).flat(),
   }
   top.end()
@@ -62,5 +70,24 @@ export function applyLayout(maker: Maker, layout: Layout, accounts: Accounts, fi
     const entry = tree.get(path)
     if (entry === undefined) throw new UserError(`${file}: "modes" names ${path}, which is not in the image`)
     tree.put({ ...entry, mode })
+  }
+}
+
+/**
+ * `applyEdits` replaces texts in files of packages. It skips a file that a variant lacks.
+ *
+ * @throws UserError unless the file has the text exactly once
+ */
+export function applyEdits(maker: Maker, layout: Layout, read: (content: Content) => string, file: string): void {
+  for (const { path, find, replace } of layout.edits ?? []) {
+    const entry = maker.tree.get(path)
+    if (entry?.type !== 'file') continue
+    const parts = read(entry.content).split(find)
+    if (parts.length !== 2)
+      throw new UserError(
+        `${file}: "edits": ${path} has ${JSON.stringify(find)} ${parts.length - 1} times`,
+        'choose a text that it has once',
+      )
+    maker.tree.put({ ...entry, content: { kind: 'bytes', bytes: Buffer.from(parts.join(replace)) } })
   }
 }

@@ -6,7 +6,7 @@ import { changeTree } from '../../variants/host/tree.ts'
 import type { Variant } from '../../variants/variant.ts'
 import { componentSizes } from '../components.ts'
 import type { TreeEntry } from '../entry.ts'
-import { applyLayout, parseLayout } from '../layout.ts'
+import { applyEdits, applyLayout, parseLayout } from '../layout.ts'
 import { keepLicences } from '../licences.ts'
 import { mergePackages } from '../merge.ts'
 import { parsePruneRules, pruneTree } from '../prune.ts'
@@ -19,6 +19,7 @@ import { checkTree } from './checks.ts'
 import { libraryCache, readElfFiles } from './libraries.ts'
 import { readOverlay } from './overlay.ts'
 import { putPresets } from './presets.ts'
+import { readText as readContent } from './read-content.ts'
 import { certificateBundle, osRelease, treeDigest } from './texts.ts'
 import { type AccountsFile, composeAccounts, parseAccountsFile, putAccounts } from './users.ts'
 
@@ -102,6 +103,7 @@ export async function composeRoot(input: RootInput): Promise<Root> {
   maker.file(CERTIFICATES_PATH, certificates)
   putAccounts(tree, accounts, lock.date)
   applyLayout(maker, layout, accounts, files.layout.name)
+  applyEdits(maker, layout, readContent, files.layout.name)
   if (input.variant)
     await changeTree(maker, input.variant, input.variantsFolder ?? join(imageFolder, 'variants'))
   moveVar(maker, accounts)
