@@ -180,6 +180,16 @@ t.test('over-pruning and wrong layouts are told', async t => {
   })
 })
 
+t.test('an edit replaces one text of a file, and fails once the package has changed', async t => {
+  const path = 'usr/lib/systemd/system/a.service'
+  const edited = (find: string, where = path) =>
+    composeRoot(input({ layout: { ...LAYOUT, edits: [{ path: where, find, replace: "/bin/bash $'A'" }] } }))
+  t.match(text(await edited('/bin/bash'), path), "\nExecStart=/bin/bash $'A'\n[Install]")
+  await t.rejects(edited('/bin/sh'), { message: `image/layout.json: "edits": ${path} has "/bin/sh" 0 times` })
+  await t.rejects(edited('='), { message: /has "=" 2 times/ })
+  t.equal(text(await edited('=', 'gone'), 'gone'), undefined, 'a variant may lack the file')
+})
+
 t.test('the libraries in the binary have their licence texts and are in the SBOM', async t => {
   const library = { name: '@a/b', version: '1', licence: 'MIT', purl: 'pkg:npm/%40a/b@1', texts: ['free'] }
   const root = await composeRoot({ ...input(), bundled: [library] })
