@@ -6,6 +6,7 @@ import { compileFiles } from './files.ts'
 import { Findings } from './findings.ts'
 import { normalize } from './forms.ts'
 import { compileHosts, compileNames } from './hostname.ts'
+import { compileMesh } from './mesh.ts'
 import { notesOfCloudConfig } from './notes.ts'
 import { CORE, compilePeople, defaultUserOf } from './people.ts'
 import { boundFindings } from './render.ts'
@@ -58,7 +59,9 @@ export function compileCloudConfig(text: string, options: CloudConfigOptions): C
   const { document, listsDefault } = normalize(value ?? EMPTY, new Findings(findings))
   for (const finding of checkDocument(document)) findings.push(finding)
   const config = new View(document)
-  const steps = compile(config, options, new Findings(findings))
+  const isUnfilled = (line: number) => options.tellMissing !== true && isEdited(line)
+  const mesh = compileMesh(config, { substitutes: options.substitutes, isUnfilled }, new Findings(findings))
+  const steps = compile(config, mesh, options, new Findings(findings))
   // A value that an unknown address left empty has its own warning, on the machine that lacks the address.
   const notes = notesOfCloudConfig(document).filter(({ line }) => !isEdited(line))
   const once = config.flag('once') === true
@@ -68,7 +71,7 @@ export function compileCloudConfig(text: string, options: CloudConfigOptions): C
   return compiled
 }
 
-function compile(config: View, options: CloudConfigOptions, findings: Findings): Step[] {
+function compile(config: View, mesh: Step[], options: CloudConfigOptions, findings: Findings): Step[] {
   const { substitutes, sshKeyName: set = KEY_SET, keys = [] } = options
   const coreos = config.map('coreos')
   const names = compileNames(config, options.hostname, findings)
@@ -91,6 +94,7 @@ function compile(config: View, options: CloudConfigOptions, findings: Findings):
     ...services.oem,
     ...hosts,
     ...files.filter(({ append }) => append.length > 0),
+    ...mesh,
     ...services.flannel,
     ...services.secrets,
     ...services.update,

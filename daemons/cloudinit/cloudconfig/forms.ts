@@ -54,11 +54,16 @@ export function normalize(document: Value, findings: Findings): Normalized {
     const items = value.kind === 'map' && !hasName(value) ? value.entries.flatMap(entry) : item(value)
     return { kind: 'list', items: items.map(user), origin: value.origin }
   }
+  const words: Rewrite = value =>
+    value.kind === 'text' ? { kind: 'list', items: split(value), origin: value.origin } : value
+  const mesh: Rewrite = value =>
+    rewrite(value, { addresses: words, join: words, allow: words, ports: words, plain: words })
   const rewritten = rewrite(document, {
     users,
     user: value => (value.kind === 'text' ? withName(value) : user(value)),
     ssh_authorized_keys: keys,
     chpasswd: value => rewrite(value, { list: lines }),
+    coreos: value => rewrite(value, { mesh }),
   })
   return { document: rewritten, listsDefault }
 }

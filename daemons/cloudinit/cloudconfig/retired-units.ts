@@ -3,7 +3,6 @@
  * configuration supplies a unit of that name.
  */
 const GONE: Readonly<Record<string, string>> = {
-  'flanneld.service': 'flannel is not in the image: containers of one machine share a bridge',
   'early-docker.service': 'there is no second Docker for flannel',
   'early-docker.socket': 'there is no second Docker for flannel',
   'early-docker.target': 'there is no second Docker for flannel',

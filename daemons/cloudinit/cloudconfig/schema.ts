@@ -1,5 +1,5 @@
 import { permissionBits } from '../plan/mode.ts'
-import { ETCD, ETCD2, FLANNEL, FLEET, LOCKSMITH } from './sections.ts'
+import { ETCD, ETCD2, FLANNEL, FLEET, LOCKSMITH, MESH } from './sections.ts'
 
 export type Schema = (TextSchema | BoolSchema | NumberSchema | ListSchema | MapSchema) & {
   /** `deprecated` says why it should not be used any more. */
@@ -147,6 +147,7 @@ const COREOS: Fields = {
   etcd: { ...map(ETCD), deprecated: 'settings of etcd 0.4 are translated where possible; use etcd2' },
   etcd2: map(ETCD2),
   fleet: map(FLEET),
+  mesh: map(MESH),
   flannel: map(FLANNEL),
   locksmith: map(LOCKSMITH),
   update: map(UPDATE),

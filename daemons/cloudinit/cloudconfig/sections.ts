@@ -90,6 +90,15 @@ export const FLANNEL: Fields = {
   ...fields(text, 'etcd_password ip_masq subnet_file interface public_ip'),
 }
 
+/** Keys of `coreos.mesh`, which become those of mesh.json. The parser of that file checks their values. */
+export const MESH: Fields = {
+  secret: text,
+  ...fields({ kind: 'list', of: text }, 'addresses join'),
+  ...fields(text, 'endpoint guard'),
+  ...fields({ kind: 'list', of: text }, 'allow ports plain'),
+  ...fields(text, 'mtu range'),
+}
+
 /** Keys of `coreos.locksmith`, which become `LOCKSMITHD_…`, in the order of the original. */
 export const LOCKSMITH: Fields = {
   ...fields(text, 'endpoint etcd_cafile etcd_certfile etcd_keyfile etcd_username etcd_password group'),

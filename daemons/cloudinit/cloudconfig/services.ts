@@ -6,7 +6,6 @@ import { environmentLine } from './environment.ts'
 import { checkEtcd, translateEtcd } from './etcd.ts'
 import type { Findings } from './findings.ts'
 import { plainFile } from './plain-file.ts'
-import { whyGone } from './retired-units.ts'
 import { EXTENSION } from './schema.ts'
 import { type Setting, settingsOf } from './section-variables.ts'
 import { ETCD2, FLANNEL, FLEET, LOCKSMITH } from './sections.ts'
@@ -27,7 +26,6 @@ export interface ServiceSteps {
 const DROP_IN = '20-cloudinit.conf'
 const FLANNEL_ENVIRONMENT = '/run/flannel/options.env'
 const OEM_RELEASE = '/etc/oem-release'
-const FLANNELD = 'flanneld.service'
 const LOCKSMITHD = 'locksmithd.service'
 const UPDATE_ENGINE = 'update-engine.service'
 /** The folder is not in /run, because Ignition writes the same drop-ins once and for all. */
@@ -65,13 +63,6 @@ export function compileServices(coreos: View, findings: Findings): ServiceSteps 
   update(coreos.map('update'), steps, findings)
   for (const { text, origin } of coreos.texts('extensions'))
     if (EXTENSION.test(text)) command(steps, `orlop-extension@${text}.service`, 'start', origin)
-  for (const [section, unit] of [
-    ['flannel', FLANNELD],
-    ['locksmith', LOCKSMITHD],
-  ] as const) {
-    const gone = whyGone(unit)
-    if (coreos.has(section) && gone !== undefined) findings.warning(coreos.at(section), `${section}: ${gone}`)
-  }
   return steps
 }
 
@@ -160,7 +151,6 @@ function update(section: View, steps: ServiceSteps, findings: Findings): void {
   if (agent.length > 0) command(steps, UPDATE_ENGINE, 'restart', origin)
 }
 
-/** `command` adds a command step, unless the image lacks the unit. */
 function command(steps: ServiceSteps, unit: string, verb: Verb, origin: Origin): void {
-  if (whyGone(unit) === undefined) steps.commands.push({ kind: 'command', unit, verb, origin })
+  steps.commands.push({ kind: 'command', unit, verb, origin })
 }

@@ -110,10 +110,6 @@ t.test('what is refused, and what is wrong', t => {
       'line 1:46: error: not supported: a path on the file system "data": there is no such file system',
     ],
     ['update: beta', 'line 1:9: error: update must be an object'],
-    [
-      'flannel: {interface: eth0}',
-      'line 1:10: warning: flannel: flannel is not in the image: containers of one machine share a bridge',
-    ],
   ]
   for (const [text, line] of cases) t.strictSame(compiled(`${text}\n`).told, [line], text)
   t.end()

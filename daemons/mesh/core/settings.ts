@@ -7,6 +7,7 @@ import { check, type Fields, invalid, listOf, objectOf } from './fields.ts'
 import { ALLOWED_MAX, decodeAddresses, isBlock } from './roster.ts'
 import { DOOR_PORT, POLL_PORT, type Settings } from './types.ts'
 
+export const SETTINGS_FILE = '/etc/orlop/mesh.json'
 /** For `join`, and again for the seeds from other sources. */
 export const SEEDS_MAX = 256
 const PORTS_MAX = 64

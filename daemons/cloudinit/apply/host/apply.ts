@@ -4,6 +4,7 @@ import { describeFailure, UserError } from '#lib/errors.ts'
 import { replaceFile } from '#lib/host/durable.ts'
 import { saveConf } from '#lib/update-conf/host/file.ts'
 import { UPDATE_CONF } from '#lib/update-conf/keys.ts'
+import { SETTINGS_FILE as MESH_FILE } from '../../../mesh/client.ts'
 import { describeStep } from '../../plan/describe.ts'
 import {
   type CommandStep,
@@ -21,6 +22,7 @@ import { Disks } from './disks.ts'
 import { Early, type Stage } from './early.ts'
 import { applyDirectory, applyFile, applyLink, makeParents } from './files.ts'
 import { locate, readText, type Target } from './machine.ts'
+import { startMesh } from './mesh.ts'
 import { MountUnits } from './mount-units.ts'
 import { type NodeStep, Once } from './once.ts'
 import { People } from './people.ts'
@@ -49,7 +51,7 @@ const NOT_STOPPED = /@\.|^coreos-cloudinit/
 
 /**
  * `applyPlan` applies a plan, phase by phase. It reports a failed step and continues, because a machine that has its
- * keys but lacks a file is better than one that has neither.
+ * keys but lacks a file is better than one that has neither. Only a mesh that cannot be set up keeps the units from starting.
  */
 export async function applyPlan(plan: Plan, options: ApplyOptions, target: Target): Promise<Outcome> {
   return await new Application(plan, options, target, await People.open(target)).run()
@@ -67,6 +69,8 @@ class Application {
   readonly #outcome: Outcome = { changed: 0, unchanged: 0, failures: [] }
   readonly #written: string[] = []
   #scripts = 0
+  /** Set if the plan asks for a mesh, and its firewall may be missing. */
+  #isUnguarded = false
 
   constructor(plan: Plan, options: ApplyOptions, target: Target, people: People) {
     this.#plan = plan
@@ -89,6 +93,10 @@ class Application {
       else for (const step of steps) await this.#apply(this.#adjusted(step))
       if (kinds[0] === 'settings') await this.#afterFiles()
       if (kinds[0] === 'unit') await this.#afterUnits()
+      if (kinds[0] === 'unit' && this.#isUnguarded) {
+        this.#outcome.failures.push('no unit was started, because the ports of the cluster would be open')
+        break
+      }
     }
     return this.#outcome
   }
@@ -101,12 +109,15 @@ class Application {
   }
 
   async #apply(step: Step): Promise<void> {
+    const { failures } = this.#outcome
+    const before = failures.length
     await this.#attempt(place(step), async () => {
       const changed = await this.#make(step)
       if (changed === undefined) return
       this.#outcome[changed ? 'changed' : 'unchanged']++
       if (changed) this.#target.log(describeStep(step))
     })
+    if (isMeshFile(step) && failures.length > before) this.#isUnguarded = true
   }
 
   async #attempt(where: string, act: () => Promise<unknown>): Promise<void> {
@@ -135,10 +146,19 @@ class Application {
     if (concerns.manager) this.#units.touch()
     if (stage !== undefined) await this.#stopDisabled()
     this.#outcome.failures.push(...(await this.#units.reload()))
+    await this.#startMesh()
     // A unit that fails says so itself, by OnFailure=.
     const mounts = this.#options.startEnabled ? this.#mounts.early(this.#units.enabled) : []
     if (mounts.length > 0) await this.#target.run('systemctl', ['start', '--', ...mounts])
     await this.#attempt('', () => new Early(this.#target, stage).run(concerns))
+  }
+
+  async #startMesh(): Promise<void> {
+    if (this.#isUnguarded || !this.#plan.steps.some(isMeshFile)) return
+    const problem = await startMesh(this.#written.includes(MESH_FILE), this.#options.stage, this.#target)
+    if (problem === undefined) return
+    this.#outcome.failures.push(problem)
+    this.#isUnguarded = true
   }
 
   /**
@@ -270,6 +290,10 @@ async function runScript(
   if (ran.status !== 0) throw new UserError(`the script could not be started: ${ran.stderr.trim()}`)
   await replaceFile(locate(target, posix.join(folder, 'unit-name')), unit, { mode: 0o644 })
   return true
+}
+
+function isMeshFile(step: Step): boolean {
+  return step.kind === 'file' && step.path === MESH_FILE
 }
 
 function place({ origin }: Step): string {

@@ -113,9 +113,6 @@ export const SERVICES: Case[] = [
     name: 'flannel',
     config: section('flannel', '    interface: eth1\n    etcd-prefix: /n\n'),
     plan: ['file /run/flannel/options.env 0644, 43 bytes'],
-    findings: [
-      'line 3:3: warning: flannel: flannel is not in the image: containers of one machine share a bridge',
-    ],
     contents: { '/run/flannel/options.env': 'FLANNELD_ETCD_PREFIX=/n\nFLANNELD_IFACE=eth1' },
   },
   {
@@ -141,9 +138,6 @@ export const SERVICES: Case[] = [
     name: 'the password of flannel',
     config: section('flannel', '    etcd-password: b\n'),
     plan: ['file /run/flannel/options.env 0600, 24 bytes'],
-    findings: [
-      'line 3:3: warning: flannel: flannel is not in the image: containers of one machine share a bridge',
-    ],
   },
   {
     name: 'locksmith',

@@ -156,17 +156,20 @@ export const UNITS: Case[] = [
     plan: ['unit a.service: written'],
   },
   {
-    name: 'flannel is gone',
+    name: 'flannel is there',
     config: unit('      command: start\n', 'flanneld.service'),
-    plan: ['unit flanneld.service: as it is'],
-    findings: [
-      'line 4:7: warning: flanneld.service: flannel is not in the image: containers of one machine share a bridge',
-    ],
+    plan: ['unit flanneld.service: as it is', 'start flanneld.service'],
+  },
+  {
+    name: 'rkt is gone',
+    config: unit('      command: start\n', 'rkt-api.service'),
+    plan: ['unit rkt-api.service: as it is'],
+    findings: ['line 4:7: warning: rkt-api.service: rkt is not in the image'],
   },
   {
     name: 'unless one brings it along',
-    config: unit(`      command: start\n${UNIT}`, 'flanneld.service'),
-    plan: ['unit flanneld.service: written', 'start flanneld.service'],
+    config: unit(`      command: start\n${UNIT}`, 'rkt-api.service'),
+    plan: ['unit rkt-api.service: written', 'start rkt-api.service'],
   },
   {
     name: 'units as a map',
