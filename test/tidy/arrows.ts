@@ -4,8 +4,8 @@ import { isCode, type Source } from './sources.ts'
 
 /** Folders of ours that code of a folder may import from, beside its own. Longest match counts. */
 const ARROWS: Record<string, string[]> = {
-  // The boot server checks what it hands out as the machines will.
-  build: ['update-engine', 'daemons/lib', 'daemons/cloudinit'],
+  // The host checks user-data as the machines will, and knows which ports they guard.
+  build: ['update-engine', 'daemons/lib', 'daemons/cloudinit', 'daemons/mesh/core'],
   'update-engine': ['daemons/lib'],
   'daemons/lib': [],
   // This is a separate package that others use too, so it imports nothing of ours.

@@ -1,9 +1,13 @@
-import { existsSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { UserError } from '#lib/errors.ts'
 import { INSTANCES_MAX } from '../../vm/cluster/config.ts'
-import type { Cluster } from '../../vm/cluster/host/cluster.ts'
+import { type Arrival, admit, type Launch } from '../../vm/cluster/host/admission.ts'
+import { type Cluster, USER_DATA_NAME } from '../../vm/cluster/host/cluster.ts'
+import { HOST_FROM_GUEST } from '../../vm/cluster/host/discovery.ts'
+import { withOwnSecret } from '../../vm/cluster/host/secrets.ts'
+import type { Member } from '../../vm/cluster/members.ts'
+import { refusedPorts } from '../../vm/cluster/mesh.ts'
 import { DISK_BUSES, FIRMWARES, NETWORK_CARDS } from '../../vm/machine/arguments.ts'
 import { unlessAborted } from '../../vm/machine/host/deadline.ts'
 import { beganFrom, hasDisk } from '../../vm/machine/host/disk.ts'
@@ -16,8 +20,17 @@ import { watchBoot } from './boot.ts'
 import { VERSION_FLAG } from './build.ts'
 import { type ChosenImage, chooseImage } from './choose-image.ts'
 import { waitHealthy } from './health.ts'
-import { CONFIG_FLAG, lookUp, machineCalled, type NamedMachine, openCluster, openTools } from './machines.ts'
+import {
+  CONFIG_FLAG,
+  lookUp,
+  machineCalled,
+  machineNames,
+  type NamedMachine,
+  openCluster,
+  openTools,
+} from './machines.ts'
 import { shareForSaved, wakeSaved } from './power.ts'
+import { askMachine } from './secret.ts'
 import { machineStatus } from './status.ts'
 
 /** The flags that take effect when a machine starts. */
@@ -37,7 +50,7 @@ export const upCommand: Command = {
     'user-data': {
       type: 'string',
       value: 'FILE',
-      help: 'configure the machines with a cloud-config, Ignition, Butane or script',
+      help: 'configure the machines with a cloud-config, Ignition, Butane or script; up fills in <token> and <secret>',
     },
     memory: {
       type: 'string',
@@ -78,7 +91,7 @@ export const upCommand: Command = {
   operands: { min: 0, max: INSTANCES_MAX },
   completes: 'machines',
   examples: [
-    ['npm start', 'builds, and starts core-01, core-02 and core-03, which form a cluster'],
+    ['npm start', 'builds, and starts core-01, core-02 and core-03, which form a closed cluster'],
     ['npm start -- --instances 1', 'starts a cluster of one machine'],
     ['npm run orlop -- up core-02', 'starts core-02 again after `halt` or `destroy`'],
     [
@@ -175,19 +188,33 @@ class Start {
     )
     if (note !== undefined) this.#context.progress.note(note)
     const isEmulated = accelerator === 'tcg'
-    const shared =
-      members.length === 0
-        ? new Map()
-        : await cluster.prepare(members, userData, { count, fresh, isEmulated })
+    const shared: Map<string, Partial<MachineOptions>> = members.length === 0
+      ? new Map()
+      : await cluster.prepare(members, userData, { count, fresh, isEmulated })
+    this.#warnOfGuard(members, userData)
     const began = performance.now()
-    const results = await Promise.allSettled(
-      machines.map(async machine => {
-        const special: Partial<MachineOptions> = shared.get(machine.name) ?? {}
-        const alone = path === undefined ? {} : { firmwareFiles: { 'opt/io.orlop/config': userData } }
-        const line = await this.#start(machine, { ...common, ...alone, ...special }, machines.length - 1)
-        print(line)
-      }),
-    )
+    const starts: Promise<void>[] = []
+    const start = async (name: string, given: Partial<MachineOptions> | undefined) =>
+      print(await this.#start(machineCalled(name), { ...common, ...given }, machines.length - 1))
+    const launch: Launch = async (names, fill) => {
+      const wave = names.map(name =>
+        start(
+          name,
+          withUserData(shared.get(name), text => fill(text, name)),
+        ),
+      )
+      starts.push(...wave)
+      await Promise.allSettled(wave)
+    }
+    const alone = async ({ name, folder }: NamedMachine) => {
+      if (path === undefined) return await start(name, {})
+      await start(name, { firmwareFiles: { [USER_DATA_NAME]: await withOwnSecret(userData, folder) } })
+    }
+    const first = [
+      ...(members.length === 0 ? [] : [this.#admit(members, userData, launch)]),
+      ...machines.filter(({ name }) => !shared.has(name)).map(alone),
+    ]
+    const results = [...(await Promise.allSettled(first)), ...(await Promise.allSettled(starts))]
     const failures = results
       .filter(result => result.status === 'rejected')
       .map(({ reason }) => reason as unknown)
@@ -197,6 +224,31 @@ class Start {
     if (machines.length > 1)
       print(
         `All ${machines.length} machines are up after ${((performance.now() - began) / 1000).toFixed(0)} s.`,
+      )
+  }
+
+  async #admit(members: readonly Member[], userData: string, launch: Launch): Promise<void> {
+    const cluster = this.#cluster
+    const existing = (await machineNames()).filter(
+      name => cluster.member(name) !== undefined && hasDisk(machineCalled(name).folder),
+    )
+    const arrival: Arrival = {
+      folder: cluster.folder,
+      userData,
+      isSample: cluster.isSample(userDataPath(this.#parsed)),
+      starting: members.map(({ name }) => name),
+      existing,
+      ask: name => askMachine(name, this.#context),
+      note: this.#context.progress.note,
+    }
+    await admit(arrival, launch)
+  }
+
+  #warnOfGuard(members: readonly Member[], userData: string): void {
+    const forwarded = members[0]?.forwards.map(({ guest }) => guest) ?? []
+    for (const port of refusedPorts(userData, forwarded, HOST_FROM_GUEST))
+      this.#context.progress.note(
+        `port ${port} is forwarded, but a closed cluster refuses this host there; add \`allow: [${HOST_FROM_GUEST}]\` to coreos.mesh in the user-data`,
       )
   }
 
@@ -227,7 +279,7 @@ class Start {
       this.#context.progress.note(
         `${name} keeps its disk, which was created from another image; destroy it to use this image`,
       )
-    const isNew = !existsSync(folder)
+    const isNew = before === undefined && !hasDisk(folder)
     await using machine = await Machine.start({ ...options, name, folder, ...shape }, host).catch(
       async (error: unknown) => {
         // A machine that never started is removed, or `status` would list it forever.
@@ -245,6 +297,17 @@ class Start {
 type Common = Omit<MachineOptions, 'name' | 'folder'> & {
   host: Parameters<typeof Machine.start>[1]
   twins: ChosenImage['twins']
+}
+
+function withUserData(
+  options: Partial<MachineOptions> | undefined,
+  change: (userData: string) => string,
+): Partial<MachineOptions> {
+  const files = options?.firmwareFiles
+  return {
+    ...options,
+    firmwareFiles: { ...files, [USER_DATA_NAME]: change(String(files?.[USER_DATA_NAME])) },
+  }
 }
 
 async function beganFromOneOf(folder: string, images: readonly string[]): Promise<boolean> {

@@ -42,7 +42,7 @@ const USER_DATA_BYTES_MAX = 1024 * 1024
 const GZIP = [0x1f, 0x8b]
 const SAMPLE = 'image/examples/user-data'
 /** Name of the user-data in the firmware of a machine. */
-const USER_DATA_NAME = 'opt/io.orlop/config'
+export const USER_DATA_NAME = 'opt/io.orlop/config'
 const METADATA_NAME = 'opt/io.orlop/metadata'
 /** The environment file that etcd.service reads before it starts. */
 const ETCD_ENVIRONMENT = '/run/etcd.env'
@@ -103,6 +103,11 @@ export class Cluster {
       if (errorCode(error) === 'ENOENT') throw new UserError(`${path}: no such user-data file`)
       throw error
     }
+  }
+
+  /** `isSample` tells whether the user-data is the one that comes with Orlop. */
+  isSample(path = this.#userDataPath): boolean {
+    return path === join(this.#places.root, SAMPLE)
   }
 
   /**

@@ -3,6 +3,7 @@ import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { UserError } from '#lib/errors.ts'
 import { request as fetch } from '#lib/http/host/client.ts'
+import { DEFAULTS } from '../../../../daemons/mesh/core/settings.ts'
 import { programFile } from '../../../place.ts'
 import { isRunning } from '../../machine/host/identity.ts'
 import {
@@ -22,6 +23,7 @@ const REQUEST_MS = 10_000
 /** A local cluster may be halted for a long time. Its token is deleted with its folder. */
 const TTL_DAYS = 3650
 const SIZE_MAX = 50
+const PORT_DRAWS_MAX = 8
 
 interface Services {
   etcd?: Service & { peerPort: number }
@@ -135,9 +137,9 @@ export class Discovery {
   }
 }
 
-/** The port if it is free, else another one. */
+/** The port if it is free, else another one. The kernel may draw one that a closed machine refuses to call. */
 async function freePort(wanted: number | undefined): Promise<number> {
-  for (const port of [wanted ?? 0, 0]) {
+  for (const port of [wanted ?? 0, ...Array<number>(PORT_DRAWS_MAX).fill(0)]) {
     const found = await new Promise<number | undefined>(resolve => {
       const server = createServer()
       server.once('error', () => resolve(undefined))
@@ -148,7 +150,7 @@ async function freePort(wanted: number | undefined): Promise<number> {
         )
       })
     })
-    if (found !== undefined) return found
+    if (found !== undefined && (found === wanted || !DEFAULTS.ports.includes(found))) return found
   }
   throw new UserError('no port of this host is free')
 }

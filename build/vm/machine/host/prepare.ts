@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs'
-import { chmod, copyFile, mkdir, rm, stat, writeFile } from 'node:fs/promises'
+import { chmod, copyFile, mkdir, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
+import { replaceFile } from '#lib/host/durable.ts'
 import { unlessAbsent } from '#lib/host/files.ts'
 import { programFile } from '../../../place.ts'
 import { FILES, qemuArguments } from '../arguments.ts'
@@ -66,7 +67,7 @@ async function writeFirmwareFiles(
   const written: { name: string; file: string }[] = []
   for (const [index, { name, content }] of all.entries()) {
     const file = `firmware/${index}`
-    await writeFile(join(folder, file), content, { mode: 0o600 })
+    await replaceFile(join(folder, file), content, { mode: 0o600 })
     written.push({ name, file })
   }
   return written
