@@ -1,4 +1,4 @@
-// These tests run the commands of docs/production.md on three machines, from the certificates to the restore. The
+// These tests run the commands of docs/production.md on three machines, from the secret to the restore. The
 // machines of `orlop up` stand in for installed ones; releases and the installer have tests of their own.
 
 import { execFile } from 'node:child_process'
@@ -14,6 +14,7 @@ import { Orlop } from './lib/orlop.ts'
 
 const BLOCK_MS = 600_000
 const SSH_FAILED = 255
+const CURL_TIMED_OUT = 28
 const NAMES = ['core-01', 'core-02', 'core-03']
 
 t.setTimeout(0)
@@ -38,9 +39,8 @@ await writeFile(
 const key = Buffer.from(`\0\0\0\vssh-ed25519\0\0\0 ${'x'.repeat(32)}`).toString('base64')
 await writeFile(join(user, '.ssh/id_ed25519.pub'), `ssh-ed25519 ${key} test\n`)
 
-t.test('machines boot without their certificates, and wait', async t => {
-  await run(t, 'CN=etcd-ca')
-  await run(t, 'subjectAltName')
+t.test('machines boot without the secret, and wait', async t => {
+  await run(t, 'openssl rand')
   await run(t, 'cp image/examples/production.yml')
   const copy = join(user, 'cluster/production.yml')
   await writeFile(copy, here(await readFile(copy, 'utf8')))
@@ -50,23 +50,18 @@ t.test('machines boot without their certificates, and wait', async t => {
     await said('core-01', 'systemctl is-system-running --wait; systemctl --failed --no-legend'),
     'running',
   )
-  t.equal(await said('core-01', 'systemctl is-active etcd fleet; true'), 'inactive\ninactive')
+  t.equal(await said('core-01', 'systemctl is-active etcd fleet mesh; true'), 'inactive\ninactive\ninactive')
 })
 
-t.test('the cluster starts, and has no plain port', async t => {
-  await run(t, 'sudo install -d')
+t.test('the cluster starts, and is closed', async t => {
+  await run(t, 'mesh.json')
   await untilWhole()
-  t.match(await run(t, 'etcdctl cluster-health'), /cluster is healthy.*Available: 1/s)
-  const ports = await said(
-    'core-01',
-    "ss -Htln | awk '{ print $4 }' | grep -v ^127. | sed 's/.*://' | sort -un",
-  )
-  t.strictSame(ports.split('\n'), ['22', '2379', '2380'])
-  const ask = 'curl -sS -m 60 --cacert /etc/ssl/etcd/ca.pem https://172.17.8.102'
-  const own = '--cert /etc/ssl/etcd/cert.pem --key /etc/ssl/etcd/key.pem'
-  t.match(await said('core-01', `${ask}:2379/version ${own}`), /etcdserver/)
-  for (const port of [2379, 2380])
-    t.match(await said('core-01', `${ask}:${port}/version`), "didn't provide a certificate", `${port}`)
+  t.match(await run(t, 'etcdctl cluster-health'), /^closed, epoch 0.*cluster is healthy.*Available: 1/s)
+  t.equal(await said('core-01', 'meshctl secret'), await secret())
+  t.equal(await said('core-01', 'sudo stat -c "%a %U" /etc/orlop/mesh.json'), '600 root')
+  t.match(await said('core-01', 'ip route get 172.17.8.102'), 'dev mesh0')
+  const journal = await said('core-01', 'sudo journalctl -b -o cat --no-pager')
+  t.notOk(journal.includes(await secret()), 'the journal, which has the commands of sudo, lacks the secret')
 })
 
 t.test('a machine restarts under the lock, and frees it', async t => {
@@ -79,6 +74,7 @@ t.test('a machine restarts under the lock, and frees it', async t => {
     (await asked('core-01', 'locksmithctl status')).includes('Available: 1'),
   )
   t.not(await said('core-02', boot), before)
+  await untilWhole()
 })
 
 t.test('a backup is restored', async t => {
@@ -96,10 +92,17 @@ t.test('a backup is restored', async t => {
 
 t.test('a lost machine is replaced', async t => {
   await orlop.shown('destroy', 'core-03')
+  const before = await secret()
+  await run(t, 'meshctl remove')
+  t.not(await secret(), before)
+  t.equal(await said('core-02', 'meshctl secret'), await secret())
   await up('core-03')
+  const ask = 'curl -s -m 5 http://172.17.8.101:2379/version; echo $?'
+  t.equal(await said('core-03', ask), `${CURL_TIMED_OUT}`, 'without the secret it is a stranger')
   await said('core-03', take('echo ETCD_REJOIN=true'))
-  await run(t, 'sudo install -d')
+  await run(t, 'mesh.json')
   await untilWhole()
+  t.match(await said('core-03', ask), 'etcdserver')
   t.equal(await said('core-03', 'etcdctl get --quorum /value'), 'old')
 })
 
@@ -125,6 +128,10 @@ async function run(t, words) {
   return stdout
 }
 
+async function secret() {
+  return (await readFile(join(user, 'cluster/secret'), 'utf8')).trim()
+}
+
 function up(name) {
   return orlop.shown('up', name, '--user-data', join(user, `cluster/${name}.yml`))
 }
@@ -143,8 +150,12 @@ async function asked(name, command) {
 }
 
 async function untilWhole() {
-  await orlop.until('three healthy members and three machines', async () => {
-    const text = await asked('core-01', 'etcdctl cluster-health; fleetctl list-machines --fields ip')
-    return text.match(/^member \w+ is healthy/gm)?.length === 3 && text.match(/^172\./gm)?.length === 3
+  await orlop.until('three machines in the mesh, in etcd and in fleet', async () => {
+    const text = await asked(
+      'core-01',
+      'meshctl status; etcdctl cluster-health; fleetctl list-machines --fields ip',
+    )
+    const lines = [/ (this machine|up)$/gm, /^member \w+ is healthy/gm, /^172\./gm]
+    return lines.every(line => text.match(line)?.length === 3)
   })
 }

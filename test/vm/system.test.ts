@@ -119,6 +119,8 @@ t.test('a machine, and what it stands on', async t => {
 
   await t.test('restarts when its disk cannot read a block of the root', async t => {
     const userData = readFileSync(join(ROOT, 'image/examples/user-data'), 'utf8')
+      .replace(/^ +discovery: .*\n/m, '')
+      .replaceAll('<secret>', 'ab'.repeat(32))
     // For the next boot: systemd's own check, a console that logs in, and the sample without others to wait for.
     await said(
       machine,
@@ -127,7 +129,7 @@ t.test('a machine, and what it stands on', async t => {
        sudo sed -i 's/^set slotargs="/&coreos.autologin=ttyS0 /' /mnt/a/slot.cfg
        sudo umount /mnt
        sudo mkdir -p /var/lib/coreos-install
-       echo ${Buffer.from(userData.replace(/^ +discovery: .*\n/m, '')).toString('base64')} | base64 -d | sudo tee /var/lib/coreos-install/user_data >/dev/null
+       echo ${Buffer.from(userData).toString('base64')} | base64 -d | sudo tee /var/lib/coreos-install/user_data >/dev/null
        sync`,
     )
     // The connection hangs when the machine is gone; only one that lives on answers.
@@ -162,6 +164,8 @@ t.test('a machine, and what it stands on', async t => {
       '22/tcp',
       '2379/tcp',
       '2380/tcp',
+      '2382/tcp',
+      '2382/udp',
       '49153/tcp',
     ])
   })
