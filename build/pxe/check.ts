@@ -1,5 +1,6 @@
 import { compileConfig } from '../../daemons/cloudinit/config.ts'
 import type { Finding } from '../../daemons/cloudinit/plan/report.ts'
+import { fillSecret } from '../vm/cluster/mesh.ts'
 import type { Filled, Template } from './template.ts'
 
 /** The user-data of one machine, as that machine will judge it. */
@@ -7,15 +8,25 @@ export interface Checked {
   /** The names to pass to `Template.fill`. */
   asYaml: ReadonlySet<string>
   findings: Finding[]
+  needsSecret: boolean
 }
 
 /** Each value that is tried as YAML costs another check of the whole document. */
 const TRIES_MAX = 16
+/** Stands in for the secret, which the server fills in for each request. */
+const SOME_SECRET = '0'.repeat(64)
+
+interface Compiled {
+  text: string
+  findings: Finding[]
+  notes: Finding[]
+  needsSecret: boolean
+}
 
 /** Fills a template and checks the result, once for all machines that get the same text in a row. */
 export class Checker {
   readonly template: Template
-  #last: { text: string; findings: Finding[]; notes: Finding[] } | undefined
+  #last: Compiled | undefined
 
   constructor(template: Template) {
     this.template = template
@@ -39,13 +50,15 @@ export class Checker {
       if (isBetter(others, findings)) [asYaml, filled, findings] = [names, other, others]
     }
     const own = filled.warnings.map((one): Finding => ({ severity: 'warning', path: '', column: 0, ...one }))
-    return { asYaml, findings: [...findings, ...this.#compile(filled).notes, ...own] }
+    const { notes, needsSecret } = this.#compile(filled)
+    return { asYaml, findings: [...findings, ...notes, ...own], needsSecret }
   }
 
-  #compile({ text }: Filled): { findings: Finding[]; notes: Finding[] } {
+  #compile({ text }: Filled): Compiled {
     if (this.#last?.text !== text) {
-      const { findings, notes = [] } = compileConfig(Buffer.from(text), { substitutes: {} })
-      this.#last = { text, findings, notes }
+      const whole = fillSecret(text, SOME_SECRET)
+      const { findings, notes = [] } = compileConfig(Buffer.from(whole), { substitutes: {} })
+      this.#last = { text, findings, notes, needsSecret: whole !== text }
     }
     return this.#last
   }

@@ -9,8 +9,9 @@ import { Cache } from '../../cache/host/cache.ts'
 import { buildBootKits, variantOf } from '../../formats/host/outputs.ts'
 import { dnsmasqConfig } from '../../pxe/dnsmasq.ts'
 import { Installed } from '../../pxe/host/installed.ts'
-import { NO_FILE, readMachines } from '../../pxe/host/read.ts'
-import { startBootServer } from '../../pxe/host/server.ts'
+import { type Machines, NO_FILE, readMachines } from '../../pxe/host/read.ts'
+import { openSecret } from '../../pxe/host/secret.ts'
+import { type BootOptions, startBootServer } from '../../pxe/host/server.ts'
 import { type Arguments, asUsage, type CliContext, type Command, UsageError } from '../command.ts'
 import { VARIANT_FLAG } from './build.ts'
 import { homeFolder } from './machines.ts'
@@ -24,7 +25,7 @@ export const pxeCommand: Command = {
   name: 'pxe',
   summary: 'run an iPXE boot server for machines that boot from the network',
   usage:
-    '--listen ADDRESS:PORT [--machines FILE] [--variant NAME] [--image VERSION] [--allow-host NAME]... [--dnsmasq]',
+    '--listen ADDRESS:PORT [--machines FILE] [--secret-file FILE] [--variant NAME] [--image VERSION] [--allow-host NAME]... [--dnsmasq]',
   flags: {
     listen: {
       type: 'string',
@@ -36,6 +37,11 @@ export const pxeCommand: Command = {
       type: 'string',
       value: 'FILE',
       help: 'how each machine boots and is configured (default: all run from memory)',
+    },
+    'secret-file': {
+      type: 'string',
+      value: 'FILE',
+      help: 'holds what replaces <secret> in user-data; made if absent (default: ~/.local/state/orlop/pxe/secret)',
     },
     variant: {
       ...VARIANT_FLAG,
@@ -83,7 +89,8 @@ function checkFlags(parsed: Arguments): void {
   const version = parsed.text('image')
   if (version !== undefined && !VERSION.test(version))
     throw new UsageError(`pxe: --image must be a version such as 0.1.0, not '${version}'`)
-  if (parsed.text('machines') === '') throw new UsageError('pxe: --machines needs the name of a file')
+  for (const flag of ['machines', 'secret-file'])
+    if (parsed.text(flag) === '') throw new UsageError(`pxe: --${flag} needs the name of a file`)
   const name = parsed.all('allow-host').find(one => !HOST_NAME.test(one))
   if (name !== undefined)
     throw new UsageError(`pxe: --allow-host must be a host name without a port, not '${name}'`)
@@ -96,7 +103,7 @@ function printDnsmasq(
 ): void {
   if (port === 0) throw new UsageError('pxe: --dnsmasq needs a fixed port', DNSMASQ_HINT)
   context.print(dnsmasqConfig(interfaceOf(host), port))
-  for (const flag of ['machines', 'variant', 'image', 'allow-host'])
+  for (const flag of ['machines', 'secret-file', 'variant', 'image', 'allow-host'])
     if (parsed.all(flag).length > 0)
       log(`warning: --${flag} is ignored with --dnsmasq, which starts no server`)
 }
@@ -108,27 +115,50 @@ async function serve(
 ): Promise<void> {
   const path = parsed.text('machines')
   const machines = path === undefined ? NO_FILE : await readMachines(path, log)
+  const secret = await secretFor(machines, parsed)
   const files = await filesOf(parsed, context)
   const kernel = files.find(file => file.endsWith(KERNEL))!
   const installed = await Installed.open(join(homeFolder(), 'pxe', 'installed'))
   const image = kernel.slice(kernel.lastIndexOf('/') + 1, -KERNEL.length)
   const names = parsed.all('allow-host')
-  const server = await startBootServer({ ...address, names, image, files, machines, installed, log }).catch(
-    (error: unknown) => {
-      const code = errorCode(error)
-      if (code === undefined) throw error
-      throw new UserError(
-        `cannot listen on ${parsed.text('listen')} (${code})`,
-        'choose another address with --listen',
-      )
-    },
-  )
+  const server = await startBootServer({
+    ...address,
+    names,
+    image,
+    files,
+    machines,
+    installed,
+    secret,
+    log,
+  }).catch((error: unknown) => {
+    const code = errorCode(error)
+    if (code === undefined) throw error
+    throw new UserError(
+      `cannot listen on ${parsed.text('listen')} (${code})`,
+      'choose another address with --listen',
+    )
+  })
   if (path === undefined) log('no --machines: every machine starts without a configuration')
   log(
     `${image} is served at ${server.url}/boot.ipxe; --dnsmasq prints the configuration that sends machines there`,
   )
   if (!context.signal.aborted) await once(context.signal, 'abort')
   await server.close()
+}
+
+async function secretFor({ needsSecret }: Machines, parsed: Arguments): Promise<BootOptions['secret']> {
+  const named = parsed.text('secret-file')
+  if (!needsSecret) {
+    if (named !== undefined)
+      log('warning: --secret-file is ignored: no user-data has <secret> in coreos.mesh')
+    return undefined
+  }
+  const path = named ?? join(homeFolder(), 'pxe', 'secret')
+  const secret = await openSecret(path)
+  log(
+    `the cluster's secret is in ${path}; this server has no password, so whoever fetches user-data from it can join the cluster`,
+  )
+  return secret
 }
 
 /** Returns the files to serve: those of the `--image` version, which must exist, or else a build of this checkout. */

@@ -3,13 +3,15 @@ import { dirname, join, relative } from 'node:path'
 import { errorCode, UserError } from '#lib/errors.ts'
 import { isAbsent } from '#lib/host/files.ts'
 import { readText } from '#lib/host/text.ts'
-import { Checker } from '../check.ts'
+import { type Checked, Checker } from '../check.ts'
 import { type Caller, PLAIN, type Profile, parseMachines } from '../machines.ts'
 import { Template } from '../template.ts'
 import { Warnings } from '../warnings.ts'
 
 export interface Machines {
   profiles: readonly Profile[]
+  /** Some user-data has `<secret>` as the secret of its mesh. */
+  needsSecret?: boolean
   /** The configuration of a machine; undefined when its profile has none. */
   userData(profile: Profile, caller: Caller): string | undefined
 }
@@ -32,16 +34,17 @@ export async function readMachines(path: string, note: (line: string) => void): 
   const warnings = new Warnings()
   const profiles = parseMachines(await readText(path), path, warnings)
   const checkers = await readUserData(path, profiles)
-  const asYaml = new Map<Profile, ReadonlySet<string>>()
+  const checked = new Map<Profile, Omit<Checked, 'findings'>>()
   for (const profile of profiles)
     if (profile.userData !== undefined)
-      asYaml.set(profile, check(checkers.get(profile.userData)!, profile, path, warnings))
+      checked.set(profile, check(checkers.get(profile.userData)!, profile, path, warnings))
   for (const line of warnings.lines()) note(line)
   const userData = (profile: Profile, { mac }: Caller): string | undefined =>
     profile.userData === undefined
       ? undefined
-      : checkers.get(profile.userData)!.template.fill(valuesOf(profile, mac), asYaml.get(profile)).text
-  return { profiles, userData }
+      : checkers.get(profile.userData)!.template.fill(valuesOf(profile, mac), checked.get(profile)?.asYaml)
+          .text
+  return { profiles, userData, needsSecret: [...checked.values()].some(one => one.needsSecret) }
 }
 
 /** Reads each file of user-data once. */
@@ -85,10 +88,15 @@ function valuesOf({ hostname, vars }: Profile, mac: string): Map<string, string>
   return values.set('mac', mac)
 }
 
-/** Checks the user-data of a profile, and returns the names whose values go into it as YAML. */
-function check(checker: Checker, profile: Profile, path: string, warnings: Warnings): ReadonlySet<string> {
+/** Checks the user-data of a profile. Its findings become an error or warnings. */
+function check(
+  checker: Checker,
+  profile: Profile,
+  path: string,
+  warnings: Warnings,
+): Omit<Checked, 'findings'> {
   try {
-    const { asYaml, findings } = checker.check(valuesOf(profile, profile.mac ?? SOME_MAC))
+    const { findings, ...checked } = checker.check(valuesOf(profile, profile.mac ?? SOME_MAC))
     for (const { severity, line, path: key, message } of findings) {
       const place = `${checker.template.path}:${line}`
       if (severity === 'error') throw new UserError(`${place}: ${message}`)
@@ -96,7 +104,7 @@ function check(checker: Checker, profile: Profile, path: string, warnings: Warni
       const kind = `${place} ${key} ${message.replaceAll(/"[^"]*"|'[^']*'|\S*\d\S*/g, '')}`
       warnings.add(kind, `${severity}: ${place}: ${message}`)
     }
-    return asYaml
+    return checked
   } catch (error) {
     if (!(error instanceof UserError)) throw error
     const machine = `the machine is in ${path}:${profile.line}`

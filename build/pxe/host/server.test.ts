@@ -1,11 +1,12 @@
-import { mkdir, readdir, rm, symlink, writeFile } from 'node:fs/promises'
+import { mkdir, readdir, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises'
 import { get } from 'node:http'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { whyRefused } from '../guard.ts'
 import { Installed } from './installed.ts'
 import { readMachines } from './read.ts'
-import { startBootServer } from './server.ts'
+import { openSecret } from './secret.ts'
+import { type BootOptions, startBootServer } from './server.ts'
 
 const MACHINES = `machines:
   - {mac: 52:54:00:00:00:01, hostname: core-01, user_data: sub/user-data, vars: {rack: a3}}
@@ -20,7 +21,7 @@ async function folderOf(t: Test, machines: string, userData: string): Promise<st
   return folder
 }
 
-async function start(t: Test, folder: string, names: string[] = []) {
+async function start(t: Test, folder: string, names: string[] = [], secret?: BootOptions['secret']) {
   const log: string[] = []
   const server = await startBootServer({
     host: '127.0.0.1',
@@ -28,6 +29,7 @@ async function start(t: Test, folder: string, names: string[] = []) {
     image: 'orlop-1.2.3',
     files: [join(folder, 'out/orlop-1.2.3.vmlinuz')],
     names,
+    secret,
     machines: await readMachines(join(folder, 'machines.yml'), line => log.push(line)),
     installed: await Installed.open(join(folder, 'state/installed')),
     log: line => log.push(line),
@@ -56,6 +58,29 @@ t.test('a machine gets its script, its files and its configuration', async t => 
   t.equal((await ask('/user-data?mac=52-54-00-00-00-02')).status, 404)
   t.equal((await ask('/boot.ipxe?mac=52-54-00-00-00-03')).status, 404)
   t.match(log.at(-1), '52-54-00-00-00-03 at 127.0.0.1 is not in machines.yml')
+})
+
+t.test('<secret> is made once, and a new one needs no restart', async t => {
+  const userData = (secret: string) => `#cloud-config\ncoreos:\n  mesh:\n    secret: "${secret}"\n`
+  const folder = await folderOf(t, MACHINES, userData('<secret>'))
+  const path = join(folder, 'state/secret')
+  t.equal((await readMachines(join(folder, 'machines.yml'), t.fail)).needsSecret, true)
+  await openSecret(path)
+  const made = (await readFile(path, 'utf8')).trim()
+  t.equal((await stat(path)).mode & 0o777, 0o600)
+  const { ask, log } = await start(t, folder, [], await openSecret(path))
+  const fetched = () => ask('/user-data?mac=52-54-00-00-00-01')
+  t.strictSame(await fetched(), { status: 200, text: userData(made) })
+  const changed = 'c'.repeat(64)
+  await writeFile(path, `${changed}\r\n`)
+  t.strictSame(await fetched(), { status: 200, text: userData(changed) })
+
+  await writeFile(path, changed.slice(1))
+  t.equal((await fetched()).status, 500)
+  await t.rejects(openSecret(path), { message: /state\/secret: invalid secret/ })
+  await rm(path)
+  t.equal((await fetched()).status, 500, 'a lost file founds no second cluster')
+  t.notMatch(log.join(), /[0-9a-f]{32}/)
 })
 
 t.test('who is installed starts from disk, after a restart of the server too', async t => {

@@ -7,6 +7,7 @@ import type { Request } from '#lib/http/request.ts'
 import type { Response } from '#lib/http/response.ts'
 import { printable } from '#lib/printable.ts'
 import { answerFile } from '../../../update-engine/files/host/answer.ts'
+import { fillSecret } from '../../vm/cluster/mesh.ts'
 import { whyRefused } from '../guard.ts'
 import { type Boot, type Caller, findProfile, type Profile } from '../machines.ts'
 import { type Asked, routeOf } from '../route.ts'
@@ -25,6 +26,8 @@ export interface BootOptions {
   files: readonly string[]
   machines: Machines
   installed: Installed
+  /** Gives what replaces `<secret>`. It is asked for each request, so that a new secret needs no restart. */
+  secret?: (() => Promise<string>) | undefined
   /** Receives one line per event. */
   log(line: string): void
 }
@@ -116,7 +119,7 @@ async function answerMachine(
   { kind, caller }: { kind: 'script' | 'user-data' | 'installed'; caller: Caller },
   request: Request,
 ): Promise<Reply> {
-  const { machines, installed, log } = options
+  const { machines, installed, secret, log } = options
   const found = findProfile(machines.profiles, caller)
   const who = `${caller.mac} at ${request.peer?.address ?? '?'}`
   if (found === undefined) {
@@ -131,7 +134,8 @@ async function answerMachine(
       log(`${name} is refused its user-data, because it is installed`)
       return textError(410, 'this machine is installed, and its user-data is no longer served')
     }
-    const text = machines.userData(found, caller)
+    let text = machines.userData(found, caller)
+    if (text !== undefined && secret !== undefined) text = fillSecret(text, await secret())
     log(text === undefined ? `${name} asks for user-data and has none` : `${name} fetches its user-data`)
     return text === undefined ? notFound() : { status: 200, headers: TEXT, body: text }
   }
