@@ -83,6 +83,7 @@ export const LISTED: readonly Listed[] = [
     of: ['update-engine'],
   },
   { path: 'test/release/', needs: 'processes', tier: 'long', seconds: 20, of: ['build/release'] },
+  { path: 'test/cli/secret.test.ts', needs: 'processes', tier: 'long', seconds: 20, of: HOST },
   { path: 'test/cli/disk.test.ts', needs: 'processes', tier: 'long', seconds: 15, of: ['build/cache'] },
   { path: 'test/mesh/sim-long.test.ts', needs: 'processor', tier: 'long', seconds: 60, of: MESH },
   { path: 'test/mesh/firewall.test.ts', needs: 'processes', tier: 'long', seconds: 15, of: MESH },

@@ -1,9 +1,10 @@
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { UserError } from '#lib/errors.ts'
+import { forgetSecrets } from '../../vm/cluster/host/secrets.ts'
 import { Emulator } from '../../vm/machine/host/emulator.ts'
 import type { CliContext, Command } from '../command.ts'
-import { homeFolder, lookUp, machineNames, type NamedMachine, stopShared } from './machines.ts'
+import { clusterNames, homeFolder, lookUp, machineNames, type NamedMachine, stopShared } from './machines.ts'
 import { existingMachines, NAMES_MAX } from './power.ts'
 
 export const destroyCommand: Command = {
@@ -18,7 +19,7 @@ export const destroyCommand: Command = {
       'npm run orlop -- destroy core-02',
       '`up core-02` then recreates it with a fresh disk, and it rejoins the cluster',
     ],
-    ['npm run orlop -- destroy', 'deletes all machines and the cluster'],
+    ['npm run orlop -- destroy', 'deletes all machines and the cluster, with its secret'],
   ],
   async run(parsed, context) {
     if (parsed.operands.length === 0 && (await machineNames()).length === 0)
@@ -29,8 +30,9 @@ export const destroyCommand: Command = {
     if (failed !== undefined) throw failed.reason
     await stopShared()
     // Without machines there is no cluster: the next one is founded by another token.
-    if ((await machineNames()).length === 0)
-      await rm(join(homeFolder(), 'cluster'), { recursive: true, force: true })
+    const cluster = join(homeFolder(), 'cluster')
+    if ((await machineNames()).length === 0) await rm(cluster, { recursive: true, force: true })
+    else if ((await clusterNames()).length === 0) await forgetSecrets(cluster)
     return 0
   },
 }

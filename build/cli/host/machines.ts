@@ -87,6 +87,19 @@ export async function machineNames(): Promise<string[]> {
   return (await namesIn(machinesFolder())).filter(name => NAME_PATTERN.test(name))
 }
 
+/** Names of the machines that were last started in the cluster, whatever the config calls its machines today. */
+export async function clusterNames(): Promise<string[]> {
+  const names = await machineNames()
+  // A machine with a damaged record may be one of them.
+  const isMember = (name: string) =>
+    readRecord(machineCalled(name).folder).then(
+      record => record?.address !== undefined,
+      () => true,
+    )
+  const found = await Promise.all(names.map(isMember))
+  return names.filter((_, index) => found[index])
+}
+
 /** Stops the shared services once no machine of the cluster is running. */
 export async function stopShared(): Promise<void> {
   const names = await machineNames()

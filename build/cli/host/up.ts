@@ -7,7 +7,7 @@ import { type Cluster, USER_DATA_NAME } from '../../vm/cluster/host/cluster.ts'
 import { HOST_FROM_GUEST } from '../../vm/cluster/host/discovery.ts'
 import { withOwnSecret } from '../../vm/cluster/host/secrets.ts'
 import type { Member } from '../../vm/cluster/members.ts'
-import { refusedPorts } from '../../vm/cluster/mesh.ts'
+import { hasMesh, refusedPorts } from '../../vm/cluster/mesh.ts'
 import { DISK_BUSES, FIRMWARES, NETWORK_CARDS } from '../../vm/machine/arguments.ts'
 import { unlessAborted } from '../../vm/machine/host/deadline.ts'
 import { beganFrom, hasDisk } from '../../vm/machine/host/disk.ts'
@@ -22,9 +22,9 @@ import { type ChosenImage, chooseImage } from './choose-image.ts'
 import { waitHealthy } from './health.ts'
 import {
   CONFIG_FLAG,
+  clusterNames,
   lookUp,
   machineCalled,
-  machineNames,
   type NamedMachine,
   openCluster,
   openTools,
@@ -229,15 +229,12 @@ class Start {
 
   async #admit(members: readonly Member[], userData: string, launch: Launch): Promise<void> {
     const cluster = this.#cluster
-    const existing = (await machineNames()).filter(
-      name => cluster.member(name) !== undefined && hasDisk(machineCalled(name).folder),
-    )
     const arrival: Arrival = {
       folder: cluster.folder,
       userData,
       isSample: cluster.isSample(userDataPath(this.#parsed)),
       starting: members.map(({ name }) => name),
-      existing,
+      existing: (await clusterNames()).filter(name => hasDisk(machineCalled(name).folder)),
       ask: name => askMachine(name, this.#context),
       note: this.#context.progress.note,
     }
@@ -288,6 +285,10 @@ class Start {
       },
     )
     const boot = await watchBoot(machine, beside, this.#context)
+    if (this.#parsed.text('image') !== undefined && (await ignoresMesh(machine.ssh, options.firmwareFiles)))
+      this.#context.progress.note(
+        `${name} is open, because its release has no mesh, and an update would cut it off from machines that stay open; take coreos.mesh out of the user-data, and start the cluster anew`,
+      )
     const at = member === undefined ? '' : ` at ${member.address}`
     return `Machine ${name} is up${at}: Orlop ${boot.version}, slot ${boot.slot}, ${shape.firmware ?? 'bios'}, ${machine.accelerator}.`
   }
@@ -308,6 +309,13 @@ function withUserData(
     ...options,
     firmwareFiles: { ...files, [USER_DATA_NAME]: change(String(files?.[USER_DATA_NAME])) },
   }
+}
+
+/** An older release skips `coreos.mesh` as an unknown key. */
+async function ignoresMesh(ssh: Machine['ssh'], files: MachineOptions['firmwareFiles']): Promise<boolean> {
+  return (
+    hasMesh(String(files?.[USER_DATA_NAME] ?? '')) && (await ssh.exec('test -e /usr/bin/meshctl')).code === 1
+  )
 }
 
 async function beganFromOneOf(folder: string, images: readonly string[]): Promise<boolean> {

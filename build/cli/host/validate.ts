@@ -58,6 +58,8 @@ export const validateCommand: Command = {
       if (!parsed.set('json')) for (const line of describe(verdict)) context.print(printable(line))
       if (verdict.findings.some(({ message }) => needsToken(message)))
         context.progress.note('`npm start` fills in that token itself; other ways to start a machine do not.')
+      if (verdict.findings.some(({ message }) => message.includes('<secret>')))
+        context.progress.note('`npm start`, `orlop pxe` and Vagrant fill in that secret themselves.')
     }
     if (parsed.set('json')) context.print(JSON.stringify(verdicts))
     return verdicts.some(({ findings }) => findings.length > 0) ? 1 : 0

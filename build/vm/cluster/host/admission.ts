@@ -74,7 +74,7 @@ async function admitFirst(arrival: Arrival, launch: Launch): Promise<void> {
   if (told === undefined && existing.length > 0) {
     if (isSample) {
       note(
-        `${OPEN}; it was made without a secret: to close it, destroy it, or reload all machines with a copy of the sample as --user-data`,
+        `${OPEN}; it was made without a secret: destroy it and start anew, or close it as docs/mesh.md says`,
       )
       return await launch(starting, withoutMesh)
     }
