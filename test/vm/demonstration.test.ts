@@ -52,6 +52,12 @@ t.test('three machines find one another', async t => {
     all.map(({ name, state, address }) => [name, state, address]),
     [1, 2, 3].map(number => [`core-0${number}`, 'up', `172.17.8.10${number}`]),
   )
+  // etcd may be healthy a moment before each machine has polled the others.
+  const status = readme.next('meshctl status')
+  await orlop.until('three machines in the mesh', async () => {
+    await readme.open(status).ended
+    return readme.missing(status).length === 0
+  })
   await type(t, 'etcdctl set')
   await type(t, 'etcdctl get')
   t.match(
@@ -62,6 +68,11 @@ t.test('three machines find one another', async t => {
   const beside = NAMES.slice(1).map(name => orlop.said(name, 'docker run busybox /bin/echo hello world'))
   const [, ...texts] = await Promise.all([type(t, 'docker run'), ...beside])
   for (const text of texts) t.match(text, 'hello world')
+})
+
+t.test('a container finds another by its name', async t => {
+  await type(t, '--name web')
+  await type(t, 'ping')
 })
 
 t.test('a unit runs somewhere, and elsewhere when its machine is lost', async t => {

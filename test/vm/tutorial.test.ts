@@ -54,7 +54,7 @@ t.test('run two instances', async t => {
   await typeAnywhere(t, 'fleetctl start web@1')
   places = await placesNow()
   t.equal(new Set(places).size, 2, 'on two machines')
-  t.match(await typeAnywhere(t, 'etcdctl get'), `172.17.8.10${places[0]}:8000`)
+  t.strictSame(named(await typeAnywhere(t, 'meshctl names')), places.toSorted())
 })
 
 t.test('put them behind one port', async t => {
@@ -87,7 +87,7 @@ t.test('lose a machine', async t => {
     return text.trim() === 'front'
   })
   t.strictSame(await placesNow(), places, 'nothing moves back')
-  t.strictSame(await answers(2), greetings('Hello'), 'and both addresses are still in etcd')
+  t.strictSame(await answers(2), greetings('Hello'), 'and both instances still have the name')
 })
 
 t.test('roll out a new version', async t => {
@@ -145,6 +145,11 @@ async function placesNow() {
   return [...text.matchAll(/^web@\d\S+\s+\S+\/172\.17\.8\.10(\d)\s+active\s+running/gm)].map(
     found => found[1],
   )
+}
+
+/** The numbers of the machines with a healthy `web`, in the output of `meshctl names`. */
+function named(text) {
+  return [...text.matchAll(/\bweb +\S+ +core-0(\d) +healthy/g)].map(found => found[1]).sort()
 }
 
 function greetings(word) {

@@ -17,6 +17,8 @@ const VARYING: readonly [RegExp, string][] = [
   [/\b(tcg|kvm)\b/g, 'ACCELERATOR'],
   [/\b[A-Z][a-z]{2} \d\d \d\d:\d\d:\d\d\b/g, 'TIME'],
   [/\[\d+\]:/g, '[PID]:'],
+  // Machines lease their blocks in the order in which Docker starts.
+  [/\b10\.184\.\d+\.\d+\b/g, 'CONTAINER'],
   [/\s+/g, ' '],
 ]
 /** A session, or a file that the reader is told to save. */
