@@ -13,6 +13,7 @@ import { Cache } from '../../build/cache/host/cache.ts'
 import { findMirrors } from '../../build/deb/host/apt.ts'
 import { readLock } from '../../build/deb/host/repository.ts'
 import { Tools } from '../../build/tools/host/tools.ts'
+import { fillSecret } from '../../build/vm/cluster/mesh.ts'
 import { FILES } from '../../daemons/cloudinit/cloudconfig/cases/files.ts'
 import { KEYS } from '../../daemons/cloudinit/cloudconfig/cases/keys.ts'
 import { SCALARS } from '../../daemons/cloudinit/cloudconfig/cases/scalars.ts'
@@ -183,7 +184,8 @@ t.test('a key that is not known is a warning to both, at the same place', async 
 async function* applicable(): AsyncGenerator<[string, Buffer]> {
   for (const { name, config } of [SCALARS, KEYS, FILES, UNITS, SERVICES].flat())
     yield [name, Buffer.from(`#cloud-config\n${config}`)]
-  yield ['the sample', await readFile(join(ROOT, 'image/examples/user-data'))]
+  const sample = await readFile(join(ROOT, 'image/examples/user-data'), 'utf8')
+  yield ['the sample', Buffer.from(fillSecret(sample, '0'.repeat(64)))]
   yield ['a script', Buffer.from('#!/bin/sh\necho "100%"\n')]
   for (const config of GOOD) yield ['Ignition', Buffer.from(JSON.stringify(config))]
 }

@@ -90,7 +90,7 @@ t.test('halted machines start before new ones, and are asked', async t => {
 t.test('a cluster without a secret stays open under the sample', async t => {
   const host = new Host(t)
   await host.up(['a'], OPEN)
-  t.match(host.notes.join(), /^the cluster is open: .*<secret>.*reload`$/)
+  t.match(host.notes.join(), /^the cluster is open: .*<secret>.*reload`/)
   await host.up(['a', 'b'])
   await host.up(['c'])
   t.strictSame([...host.disks.values()], [undefined, undefined, undefined])

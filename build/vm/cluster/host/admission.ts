@@ -46,7 +46,7 @@ export async function admit(arrival: Arrival, launch: Launch): Promise<void> {
     if (!hasMesh(userData))
       note(
         kept === undefined
-          ? `${OPEN}; to close it, put ${SECTION} in the user-data, and run \`npm run orlop -- reload\``
+          ? `${OPEN}; to close it, put ${SECTION} in the user-data, and run \`npm run orlop -- reload\` (docs/mesh.md)`
           : `the cluster stays closed, and a new machine can join it only with ${SECTION} in the user-data`,
       )
     return await launch(starting, text => text)
