@@ -61,6 +61,21 @@ t.test('the parts, on a machine where Docker, etcd and fleet do not run', async 
   t.match(files.get('hardware.txt'), 'to load\nr8169: firmware: failed to load rtl_nic/a.fw (-2)\n\n')
 })
 
+t.test('the mesh: its status, and none of its files', async t => {
+  const asked: string[] = []
+  const run: Runner = async command => {
+    asked.push(command.join(' '))
+    const stdout = asked.at(-1)!.includes('meshctl') ? `closed, epoch 0\n${'a1'.repeat(32)}\n` : ''
+    return { stdout, stderr: '', problem: undefined, isCut: false }
+  }
+  const files = await collect(listParts(), run, note => t.fail(note))
+  t.match(files.get('cluster.txt'), '## meshctl status\nclosed, epoch 0\n[hidden]\n')
+  t.strictSame(
+    asked.filter(line => /\/var\/lib\/mesh|\/etc\/orlop|meshctl|^wg /.test(line)),
+    ['sh -c [ ! -e /etc/orlop/mesh.json ] || exec meshctl status'],
+  )
+})
+
 t.test('devices without a driver come first', async t => {
   const device = (path: string, fields: string) =>
     fields.split(' ').map(field => `/sys/bus/${path.replace('/', '/devices/')}/uevent:${field}`)

@@ -1,7 +1,7 @@
 // The journal holds whatever any program printed, and sudo's command lines. The bundle takes only the message text of
 // the system's own programs, by a rule for each that knows where it repeats its input.
 
-import { HIDDEN, redactKernel, redactQuoted } from './redact.ts'
+import { HIDDEN, redactKernel, redactKeys, redactQuoted } from './redact.ts'
 
 /** The fields that are read. Others, such as _CMDLINE, never leave journalctl. */
 const FIELDS = [
@@ -80,6 +80,7 @@ const SOURCES: readonly [units: string, programs: string, rule: Rule][] = [
   ['coreos-cloudinit coreos-cloudinit-network', 'coreos-cloudinit', configurationMessage],
   ['ssh', 'sshd sshd-session', loginMessage],
   ['etcd', 'etcd check-etcd-data', etcdMessage],
+  ['mesh mesh-guard flanneld', 'meshd', message => redactKeys(redactQuoted(message))],
   ['fleet locksmithd locksmithd-unlock', 'fleetd locksmithd locksmithctl', redactQuoted],
   [
     'update-engine update-engine-check update-engine-outcome',

@@ -2,7 +2,7 @@
 
 import { deviceLines } from './devices.ts'
 import { journalCommand, journalLines } from './journal.ts'
-import { HIDDEN, redactArguments, redactKernel, redactQuoted } from './redact.ts'
+import { HIDDEN, redactArguments, redactKernel, redactKeys, redactQuoted } from './redact.ts'
 
 export interface Part {
   file: string
@@ -174,6 +174,12 @@ function serviceParts(): Part[] {
       docker,
     ),
     run('docker.txt', 'docker system df', docker),
+    {
+      file: 'cluster.txt',
+      title: 'meshctl status',
+      command: ['sh', '-c', '[ ! -e /etc/orlop/mesh.json ] || exec meshctl status'],
+      take: lines => lines.map(redactKeys),
+    },
     run('cluster.txt', 'etcdctl cluster-health', {
       unit: 'etcd.service',
       take: lines => lines.map(redactQuoted),

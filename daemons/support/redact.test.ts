@@ -63,6 +63,13 @@ t.test('the journal: only programs of the system', async t => {
   t.equal(taken({ _TRANSPORT: 'kernel', SYSLOG_FACILITY: '1', MESSAGE: 'S' }), undefined)
 })
 
+t.test('the journal: the mesh, without its secret and keys', async t => {
+  const [secret, key] = ['a1'.repeat(32), Buffer.alloc(32, 251).toString('base64')]
+  for (const unit of ['mesh', 'mesh-guard', 'flanneld'])
+    t.equal(of(unit, 'meshd', `core-02 is up ${secret}, ${key}`), 'core-02 is up [hidden], [hidden]', unit)
+  t.equal(of('flanneld', 'etcdctl', 'S'), undefined)
+})
+
 t.test('the journal: input that they repeat', async t => {
   const docker = (text: string) => of('docker', 'dockerd', `time="1" level=${text}`)
   t.equal(docker('debug msg="form data: S"'), undefined)

@@ -73,6 +73,11 @@ export function redactQuoted(line: string): string {
   return `${line.slice(0, first)}${HIDDEN}${rest.replace(/["'`].*/s, HIDDEN)}`
 }
 
+/** Hides all that looks like the mesh's secret or a key of WireGuard. Elsewhere such words are digests and ids. */
+export function redactKeys(line: string): string {
+  return line.replaceAll(/[0-9a-f]{64,}|[a-z0-9+/]{43}=/gi, HIDDEN)
+}
+
 /** Redacts a message of the kernel, which repeats its command line in several forms. */
 export function redactKernel(message: string): string {
   const [, label, words] = /^(.*?(?:command line|cmdline)[^:"]*: )(.*)$/is.exec(message) ?? []
