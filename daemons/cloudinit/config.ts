@@ -9,6 +9,7 @@ import { boundFindings, FINDINGS_MAX } from './cloudconfig/render.ts'
 import { compileScript } from './cloudconfig/script.ts'
 import { missingFinding, substitute } from './cloudconfig/substitute.ts'
 import { compileIgnition, type Reference } from './ignition/compile.ts'
+import { checkMeshFiles, hideSecrets } from './plan/mesh.ts'
 import { checkMounts } from './plan/mounts.ts'
 import { whyNowhere } from './plan/places.ts'
 import type { Plan } from './plan/plan.ts'
@@ -35,16 +36,24 @@ export interface Beside {
   locals?: Locals | undefined
 }
 
+const ADDRESS = /\$(private|public)_ipv4/
+
 /** Reads a configuration in any of the languages: an empty one has an empty plan, one of no language an error. */
 export function compileConfig(bytes: Uint8Array, options: CloudConfigOptions, beside: Beside = {}): Compiled {
-  const compiled = compile(bytes, options, beside)
+  const sniffed = sniff(bytes)
+  const compiled = compile(sniffed, options, beside)
+  const isOnMachine = options.tellMissing === true
   const all = [
     ...compiled.findings,
     ...placesOf(compiled.plan),
-    ...checkMounts(compiled.plan, options.tellMissing === true),
+    ...checkMounts(compiled.plan, isOnMachine),
+    ...checkMeshFiles(compiled.plan, !isOnMachine && ADDRESS.test(sniffed.text)),
   ]
   const kept = all.length > FINDINGS_MAX ? boundFindings(all) : all
-  return { ...compiled, findings: kept.map(finding => ({ ...finding, message: inOneLine(finding.message) })) }
+  // After a typing mistake the secret may be a key or part of any value, which messages quote.
+  const hide = /mesh|secret/i.test(sniffed.text) ? hideSecrets : (text: string) => text
+  const safe = (one: Finding) => ({ ...one, message: inOneLine(hide(one.message)), path: hide(one.path) })
+  return { ...compiled, findings: kept.map(safe), ...(compiled.notes && { notes: compiled.notes.map(safe) }) }
 }
 
 /** `placesOf` warns of paths that cannot be written, for every language. */
@@ -57,11 +66,10 @@ function placesOf({ steps }: Plan): Finding[] {
 }
 
 function compile(
-  bytes: Uint8Array,
+  { format, text, isLatin1, problem, findings }: ReturnType<typeof sniff>,
   options: CloudConfigOptions,
   { fetched = new Map(), locals }: Beside,
 ): Compiled {
-  const { format, text, isLatin1, problem, findings } = sniff(bytes)
   const nothing = { format, plan: { steps: [] }, findings, once: false, references: [] }
   const { substitutes } = options
   switch (format) {

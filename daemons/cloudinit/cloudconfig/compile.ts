@@ -60,7 +60,7 @@ export function compileCloudConfig(text: string, options: CloudConfigOptions): C
   for (const finding of checkDocument(document)) findings.push(finding)
   const config = new View(document)
   const isUnfilled = (line: number) => options.tellMissing !== true && isEdited(line)
-  const mesh = compileMesh(config, { substitutes: options.substitutes, isUnfilled }, new Findings(findings))
+  const mesh = compileMesh(document, { substitutes: options.substitutes, isUnfilled }, new Findings(findings))
   const steps = compile(config, mesh, options, new Findings(findings))
   // A value that an unknown address left empty has its own warning, on the machine that lacks the address.
   const notes = notesOfCloudConfig(document).filter(({ line }) => !isEdited(line))

@@ -24,7 +24,7 @@ export interface ServiceSteps {
 }
 
 const DROP_IN = '20-cloudinit.conf'
-const FLANNEL_ENVIRONMENT = '/run/flannel/options.env'
+export const FLANNEL_ENVIRONMENT = '/run/flannel/options.env'
 const OEM_RELEASE = '/etc/oem-release'
 const LOCKSMITHD = 'locksmithd.service'
 const UPDATE_ENGINE = 'update-engine.service'
@@ -46,7 +46,7 @@ export function compileServices(coreos: View, findings: Findings): ServiceSteps 
   const steps: ServiceSteps = {
     oem: oem(coreos.map('oem')),
     update: [],
-    flannel: flannel(coreos.map('flannel')),
+    flannel: flannel(coreos.map('flannel'), findings),
     secrets: [],
     units: [],
     commands: [],
@@ -103,9 +103,15 @@ function isSecret({ key, value }: Setting): boolean {
   return key.endsWith('password') || hideLogins(value) !== value
 }
 
-function flannel(section: View): FileStep[] {
+function flannel(section: View, findings: Findings): FileStep[] {
   const settings = settingsOf(section, FLANNEL)
   if (settings.length === 0) return []
+  const access = settings.find(({ key }) => /^etcd_(\w+file|username|password)$/.test(key))?.key
+  if (access !== undefined && !section.has('etcd_endpoints'))
+    findings.warning(
+      section.at(access),
+      `flannel: ${access} is ignored without etcd_endpoints: etcd is reached with the settings of fleet`,
+    )
   const lines = settings.map(({ key, value }) => `${variable('FLANNELD', key)}=${word(value)}`)
   const file = plainFile(FLANNEL_ENVIRONMENT, lines.join('\n'), section.origin)
   return [settings.some(isSecret) ? { ...file, mode: SECRET_MODE } : file]

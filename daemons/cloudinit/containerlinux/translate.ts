@@ -3,11 +3,14 @@ import type { Value } from '../cloudconfig/document.ts'
 import { environmentLine } from '../cloudconfig/environment.ts'
 import { substitute } from '../cloudconfig/substitute.ts'
 import { flagAt, mapAt, Part, resourceAt, textAt, withKeys, withoutKeys } from '../ignition/values.ts'
+import type { Origin } from '../plan/plan.ts'
 import type { Finding, Substitutes } from '../plan/report.ts'
+import { FLANNELD, networkDropIn } from './flannel.ts'
 
 const ETCD = 'etcd2.service'
 const DOCKER = 'docker.service'
 const DOCKER_DROP_IN = '20-clct-docker.conf'
+const FLANNEL_DROP_IN = '20-clct-flannel.conf'
 /** `DYNAMIC` matches the placeholders that `ct` filled by having a unit query a metadata service. */
 const DYNAMIC = /\{(PUBLIC|PRIVATE)_IPV([46])\}/g
 
@@ -75,7 +78,7 @@ function contentsOf(file: Part): Value | undefined {
   return contents.has('source') ? mapAt(contents.pick(['source']), contents.origin) : undefined
 }
 
-/** The units, and those of etcd and Docker when they are set up. */
+/** The units, and those of etcd, flannel and Docker when they are set up. */
 function withUnits(config: Part): Value {
   const systemd = config.map('systemd')
   const units = systemd.find('units')
@@ -85,15 +88,37 @@ function withUnits(config: Part): Value {
     enable: flagAt(true, origin),
   })
   if (config.has('etcd')) items.push(mapAt(enable(ETCD, config.at('etcd')), config.at('etcd')))
+  // `flannel: ~` asks for flannel with its defaults.
+  if (config.mentions('flannel')) {
+    const own = items.findIndex(item => new Part(item).text('name') === FLANNELD)
+    const [unit = mapAt({}, config.at('flannel'))] = own < 0 ? [] : items.splice(own, 1)
+    items.push(flannelUnit(new Part(unit), config.map('flannel').text('network_config')))
+  }
   const flags = config.map('docker').texts('flags')
   if (flags.length > 0) {
     const at = config.at('docker')
     const line = environmentLine('DOCKER_OPTS', flags.map(({ text }) => text).join(' '))
-    const dropIn = mapAt({ name: textAt(DOCKER_DROP_IN, at), contents: textAt(`[Service]\n${line}`, at) }, at)
-    const dropins: Value = { kind: 'list', items: [dropIn], origin: at }
-    items.push(mapAt({ ...enable(DOCKER, at), dropins }, at))
+    const dropIn = dropInAt(DOCKER_DROP_IN, `[Service]\n${line}`, at)
+    items.push(mapAt({ ...enable(DOCKER, at), dropins: { kind: 'list', items: [dropIn], origin: at } }, at))
   }
   return withKeys(systemd.whole, { units: { kind: 'list', items, origin: systemd.origin } })
+}
+
+/** Adds to the configuration's own entry, which most have for a drop-in. It may keep the unit from starting. */
+function flannelUnit(own: Part, network: string | undefined): Value {
+  const { origin } = own
+  const isDecided = ['enable', 'enabled', 'mask'].some(key => own.has(key))
+  const items = own.maps('dropins').map(dropIn => dropIn.whole)
+  if (network !== undefined) items.push(dropInAt(FLANNEL_DROP_IN, networkDropIn(network), origin))
+  return withKeys(own.whole, {
+    name: textAt(FLANNELD, origin),
+    dropins: { kind: 'list', items, origin },
+    ...(isDecided ? {} : { enable: flagAt(true, origin) }),
+  })
+}
+
+function dropInAt(name: string, contents: string, origin: Origin): Value {
+  return mapAt({ name: textAt(name, origin), contents: textAt(contents, origin) }, origin)
 }
 
 function coreosOf(config: Part, substitutes: Substitutes): Value {

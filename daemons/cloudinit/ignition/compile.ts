@@ -1,8 +1,10 @@
 import { withoutSecrets } from '#lib/http/download.ts'
 import { decodeText } from '#lib/text/decode.ts'
+import { SETTINGS_FILE } from '../../mesh/client.ts'
 import { embedLocals, type Locals } from '../butane/local.ts'
 import { readDocument, type Value } from '../cloudconfig/document.ts'
 import { USER_DATA_BYTES_MAX } from '../cloudconfig/format.ts'
+import { straySections } from '../cloudconfig/mesh.ts'
 import { Notes } from '../cloudconfig/notes.ts'
 import { Unpacker } from '../cloudconfig/unpack.ts'
 import { View } from '../cloudconfig/view.ts'
@@ -108,6 +110,12 @@ class Resolver {
       language === 'ignition' ? readJson(text, this.#budget) : readDocument(text)
     this.#addAll(findings)
     if (written === undefined) return undefined
+    for (const origin of straySections(written))
+      this.#add(
+        'error',
+        `the cluster would be open: only a cloud-config has this section; write ${SETTINGS_FILE}`,
+        origin,
+      )
     if (language === 'butane') noteEmpty(written, this.notes)
     const raw = language === 'butane' ? this.#embedded(written) : written
     const value =

@@ -2,8 +2,10 @@ import { normalize } from 'node:path/posix'
 import { Document, isScalar, visit } from 'yaml'
 import { isSecret, UPDATE_CONF } from '#lib/update-conf/keys.ts'
 import { lineOf } from '#lib/update-conf/lines.ts'
+import { FLANNEL_ENVIRONMENT } from '../cloudconfig/services.ts'
 import { hasInstall } from '../cloudconfig/unitfile.ts'
-import type { Content, Ownership, Plan, Step, Verb } from '../plan/plan.ts'
+import { lastingOptions } from '../containerlinux/flannel.ts'
+import type { Content, FileStep, Ownership, Plan, Step, Verb } from '../plan/plan.ts'
 import { compileIgnition } from './compile.ts'
 
 /** A converted plan, and what the target language cannot express. */
@@ -31,10 +33,24 @@ const OURS = { mode: 0o644, overwrite: true }
 /** `emitPlan` writes a plan as Ignition or Butane. It reports everything that the language cannot express. */
 export function emitPlan(plan: Plan, language: 'ignition' | 'butane'): Emitted {
   const emitter = new Emitter(language)
-  for (const step of plan.steps) emitter.add(step)
+  const isOptions = (step: Step): step is FileStep =>
+    step.kind === 'file' && step.path === FLANNEL_ENVIRONMENT
+  for (const step of plan.steps.flatMap(step => (isOptions(step) ? lastingOptions(step) : [step])))
+    emitter.add(step)
+  if (plan.steps.some(takesDefaultAddresses))
+    emitter.lost.push(
+      'mesh: the default of addresses cannot be expressed; write "addresses: [$private_ipv4]"',
+    )
   const text = emitter.text()
   const mistakes = compileIgnition(text, language).findings.filter(({ severity }) => severity === 'error')
   return { text, lost: emitter.lost, mistakes: mistakes.map(({ message }) => message) }
+}
+
+/** Without `addresses` meshd takes the source of the default route, which may be the same on all machines. */
+function takesDefaultAddresses(step: Step): boolean {
+  if (step.kind !== 'file' || step.origin.path !== 'coreos.mesh' || step.content?.kind !== 'inline')
+    return false
+  return !('addresses' in JSON.parse(Buffer.from(step.content.bytes).toString()))
 }
 
 class Emitter {

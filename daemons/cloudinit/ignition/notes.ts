@@ -38,7 +38,6 @@ export function noteUntranslated(config: View, notes: Notes): void {
   for (const [section, key] of [
     ['etcd', 'version'],
     ['flannel', 'version'],
-    ['flannel', 'network_config'],
   ] as const)
     if (config.map(section).has(key))
       notes.add(config.map(section).at(key), `"${key}" of ${section} is ignored`)

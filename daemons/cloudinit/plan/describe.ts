@@ -1,4 +1,5 @@
 import { isSecret } from '#lib/update-conf/keys.ts'
+import { hideSecrets, isMeshFile } from './mesh.ts'
 import type { Content, Ownership, Step } from './plan.ts'
 
 /** `describeStep` describes a step in one line, for dry runs and logs. */
@@ -33,20 +34,22 @@ export function describeStep(step: Step): string {
   }
 }
 
-/** A step as a value for JSON: bytes become text, or base64 where they are not UTF-8. */
+/** A step as a value for JSON: bytes become text, or base64 where they are not UTF-8. The mesh's secret is hidden. */
 export function stepJson(step: Step): Record<string, unknown> {
-  return plain(step) as Record<string, unknown>
+  return plain(step, isMeshFile(step)) as Record<string, unknown>
 }
 
-function plain(value: unknown): unknown {
+function plain(value: unknown, hasSecret: boolean): unknown {
   if (value instanceof Uint8Array) {
     const bytes = Buffer.from(value)
     const text = bytes.toString('utf8')
+    // A script may write mesh.json too.
+    if (hasSecret || text.includes('mesh')) return { text: hideSecrets(text) }
     return Buffer.from(text, 'utf8').equals(bytes) ? { text } : { base64: bytes.toString('base64') }
   }
-  if (Array.isArray(value)) return value.map(plain)
+  if (Array.isArray(value)) return value.map(one => plain(one, hasSecret))
   if (typeof value !== 'object' || value === null) return value
-  return Object.fromEntries(Object.entries(value).map(([key, one]) => [key, plain(one)]))
+  return Object.fromEntries(Object.entries(value).map(([key, one]) => [key, plain(one, hasSecret)]))
 }
 
 function describeUser(step: Extract<Step, { kind: 'user' }>): string {

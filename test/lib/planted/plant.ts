@@ -3,6 +3,7 @@ import { relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { BUILDER_MISTAKES } from '../../planted/builder.ts'
 import { ENGINE_MISTAKES } from '../../planted/engine.ts'
+import { MESH_CONFIG_MISTAKES } from '../../planted/mesh-config.ts'
 import { MESH_DAEMON_MISTAKES } from '../../planted/mesh-daemon.ts'
 import { MESH_NAMES_MISTAKES } from '../../planted/mesh-names.ts'
 import type { Mistake, PlantedBug } from './bug.ts'
@@ -18,6 +19,7 @@ const ROOT = fileURLToPath(new URL('../../..', import.meta.url))
 export const MISTAKES: readonly Mistake[] = [
   ...ENGINE_MISTAKES,
   ...BUILDER_MISTAKES,
+  ...MESH_CONFIG_MISTAKES,
   ...MESH_DAEMON_MISTAKES,
   ...MESH_NAMES_MISTAKES,
 ]

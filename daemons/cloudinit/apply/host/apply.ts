@@ -4,8 +4,8 @@ import { describeFailure, UserError } from '#lib/errors.ts'
 import { replaceFile } from '#lib/host/durable.ts'
 import { saveConf } from '#lib/update-conf/host/file.ts'
 import { UPDATE_CONF } from '#lib/update-conf/keys.ts'
-import { SETTINGS_FILE as MESH_FILE } from '../../../mesh/client.ts'
 import { describeStep } from '../../plan/describe.ts'
+import { isMeshFile } from '../../plan/mesh.ts'
 import {
   type CommandStep,
   PHASES,
@@ -22,7 +22,7 @@ import { Disks } from './disks.ts'
 import { Early, type Stage } from './early.ts'
 import { applyDirectory, applyFile, applyLink, makeParents } from './files.ts'
 import { locate, readText, type Target } from './machine.ts'
-import { startMesh } from './mesh.ts'
+import { raiseGuard } from './mesh.ts'
 import { MountUnits } from './mount-units.ts'
 import { type NodeStep, Once } from './once.ts'
 import { People } from './people.ts'
@@ -45,7 +45,8 @@ export interface ApplyOptions {
   stage?: Stage
 }
 
-const SCRIPT_MODE = 0o744
+/** A script is the user data, with its secrets. */
+const SCRIPT_MODE = 0o700
 /** Templates cannot be stopped, and this program must finish. */
 const NOT_STOPPED = /@\.|^coreos-cloudinit/
 
@@ -85,6 +86,10 @@ class Application {
 
   async run(): Promise<Outcome> {
     for (const kinds of PHASES) {
+      if (this.#isUnguarded && (kinds[0] === 'unit' || kinds[0] === 'command')) {
+        this.#outcome.failures.push('no unit was started, because the ports of the cluster would be open')
+        break
+      }
       const steps =
         kinds[0] === 'filesystem'
           ? this.#disks.steps
@@ -93,10 +98,6 @@ class Application {
       else for (const step of steps) await this.#apply(this.#adjusted(step))
       if (kinds[0] === 'settings') await this.#afterFiles()
       if (kinds[0] === 'unit') await this.#afterUnits()
-      if (kinds[0] === 'unit' && this.#isUnguarded) {
-        this.#outcome.failures.push('no unit was started, because the ports of the cluster would be open')
-        break
-      }
     }
     return this.#outcome
   }
@@ -109,25 +110,26 @@ class Application {
   }
 
   async #apply(step: Step): Promise<void> {
-    const { failures } = this.#outcome
-    const before = failures.length
-    await this.#attempt(place(step), async () => {
+    const isDone = await this.#attempt(place(step), async () => {
       const changed = await this.#make(step)
       if (changed === undefined) return
       this.#outcome[changed ? 'changed' : 'unchanged']++
       if (changed) this.#target.log(describeStep(step))
     })
-    if (isMeshFile(step) && failures.length > before) this.#isUnguarded = true
+    if (isMeshFile(step) && !isDone) this.#isUnguarded = true
   }
 
-  async #attempt(where: string, act: () => Promise<unknown>): Promise<void> {
+  /** Notes a failure, and returns whether there was none. */
+  async #attempt(where: string, act: () => Promise<unknown>): Promise<boolean> {
     try {
       await act()
+      return true
     } catch (error) {
       const reason = describeFailure(error)
       // Any other error is a bug, which must not stop the other steps either.
       const text = reason ?? (error instanceof Error ? (error.stack ?? error.message) : String(error))
       this.#outcome.failures.push(`${where}${text}`)
+      return false
     }
   }
 
@@ -153,12 +155,18 @@ class Application {
     await this.#attempt('', () => new Early(this.#target, stage).run(concerns))
   }
 
+  /** Follows the reload, because meshd reads its seeds from the units of etcd and fleet. */
   async #startMesh(): Promise<void> {
-    if (this.#isUnguarded || !this.#plan.steps.some(isMeshFile)) return
-    const problem = await startMesh(this.#written.includes(MESH_FILE), this.#options.stage, this.#target)
-    if (problem === undefined) return
-    this.#outcome.failures.push(problem)
-    this.#isUnguarded = true
+    const file = this.#plan.steps.find(isMeshFile)
+    if (file === undefined) return
+    const isChanged = this.#written.includes(file.path)
+    this.#isUnguarded = !(await this.#attempt('', () =>
+      raiseGuard(isChanged, this.#options.stage, this.#target),
+    ))
+    if (this.#isUnguarded) return
+    const verb = isChanged ? 'restart' : 'start'
+    const command: CommandStep = { kind: 'command', unit: 'mesh.service', verb, origin: file.origin }
+    this.#outcome.failures.push(...(await this.#units.command([command])))
   }
 
   /**
@@ -290,10 +298,6 @@ async function runScript(
   if (ran.status !== 0) throw new UserError(`the script could not be started: ${ran.stderr.trim()}`)
   await replaceFile(locate(target, posix.join(folder, 'unit-name')), unit, { mode: 0o644 })
   return true
-}
-
-function isMeshFile(step: Step): boolean {
-  return step.kind === 'file' && step.path === MESH_FILE
 }
 
 function place({ origin }: Step): string {

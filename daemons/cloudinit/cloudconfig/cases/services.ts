@@ -136,8 +136,8 @@ export const SERVICES: Case[] = [
   },
   {
     name: 'the password of flannel',
-    config: section('flannel', '    etcd-password: b\n'),
-    plan: ['file /run/flannel/options.env 0600, 24 bytes'],
+    config: section('flannel', '    etcd-endpoints: http://a\n    etcd-password: b\n'),
+    plan: ['file /run/flannel/options.env 0600, 57 bytes'],
   },
   {
     name: 'locksmith',
