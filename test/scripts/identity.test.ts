@@ -10,6 +10,7 @@ const ORIGINAL = {
   'etc.upper/ssh/ssh_host_ed25519_key': 'key',
   'etc.upper/hostname': 'web',
   'var/lib/docker/engine-id': 'engine',
+  'var/lib/mesh/key': 'tunnel',
 }
 
 function original(t) {

@@ -7,6 +7,7 @@ IDENTITY=(
   /etc/iscsi/initiatorname.iscsi
   /var/lib/docker/engine-id
   /var/lib/docker/swarm
+  /var/lib/mesh
   /var/lib/systemd/credential.secret
   /var/lib/systemd/random-seed
 )

@@ -1,0 +1,87 @@
+import { execFile } from 'node:child_process'
+import { readFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { setTimeout as pause } from 'node:timers/promises'
+import { parseArgs, promisify } from 'node:util'
+import { UserError } from '#lib/errors.ts'
+import { terminalProgress } from '../../build/cli/terminal.ts'
+import { chooseAccelerator } from '../../build/vm/machine/host/accelerator.ts'
+import { Machine } from '../../build/vm/machine/host/machine.ts'
+import { layReleased, releasedIsMissing } from '../lib/released.ts'
+import { openLaboratory } from '../vm/lib/image.ts'
+import { Lab } from '../vm/mesh/lab.ts'
+import { measureIdleMemory } from './boots.ts'
+import { describeHost } from './host.ts'
+import { type MeshResults, meshGoals, meshSection } from './mesh/report.ts'
+import { measureThroughput } from './mesh/throughput.ts'
+import { publish, runBench, saveResults } from './output.ts'
+import { formatGoals } from './tables.ts'
+
+const HELP = `Measures what the mesh costs: the idle memory of a member, and the throughput between two containers beside that
+of bare WireGuard. It starts three clusters of three machines, one after the other, and takes about 20 minutes on two cores.
+
+usage: npm run bench:mesh
+
+Writes bench-results/mesh.json, and its section of docs/numbers.md. Run it on an idle host.
+`
+/** The last release without the mesh. */
+const BEFORE = '6acda97'
+/** The daemons give back what they needed for their start. */
+const SETTLE_MS = 60_000
+const ALL = [1, 2, 3]
+
+const progress = terminalProgress(process.stderr, () => performance.now())
+
+async function main(): Promise<void> {
+  if (parseArgs({ options: { help: { type: 'boolean', short: 'h' } } }).values.help)
+    return void process.stdout.write(HELP)
+  if (releasedIsMissing) throw new UserError(releasedIsMissing, 'run git fetch --unshallow')
+  const { host, cache } = await openLaboratory()
+  const machine = await describeHost(await chooseAccelerator(host.programs, cache.root, undefined))
+  let openSample = ''
+  const before = await withLab(`Release ${BEFORE}`, async lab => {
+    const { home } = lab.orlop
+    const old = await layReleased(join(home, 'old'), BEFORE)
+    const env = { ...process.env, ORLOP_HOME: home, ORLOP_OUT: join(home, 'out') }
+    await promisify(execFile)(process.execPath, [join(old, 'build/cli/main.ts'), 'up'], { env })
+    openSample = await readFile(join(old, 'image/examples/user-data'), 'utf8')
+    return await idleMemory(lab)
+  })
+  const open = await withLab('An open cluster', async lab => {
+    await lab.orlop.shown('up', '--user-data', await lab.save('user-data', openSample))
+    return await idleMemory(lab)
+  })
+  const [closed, throughput] = await withLab('A closed cluster', async lab => {
+    await lab.orlop.shown('up')
+    return [await idleMemory(lab), await measureThroughput(lab)] as const
+  })
+  const results: MeshResults = { idleMemoryMiB: { before, open, closed }, ...throughput, machine }
+  const section = meshSection(results)
+  process.stdout.write(`${section}\n\n${formatGoals(meshGoals(results))}\n`)
+  await saveResults('mesh', results)
+  await publish({ mesh: section })
+}
+
+async function withLab<T>(title: string, use: (lab: Lab) => Promise<T>): Promise<T> {
+  const task = progress.begin(title)
+  const endings: (() => unknown)[] = []
+  try {
+    return await use(await Lab.open({ teardown: ending => void endings.push(ending) }))
+  } finally {
+    for (const ending of endings) await ending()
+    task.end()
+  }
+}
+
+/** Returns the MiB of each machine. */
+async function idleMemory(lab: Lab): Promise<number[]> {
+  await pause(SETTLE_MS)
+  return await Promise.all(
+    ALL.map(async number => {
+      await using machine = (await Machine.open((await lab.status(number)).folder, lab.laboratory.host))!
+      return await measureIdleMemory(machine)
+    }),
+  )
+}
+
+await runBench('mesh', main)
