@@ -354,5 +354,11 @@ t.test('flannel without a secret takes its peers from the leases, and starts aga
   const again = flanneld(t, one)
   await again.ready
   t.ok(hasTunnel(one, 2))
-  await Promise.all([again.stop(), second.stop()])
+  await again.stop()
+
+  await mkdir(`${two.root}/etc/orlop`, { recursive: true })
+  await writeFile(`${two.root}/etc/orlop/mesh.json`, '{}')
+  await place.ask('DELETE', `/v2/keys${key}`)
+  await becomes(t, () => two.logged.at(-1), 'this machine has a secret now: mesh.service takes over')
+  await second.stop()
 })

@@ -1,6 +1,8 @@
 // `meshd --flannel`, which stands in for flanneld.
 
 import { setTimeout as pause } from 'node:timers/promises'
+import { isThere } from '#lib/host/files.ts'
+import { SETTINGS_FILE } from '../../core/settings.ts'
 import { tunnelMtu } from '../../kernel/cards.ts'
 import { Kernel, readCards, readRoutes } from '../../kernel/host/kernel.ts'
 import { ownKey } from '../../kernel/host/key.ts'
@@ -50,7 +52,7 @@ const LIST_MS_MAX = 3_000
 /** The interval for checking the kernel and the own lease. It also ends a watch that has gone deaf. */
 const MEND_MS = 30_000
 
-/** `runFlanneld` returns when it is ready if there is a secret, else when the signal ends it. @throws UserError */
+/** `runFlanneld` returns when it is ready if there is a secret, else when it gets one or the signal ends it. @throws UserError */
 export async function runFlanneld(options: FlanneldOptions): Promise<void> {
   const { root = '', env, signal, askDaemon, ready } = options
   const settings = flannelSettings(env)
@@ -121,6 +123,9 @@ async function runAlone(
       const event =
         index === undefined ? undefined : await watcher.next(within(MEND_MS)).catch(() => undefined)
       if (event === undefined) await pause(retryMs, undefined, { signal })
+      // meshd would fight with this process over the link.
+      if (await isThere(root + SETTINGS_FILE))
+        return log('this machine has a secret now: mesh.service takes over')
       index = await readLeases()
       await troubles.attempt('set up the tunnels', () => overlay.apply())
       if (performance.now() < mendAt) continue
