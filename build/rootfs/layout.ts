@@ -78,7 +78,12 @@ export function applyLayout(maker: Maker, layout: Layout, accounts: Accounts, fi
  *
  * @throws UserError unless the file has the text exactly once
  */
-export function applyEdits(maker: Maker, layout: Layout, read: (content: Content) => string, file: string): void {
+export function applyEdits(
+  maker: Maker,
+  layout: Layout,
+  read: (content: Content) => string,
+  file: string,
+): void {
   for (const { path, find, replace } of layout.edits ?? []) {
     const entry = maker.tree.get(path)
     if (entry?.type !== 'file') continue

@@ -42,19 +42,13 @@ coreos:
   fleet:
     public-ip: "$public_ipv4"
     metadata: "role=worker,disk=ssd"
-  flannel:
-    interface: "$public_ipv4"
   update:
     reboot-strategy: off
   units:
     - name: etcd2.service
       command: start
-    - name: flanneld.service
-      drop-ins:
-      - name: 50-network-config.conf
-        content: |
-          [Service]
-          ExecStartPre=/usr/bin/etcdctl set /coreos.com/network/config '{ "Network": "10.1.0.0/16" }'
+    - name: rkt-api.service
+      command: start
     - name: docker-tcp.socket
       command: start
       enable: true
@@ -156,7 +150,7 @@ t.test('the user-data of coreos-vagrant', async t => {
     t.notMatch(machine.console.transcript.text, /Failed to start.*locksmithd/)
   })
   await t.test('what is not here any more is named', async t => {
-    t.match(await said(machine, journal), /warning: .*flannel/)
+    t.match(await said(machine, journal), /warning: .*rkt/)
   })
   await t.test('again, at the next boot, nothing is touched', async t => {
     const before = await said(machine, "stat -c '%Y %i' /etc/motd /etc/hostname /etc/passwd /opt/bin/packed")
