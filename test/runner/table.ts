@@ -246,6 +246,10 @@ export const LISTED: readonly Listed[] = [
     seconds: 120,
     of: [...HOST, ...STORE, ...FLEET],
   },
+  { path: 'test/vm/mesh/network.test.ts', needs: 'machines', tier: 'long', seconds: 450, of: MESH },
+  { path: 'test/vm/mesh/guard.test.ts', needs: 'machines', tier: 'long', seconds: 800, of: MESH },
+  { path: 'test/vm/mesh/flannel.test.ts', needs: 'machines', tier: 'long', seconds: 350, of: MESH },
+  { path: 'test/vm/mesh/closing.test.ts', needs: 'machines', tier: 'long', seconds: 900, of: MESH },
   { path: 'test/vm/fleet/', needs: 'machines', tier: 'long', seconds: 180, of: FLEET },
   { path: 'test/vm/', needs: 'machine', tier: 'long', seconds: 100, of: [...IMAGE, ...HOST] },
 ]

@@ -18,40 +18,48 @@ const WHOLE = 'etcdctl cluster-health | grep -c "^member .* is healthy"'
 const WRITE_PAUSE_MS = 500
 
 t.setTimeout(0)
-t.test('an open cluster of 6acda97 is updated and closed under writes', { skip: releasedIsMissing }, async t => {
-  const lab = await Lab.open(t)
-  const { home } = lab.orlop
-  const old = await layReleased(join(home, 'old'), '6acda97')
-  const env = { ...process.env, ORLOP_HOME: home, ORLOP_OUT: join(home, 'out') }
-  await promisify(execFile)(process.execPath, [join(old, 'build/cli/main.ts'), 'up'], { env })
-  const releases = await Releases.open(join(home, 'releases'))
-  t.teardown(() => releases.close())
-  await releases.offer(NEW)
-  t.equal(await lab.asked(1, 'command -v meshctl'), '', 'this is the old release')
+t.test(
+  'an open cluster of 6acda97 is updated and closed under writes',
+  { skip: releasedIsMissing },
+  async t => {
+    const lab = await Lab.open(t)
+    const { home } = lab.orlop
+    const old = await layReleased(join(home, 'old'), '6acda97')
+    const env = { ...process.env, ORLOP_HOME: home, ORLOP_OUT: join(home, 'out') }
+    await promisify(execFile)(process.execPath, [join(old, 'build/cli/main.ts'), 'up'], { env })
+    const releases = await Releases.open(join(home, 'releases'))
+    t.teardown(() => releases.close())
+    await releases.offer(NEW)
+    t.equal(await lab.asked(1, 'command -v meshctl'), '', 'this is the old release')
 
-  const writer = write(lab)
-  t.teardown(() => writer.stop())
-  await update(lab, releases)
-  t.comment(`updated: ${writer.progress()}`)
-  t.equal(await lab.asked(1, 'systemctl is-active mesh; nft list tables | grep mesh'), 'inactive', 'still open')
+    const writer = write(lab)
+    t.teardown(() => writer.stop())
+    await update(lab, releases)
+    t.comment(`updated: ${writer.progress()}`)
+    t.equal(
+      await lab.asked(1, 'systemctl is-active mesh; nft list tables | grep mesh'),
+      'inactive',
+      'still open',
+    )
 
-  const term = "curl -sI localhost:2379/v2/keys/ | grep -i '^x-raft-term'"
-  const before = { term: await lab.said(1, term), failed: writer.failed.length }
-  const sample = await readFile(join(old, 'image/examples/user-data'), 'utf8')
-  await close(t, lab, sample)
-  t.comment(`closed: ${writer.progress()}`)
-  t.equal(writer.failed.length, before.failed, 'no write failed while it was closed')
-  t.equal(await lab.said(1, term), before.term, 'and the leader stayed')
+    const term = "curl -sI localhost:2379/v2/keys/ | grep -i '^x-raft-term'"
+    const before = { term: await lab.said(1, term), failed: writer.failed.length }
+    const sample = await readFile(join(old, 'image/examples/user-data'), 'utf8')
+    await close(t, lab, sample)
+    t.comment(`closed: ${writer.progress()}`)
+    t.equal(writer.failed.length, before.failed, 'no write failed while it was closed')
+    t.equal(await lab.said(1, term), before.term, 'and the leader stayed')
 
-  await writer.stop()
-  for (const machine of ALL) {
-    const stored = JSON.parse(await lab.said(machine, "curl -sS 'localhost:2379/v2/keys/w?quorum=true'"))
-    const values = new Set(stored.node.nodes.map(({ value }) => Number(value)))
-    const lost = writer.written.filter(number => !values.has(number))
-    t.strictSame(lost, [], `${nameOf(machine)} has all ${writer.written.length} acknowledged writes`)
-  }
-  await useAfterwards(t, lab)
-})
+    await writer.stop()
+    for (const machine of ALL) {
+      const stored = JSON.parse(await lab.said(machine, "curl -sS 'localhost:2379/v2/keys/w?quorum=true'"))
+      const values = new Set(stored.node.nodes.map(({ value }) => Number(value)))
+      const lost = writer.written.filter(number => !values.has(number))
+      t.strictSame(lost, [], `${nameOf(machine)} has all ${writer.written.length} acknowledged writes`)
+    }
+    await useAfterwards(t, lab)
+  },
+)
 
 /** Each machine installs the release, and they restart one after the other. */
 async function update(lab, releases) {
@@ -67,7 +75,10 @@ async function update(lab, releases) {
 /** The steps of docs/mesh.md. */
 async function close(t, lab, sample) {
   const section = `coreos:\n  mesh:\n    secret: "${randomBytes(32).toString('hex')}"\n    guard: later\n`
-  const token = await lab.said(1, "systemctl show -P Environment etcd | grep -o 'ETCD_DISCOVERY=[^ ]*' | cut -d= -f2")
+  const token = await lab.said(
+    1,
+    "systemctl show -P Environment etcd | grep -o 'ETCD_DISCOVERY=[^ ]*' | cut -d= -f2",
+  )
   const userData = sample.replace('https://discovery.etcd.io/<token>', token).replace('coreos:\n', section)
   const apply = `umask 077; echo ${btoa(userData)} | base64 -d > /root/user-data; coreos-cloudinit --from-file /root/user-data`
   for (const machine of [1, 2]) t.comment(await lab.said(machine, apply))

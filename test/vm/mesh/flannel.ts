@@ -29,14 +29,19 @@ async function reach(t: Test, lab: Lab): Promise<void> {
   t.comment(await lab.said(1, 'etcdctl ls /coreos.com/network/subnets'))
   await expectReach(t, lab)
   t.match(await lab.said(1, get(at[2]!, PATIENT)), /^10\.1\.\d+\.0$/, 'the machine reaches it too')
-  t.match(await lab.said(1, within('web1', get(`${addressOf(2)}:2379/version`, PATIENT))), /etcdserver/, 'nothing is guarded')
+  t.match(
+    await lab.said(1, within('web1', get(`${addressOf(2)}:2379/version`, PATIENT))),
+    /etcdserver/,
+    'nothing is guarded',
+  )
   t.equal(await lab.said(1, 'systemctl is-system-running --wait; systemctl --failed --no-legend'), 'running')
 }
 
 async function withoutEtcd(t: Test, lab: Lab): Promise<void> {
   await lab.said(1, 'systemctl stop etcd')
   // The user's ExecStartPre= would fail without etcd, so the daemon runs by itself.
-  const again = 'systemd-run --unit=again -p Type=notify -p NotifyAccess=all -p EnvironmentFile=/run/flannel/options.env meshd --flannel'
+  const again =
+    'systemd-run --unit=again -p Type=notify -p NotifyAccess=all -p EnvironmentFile=/run/flannel/options.env meshd --flannel'
   await lab.said(1, `systemctl stop flanneld; ip link del mesh0; ${again}`)
   await expectReach(t, lab)
   await lab.said(1, 'systemctl stop again; systemctl start etcd flanneld')
@@ -59,5 +64,9 @@ async function withSecret(t: Test, lab: Lab): Promise<void> {
 
 async function expectReach(t: Test, lab: Lab): Promise<void> {
   for (const [from, to] of [BOTH, BOTH.toReversed()] as [number, number][])
-    t.equal(await lab.said(from, within(`web${from}`, get(at[to]!, PATIENT))), at[from], `${at[to]} sees ${at[from]}`)
+    t.equal(
+      await lab.said(from, within(`web${from}`, get(at[to]!, PATIENT))),
+      at[from],
+      `${at[to]} sees ${at[from]}`,
+    )
 }

@@ -168,7 +168,11 @@ async function removal(t: Test, lab: Lab): Promise<void> {
   await lab.orlop.shown('destroy', nameOf(3))
   await lab.up(3)
   await lab.untilMeshed(MEMBERS)
-  t.equal(await lab.until(3, 'etcdctl get /removed', 'yes'), 'yes', '`orlop up` gives a new machine the new secret')
+  t.equal(
+    await lab.until(3, 'etcdctl get /removed', 'yes'),
+    'yes',
+    '`orlop up` gives a new machine the new secret',
+  )
 }
 
 /** `knock` tries all guarded ports of these machines at once, and SSH to show that they can be reached. */

@@ -69,7 +69,10 @@ async function trust(t: Test, lab: Lab): Promise<void> {
   }
   const address = await lab.said(1, web('admin', '-l orlop.trusted=true'))
   for (const machine of [1, 2])
-    t.match(await lab.said(1, within('admin', get(`${addressOf(machine)}:2379/version`, PATIENT))), /etcdserver/)
+    t.match(
+      await lab.said(1, within('admin', get(`${addressOf(machine)}:2379/version`, PATIENT))),
+      /etcdserver/,
+    )
   await lab.said(1, 'docker rm -f admin')
   t.equal(await lab.said(1, web('heir')), address, 'the next container gets that address')
   t.equal(await lab.said(1, within('heir', get(`${addressOf(2)}:2379/version`))), 'dropped', 'but no trust')
@@ -81,7 +84,10 @@ async function names(t: Test, lab: Lab): Promise<void> {
   await lab.said(1, 'docker run -d --init --name dns -p 53:53/udp busybox sleep 1000')
   t.equal(await lab.said(1, lookUp('web')), webs, 'on the machine')
   t.equal(await lab.said(1, lookUp('core-03.machine.cluster.internal')), addressOf(3))
-  t.match(await lab.said(1, 'resolvectl query -t SRV web.cluster.internal'), / SRV 0 1 80 10-18\d-\d+-2\.cluster/)
+  t.match(
+    await lab.said(1, 'resolvectl query -t SRV web.cluster.internal'),
+    / SRV 0 1 80 10-18\d-\d+-2\.cluster/,
+  )
   t.equal(await lab.said(1, 'docker exec web1 wget -qO- web'), at.web1, 'on the default bridge')
   t.equal(await lab.said(1, 'docker exec shop1 wget -qO- db.shop'), at.shop1, 'in a named network')
   t.match(await lab.said(1, 'docker exec web1 nslookup -type=a localhost.'), '127.0.0.1', 'other names too')
@@ -91,7 +97,11 @@ async function names(t: Test, lab: Lab): Promise<void> {
 
   const unit = `[Service]\\nExecStart=/bin/sleep infinity\\n[X-Fleet]\\nMachineID=${await lab.said(2, 'cat /etc/machine-id')}`
   await lab.said(1, `cd /run; printf '${unit}\\n' > idle@.service; fleetctl start idle@7`)
-  await lab.until(3, `${lookUp('idle.unit.cluster.internal')}; ${lookUp('7.idle.unit.cluster.internal')}`, `${addressOf(2)}\n${addressOf(2)}`)
+  await lab.until(
+    3,
+    `${lookUp('idle.unit.cluster.internal')}; ${lookUp('7.idle.unit.cluster.internal')}`,
+    `${addressOf(2)}\n${addressOf(2)}`,
+  )
   await lab.said(1, 'fleetctl destroy idle@7')
   t.equal(await lab.until(3, lookUp('idle.unit.cluster.internal'), ''), '', 'a unit has a name while it runs')
 }
@@ -123,7 +133,7 @@ async function health(t: Test, lab: Lab): Promise<void> {
   const address = await lab.said(2, web('api', HEALTH))
   const after = async (command: string, state: string, answer: string): Promise<void> => {
     await lab.said(2, command)
-    await lab.until(1, "meshctl names | awk '$1 == \"api\" { print $4 }'", state)
+    await lab.until(1, 'meshctl names | awk \'$1 == "api" { print $4 }\'', state)
     t.equal(await lab.until(1, lookUp('api'), answer), answer, `${state || 'dead'}: '${answer}'`)
   }
   await after('true', 'starting', '')
@@ -138,14 +148,18 @@ async function health(t: Test, lab: Lab): Promise<void> {
 }
 
 async function restarts(t: Test, lab: Lab): Promise<void> {
-  const address = (machine: number) => lab.until(machine, `docker inspect -f '{{.NetworkSettings.IPAddress}}' web${machine}`, /^10\./)
+  const address = (machine: number) =>
+    lab.until(machine, `docker inspect -f '{{.NetworkSettings.IPAddress}}' web${machine}`, /^10\./)
   await lab.said(2, 'systemctl restart docker')
   t.equal(await address(2), at.web2, 'Docker keeps its block')
   await lab.until(1, lookUp('web'), sorted(at.web1, at.web2, at.web3))
 
   await lab.orlop.shown('suspend', nameOf(3))
   await lab.until(1, lookUp('web'), sorted(at.web1, at.web2))
-  t.match(await lab.asked(1, 'meshctl status; meshctl names'), /^core-03 .* down[^]*^web .* core-03 +unreachable$/m)
+  t.match(
+    await lab.asked(1, 'meshctl status; meshctl names'),
+    /^core-03 .* down[^]*^web .* core-03 +unreachable$/m,
+  )
   await lab.orlop.shown('resume', nameOf(3))
   await lab.untilMeshed(ALL)
 
