@@ -36,7 +36,12 @@ export function meshGoals({ idleMemoryMiB, containersMbit, bareMbit }: MeshResul
   const { before, open, closed } = idleMemoryMiB
   const above = `MiB above the ${median(before)} of 6acda97`
   return [
-    ['throughput of containers, over that of bare WireGuard', median(containersMbit) / median(bareMbit), '≥', 0.9],
+    [
+      'throughput of containers, over that of bare WireGuard',
+      median(containersMbit) / median(bareMbit),
+      '≥',
+      0.9,
+    ],
     [`idle member of a closed cluster, ${above}`, median(closed) - median(before), '≤', 15],
     [`idle member of an open cluster, ${above}`, median(open) - median(before), '≤', 0],
   ]

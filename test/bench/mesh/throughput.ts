@@ -17,7 +17,8 @@ const BARE_PORT = 51_820
  * link of the machines' own. For that link the mesh is taken down, with its firewall.
  */
 export async function measureThroughput(lab: Lab): Promise<Throughput> {
-  const both = (script: (machine: number) => string) => Promise.all(BOTH.map(one => lab.said(one, script(one))))
+  const both = (script: (machine: number) => string) =>
+    Promise.all(BOTH.map(one => lab.said(one, script(one))))
   const [, server] = await both(() => `${WEB_FILES}\n${web('web')}`)
   await lab.said(2, `truncate -s 100G /var/www/large\n${web('bare', '--network host')}`)
   await both(() => 'systemctl stop fleet.socket fleet etcd')
@@ -29,7 +30,8 @@ export async function measureThroughput(lab: Lab): Promise<Throughput> {
     wg set bare0 listen-port ${BARE_PORT} private-key /run/bare.key peer ${keys[other - 1]} \\
       allowed-ips 10.99.0.${other} endpoint ${addressOf(other)}:${BARE_PORT}`
   const download = async (host: string, place = (command: string) => command): Promise<number> => {
-    const curl = (seconds: number) => place(`curl -s -m ${seconds} -o /dev/null -w %{speed_download} ${host}/large`)
+    const curl = (seconds: number) =>
+      place(`curl -s -m ${seconds} -o /dev/null -w %{speed_download} ${host}/large`)
     // The first seconds have the handshake, and the emulator translates the code.
     await lab.until(1, curl(2), /^[1-9]/)
     return (Number(await lab.asked(1, curl(SECONDS))) * 8) / 1e6
