@@ -17,8 +17,8 @@ export const PROGRAMS = {
 
 /** Folder of the bundles in the package. It takes the place of a checkout's `build` and has no subfolders. */
 export const BUNDLES = 'dist'
-/** Name of the daemons' bundle there, which is packed into the image's binary. */
-export const DAEMONS = 'daemons.cjs'
+/** Name of the file there that holds the daemons' bundles, which are packed into the image's binary. */
+export const DAEMONS = 'daemons.json'
 
 /** True when running from the npm package. */
 export const isPackage: boolean = import.meta.filename.endsWith('.js')

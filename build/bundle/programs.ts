@@ -32,8 +32,8 @@ export function parsePrograms(text: string, file: string): Programs {
 }
 
 /**
- * `multicallSource` generates the binary's entry point, which picks a program by the name it was called by. Only the
- * chosen module is evaluated, so a small program does not pay for the big ones.
+ * `multicallSource` generates the entry point of a bundle. It picks a program by the name it was called by, runs its
+ * `main` and reports its failure.
  */
 export function multicallSource(programs: Programs): string {
   const table = [...programs]

@@ -26,9 +26,15 @@ const tools = {
 const TALKER = `import { UserError } from '#lib/errors.ts'
 export async function main(args: string[]): Promise<number> {
   if (args[0] === 'user-error') throw new UserError('no such thing', 'try another')
+  if (args[0] === 'heap') return await printHeap()
   if (args[0] === 'bug') throw new TypeError('a bug')
   console.log(JSON.stringify({ args, execArgv: process.execArgv, coverage: process.env['NODE_V8_COVERAGE'] ?? null }))
   return args[0] === 'seven' ? 7 : 0
+}
+async function printHeap(): Promise<number> {
+  const { getHeapSnapshot } = await import('node:v8')
+  for await (const chunk of getHeapSnapshot()) process.stdout.write(chunk)
+  return 0
 }
 `
 const LOUD = `console.log('loud was evaluated')
@@ -65,6 +71,7 @@ t.test('the single binary', async t => {
       env: { PATH: process.env.PATH, ...env },
       encoding: 'utf8',
       argv0,
+      maxBuffer: 1 << 26,
     })
     return { status, stdout, stderr }
   }
@@ -103,7 +110,15 @@ t.test('the single binary', async t => {
       stdout: '',
       stderr: 'talker: no such thing; try another\n',
     })
-    t.match(run(link, ['bug']), { status: 1, stderr: /^talker: TypeError: a bug\n {4}at / })
+    t.match(run(link, ['bug']), {
+      status: 1,
+      stderr: /^talker: TypeError: a bug\n {4}at .*main \(talker\.cjs:/,
+    })
+  })
+
+  t.test('reads only the bundle of the program that it runs', async t => {
+    const { stdout } = run(link, ['heap'])
+    t.strictSame([stdout.includes('talker.cjs'), stdout.includes('loud.')], [true, false])
   })
 
   t.test("does what its caller's environment says in nothing", async t => {

@@ -8,7 +8,7 @@ import { findCommit, PACKED_COMMIT } from '../../cli/host/version.ts'
 import { BUNDLES, DAEMONS, PROGRAMS, root } from '../../place.ts'
 import { parsePrograms } from '../programs.ts'
 import { threadInside } from '../thread.ts'
-import { bundleWithInputs, DAEMON_LIBRARIES } from './binary.ts'
+import { bundleEach, DAEMON_LIBRARIES } from './binary.ts'
 import { librariesOf, noticesFor } from './notices.ts'
 import { pageInside } from './page.ts'
 
@@ -26,8 +26,8 @@ try {
   await mkdir(work)
   const list = 'image/programs.json'
   const programs = parsePrograms(await readFile(join(root, list), 'utf8'), list)
-  const daemons = await bundleWithInputs(root, programs)
-  await writeFile(join(work, DAEMONS), daemons.bundle)
+  const daemons = await bundleEach(root, programs)
+  await writeFile(join(work, DAEMONS), JSON.stringify(daemons.bundles))
   await writeFile(join(work, DAEMON_LIBRARIES), JSON.stringify(await librariesOf(daemons.inputs, root)))
   const inputs = await bundleHost(work)
   await writeFile(join(work, 'LICENSES.txt'), await noticesFor([...daemons.inputs, ...inputs], root))

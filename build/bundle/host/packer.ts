@@ -1,10 +1,13 @@
-// Packs WORK/orlop.cjs onto WORK/node as WORK/orlop with pkg. Started by binary.ts with TMPDIR=WORK.
+// Packs the loader WORK/orlop.cjs and the bundles in WORK/assets onto WORK/node as WORK/orlop with pkg. Started by
+// binary.ts with TMPDIR=WORK.
 
 import { execFile } from 'node:child_process'
+import { appendFile, readdir, stat } from 'node:fs/promises'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import type { SeaConfig } from '../../../node_modules/@yao-pkg/pkg/lib-es5/sea.js'
+import { BUNDLE_PARAMETERS } from '../loader.ts'
 
 interface Order {
   work: string
@@ -18,8 +21,21 @@ interface Order {
  */
 const GENERATOR_FLAG = '--random-seed=1'
 
+/** Writes the code cache of each bundle among its arguments. Only the Node that made a cache accepts it. */
+const COMPILER = `for (const path of process.argv.slice(1)) {
+  const { cachedData } = vm.compileFunction(fs.readFileSync(path, 'utf8'), ${JSON.stringify(BUNDLE_PARAMETERS)}, {
+    filename: require('node:path').basename(path),
+    produceCachedData: true,
+  })
+  fs.writeFileSync(path.replace(/cjs$/, 'cache'), cachedData)
+}`
+
+/** Assets are padded to multiples of this size, so that a program that grows a little does not move the others. */
+const ASSET_STEP_BYTES = 8192
+
 const order: Order = JSON.parse(process.argv[2] ?? '')
 const require = createRequire(import.meta.url)
+const assets = await makeAssets(join(order.work, 'assets'), join(order.work, 'node'))
 seedGenerator()
 answerLdd()
 // The command line of pkg can pass neither the base binary nor execArgvExtension; its module for this can. It is not
@@ -28,12 +44,29 @@ const { default: sea } = await import('../../../node_modules/@yao-pkg/pkg/lib-es
 
 // pkg works in a new folder under TMPDIR. The path of the main file ends up in the binary and must be the same on every
 // host, so it is given relative to that folder.
-const seaConfig = { ...order.seaConfig, main: '../orlop.cjs' }
+const seaConfig = { ...order.seaConfig, main: '../orlop.cjs', assets }
 await sea.default(join(order.work, 'orlop.cjs'), {
   targets: [{ nodeRange: 'node24', platform: 'linux', arch: 'x64', output: join(order.work, 'orlop') }],
   nodePath: join(order.work, 'node'),
   seaConfig,
 })
+
+/** `makeAssets` adds a code cache to each bundle in `folder`, and returns the paths of all files by their names. */
+async function makeAssets(folder: string, node: string): Promise<Record<string, string>> {
+  const list = async () => (await readdir(folder)).sort().map(name => [name, join(folder, name)] as const)
+  const bundles = (await list()).map(([, path]) => path)
+  // A cache is valid only for a text of the same length, so the texts are padded first.
+  for (const path of bundles) await pad(path)
+  await promisify(execFile)(node, [GENERATOR_FLAG, '--eval', COMPILER, ...bundles])
+  const files = await list()
+  for (const [, path] of files) await pad(path)
+  return Object.fromEntries(files)
+}
+
+/** V8 ignores spaces after a script, and any bytes after a code cache. */
+async function pad(path: string): Promise<void> {
+  await appendFile(path, ' '.repeat(-(await stat(path)).size & (ASSET_STEP_BYTES - 1)))
+}
 
 /** pkg starts Node to compile the program but cannot pass it a flag, so `seedGenerator` patches `execFile`. */
 function seedGenerator(): void {

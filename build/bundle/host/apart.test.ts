@@ -1,0 +1,48 @@
+// The bundles of this repository's own programs. A process keeps the whole text of its bundle in memory.
+
+import { readFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import t from 'tap'
+import { patience } from '../../../test/lib/pace.ts'
+import { parsePrograms } from '../programs.ts'
+import { bundleEach } from './binary.ts'
+
+t.setTimeout(patience(120_000))
+
+const root = join(import.meta.dirname, '../../..')
+const programs = parsePrograms(await readFile(join(root, 'image/programs.json'), 'utf8'), 'programs.json')
+const { loader, texts } = (await bundleEach(root, programs)).bundles
+
+/** The folders from which the programs that run all the time may take code, besides daemons/lib. */
+const FOLDERS = {
+  etcd: ['daemons/etcd'],
+  fleetd: ['daemons/fleet', 'daemons/journald'],
+  meshd: ['daemons/mesh'],
+}
+
+/** esbuild labels each module that it wraps with its path. */
+function modulesIn(text: string): string[] {
+  return text.match(/(?<=\{")(daemons|update-engine)\/[^"]+\.ts(?="\(\))/g) ?? []
+}
+
+t.test('a bundle holds its own program and no other', async t => {
+  const mains = new Set(programs.values())
+  t.equal(Object.keys(texts).length, mains.size)
+  for (const [name, text] of Object.entries(texts)) {
+    const held = modulesIn(text).filter(module => mains.has(module))
+    t.strictSame(held, [programs.get(name)], name)
+  }
+  t.ok(loader.length < 2000, 'nor does the loader hold any')
+})
+
+t.test('a daemon takes no code from the folder of another', async t => {
+  for (const [name, folders] of Object.entries(FOLDERS)) {
+    const allowed = ['daemons/lib', ...folders]
+    const foreign = modulesIn(texts[name]).filter(path => !allowed.some(one => path.startsWith(`${one}/`)))
+    t.strictSame(foreign, [], name)
+  }
+})
+
+t.test('a character of a bundle takes one byte of memory', async t => {
+  for (const [name, text] of Object.entries(texts)) t.equal(Buffer.byteLength(text), text.length, name)
+})
