@@ -1,5 +1,6 @@
-// What `orlop up` gives to machines. A script stands for QEMU: it copies the user-data, and fails.
+// What `orlop up` and `orlop pxe` give to machines. A script stands for QEMU: it copies the user-data, and fails.
 
+import { execFileSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { mkdir, readFile, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -7,7 +8,9 @@ import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { parse } from 'yaml'
 import { Cluster } from '../../build/vm/cluster/host/cluster.ts'
+import { Terminal } from '../../build/vm/machine/host/terminal.ts'
 import { formatRecord } from '../../build/vm/machine/record.ts'
+import { typed } from '../lib/manual.ts'
 import { FILE_TIMEOUT_MS } from '../vm/lib/guest.ts'
 import { ROOT } from '../vm/lib/image.ts'
 import { runOrlop } from './lib/checkout.ts'
@@ -87,4 +90,28 @@ t.test('a cluster of an earlier release stays open, and so does a machine that j
   t.equal((await up('--instances', '2')).match(/^the cluster is open/gm)?.length, 1)
   for (const name of ['core-01', 'core-02'])
     t.strictSame(Object.keys(await given(name)), ['etcd2', 'fleet', 'units'])
+})
+
+t.test('the boot server takes a new secret by the command of the manual', async t => {
+  const home = await temporaryFolder(t, tmpdir(), 'orlop-secret-')
+  const machines = join(home, 'machines.yml')
+  await writeFile(machines, 'machines:\n  - user_data: user-data\n')
+  await writeFile(join(home, 'user-data'), await readFile(join(ROOT, 'image/examples/user-data')))
+  for (const end of ['vmlinuz', 'initrd']) await writeFile(join(home, `orlop-1.2.3.${end}`), '')
+  const env = { PATH: process.env.PATH!, HOME: home, ORLOP_OUT: home }
+  const words = ['pxe', '--listen', '127.0.0.1:0', '--machines', machines, '--image', '1.2.3']
+  const server = Terminal.spawn({
+    file: process.execPath,
+    args: [join(ROOT, 'build/cli/main.ts'), ...words],
+    env,
+  })
+  t.teardown(() => server.kill())
+  await server.waitFor('/boot.ipxe', { timeoutMs: FILE_TIMEOUT_MS })
+  t.match(server.text, 'this server has no password')
+  const url = `${/http:\/\/127[\d.:]+/.exec(server.text)![0]}/user-data?mac=52-54-00-00-00-01`
+  const served = async () => parse(await (await fetch(url)).text()).coreos.mesh.secret
+  t.match(await served(), SECRET)
+  const told = 'b'.repeat(64)
+  execFileSync('sh', ['-c', `ssh() { echo ${told}; }; ${typed('network.md', 'ssh core@10.0.0.11')}`], { env })
+  t.equal(await served(), told)
 })

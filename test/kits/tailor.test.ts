@@ -101,6 +101,20 @@ t.test('an agent lies in OEM as machines read it, and the plain file of that nam
   t.not(await sha256File(ova), sum)
 })
 
+t.test('no image gets the placeholder of a secret', async t => {
+  const file = {
+    path: '/etc/orlop/mesh.json',
+    mode: 0o600,
+    contents: { source: 'data:,{"secret":"<secret>"}' },
+  }
+  const folder = t.testdir({
+    'cloud-config': '#cloud-config\ncoreos:\n  mesh:\n    secret: "<secret>"\n',
+    ignition: JSON.stringify({ ignition: { version: '3.3.0' }, storage: { files: [file] } }),
+  })
+  for (const name of ['cloud-config', 'ignition'])
+    await t.rejects(readUserData(join(folder, name), t.fail), { message: /: error: .*meshctl secret make/ })
+})
+
 t.test('user data is checked before anything is built', async t => {
   const folder = t.testdir({ 'my core.01.yml': CONFIG, bad: '#cloud-config\nhostname: [\n', empty: '' })
   t.strictSame(await readUserData(join(folder, 'my core.01.yml'), t.fail), {

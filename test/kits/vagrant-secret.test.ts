@@ -1,10 +1,12 @@
 // How the Vagrantfile closes a cluster.
 
+import { execFileSync } from 'node:child_process'
 import { mkdir, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
 import { parse } from 'yaml'
 import { DEFAULTS } from '../../daemons/mesh/core/settings.ts'
+import { typed } from '../lib/manual.ts'
 import { lacksRuby, loadVagrantfile, projectFolder } from './lib/vagrantfile.ts'
 
 const skip = await lacksRuby()
@@ -35,6 +37,10 @@ t.test('one secret for a cluster, until the user replaces it or no machine is le
     t.equal((await stat(join(folder, name))).mode & 0o777, 0o600, name)
   await addMachine(folder)
   t.equal(await secret(), first)
+  const told = 'b'.repeat(64)
+  const line = typed('vagrant.md', 'vagrant ssh core-01 -- sudo meshctl secret')
+  execFileSync('sh', ['-c', `vagrant() { echo ${told}; }; ${line}`], { cwd: folder })
+  t.equal(await secret(), told)
   const changed = 'c'.repeat(64)
   await writeFile(join(folder, KEPT), `\ufeff${changed}\r\n`, 'utf16le')
   t.equal(await secret(), changed, 'as PowerShell writes it')

@@ -119,7 +119,7 @@ async function answerMachine(
   { kind, caller }: { kind: 'script' | 'user-data' | 'installed'; caller: Caller },
   request: Request,
 ): Promise<Reply> {
-  const { machines, installed, secret, log } = options
+  const { machines, installed, log } = options
   const found = findProfile(machines.profiles, caller)
   const who = `${caller.mac} at ${request.peer?.address ?? '?'}`
   if (found === undefined) {
@@ -134,8 +134,7 @@ async function answerMachine(
       log(`${name} is refused its user-data, because it is installed`)
       return textError(410, 'this machine is installed, and its user-data is no longer served')
     }
-    let text = machines.userData(found, caller)
-    if (text !== undefined && secret !== undefined) text = fillSecret(text, await secret())
+    const text = await userDataOf(options, found, caller)
     log(text === undefined ? `${name} asks for user-data and has none` : `${name} fetches its user-data`)
     return text === undefined ? notFound() : { status: 200, headers: TEXT, body: text }
   }
@@ -143,6 +142,15 @@ async function answerMachine(
   log(`${name} ${STARTS[profile.boot]}`)
   const place = { base: baseOf(options, request), image: options.image }
   return { status: 200, headers: TEXT, body: machineScript(profile, caller, place) }
+}
+
+async function userDataOf(
+  { machines, secret }: BootOptions,
+  profile: Profile,
+  caller: Caller,
+): Promise<string | undefined> {
+  const text = machines.userData(profile, caller)
+  return text === undefined || secret === undefined ? text : fillSecret(text, await secret())
 }
 
 async function noteInstalled(
