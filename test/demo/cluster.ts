@@ -91,7 +91,9 @@ async function startCluster(source: string): Promise<void> {
   const sample = await readFile(join(ROOT, 'image/examples/user-data'), 'utf8')
   const update = `coreos:\n  update:\n    reboot-strategy: etcd-lock\n    ${source}\n`
   // etcd listens on the port that this host reaches, too.
-  const open = sample.replace(/listen-client-urls: .*/, 'listen-client-urls: http://0.0.0.0:2379')
+  const open = sample
+    .replace(/listen-client-urls: .*/, 'listen-client-urls: http://0.0.0.0:2379')
+    .replace('# allow:', 'allow:')
   await writeFile(join(home, 'user-data'), open.replace('coreos:\n', update))
   await writeFile(
     join(home, 'config'),

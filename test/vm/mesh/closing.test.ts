@@ -84,7 +84,7 @@ async function close(t, lab, sample) {
   for (const machine of [1, 2]) t.comment(await lab.said(machine, apply))
   await lab.untilMeshed([1, 2])
   const refusal = await lab.asked(1, 'meshctl close; echo status $?')
-  t.match(refusal, /172\.17\.8\.103[^]*status 1$/, refusal)
+  t.match(refusal, /172\.17\.8\.103[\s\S]*status 1$/, refusal)
   await lab.said(3, apply)
   await lab.untilMeshed(ALL)
   t.comment(await lab.said(1, 'meshctl status; meshctl close'))

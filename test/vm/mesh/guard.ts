@@ -156,13 +156,13 @@ async function removal(t: Test, lab: Lab): Promise<void> {
     t.match(await lab.said(machine, 'cat /etc/orlop/mesh.json'), old, 'it restarted with its old user-data')
   t.equal(await lab.until(2, 'etcdctl set /removed yes', 'yes'), 'yes')
 
-  t.comment(await lab.until(3, 'meshctl status', /(down: another secret[^]*){2}/))
+  t.comment(await lab.until(3, 'meshctl status', /(down: another secret[\s\S]*){2}/))
   t.equal(await lab.said(3, 'meshctl secret'), old)
   const search = `(cat /var/lib/mesh/* /run/mesh/*; journalctl) 2>&1 | grep -c ${secret}`
   t.equal(await lab.asked(3, search), '0', 'the removed machine has the new secret nowhere')
   t.equal(await lab.said(3, get(`${addressOf(1)}:2379/version`)), 'dropped')
   await lab.said(3, 'systemctl stop mesh; rm /var/lib/mesh/*; systemctl start mesh')
-  await lab.until(3, 'meshctl status', /(down: another secret[^]*){2}/)
+  await lab.until(3, 'meshctl status', /(down: another secret[\s\S]*){2}/)
   t.notMatch(await lab.asked(1, 'meshctl status'), nameOf(3), 'a new key does not help it')
 
   await lab.orlop.shown('destroy', nameOf(3))

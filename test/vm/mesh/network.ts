@@ -32,7 +32,7 @@ async function reach(t: Test, lab: Lab): Promise<void> {
       await start(machine, `${network}${machine}`, `--network ${network} -l orlop.name=db.${network}`)
     }),
   )
-  t.comment(await lab.until(1, 'meshctl status; meshctl names', /(healthy[^]*){6}/))
+  t.comment(await lab.until(1, 'meshctl status; meshctl names', /(healthy[\s\S]*){6}/))
   t.equal(new Set(Object.values(at)).size, 6, 'no two containers have one address')
   const ask = (from: string, to: string, seconds?: number) =>
     lab.said(Number(from.at(-1)), within(from, get(at[to]!, seconds)))
@@ -158,7 +158,7 @@ async function restarts(t: Test, lab: Lab): Promise<void> {
   await lab.until(1, lookUp('web'), sorted(at.web1, at.web2))
   t.match(
     await lab.asked(1, 'meshctl status; meshctl names'),
-    /^core-03 .* down[^]*^web .* core-03 +unreachable$/m,
+    /^core-03 .* down[\s\S]*^web .* core-03 +unreachable$/m,
   )
   await lab.orlop.shown('resume', nameOf(3))
   await lab.untilMeshed(ALL)
