@@ -6,6 +6,7 @@ import t from 'tap'
 import { silent } from '#lib/progress.ts'
 import { patience } from '../../../test/lib/pace.ts'
 import { Cache } from '../../cache/host/cache.ts'
+import { BUNDLE_PARAMETERS } from '../loader.ts'
 import { buildBinary, bundlePrograms } from './binary.ts'
 import { measureBinary } from './measure.ts'
 
@@ -27,9 +28,16 @@ const TALKER = `import { UserError } from '#lib/errors.ts'
 export async function main(args: string[]): Promise<number> {
   if (args[0] === 'user-error') throw new UserError('no such thing', 'try another')
   if (args[0] === 'heap') return await printHeap()
+  if (args[0] === 'cache') return await tryCache(args[1])
   if (args[0] === 'bug') throw new TypeError('a bug')
   console.log(JSON.stringify({ args, execArgv: process.execArgv, coverage: process.env['NODE_V8_COVERAGE'] ?? null }))
   return args[0] === 'seven' ? 7 : 0
+}
+async function tryCache(name: string): Promise<number> {
+  const [{ getAsset }, { compileFunction }] = await Promise.all([import('node:sea'), import('node:vm')])
+  const options = { cachedData: Buffer.from(getAsset(name + '.cache')) }
+  const compiled = compileFunction(getAsset(name + '.cjs', 'utf8'), ${JSON.stringify(BUNDLE_PARAMETERS)}, options)
+  return compiled.cachedDataRejected === false ? 0 : 1
 }
 async function printHeap(): Promise<number> {
   const { getHeapSnapshot } = await import('node:v8')
@@ -118,7 +126,11 @@ t.test('the single binary', async t => {
 
   t.test('reads only the bundle of the program that it runs', async t => {
     const { stdout } = run(link, ['heap'])
-    t.strictSame([stdout.includes('talker.cjs'), stdout.includes('loud.')], [true, false])
+    t.strictSame([stdout.includes('"talker.cjs"'), stdout.includes('"loud.cjs"')], [true, false])
+  })
+
+  t.test('holds code caches that V8 accepts', async t => {
+    t.strictSame(run(link, ['cache', 'loud']), { status: 0, stdout: '', stderr: '' })
   })
 
   t.test("does what its caller's environment says in nothing", async t => {

@@ -49,7 +49,7 @@ export interface Binary {
 export const DAEMON_LIBRARIES = 'daemons.libraries.json'
 
 /** Raise it when the packing method changes and the versions in the cache key do not. */
-const FORMAT = 6
+const FORMAT = 7
 
 /**
  * `SEA_CONFIG` sets how Node reads the blob in the binary.

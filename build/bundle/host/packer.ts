@@ -21,13 +21,14 @@ interface Order {
  */
 const GENERATOR_FLAG = '--random-seed=1'
 
-/** Writes the code cache of each bundle among its arguments. Only the Node that made a cache accepts it. */
-const COMPILER = `for (const path of process.argv.slice(1)) {
-  const { cachedData } = vm.compileFunction(fs.readFileSync(path, 'utf8'), ${JSON.stringify(BUNDLE_PARAMETERS)}, {
-    filename: require('node:path').basename(path),
-    produceCachedData: true,
-  })
-  fs.writeFileSync(path.replace(/cjs$/, 'cache'), cachedData)
+/**
+ * Writes the code cache of each bundle among its arguments. Only the Node that made a cache accepts it. The arguments
+ * are bare names: V8 would store the whole path in the cache, even if only a slice of it were the file name.
+ */
+const COMPILER = `for (const filename of process.argv.slice(1)) {
+  const text = fs.readFileSync(filename, 'utf8')
+  const compiled = vm.compileFunction(text, ${JSON.stringify(BUNDLE_PARAMETERS)}, { filename, produceCachedData: true })
+  fs.writeFileSync(filename.replace(/cjs$/, 'cache'), compiled.cachedData)
 }`
 
 /** Assets are padded to multiples of this size, so that a program that grows a little does not move the others. */
@@ -53,14 +54,13 @@ await sea.default(join(order.work, 'orlop.cjs'), {
 
 /** `makeAssets` adds a code cache to each bundle in `folder`, and returns the paths of all files by their names. */
 async function makeAssets(folder: string, node: string): Promise<Record<string, string>> {
-  const list = async () => (await readdir(folder)).sort().map(name => [name, join(folder, name)] as const)
-  const bundles = (await list()).map(([, path]) => path)
+  const bundles = (await readdir(folder)).sort()
   // A cache is valid only for a text of the same length, so the texts are padded first.
-  for (const path of bundles) await pad(path)
-  await promisify(execFile)(node, [GENERATOR_FLAG, '--eval', COMPILER, ...bundles])
-  const files = await list()
-  for (const [, path] of files) await pad(path)
-  return Object.fromEntries(files)
+  for (const name of bundles) await pad(join(folder, name))
+  await promisify(execFile)(node, [GENERATOR_FLAG, '--eval', COMPILER, ...bundles], { cwd: folder })
+  const names = (await readdir(folder)).sort()
+  for (const name of names) await pad(join(folder, name))
+  return Object.fromEntries(names.map(name => [name, join(folder, name)]))
 }
 
 /** V8 ignores spaces after a script, and any bytes after a code cache. */
