@@ -5,6 +5,14 @@ import { parseJson } from '#lib/text/json.ts'
 export type Programs = ReadonlyMap<string, string>
 
 /**
+ * Programs that mostly wait run in V8's interpreter, with a heap that grows slowly. The flags are set only after the
+ * program has loaded, because V8 refuses a code cache that was made under other flags.
+ */
+const FRUGAL_PROGRAMS = ['meshd']
+const FRUGAL_FLAGS =
+  '--no-sparkplug --no-maglev --no-turbofan --optimize-for-size --semi-space-growth-factor=1'
+
+/**
  * Parses image/programs.json.
  *
  * @throws UserError naming the file and the program for anything that is no `name: module.ts` pair
@@ -69,6 +77,7 @@ async function run() {
   }
   try {
     const program = await programs[name]()
+    if (${JSON.stringify(FRUGAL_PROGRAMS)}.includes(name)) require('node:v8').setFlagsFromString('${FRUGAL_FLAGS}')
     return await program.main(args)
   } catch (error) {
     const line = describeFailure(error)
