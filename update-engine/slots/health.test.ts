@@ -66,6 +66,14 @@ function chmod(path: string): void {
   spawnSync('chmod', ['755', path])
 }
 
+t.test('a member of a mesh needs its firewall', async t => {
+  const vm = machine(t)
+  vm.write('etc/orlop/mesh.json', '{}')
+  t.equal(vm.run('health').status, 0)
+  vm.write('inactive', 'mesh-guard.service\n')
+  t.equal(vm.run('health').stdout, 'unhealthy: mesh-guard.service is failed\n')
+})
+
 t.test('a healthy machine', async t => {
   const vm = machine(t)
   vm.check('50-good', '#!/bin/sh\nexit 0\n')

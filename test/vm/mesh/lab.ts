@@ -33,11 +33,7 @@ export class Lab {
   readonly laboratory: Laboratory
   readonly #guests = new Map<number, Promise<Guest>>()
 
-  readonly #image: readonly string[]
-
-  /** @param image for new machines; by default the one of `npm start` */
-  constructor(orlop: Orlop, laboratory: Laboratory, image?: string) {
-    this.#image = image === undefined ? [] : ['--image', image]
+  constructor(orlop: Orlop, laboratory: Laboratory) {
     this.orlop = orlop
     this.laboratory = laboratory
   }
@@ -61,7 +57,7 @@ export class Lab {
   /** Starts one machine, which may be new. */
   async up(machine: number, ...flags: string[]): Promise<void> {
     await this.close()
-    await this.orlop.shown('up', nameOf(machine), ...this.#image, ...flags)
+    await this.orlop.shown('up', nameOf(machine), ...flags)
   }
 
   async status(machine: number): Promise<MachineStatus> {

@@ -1,14 +1,12 @@
 // Containers of three machines reach and find one another, also while etcd and meshd are gone.
 
 import t from 'tap'
-import { keptCluster } from '../lib/kept.ts'
 import { Lab } from './lab.ts'
 import { STEPS } from './network.ts'
 
 t.setTimeout(0)
-const { orlop, laboratory } = await keptCluster(t)
-const lab = new Lab(orlop, laboratory)
-t.teardown(() => lab.close())
+const lab = await Lab.open(t)
+await lab.orlop.shown('up')
 await lab.untilMeshed([1, 2, 3])
 
 for (const [name, run] of STEPS) t.test(name, t => run(t, lab))
