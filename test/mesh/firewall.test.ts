@@ -189,6 +189,8 @@ t.test(
         [containers, ORDINARY, `${PEER}:80`, SELF],
         [containers, ORDINARY, `${STRANGER}:80`, SELF],
         [peer, SAME_NETWORK, `${SELF}:2379`, DROPPED],
+        [peer, SAME_NETWORK, '10.184.8.1:2379', DROPPED],
+        [peer, SAME_NETWORK, '10.184.8.1:2383', DROPPED],
       ])
     })
 

@@ -59,7 +59,12 @@ const GUARD_CHAINS: Table['chains'] = {
   },
   input: {
     hook: 'filter hook input priority -10',
-    rules: [`tcp dport ${POLL_PORT} iifname != "${LINK}" drop`, 'tcp dport @ports jump guard'],
+    rules: [
+      `tcp dport ${POLL_PORT} iifname != "${LINK}" drop`,
+      // Containers of other machines come through the tunnel too, and could use up the poll's connections.
+      `tcp dport ${POLL_PORT} ip saddr != @members drop`,
+      'tcp dport @ports jump guard',
+    ],
   },
   // Docker masquerades containers, so other machines would take them for this one.
   forward: {
