@@ -25,6 +25,8 @@ export interface Network {
   readonly name: string
   readonly subnet: string
   readonly isInternal: boolean
+  /** Whether its containers may not reach one another, as with `--icc=false` and on a swarm's `docker_gwbridge`. */
+  readonly isolates: boolean
   /** The name of its interface, if that is not `br-ID`. */
   readonly bridge: string | undefined
 }
@@ -79,8 +81,10 @@ export function parseNetworks(answer: unknown): Network[] {
       .map(config => fieldsOf(config).Subnet)
       .find(isNetwork)
     if (Driver !== 'bridge' || !isNetworkName(name) || subnet === undefined) return []
-    const bridge = textOf(fieldsOf(Options)['com.docker.network.bridge.name'])
-    return [{ name, subnet, isInternal: Internal === true, bridge }]
+    const option = (key: string) => textOf(fieldsOf(Options)[`com.docker.network.bridge.${key}`])
+    // Docker takes all of Go's spellings.
+    const isolates = /^(false|f|0)$/i.test(option('enable_icc') ?? '')
+    return [{ name, subnet, isInternal: Internal === true, isolates, bridge: option('name') }]
   })
   return networks.sort((a, b) => (a.name < b.name ? -1 : 1))
 }

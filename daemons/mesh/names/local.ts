@@ -37,7 +37,9 @@ export function reportOf(local: Local): { report: Report; problems: string[] } {
   const shared = local.networks.filter(
     ({ subnet, isInternal }) => !isInternal && block !== undefined && contains(block, subnet),
   )
-  const networks = new Map(atMost(NETWORKS_MAX, 'networks', shared).map(({ name, subnet }) => [name, subnet]))
+  const networks = new Map(atMost(NETWORKS_MAX, 'networks', shared).map(network => [network.name, network]))
+  // The firewall lets the containers of other machines into each network that the report has.
+  const open = networks.values().filter(({ isolates }) => !isolates)
   const instances = local.containers.flatMap((container): Instance[] => {
     const place = container.isHost
       ? { network: 'host', address: local.address }
@@ -51,7 +53,7 @@ export function reportOf(local: Local): { report: Report; problems: string[] } {
     return names.length === 0 ? [] : [{ names, address, port, network, container: container.id, state }]
   })
   const report = {
-    networks: Object.fromEntries(networks),
+    networks: Object.fromEntries(open.map(({ name, subnet }) => [name, subnet])),
     instances: atMost(INSTANCES_MAX, 'containers', instances),
     units: atMost(UNITS_MAX, 'units', local.active.split('\n').filter(isService)),
   }

@@ -76,6 +76,17 @@ t.test('a container counts once, in the first of its networks that others reach'
   t.strictSame(report([]).report.networks, { bridge: '10.184.8.0/24', shop: '10.184.9.0/26' })
 })
 
+t.test(
+  'a network whose containers may not reach one another is closed to those of other machines',
+  async t => {
+    const Options = { 'com.docker.network.bridge.enable_icc': 'false' }
+    const networks = [dockerNetwork('bridge', '10.184.8.0/24', { Options }), NETWORKS[1]]
+    const made = report([], listingOf([dockerContainer('web')], networks)).report
+    t.strictSame(made.networks, { shop: '10.184.9.0/26' })
+    t.strictSame(made.instances[0].names, ['web'], 'machines still find its containers')
+  },
+)
+
 t.test('labels', async t => {
   const read = labels => {
     const { report: made, problems } = report([
