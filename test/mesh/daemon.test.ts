@@ -5,6 +5,7 @@ import { readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
 import { request } from '#lib/http/host/client.ts'
+import { encodeHolding } from '../../daemons/mesh/network/holding.ts'
 import { until } from '../etcd/lib/program.ts'
 import { publicKeyOf } from '../lib/mesh-kernel.ts'
 import { patience } from '../lib/pace.ts'
@@ -301,4 +302,17 @@ t.test('with broken settings the guard closes, and the daemon says why it does n
   t.strictSame([await guard.ended(), await daemon.ended(), machine.kernel.chains.shut], [0, 1, ['drop']])
   t.match(daemon.log, /^meshd: \S+mesh.json: invalid secret.*meshctl secret make\n$/)
   t.match((await machine.ctl('status')).err, /^meshctl: meshd does not run; /)
+})
+
+t.test('a machine with a block does not ask etcd at its start, since etcd waits for it', async t => {
+  const machine = await (await openSite(t))(1).install([1])
+  const pool = { network: '10.184.0.0/13', prefix: '/_orlop/mesh', flannelPort: null }
+  await machine.write(
+    'var/lib/mesh/lease.json',
+    encodeHolding({ ...pool, block: '10.184.8.0/21', masquerades: false }),
+  )
+  await machine.start()
+  await until('names', () => machine.read('commands').includes('resolvectl domain'))
+  await machine.prints('status', /10\.184\.8\.0\/21/)
+  t.notMatch(machine.read('commands'), /iptables|flanneld\.service/)
 })

@@ -16,7 +16,7 @@ export class MockDocker {
   readonly networks = [dockerNetwork('bridge', '10.184.8.0/24')]
   /** The labels of images, by the word in `ContainerSample.image`. */
   readonly images = new Map<string, Record<string, string>>([['busybox', {}]])
-  state: 'inactive' | 'active' | 'deactivating' = 'inactive'
+  state: 'inactive' | 'activating' | 'active' | 'deactivating' = 'inactive'
   /** Connections for which systemd would have started Docker. */
   activations = 0
   listings = 0
@@ -69,6 +69,8 @@ export class MockDocker {
 
   async #serve(url: string, response: ServerResponse): Promise<void> {
     const path = decodeURIComponent(url).replace(/^\/v1\.44|\?.*/g, '')
+    // The real one leaves the client to its timeout.
+    if (this.state === 'activating') return void response.destroy()
     if (path === '/events') {
       this.#streams.add(response.on('close', () => this.#streams.delete(response)))
       return response.flushHeaders()

@@ -288,6 +288,34 @@ t.test('Docker is never started by its socket', async t => {
   await becomes(t, () => m.ask('web'), '10.184.8.2')
 })
 
+t.test('a Docker that is still starting need not answer', async t => {
+  const m = await machineOf(t, 1)
+  await m.docker.start()
+  m.docker.state = 'activating'
+  await m.start()
+  m.docker.state = 'active'
+  await until('a listing', () => m.docker.listings > 0)
+  t.strictSame(m.logged, [])
+})
+
+t.test('the wait for a configuration that does not come slows down', async t => {
+  const m = await machineOf(t, 1)
+  const times = []
+  const { connect } = m.options
+  m.options.retryMs = 100
+  m.options.connect = () => {
+    times.push(performance.now())
+    return connect()
+  }
+  await m.start()
+  const patience = new AbortController()
+  const refused = t.rejects(m.network.leaseForFlannel(patience.signal), { message: /^no block/ })
+  await until('four attempts', () => times.length >= 4)
+  patience.abort()
+  await refused
+  t.ok(times[3] - times[2] > 350, `the third pause took ${Math.round(times[3] - times[2])} ms`)
+})
+
 t.test('resolved is set up once, and again when it has lost the domain', async t => {
   const m = await machineOf(t, 1)
   await m.start()

@@ -7,6 +7,7 @@ import { defaultSource, localAddresses, tunnelMtu } from '../kernel/cards.ts'
 import { readCards, readDevice, readRoutes } from '../kernel/host/kernel.ts'
 import { ownKey } from '../kernel/host/key.ts'
 import type { Tool } from '../kernel/host/tool.ts'
+import { LINK } from '../kernel/table.ts'
 import { KEY_FILE, readSettings, StateFile } from './files.ts'
 import type { World } from './world.ts'
 
@@ -22,7 +23,7 @@ export interface Facts {
 /** `readFacts` reads the files and the kernel, and makes the key at the first start. @throws UserError */
 export async function readFacts({ root, tool, hostName, log }: World): Promise<Facts> {
   const settings = await readSettings(root)
-  const [cards, routes] = [await readCards(tool), await readRoutes(tool)]
+  const [cards, routes] = await Promise.all([readCards(tool), readRoutes(tool)])
   const source = defaultSource(cards, routes)
   const addresses =
     settings.addresses.length > 0
@@ -43,7 +44,7 @@ export async function readFacts({ root, tool, hostName, log }: World): Promise<F
     saved: await file.open(log),
     name: hostName,
     machine: (await readIfThere(`${root}/etc/machine-id`))?.toString().trim() ?? '',
-    handshakes: await readHandshakes(tool),
+    handshakes: cards.some(({ name }) => name === LINK) ? await readHandshakes(tool) : new Map(),
     report: {},
     random: () => randomBytes(32).toString('hex'),
   }

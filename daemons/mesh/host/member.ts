@@ -209,8 +209,7 @@ export class Member extends EventEmitter<{ applied: [] }> {
       plan({ settings: boot.settings, view, mtu, local, containers: this.network.kernel() }),
       reset,
     )
-    // It needs the link.
-    if (!this.#hasApplied) void this.network.mend()
+    if (!this.#hasApplied) void this.network.offerNames()
     this.#hasApplied = true
     if (view.peers.every(({ state }) => state !== 'new')) this.#settled.resolve()
     this.emit('applied')

@@ -13,13 +13,13 @@ t.teardown(() => rm(root, { recursive: true }))
 
 function seedsOf(shown, env = {}) {
   const lines = []
-  const tool = async (_, args) => ({
-    status: 0,
-    stdout: Buffer.from(args.at(-1) === 'etcd.service' ? shown : ''),
-    stderr: '',
-  })
+  const asked = []
+  const tool = async (_, args) => {
+    asked.push(args.at(-1))
+    return { status: 0, stdout: Buffer.from(args.at(-1) === 'etcd.service' ? shown : ''), stderr: '' }
+  }
   const seeds = new Seeds({ root, tool, env, log: line => lines.push(line) }, DEFAULTS)
-  return { lines, read: () => seeds.read(new AbortController().signal) }
+  return { lines, asked, read: () => seeds.read(new AbortController().signal) }
 }
 
 t.test('a token is read until it has been full, and a failure takes no seed away', async t => {
@@ -34,12 +34,13 @@ t.test('a token is read until it has been full, and a failure takes no seed away
   await once(server.listen(0, '127.0.0.1'), 'listening')
   t.teardown(() => void server.close())
   const shown = `Environment=ETCD_DISCOVERY=http://127.0.0.1:${server.address().port}/t`
-  const { read, lines } = seedsOf(shown)
+  const { read, lines, asked } = seedsOf(shown)
   for (const status of [200, 500, 500]) {
     service.status = status
     t.strictSame(await read(), { hosts: ['192.0.2.1'], isComplete: false })
   }
   t.strictSame(lines, ['cannot read the discovery token: its service answers with status 500; trying again'])
+  t.strictSame(asked, ['fleet.service', 'etcd.service'], 'quick rounds do not ask systemd again')
   Object.assign(service, { status: 200, members: [1, 2] })
   await read()
   service.requests = 0

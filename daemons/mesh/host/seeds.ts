@@ -13,6 +13,8 @@ const EAGER_MS = 120_000
 const EAGER_PAUSE_MS = 2_000
 /** The units are read again for ever, since coreos-cloudinit may change them under a running daemon. */
 const PAUSE_MS = 60_000
+/** The least time between two readings of the units. Each runs systemctl twice, which slows a boot down. */
+const UNITS_MS = 30_000
 const TOKEN_MS_MAX = 5_000
 const TOKEN_BYTES_MAX = 1024 * 1024
 
@@ -26,6 +28,8 @@ export class Seeds {
   #token: string | null = null
   /** A token that has been full, or has expired, and is not read again. */
   #spentToken: string | null = null
+  #unitsDueMs = 0
+  #warnings: readonly string[] = []
   /** The lines of the round before, which are not logged again. */
   #told: readonly string[] = []
 
@@ -45,7 +49,7 @@ export class Seeds {
     }
   }
 
-  /** Reads all sources once. */
+  /** Reads the sources that are due. */
   async read(signal: AbortSignal): Promise<{ hosts: string[]; isComplete: boolean }> {
     const lines: string[] = []
     let hasFailed = false
@@ -57,7 +61,9 @@ export class Seeds {
         hasFailed = true
         lines.push(`cannot read ${what}: ${reason}; trying again`)
       })
-    await attempt('the settings of etcd and fleet', this.#readUnits(lines))
+    if (performance.now() >= this.#unitsDueMs)
+      await attempt('the settings of etcd and fleet', this.#readUnits())
+    lines.push(...this.#warnings)
     await Promise.all([
       attempt(`the SRV records of ${this.#srv}`, this.#readSrv()),
       attempt('the discovery token', this.#readToken(signal)),
@@ -68,7 +74,7 @@ export class Seeds {
     return { hosts, isComplete: !hasFailed && (this.#token === null || this.#token === this.#spentToken) }
   }
 
-  async #readUnits(lines: string[]): Promise<void> {
+  async #readUnits(): Promise<void> {
     const { root, tool } = this.#world
     const env = { ...(await fleetEnvironment(root, tool)), ...(await unitEnvironment('etcd.service', tool)) }
     const { hosts, srv, token } = seedSources(env)
@@ -77,7 +83,8 @@ export class Seeds {
     if (token !== this.#token) this.#found.delete('token')
     this.#srv = srv
     this.#token = token
-    lines.push(...etcdWarnings(this.#settings, env))
+    this.#warnings = etcdWarnings(this.#settings, env)
+    this.#unitsDueMs = performance.now() + UNITS_MS
   }
 
   async #readSrv(): Promise<void> {

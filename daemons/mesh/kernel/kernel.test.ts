@@ -191,6 +191,17 @@ t.test('100 machines take as many programs as 2', async t => {
   t.equal((await applied(plan(factsOf(peers)))).first.length, 4)
 })
 
+t.test('the first apply of a boot does not ask WireGuard about a link that is not there', async t => {
+  const mock = new MockKernel()
+  const ran = []
+  const tool = (program, args, input) => {
+    if (program === 'wg') ran.push(args[0])
+    return mock.tool(program, args, input)
+  }
+  await new Kernel({ keyFile, tool }).apply(plan(factsOf([TWO])))
+  t.strictSame(ran, ['set'])
+})
+
 t.test('the key is made once, for its owner alone', async t => {
   const [file, { tool }] = [join(folder, 'mesh/key'), new MockKernel()]
   const key = await ownKey(file, tool)

@@ -1,6 +1,6 @@
 import assert from 'node:assert'
 import { type Command, changes, tableChanges } from '../changes.ts'
-import type { KernelConfig, Plan } from '../config.ts'
+import { type KernelConfig, NOTHING, type Plan } from '../config.ts'
 import {
   type Card,
   countRules,
@@ -70,21 +70,27 @@ export class Kernel {
 
   async #read(plan: Plan): Promise<KernelConfig> {
     const tool = this.#tool
-    const shown = await tool('ip', ['-j', 'address', 'show', 'dev', LINK])
+    const [shown, rules, table] = await Promise.all([
+      tool('ip', ['-j', 'address', 'show', 'dev', LINK]),
+      outputOf(tool, 'ip', ['-j', '-N', '-4', 'rule']).then(parseRules),
+      this.#readTable(),
+    ])
     const [card] = shown.status === 0 ? parseCards(shown.stdout.toString()) : []
+    // Peers and routes go with the link.
+    if (card === undefined) return { ...NOTHING, rules, table }
     this.#key ??= await ownKey(this.#keyFile, tool)
     const { key, port, tunnels } = await readDevice(tool)
     // WireGuard follows a peer that moves, so an endpoint that it has counts as the one that was set last. After a
     // failure, nobody knows which that was.
     const last = this.#hasFailed ? tunnels : (this.#applied ?? plan).tunnels
     const set = new Map(last.map(({ key, endpoint }) => [key, endpoint]))
-    const addresses = card?.addresses.flatMap(address => /^(.*)\/32$/.exec(address)?.[1] ?? []) ?? []
+    const addresses = card.addresses.flatMap(address => /^(.*)\/32$/.exec(address)?.[1] ?? [])
     return {
-      link: card && { ...card, addresses, port, hasKey: key === this.#key },
+      link: { ...card, addresses, port, hasKey: key === this.#key },
       tunnels: tunnels.map(tunnel => ({ ...tunnel, endpoint: tunnel.endpoint && set.get(tunnel.key) })),
       routes: parseRoutes(await outputOf(tool, 'ip', ROUTES)).mesh,
-      rules: parseRules(await outputOf(tool, 'ip', ['-j', '-N', '-4', 'rule'])),
-      table: await this.#readTable(),
+      rules,
+      table,
     }
   }
 

@@ -1,6 +1,6 @@
 import { UserError } from '#lib/errors.ts'
 import { readIfThere } from '#lib/host/files.ts'
-import { ClientAgent, type LineResponse, openLines, request } from '#lib/http/host/client.ts'
+import { ClientAgent, ClientError, type LineResponse, openLines, request } from '#lib/http/host/client.ts'
 import { printable } from '#lib/printable.ts'
 import { outputOf, type Tool } from '../../kernel/host/tool.ts'
 import { fieldsIn } from '../json.ts'
@@ -33,17 +33,22 @@ export class DockerApi {
     signal.addEventListener('abort', () => this.#agent.close())
   }
 
-  /** Returns the events from now on, or undefined if Docker does not run. */
+  /** Returns the events from now on, or undefined if Docker does not run yet. */
   async events(): Promise<LineResponse | undefined> {
-    if (!(await this.#takesConnections())) return undefined
+    const state = await this.#state()
+    if (state === 'off') return undefined
     const url = `${API}/events?filters=${encodeURIComponent(FILTERS)}`
     const events = await openLines({
       url,
       socketPath: this.#socketPath,
       timeoutMs: ANSWER_MS_MAX,
       signal: this.#signal,
+    }).catch(error => {
+      // dockerd answers only when it has restored its containers, which can take minutes.
+      if (state === 'starting' && error instanceof ClientError) return undefined
+      throw error
     })
-    if (events.status === 200) return events
+    if (events === undefined || events.status === 200) return events
     events.close()
     throw new UserError(`Docker answered ${events.status} for its events`)
   }
@@ -53,7 +58,7 @@ export class DockerApi {
     const isConnected = Object.values(this.#agent.plain.freeSockets).some(free =>
       free?.some(one => one.writable),
     )
-    if (!isConnected && !(await this.#takesConnections())) throw new UserError('Docker is not running')
+    if (!isConnected && (await this.#state()) === 'off') throw new UserError('Docker is not running')
     const { status, body } = await request({
       url: API + path,
       socketPath: this.#socketPath,
@@ -66,11 +71,13 @@ export class DockerApi {
     throw new UserError(`Docker answered ${status}: ${printable(String(fieldsIn(body.toString()).message))}`)
   }
 
-  async #takesConnections(): Promise<boolean> {
-    if (!(await this.#isAlive())) return false
+  /** A Docker that is `off` takes no connection. */
+  async #state(): Promise<'off' | 'starting' | 'on'> {
+    if (!(await this.#isAlive())) return 'off'
     const state = await outputOf(this.#tool, 'systemctl', ['show', '-P', 'ActiveState', 'docker.service'])
     // The stop may have ended while systemd was asked.
-    return state.trim() !== 'deactivating' && (await this.#isAlive())
+    if (state.trim() === 'deactivating' || !(await this.#isAlive())) return 'off'
+    return state.trim() === 'activating' ? 'starting' : 'on'
   }
 
   /** A dockerd that was killed leaves its file, and another process may have the number by now. */

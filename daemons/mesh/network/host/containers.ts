@@ -188,6 +188,11 @@ export class ContainerNetwork {
     return this.#troubles.lines.concat(warningsOf(this.#view, this.block, this.#docker.listing))
   }
 
+  /** Points systemd-resolved to the name server. It needs the link, and never rejects. */
+  async offerNames(): Promise<void> {
+    await this.#mends.take(() => this.#setUpResolved())
+  }
+
   /** Restores what others may have undone. It needs the link, and never rejects. */
   async mend(): Promise<void> {
     await this.#mends.take(async () => {

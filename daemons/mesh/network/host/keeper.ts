@@ -33,7 +33,9 @@ export interface KeeperOptions {
 /** The time for which a machine with a saved block waits for etcd. */
 const SAVED_MS_MAX = 3_000
 const ATTEMPT_MS_MAX = 20_000
+/** The pause between attempts doubles, since each runs several programs and flannel may wait for ever. */
 const RETRY_MS = 1_000
+const RETRY_MS_MAX = 5_000
 const LEASE = 'lease'
 
 /** `BlockKeeper` leases this machine's block, saves it, and keeps its key in etcd. */
@@ -63,7 +65,7 @@ export class BlockKeeper {
    */
   async lease(user: 'docker' | 'flannel', signal: AbortSignal): Promise<Holding> {
     const { troubles, retryMs = RETRY_MS } = this.#options
-    for (;;) {
+    for (let pauseMs = retryMs; ; pauseMs = Math.min(2 * pauseMs, RETRY_MS_MAX)) {
       const saved = this.#fallback(user)
       let reason: string
       try {
@@ -84,7 +86,7 @@ export class BlockKeeper {
       }
       // An attempt that was cut short says nothing new.
       if (!signal.aborted || troubles.of(LEASE).length === 0) troubles.set(LEASE, [`no block: ${reason}`])
-      await pause(retryMs, undefined, { signal }).catch(() => {})
+      await pause(pauseMs, undefined, { signal }).catch(() => {})
       if (signal.aborted) throw new UserError(troubles.of(LEASE)[0] ?? `no block: ${reason}`)
     }
   }
