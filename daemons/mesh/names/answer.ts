@@ -1,4 +1,4 @@
-// Answers of DNS (docs/protocols/mesh.md, "Names"). None has a SOA record, so no resolver keeps an empty one.
+// Answers of DNS (docs/protocols/mesh-network.md, "Names"). None has a SOA record, so no resolver keeps an empty one.
 
 import { numberOf } from '../core/address.ts'
 import type { Directory, Target } from './directory.ts'

@@ -1,4 +1,4 @@
-// What a machine tells the others about its containers and units (docs/protocols/mesh.md, "Names").
+// What a machine tells the others about its containers and units (docs/protocols/mesh-network.md, "Names").
 
 import { isAddress, isNetwork } from '../core/address.ts'
 import { check, type Fields, listOf, objectOf } from '../core/fields.ts'

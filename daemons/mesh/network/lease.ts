@@ -1,4 +1,4 @@
-// Leases in etcd, in flannel's format, and the choice of a block (docs/protocols/mesh.md, "Leases").
+// Leases in etcd, in flannel's format, and the choice of a block (docs/protocols/mesh-network.md, "Leases").
 
 import type { EtcdNode } from '#lib/etcd/types.ts'
 import { isAddress, isNetwork, isUnicast, numberOf, overlap, spanOf } from '../core/address.ts'
