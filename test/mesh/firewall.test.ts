@@ -180,6 +180,14 @@ t.test(
       )
     })
 
+    await t.test("etcd's clients reach their own machine at the address of a provider's NAT", async t => {
+      await expect(t, [
+        [machine, SELF, `${PUBLIC}:2379`, SELF],
+        [containers, TRUSTED, `${PUBLIC}:2379`, TRUSTED],
+        [containers, ORDINARY, `${PUBLIC}:2379`, DROPPED],
+      ])
+    })
+
     await t.test('only the label lets a container reach guarded ports', async t => {
       const guarded = [`${SELF}:2379`, '10.184.8.1:49153', `${PEER}:2379`, `${METADATA}:80`]
       await expect(t, [

@@ -28,6 +28,7 @@ const NETWORKS = 'type ipv4_addr; flags interval; auto-merge;'
 const PORTS = 'type inet_service;'
 const INSIDE = ['lo', LINK, 'docker0', 'br-*', 'cni0']
 const TO_RESOLVED = `ip daddr ${DNS_ADDRESS} meta l4proto { tcp, udp } th dport 53 dnat ip to ${DNS_ADDRESS}:${DNS_PORT}`
+const TO_CARD = 'dnat ip to ip daddr map @public'
 /** The metadata service of clouds gives out the user-data, and so the secret. */
 const METADATA = 'ip daddr 169.254.169.254 tcp dport 80'
 
@@ -55,8 +56,10 @@ const GUARD_CHAINS: Table['chains'] = {
   },
   public: {
     hook: 'nat hook prerouting priority -90',
-    rules: [`iifname "${LINK}" dnat ip to ip daddr map @public`],
+    rules: [`iifname "${LINK}" ${TO_CARD}`, `iifname @inside tcp dport @ports ${TO_CARD}`],
   },
+  // etcd's clients use the URLs that it advertises, and by way of the provider they would come back as strangers.
+  public_out: { hook: 'nat hook output priority -90', rules: [`tcp dport @ports ${TO_CARD}`] },
   input: {
     hook: 'filter hook input priority -10',
     rules: [
@@ -82,6 +85,8 @@ const GUARD_CHAINS: Table['chains'] = {
     hook: 'filter hook output priority -10',
     rules: [
       'oifname @inside accept',
+      // A packet that `public_out` has turned back still shows its former card here.
+      'ct status dnat ct original ip daddr @outer accept',
       `ip daddr @members tcp dport ${POLL_PORT} drop`,
       'ip daddr @allowed accept',
       'tcp sport @ports jump shut',
@@ -121,13 +126,14 @@ export const NAMES_CHAINS: Table['chains'] = {
  * `guardTable` returns the sets and chains that keep strangers from the guarded ports. While the guard is open, it only
  * notes them.
  *
- * @param translations such as `203.0.113.5 : 10.0.0.5`, for an own address that no card has; by default they stay
+ * @param nat the own addresses that no card has, and the one that they stand for; by default they stay
  */
 export function guardTable(
   { ports, plain }: Pick<Settings, 'ports' | 'plain'>,
   guard: Guard,
-  translations?: readonly string[],
+  nat?: { outer: readonly string[]; address: string },
 ): Table {
+  const translations = nat?.outer.map(other => `${other} : ${nat.address}`)
   return {
     sets: {
       ports: setOf(PORTS, ports),
@@ -137,6 +143,7 @@ export function guardTable(
       trusted: setOf(ADDRESSES, undefined),
       allowed: setOf(NETWORKS, guard.allowed),
       strangers: setOf(`${ADDRESSES} flags dynamic; timeout 10m; size 256;`, undefined),
+      outer: setOf(ADDRESSES, nat?.outer),
       public: { ...setOf('type ipv4_addr : ipv4_addr;', translations), kind: 'map' },
     },
     chains: { shut: { hook: undefined, rules: guard.closed ? ['drop'] : [] }, ...GUARD_CHAINS },

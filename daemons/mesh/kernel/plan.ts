@@ -41,11 +41,7 @@ export function plan({ settings, view, mtu, local, containers }: MeshFacts): Pla
   const { address, addresses } = view.self
   // A provider's NAT turns the public address into the private one, but not within the tunnel.
   const outer = addresses.filter(other => other !== address && !local.includes(other))
-  const guard = guardTable(
-    settings,
-    view,
-    outer.map(other => `${other} : ${address}`),
-  )
+  const guard = guardTable(settings, view, { outer, address })
   // Towards a block that is routed but not in the range, Docker would masquerade a container as this machine, and
   // that block's gateway would let it use the guarded ports.
   const range = [...containers.range, ...view.peers.flatMap(({ block }) => block ?? [])]
