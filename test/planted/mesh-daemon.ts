@@ -69,4 +69,16 @@ export const MESH_DAEMON_MISTAKES: readonly Mistake[] = [
     edits: edits(`${KERNEL}/plan.ts`, ['{ ...containers, range }', 'containers']),
     test: FIREWALL_TEST,
   },
+  {
+    // A container uses up the connections by which a removal spreads.
+    name: 'pollOpenToContainers',
+    edits: edits(`${KERNEL}/firewall.ts`, ['ip saddr != @members drop', 'ip saddr != @members accept']),
+    test: FIREWALL_TEST,
+  },
+  {
+    // Behind a provider's NAT, etcdctl hangs when it picks the member on its own machine.
+    name: 'ownPublicAddressGuarded',
+    edits: edits(`${KERNEL}/firewall.ts`, ["'ct status dnat ct original ip daddr @outer accept',", '']),
+    test: FIREWALL_TEST,
+  },
 ]

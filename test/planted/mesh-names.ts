@@ -65,7 +65,7 @@ export const MESH_NAMES_MISTAKES: readonly Mistake[] = [
   },
   {
     name: 'stoppingDockerIsStartedAgain',
-    edits: edits(`${NAMES}/host/docker.ts`, ["state.trim() !== 'deactivating'", 'true']),
+    edits: edits(`${NAMES}/host/docker.ts`, ["state.trim() === 'deactivating'", 'false']),
     test: HOST_TEST,
     grep: '/never started/',
   },
