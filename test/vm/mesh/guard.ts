@@ -69,6 +69,13 @@ async function stranger(t: Test, lab: Lab): Promise<void> {
   t.ok((await counts(lab)).answered > 0, 'and the counter sees that')
   await lab.said(1, `meshctl disallow ${addressOf(OUTSIDER)}`)
   t.equal(await lab.said(OUTSIDER, version), 'dropped')
+
+  await lab.said(2, 'systemctl stop mesh')
+  for (const verb of ['start', 'reload', 'stop']) {
+    await lab.said(2, `systemctl ${verb} nftables`)
+    t.equal(await lab.said(OUTSIDER, version), 'dropped', `the guard outlasts a ${verb} of nftables.service`)
+  }
+  await lab.said(2, 'systemctl start mesh')
 }
 
 async function capture(t: Test, lab: Lab): Promise<void> {
