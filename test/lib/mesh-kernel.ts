@@ -95,6 +95,8 @@ export class MockKernel {
         ])
         return list.length === 0 ? refuse('no such table') : JSON.stringify({ nftables: list })
       }
+      case 'nft list set inet mesh inside':
+        return sets.inside?.join(', ') ?? refuse('no such set')
       case 'nft -j list set inet mesh strangers':
         return JSON.stringify({
           nftables: [{ set: { elem: sets.strangers?.map(val => ({ elem: { val } })) } }],

@@ -124,7 +124,12 @@ t.test(
     }
 
     await t.test('the guard alone, as at boot', async t => {
-      await loadTable(guardTable(DEFAULTS, { closed: true, allowed: [], members: [] }), tool)
+      const load = () => loadTable(guardTable(DEFAULTS, { closed: true, allowed: [], members: [] }), tool)
+      await load()
+      await tool('nft', ['add element inet mesh inside { "named" }'])
+      await load()
+      const { stdout } = await tool('nft', ['list set inet mesh inside'])
+      t.match(stdout.toString(), /"br-\*".*"named"/s, 'a second load keeps the bridges that meshd has added')
       await expect(t, [
         ...DEFAULTS.ports.map(port => [wire, STRANGER, `${SELF}:${port}`, DROPPED]),
         [wire, STRANGER, `${SELF}:22`, STRANGER],

@@ -138,7 +138,7 @@ export function guardTable(
     sets: {
       ports: setOf(PORTS, ports),
       plain: setOf(PORTS, plain),
-      inside: { ...insideSet([]), keepsOthers: true },
+      inside: { ...insideSet([]), isInitial: true },
       members: setOf(ADDRESSES, guard.members),
       trusted: setOf(ADDRESSES, undefined),
       allowed: setOf(NETWORKS, guard.allowed),

@@ -9,8 +9,8 @@ export interface NftSet {
   type: string
   /** Undefined for a set that is only declared: the kernel or another program fills it. */
   elements: readonly string[] | undefined
-  /** Whether elements that it has besides these stay. */
-  keepsOthers?: boolean
+  /** Whether the elements are only for a set that does not exist yet. */
+  isInitial?: boolean
 }
 
 export interface NftChain {
@@ -36,10 +36,10 @@ export function tableScript(before: Table, after: Table): string {
   const chains = changed(before.chains, after.chains)
   if (sets.length + chains.length === 0) return ''
   const lines = [`add table ${TABLE}`]
-  for (const [name, { kind, type, elements, keepsOthers }] of sets) {
+  for (const [name, { kind, type, elements }] of sets) {
     lines.push(`add ${kind} ${TABLE} ${name} { ${type} }`)
     if (elements === undefined) continue
-    if (!keepsOthers) lines.push(`flush ${kind} ${TABLE} ${name}`)
+    lines.push(`flush ${kind} ${TABLE} ${name}`)
     if (elements.length > 0) lines.push(`add element ${TABLE} ${name} { ${elements.join(', ')} }`)
   }
   // A chain must exist before a rule jumps to it.

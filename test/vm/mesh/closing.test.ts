@@ -65,8 +65,8 @@ t.test(
 async function update(lab, releases) {
   const install = `echo 'MIRROR=${releases.mirror}\nREBOOT_STRATEGY=off' > /etc/coreos/update.conf
     update_engine_client -update`
+  await Promise.all(ALL.map(machine => lab.orlop.said(nameOf(machine), `sudo bash -c "${install}"`)))
   for (const machine of ALL) {
-    await lab.orlop.said(nameOf(machine), `sudo bash -c "${install}"`)
     await lab.reboot(machine)
     await lab.until(machine, `. /etc/os-release; echo $VERSION_ID; ${WHOLE}`, `${NEW}\n3`)
   }

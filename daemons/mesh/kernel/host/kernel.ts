@@ -108,9 +108,14 @@ export class Kernel {
   }
 }
 
-/** `loadTable` writes the given sets and chains, whatever the kernel has. */
+/** `loadTable` writes the given sets and chains over those of the kernel. An initial set that exists stays as it is. */
 export async function loadTable(table: Table, tool: Tool): Promise<void> {
-  await run(tool, tableChanges(NO_TABLE, table))
+  const sets = { ...table.sets }
+  // Adding the elements again is no option: nft refuses a wildcard such as "br-*" that the set has already.
+  for (const [name, set] of Object.entries(sets))
+    if (set.isInitial && (await tool('nft', ['list', 'set', ...TABLE.split(' '), name])).status === 0)
+      sets[name] = { ...set, elements: undefined }
+  await run(tool, tableChanges(NO_TABLE, { ...table, sets }))
 }
 
 /** `readDevice` returns the state of WireGuard, which is empty while there is no link. */
