@@ -38,6 +38,11 @@ async function main(): Promise<void> {
   if (releasedIsMissing) throw new UserError(releasedIsMissing, 'run git fetch --unshallow')
   const { host, cache } = await openLaboratory()
   const machine = await describeHost(await chooseAccelerator(host.programs, cache.root, undefined))
+  const [closed, throughput] = await withLab('A closed cluster', async lab => {
+    await lab.orlop.shown('up')
+    return [await idleMemory(lab), await measureThroughput(lab)] as const
+  })
+  progress.note(JSON.stringify({ closed, ...throughput }))
   let openSample = ''
   const before = await withLab(`Release ${BEFORE}`, async lab => {
     const { home } = lab.orlop
@@ -50,10 +55,6 @@ async function main(): Promise<void> {
   const open = await withLab('An open cluster', async lab => {
     await lab.orlop.shown('up', '--user-data', await lab.save('user-data', openSample))
     return await idleMemory(lab)
-  })
-  const [closed, throughput] = await withLab('A closed cluster', async lab => {
-    await lab.orlop.shown('up')
-    return [await idleMemory(lab), await measureThroughput(lab)] as const
   })
   const results: MeshResults = { idleMemoryMiB: { before, open, closed }, ...throughput, machine }
   const section = meshSection(results)
