@@ -80,7 +80,7 @@ async function close(t, lab, sample) {
     "systemctl show -P Environment etcd | grep -o 'ETCD_DISCOVERY=[^ ]*' | cut -d= -f2",
   )
   const userData = sample.replace('https://discovery.etcd.io/<token>', token).replace('coreos:\n', section)
-  const apply = `umask 077; echo ${btoa(userData)} | base64 -d > /root/user-data; coreos-cloudinit --from-file /root/user-data`
+  const apply = `umask 077; echo ${Buffer.from(userData).toString('base64')} | base64 -d > /root/user-data; coreos-cloudinit --from-file /root/user-data`
   for (const machine of [1, 2]) t.comment(await lab.said(machine, apply))
   await lab.untilMeshed([1, 2])
   const refusal = await lab.asked(1, 'meshctl close; echo status $?')
@@ -95,6 +95,7 @@ async function close(t, lab, sample) {
 async function useAfterwards(t, lab) {
   await lab.reboot(2)
   await lab.until(2, WHOLE, '3')
+  await lab.untilMeshed(ALL)
   t.match(await lab.said(2, 'meshctl status'), /^closed/, 'a restart with the old user-data opens nothing')
   const address = await lab.said(2, `${WEB_FILES}\n${web('web')}`)
   await lab.until(1, lookUp('web'), address)
@@ -102,7 +103,9 @@ async function useAfterwards(t, lab) {
 }
 
 /** Writes numbers through each machine in turn, which asks the next one. */
-function write(lab) {
+function write({ orlop, laboratory }) {
+  // With connections of its own, it goes on while the test waits for a command.
+  const lab = new Lab(orlop, laboratory)
   const [written, failed] = [[], []]
   let isStopped = false
   const writing = (async () => {
@@ -120,7 +123,7 @@ function write(lab) {
     progress: () => `${written.length} writes acknowledged, ${failed.length} not`,
     stop() {
       isStopped = true
-      return writing
+      return writing.then(() => lab.close())
     },
   }
 }

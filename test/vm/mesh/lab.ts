@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto'
 import { mkdtemp, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -112,7 +113,7 @@ export class Lab {
     const known = this.#guests.get(machine)
     if (known !== undefined) return known
     const opened = this.status(machine).then(({ name, folder, sshPort }) => {
-      const socketPath = join(tmpdir(), `orlop-${process.pid}-${sshPort}.sock`)
+      const socketPath = join(tmpdir(), `orlop-${randomUUID()}.sock`)
       const place = { name, address: addressOf(machine), folder, sshPort: sshPort!, socketPath }
       return Guest.open(place, this.laboratory.host.programs)
     })
