@@ -32,6 +32,9 @@ const TO_CARD = 'dnat ip to ip daddr map @public'
 /** The metadata service of clouds gives out the user-data, and so the secret. */
 const METADATA = 'ip daddr 169.254.169.254 tcp dport 80'
 
+/** Every packet of a tunnel passes the chains twice, so they let it go before they look into a set. */
+const NOT_TCP = 'meta l4proto != tcp accept'
+
 const GUARD_CHAINS: Table['chains'] = {
   guard: {
     hook: undefined,
@@ -48,8 +51,8 @@ const GUARD_CHAINS: Table['chains'] = {
   wire: {
     hook: 'filter hook prerouting priority -150',
     rules: [
-      'iifname @inside accept',
       `udp dport ${DOOR_PORT} accept`,
+      'iifname @inside accept',
       'meta l4proto { tcp, udp } ct original proto-dst @plain accept',
       'ip saddr @members jump shut',
     ],
@@ -63,6 +66,7 @@ const GUARD_CHAINS: Table['chains'] = {
   input: {
     hook: 'filter hook input priority -10',
     rules: [
+      NOT_TCP,
       `tcp dport ${POLL_PORT} iifname != "${LINK}" drop`,
       // Containers of other machines come through the tunnel too, and could use up the poll's connections.
       `tcp dport ${POLL_PORT} ip saddr != @members drop`,
@@ -74,8 +78,8 @@ const GUARD_CHAINS: Table['chains'] = {
     hook: 'filter hook forward priority -10',
     rules: [
       'ct direction reply accept',
-      `ip daddr @members tcp dport ${POLL_PORT} drop`,
-      'ip daddr @members tcp dport @ports jump guard',
+      `tcp dport ${POLL_PORT} ip daddr @members drop`,
+      'tcp dport @ports ip daddr @members jump guard',
       `${METADATA} jump guard`,
       'ct status dnat meta l4proto tcp ct original proto-dst @ports jump guard',
     ],
@@ -84,6 +88,7 @@ const GUARD_CHAINS: Table['chains'] = {
   output: {
     hook: 'filter hook output priority -10',
     rules: [
+      NOT_TCP,
       'oifname @inside accept',
       // A packet that `public_out` has turned back still shows its former card here.
       'ct status dnat ct original ip daddr @outer accept',
