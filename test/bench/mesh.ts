@@ -12,7 +12,7 @@ import { openLaboratory } from '../vm/lib/image.ts'
 import { Lab } from '../vm/mesh/lab.ts'
 import { measureIdleMemory } from './boots.ts'
 import { describeHost } from './host.ts'
-import { type MeshResults, meshGoals, meshSection } from './mesh/report.ts'
+import { type MeshResults, meshGoals, meshSections } from './mesh/report.ts'
 import { measureThroughput } from './mesh/throughput.ts'
 import { publish, runBench, saveResults } from './output.ts'
 import { formatGoals } from './tables.ts'
@@ -20,9 +20,11 @@ import { formatGoals } from './tables.ts'
 const HELP = `Measures what the mesh costs: the idle memory of a member, and the throughput between two containers beside that
 of bare WireGuard. It starts three clusters of three machines, one after the other, and takes about 20 minutes on two cores.
 
-usage: npm run bench:mesh
+usage: npm run bench:mesh [-- --no-memory]
 
-Writes bench-results/mesh.json, and its section of docs/numbers.md. Run it on an idle host.
+  --no-memory   measure the throughput alone, on one cluster
+
+Writes bench-results/mesh.json, and its sections of docs/numbers.md. Run it on an idle host.
 `
 /** The last release without the mesh. */
 const BEFORE = '6acda97'
@@ -33,34 +35,42 @@ const ALL = [1, 2, 3]
 const progress = terminalProgress(process.stderr, () => performance.now())
 
 async function main(): Promise<void> {
-  if (parseArgs({ options: { help: { type: 'boolean', short: 'h' } } }).values.help)
-    return void process.stdout.write(HELP)
-  if (releasedIsMissing) throw new UserError(releasedIsMissing, 'run git fetch --unshallow')
+  const { values } = parseArgs({
+    options: { 'no-memory': { type: 'boolean' }, help: { type: 'boolean', short: 'h' } },
+  })
+  if (values.help) return void process.stdout.write(HELP)
+  const hasMemory = values['no-memory'] !== true
+  if (hasMemory && releasedIsMissing) throw new UserError(releasedIsMissing, 'run git fetch --unshallow')
   const { host, cache } = await openLaboratory()
   const machine = await describeHost(await chooseAccelerator(host.programs, cache.root, undefined))
   const [closed, throughput] = await withLab('A closed cluster', async lab => {
     await lab.orlop.shown('up')
-    return [await idleMemory(lab), await measureThroughput(lab)] as const
+    return [hasMemory ? await idleMemory(lab) : undefined, await measureThroughput(lab)] as const
   })
-  progress.note(JSON.stringify({ closed, ...throughput }))
-  let openSample = ''
+  const idleMemoryMiB = closed && { closed, ...(await measureOpen()) }
+  const results: MeshResults = { idleMemoryMiB, ...throughput, machine }
+  const sections = meshSections(results)
+  process.stdout.write(`${[...Object.values(sections), formatGoals(meshGoals(results))].join('\n\n')}\n`)
+  await saveResults('mesh', results)
+  await publish(sections)
+}
+
+/** Both clusters get the former release's sample, which has no secret. */
+async function measureOpen(): Promise<Record<'before' | 'open', number[]>> {
+  let sample = ''
   const before = await withLab(`Release ${BEFORE}`, async lab => {
     const { home } = lab.orlop
     const old = await layReleased(join(home, 'old'), BEFORE)
     const env = { ...process.env, ORLOP_HOME: home, ORLOP_OUT: join(home, 'out') }
     await promisify(execFile)(process.execPath, [join(old, 'build/cli/main.ts'), 'up'], { env })
-    openSample = await readFile(join(old, 'image/examples/user-data'), 'utf8')
+    sample = await readFile(join(old, 'image/examples/user-data'), 'utf8')
     return await idleMemory(lab)
   })
   const open = await withLab('An open cluster', async lab => {
-    await lab.orlop.shown('up', '--user-data', await lab.save('user-data', openSample))
+    await lab.orlop.shown('up', '--user-data', await lab.save('user-data', sample))
     return await idleMemory(lab)
   })
-  const results: MeshResults = { idleMemoryMiB: { before, open, closed }, ...throughput, machine }
-  const section = meshSection(results)
-  process.stdout.write(`${section}\n\n${formatGoals(meshGoals(results))}\n`)
-  await saveResults('mesh', results)
-  await publish({ mesh: section })
+  return { before, open }
 }
 
 async function withLab<T>(title: string, use: (lab: Lab) => Promise<T>): Promise<T> {

@@ -5,36 +5,34 @@ import type { Throughput } from './throughput.ts'
 
 export interface MeshResults extends Throughput {
   /** Of each machine: under the last release without the mesh, and today without and with a secret. */
-  idleMemoryMiB: Record<'before' | 'open' | 'closed', number[]>
+  idleMemoryMiB?: Record<'before' | 'open' | 'closed', number[]> | undefined
   machine: HostFacts
 }
 
-/** `meshSection` returns the section of docs/numbers.md. */
-export function meshSection(results: MeshResults): string {
-  const { idleMemoryMiB, containersMbit, bareMbit, machine } = results
-  const row = (what: string, values: number[], unit: string): string[] => [
-    what,
-    `${median(values).toFixed(1)} ${unit}`,
-    `${Math.min(...values).toFixed(1)} to ${Math.max(...values).toFixed(1)}`,
-  ]
-  return paragraphs(
-    measuredBy('mesh', machine),
-    table(
-      ['what', 'median', 'range'],
-      [
-        row('memory of an idle member, open cluster', idleMemoryMiB.open, 'MiB'),
-        row('the same, closed cluster', idleMemoryMiB.closed, 'MiB'),
-        row('from container to container', containersMbit, 'Mbit/s'),
-        row('from machine to machine, bare WireGuard', bareMbit, 'Mbit/s'),
-      ],
-    ),
-  )
+/** `meshSections` returns the sections of docs/numbers.md that were measured. */
+export function meshSections(results: MeshResults): Record<string, string> {
+  const { idleMemoryMiB: memory, containersMbit, bareMbit, machine } = results
+  const section = (title: string, unit: string, rows: Record<string, number[]>): string => {
+    const cells = Object.entries(rows).map(([what, values]) => [
+      what,
+      `${median(values).toFixed(1)} ${unit}`,
+      `${Math.min(...values).toFixed(1)} to ${Math.max(...values).toFixed(1)}`,
+    ])
+    return paragraphs(measuredBy('mesh', machine), table([title, 'median', 'range'], cells))
+  }
+  const speeds = {
+    'between two containers': containersMbit,
+    'between their machines, by bare WireGuard': bareMbit,
+  }
+  const sections = { 'mesh-throughput': section('throughput', 'Mbit/s', speeds) }
+  if (memory === undefined) return sections
+  const sizes = { 'of an open cluster': memory.open, 'of a closed cluster': memory.closed }
+  return { ...sections, 'mesh-memory': section('memory of an idle member', 'MiB', sizes) }
 }
 
-/** `meshGoals` compares with the last release without the mesh, and with bare WireGuard. */
-export function meshGoals({ idleMemoryMiB, containersMbit, bareMbit }: MeshResults): Target[] {
-  const { before, open, closed } = idleMemoryMiB
-  const above = `MiB above the ${median(before)} of 6acda97`
+/** `meshGoals` compares with bare WireGuard, and with the last release without the mesh. */
+export function meshGoals({ idleMemoryMiB: memory, containersMbit, bareMbit }: MeshResults): Target[] {
+  const above = (kind: 'open' | 'closed') => memory && median(memory[kind]) - median(memory.before)
   return [
     [
       'throughput of containers, over that of bare WireGuard',
@@ -42,7 +40,7 @@ export function meshGoals({ idleMemoryMiB, containersMbit, bareMbit }: MeshResul
       '≥',
       0.9,
     ],
-    [`idle member of a closed cluster, ${above}`, median(closed) - median(before), '≤', 15],
-    [`idle member of an open cluster, ${above}`, median(open) - median(before), '≤', 0],
+    ['idle member of a closed cluster, MiB above 6acda97', above('closed'), '≤', 15],
+    ['idle member of an open cluster, MiB above 6acda97', above('open'), '≤', 0],
   ]
 }
