@@ -1,4 +1,4 @@
-// What the program that writes mesh.json may know of it.
+// The interface for the program that writes mesh.json.
 
 export { contains, isAddress, isUnicast } from './core/address.ts'
 export { isSecret, parseSettings, SETTINGS_FILE } from './core/settings.ts'

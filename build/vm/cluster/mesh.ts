@@ -1,4 +1,4 @@
-// What the host needs to know of `coreos.mesh` in user-data, and the place in it for the secret.
+// The host's view of `coreos.mesh` in user-data, and the place in it for the secret.
 
 import { isAlias, isMap, isNode, isScalar, isSeq, type Pair } from 'yaml'
 import { parseYaml } from '#lib/text/yaml.ts'

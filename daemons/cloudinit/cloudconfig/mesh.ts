@@ -11,7 +11,7 @@ import { isNothing } from './scalar.ts'
 import { MESH } from './sections.ts'
 import { View } from './view.ts'
 
-/** What is known of the machine's addresses. */
+/** The machine's known addresses. */
 export interface Addresses {
   substitutes: Substitutes
   /** Whether a line has a variable that only the machine can fill in, so that its value cannot be checked here. */

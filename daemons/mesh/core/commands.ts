@@ -1,4 +1,4 @@
-// What meshctl may ask of the core, and what it gets. All of it is plain JSON. The core checks the values.
+// The commands of meshctl to the core, and their results. All of it is plain JSON. The core checks the values.
 
 import type { Member } from './types.ts'
 

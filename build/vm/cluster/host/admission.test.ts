@@ -15,7 +15,7 @@ class Host {
   /** The secret in the user-data of each machine's last start. */
   readonly disks = new Map<string, string | undefined>()
   readonly running = new Map<string, Told | undefined>()
-  /** What a machine tells once it runs, if that is not the secret of its user-data. */
+  /** The secret that a running machine has, if it is not that of its user-data. */
   readonly rosters = new Map<string, Told>()
   waves: (readonly string[])[] = []
   notes: string[] = []

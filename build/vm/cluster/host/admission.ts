@@ -2,7 +2,7 @@ import { UserError } from '#lib/errors.ts'
 import { fillSecret, guardsLater, hasMesh, needsSecret, withoutMesh } from '../mesh.ts'
 import { forgetSecrets, keepSecrets, makeSecret, readSecrets } from './secrets.ts'
 
-/** What a running machine says. Each change of the secret raises the epoch. */
+/** The answer of a running machine. Each change of the secret raises the epoch. */
 export interface Told {
   epoch: number
   secret: string
