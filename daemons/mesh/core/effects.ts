@@ -31,7 +31,7 @@ export interface Boot {
   /** The host name. The core makes a valid name of whatever it is. */
   readonly name: string
   readonly machine: string
-  /** What the kernel has now, so that a restart of the daemon on an open machine takes no route away. */
+  /** The kernel's present state, so that a restart of the daemon on an open machine takes no route away. */
   readonly handshakes: Handshakes
   /** The first report, so that a restart of the daemon takes no name away. */
   readonly report: Report

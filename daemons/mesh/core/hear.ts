@@ -1,4 +1,4 @@
-// What a machine does with the roster of another.
+// The merging of another machine's roster.
 
 import { UserError } from '#lib/errors.ts'
 import { areRelated, blocks, has, merge, withEpoch } from './merge.ts'

@@ -33,7 +33,7 @@ export function merge(one: Roster, other: Roster): Merged {
   const banned = joinMarks(winner.banned, loser.banned)
   const honoured = new Set(winner.banned.map(mark => mark.id))
   const exposed = !sameSecret && banned.some(mark => !honoured.has(mark.id))
-  // Whoever came in by a secret that a banned machine knows may be that machine with a new key. Of the others, both
+  // A member that joined by a secret that a banned machine knows may be that one with a new key. Of the others, both
   // records count: the winner's may be from before a move, and would cut its member off.
   const records = [
     ...(exposed ? alsoIn(loser, winner.members) : winner.members),

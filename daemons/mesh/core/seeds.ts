@@ -1,4 +1,4 @@
-// What the settings of etcd and fleet say about the other machines.
+// The other machines that the settings of etcd and fleet name.
 
 import { contains, endpointOf, isAddress, isHostName, splitEndpoint } from './address.ts'
 import { DOOR_PORT, type Settings } from './types.ts'

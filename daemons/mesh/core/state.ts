@@ -55,7 +55,7 @@ export interface Peer {
 
 export interface Seed {
   readonly endpoint: string
-  /** Who answered there last. */
+  /** The member that answered there last. */
   key: string | undefined
   knocking: Knocking
 }
@@ -114,7 +114,7 @@ export interface State {
   waits: Wait[]
   /** When each topic was last logged. */
   readonly logged: Map<Topic, number>
-  /** What the present step has to do. It saves and applies before any of `effects`. */
+  /** The duties of the present step. It saves and applies before any of `effects`. */
   pending: { save: boolean; apply: boolean; readonly reset: string[]; readonly effects: Effect[] }
 }
 
