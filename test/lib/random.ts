@@ -14,6 +14,10 @@ export class Random {
     return Math.floor(this.next() * end)
   }
 
+  chance(probability: number): boolean {
+    return this.next() < probability
+  }
+
   /** One of the items. */
   pick<T>(items: readonly T[]): T {
     const item = items[this.below(items.length)]

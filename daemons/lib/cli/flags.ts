@@ -21,6 +21,8 @@ export interface FlagSpec {
   default?: string
   /** Whether the flag is accepted but left out of the help. */
   hidden?: boolean
+  /** Each use adds a value: see `Flags.all`. */
+  isRepeatable?: boolean
 }
 
 /** `FlagError` reports a syntax error in a command line. `message` is one line without a full stop. */
@@ -38,6 +40,7 @@ export class Flags {
   readonly #specs: ReadonlyMap<string, FlagSpec>
   readonly #values = new Map<FlagSpec, Value>()
   readonly #given = new Set<string>()
+  readonly #texts = new Map<FlagSpec, string[]>()
   readonly #overridden = new Set<FlagSpec>()
 
   constructor(specs: readonly FlagSpec[]) {
@@ -54,6 +57,11 @@ export class Flags {
     return this.#read(name, ['string']) as string
   }
 
+  /** All values of a repeatable flag. */
+  all(name: string): readonly string[] {
+    return this.#texts.get(this.#spec(name)) ?? []
+  }
+
   /** Number of an int or uint flag; milliseconds of a duration. */
   number(name: string): number {
     return this.#read(name, ['int', 'uint', 'duration']) as number
@@ -68,7 +76,8 @@ export class Flags {
   set(name: string, text: string): void {
     const spec = this.#spec(name)
     const value = parseValue(spec.type, name, text)
-    if (this.#values.has(spec) && this.#values.get(spec) !== value) this.#overridden.add(spec)
+    if (spec.isRepeatable) this.#texts.set(spec, [...this.all(name), text])
+    else if (this.#values.has(spec) && this.#values.get(spec) !== value) this.#overridden.add(spec)
     this.#values.set(spec, value)
     this.#given.add(name)
   }

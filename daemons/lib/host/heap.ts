@@ -31,6 +31,14 @@ export function keepHeapSmall(): void {
   new PerformanceObserver(look).observe({ entryTypes: ['gc'] })
 }
 
+/**
+ * `collectSooner` lets the old space grow to twice its living objects, where V8 allows four times. It is for a process
+ * whose objects mostly die old, as the entries of a log do. Their buffers are freed only with them.
+ */
+export function collectSooner(): void {
+  setFlagsFromString('--heap-growing-percent=100')
+}
+
 /** `freezeNewSpace` stops the new space from growing, for work that gives `keepHeapSmall` no turn to look at it. */
 export function freezeNewSpace(): void {
   setFlagsFromString('--semi-space-growth-factor=1')

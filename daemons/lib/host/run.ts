@@ -16,16 +16,17 @@ export interface RunOptions {
   outputMax?: number | undefined
   timeoutMs?: number | undefined
   env?: NodeJS.ProcessEnv | undefined
+  cwd?: string | undefined
 }
 
 /** `tryTool` runs a program and returns any exit status. @throws UserError if it cannot start, hangs or is killed */
 export async function tryTool(
   program: string,
   args: readonly string[],
-  { input = '', outputMax = OUTPUT_BYTES_MAX, timeoutMs = TIMEOUT_MS, env }: RunOptions = {},
+  { input = '', outputMax = OUTPUT_BYTES_MAX, timeoutMs = TIMEOUT_MS, env, cwd }: RunOptions = {},
 ): Promise<Ended> {
   return await new Promise((resolve, reject) => {
-    const options = { encoding: 'buffer', timeout: timeoutMs, maxBuffer: outputMax, env } as const
+    const options = { encoding: 'buffer', timeout: timeoutMs, maxBuffer: outputMax, env, cwd } as const
     const child = execFile(program, args, options, (error, stdout, stderr) => {
       const status = error === null ? 0 : error.code
       if (typeof status === 'number') return resolve({ status, stdout, stderr: stderr.toString().trim() })

@@ -4,10 +4,12 @@ import { headerLine } from '../header.ts'
 import type { Limits } from '../limits.ts'
 import { Outbox } from '../outbox.ts'
 import { RequestParser, Step } from '../parser.ts'
+import { protocolOf } from '../preface.ts'
 import { Refusal } from '../refusal.ts'
 import type { ClientCertificate, Peer, Request } from '../request.ts'
 import { Response, type ResponseOwner, type Upgraded } from '../response.ts'
 import { reasonOf } from '../status.ts'
+import { certificateOf } from './peer.ts'
 
 const TEXT = headerLine('Content-Type', 'text/plain; charset=utf-8')
 /** A body up to this size arrives with its head, or nearly so. */
@@ -31,6 +33,9 @@ export interface ConnectionOwner {
   /** Logs the exception of a handler. */
   report?(error: unknown): void
 }
+
+/** A closure would keep a connection alive after it has handed its socket over. */
+function ignore(): void {}
 
 type Waiting = 'nothing' | 'head' | 'body' | 'request' | 'linger'
 
@@ -62,19 +67,25 @@ export class Connection implements ResponseOwner, Peer {
   /** A request has come since somebody set this to false. */
   wasUsed = false
   #certificate: ClientCertificate | undefined = undefined
+  /** Set until the first bytes have shown the protocol. */
+  #onHttp2: (() => void) | undefined
+  /** Those bytes, while they are too few. */
+  #opening: Buffer | undefined = undefined
   readonly #onData = (bytes: Buffer) => this.receive(bytes)
   readonly #onDrain = () => this.#drained()
   readonly #onEnd = () => this.#ended()
   readonly #onClose = () => this.#closed()
 
-  constructor(socket: Socket, server: ConnectionOwner) {
+  /** @param onHttp2 takes over the socket, paused and with its bytes unread, if the client begins with HTTP/2's preface */
+  constructor(socket: Socket, server: ConnectionOwner, onHttp2?: () => void) {
+    this.#onHttp2 = onHttp2
     this.#socket = socket
     this.#server = server
     this.#parser = new RequestParser(server.limits)
     socket.on('data', this.#onData)
     socket.on('drain', this.#onDrain)
     socket.on('end', this.#onEnd)
-    socket.on('error', () => {}) // 'close' follows.
+    socket.on('error', ignore) // 'close' follows.
     socket.on('close', this.#onClose)
     this.#watchInput()
   }
@@ -89,12 +100,7 @@ export class Connection implements ResponseOwner, Peer {
 
   /** Read from the handshake when first asked for. */
   get clientCertificate(): ClientCertificate | undefined {
-    if (this.#certificate === undefined && this.#socket instanceof TLSSocket && this.#socket.authorized) {
-      const { subject, subjectaltname = '' } = this.#socket.getPeerCertificate()
-      const name: unknown = subject?.CN
-      const commonName = Array.isArray(name) ? String(name[0]) : String(name ?? '')
-      this.#certificate = { commonName, alternativeNames: subjectaltname }
-    }
+    this.#certificate ??= certificateOf(this.#socket)
     return this.#certificate
   }
 
@@ -106,6 +112,10 @@ export class Connection implements ResponseOwner, Peer {
   /** Takes bytes of the client. */
   receive(bytes: Buffer): void {
     if (this.#isLast || this.#server.isClosing) return
+    if (this.#onHttp2 !== undefined) {
+      this.#sniff(bytes, this.#onHttp2)
+      return
+    }
     this.#parser.push(bytes)
     this.#run()
   }
@@ -128,9 +138,7 @@ export class Connection implements ResponseOwner, Peer {
     }
     this.flush()
     const rest = this.#parser.takeRest()
-    socket.off('data', this.#onData).off('drain', this.#onDrain)
-    socket.off('end', this.#onEnd).off('close', this.#onClose)
-    this.#closed()
+    this.#letGo()
     return { socket, rest }
   }
 
@@ -180,6 +188,30 @@ export class Connection implements ResponseOwner, Peer {
     else if (this.#isFull || this.unsentBytes() > this.#server.limits.unsentBytesMax)
       response.needsDrain = true
     this.#flushSoon()
+  }
+
+  #sniff(bytes: Buffer, onHttp2: () => void): void {
+    const first = this.#opening === undefined ? bytes : Buffer.concat([this.#opening, bytes])
+    const protocol = protocolOf(first)
+    if (protocol === undefined) {
+      this.#opening = first
+      if (this.#waiting !== 'head') this.#await('head', this.#server.limits.headTimeoutMs)
+      return
+    }
+    this.#onHttp2 = this.#opening = undefined
+    if (protocol === 'http/1.1') {
+      this.receive(first)
+      return
+    }
+    this.#letGo()
+    this.#socket.pause().unshift(first)
+    onHttp2()
+  }
+
+  #letGo(): void {
+    this.#socket.off('data', this.#onData).off('drain', this.#onDrain)
+    this.#socket.off('end', this.#onEnd).off('close', this.#onClose)
+    this.#closed()
   }
 
   #flushSoon(): void {

@@ -9,6 +9,7 @@ import {
 import { trustMachine } from '../../tls/host/trust.ts'
 import { alertWords, refusalWords } from '../../tls/words.ts'
 import { headerLine } from '../header.ts'
+import { http2Refusal, protocolOf } from '../preface.ts'
 import { CERTIFICATE_HEADER, certificateRefused } from '../refusal.ts'
 import { type Reply, textError } from '../reply.ts'
 import { statusLine } from '../status.ts'
@@ -16,6 +17,8 @@ import { statusLine } from '../status.ts'
 const HANDSHAKE_TIMEOUT_MS = 10_000
 /** The time that a rejected client gets to send its request and read the reason. */
 const STRANGER_MS_MAX = 3_000
+/** gRPC clients reconnect at once after a GOAWAY, so its delay keeps a rejected one from spinning. */
+const HTTP2_REFUSAL_DELAY_MS = 500
 
 export interface SecureEvents {
   /**
@@ -94,14 +97,20 @@ export class TlsAcceptor {
 
   #turnAway(socket: TLSSocket, why: string): void {
     this.#reject(addressOf(socket), why, socket.servername)
-    const { status, headers, body } = (this.#events.stranger ?? explain)(why)
-    const more = `Content-Length: ${Buffer.byteLength(body)}\r\nConnection: close\r\n\r\n`
-    const answer = statusLine(status) + headers + headerLine(CERTIFICATE_HEADER, why) + more + body
     const timer = setTimeout(() => socket.destroy(), STRANGER_MS_MAX)
     socket.on('error', () => {}) // 'close' follows.
     socket.on('close', () => clearTimeout(timer))
     // Further input is discarded: closing at once would make the client lose the answer.
-    socket.once('data', () => socket.end(answer))
+    socket.once('data', first => {
+      if (protocolOf(first) !== 'h2') socket.end(this.#http1Refusal(why))
+      else setTimeout(() => socket.end(http2Refusal(certificateRefused(why))), HTTP2_REFUSAL_DELAY_MS).unref()
+    })
+  }
+
+  #http1Refusal(why: string): string {
+    const { status, headers, body } = (this.#events.stranger ?? explain)(why)
+    const more = `Content-Length: ${Buffer.byteLength(body)}\r\nConnection: close\r\n\r\n`
+    return statusLine(status) + headers + headerLine(CERTIFICATE_HEADER, why) + more + body
   }
 
   #reject(from: string, why: string, serverName: string | false | null = ''): void {

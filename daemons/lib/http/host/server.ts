@@ -10,6 +10,7 @@ import type { Response } from '../response.ts'
 import { Room } from '../room.ts'
 import { Wheel } from '../wheel.ts'
 import { Connection, type ConnectionOwner } from './connection.ts'
+import type { Http2Service, Speaker } from './http2.ts'
 import { type Address, listen } from './listen.ts'
 import { TlsAcceptor } from './secure.ts'
 import { Visit } from './visit.ts'
@@ -19,10 +20,17 @@ const TLS_HANDSHAKE = 0x16
 const TICK_MS = 250
 /** TCP keep-alive detects clients whose machine has vanished, as in the original. */
 const KEEP_ALIVE_MS = 30_000
+/** The first that a client offers is chosen. HTTP/2 serves only gRPC, whose clients offer nothing else. */
+const BOTH_PROTOCOLS = ['http/1.1', 'h2']
 
 export interface ServerOptions {
   /** Called for each complete request. If it throws, or returns a promise that rejects, the answer is a 500. */
   onRequest(request: Request, response: Response): unknown
+  /**
+   * Provides the service for clients that speak HTTP/2. It is called when the first one arrives, so that a server
+   * without such clients never loads that code. If it rejects, the next client causes another call.
+   */
+  http2?: () => Promise<Http2Service>
   limits?: Partial<Limits>
   /** Counts the connections of servers that share a limit. By default each server has its own. */
   room?: Room
@@ -43,7 +51,7 @@ export interface ServerOptions {
   now?: () => number
 }
 
-/** Serves HTTP/1.1 and 1.0 on any number of addresses. */
+/** Serves HTTP/1.1 and 1.0 on any number of addresses, and passes HTTP/2 on the same ports to `options.http2`. */
 export class HttpServer implements ConnectionOwner {
   readonly limits: Limits
   readonly #options: ServerOptions
@@ -54,7 +62,8 @@ export class HttpServer implements ConnectionOwner {
   readonly #room: Room
   readonly #visits = new Map<Socket, Visit>()
   /** The connections that have begun to speak HTTP. */
-  readonly #connections = new Set<Connection>()
+  readonly #connections = new Set<Speaker>()
+  #http2: Promise<Http2Service> | undefined = undefined
   readonly #deadlines: Wheel<Connection>
   #ticker: NodeJS.Timeout | undefined = undefined
   #dirty: Connection[] = []
@@ -73,8 +82,13 @@ export class HttpServer implements ConnectionOwner {
     assert(options.tls !== undefined || !options.plainToo, 'plainToo goes with tls')
     const { tls, stranger } = options
     if (tls === undefined) return
-    this.#tls = new TlsAcceptor(tls, {
-      onSecure: (socket, raw) => this.#speak(socket, this.#visits.get(raw ?? socket)),
+    const offered = options.http2 === undefined ? tls : { ALPNProtocols: BOTH_PROTOCOLS, ...tls }
+    this.#tls = new TlsAcceptor(offered, {
+      onSecure: (socket, raw) => {
+        const visit = this.#visits.get(raw ?? socket)
+        if (socket.alpnProtocol === 'h2' && options.http2 !== undefined) void this.#speakHttp2(socket, visit)
+        else this.#speak(socket, visit)
+      },
       onRejected: error => options.onError?.(error),
       stranger,
     })
@@ -219,11 +233,36 @@ export class HttpServer implements ConnectionOwner {
   }
 
   #speak(socket: Socket, visit: Visit | undefined): Connection {
-    const connection = new Connection(socket, this)
+    const onHttp2 = this.#options.http2 && (() => void this.#speakHttp2(socket, visit))
+    const connection = new Connection(socket, this, onHttp2)
+    this.#admit(connection, visit)
+    return connection
+  }
+
+  async #speakHttp2(socket: Socket, visit: Visit | undefined): Promise<void> {
+    if (visit !== undefined) visit.connection = undefined
+    socket.on('error', () => {}) // 'close' follows.
+    try {
+      this.#http2 ??= this.#options.http2!()
+      const service = await this.#http2
+      if (socket.destroyed || socket.readableEnded) {
+        socket.destroy()
+        return
+      }
+      const connection = service.serve(socket, this.limits.idleTimeoutMs)
+      socket.on('close', () => this.#connections.delete(connection))
+      this.#admit(connection, visit)
+    } catch (error) {
+      this.#http2 = undefined
+      this.report(error)
+      socket.destroy()
+    }
+  }
+
+  #admit(connection: Speaker, visit: Visit | undefined): void {
     if (visit !== undefined) visit.connection = connection
     this.#connections.add(connection)
     if (this.#isClosing) connection.endSoon() // Its handshake has taken until now.
-    return connection
   }
 
   #sniff(visit: Visit, tls: TlsAcceptor): void {

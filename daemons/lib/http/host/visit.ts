@@ -1,12 +1,12 @@
 import type { Socket } from 'node:net'
 import type { Guest } from '../room.ts'
-import type { Connection } from './connection.ts'
+import type { Speaker } from './http2.ts'
 
 /** `Visit` represents an accepted socket in a `Room`, from the moment it is accepted. */
 export class Visit implements Guest {
   readonly socket: Socket
   /** Set as soon as the client speaks HTTP. */
-  connection: Connection | undefined
+  connection: Speaker | undefined
   /** `isSilent` says whether the client may use TLS or plain HTTP, and has not sent a byte yet. */
   isSilent = false
 
