@@ -8,6 +8,8 @@ export const ErrorCode = {
   rootReadOnly: 107,
   directoryNotEmpty: 108,
   unauthorized: 110,
+  invalidField: 209,
+  refreshNeedsTtl: 212,
   raftInternal: 300,
   watcherCleared: 400,
   historyCleared: 401,
@@ -56,6 +58,14 @@ export class ProtocolError extends Error {
   ) {
     super(message)
     this.name = 'ProtocolError'
+  }
+}
+
+/** `WrongApiError` reports an etcd that lacks the chosen API. The request was not executed. */
+export class WrongApiError extends ProtocolError {
+  constructor(message: string) {
+    super(message)
+    this.name = 'WrongApiError'
   }
 }
 
@@ -123,6 +133,7 @@ export function isUnreachable(error: unknown): boolean {
 export function storeSentence(error: unknown): string | undefined {
   if (error instanceof ClusterError)
     return `etcd does not answer: ${error.errors.map(({ message }) => message).join('; ')}`
+  if (error instanceof WrongApiError) return error.message
   if (error instanceof EtcdError) return `etcd refuses: ${error.message}`
   const isKnown = [ProtocolError, EndpointError, DeadlineError, NoEndpointsError].some(
     kind => error instanceof kind,

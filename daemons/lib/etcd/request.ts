@@ -64,6 +64,7 @@ type Parameters = Record<string, string | number | boolean | undefined>
 /** `parametersOf` splits the parameters of a write between the query and the body. */
 function parametersOf(value: string, options: WriteOptions): { query: Parameters; form: Parameters } {
   const { dir = false, prevValue, prevIndex, prevExist, ttlSeconds = 0, refresh = false } = options
+  if (options.livesWith !== undefined) throw new TypeError('livesWith needs the v3 API of etcd')
   const query = {
     dir: dir || undefined,
     prevValue: dir ? undefined : prevValue || undefined,

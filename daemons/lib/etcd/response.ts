@@ -1,4 +1,5 @@
 import { ApiError, EtcdError, ProtocolError } from './errors.ts'
+import type { EtcdRequest } from './request.ts'
 import type { EtcdNode, KeysResponse, Member, Role, User } from './types.ts'
 
 export interface Reply {
@@ -15,6 +16,11 @@ type Fields = Readonly<Record<string, unknown>>
  */
 export function isEmptyAnswer(reply: Reply): boolean {
   return isSuccess(reply.status) && reply.body.length === 0
+}
+
+/** `lacksKeysApi` recognises the answer of an etcd without v2. A missing key has the same status, but JSON. */
+export function lacksKeysApi({ path }: EtcdRequest, { status, body }: Reply): boolean {
+  return status === 404 && path.startsWith('/v2/keys') && body.startsWith('404 page not found')
 }
 
 /**

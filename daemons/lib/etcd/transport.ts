@@ -1,6 +1,18 @@
 import type { EtcdRequest } from './request.ts'
 import type { Reply } from './response.ts'
 
+/** Certificates for https endpoints, PEM. */
+export interface TlsFiles {
+  /** Trusted authorities; those of this machine when absent. */
+  ca?: string | undefined
+  cert?: string | undefined
+  key?: string | undefined
+  /** Name that the certificate must have, when it is not the host of the URL. */
+  serverName?: string | undefined
+  /** Skips verification of the server's certificate. */
+  skipVerify?: boolean | undefined
+}
+
 export interface SendOptions {
   /** Aborts the request. The promise rejects with the signal's reason. */
   signal: AbortSignal

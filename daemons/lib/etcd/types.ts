@@ -9,9 +9,9 @@ export interface EtcdNode {
   nodes: EtcdNode[] | null
   createdIndex: number
   modifiedIndex: number
-  /** The RFC 3339 time at which the node expires, or undefined for never. */
+  /** The RFC 3339 time at which the node expires, or undefined for never. API 3 gives `''` in place of a time. */
   expiration: string | undefined
-  /** Seconds left, 0 when the node does not expire or is due. */
+  /** Seconds left, 0 when the node does not expire or is due. API 3 gives it to the write that sets it, and `withTtl`. */
   ttl: number
 }
 
@@ -59,6 +59,11 @@ export interface WriteOptions {
   dir?: boolean
   /** Keeps the value and notifies no watcher. Requires a TTL. */
   refresh?: boolean
+  /**
+   * The key expires together with this other key, which has a TTL; code 100, about that key, when it is gone. It takes
+   * the place of `ttlSeconds`. Only API 3 offers it.
+   */
+  livesWith?: string
 }
 
 /** One of many writes that go together. */
@@ -73,6 +78,8 @@ export interface ReadOptions {
   sorted?: boolean
   /** Reads through the leader's log: never stale, but slower. */
   quorum?: boolean
+  /** Gives the `ttl` and `expiration` of a file with API 3 too, for one more request. */
+  withTtl?: boolean
 }
 
 /** Conditions of a delete. */

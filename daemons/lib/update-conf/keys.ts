@@ -27,6 +27,7 @@ export const LOCKSMITH_KEYS: readonly string[] = [
   'LOCKSMITHD_REBOOT_WINDOW_LENGTH',
   'LOCKSMITHD_ENDPOINT',
   'LOCKSMITHD_GROUP',
+  'LOCKSMITHD_ETCD_API',
   'LOCKSMITHD_ETCD_CAFILE',
   'LOCKSMITHD_ETCD_CERTFILE',
   'LOCKSMITHD_ETCD_KEYFILE',
@@ -86,6 +87,8 @@ export function requirementOf(key: string, value: string): string | undefined {
       return unless(VARIANT_NAME.test(value), 'the name of a variant, or "default"')
     case 'REBOOT_STRATEGY':
       return unless(/^(?:reboot|etcd-lock|off|best-effort)$/i.test(value.trim()), 'reboot, etcd-lock or off')
+    case 'LOCKSMITHD_ETCD_API':
+      return unless(value === '2' || value === '3', '2 or 3')
     default:
       return undefined
   }

@@ -2,10 +2,11 @@ import { STATUS_CODES } from 'node:http'
 import type { TlsPaths } from '../../tls/host/files.ts'
 import { Renewal } from '../../tls/host/renewal.ts'
 import { AuthClient } from '../auth.ts'
-import { CancelledError, ClusterError, DeadlineError } from '../errors.ts'
+import { CancelledError, ClusterError, DeadlineError, WrongApiError } from '../errors.ts'
+import { hideLogins } from '../login.ts'
 import { MembersClient } from '../members.ts'
 import type { EtcdRequest } from '../request.ts'
-import type { Reply } from '../response.ts'
+import { lacksKeysApi, type Reply } from '../response.ts'
 import { memberFailure, Rotation } from '../rotation.ts'
 import type { Transport } from '../transport.ts'
 import { KeysClient } from './keys.ts'
@@ -28,6 +29,8 @@ export interface ClientOptions {
   trace?: (endpoint: string, request: EtcdRequest) => void
   /** Replaces the default transport, which uses Node's HTTP client. */
   transport?: Transport
+  /** The program's setting that chooses the API. With it, an etcd without v2 causes a `WrongApiError` that names it. */
+  apiSetting?: string
 }
 
 /** Sends a request to the cluster. The signal bounds the whole of it. */
@@ -104,6 +107,7 @@ export class EtcdClient {
     for (const endpoint of this.#rotation.turn()) {
       const outcome = await this.#ask(endpoint, request, either)
       if (!(outcome instanceof Error)) {
+        this.#checkApi(endpoint, request, outcome)
         this.#served(endpoint, request)
         return outcome
       }
@@ -117,6 +121,16 @@ export class EtcdClient {
       errors.push(outcome)
     }
     throw new ClusterError(errors)
+  }
+
+  #checkApi(endpoint: string, request: EtcdRequest, reply: Reply): void {
+    const { apiSetting } = this.#options
+    if (apiSetting === undefined || !lacksKeysApi(request, reply)) return
+    // Another member may still have v2.
+    this.#rotation.failed(endpoint)
+    throw new WrongApiError(
+      `etcd at ${hideLogins(endpoint)} does not serve the v2 API; set ${apiSetting} to 3`,
+    )
   }
 
   #served(endpoint: string, { wait }: EtcdRequest): void {
@@ -145,16 +159,21 @@ export class EtcdClient {
   /**
    * Takes new certificates from the files that `tls` was read from, until `close`. A daemon needs that, because it
    * outlives its certificates. It needs an `HttpTransport`, which is the default.
+   *
+   * @param onChange receives the new certificates too
    */
-  followTlsFiles(paths: TlsPaths, log: (line: string) => void): void {
+  followTlsFiles(paths: TlsPaths, log: (line: string) => void, onChange?: (tls: TlsFiles) => void): void {
     const transport = this.#transport
     if (!(transport instanceof HttpTransport)) return
     this.#renewal?.close()
     this.#renewal = new Renewal({
       paths,
       current: this.#options.tls ?? {},
-      changed: ({ ca, cert, key }) =>
-        transport.setTls({ ca: ca?.toString(), cert: cert?.toString(), key: key?.toString() }),
+      changed: ({ ca, cert, key }) => {
+        const tls = { ca: ca?.toString(), cert: cert?.toString(), key: key?.toString() }
+        transport.setTls(tls)
+        onChange?.(tls)
+      },
       log,
     })
   }

@@ -1,4 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises'
+import type { EtcdApi } from '../api.ts'
 import type { EtcdError } from '../errors.ts'
 import {
   inOrderRequest,
@@ -17,6 +18,7 @@ const EMPTY_ANSWER_PAUSE_MS = 50
 
 /** Operations on keys. Each may throw EtcdError, ProtocolError and what `EtcdClient.perform` throws. */
 export class KeysClient {
+  readonly api?: EtcdApi = 2
   readonly #perform: Perform
 
   constructor(perform: Perform) {

@@ -6,19 +6,9 @@ import { describeConnection } from '../failure.ts'
 import { hideLogins } from '../login.ts'
 import type { EtcdRequest } from '../request.ts'
 import type { Reply } from '../response.ts'
-import type { SendOptions, Transport } from '../transport.ts'
+import type { SendOptions, TlsFiles, Transport } from '../transport.ts'
 
-/** Certificates for https endpoints, PEM. */
-export interface TlsFiles {
-  /** Trusted authorities; those of this machine when absent. */
-  ca?: string | undefined
-  cert?: string | undefined
-  key?: string | undefined
-  /** Name that the certificate must have, when it is not the host of the URL. */
-  serverName?: string | undefined
-  /** Skips verification of the server's certificate. */
-  skipVerify?: boolean | undefined
-}
+export type { TlsFiles }
 
 export interface TransportOptions {
   tls?: TlsFiles | undefined
