@@ -1,4 +1,5 @@
 import { describeFailure, errorCode, UserError } from '#lib/errors.ts'
+import { armFailpoints } from '#lib/host/failpoint.ts'
 import { readText } from '#lib/host/text.ts'
 import type { Config, Start } from './config/config.ts'
 import { findConfigFile, readStart } from './config/read.ts'
@@ -28,6 +29,7 @@ async function readSettings(args: readonly string[]): Promise<Start> {
   const runtime = `node ${process.version}`
   const path = findConfigFile(args, process.env)
   try {
+    armFailpoints(process.env)
     if (path === undefined) return readStart(args, process.env, undefined, runtime)
     return readStart(
       args,

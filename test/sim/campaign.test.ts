@@ -7,7 +7,7 @@ import t, { type Test } from 'tap'
 import { patience } from '../lib/pace.ts'
 
 /** Minutes of seeds, together. */
-const MINUTES = Number(process.env.ORLOP_SIM_MINUTES ?? 5)
+const MINUTES = Number(process.env.ORLOP_SIM_MINUTES ?? 7.5)
 /**
  * `ROUNDS` divides the minutes, mostly to the server's own code, and gives each share a first seed. Two run at a time.
  */
@@ -19,6 +19,10 @@ const ROUNDS = [
   [
     ['member', 2_000_001],
     ['wal', 3_000_001],
+  ],
+  [
+    ['v3', 4_000_001],
+    ['v3', 5_000_001],
   ],
 ] as const
 const SHARES = ROUNDS.flat().length
@@ -37,6 +41,7 @@ interface Report {
   elections: number
   undecided: number
   silent: string[]
+  unreached: string[]
   violation: unknown
 }
 
@@ -61,7 +66,10 @@ async function campaign(t: Test, subject: string, firstSeed: number): Promise<Re
   t.ok(report.committed > 50 * report.seeds, 'the clusters got something done')
   t.ok(report.elections > report.seeds)
   t.ok(report.undecided * 20 <= report.seeds + 20, `${report.undecided} histories were too hard to decide`)
-  if (report.seeds >= 50) t.strictSame(report.silent, [], 'every kind of fault was felt')
+  // The clients of v3 use up a run's events in half a minute, which has room for few episodes.
+  if (report.seeds >= (subject === 'v3' ? 300 : 50))
+    t.strictSame(report.silent, [], 'every kind of fault was felt')
+  if (report.seeds >= 50) t.strictSame(report.unreached, [], 'every rare case was reached')
   t.comment(`${subject} from seed ${seed}: ${report.seeds} seeds, ${report.events} events`)
   return report
 }

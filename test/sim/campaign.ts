@@ -1,6 +1,7 @@
 import type { Outcome, RunRequest } from './run.ts'
 import { runSeed } from './run.ts'
 import { SUBJECTS } from './subjects.ts'
+import { PATHS } from './v3/paths.ts'
 import { FaultCounts } from './world/faults.ts'
 
 /** `Campaign` holds the totals of many runs. */
@@ -15,6 +16,8 @@ export interface Campaign {
   undecided: number
   stranded: number
   faults: FaultCounts
+  /** The rare cases that runs of v3 have reached. */
+  paths: FaultCounts<string>
   seconds: number
   /** The run that found something; the last one. */
   violation: Outcome | undefined
@@ -22,8 +25,8 @@ export interface Campaign {
 
 /** `Simulated` holds the settings that all runs of a campaign share. */
 export interface Simulated {
-  /** By its name in `SUBJECTS`. */
-  subject: string
+  /** By its name in `SUBJECTS`. Several take turns. */
+  subject: string | readonly string[]
   events?: number | undefined
   planted?: string | undefined
   verbose?: ((line: string) => void) | undefined
@@ -40,7 +43,8 @@ export interface CampaignRequest extends Simulated {
 
 /** Runs one seed. */
 export function runOnce(seed: number, { subject, events, planted, verbose }: Simulated): Outcome {
-  const run: RunRequest = { seed, subject: SUBJECTS[subject]!, planted }
+  const name = typeof subject === 'string' ? subject : subject[seed % subject.length]!
+  const run: RunRequest = { seed, subject: SUBJECTS[name]!, planted }
   if (events !== undefined) run.events = events
   if (verbose !== undefined) run.verbose = verbose
   return runSeed(run)
@@ -60,6 +64,7 @@ export function runCampaign(request: CampaignRequest): Campaign {
     undecided: 0,
     stranded: 0,
     faults: new FaultCounts(),
+    paths: new FaultCounts<string>(PATHS),
     seconds: 0,
     violation: undefined,
   }
@@ -74,6 +79,7 @@ export function runCampaign(request: CampaignRequest): Campaign {
     campaign.undecided += outcome.undecided
     campaign.stranded += outcome.stranded ? 1 : 0
     campaign.faults.add(outcome.faults)
+    if (outcome.paths !== undefined) campaign.paths.add(outcome.paths)
     campaign.seconds = request.clock() - started
     if (outcome.violation !== undefined) campaign.violation = outcome
   } while (campaign.violation === undefined && request.goesOn(campaign))

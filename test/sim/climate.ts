@@ -1,13 +1,17 @@
 import { TIME_BUGS } from '../lib/planted/etcd.ts'
 import type { RunOptions } from './options.ts'
 import type { SubjectOptions } from './subject.ts'
+import { V3_CLIMATES } from './v3/climates.ts'
+import type { V3Options } from './v3/options.ts'
 import type { NetworkOptions } from './world/network.ts'
 
-interface Climate {
+/** A `Climate` holds the options that differ from those of the seed. */
+export interface Climate {
   run?: Partial<RunOptions>
   network?: Partial<NetworkOptions>
   syncMsMean?: number
   subject?: Partial<SubjectOptions>
+  v3?: Partial<V3Options>
 }
 
 const QUICK: Partial<SubjectOptions> = { preVote: false, checkQuorum: false, electionTicks: 2 }
@@ -95,6 +99,12 @@ const CLIMATES: Record<string, Climate> = {
     network: { delayMsMin: 20, delayMsMean: 100, lossProbability: 0.05, partitions: [], clogProbability: 0 },
     subject: { snapshotEntries: 1000 },
   },
+  // A leader that is cut off does not step down, and still has clients when the others have gone on.
+  readUnconfirmed: {
+    run: { ...STEADY, clients: 16, thinkMsMean: 200 },
+    network: { ...RESTLESS, dividedMsMin: 1000, dividedMsMean: 2000 },
+    subject: { ...QUICK },
+  },
   // A leader crashes after it answers and before it announces the commit. The next leader has a slow disk.
   readEarly: {
     run: {
@@ -135,7 +145,7 @@ const CLIMATES: Record<string, Climate> = {
 
 /** The options of a run that looks for a planted bug. */
 export function inClimate(name: string, options: RunOptions): RunOptions {
-  const climate = CLIMATES[name]
+  const climate = CLIMATES[name] ?? V3_CLIMATES[name]
   // Only the bugs about time need disks that hang, and episodes have their own. For other bugs they waste events.
   const timing = { hasEpisodes: TIME_BUGS.some(bug => bug.name === name), hangMsMean: 0 }
   if (climate === undefined) return { ...options, ...timing }
@@ -146,6 +156,6 @@ export function inClimate(name: string, options: RunOptions): RunOptions {
     ...timing,
     network: { ...options.network, ...climate.network },
     disk: { ...options.disk, syncMsMean },
-    subject: { ...options.subject, ...climate.subject },
+    subject: { ...options.subject, ...climate.subject, v3: { ...options.subject.v3, ...climate.v3 } },
   }
 }

@@ -2,6 +2,8 @@
 
 import { parseArgs } from 'node:util'
 import { describeFailure, UserError } from '#lib/errors.ts'
+import { simulateApps } from '../apps/sim/command.ts'
+import { ACTS_DEFAULT as APPS_ACTS_DEFAULT } from '../apps/sim/report.ts'
 import { simulateFleets } from '../fleet/sim/command.ts'
 import { ACTS_DEFAULT } from '../fleet/sim/run.ts'
 import { simulateMeshes } from '../mesh/sim/command.ts'
@@ -18,34 +20,39 @@ const PLANTED_MINUTES_DEFAULT = 1
 
 const HELP = `Usage: npm run sim -- [options]
 
-Simulates whole clusters, fleets or meshes in this process, one seed after the other, and stops at the first
-thing that must never happen.
+Simulates whole clusters, fleets, meshes or roll-outs in this process, one seed after the other, and stops at
+the first thing that must never happen.
 
   --minutes N        minutes of processor time (default ${MINUTES_DEFAULT}); with --planted for each bug (default ${PLANTED_MINUTES_DEFAULT})
   --seed S           first seed; without --minutes just this one run
   --events N         events of each run with faults (default ${EVENTS_DEFAULT}); of a fleet, things done to it (${ACTS_DEFAULT}),
-                     and of a mesh too (${MESH_ACTS_DEFAULT})
+                     and of a mesh too (${MESH_ACTS_DEFAULT}); of apps, the users' commands (${APPS_ACTS_DEFAULT})
   --machines N       machines of each mesh (default: from 2 to 20)
-  --planted [NAME]   plant one bug, or each in its turn, and look for it; status 1 when one is not found
-  --subject NAME     wal: Raft on the server's own log and snapshots (default); raft: Raft on a simple journal;
-                     member: all that the server runs; fleet: machines with fleetd over a store;
-                     mesh: machines with meshd over a model of WireGuard
-  --verbose          print what happens to machines
+  --planted [NAME]   plant one bug, or each in its turn, and look for it; status 1 when one is not found;
+                     with --subject v3 only the bugs of v3
+  --subject NAME     wal: Raft on the server's own log and snapshots; raft: Raft on a simple journal;
+                     member: all that the server runs, with clients of v2; v3: the same with its v3 services and their
+                     clients; fleet: machines with fleetd over a store; mesh: machines with meshd over a model of
+                     WireGuard; apps: roll-outs on a fleet (default: wal for one seed, and wal and v3 in turn for many)
+  --verbose          print what happens to machines, and the calls of v3
   --json             print the result as JSON
   --help             print this
 
 The same seed and number of events give the same run, event for event.
 `
 
-/** `FLEET` and `MESH` are not clusters of members. Each has its own simulator. */
+/** `FLEET`, `MESH` and `APPS` are not clusters of members. Each has its own simulator. */
 const FLEET = 'fleet'
 const MESH = 'mesh'
+const APPS = 'apps'
 /** The simulated network has one /24. */
 const MACHINES_MAX = 200
 const SUBJECT_DEFAULT = 'wal'
+const CAMPAIGN_DEFAULT = [SUBJECT_DEFAULT, 'v3']
 
 interface Wishes {
   subject: string
+  hasSubject: boolean
   minutes: number | undefined
   seed: number | undefined
   events: number | undefined
@@ -81,7 +88,7 @@ function parse(words: readonly string[]): Wishes | 'help' {
   }
   if (values.help) return 'help'
   const { subject = SUBJECT_DEFAULT } = values
-  const known = [...Object.keys(SUBJECTS), FLEET, MESH]
+  const known = [...Object.keys(SUBJECTS), FLEET, MESH, APPS]
   if (!known.includes(subject))
     throw new UserError(`--subject must be ${known.join(' or ')}, not '${subject}'`, 'see --help')
   const machines = numberOf('machines', values.machines, 1, true)
@@ -89,6 +96,7 @@ function parse(words: readonly string[]): Wishes | 'help' {
     throw new UserError(`--machines is for --subject ${MESH}, and at most ${MACHINES_MAX}`, 'see --help')
   return {
     subject,
+    hasSubject: values.subject !== undefined,
     machines,
     minutes: numberOf('minutes', values.minutes, Number.MIN_VALUE, false),
     seed: numberOf('seed', values.seed, 0, true),
@@ -147,7 +155,7 @@ async function runMany(wishes: Wishes): Promise<boolean> {
   const firstSeed = wishes.seed ?? anySeed()
   const secondsMax = (wishes.minutes ?? MINUTES_DEFAULT) * 60
   const campaign = runCampaign({
-    subject: wishes.subject,
+    subject: wishes.hasSubject ? wishes.subject : CAMPAIGN_DEFAULT,
     firstSeed,
     events: wishes.events,
     verbose: wishes.verbose ? line => print([line]) : undefined,
@@ -159,13 +167,18 @@ async function runMany(wishes: Wishes): Promise<boolean> {
   else {
     print(describeCampaign(campaign))
     if (violation !== undefined)
-      print(describeViolation(violation, replayOf(wishes, violation.seed, undefined)))
+      print(
+        describeViolation(
+          violation,
+          replayOf({ ...wishes, subject: violation.subject }, violation.seed, undefined),
+        ),
+      )
   }
   return violation === undefined
 }
 
 async function runPlanted(wishes: Wishes, bugs: readonly Planted[]): Promise<boolean> {
-  const firstSeed = wishes.seed ?? anySeed()
+  const anyFirstSeed = anySeed()
   const secondsMax = (wishes.minutes ?? PLANTED_MINUTES_DEFAULT) * 60
   const results: ({ name: string; found: boolean } & Record<string, unknown>)[] = []
   for (const bug of bugs) {
@@ -174,7 +187,7 @@ async function runPlanted(wishes: Wishes, bugs: readonly Planted[]): Promise<boo
     const { runCampaign } = await importSimulator(name)
     const campaign = runCampaign({
       subject: own.subject,
-      firstSeed,
+      firstSeed: wishes.seed ?? bug.seed ?? anyFirstSeed,
       events: wishes.events,
       planted: name,
       clock: seconds,
@@ -197,17 +210,20 @@ async function runPlanted(wishes: Wishes, bugs: readonly Planted[]): Promise<boo
 }
 
 function jsonOf(campaign: Campaign): Record<string, unknown> {
-  const { faults, violation, ...counts } = campaign
+  const { faults, paths, violation, ...counts } = campaign
   return {
     ...counts,
     faults: faults.table(),
     silent: faults.silent(),
+    paths: paths.table(),
+    unreached: paths.silent(),
     violation: violation === undefined ? null : jsonOfRun(violation),
   }
 }
 
 function jsonOfRun(outcome: Outcome): Record<string, unknown> {
-  return { ...outcome, faults: outcome.faults.table(), violation: outcome.violation ?? null }
+  const { faults, paths, violation } = outcome
+  return { ...outcome, faults: faults.table(), paths: paths?.table(), violation: violation ?? null }
 }
 
 /** The whole program; its exit status. */
@@ -222,12 +238,17 @@ export async function main(words: readonly string[]): Promise<number> {
       return (await simulateFleets(wishes, { print, clock: seconds, anySeed })) ? 0 : 1
     if (wishes.subject === MESH)
       return (await simulateMeshes(wishes, { print, clock: seconds, anySeed })) ? 0 : 1
+    if (wishes.subject === APPS)
+      return (await simulateApps(wishes, { print, clock: seconds, anySeed })) ? 0 : 1
     if (wishes.planted !== undefined) {
       const bugs = plantedBugs(wishes.planted === true ? undefined : wishes.planted)
       const [only] = bugs
+      const ofV3 = bugs.filter(({ subject }) => subject === 'v3')
       if (wishes.planted !== true && wishes.seed !== undefined && wishes.minutes === undefined)
         return (await runOne(wishesFor(wishes, only!), wishes.seed, only!.name)) ? 0 : 1
-      return (await runPlanted(wishes, bugs)) ? 0 : 1
+      return (await runPlanted(wishes, wishes.planted === true && wishes.subject === 'v3' ? ofV3 : bugs))
+        ? 0
+        : 1
     }
     if (wishes.seed !== undefined && wishes.minutes === undefined)
       return (await runOne(wishes, wishes.seed, undefined)) ? 0 : 1

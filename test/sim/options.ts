@@ -1,4 +1,5 @@
 import type { SubjectOptions } from './subject.ts'
+import { chooseV3Options } from './v3/options.ts'
 import { CALM_DISK, type DiskOptions } from './world/disk.ts'
 import { CALM_NETWORK, type NetworkOptions, type PartitionMode } from './world/network.ts'
 import type { Random } from './world/random.ts'
@@ -40,7 +41,7 @@ export interface RunOptions {
   /** These say how often a disk stops answering, and for how long. */
   hangMsMean: number
   hungMsMean: number
-  /** The run has the episodes of `member/episodes.ts` in place of all other faults, if its subject is `member`. */
+  /** The run has the episodes of `member/episodes.ts` in place of all other faults, if its members are whole. */
   hasEpisodes: boolean
 }
 
@@ -89,6 +90,7 @@ export function chooseOptions(random: Random): RunOptions {
       segmentBytes: random.pick([8 * 1024, 64 * 1024]),
       appendBytesMax: random.pick([200, 1000, 512 * 1024]),
       inflightMessagesMax: random.pick([1, 2, 8, 256]),
+      v3: chooseV3Options(random.stream('v3')),
     },
     hangMsMean: some(0.3, 3000, 20_000),
     hungMsMean: some(1, 500, 10_000),
@@ -114,6 +116,7 @@ export function forEpisodes(options: RunOptions): RunOptions {
       checkQuorum: true,
       electionTicks: 10,
       inflightMessagesMax: 256,
+      v3: { ...options.subject.v3, stopMsMean: 0 },
     },
   }
 }

@@ -30,6 +30,7 @@ export function describeCampaign(campaign: Campaign): string[] {
   lines.push(`faults: ${counts.map(([fault, count]) => `${fault} ${count}`).join(', ') || 'none'}`)
   const silent = campaign.faults.silent()
   if (silent.length > 0) lines.push(`enabled and never happened: ${silent.join(', ')}`)
+  lines.push(...describePaths(campaign.paths))
   if (campaign.undecided > 0) lines.push(`histories too hard to decide: ${campaign.undecided}`)
   if (campaign.stranded > 0)
     lines.push(`runs that ended without a quorum that could come back: ${campaign.stranded}`)
@@ -42,7 +43,17 @@ export function describeRun(outcome: Outcome): string[] {
     `seed ${outcome.seed}: trace ${outcome.traceHash}, ${outcome.events} events, ${outcome.answered} of ${outcome.operations} operations answered, ${outcome.unknown} unknown`,
   ]
   if (outcome.silent.length > 0) lines.push(`enabled and never happened: ${outcome.silent.join(', ')}`)
-  return lines
+  return [...lines, ...describePaths(outcome.paths)]
+}
+
+function describePaths(paths: Outcome['paths']): string[] {
+  const counts = Object.entries(paths?.table() ?? {}).map(([path, count]) => `${path} ${count}`)
+  if (paths === undefined || counts.length === 0) return []
+  const missed = paths.silent()
+  return [
+    `reached: ${counts.join(', ')}`,
+    ...(missed.length > 0 ? [`never reached: ${missed.join(', ')}`] : []),
+  ]
 }
 
 /** `describeViolation` formats a run's violation, with the command that replays it in the last line. */

@@ -6,7 +6,7 @@ import { Episodes } from './member/episodes.ts'
 import { Leases } from './member/leases.ts'
 import { Nemesis } from './nemesis.ts'
 import { chooseOptions, forEpisodes, type RunOptions } from './options.ts'
-import type { SubjectMaker } from './subject.ts'
+import type { SubjectMaker, Traffic } from './subject.ts'
 import { Workload } from './workload.ts'
 import { FaultCounts } from './world/faults.ts'
 import { Network } from './world/network.ts'
@@ -17,12 +17,18 @@ import { Schedule, US_PER_MS } from './world/schedule.ts'
 export const EVENTS_DEFAULT = 40_000
 /** A healed cluster must elect and commit within this simulated time, and converge within as much again. */
 export const LIVENESS_MS_MAX = 30_000
+/** The last leases must expire within this time, and each election begins them anew. */
+const TRAFFIC_END_MS_MAX = 120_000
 /** Events of one liveness phase; more means that it runs in circles. */
 const LIVENESS_EVENTS_MAX = 2_000_000
 /** Lines before a violation that are shown. */
 const TRACE_LINES_MAX = 40
 /** `LOOK_MS` is the simulated time between checks for the end of a liveness phase. */
 const LOOK_MS = 100
+/** These subjects run all that the server does. */
+const WHOLE_MEMBERS = ['member', 'v3']
+/** A subject with clients of its own leaves few events to those of v2. */
+const BESIDE_TRAFFIC = { clients: 1, thinkMsMean: 300 }
 
 /** `RunRequest` describes one run. */
 export interface RunRequest {
@@ -40,6 +46,7 @@ export interface RunRequest {
 /** `Outcome` is the result of a run. */
 export interface Outcome {
   seed: number
+  subject: string
   events: number
   worldMs: number
   /** The same for the same seed and program. */
@@ -47,6 +54,8 @@ export interface Outcome {
   faults: FaultCounts
   /** Faults that this run had enabled and that never happened. */
   silent: readonly string[]
+  /** The rare cases that the run has reached, if its subject counts them. */
+  paths: FaultCounts<string> | undefined
   operations: number
   answered: number
   unknown: number
@@ -83,6 +92,8 @@ class Run {
   readonly #workload: Workload
   readonly #leases: Leases | undefined
   readonly #episodes: Episodes | undefined
+  readonly #traffic: Traffic | undefined
+  readonly #subject: string
   readonly #trace: string[] = []
   #undecided = 0
   #stranded = false
@@ -94,7 +105,8 @@ class Run {
     const chosen = chooseOptions(random.stream('options'))
     const climate = request.planted === undefined ? chosen : inClimate(request.planted, chosen)
     const wanted = request.change?.(climate) ?? climate
-    const isMember = request.subject(wanted.subject).name === 'member'
+    this.#subject = request.subject(wanted.subject).name
+    const isMember = WHOLE_MEMBERS.includes(this.#subject)
     const hasEpisodes = isMember && wanted.hasEpisodes
     const options = hasEpisodes ? forEpisodes(wanted) : wanted
     const schedule = this.#schedule
@@ -114,16 +126,16 @@ class Run {
     })
     const founders = this.#cluster.nextIds(options.founders)
     for (const id of founders) this.#cluster.start(this.#cluster.add(founders, id))
-    const { clients, keys, thinkMsMean } = options
-    const parts = {
+    const cluster = this.#cluster
+    this.#traffic = subject.startTraffic?.({
       schedule,
-      random: random.stream('clients'),
-      cluster: this.#cluster,
-      clients,
-      keys,
-      thinkMsMean,
-    }
-    this.#workload = new Workload(parts)
+      random: random.stream('traffic'),
+      cluster,
+      options,
+      log: request.verbose && log,
+    })
+    const load = this.#traffic === undefined ? options : { ...options, ...BESIDE_TRAFFIC }
+    this.#workload = new Workload({ ...load, schedule, random: random.stream('clients'), cluster })
     this.#nemesis = new Nemesis({
       schedule,
       random: random.stream('nemesis'),
@@ -136,7 +148,6 @@ class Run {
       log,
     })
     if (!isMember) return
-    const cluster = this.#cluster
     const leases = new Leases({ schedule, cluster, random: random.stream('leases'), isChecked: hasEpisodes })
     this.#leases = leases
     if (hasEpisodes)
@@ -163,11 +174,13 @@ class Run {
     const { committed, elections } = this.#cluster.safety.progress()
     return {
       seed: this.#request.seed,
+      subject: this.#subject,
       events: schedule.events,
       worldMs: Math.round(schedule.nowUs / US_PER_MS),
       traceHash: schedule.traceHash.toString(16).padStart(8, '0'),
       faults: this.#faults,
       silent: this.#faults.silent(),
+      paths: this.#traffic?.paths,
       operations: workload.started,
       answered: workload.answered,
       unknown: workload.unknown,
@@ -192,6 +205,7 @@ class Run {
     this.#leases?.stop()
     this.#network.heal()
     this.#nemesis.heal()
+    this.#traffic?.heal()
     this.#stranded = this.#isStranded()
     if (this.#stranded) return
     const changed = this.#workload.changed
@@ -200,11 +214,13 @@ class Run {
       () => this.#workload.changed > changed && this.#cluster.leader() !== undefined,
     )
     this.#workload.stop()
+    this.#traffic?.stop()
+    this.#until('let its clients finish', () => !this.#traffic?.unfinished.length, TRAFFIC_END_MS_MAX)
     this.#until('be of one mind', () => this.#isOfOneMind())
   }
 
-  #until(what: string, reached: () => boolean): void {
-    const endUs = this.#schedule.nowUs + LIVENESS_MS_MAX * US_PER_MS
+  #until(what: string, reached: () => boolean, msMax = LIVENESS_MS_MAX): void {
+    const endUs = this.#schedule.nowUs + msMax * US_PER_MS
     const eventsMax = this.#schedule.events + LIVENESS_EVENTS_MAX
     let nextUs = 0
     while (this.#schedule.nowUs < endUs && this.#schedule.events < eventsMax) {
@@ -214,11 +230,11 @@ class Run {
       }
       if (!this.#step()) break
     }
-    throw new Violation(
-      'liveness',
-      `the healed cluster did not ${what} within ${LIVENESS_MS_MAX} ms`,
-      this.#states(),
-    )
+    const clients = this.#traffic?.unfinished.map(name => `${name} has not finished`) ?? []
+    throw new Violation('liveness', `the healed cluster did not ${what} within ${msMax} ms`, [
+      ...this.#states(),
+      ...clients,
+    ])
   }
 
   /**

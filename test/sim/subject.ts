@@ -1,4 +1,10 @@
 import type { Disk, Env } from '../../daemons/etcd/member/env.ts'
+import type { Cluster } from './cluster.ts'
+import type { RunOptions } from './options.ts'
+import type { V3Options } from './v3/options.ts'
+import type { FaultCounts } from './world/faults.ts'
+import type { Random } from './world/random.ts'
+import type { Schedule } from './world/schedule.ts'
 
 /** `Identity` holds a member's start parameters. The member reads everything else from its disk. */
 export interface Identity {
@@ -118,6 +124,30 @@ export interface Subject {
   kindOf(bytes: Uint8Array): string
   /** Starts a member, also on a disk that has been used. Nothing is called back before it returns. */
   start(env: Env & { readonly disk: Disk }, identity: Identity, around: Surroundings): Member
+  /** `startTraffic` starts the subject's own clients, which work beside those of `workload.ts`. */
+  startTraffic?(parts: TrafficParts): Traffic
+}
+
+/** `TrafficParts` holds the dependencies of a `Traffic`. */
+export interface TrafficParts {
+  schedule: Schedule
+  random: Random
+  cluster: Cluster
+  options: RunOptions
+  /** It is there in a verbose run. */
+  log: ((line: () => string) => void) | undefined
+}
+
+/** `Traffic` is a subject's own clients. They throw a `Violation` from the event in which they see one. */
+export interface Traffic {
+  /** `paths` counts the rare cases that the run has reached. */
+  readonly paths: FaultCounts<string>
+  /** The names of the clients that have not ended. */
+  readonly unfinished: readonly string[]
+  /** `heal` ends the faults that the traffic makes itself. */
+  heal(): void
+  /** `stop` comes after all faults have ended. The clients make their last checks, and end. */
+  stop(): void
 }
 
 /** `SubjectOptions` configures the subject for one run. */
@@ -135,6 +165,7 @@ export interface SubjectOptions {
   /** These limits are small, so that flow control takes effect. */
   appendBytesMax: number
   inflightMessagesMax: number
+  v3: V3Options
 }
 
 /** Makes the subject of one run. */

@@ -38,8 +38,7 @@ export class Passwords {
 
   /** `check` tells whether a password is the one that a hash was made of. */
   check(password: string, hash: string, done: (isRight: boolean) => void): void {
-    // A changed password has a new hash, so the cache entry of the old one never matches again.
-    const key = createHash('sha256').update(`${hash}\0${password}`).digest('base64')
+    const key = keyOf(password, hash)
     if (this.#right.has(key)) {
       done(true)
       return
@@ -64,6 +63,12 @@ export class Passwords {
     })
   }
 
+  /** `isFree` tells whether `check` would start no hash, because its result is remembered or being computed. */
+  isFree(password: string, hash: string): boolean {
+    const key = keyOf(password, hash)
+    return this.#right.has(key) || this.#waiting.has(key)
+  }
+
   #remember(key: string): void {
     if (this.#right.size >= REMEMBERED_MAX) this.#right.delete(this.#right.values().next().value!)
     this.#right.add(key)
@@ -86,4 +91,9 @@ export class Passwords {
     }
     this.#env.later(go)
   }
+}
+
+/** A changed password has a new hash, so the cache entry of the old one never matches again. */
+function keyOf(password: string, hash: string): string {
+  return createHash('sha256').update(`${hash}\0${password}`).digest('base64')
 }

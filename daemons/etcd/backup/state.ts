@@ -1,8 +1,11 @@
-import { ContentsReader } from '../member/contents.ts'
+import { UserError } from '#lib/errors.ts'
+import { type Contents, ContentsReader } from '../member/contents.ts'
 import type { Answer, Disk, DiskError } from '../member/env.ts'
 import { StateMachine } from '../member/machine.ts'
 import { forgottenMembers, peersRecord } from '../member/roster.ts'
 import type { ClusterMember } from '../member/service.ts'
+import { segmentFolderOf } from '../member/v3/stores.ts'
+import type { HostedStore } from '../mvcc/hosted.ts'
 import { decodeChange, nextConfiguration } from '../raft/membership.ts'
 import type { Configuration, Entry, MemberId, SnapshotMeta } from '../raft/types.ts'
 import { SnapshotStore, type StoredSnapshot } from '../snap/store.ts'
@@ -10,7 +13,9 @@ import type { Contents as LogContents } from '../wal/history.ts'
 import { createLog, NO_MARK, readLog } from '../wal/open.ts'
 import { problem } from '../wal/problem.ts'
 import type { Identity, Mark } from '../wal/record.ts'
+import { type Clock, clockOf, copyStore, openOffline } from './segments.ts'
 
+/** The segments of v3 are beside `snap`. */
 export interface DataFolders {
   wal: string
   snap: string
@@ -20,10 +25,14 @@ export interface DataFolders {
 export interface MemberState {
   /** The member and cluster that the state belongs to. */
   identity: Identity
+  /** Its v3 store has files open until it is closed. */
   machine: StateMachine
   /** The last entry that it holds. */
   last: Mark
 }
+
+/** The segments of a snapshot are damaged, or a running member has replaced the snapshot and removed them meanwhile. */
+export const SEGMENTS_UNREADABLE = 'ESEGMENTS'
 
 /** As in the original, the new member has this address until it is given its own. */
 const PEER_URLS = ['http://localhost:2380']
@@ -43,9 +52,21 @@ export function readState(
   folders: DataFolders,
   note: (line: string) => void,
   done: Answer<MemberState>,
+  clock: Clock = clockOf(disk),
 ): void {
   const snapshots = new SnapshotStore(disk, folders.snap, { note })
   const fail = (error: DiskError): void => done(error, undefined as never)
+  const load = (stored: StoredSnapshot | undefined, log: LogContents): void =>
+    readContents(stored, (error, contents) => {
+      if (error !== undefined) return fail(error)
+      const folder = segmentFolderOf(folders.snap)
+      // A store that fails later also throws from `apply`, or answers its export with the error.
+      const options = { folder, note, isReadOnly: true, manifest: contents?.v3?.manifest, failed: () => {} }
+      openOffline({ ...clock, disk }, options, (error, store) => {
+        if (error === undefined) replay(store, { meta: stored?.meta, contents }, log, done)
+        else fail(problem(SEGMENTS_UNREADABLE, error.message))
+      })
+    })
   const readAfter = (before: number): void => {
     snapshots.newest(before, (error, stored) => {
       if (error !== undefined && error.code !== 'ENOENT') return fail(error)
@@ -54,48 +75,56 @@ export function readState(
         if (error !== undefined) return fail(error)
         if (log.torn !== undefined)
           note(`${log.torn.path}: ${log.torn.bytes} bytes of an incomplete write at its end are ignored`)
-        load(stored, log, done)
+        load(stored, log)
       })
     })
   }
   readAfter(Number.MAX_SAFE_INTEGER)
 }
 
-function load(stored: StoredSnapshot | undefined, log: LogContents, done: Answer<MemberState>): void {
-  const machine = new StateMachine()
-  const configuration = stored?.meta.configuration ?? NOBODY
-  const finish = (): void => {
-    const last = applyAll(machine, configuration, stored?.meta ?? NO_MARK, log.entries)
-    done(undefined, { identity: log.identity, machine, last })
-  }
+function readContents(stored: StoredSnapshot | undefined, done: Answer<Contents | undefined>): void {
   if (stored === undefined) {
-    finish()
+    done(undefined, undefined)
     return
   }
   const reader = new ContentsReader()
-  const refuse = (error: unknown): void =>
-    done(problem('ECORRUPT', `${stored.path}: ${(error as Error).message}`), undefined as never)
-  let failure: unknown
+  let refusal: DiskError | undefined
+  const attempt = <T>(act: () => T): T | undefined => {
+    try {
+      return refusal === undefined ? act() : undefined
+    } catch (error) {
+      refusal = problem('ECORRUPT', `${stored.path}: ${(error as Error).message}`)
+      return undefined
+    }
+  }
   stored.read(
-    chunk => {
-      try {
-        if (failure === undefined) reader.push(chunk)
-      } catch (error) {
-        failure = error
-      }
-    },
+    chunk => attempt(() => reader.push(chunk)),
     error => {
-      if (error !== undefined) return done(error, undefined as never)
-      if (failure !== undefined) return refuse(failure)
-      try {
-        machine.restore(reader.finish())
-      } catch (error) {
-        refuse(error)
-        return
-      }
-      finish()
+      const contents = error === undefined ? attempt(() => reader.finish()) : undefined
+      done(error ?? refusal, contents)
     },
   )
+}
+
+/** `replay` builds the state of a snapshot and the log after it, on a store that has opened the snapshot's manifest. */
+function replay(
+  store: HostedStore,
+  snapshot: { meta: SnapshotMeta | undefined; contents: Contents | undefined },
+  log: LogContents,
+  done: Answer<MemberState>,
+): void {
+  const { meta, contents } = snapshot
+  const machine = new StateMachine(store)
+  let last: Mark
+  try {
+    if (contents !== undefined) machine.restore(contents)
+    last = applyAll(machine, meta?.configuration ?? NOBODY, meta ?? NO_MARK, log.entries)
+  } catch (error) {
+    if (!(error instanceof UserError)) throw error
+    store.close(() => done(problem('ECORRUPT', error.message), undefined as never))
+    return
+  }
+  done(undefined, { identity: log.identity, machine, last })
 }
 
 function applyAll(machine: StateMachine, start: Configuration, from: Mark, entries: readonly Entry[]): Mark {
@@ -128,17 +157,45 @@ export function writeState(
   identity: Identity,
   { machine, last }: MemberState,
   done: Answer,
+  clock: Clock = clockOf(disk),
 ): void {
   alone(machine, identity.member)
+  const capture = machine.v3.capture()
+  const write = (manifest: Uint8Array | undefined): void => {
+    const chunks = machine.save(capture && { ...capture.part, manifest })
+    writeFounded(disk, folders, { identity, last, voters: [identity.member] }, chunks, done)
+  }
+  const frozen = capture?.frozen
+  if (frozen === undefined) {
+    write(undefined)
+    return
+  }
+  const options = { folder: segmentFolderOf(folders.snap), note: () => {}, failed: () => {} }
+  openOffline({ ...clock, disk }, options, (error, store) => {
+    if (error !== undefined) return done(error)
+    copyStore(frozen, store, (error, manifest) =>
+      store.close(() => (error === undefined ? write(manifest) : done(error))),
+    )
+  })
+}
+
+/** `writeFounded` writes the snapshot and the empty log with which a member of a new cluster starts. */
+export function writeFounded(
+  disk: Disk,
+  folders: DataFolders,
+  { identity, last, voters }: { identity: Identity; last: Mark; voters: MemberId[] },
+  chunks: Iterator<Uint8Array>,
+  done: Answer,
+): void {
   const meta: SnapshotMeta = {
     term: Math.max(last.term, 1),
     index: Math.max(last.index, 1),
-    configuration: { voters: [identity.member], learners: [] },
+    configuration: { voters, learners: [] },
   }
   const snapshots = new SnapshotStore(disk, folders.snap)
   snapshots.open(error => {
     if (error !== undefined) return done(error)
-    snapshots.save(meta, machine.save(), error => {
+    snapshots.save(meta, chunks, error => {
       if (error !== undefined) return done(error)
       createLog(disk, folders.wal, identity, { segmentBytesFirst: SEGMENT_BYTES }, (error, log) => {
         if (error !== undefined) return done(error)
@@ -169,6 +226,7 @@ export function isFreshBackup(origin: object | undefined, members: readonly Clus
 const SEGMENT_BYTES = 64 * 1024
 
 function alone(machine: StateMachine, id: MemberId): void {
+  machine.v3.forgetAlarms()
   machine.store.apply(forgottenMembers())
   machine.store.apply(peersRecord(id, PEER_URLS, true))
 }

@@ -1,9 +1,10 @@
 import type { Flags } from '#lib/cli/flags.ts'
 import { UserError } from '#lib/errors.ts'
 import { readCiphers } from './ciphers.ts'
-import type { Config, PeerTlsSettings, TlsSettings } from './config.ts'
+import type { Config, PeerTlsSettings, TlsSettings, TlsVersions } from './config.ts'
 import { type LogLevel, readPackageLevels } from './levels.ts'
-import { checkBindable, isEncrypted, readInitialCluster, readUrls } from './urls.ts'
+import { checkBindable, hasUrl, isEncrypted, readInitialCluster, readUrls } from './urls.ts'
+import { readV3Settings } from './v3.ts'
 
 const ELECTION_MS_MAX = 50_000
 const ELECTION_PER_HEARTBEAT_MIN = 5
@@ -26,10 +27,12 @@ export function buildConfig(flags: Flags): Config {
     dataDir: flags.text('data-dir') || `${name}.etcd`,
     walDir: flags.text('wal-dir'),
     snapshotCount: flags.number('snapshot-count'),
+    snapshotCatchUp: flags.number('snapshot-catchup-entries'),
     heartbeatMs: flags.number('heartbeat-interval'),
     electionMs: flags.number('election-timeout'),
     listenPeerUrls: urls('listen-peer-urls'),
     listenClientUrls: urls('listen-client-urls'),
+    listenClientHttpUrls: flags.text('listen-client-http-urls') === '' ? [] : urls('listen-client-http-urls'),
     initialAdvertisePeerUrls: peerUrls,
     advertiseClientUrls: urls('advertise-client-urls'),
     initialCluster: initialCluster(flags, name, peerUrls),
@@ -55,6 +58,8 @@ export function buildConfig(flags: Flags): Config {
     forceNewCluster: flags.on('force-new-cluster'),
     rejoin: flags.on('rejoin'),
     ciphers: wrap('cipher-suites', () => readCiphers(list(flags, 'cipher-suites'))),
+    tlsVersions: tlsVersionsOf(flags),
+    v3: readV3Settings(flags),
     listenMetricsUrls: flags.text('listen-metrics-urls') === '' ? [] : urls('listen-metrics-urls'),
     metrics: choice(flags, 'metrics', ['basic', 'extensive']),
     bcryptCost: flags.number('bcrypt-cost'),
@@ -70,8 +75,12 @@ export function buildConfig(flags: Flags): Config {
 }
 
 function check(config: Config, flags: Flags): void {
-  for (const url of [...config.listenPeerUrls, ...config.listenClientUrls, ...config.listenMetricsUrls])
+  const { listenPeerUrls, listenClientUrls, listenClientHttpUrls, listenMetricsUrls } = config
+  for (const url of [...listenPeerUrls, ...listenClientUrls, ...listenClientHttpUrls, ...listenMetricsUrls])
     checkBindable(url)
+  const shared = listenClientHttpUrls.find(url => hasUrl(listenClientUrls, url))
+  if (shared !== undefined)
+    throw new UserError(`--listen-client-urls and --listen-client-http-urls cannot both have ${shared}`)
   const { electionMs, heartbeatMs } = config
   if (heartbeatMs < 1) throw new UserError('--heartbeat-interval must be >0 (set to 0ms)')
   if (electionMs < 1) throw new UserError('--election-timeout must be >0 (set to 0ms)')
@@ -98,7 +107,13 @@ function check(config: Config, flags: Flags): void {
   checkTls(config)
 }
 
-function checkTls({ clientTls, peerTls, listenClientUrls, listenPeerUrls }: Config): void {
+function checkTls({
+  clientTls,
+  peerTls,
+  listenClientUrls,
+  listenClientHttpUrls,
+  listenPeerUrls,
+}: Config): void {
   for (const [tls, prefix] of [
     [clientTls, ''],
     [peerTls, 'peer-'],
@@ -110,7 +125,7 @@ function checkTls({ clientTls, peerTls, listenClientUrls, listenPeerUrls }: Conf
       throw new UserError(`--${prefix}client-cert-auth needs --${prefix}trusted-ca-file`)
   }
   for (const [urls, tls, prefix, kind] of [
-    [listenClientUrls, clientTls, '', 'client'],
+    [[...listenClientUrls, ...listenClientHttpUrls], clientTls, '', 'client'],
     [listenPeerUrls, peerTls, 'peer-', 'peer'],
   ] as const) {
     const url = urls.find(isEncrypted)
@@ -154,6 +169,20 @@ function peerTlsOf(flags: Flags): PeerTlsSettings {
     allowedCommonName: flags.text('peer-cert-allowed-cn'),
     allowedHostname: flags.text('peer-cert-allowed-hostname'),
   }
+}
+
+function tlsVersionsOf(flags: Flags): TlsVersions {
+  const versions: TlsVersions = {}
+  for (const [bound, flag] of [
+    ['minVersion', 'tls-min-version'],
+    ['maxVersion', 'tls-max-version'],
+  ] as const) {
+    if (flags.given(flag) && flags.text(flag) !== '')
+      versions[bound] = choice(flags, flag, ['TLS1.2', 'TLS1.3']) === 'TLS1.2' ? 'TLSv1.2' : 'TLSv1.3'
+  }
+  if (versions.minVersion === 'TLSv1.3' && versions.maxVersion === 'TLSv1.2')
+    throw new UserError('min version (TLS1.3) is greater than max version (TLS1.2)')
+  return versions
 }
 
 function choice<T extends string>(flags: Flags, name: string, values: readonly T[]): T {

@@ -1,4 +1,5 @@
 import type { LogLevel } from './levels.ts'
+import type { V3Settings } from './v3.ts'
 
 /** Certificates of one port, by the files that hold them. '' where none was given. */
 export interface TlsSettings {
@@ -15,6 +16,12 @@ export interface PeerTlsSettings extends TlsSettings {
   allowedHostname: string
 }
 
+/** `TlsVersions` bounds the protocol on all ports, in Node's notation. A bound that was not set is left out. */
+export interface TlsVersions {
+  minVersion?: 'TLSv1.2' | 'TLSv1.3'
+  maxVersion?: 'TLSv1.2' | 'TLSv1.3'
+}
+
 /**
  * `Config` holds the settings of a server (docs/protocols/etcd.md, "Settings"). URLs are as given; durations are in
  * milliseconds.
@@ -25,10 +32,13 @@ export interface Config {
   /** A folder for the log apart from the data directory, or ''. */
   walDir: string
   snapshotCount: number
+  snapshotCatchUp: number
   heartbeatMs: number
   electionMs: number
   listenPeerUrls: readonly string[]
   listenClientUrls: readonly string[]
+  /** If there are any, they serve HTTP, and `listenClientUrls` only gRPC. */
+  listenClientHttpUrls: readonly string[]
   initialAdvertisePeerUrls: readonly string[]
   advertiseClientUrls: readonly string[]
   /** `name=url,name=url`; '' with discovery. */
@@ -61,6 +71,8 @@ export interface Config {
   rejoin: boolean
   /** The cipher suites for TLS before 1.3, in OpenSSL's notation; '' for Node's defaults. */
   ciphers: string
+  tlsVersions: TlsVersions
+  v3: V3Settings
   listenMetricsUrls: readonly string[]
   metrics: 'basic' | 'extensive'
   bcryptCost: number

@@ -19,11 +19,48 @@ const MEMBER: readonly Row[] = [
   ['election-timeout', 'uint', '1000', 'milliseconds without a leader before another is elected'],
   ['listen-peer-urls', 'string', LOCAL_PEER, 'URLs to listen on for other members'],
   ['listen-client-urls', 'string', LOCAL_CLIENT, 'URLs to listen on for clients'],
+  [
+    'listen-client-http-urls',
+    'string',
+    '',
+    'URLs for v2, /v3/ and /metrics; the URLs above then serve only gRPC',
+  ],
+  ['snapshot-catchup-entries', 'uint', '5000', 'entries kept behind a snapshot for slow members'],
   ['max-snapshots', 'uint', '5', 'snapshots to keep; 0 for all'],
   ['max-wals', 'uint', '5', 'ignored: log files are removed once a snapshot covers them'],
   ['cors', 'string', '*', 'origins allowed for cross-origin requests'],
   ['host-whitelist', 'string', '*', 'host names allowed in requests without TLS'],
-  ['max-request-bytes', 'uint', '1572864', 'ignored: v2 requests are limited to 10 MiB'],
+]
+const V3: readonly Row[] = [
+  [
+    'quota-backend-bytes',
+    'int',
+    '0',
+    'size of the v3 store at which puts are refused; 0 for 2 GiB, -1 for none',
+  ],
+  ['auto-compaction-mode', 'string', 'periodic', '"periodic" or "revision"'],
+  ['auto-compaction-retention', 'string', '0', 'history to keep: 30m, hours, or revisions; 0 for all'],
+  ['max-request-bytes', 'uint', '1572864', 'size of a v3 request; v2 requests are limited to 10 MiB'],
+  ['max-txn-ops', 'uint', '128', 'operations in one list of a transaction'],
+  ['max-concurrent-streams', 'uint', '4294967295', 'calls that one connection may have open'],
+  [
+    'grpc-keepalive-min-time',
+    'duration',
+    '5s',
+    'a client that pings more often is disconnected; 0 for any rate',
+  ],
+  ['grpc-keepalive-interval', 'duration', '2h', 'silence after which the server pings a client; 0 for never'],
+  ['grpc-keepalive-timeout', 'duration', '20s', 'wait for the answer to that ping'],
+  ['enable-grpc-gateway', 'bool', 'true', 'serve the v3 API as JSON at /v3/'],
+  [
+    'watch-progress-notify-interval',
+    'duration',
+    '10m',
+    'time between progress notifications of idle watches',
+  ],
+  ['initial-corrupt-check', 'bool', 'false', 'compare the hash of the v3 store with other members at start'],
+  ['corrupt-check-time', 'duration', '0s', 'time between such comparisons; 0 for only at compactions'],
+  ['feature-gates', 'string', '', 'NAME=true,NAME=false; only InitialCorruptCheck has an effect'],
 ]
 const CLUSTERING: readonly Row[] = [
   ['initial-advertise-peer-urls', 'string', LOCAL_PEER, 'where other members reach this one'],
@@ -37,6 +74,7 @@ const CLUSTERING: readonly Row[] = [
   ['discovery-srv', 'string', '', 'DNS domain whose SRV records name the initial members'],
   ['discovery-srv-name', 'string', '', 'suffix of the service in these records'],
   ['strict-reconfig-check', 'bool', 'true', 'refuse membership changes that would lose the quorum'],
+  ['max-learners', 'int', '1', 'members without a vote that the cluster may have'],
   ['rejoin', 'bool', 'false', 'this member has lost its disk: take its place in --initial-cluster again'],
   [
     'force-new-cluster',
@@ -71,7 +109,15 @@ const SECURITY: readonly Row[] = [
   ['peer-cert-allowed-cn', 'string', '', 'common name that peer certificates must have'],
   ['peer-cert-allowed-hostname', 'string', '', 'host name that peer certificates must be valid for'],
   ['cipher-suites', 'string', '', 'TLS 1.2 cipher suites: TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,…'],
-  ['auth-token', 'string', 'simple', 'ignored: applies to the v3 API'],
+  ['tls-min-version', 'string', 'TLS1.2', '"TLS1.2" or "TLS1.3"'],
+  ['tls-max-version', 'string', '', '"TLS1.2" or "TLS1.3"; the newest by default'],
+  [
+    'auth-token',
+    'string',
+    'simple',
+    'tokens of v3: "simple", or jwt,pub-key=FILE,priv-key=FILE,sign-method=RS256',
+  ],
+  ['auth-token-ttl', 'uint', '300', 'seconds for which an unused simple token stays valid'],
   ['bcrypt-cost', 'uint', '10', 'cost of hashing a password, 4 to 31'],
 ]
 const LOGGING: readonly Row[] = [
@@ -80,36 +126,46 @@ const LOGGING: readonly Row[] = [
   ['log-outputs', 'string', 'default', '"stderr", "stdout" or paths of files'],
   ['log-package-levels', 'string', '', 'levels by package: etcdserver=WARNING,rafthttp=DEBUG'],
   ['debug', 'bool', 'false', 'as --log-level debug'],
-  ['metrics', 'string', 'basic', '"basic" or "extensive"'],
-  ['listen-metrics-urls', 'string', '', 'URLs that serve only /metrics and /health'],
+  ['metrics', 'string', 'basic', '"basic", or "extensive" with durations of gRPC calls'],
+  ['listen-metrics-urls', 'string', '', 'URLs that serve only /metrics, /health, /livez and /readyz'],
   ['enable-pprof', 'bool', 'false', 'serve V8 profiles at /debug/pprof/'],
   ['config-file', 'string', '', 'YAML with these flags; replaces flags and environment'],
   ['unsafe-no-fsync', 'bool', 'false', 'for tests: a power cut loses acknowledged writes'],
   ['version', 'bool', 'false', 'print the version and exit'],
 ]
-/** Flags for the v3 API, and for tuning that is not needed here. */
+/** Flags for tuning that is not needed here. */
 const ACCEPTED: readonly Row[] = [
-  ['auto-compaction-mode', 'string', 'periodic', ''],
-  ['auto-compaction-retention', 'string', '0', ''],
-  ['enable-grpc-gateway', 'bool', 'true', ''],
-  ['experimental-backend-bbolt-freelist-type', 'string', '', ''],
-  ['experimental-compaction-batch-limit', 'int', '0', ''],
-  ['experimental-corrupt-check-time', 'duration', '0s', ''],
+  ['backend-batch-interval', 'duration', '0s', ''],
+  ['backend-batch-limit', 'int', '0', ''],
+  ['backend-bbolt-freelist-type', 'string', '', ''],
+  ['compact-hash-check-enabled', 'bool', 'true', ''],
+  ['compact-hash-check-time', 'duration', '1m', ''],
+  ['compaction-batch-limit', 'int', '0', ''],
+  ['compaction-sleep-interval', 'duration', '10ms', ''],
   ['experimental-enable-lease-checkpoint', 'bool', 'false', ''],
+  ['experimental-enable-lease-checkpoint-persist', 'bool', 'false', ''],
   ['experimental-enable-v2v3', 'string', '', ''],
-  ['experimental-initial-corrupt-check', 'bool', 'false', ''],
   ['experimental-peer-skip-client-san-verification', 'bool', 'false', ''],
-  ['experimental-warning-apply-duration', 'duration', '100ms', ''],
-  ['grpc-keepalive-interval', 'duration', '2h', ''],
-  ['grpc-keepalive-min-time', 'duration', '5s', ''],
-  ['grpc-keepalive-timeout', 'duration', '20s', ''],
   ['initial-election-tick-advance', 'bool', 'true', ''],
   ['log-output', 'string', '', ''],
-  ['max-txn-ops', 'uint', '128', ''],
-  ['quota-backend-bytes', 'int', '0', ''],
   ['socket-reuse-address', 'bool', 'false', ''],
   ['socket-reuse-port', 'bool', 'false', ''],
+  ['warning-apply-duration', 'duration', '100ms', ''],
 ]
+/** These flags are also taken with `experimental-` before their names, as version 3.5 spells them. */
+const ONCE_EXPERIMENTAL: ReadonlySet<string> = new Set([
+  'backend-bbolt-freelist-type',
+  'compact-hash-check-enabled',
+  'compact-hash-check-time',
+  'compaction-batch-limit',
+  'compaction-sleep-interval',
+  'corrupt-check-time',
+  'initial-corrupt-check',
+  'max-learners',
+  'snapshot-catchup-entries',
+  'warning-apply-duration',
+  'watch-progress-notify-interval',
+])
 /** Flags of versions 0.4 and 2. Some still have an effect (`OLD_NAMES`). */
 const OLD: readonly Row[] = [
   ['addr', 'string', '', ''],
@@ -148,6 +204,7 @@ export const OLD_NAMES: ReadonlyMap<string, string> = new Map([
 
 export const FLAG_GROUPS: readonly FlagGroup[] = [
   { title: 'Member', flags: MEMBER.map(toSpec) },
+  { title: 'The v3 API', flags: V3.map(toSpec) },
   { title: 'Clustering', flags: CLUSTERING.map(toSpec) },
   { title: 'Proxy', flags: PROXY.map(toSpec) },
   { title: 'Security', flags: SECURITY.map(toSpec) },
@@ -162,5 +219,6 @@ export const FLAGS: readonly FlagSpec[] = [
 ]
 
 function toSpec([name, type, standard, usage]: Row): FlagSpec {
-  return { names: [name], type, usage, default: standard, hidden: usage === '' }
+  const names: FlagSpec['names'] = ONCE_EXPERIMENTAL.has(name) ? [name, `experimental-${name}`] : [name]
+  return { names, type, usage, default: standard, hidden: usage === '' }
 }

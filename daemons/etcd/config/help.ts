@@ -1,8 +1,9 @@
+import type { FlagSpec } from '#lib/cli/flags.ts'
 import { describeFlags } from '#lib/cli/help.ts'
 import { FLAG_GROUPS } from './flags.ts'
 
 /** `VERSION` is reported to clients, so that tools which compare versions keep working. */
-export const VERSION = '3.4.23'
+export const VERSION = '3.5.30'
 
 const INTRODUCTION = `etcd: a replicated key-value store
 
@@ -10,6 +11,7 @@ usage: etcd [flags]
 
 One node, to try it out:
    etcd --data-dir /tmp/one
+   etcdctl put foo bar
    curl http://127.0.0.1:2379/v2/keys/message -XPUT -d value="Hello world"
 
 Three nodes; the same --initial-cluster everywhere, the other four with the node's own name and address:
@@ -24,8 +26,15 @@ A data directory that has been used knows its cluster: then the flags under "Clu
 
 /** The text of `--help`. */
 export function helpText(): string {
-  const groups = FLAG_GROUPS.map(({ title, flags }) => `${title}:\n${describeFlags(flags).join('\n')}\n`)
+  const groups = FLAG_GROUPS.map(
+    ({ title, flags }) => `${title}:\n${describeFlags(flags.map(byFirstName)).join('\n')}\n`,
+  )
   return `${INTRODUCTION}\n${groups.join('\n')}`
+}
+
+/** The names with `experimental-` would make every line of a group twice as wide. */
+function byFirstName(spec: FlagSpec): FlagSpec {
+  return { ...spec, names: [spec.names[0]] }
 }
 
 /** The text of `--version`, in the four lines that tools read. */

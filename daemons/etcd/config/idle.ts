@@ -3,7 +3,10 @@ import type { Config, Notice, TlsSettings } from './config.ts'
 import { demandsCertificates } from './demand.ts'
 import { isEncrypted } from './urls.ts'
 
-const V3 = 'it applies to the v3 API, which is not supported'
+const NO_BBOLT = 'the v3 store is not a bbolt database'
+const HASHES = 'members compare their hashes at every compaction'
+const SLICES = 'compaction always runs in short slices between requests'
+const CHECKPOINTS = 'leases are always checkpointed'
 const TUNING = 'this implementation has no such setting'
 
 /**
@@ -12,30 +15,23 @@ const TUNING = 'this implementation has no such setting'
  */
 const IDLE: readonly (readonly [name: string, why: string, ...harmless: string[]])[] = [
   ['max-wals', 'log files are removed once a snapshot covers them'],
-  ['max-request-bytes', 'as in the original, it applies to the v3 API; v2 requests are limited to 10 MiB'],
   ['pre-vote', 'pre-vote is always on', 'true'],
   ['enable-v2', 'the v2 API is always on', 'true'],
-  ['auth-token', V3, 'simple'],
-  ['metrics', 'the extra metrics belong to the v3 API', 'basic'],
-  ['auto-compaction-mode', V3],
-  ['auto-compaction-retention', V3, '0'],
-  ['enable-grpc-gateway', V3],
-  ['experimental-backend-bbolt-freelist-type', V3],
-  ['experimental-compaction-batch-limit', V3],
-  ['experimental-corrupt-check-time', V3],
-  ['experimental-enable-lease-checkpoint', V3],
-  ['experimental-enable-v2v3', V3],
-  ['experimental-initial-corrupt-check', V3],
+  ['backend-batch-interval', NO_BBOLT],
+  ['backend-batch-limit', NO_BBOLT],
+  ['backend-bbolt-freelist-type', NO_BBOLT],
+  ['compact-hash-check-enabled', HASHES, 'true'],
+  ['compact-hash-check-time', HASHES],
+  ['compaction-batch-limit', SLICES],
+  ['compaction-sleep-interval', SLICES],
+  ['experimental-enable-lease-checkpoint', CHECKPOINTS, 'true'],
+  ['experimental-enable-lease-checkpoint-persist', CHECKPOINTS, 'true'],
+  ['experimental-enable-v2v3', 'the v2 API has a store of its own'],
   ['experimental-peer-skip-client-san-verification', 'names in client certificates are never verified'],
-  ['experimental-warning-apply-duration', TUNING],
-  ['grpc-keepalive-interval', V3],
-  ['grpc-keepalive-min-time', V3],
-  ['grpc-keepalive-timeout', V3],
   ['initial-election-tick-advance', TUNING],
-  ['max-txn-ops', V3],
-  ['quota-backend-bytes', V3],
   ['socket-reuse-address', TUNING],
   ['socket-reuse-port', TUNING],
+  ['warning-apply-duration', TUNING],
 ]
 
 /** `idleNotices` warns about each given flag that has no effect, so that none is ignored silently. */
@@ -53,7 +49,12 @@ export function riskNotices(config: Config): Notice[] {
   const warn = (from: string, text: string) => notices.push({ level: 'warn', from, text })
   for (const [kind, urls, tls, flag] of [
     ['peer', config.listenPeerUrls, config.peerTls, '--peer-client-cert-auth'],
-    ['client', config.listenClientUrls, config.clientTls, '--client-cert-auth'],
+    [
+      'client',
+      [...config.listenClientUrls, ...config.listenClientHttpUrls],
+      config.clientTls,
+      '--client-cert-auth',
+    ],
   ] as const) {
     for (const url of urls) {
       if (isEncrypted(url)) continue
@@ -69,6 +70,11 @@ export function riskNotices(config: Config): Notice[] {
     if (urls.some(isEncrypted) && !tls.clientCertAuth)
       for (const text of authorityNotices(kind, tls)) warn('embed', text)
   }
+  if (config.listenClientHttpUrls.length > 0)
+    warn(
+      'embed',
+      '--listen-client-urls serve only gRPC: clients of v2, such as fleet, need --listen-client-http-urls',
+    )
   if (config.unsafeNoFsync)
     warn(
       'etcdserver',

@@ -94,7 +94,7 @@ t.test('help, version, and flags that are none', t => {
     t.match(help.kind === 'end' && help.out, flag)
   t.match(read(['--version']), {
     status: 0,
-    out: /^etcd Version: 3\.4\.23\nGit SHA: .*\nGo Version: node v0\n/,
+    out: /^etcd Version: 3\.5\.30\nGit SHA: .*\nGo Version: node v0\n/,
   })
   const unknown = read(['--nope'])
   t.match(unknown, { status: 2, out: '', err: /^flag provided but not defined: -nope\n/ })
@@ -268,25 +268,12 @@ t.test('flags of old versions, and flags without effect, are told', t => {
   const capitals = run(['--listen-client-urls', 'HTTP://:1', '--advertise-client-urls', 'Http://Host:1'])
   t.match(capitals.config, { listenClientUrls: ['http://:1'], advertiseClientUrls: ['http://Host:1'] })
   const idle = run([
-    '--max-wals',
-    '5',
-    '--max-request-bytes',
-    '1',
+    '--max-wals=5',
     '--pre-vote=false',
     '--enable-v2=false',
-    '--quota-backend-bytes',
-    '1',
-    '--auth-token',
-    'jwt',
+    '--experimental-compaction-batch-limit=1',
   ])
-  for (const name of [
-    'max-wals',
-    'max-request-bytes',
-    'pre-vote',
-    'enable-v2',
-    'quota-backend-bytes',
-    'auth-token',
-  ])
+  for (const name of ['max-wals', 'pre-vote', 'enable-v2', 'compaction-batch-limit'])
     t.match(texts(idle.notices), `warn --${name} has no effect: `)
   t.strictSame(run(['--pre-vote', '--enable-v2', '--auth-token', 'simple', '--metrics', 'basic']).notices, [])
   const risks = run([

@@ -7,6 +7,7 @@ import { FLAGS, IGNORED, OLD_NAMES } from './flags.ts'
 import { helpText, versionText } from './help.ts'
 import { idleNotices, riskNotices } from './idle.ts'
 import { hideSecrets, shownValue } from './secrets.ts'
+import { v3Notices } from './v3.ts'
 import { wordForFlag, wordOfVariable } from './words.ts'
 
 export interface ConfigFile {
@@ -70,7 +71,7 @@ export function readStart(
     }
     addOldNames(flags, fromEnvironment, notices)
     const config = buildConfig(flags)
-    notices.push(...idleNotices(flags), ...riskNotices(config))
+    notices.push(...idleNotices(flags), ...v3Notices(flags), ...riskNotices(config))
     return { kind: 'run', config, notices }
   } catch (error) {
     if (error instanceof ConflictError) return end(1, '', `${error.message}\n`)

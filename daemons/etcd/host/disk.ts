@@ -110,6 +110,20 @@ class NodeFile implements File {
     step()
   }
 
+  readNow(offset: number, into: Uint8Array): number | DiskError {
+    let had = 0
+    try {
+      while (had < into.length) {
+        const count = fs.readSync(this.#descriptor, into, had, into.length - had, offset + had)
+        if (count === 0) break
+        had += count
+      }
+    } catch (thrown) {
+      return map(thrown as NodeJS.ErrnoException)!
+    }
+    return had
+  }
+
   write(offset: number, pieces: readonly Uint8Array[], done: Answer): void {
     const [first] = pieces
     const isAtOnce = pieces.length === 1 && first!.length <= AT_ONCE_BYTES_MAX

@@ -6,7 +6,7 @@ import { encodeContext } from './change.ts'
 import type { Moment } from './effects.ts'
 import { memberId } from './identity.ts'
 import type { Proposer } from './proposer.ts'
-import { refuseAdding, refuseRemoving } from './reconfiguration.ts'
+import { lacksStarted, refuseAdding, refuseLearner, refuseRemoving } from './reconfiguration.ts'
 import { peersRecord, type Roster } from './roster.ts'
 import { type ChangeRefusal, type ClusterMember, Failure } from './service.ts'
 
@@ -24,6 +24,7 @@ export interface ChangesNeeds {
   roster: Roster
   /** `--strict-reconfig-check`: refuses what could cost the majority. */
   isStrict: boolean
+  learnersMax?: number
   proposer: Pick<Proposer, 'propose' | 'proposeChange'>
   hasLeader: () => boolean
   log: (line: string) => void
@@ -34,21 +35,34 @@ export class Changes {
   readonly #needs: ChangesNeeds
   #leaving: Leaving[] = []
   #isRemoving = false
+  #addingLearners = 0
 
   constructor(needs: ChangesNeeds) {
     this.#needs = needs
   }
 
-  add(peerUrls: readonly string[], done: (result: ClusterMember | ChangeRefusal) => void): void {
+  add(
+    peerUrls: readonly string[],
+    done: (result: ClusterMember | ChangeRefusal) => void,
+    isLearner = false,
+  ): void {
     const urls = peerUrls.toSorted()
     const id = memberId(urls, '', Math.floor(this.#needs.moment.wallMs / 1000))
-    const refusal = this.#refuseUrls(urls, undefined) ?? this.#refuseId(id) ?? this.#refuseUnready()
+    const refusal = this.#refuseUrls(urls, undefined) ?? this.#refuseId(id) ?? this.#refuseUnready(isLearner)
     if (refusal !== undefined) {
       done(refusal)
       return
     }
-    this.#propose('addVoter', id, urls, refusal => {
-      done(refusal ?? { id, name: '', peerUrls: urls, clientUrls: [], isLearner: false })
+    this.#addingLearners += Number(isLearner)
+    this.#propose(isLearner ? 'addLearner' : 'addVoter', id, urls, refusal => {
+      this.#addingLearners -= Number(isLearner)
+      // The leader drops a learner that another has overtaken, so the request has timed out.
+      const isDropped =
+        isLearner && refusal?.refused === 'failed' && this.#needs.roster.find(id) === undefined
+      done(
+        (isDropped ? this.#refuseMoreLearners() : undefined) ??
+          refusal ?? { id, name: '', peerUrls: urls, clientUrls: [], isLearner },
+      )
     })
   }
 
@@ -103,11 +117,11 @@ export class Changes {
     this.#endBefore(Number.POSITIVE_INFINITY, new Failure('stopped', false))
   }
 
-  #endBefore(ms: number, { text }: Failure): void {
+  #endBefore(ms: number, failure: Failure): void {
     const late = this.#leaving.filter(({ sinceMs }) => sinceMs < ms)
     if (late.length === 0) return
     this.#leaving = this.#leaving.filter(({ sinceMs }) => sinceMs >= ms)
-    for (const { done } of late) done({ refused: 'failed', why: text })
+    for (const { done } of late) done(failed(failure))
   }
 
   update(id: MemberId, peerUrls: readonly string[], done: (result: undefined | ChangeRefusal) => void): void {
@@ -118,7 +132,7 @@ export class Changes {
       return
     }
     this.#needs.proposer.propose(peersRecord(id, urls, false), result => {
-      if (result instanceof Failure) done({ refused: 'failed', why: result.text })
+      if (result instanceof Failure) done(failed(result))
       else if (result instanceof StoreError) done({ refused: 'idNotFound', why: `there is no member ${id}` })
       else done(undefined)
     })
@@ -134,9 +148,9 @@ export class Changes {
       return { kind, member: id, context: encodeContext({ session, sequence, peerUrls }) }
     }
     this.#needs.proposer.proposeChange(make, (result, refusal) => {
-      if (result instanceof Failure) done({ refused: 'failed', why: result.text })
+      if (result instanceof Failure) done(failed(result))
       else if (refusal === undefined) done(undefined)
-      else done({ refused: kind === 'addVoter' ? 'idExists' : 'idNotFound', why: refusal })
+      else done({ refused: kind.startsWith('add') ? 'idExists' : 'idNotFound', why: refusal })
     })
   }
 
@@ -163,12 +177,28 @@ export class Changes {
     return undefined
   }
 
-  #refuseUnready(): ChangeRefusal | undefined {
+  #refuseUnready(isLearner: boolean): ChangeRefusal | undefined {
     const { id, moment, roster, isStrict } = this.#needs
-    const noLeader = this.#refuseLeaderless()
-    if (noLeader !== undefined || !isStrict) return noLeader
-    const why = refuseAdding(id, roster.members, this.#connected(), moment.wallMs)
-    return this.#unhealthy('adding a member', why)
+    const refusal = this.#refuseLeaderless() ?? (isLearner ? this.#refuseMoreLearners() : undefined)
+    if (refusal !== undefined || !isStrict) return refusal
+    const why = (isLearner ? refuseLearner : refuseAdding)(
+      id,
+      roster.members,
+      this.#connected(),
+      moment.wallMs,
+    )
+    return this.#unhealthy('adding a member', why, !isLearner && lacksStarted(roster.members, undefined))
+  }
+
+  #refuseMoreLearners(): ChangeRefusal | undefined {
+    const { roster, learnersMax = 1 } = this.#needs
+    const staying = roster.members.filter(({ id, isLearner }) => isLearner && !roster.leaving.has(id))
+    if (staying.length + this.#addingLearners < learnersMax) return undefined
+    return {
+      refused: 'failed',
+      why: `the cluster may have ${learnersMax} learners`,
+      cause: 'tooManyLearners',
+    }
   }
 
   #refuseLoss(id: MemberId): ChangeRefusal | undefined {
@@ -176,11 +206,12 @@ export class Changes {
     const noLeader = this.#refuseLeaderless()
     if (noLeader !== undefined || !isStrict) return noLeader
     const why = refuseRemoving(own, id, roster.members, this.#connected(), moment.wallMs)
-    return this.#unhealthy(`removing member ${id}`, why)
+    return this.#unhealthy(`removing member ${id}`, why, lacksStarted(roster.members, id))
   }
 
   #refuseLeaderless(): ChangeRefusal | undefined {
-    return this.#needs.hasLeader() ? undefined : { refused: 'failed', why: 'there is no leader' }
+    if (this.#needs.hasLeader()) return undefined
+    return { refused: 'failed', why: 'there is no leader', cause: new Failure('noLeader', true) }
   }
 
   #connected(): Map<MemberId, number> {
@@ -188,9 +219,15 @@ export class Changes {
   }
 
   /** `#unhealthy` logs the reason, because the response has no field for it. */
-  #unhealthy(what: string, why: string | undefined): ChangeRefusal | undefined {
+  #unhealthy(what: string, why: string | undefined, isUnstarted: boolean): ChangeRefusal | undefined {
     if (why === undefined) return undefined
     this.#needs.log(`rejecting ${what}: ${why}; --strict-reconfig-check=false would allow it`)
-    return { refused: 'unhealthy', why }
+    return isUnstarted
+      ? { refused: 'unhealthy', why, cause: 'notEnoughStarted' }
+      : { refused: 'unhealthy', why }
   }
+}
+
+function failed(cause: Failure): ChangeRefusal {
+  return { refused: 'failed', why: cause.text, cause }
 }

@@ -16,7 +16,7 @@ import { type Applied, StateMachine } from './machine.ts'
 import type { ExitReason, FullOptions } from './options.ts'
 import { makeParts } from './parts.ts'
 import type { WriteResult } from './proposals.ts'
-import { isWork, type Proposer, retimeWork } from './proposer.ts'
+import { isWork, type Proposer, retimeWork, shedWork } from './proposer.ts'
 import type { Recovered } from './recovery.ts'
 import { type ChangeRefusal, type ClusterMember, Failure, type FailureKind } from './service.ts'
 import type { Snapshots } from './snapshots.ts'
@@ -24,6 +24,7 @@ import type { Stalls } from './stalls.ts'
 import type { StoreClock } from './store-clock.ts'
 import type { Transfers } from './transfers.ts'
 import type { Upkeep } from './upkeep.ts'
+import type { V3Core } from './v3/core.ts'
 
 /** A member that was removed keeps running for this long, so that its last answers go out. */
 const REMOVED_MS = 1000
@@ -50,6 +51,7 @@ export class MemberCore {
   readonly snapshots: Snapshots
   readonly clock: StoreClock
   readonly stalls: Stalls
+  readonly v3: V3Core
   readonly counters: Counters = freshCounters()
   readonly effects = new Effects()
   readonly moment: Moment
@@ -77,11 +79,11 @@ export class MemberCore {
   /** @param random uniform in [0, 1) */
   constructor(options: FullOptions, recovered: Recovered, moment: Moment, random: () => number) {
     const { meta, contents, hardState, entries } = recovered
-    const { electionTicks, heartbeatTicks, settings } = options
+    const { electionTicks, heartbeatTicks, learnersMax, settings } = options
     this.id = recovered.id
     this.moment = moment
     this.#options = options
-    this.machine = new StateMachine()
+    this.machine = new StateMachine(recovered.v3Store)
     if (contents !== undefined) this.machine.restore(contents)
     this.raft = new Raft({
       id: this.id,
@@ -90,11 +92,11 @@ export class MemberCore {
       entries,
       random,
       snapshot: meta,
-      settings: { electionTicks, heartbeatTicks, ...settings, demoteFirst: true },
+      settings: { electionTicks, heartbeatTicks, learnersMax, ...settings, demoteFirst: true },
     })
     if (meta !== undefined) this.raft.snapshotTaken({ meta, data: NOTHING })
     options.probe?.opened(hardState, meta, entries)
-    const parts = makeParts(this, options, meta?.index ?? 0, random)
+    const parts = makeParts(this, options, meta?.index ?? 0, random, this.#barriers)
     this.clock = parts.clock
     this.stalls = parts.stalls
     this.snapshots = parts.snapshots
@@ -102,6 +104,7 @@ export class MemberCore {
     this.#transfers = parts.transfers
     this.#changes = parts.changes
     this.#upkeep = parts.upkeep
+    this.v3 = parts.v3
   }
 
   get leaderSinceMs(): number {
@@ -111,6 +114,10 @@ export class MemberCore {
 
   get isDiskDown(): boolean {
     return this.stalls.savingMs >= this.proposer.timeoutMs
+  }
+
+  get lacksRoom(): boolean {
+    return this.moment.isFull || (this.machine.v3.isUsed && this.stalls.isMajorityFull)
   }
 
   // Inputs.
@@ -132,7 +139,7 @@ export class MemberCore {
 
   write(operation: Operation, done: (result: WriteResult) => void): void {
     const answer = this.effects.answering(done)
-    if (this.moment.isFull) this.#refuse('noSpace', answer)
+    if (this.lacksRoom) this.#refuse('noSpace', answer)
     else if (this.isStopping) this.#refuse('stopped', answer)
     else if (this.isDiskDown) this.#refuse('diskHangs', answer)
     else this.proposer.propose(operation, answer)
@@ -145,8 +152,12 @@ export class MemberCore {
     else this.#barriers.add(answer, this.moment.nowMs)
   }
 
-  addMember(peerUrls: readonly string[], done: (result: ClusterMember | ChangeRefusal) => void): void {
-    this.#changes.add(peerUrls, this.effects.answering(done))
+  addMember(
+    peerUrls: readonly string[],
+    done: (result: ClusterMember | ChangeRefusal) => void,
+    isLearner = false,
+  ): void {
+    this.#changes.add(peerUrls, this.effects.answering(done), isLearner)
   }
 
   removeMember(id: MemberId, done: (refusal: ChangeRefusal | undefined) => void): void {
@@ -170,10 +181,10 @@ export class MemberCore {
   }
 
   received(message: Message): void {
-    if (this.isOver || message.snapshot !== undefined) return
+    if (this.isOver || message.snapshot !== undefined || this.v3.takes(message)) return
     if (message.type === 'append') this.counters.appendsReceived += 1
     if (isWork(message)) {
-      if (this.moment.isFull) return
+      if (this.lacksRoom && !shedWork(message)) return
       retimeWork(message, this.clock.wallMs(this.moment.nowMs))
     }
     this.clock.hear(message)
@@ -198,6 +209,7 @@ export class MemberCore {
     this.proposer.retry()
     this.#transfers.expire()
     this.#changes.expire(beforeMs)
+    this.v3.tick(beforeMs)
     this.#upkeep.onClock()
     if (this.moment.nowMs >= this.#leavesAtMs) this.exit('removed', this.#leavesFor)
   }
@@ -236,6 +248,7 @@ export class MemberCore {
       raft.persisted(this.#durable)
       this.#durable = 0
     }
+    this.v3.asks.flush()
     this.#barriers.ask(number => raft.readIndex(number) === 'taken')
   }
 
@@ -243,6 +256,7 @@ export class MemberCore {
   step(): boolean {
     if (this.isOver) return false
     this.clock.takeOver()
+    this.raft.pauseApplying(this.machine.v3.store.isBehind)
     if (!this.raft.hasReady()) return false
     const ready = this.raft.ready()
     const { effects } = this
@@ -272,6 +286,7 @@ export class MemberCore {
   endTurn(): boolean {
     if (this.isOver) return false
     this.#barriers.applied(this.raft.appliedIndex)
+    this.v3.applied()
     const isNews = this.#lookAtLeader()
     this.snapshots.consider()
     this.counters.proposalsPending = this.proposer.count
@@ -307,25 +322,27 @@ export class MemberCore {
   #apply(entries: readonly Entry[]): void {
     const { machine, raft, counters } = this
     const { probe } = this.#options
-    this.snapshots.applied(entriesBytes(entries))
+    let count = 0
     try {
-      for (let at = 0; at < entries.length; at++) {
-        const entry = entries[at]!
+      do {
+        const entry = entries[count++]!
         if (entry.type === 'config') this.#applied(this.#applyChange(entry))
         else if (entry.data.length > 0) this.#applied(machine.apply(entry))
         if (probe !== undefined) {
           raft.applied(entry.index)
           probe.applied(entry.index)
         }
-      }
+      } while (count < entries.length && !machine.v3.store.isBehind)
     } catch (error) {
       // An entry that is not understood must not be skipped: this member would differ from the others for ever.
       if (!(error instanceof UserError || error instanceof FormatError)) throw error
       this.exit('corrupt', error.message)
       return
     }
-    raft.applied(entries[entries.length - 1]!.index)
-    counters.proposalsApplied += entries.length
+    raft.applied(entries[count - 1]!.index)
+    if (count < entries.length) raft.handBack()
+    this.snapshots.applied(entriesBytes(count < entries.length ? entries.slice(0, count) : entries))
+    counters.proposalsApplied += count
     counters.proposalsCommitted = counters.proposalsApplied
     if (!machine.rosterChanged) return
     this.#followRoster()
@@ -344,7 +361,12 @@ export class MemberCore {
   #applied(applied: Applied): void {
     if (applied.isSync) this.#upkeep.synced()
     if (applied.removed === this.id) this.leave('this member was removed from the cluster')
-    this.proposer.settle(applied.session, applied.sequence, applied.result, applied.refusal)
+    this.proposer.settle(
+      applied.session,
+      applied.sequence,
+      applied.v3Result ?? applied.result,
+      applied.refusal,
+    )
   }
 
   #followRoster(): void {
@@ -372,6 +394,7 @@ export class MemberCore {
     this.counters.leaderChanges += 1
     this.effects.lines.push(`member ${leader} leads term ${term}`)
     this.proposer.elected()
+    this.v3.asks.retry()
     this.#upkeep.tick()
     return true
   }
@@ -391,6 +414,8 @@ export class MemberCore {
     this.proposer.end()
     this.#transfers.end()
     this.#changes.end()
+    this.v3.end()
+    this.snapshots.end()
     this.#barriers.expire(Number.POSITIVE_INFINITY, () => new Failure('stopped', true))
   }
 }

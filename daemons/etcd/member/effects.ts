@@ -1,3 +1,4 @@
+import type { Frozen } from '../mvcc/hosted.ts'
 import type { Message } from '../raft/message.ts'
 import type { Entry, HardState, MemberId, SnapshotMeta } from '../raft/types.ts'
 import type { Contents, ContentsWriter } from './contents.ts'
@@ -46,6 +47,10 @@ export interface Taking {
   writer: ContentsWriter
   /** The size of the entries applied up to this snapshot. */
   bytesBefore: number
+  /** The state of the v3 store that the snapshot names. */
+  frozen?: Frozen | undefined
+  /** The older snapshots name segments that are to be removed, so they go too. */
+  replacesOlder?: boolean
 }
 
 /** `End` says why a member ends: by itself, or because it was asked to. */
@@ -59,6 +64,8 @@ export type End = { reason: ExitReason; message: string } | { reason: 'stopped' 
 export class Effects {
   /** To be sent; those with a snapshot are in `deliveries` too when there is one to be sent. */
   messages: readonly Message[] = NO_MESSAGES
+  /** Messages that are not Raft's. */
+  asks: Message[] = []
   /** Messages to be sent with the stored snapshot that they name. */
   deliveries: Message[] = []
   saves: Save[] = []

@@ -1,3 +1,4 @@
+import { failpoint } from '#lib/failpoint.ts'
 import type { Entry, HardState, SnapshotMeta } from '../raft/types.ts'
 import type { SnapshotStore } from '../snap/store.ts'
 import { APPEND_BYTES_MAX, type Log } from '../wal/log.ts'
@@ -11,6 +12,7 @@ interface Save {
   chunks: readonly Uint8Array[]
   entries: readonly Entry[]
   done: () => void
+  replacesOlder?: boolean
 }
 
 /** This member's own snapshot that waits to be written. */
@@ -18,6 +20,8 @@ interface Own {
   meta: SnapshotMeta
   chunks: Iterator<Uint8Array>
   done: (saved: boolean) => void
+  /** The older snapshots are removed. This one may have the index of the newest, and then takes its place. */
+  replacesOlder: boolean
 }
 
 const NO_CHUNKS: readonly Uint8Array[] = []
@@ -97,8 +101,9 @@ export class Journal {
     hardState: HardState | undefined,
     entries: readonly Entry[],
     done: () => void,
+    replacesOlder = false,
   ): void {
-    this.#queue.push({ hardState, snapshot, chunks, entries, done })
+    this.#queue.push({ hardState, snapshot, chunks, entries, done, replacesOlder })
     this.#work()
   }
 
@@ -108,8 +113,13 @@ export class Journal {
   }
 
   /** Writes a snapshot of this member's own; false when there was no room or a leader's has overtaken it. */
-  take(meta: SnapshotMeta, chunks: Iterator<Uint8Array>, done: (saved: boolean) => void): void {
-    this.#own = { meta, chunks, done }
+  take(
+    meta: SnapshotMeta,
+    chunks: Iterator<Uint8Array>,
+    done: (saved: boolean) => void,
+    replacesOlder = false,
+  ): void {
+    this.#own = { meta, chunks, done, replacesOlder }
     this.#work()
   }
 
@@ -176,7 +186,7 @@ export class Journal {
 
   #install(save: Save, meta: SnapshotMeta): void {
     this.#isInstalling = true
-    this.#write(meta, save.chunks.values(), saved => {
+    this.#write(meta, save.chunks.values(), save.replacesOlder === true, saved => {
       this.#isInstalling = false
       if (saved) {
         save.snapshot = undefined
@@ -188,25 +198,39 @@ export class Journal {
     })
   }
 
-  #takeOwn({ meta, chunks, done }: Own): void {
+  #takeOwn({ meta, chunks, done, replacesOlder }: Own): void {
     this.#own = undefined
-    if (meta.index <= this.#snapshotIndex) {
+    if (meta.index < this.#snapshotIndex || (meta.index === this.#snapshotIndex && !replacesOlder)) {
       done(false)
       return
     }
-    this.#write(meta, chunks, saved => {
+    this.#write(meta, chunks, replacesOlder, saved => {
       done(saved)
       this.#work()
     })
   }
 
   /** `#write` saves the snapshot, then marks it in the log, then releases the segments no longer needed. */
-  #write(meta: SnapshotMeta, chunks: Iterator<Uint8Array>, done: (saved: boolean) => void): void {
+  #write(
+    meta: SnapshotMeta,
+    chunks: Iterator<Uint8Array>,
+    replacesOlder: boolean,
+    done: (saved: boolean) => void,
+  ): void {
     this.#isWriting = true
+    const finish = (oldest: number): void => {
+      this.#isWriting = false
+      this.#snapshotIndex = meta.index
+      this.#release(oldest)
+      done(true)
+    }
     this.#snapshots.save(meta, chunks, (error, oldest) => {
       if (this.#isOver) return
       if (error === undefined) {
-        this.#mark(meta, oldest.index, done)
+        const marked = (): void =>
+          replacesOlder ? this.#removeOlder(meta.index, finish) : finish(oldest.index)
+        if (meta.index === this.#snapshotIndex) marked()
+        else this.#mark(meta, marked)
         return
       }
       this.#isWriting = false
@@ -215,8 +239,16 @@ export class Journal {
     })
   }
 
-  #mark(meta: SnapshotMeta, oldest: number, done: (saved: boolean) => void): void {
-    const retry = (): void => this.#setTimer(RETRY_MS, () => this.#mark(meta, oldest, done))
+  #removeOlder(index: number, done: (oldest: number) => void): void {
+    failpoint('snap.beforeRemovingOlder')
+    this.#snapshots.removeBefore(index, error => {
+      if (error !== undefined) this.#fail(error)
+      else if (!this.#isOver) done(index)
+    })
+  }
+
+  #mark(meta: SnapshotMeta, done: () => void): void {
+    const retry = (): void => this.#setTimer(RETRY_MS, () => this.#mark(meta, done))
     if (this.#isOver) return
     const refusal = this.log.mark({ term: meta.term, index: meta.index }, error => {
       if (this.#isOver) return
@@ -225,10 +257,7 @@ export class Journal {
       } else if (error !== undefined) {
         this.#fail(error)
       } else {
-        this.#isWriting = false
-        this.#snapshotIndex = meta.index
-        this.#release(oldest)
-        done(true)
+        done()
       }
     })
     if (refusal === undefined) return
@@ -252,7 +281,7 @@ export class Journal {
 }
 
 /** `isTransient` recognizes errors that are worth a retry, because nothing was written. */
-function isTransient({ code }: DiskError): boolean {
+export function isTransient({ code }: DiskError): boolean {
   return code === 'ENOSPC' || code === 'EDQUOT' || code === 'EAGAIN'
 }
 

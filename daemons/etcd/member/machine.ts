@@ -1,3 +1,4 @@
+import type { HostedStore } from '../mvcc/hosted.ts'
 import type { MembershipChange } from '../raft/membership.ts'
 import type { Configuration, Entry, MemberId } from '../raft/types.ts'
 import { type Command, clockOfCommand, decodeCommand } from '../store/codec.ts'
@@ -9,6 +10,10 @@ import { decodeContext } from './change.ts'
 import { type Contents, ContentsWriter } from './contents.ts'
 import { isRecord, leavingRecord, peersRecord, Roster, removalRecords, stayingRecord } from './roster.ts'
 import { Sessions } from './sessions.ts'
+import { decodeV3Command, isV3 } from './v3/codec.ts'
+import type { V3Part } from './v3/part.ts'
+import { type V3Result, V3State } from './v3/state.ts'
+import { memoryStore } from './v3/stores.ts'
 
 /** `TakeUp` applies a membership change to the Raft core, and returns the reason if it is refused. */
 export type TakeUp = (change: MembershipChange) => string | undefined
@@ -19,6 +24,8 @@ export interface Applied {
   session: number
   sequence: number
   result: Event | StoreError | undefined
+  /** An entry of v3 has its result here instead. */
+  v3Result?: V3Result | undefined
   /** The reason why a membership change had no effect. */
   refusal: string | undefined
   /** It was the leader's sync. */
@@ -28,12 +35,15 @@ export interface Applied {
 }
 
 /**
- * `StateMachine` holds the state built from the log: store, sessions and roster. It is pure, so the same entries lead
- * to the same state on every member.
+ * `StateMachine` holds the state built from the log: both stores, users, sessions and roster. The same entries
+ * lead to the same state on every member.
  */
 export class StateMachine {
   readonly store = new Store()
   readonly roster = new Roster()
+  readonly v3: V3State
+  /** The session of this process. The v3 store spares the reads for results that nobody here waits for. */
+  ownSession = 0
   /** The records of the cluster have changed since the last `refreshRoster`. */
   rosterChanged = true
   /** The term and the time of the last entry that had a time; 0 if there was none since the snapshot. */
@@ -43,14 +53,19 @@ export class StateMachine {
     session: 0,
     sequence: 0,
     result: undefined,
+    v3Result: undefined,
     refusal: undefined,
     isSync: false,
     removed: '',
   }
 
+  constructor(v3Store: HostedStore = memoryStore()) {
+    this.v3 = new V3State(v3Store)
+  }
+
   /** @throws UserError for a command of a version that is not known here */
   apply(entry: Entry): Applied {
-    const applied = this.#applied
+    if (isV3(entry.data)) return this.#applyV3(entry)
     const command = decodeCommand(entry.data)
     const { session, sequence, operation } = command
     const clockMs = clockOfCommand(command)
@@ -58,12 +73,8 @@ export class StateMachine {
       this.timed.term = entry.term
       this.timed.ms = clockMs
     }
-    applied.session = 0
-    applied.sequence = sequence
-    applied.result = undefined
-    applied.refusal = undefined
+    const applied = this.#begin(sequence)
     applied.isSync = operation.type === 'sync'
-    applied.removed = ''
     if (session !== 0 && !this.#sessions.count(session, sequence, entry.index)) return applied
     applied.session = session
     applied.result = this.#change(command)
@@ -76,15 +87,9 @@ export class StateMachine {
    * @throws UserError for a change of a version that is not known here
    */
   applyChange(entry: Entry, change: MembershipChange, takeUp: TakeUp): Applied {
-    const applied = this.#applied
     const { session, sequence, peerUrls } = decodeContext(change.context)
     const { member, kind } = change
-    applied.session = 0
-    applied.sequence = sequence
-    applied.result = undefined
-    applied.refusal = undefined
-    applied.isSync = false
-    applied.removed = ''
+    const applied = this.#begin(sequence)
     if (session !== 0 && !this.#sessions.count(session, sequence, entry.index)) return applied
     applied.session = session
     this.rosterChanged = true
@@ -120,18 +125,48 @@ export class StateMachine {
     return true
   }
 
-  /** The state of this moment, in chunks. */
-  save(): ContentsWriter {
-    return new ContentsWriter(this.#sessions, this.store)
+  /** Only one copy of the v2 store can be under way, for a snapshot or for a backup. */
+  get isSaving(): boolean {
+    return this.store.state.tree.saver !== undefined
+  }
+
+  /** The state of this moment, in chunks. `v3` must have been captured at the same moment. */
+  save(v3?: V3Part): ContentsWriter {
+    if (this.v3.isUsed && v3 === undefined) throw new Error('a snapshot would leave out the data of v3')
+    return new ContentsWriter(this.#sessions, this.store, v3)
   }
 
   /** Takes over another state. */
-  restore({ sessions, store }: Contents): void {
+  restore({ sessions, store, v3, imported }: Contents): void {
     this.#sessions = sessions
     this.store.restore(store)
+    this.v3.restore(v3, imported)
     this.timed.term = 0
     this.timed.ms = 0
     this.rosterChanged = true
+  }
+
+  #begin(sequence: number): Applied {
+    const applied = this.#applied
+    applied.session = 0
+    applied.sequence = sequence
+    applied.result = undefined
+    applied.v3Result = undefined
+    applied.refusal = undefined
+    applied.isSync = false
+    applied.removed = ''
+    return applied
+  }
+
+  #applyV3({ data, index }: Entry): Applied {
+    const command = decodeV3Command(data)
+    const { session, sequence } = command
+    const applied = this.#begin(sequence)
+    const isRepeated = session !== 0 && !this.#sessions.count(session, sequence, index)
+    if (isRepeated) return applied
+    applied.session = session
+    applied.v3Result = this.v3.apply(command, index, session === this.ownSession)
+    return applied
   }
 
   #wasRemoved(id: MemberId): boolean {

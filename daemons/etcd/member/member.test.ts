@@ -24,7 +24,7 @@ t.test('a cluster of one agrees at once and its first write has index 4', async 
   t.match(node.member!.members(), [
     { id: 'a1', name: 'name-a1', peerUrls: ['http://a1:2380'], clientUrls: ['http://a1:2379'] },
   ])
-  t.equal(node.member!.clusterVersion, '3.4.0')
+  t.equal(node.member!.clusterVersion, '3.5.0')
 })
 
 t.test('what was acknowledged is there after a kill', async t => {

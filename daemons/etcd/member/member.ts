@@ -1,12 +1,17 @@
+import type { StoreEnv } from '../mvcc/hosted.ts'
+import { createStore } from '../mvcc/store.ts'
 import type { DiskError, Env } from './env.ts'
 import type { Network, NetworkEvents } from './network.ts'
 import { type MemberOptions, withDefaults } from './options.ts'
-import { recover } from './recovery.ts'
+import { type Recovered, recover } from './recovery.ts'
 import { RunningMember } from './running.ts'
 import type { MemberService } from './service.ts'
+import type { V3Service } from './service-v3.ts'
+import { withFailpoints } from './v3/failpoints.ts'
 import { WatchedDisk } from './watched-disk.ts'
 
 export interface Member extends MemberService, NetworkEvents {
+  readonly v3: V3Service
   /**
    * `whenPublished` calls back once the member is ready for clients: there is a leader, and this member's record and
    * the cluster version are committed.
@@ -41,16 +46,34 @@ export function startMember(
     cancel = env.setTimer(full.tickMs, watch)
   }
   let cancel = env.setTimer(full.tickMs, watch)
-  recover(disk, { ...full, logOptions, note: full.log }, (error, recovered) => {
+  const fail = (error: DiskError): void => {
     cancel()
-    if (error !== undefined) {
-      done(error, undefined)
-      return
-    }
+    done(error, undefined)
+  }
+  const run = (recovered: Recovered): void => {
+    cancel()
     const member = new RunningMember(full, env, recovered, disk)
     onSpace = isLow =>
       full.log(isLow ? 'no space left: writes are refused, reads still work' : 'there is space again')
     member.begin(makeNetwork(member))
     done(undefined, member)
+  }
+  recover(disk, { ...full, logOptions, note: full.log }, (error, recovered) => {
+    if (error !== undefined) return fail(error)
+    const storeEnv: StoreEnv = {
+      disk: withFailpoints(disk),
+      now: () => env.now(),
+      random: () => env.random(),
+      setTimer: (delayMs, callback) => env.setTimer(delayMs, callback),
+    }
+    const v3Store = createStore(storeEnv, {
+      folder: full.segmentFolder,
+      note: full.log,
+      limits: full.storeLimits,
+    })
+    v3Store.open(recovered.contents?.v3?.manifest, (error, frozen) => {
+      if (error === undefined) run({ ...recovered, v3Store, frozen })
+      else recovered.log.close(() => fail(error))
+    })
   })
 }

@@ -1,5 +1,6 @@
 import type { Message } from '../raft/message.ts'
 import type { MemberId, SnapshotMeta } from '../raft/types.ts'
+import type { Answer } from './env.ts'
 import type { PeerStatistics } from './service.ts'
 
 /**
@@ -17,9 +18,19 @@ export interface Network {
    * chunks show the same point in time. `done` reports once whether everything was delivered.
    */
   sendSnapshot(message: Message, chunks: Iterator<Uint8Array>, done: (delivered: boolean) => void): void
+  /** `streamSnapshot` is `sendSnapshot` for a snapshot that is read from the disk as the receiver takes it. */
+  streamSnapshot?(message: Message, source: SnapshotSource, done: (delivered: boolean) => void): void
   /** `setPeers` replaces the list of peers and their URLs, and closes connections to any others. */
   setPeers(peers: ReadonlyMap<MemberId, readonly string[]>): void
   statistics(): readonly PeerStatistics[]
+}
+
+/** A `SnapshotSource` has the chunks of a snapshot: first those in memory, then those on the disk. It must be closed. */
+export interface SnapshotSource {
+  readonly head: Iterable<Uint8Array>
+  /** `next` answers with undefined after the last chunk. One call at a time. */
+  next(done: Answer<Uint8Array | undefined>): void
+  close(): void
 }
 
 /** `NetworkEvents` notifies the member. Each event comes from the event loop, never from within a call. */
@@ -40,6 +51,10 @@ export interface NetworkEvents {
 /** Takes the chunks of a snapshot that arrives. */
 export interface SnapshotSink {
   chunk(data: Uint8Array): void
+  /** `mustWait` tells whether the network should stop reading until `whenDrained` calls back. */
+  mustWait?(): boolean
+  /** `isWanted` is false if the snapshot cannot be stored. The network then gives up, and calls `failed`. */
+  whenDrained?(done: (isWanted: boolean) => void): void
   /** `answer` reports to the sender, once the snapshot is durable or refused. */
   done(answer: (accepted: boolean) => void): void
   failed(): void

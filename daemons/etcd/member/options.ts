@@ -1,7 +1,11 @@
+import type { Limits } from '../mvcc/limits.ts'
 import type { Settings } from '../raft/raft-settings.ts'
 import type { Entry, HardState, MemberId, SnapshotMeta } from '../raft/types.ts'
 import type { LogOptions } from '../wal/log-options.ts'
 import type { Founder } from './recovery.ts'
+import type { AutoCompaction } from './v3/auto-compaction.ts'
+import { segmentFolderOf } from './v3/stores.ts'
+import { V3_VERSION } from './versions.ts'
 
 /**
  * `ExitReason` says why a member ended itself: its disk failed, its data cannot be trusted, or it was removed from the
@@ -15,6 +19,8 @@ export interface MemberOptions {
   name: string
   walFolder: string
   snapFolder: string
+  /** The folder of the v3 store; by default `v3` beside `snapFolder`. It is made at the first v3 write. */
+  segmentFolder?: string
   /** All founding members, in the same order everywhere; empty for one that joins. */
   founders: readonly Founder[]
   /** The peer URLs that a joining member uses until it has caught up. */
@@ -26,6 +32,8 @@ export interface MemberOptions {
   warn?: (line: string) => void
   /** The process should end; nothing is answered after it. */
   onExit: (reason: ExitReason, message: string) => void
+  /** `onHoldsV3` runs once, at the first tick at which the member holds data of v3. */
+  onHoldsV3?: () => void
   tickMs?: number
   electionTicks?: number
   heartbeatTicks?: number
@@ -43,7 +51,21 @@ export interface MemberOptions {
   strictReconfig?: boolean
   /** `MAJOR.MINOR.0` that this program can speak. */
   clusterVersion?: string
+  /** The v3 store takes no puts and grants at this size; 0 means no quota. */
+  quotaBytes?: number
+  /** The largest v3 write, as an entry of the log. */
+  requestBytesMax?: number
+  autoCompaction?: AutoCompaction | undefined
+  learnersMax?: number
+  /** The leader compares the members' hashes this often, beside after each compaction; 0 never. */
+  corruptCheckMs?: number
+  /** The member compares its hash with the others' before it serves, and ends if it differs. */
+  initialCorruptCheck?: boolean
+  /** The member neither campaigns nor ticks. It only applies what its log knows to be committed, for a tool. */
+  isOffline?: boolean
   /** Overrides for simulation and tests. */
+  leaseCheckpointMs?: number
+  storeLimits?: Partial<Limits>
   settings?: Partial<Settings>
   logOptions?: LogOptions
   probe?: Probe
@@ -61,7 +83,9 @@ export interface Probe {
   turned(): void
 }
 
-export type FullOptions = Required<Omit<MemberOptions, 'probe' | 'warn'>> & {
+export type FullOptions = Required<Omit<MemberOptions, 'probe' | 'warn' | 'autoCompaction' | 'onHoldsV3'>> & {
+  onHoldsV3?: () => void
+  autoCompaction?: AutoCompaction | undefined
   warn?: (line: string) => void
   probe: Probe | undefined
 }
@@ -80,7 +104,16 @@ export function withDefaults(options: MemberOptions): FullOptions {
     snapshotsRetained: 5,
     forceNewCluster: false,
     strictReconfig: true,
-    clusterVersion: '3.4.0',
+    clusterVersion: V3_VERSION,
+    segmentFolder: segmentFolderOf(options.snapFolder),
+    quotaBytes: 2 * 1024 * 1024 * 1024,
+    requestBytesMax: 1.5 * 1024 * 1024,
+    learnersMax: 1,
+    corruptCheckMs: 0,
+    initialCorruptCheck: false,
+    isOffline: false,
+    leaseCheckpointMs: 300_000,
+    storeLimits: {},
     settings: {},
     logOptions: {},
     ...options,

@@ -27,16 +27,28 @@ export interface Proposal {
   retryAtMs: number
   /** The last retry delay; 0 before the first retry. */
   waitedMs: number
+  /** It was appended or forwarded at least once, so it may take effect. */
+  wasTaken?: boolean
 }
 
-/** The proposals of this process, by the number of their command, oldest first. */
+const SLOTS_FIRST = 16
+
+/**
+ * `Proposals` holds the proposals of this process in a ring, by the number of their command. A `Map` would be simpler,
+ * but one that is filled and emptied all the time leaves a chain of old tables to V8's young collector. These keep
+ * every answered call alive, and copying them took a seventh of a busy member's time.
+ */
 export class Proposals {
-  readonly #waiting = new Map<number, Proposal>()
+  /** Its length is a power of two, and at least the distance from `#oldest` to `#sequence`. */
+  #slots = new Array<Proposal | undefined>(SLOTS_FIRST).fill(undefined)
+  /** The number of the oldest proposal; of the next one if none waits. */
+  #oldest = 1
+  #count = 0
   #bytes = 0
   #sequence = 0
 
   get count(): number {
-    return this.#waiting.size
+    return this.#count
   }
 
   /** The sequence number of the next proposal. */
@@ -46,11 +58,9 @@ export class Proposals {
 
   /** `isFull` says whether further proposals are refused. */
   get isFull(): boolean {
-    if (this.#waiting.size >= PROPOSALS_MAX || this.#bytes >= PROPOSALS_BYTES_MAX) return true
+    if (this.#count >= PROPOSALS_MAX || this.#bytes >= PROPOSALS_BYTES_MAX) return true
     // A command that fell out of the session's window would count as applied.
-    if (this.#waiting.size === 0) return false
-    const oldest = this.#waiting.values().next().value!
-    return this.#sequence - oldest.sequence >= WINDOW_COMMANDS - 1
+    return this.#sequence - this.#oldest >= WINDOW_COMMANDS - 1
   }
 
   add(
@@ -59,32 +69,59 @@ export class Proposals {
     done: Proposal['done'],
     startedMs: number,
   ): Proposal {
+    if (this.nextSequence - this.#oldest === this.#slots.length) this.#grow()
     this.#sequence += 1
     const sequence = this.#sequence
-    const proposal: Proposal = { sequence, data, change, done, startedMs, term: 0, retryAtMs: 0, waitedMs: 0 }
-    this.#waiting.set(sequence, proposal)
+    const proposal: Proposal = {
+      sequence,
+      data,
+      change,
+      done,
+      startedMs,
+      term: 0,
+      retryAtMs: 0,
+      waitedMs: 0,
+      wasTaken: false,
+    }
+    this.#slots[sequence % this.#slots.length] = proposal
+    this.#count += 1
     this.#bytes += data.length
     return proposal
   }
 
   /** Takes out the one that was applied; undefined when nobody waits for it any more. */
   take(sequence: number): Proposal | undefined {
-    const proposal = this.#waiting.get(sequence)
+    const proposal = this.#find(sequence)
     if (proposal === undefined) return undefined
-    this.#waiting.delete(sequence)
+    this.#slots[sequence % this.#slots.length] = undefined
+    this.#count -= 1
+    while (this.#oldest <= this.#sequence && this.#find(this.#oldest) === undefined) this.#oldest += 1
     this.#bytes -= proposal.data.length
     return proposal
   }
 
   /** `takeOlder` removes the oldest proposal if it started before `startedBeforeMs`. */
   takeOlder(startedBeforeMs: number): Proposal | undefined {
-    if (this.#waiting.size === 0) return undefined
-    const oldest = this.#waiting.values().next().value!
-    return oldest.startedMs < startedBeforeMs ? this.take(oldest.sequence) : undefined
+    const oldest = this.#find(this.#oldest)
+    return oldest !== undefined && oldest.startedMs < startedBeforeMs ? this.take(oldest.sequence) : undefined
   }
 
   /** `all` iterates oldest first. Proposals may be removed during the iteration. */
-  all(): Iterable<Proposal> {
-    return this.#waiting.values()
+  *all(): Iterable<Proposal> {
+    for (let sequence = this.#oldest; sequence <= this.#sequence; sequence++) {
+      const proposal = this.#find(sequence)
+      if (proposal !== undefined) yield proposal
+    }
+  }
+
+  #find(sequence: number): Proposal | undefined {
+    const proposal = this.#slots[sequence % this.#slots.length]
+    return proposal?.sequence === sequence ? proposal : undefined
+  }
+
+  #grow(): void {
+    const slots = new Array<Proposal | undefined>(2 * this.#slots.length).fill(undefined)
+    for (const proposal of this.all()) slots[proposal.sequence % slots.length] = proposal
+    this.#slots = slots
   }
 }

@@ -8,6 +8,8 @@ import type { Counters } from './counters.ts'
 import type { Moment } from './effects.ts'
 import { type Proposal, Proposals, type WriteResult } from './proposals.ts'
 import { Failure, type FailureKind } from './service.ts'
+import { isV3, passesFullDisk } from './v3/codec.ts'
+import type { V3Result } from './v3/state.ts'
 
 /** A request times out after this long plus two election timeouts (docs/protocols/etcd.md, "Transport"). */
 const REQUEST_MS = 5000
@@ -25,6 +27,12 @@ const UNKNOWN = new Failure('timeout', false)
  */
 export function isWork({ type, entries }: Message): boolean {
   return type === 'propose' && entries.every(entry => entry.type === 'normal')
+}
+
+/** `shedWork` keeps only the forwarded entries that pass a full disk, and returns whether any is left. */
+export function shedWork(message: Message): boolean {
+  message.entries = message.entries.filter(({ data }) => passesFullDisk(data))
+  return message.entries.length > 0
 }
 
 /** `retimeWork` shifts the times in a follower's forwarded commands to the leader's clock. It does no I/O. */
@@ -86,15 +94,28 @@ export class Proposer {
     return oldest !== undefined && moment.nowMs - oldest.startedMs > electionMs
   }
 
+  /** The sequence number that the next command must carry. */
+  get nextSequence(): number {
+    return this.#proposals.nextSequence
+  }
+
   propose(operation: Operation, done: (result: WriteResult) => void): void {
+    const wallMs = Math.floor(this.#needs.moment.wallMs)
+    this.#propose(encodeCommand(this.session, this.nextSequence, operation, wallMs), done)
+  }
+
+  /** `proposeV3` proposes an entry of v3 that carries `session` and `nextSequence`. */
+  proposeV3(data: Uint8Array, done: (result: V3Result | Failure) => void): void {
+    // One table holds the proposals of both kinds, and an entry's kind decides the type of its result.
+    this.#propose(data, done as Proposal['done'])
+  }
+
+  #propose(data: Uint8Array, done: Proposal['done']): void {
     const { moment, isEnded } = this.#needs
     const proposals = this.#proposals
-    if (isEnded('work') || proposals.isFull) {
-      this.#refuse(isEnded('work') ? 'stopped' : 'tooManyRequests', done)
-      return
-    }
-    const data = encodeCommand(this.session, proposals.nextSequence, operation, Math.floor(moment.wallMs))
-    if (data.length > ENTRY_BYTES_MAX) this.#refuse('tooLarge', done)
+    if (isEnded('work')) this.#refuse('stopped', done)
+    else if (proposals.isFull) this.#refuse('tooManyRequests', done)
+    else if (data.length > ENTRY_BYTES_MAX) this.#refuse('tooLarge', done)
     else this.#hand(proposals.add(data, undefined, done, moment.nowMs))
   }
 
@@ -120,9 +141,14 @@ export class Proposer {
   }
 
   /** `settle` answers the proposal of an applied command, if it came from this process. */
-  settle(session: number, sequence: number, result: WriteResult, refusal: string | undefined): void {
-    if (session === this.session) this.#proposals.take(sequence)?.done(result)
-    else if (session === this.session + 1) this.#changes.take(sequence)?.done(result, refusal)
+  settle(
+    session: number,
+    sequence: number,
+    result: WriteResult | V3Result,
+    refusal: string | undefined,
+  ): void {
+    if (session === this.session) this.#proposals.take(sequence)?.done(result as WriteResult)
+    else if (session === this.session + 1) this.#changes.take(sequence)?.done(result as WriteResult, refusal)
   }
 
   /** `restored` runs after a snapshot replaced the state. The proposals that it covers have lost their results. */
@@ -166,7 +192,9 @@ export class Proposer {
       const proposal = table.takeOlder(beforeMs)
       if (proposal === undefined) return
       this.#needs.counters.proposalsFailed += 1
-      proposal.done(new Failure(this.timeoutKind(proposal.startedMs), false))
+      // Clients of v3 repeat a write after `noLeader`, so that is only said of one which never left this member.
+      const isUnsent = isV3(proposal.data) && proposal.wasTaken !== true && this.#needs.raft.leader === ''
+      proposal.done(new Failure(isUnsent ? 'noLeader' : this.timeoutKind(proposal.startedMs), isUnsent))
     }
   }
 
@@ -206,6 +234,7 @@ export class Proposer {
     const { change } = proposal
     const taken =
       change === undefined ? raft.propose(this.#retimed(proposal.data)) : raft.proposeChange(change)
+    proposal.wasTaken ||= taken === 'appended' || taken === 'forwarded'
     if (taken === 'appended') {
       proposal.term = raft.term
       proposal.retryAtMs = Number.POSITIVE_INFINITY

@@ -24,9 +24,19 @@ export function refuseAdding(
   const voters = members.filter(member => !member.isLearner)
   const started = voters.filter(isStarted).length
   const total = voters.length + 1
-  if (!(started === 1 && total === 2) && started < quorumOf(total))
+  if (lacksStarted(members, undefined))
     return `only ${started} of ${voters.length} members have started, a cluster of ${total} needs ${quorumOf(total)}`
-  const missing = voters.find(({ id }) => !isConnected(id, self, connected, nowMs))
+  return refuseLearner(self, members, connected, nowMs)
+}
+
+/** `refuseLearner` says why a learner must not be added, or undefined. It does not change the majority. */
+export function refuseLearner(
+  self: MemberId,
+  members: readonly ClusterMember[],
+  connected: ConnectedSince,
+  nowMs: number,
+): string | undefined {
+  const missing = members.find(({ id, isLearner }) => !isLearner && !isConnected(id, self, connected, nowMs))
   if (missing !== undefined)
     return `member ${missing.id} has not been connected for ${CONNECTED_MS_MIN} ms yet`
   return undefined
@@ -44,14 +54,21 @@ export function refuseRemoving(
   const left = voters.filter(member => member.id !== id)
   if (left.length === voters.length) return undefined
   const started = left.filter(isStarted).length
-  if (started < quorumOf(left.length))
-    return `only ${started} of the ${left.length} remaining members have started`
+  if (lacksStarted(members, id)) return `only ${started} of the ${left.length} remaining members have started`
   // Removing a disconnected member is safe, because it is not part of the current majority.
   if (id !== self && (connected.get(id) ?? 0) === 0) return undefined
   const active = voters.filter(member => isConnected(member.id, self, connected, nowMs)).length
   if (active - 1 < quorumOf(left.length))
     return `only ${active} members have been connected for ${CONNECTED_MS_MIN} ms`
   return undefined
+}
+
+/** `lacksStarted` tells whether too few voters have started for the removal of one, or else for one more. */
+export function lacksStarted(members: readonly ClusterMember[], removed: MemberId | undefined): boolean {
+  const voters = members.filter(({ id, isLearner }) => !isLearner && id !== removed)
+  const started = voters.filter(isStarted).length
+  if (removed !== undefined) return started < quorumOf(voters.length)
+  return !(started === 1 && voters.length === 1) && started < quorumOf(voters.length + 1)
 }
 
 function quorumOf(count: number): number {

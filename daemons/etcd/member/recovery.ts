@@ -1,4 +1,5 @@
 import type { UserError } from '#lib/errors.ts'
+import type { Frozen, HostedStore } from '../mvcc/hosted.ts'
 import {
   decodeChange,
   encodeChange,
@@ -28,6 +29,9 @@ export interface Recovered {
   entries: readonly Entry[]
   /** The member had no earlier data. */
   isNew: boolean
+  /** The v3 store, opened at the state of the snapshot, and the pin on that state. `startMember` adds both. */
+  v3Store?: HostedStore
+  frozen?: Frozen | undefined
 }
 
 export interface Founder {

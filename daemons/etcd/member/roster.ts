@@ -118,6 +118,11 @@ export function forgottenMembers(): Operation {
   return { type: 'delete', path: MEMBERS, dir: true, recursive: true }
 }
 
+/** `forgottenRemovals` frees the ids of removed members, for a cluster that is founded anew. */
+export function forgottenRemovals(): Operation {
+  return { type: 'delete', path: REMOVED, dir: true, recursive: true }
+}
+
 /** `removalRecords` deletes a member's records and marks its id, so that it is never reused. */
 export function removalRecords(id: MemberId): Operation[] {
   return [

@@ -1,14 +1,14 @@
+import type { HostedStore } from '../mvcc/hosted.ts'
 import type { Role } from '../raft/core.ts'
 import type { Message } from '../raft/message.ts'
 import type { MemberProgress, Raft } from '../raft/raft.ts'
 import type { MemberId, SnapshotMeta } from '../raft/types.ts'
-import type { SnapshotStore } from '../snap/store.ts'
 import type { Operation } from '../store/operation.ts'
 import type { Store } from '../store/store.ts'
 import { MemberCore } from './core.ts'
 import type { Counters } from './counters.ts'
-import { type End, type Moment, NO_MESSAGES, type Save, type Taking } from './effects.ts'
-import type { Env } from './env.ts'
+import { type End, type Moment, NO_MESSAGES, type Save } from './effects.ts'
+import type { DiskError, Env } from './env.ts'
 import { checkHealth } from './health.ts'
 import { Journal } from './journal.ts'
 import type { Member } from './member.ts'
@@ -17,6 +17,9 @@ import type { FullOptions } from './options.ts'
 import type { WriteResult } from './proposals.ts'
 import type { Recovered } from './recovery.ts'
 import type { ClusterMember, Failure, PeerStatistics } from './service.ts'
+import type { V3Service } from './service-v3.ts'
+import { SnapshotIo } from './snapshot-io.ts'
+import { type CoreHost, RunningV3 } from './v3/service.ts'
 import type { WatchedDisk } from './watched-disk.ts'
 
 /** A batch that takes longer than this to apply counts as slow. */
@@ -33,15 +36,18 @@ export class RunningMember implements Member {
   readonly clusterId: string
   readonly name: string
   readonly startedAtMs: number
+  readonly v3: V3Service
   readonly #core: MemberCore
   readonly #options: FullOptions
   readonly #env: Env
   readonly #moment: Moment
   readonly #journal: Journal
-  readonly #stored: SnapshotStore
+  readonly #snapshots: SnapshotIo
+  readonly #v3Store: HostedStore
   readonly #disk: WatchedDisk | undefined
   #network: Network | undefined
   #isWoken = false
+  #heldV3 = false
   /** The exception that interrupted an input; see `#input`. */
   #broken: { error: unknown } | undefined
   #stopped: (() => void) | undefined
@@ -57,22 +63,41 @@ export class RunningMember implements Member {
     this.#env = env
     this.#moment = { nowMs: env.now(), wallMs: this.startedAtMs, isFull: false, peers: [] }
     this.#core = new MemberCore(options, recovered, this.#moment, env.random)
-    const { log, snapshots, meta } = recovered
-    this.#stored = snapshots
+    this.#v3Store = this.#core.machine.v3.store
+    const { log, snapshots, meta, frozen } = recovered
     this.#journal = new Journal({
       log,
       snapshots,
       snapshotIndex: meta?.index ?? 0,
       setTimer: (delayMs, callback) => void env.setTimer(delayMs, callback),
-      failed: ({ code, message }) => this.enter().exit(code === 'ECORRUPT' ? 'corrupt' : 'disk', message),
+      failed: this.#onFailed,
     })
+    this.#snapshots = new SnapshotIo(
+      {
+        enter: () => this.enter(),
+        network: () => this.#network!,
+        env,
+        journal: this.#journal,
+        stored: snapshots,
+      },
+      { index: meta?.index ?? 0, frozen },
+    )
+    const host: CoreHost = {
+      core: this.#core,
+      input: give => this.#input(this.enter(), give),
+      inputSeeing: give => this.#input(this.#enterSeeing(), give),
+    }
+    this.v3 = new RunningV3(host, options, env)
   }
 
   /** `begin` starts the member. */
   begin(network: Network): void {
     this.#network = network
+    const compacted = (): void => this.#core.v3.compacted()
+    this.#v3Store.start({ wake: () => void this.enter(), failed: this.#onFailed, compacted })
     this.enter().start()
     this.#turn()
+    if (this.#options.isOffline) return
     this.enter().campaignAlone()
     this.#tickLater()
   }
@@ -146,7 +171,7 @@ export class RunningMember implements Member {
   }
 
   get isFull(): boolean {
-    return this.#journal.log.isLow
+    return this.#journal.log.isLow || this.#v3Store.isFull
   }
 
   get diskWaitMs(): number {
@@ -167,6 +192,10 @@ export class RunningMember implements Member {
 
   get clusterVersion(): string | undefined {
     return this.#core.machine.roster.version
+  }
+
+  get holdsV3(): boolean {
+    return this.#core.machine.v3.isUsed
   }
 
   members(): readonly ClusterMember[] {
@@ -250,11 +279,7 @@ export class RunningMember implements Member {
   }
 
   snapshotOffered(message: Message, meta: SnapshotMeta): SnapshotSink | undefined {
-    const core = this.enter()
-    const sink = core.isOver ? undefined : core.snapshots.offered(message, meta)
-    if (sink === undefined) return undefined
-    const done: SnapshotSink['done'] = answer => sink.done(this.enter().effects.answering(answer))
-    return { chunk: sink.chunk, done, failed: sink.failed }
+    return this.#snapshots.offered(message, meta)
   }
 
   removed(): void {
@@ -268,6 +293,9 @@ export class RunningMember implements Member {
     this.#turn()
   }
 
+  readonly #onFailed = ({ code, message }: DiskError): void =>
+    this.enter().exit(code === 'ECORRUPT' ? 'corrupt' : 'disk', message)
+
   #turn(): void {
     if (this.#broken !== undefined) throw this.#broken.error
     const core = this.#core
@@ -277,6 +305,7 @@ export class RunningMember implements Member {
       if (core.hasCommitted) this.#applyTimed()
       else core.apply()
     }
+    if (!core.isOver) this.#v3Store.turn()
     if (core.endTurn()) this.enter()
     this.#sendAndSave()
     this.#answer()
@@ -295,13 +324,17 @@ export class RunningMember implements Member {
   /** Messages are sent first, so that a leader's appends travel while its own disk writes. */
   #sendAndSave(): void {
     const { effects } = this.#core
-    const { messages, deliveries, saves, remembered, takings, peers } = effects
+    const { messages, asks, deliveries, saves, remembered, takings, peers } = effects
     for (let at = 0; at < messages.length; at++)
       if (messages[at]!.type !== 'snapshot') this.#network!.send(messages[at]!)
     effects.messages = NO_MESSAGES
+    if (asks.length > 0) {
+      effects.asks = []
+      for (const message of asks) this.#network!.send(message)
+    }
     if (deliveries.length > 0) {
       effects.deliveries = []
-      for (const message of deliveries) this.#deliver(message)
+      for (const message of deliveries) this.#snapshots.deliver(message)
     }
     if (saves.length > 0) {
       effects.saves = []
@@ -311,7 +344,7 @@ export class RunningMember implements Member {
     effects.remembered = undefined
     if (takings.length > 0) {
       effects.takings = []
-      for (const taking of takings) this.#take(taking)
+      for (const taking of takings) this.#snapshots.take(taking)
     }
     if (peers !== undefined) this.#network?.setPeers(peers)
     effects.peers = undefined
@@ -322,6 +355,7 @@ export class RunningMember implements Member {
     const { lines, answers } = effects
     if (effects.wantsRoom) {
       effects.wantsRoom = false
+      if (this.#journal.log.isLow) this.#v3Store.needRoom()
       this.#journal.log.retrySpace()
       this.#journal.retry()
     }
@@ -343,44 +377,8 @@ export class RunningMember implements Member {
       core.saved(save)
       core.counters.walBytesWritten = this.#journal.bytesWritten
     }
-    if (snapshot === undefined) {
-      this.#journal.append(hardState, entries, done)
-      return
-    }
-    this.#journal.install(snapshot.meta, snapshot.chunks, hardState, entries, () => {
-      snapshot.answer(true)
-      done()
-    })
-  }
-
-  #take(taking: Taking): void {
-    const startedMs = this.#env.now()
-    this.#journal.take(taking.meta, taking.writer, saved => {
-      taking.writer.abandon()
-      const core = this.enter()
-      if (saved) core.counters.onSnapshotSave?.(this.#env.now() - startedMs)
-      core.snapshots.taken(taking, saved)
-    })
-  }
-
-  /** `#deliver` sends the snapshot that a message names, and reports the result to the core. */
-  #deliver(message: Message): void {
-    const { meta } = message.snapshot!
-    const finish = (delivered: boolean): void => this.enter().raft.snapshotSent(message.to, delivered)
-    this.#stored.newest(meta.index + 1, (error, found) => {
-      if (error !== undefined || found?.meta.index !== meta.index || found.meta.term !== meta.term) {
-        finish(false)
-        return
-      }
-      const chunks: Uint8Array[] = []
-      found.read(
-        chunk => void chunks.push(chunk.slice()),
-        error => {
-          if (error === undefined) this.#network!.sendSnapshot(message, chunks.values(), finish)
-          else finish(false)
-        },
-      )
-    })
+    if (snapshot === undefined) this.#journal.append(hardState, entries, done)
+    else this.#snapshots.install(save, done)
   }
 
   /** `#enterSeeing` is like `enter`, but also refreshes the transport's peer statistics. */
@@ -394,6 +392,9 @@ export class RunningMember implements Member {
       if (this.#core.isOver) return
       this.#tickLater()
       this.#enterSeeing().tick(this.#disk?.tick())
+      if (this.#heldV3 || !this.holdsV3) return
+      this.#heldV3 = true
+      this.#options.onHoldsV3?.()
     })
   }
 
@@ -404,6 +405,7 @@ export class RunningMember implements Member {
       this.#close(stopped)
       return
     }
+    this.#v3Store.close(() => {})
     stopped()
     this.#options.onExit(end.reason, end.message)
   }
@@ -416,9 +418,11 @@ export class RunningMember implements Member {
       warn(`slow disk: stopping without closing the log in ${walFolder}, after ${CLOSE_MS_MAX / 1000} s`)
       done()
     })
-    this.#journal.log.close(() => {
-      cancel()
-      if (!isLate) done()
-    })
+    this.#v3Store.close(() =>
+      this.#journal.log.close(() => {
+        cancel()
+        if (!isLate) done()
+      }),
+    )
   }
 }

@@ -60,6 +60,8 @@ export interface MemberService {
   wasRemoved(id: MemberId): boolean
   /** `MAJOR.MINOR.0` on which the cluster agreed, or undefined. */
   readonly clusterVersion: string | undefined
+  /** The member has stored data of v3, which older versions cannot read. */
+  readonly holdsV3?: boolean
   addMember(peerUrls: readonly string[], done: (result: ClusterMember | ChangeRefusal) => void): void
   removeMember(id: MemberId, done: (result: undefined | ChangeRefusal) => void): void
   updateMember(
@@ -96,6 +98,7 @@ export type FailureKind =
   | 'diskHangs'
   | 'tooLarge'
   | 'tooManyRequests'
+  | 'noLeader'
 
 /**
  * `FAILURE_TEXTS` holds the causes of error 300 (docs/protocols/etcd.md, "Errors"): the original's, and ours where it
@@ -111,6 +114,7 @@ export const FAILURE_TEXTS: Readonly<Record<FailureKind, string>> = {
   diskHangs: 'etcdserver: the disk of this member does not answer',
   tooLarge: 'etcdserver: request is too large',
   tooManyRequests: 'etcdserver: too many requests',
+  noLeader: 'etcdserver: no leader',
 }
 
 /** A `Failure` reports a write or barrier that was not seen to succeed. */
@@ -137,11 +141,15 @@ export interface ChangeRefusal {
   refused: 'idExists' | 'peerUrlExists' | 'idNotFound' | 'idRemoved' | 'unhealthy' | 'failed'
   /** The reason, for the log and for responses where the original gives none. */
   why: string
+  /** The v3 API tells these cases of `failed` and `unhealthy` apart. */
+  cause?: Failure | 'notEnoughStarted' | 'tooManyLearners'
 }
 
 export interface PeerStatistics {
   id: MemberId
   isActive: boolean
+  /** The version that the peer last greeted with, such as `3.5.30`; undefined before its first greeting. */
+  version?: string | undefined
   /** `activeSinceMs` says when the current connection began, by the wall clock as it is now; 0 if there is none. */
   activeSinceMs: number
   /** The last measured offset of the peer's wall clock from this member's monotonic clock, in milliseconds. */

@@ -1,13 +1,15 @@
+import type { Frozen } from '../mvcc/hosted.ts'
 import type { Message } from '../raft/message.ts'
 import type { Raft } from '../raft/raft.ts'
 import type { MemberId, SnapshotMeta } from '../raft/types.ts'
-import { type Contents, ContentsReader } from './contents.ts'
+import { type Contents, ContentsReader, chunksOfV3 } from './contents.ts'
 import type { Effects, Incoming, Moment, Taking } from './effects.ts'
 import type { StateMachine } from './machine.ts'
 import type { SnapshotSink } from './network.ts'
 import type { FullOptions } from './options.ts'
+import { predatesV3 } from './versions.ts'
 
-/** Longest snapshot that is taken from another member; it is held in memory until it is on disk. */
+/** Longest snapshot that is taken from another member, without its segments; it is held in memory until it is on disk. */
 const SNAPSHOT_BYTES_MAX = 2 * 1024 * 1024 * 1024
 /** The delay before retrying a snapshot that found no disk space. */
 const RETRY_MS = 5000
@@ -19,15 +21,33 @@ const RETRY_MS = 5000
  */
 const GROWTH_PART = 1 / 4
 const KEPT_PART = 1 / 16
+/**
+ * A snapshot does not copy the v3 store, so it is cheap, and the log may grow to only this part of `snapshotBytes`. A
+ * large store is dear to send to a follower that has missed the log, so the log grows with it, by `KEPT_PART`.
+ */
+const V3_GROWTH_PART = 1 / 4
+/**
+ * Segments may take minutes to send. The log is kept for their receiver while it needs no more memory than so many
+ * times `snapshotCatchUpBytes`, or this part of the store.
+ */
+const RECEIVER_TIMES = 8
+const RECEIVER_PART = 1 / 8
+/** The objects of an entry in memory need about this much beyond `entryBytes`. */
+const ENTRY_OBJECT_BYTES = 160
 
 const NOTHING = new Uint8Array(0)
 
 export interface SnapshotNeeds {
-  moment: Pick<Moment, 'nowMs'>
+  moment: Pick<Moment, 'nowMs'> & Partial<Pick<Moment, 'peers'>>
   raft: Raft
   machine: StateMachine
   options: FullOptions
   effects: Pick<Effects, 'takings' | 'deliveries' | 'lines'>
+}
+
+/** An `IncomingSink` also takes the v3 store that the host has imported from the segments. */
+export interface IncomingSink extends SnapshotSink {
+  done(answer: (accepted: boolean) => void, imported?: Frozen): void
 }
 
 /** `Snapshots` decides when to take one, to whom to send it, and which to accept (duties 8 to 10 of `raft.ts`). */
@@ -41,8 +61,12 @@ export class Snapshots {
   #snapshotBytes = 0
   #isTaking = false
   #notBeforeMs = 0
+  /** The callers of `replaceAll` that wait for the next snapshot, and for the one in progress. */
+  readonly #replacing: Record<'next' | 'now', ((isSaved: boolean) => void)[]> = { next: [], now: [] }
   /** Members that wait for a snapshot made after they were added. */
   readonly #unsent = new Set<MemberId>()
+  /** The index of the last snapshot that was sent to each member, until it has caught up. */
+  readonly #sent = new Map<MemberId, number>()
   /** Another member's snapshot is arriving, or has arrived and is not installed yet. */
   #isReceiving = false
   #incoming: Incoming | undefined
@@ -58,11 +82,39 @@ export class Snapshots {
     this.#bytesSince += bytes
   }
 
-  /** `consider` takes a snapshot if enough was applied since the last one. */
+  /** `consider` takes a snapshot if enough was applied since the last one, or if that one pins freed segments. */
   consider(): void {
     const { raft, options } = this.#needs
-    const bytesMax = Math.max(options.snapshotBytes, this.#snapshotBytes * GROWTH_PART)
-    if (raft.appliedIndex - this.#index >= options.snapshotCount || this.#bytesSince >= bytesMax) this.take()
+    const count = raft.appliedIndex - this.#index
+    if (count >= options.snapshotCount || this.#isLogLarge(count) || this.#mustReplace) this.take()
+  }
+
+  #isLogLarge(count: number): boolean {
+    const { options, machine } = this.#needs
+    const { snapshotBytes } = options
+    if (this.#bytesSince < this.#snapshotBytes * GROWTH_PART) return false
+    if (this.#bytesSince >= snapshotBytes) return true
+    if (!machine.v3.isUsed) return false
+    const memoryBytes = this.#bytesSince + count * ENTRY_OBJECT_BYTES
+    return (
+      memoryBytes >= snapshotBytes * V3_GROWTH_PART &&
+      memoryBytes >= Math.min(snapshotBytes, machine.v3.store.sizeBytes * KEPT_PART)
+    )
+  }
+
+  /** `replaceAll` takes a snapshot even without new entries, and removes all older ones. */
+  replaceAll(done: (isSaved: boolean) => void): void {
+    this.#replacing.next.push(done)
+  }
+
+  /** `end` fails the callers of `replaceAll`. */
+  end(): void {
+    const { next, now } = this.#replacing
+    for (const done of [...now.splice(0), ...next.splice(0)]) done(false)
+  }
+
+  get #mustReplace(): boolean {
+    return this.#replacing.next.length > 0 || this.#needs.machine.v3.store.wantsSnapshot
   }
 
   /** `take` starts a snapshot of the applied state, and returns whether one is in progress. */
@@ -70,7 +122,11 @@ export class Snapshots {
     if (this.#isTaking) return true
     const { moment, raft, machine, effects } = this.#needs
     const index = raft.appliedIndex
-    if (index <= this.#index || moment.nowMs < this.#notBeforeMs) return false
+    const replacesOlder = this.#mustReplace
+    // Raft counts a leader's snapshot as applied before the state has been replaced.
+    if (this.#incoming !== undefined || moment.nowMs < this.#notBeforeMs) return false
+    if (machine.isSaving || (index <= this.#index && !replacesOlder)) return false
+    this.#replacing.now = this.#replacing.next.splice(0)
     this.#isTaking = true
     const { voters, learners } = raft.configuration
     const meta: SnapshotMeta = {
@@ -78,7 +134,15 @@ export class Snapshots {
       index,
       configuration: { voters: [...voters], learners: [...learners] },
     }
-    effects.takings.push({ meta, writer: machine.save(), bytesBefore: this.#bytesSince })
+    const capture = machine.v3.capture()
+    const writer = machine.save(capture?.part)
+    effects.takings.push({
+      meta,
+      writer,
+      bytesBefore: this.#bytesSince,
+      frozen: capture?.frozen,
+      replacesOlder,
+    })
     return true
   }
 
@@ -93,6 +157,7 @@ export class Snapshots {
     } else {
       this.#notBeforeMs = moment.nowMs + RETRY_MS
     }
+    for (const done of this.#replacing.now.splice(0)) done(saved || meta.index < this.#index)
     for (const id of this.#unsent) raft.snapshotSent(id, false)
     this.#unsent.clear()
   }
@@ -104,23 +169,53 @@ export class Snapshots {
     raft.snapshotTaken({ meta, data: NOTHING })
     const keptBytes = Math.max(options.snapshotCatchUpBytes, this.#snapshotBytes * KEPT_PART)
     const surplus = Math.min(meta.index, raft.endOfSurplus(keptBytes))
-    const upTo = Math.max(meta.index - options.snapshotCatchUp, surplus)
+    const upTo = this.#spareReceivers(Math.max(meta.index - options.snapshotCatchUp, surplus))
     if (upTo < raft.firstIndex) return
     raft.compact(upTo)
     options.probe?.compacted(upTo)
   }
 
-  /** `send` delivers the stored snapshot, unless the recipient was added after it was taken. */
+  /**
+   * `#spareReceivers` lowers the index up to which the log is forgotten, for the members that are getting a snapshot or
+   * the entries after it. They would otherwise need the next snapshot, and so on for as long as clients write.
+   */
+  #spareReceivers(upTo: number): number {
+    const { raft, machine, options } = this.#needs
+    const members = machine.v3.isUsed ? raft.members() : []
+    const { sizeBytes } = machine.v3.store
+    const bytesMax = Math.max(RECEIVER_TIMES * options.snapshotCatchUpBytes, RECEIVER_PART * sizeBytes)
+    let lowest = upTo
+    for (const [id, sent] of this.#sent) {
+      const progress = members.find(member => member.id === id)
+      const needed = Math.max(sent, progress?.match ?? 0)
+      const dataBytesMax = bytesMax - (raft.lastIndex - needed) * ENTRY_OBJECT_BYTES
+      const hasCaughtUp = (progress?.match ?? upTo) >= upTo && progress?.state !== 'snapshot'
+      if (hasCaughtUp || needed < raft.endOfSurplus(dataBytesMax)) this.#sent.delete(id)
+      else lowest = Math.min(lowest, needed)
+    }
+    return lowest
+  }
+
+  /** `send` delivers the stored snapshot, unless the recipient was added after it was taken, or cannot read it. */
   send(message: Message): void {
-    const { raft, effects } = this.#needs
+    const { raft, effects, machine, moment } = this.#needs
     const { to } = message
-    if (isFor(to, message.snapshot!.meta)) effects.deliveries.push(message)
-    else if (this.take()) this.#unsent.add(to)
+    const { meta } = message.snapshot!
+    if (machine.v3.isUsed && predatesV3(moment.peers?.find(({ id }) => id === to)))
+      raft.snapshotSent(to, false)
+    else if (isFor(to, meta)) {
+      this.#sent.set(to, meta.index)
+      effects.deliveries.push(message)
+    } else if (this.take()) this.#unsent.add(to)
     else raft.snapshotSent(to, false)
   }
 
-  /** Takes the chunks of a snapshot that another member sends. */
-  offered(message: Message, meta: SnapshotMeta): SnapshotSink | undefined {
+  /** Takes the chunks of a snapshot that another member sends. The bytes of its segments go to `onSegments`. */
+  offered(
+    message: Message,
+    meta: SnapshotMeta,
+    onSegments?: (piece: Uint8Array) => void,
+  ): IncomingSink | undefined {
     const { raft } = this.#needs
     if (meta.index <= raft.committedIndex) {
       // The snapshot is not needed. The core answers the leader with its commit index.
@@ -129,12 +224,13 @@ export class Snapshots {
     }
     if (this.#isReceiving) return undefined
     this.#isReceiving = true
-    const reader = new ContentsReader()
+    const reader = new ContentsReader(onSegments)
     const chunks: Uint8Array[] = []
     let bytes = 0
     let isBad = false
     return {
       chunk: data => {
+        if (reader.isAtSegments) return reader.push(data)
         bytes += data.length
         if (bytes > SNAPSHOT_BYTES_MAX) isBad = true
         if (isBad) return
@@ -142,11 +238,12 @@ export class Snapshots {
         chunks.push(chunk)
         isBad = !attempt(() => reader.push(chunk))
       },
-      done: answer => {
-        let contents: Contents | undefined
-        if (!isBad) attempt(() => (contents = reader.finish()))
+      done: (answer, imported) => {
+        const contents = isBad ? undefined : finish(reader, imported)
         if (contents !== undefined) {
-          this.#received(message, { meta, chunks, contents, answer })
+          const { v3 } = contents
+          const own = v3 === undefined ? chunks : [...firstBytes(chunks, reader.v2Bytes), ...chunksOfV3(v3)]
+          this.#received(message, { meta, chunks: own, contents, answer })
           return
         }
         this.#isReceiving = false
@@ -191,6 +288,26 @@ export class Snapshots {
 
 function isFor(id: MemberId, { configuration }: SnapshotMeta): boolean {
   return configuration.voters.includes(id) || configuration.learners.includes(id)
+}
+
+/** `finish` returns undefined for a snapshot that is not whole. Imported segments have other names than the sender's. */
+function finish(reader: ContentsReader, imported: Frozen | undefined): Contents | undefined {
+  let contents: Contents | undefined
+  attempt(() => (contents = reader.finish()))
+  if (contents === undefined || (contents.v3?.manifest === undefined) !== (imported === undefined))
+    return undefined
+  return imported === undefined
+    ? contents
+    : { ...contents, v3: { ...contents.v3!, manifest: imported.manifest }, imported }
+}
+
+function firstBytes(chunks: readonly Uint8Array[], length: number): Uint8Array[] {
+  let left = length
+  return chunks.map(chunk => {
+    const kept = chunk.subarray(0, left)
+    left -= kept.length
+    return kept
+  })
 }
 
 function attempt(act: () => void): boolean {

@@ -2,6 +2,7 @@ import type { Message } from '../raft/message.ts'
 import { majority } from '../raft/quorum.ts'
 import type { Raft } from '../raft/raft.ts'
 import type { MemberId } from '../raft/types.ts'
+import type { Moment } from './effects.ts'
 import { Lag } from './lag.ts'
 import type { FullOptions } from './options.ts'
 
@@ -19,6 +20,7 @@ const SLOWED_TICKS = 4
 export interface StallsNeeds {
   raft: Raft
   options: Pick<FullOptions, 'electionTicks' | 'tickMs'>
+  moment?: Pick<Moment, 'isFull'>
 }
 
 /**
@@ -30,6 +32,7 @@ export class Stalls {
   given = 0
   durable = 0
   readonly #raft: Raft
+  readonly #moment: StallsNeeds['moment']
   readonly #electionTicks: number
   readonly #tickMs: number
   readonly #saving = new Lag()
@@ -37,8 +40,10 @@ export class Stalls {
   readonly #applying = new Lag()
   /** Entries that a majority holds without this member. */
   readonly #trailing = new Lag()
-  /** Leader: the followers that have answered, with the tick of the answer and whether their disk hangs. */
-  readonly #reports = new Map<MemberId, { tick: number; hangs: boolean }>()
+  /** Leader: the followers that have answered, with the tick of the answer and the state of their disk. */
+  readonly #reports = new Map<MemberId, { tick: number; hangs: boolean; isFull: boolean }>()
+  /** Leader: too few voters have room for a commit. More puts would use up the room that they keep back for deletes. */
+  isMajorityFull = false
   #tick = 0
   #callTicks = 0
   /** Ticks that commits have lately taken. */
@@ -46,7 +51,8 @@ export class Stalls {
   /** Candidate: ticks that it still allows for the disks of the voters. */
   #creditTicks = 0
 
-  constructor({ raft, options }: StallsNeeds) {
+  constructor({ raft, options, moment }: StallsNeeds) {
+    this.#moment = moment
     this.#raft = raft
     this.#electionTicks = options.electionTicks
     this.#tickMs = options.tickMs
@@ -89,13 +95,16 @@ export class Stalls {
     return this.#reports.get(id)?.hangs === true
   }
 
-  /** `tell` reports this member's disk to the leader, in a field that older versions ignore and leave at 0. */
+  /** `tell` reports this member's disk to the leader, in fields that older versions ignore and leave at 0. */
   tell(message: Message): void {
-    if (message.type === 'heartbeatAnswer' && this.hangs) message.hintIndex = 1
+    if (message.type !== 'heartbeatAnswer') return
+    if (this.hangs) message.hintIndex = 1
+    if (this.#moment?.isFull === true) message.hintTerm = 1
   }
 
-  hear({ type, from, hintIndex }: Message): void {
-    if (type === 'heartbeatAnswer') this.#reports.set(from, { tick: this.#tick, hangs: hintIndex !== 0 })
+  hear({ type, from, hintIndex, hintTerm }: Message): void {
+    if (type === 'heartbeatAnswer')
+      this.#reports.set(from, { tick: this.#tick, hangs: hintIndex !== 0, isFull: hintTerm !== 0 })
   }
 
   /**
@@ -114,9 +123,20 @@ export class Stalls {
     const fadedTicks = this.#commitTicks * (this.#trailing.ticks > 0 ? 1 : FADING)
     const mostTicks = (PATIENCE_TIMEOUTS_MAX * this.#electionTicks) / SLOWER_TIMES
     this.#commitTicks = Math.min(Math.max(fadedTicks, this.#committing.ticks), mostTicks)
+    this.isMajorityFull = role === 'leader' && this.#countsTooFewWithRoom()
     if (role === 'leader') return true
     this.#reports.clear()
     return !this.#waitsForVotes() && (!this.hangs || this.#tick % SLOWED_TICKS === 0)
+  }
+
+  #countsTooFewWithRoom(): boolean {
+    const { voters } = this.#raft.configuration
+    const recent = voters
+      .map(id => this.#reports.get(id))
+      .filter(report => report !== undefined && this.#tick - report.tick <= this.#electionTicks)
+    const withRoom = recent.filter(report => !report!.isFull).length
+    // The leader counts too. Without a full follower, a missing majority is left to Raft.
+    return withRoom < recent.length && withRoom + 1 < majority(voters.length)
   }
 
   get #hangsInBackground(): boolean {

@@ -11,6 +11,7 @@ import type { Proposer } from './proposer.ts'
 import { type Roster, selfRecord, versionRecord } from './roster.ts'
 import type { Stalls } from './stalls.ts'
 import type { Transfers } from './transfers.ts'
+import { versionToAgree } from './versions.ts'
 
 /**
  * A leader proposes a sync at most this often, and only while a key is due (docs/protocols/etcd.md, "Times to live").
@@ -22,6 +23,8 @@ const SYNC_MS = 500
 const SPACE_MS = 3000
 /** The delay after a handover that failed. A leader takes no writes during a handover, so it needs time for them. */
 const HAND_OVER_PAUSE_MS = 2000
+/** A member that expects another cluster version waits for it this long before it serves clients. */
+const VERSION_WAIT_MS = 2000
 
 export interface UpkeepNeeds {
   id: MemberId
@@ -37,6 +40,9 @@ export interface UpkeepNeeds {
   transfers: Pick<Transfers, 'stepAside'>
   /** Makes the log check for free space again. */
   seekRoom: () => void
+  holdsV3?: () => boolean
+  /** `isChecked` tells whether the data may be served. */
+  isChecked?: () => boolean
   log: (line: string) => void
   counters: Pick<Counters, 'heartbeatSendFailures'>
 }
@@ -56,6 +62,7 @@ export class Upkeep {
   #handOverAtMs = Number.NEGATIVE_INFINITY
   #isPublishing = false
   #isVersioning = false
+  #versionAwaitedMs: number | undefined
   /** Its own record and the version were agreed on, as far as applied here. */
   isPublished = false
   #waiting: (() => void)[] = []
@@ -73,6 +80,7 @@ export class Upkeep {
   checkPublished(): void {
     const { raft, roster } = this.#needs
     if (this.isPublished || raft.leader === '' || roster.version === undefined || !this.#isKnown()) return
+    if (this.#needs.isChecked?.() === false || this.#awaitsVersion()) return
     this.isPublished = true
     const waiting = this.#waiting
     this.#waiting = []
@@ -103,8 +111,7 @@ export class Upkeep {
     this.checkPublished()
     if (!this.#isPublishing && this.#isMember() && !this.#isKnown()) this.#publish()
     if (raft.role !== 'leader') return
-    if (!this.#isVersioning && roster.version === undefined && roster.members.length > 0)
-      this.#agreeOnVersion()
+    if (!this.#isVersioning && roster.members.length > 0) this.#agreeOnVersion()
     changes.finishRemovals()
     this.#sync(nowMs)
     this.#handOver(nowMs)
@@ -154,10 +161,28 @@ export class Upkeep {
     })
   }
 
-  /** The leader proposes its own cluster version, since every release has the same one. */
+  #versionToAgree(): string {
+    const { id, options, roster, moment, holdsV3 } = this.#needs
+    const { version: agreed, members } = roster
+    const own = options.clusterVersion
+    return versionToAgree({ id, own, agreed, members, peers: moment.peers, holdsV3: holdsV3?.() === true })
+  }
+
+  /** The last member of an update serves only when the version has risen, so that its first client can use v3. */
+  #awaitsVersion(): boolean {
+    const { roster, moment } = this.#needs
+    if (this.#versionToAgree() === roster.version) return false
+    this.#versionAwaitedMs ??= moment.nowMs
+    return moment.nowMs - this.#versionAwaitedMs < VERSION_WAIT_MS
+  }
+
   #agreeOnVersion(): void {
+    const { roster, proposer, log } = this.#needs
+    const version = this.#versionToAgree()
+    if (version === roster.version) return
+    if (roster.version !== undefined) log(`updating the cluster version from ${roster.version} to ${version}`)
     this.#isVersioning = true
-    this.#needs.proposer.propose(versionRecord(this.#needs.options.clusterVersion), () => {
+    proposer.propose(versionRecord(version), () => {
       this.#isVersioning = false
     })
   }

@@ -23,7 +23,7 @@ interface Call {
 export class WatchedDisk implements Disk {
   readonly #env: Pick<Env, 'now' | 'disk'>
   readonly #log: (line: string) => void
-  /** Oldest first. The log, the next segment and the snapshots make one call at a time each, so there are few. */
+  /** Oldest first. The log, its next segment, the snapshots and the v3 store make one call at a time each. */
   readonly #calls: Call[] = []
   /** Starts the calls beyond `CALLS_MAX`. */
   readonly #queue: (() => void)[] = []
@@ -86,6 +86,7 @@ export class WatchedDisk implements Disk {
     return {
       size: done => this.#call('stat', folder, done, answer => file.size(answer)),
       read: (at, length, done) => this.#call('read', folder, done, answer => file.read(at, length, answer)),
+      ...(file.readNow !== undefined && { readNow: file.readNow.bind(file) }),
       write: (at, pieces, done) =>
         this.#call('write', folder, done, answer => file.write(at, pieces, answer)),
       truncate: (length, done) =>

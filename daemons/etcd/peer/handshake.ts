@@ -1,3 +1,4 @@
+import { predatesV3 } from '../member/versions.ts'
 import type { MemberId } from '../raft/types.ts'
 
 /** The URL path at which a member opens its message stream, and the protocol that it upgrades to. */
@@ -37,6 +38,7 @@ export interface Host {
   clusterId: string
   id: MemberId
   wasRemoved(id: MemberId): boolean
+  holdsV3?: boolean | undefined
 }
 
 /** `GreetingRefusal` says why a greeting is refused. */
@@ -79,6 +81,11 @@ export function judgeGreeting(greeting: Greeting, host: Host): GreetingRefusal |
       why:
         `member ${from} of version ${version ?? '(unknown)'} speaks ${protocol ?? 'plain HTTP'}, ` +
         `this one ${host.protocol}: run the same version on all members`,
+    }
+  if (host.holdsV3 === true && predatesV3(greeting))
+    return {
+      status: 426,
+      why: `member ${from} of version ${version} cannot hold the v3 data of this cluster: update it to 3.5 or later`,
     }
   return undefined
 }

@@ -36,7 +36,13 @@ const MESSAGE_TAGS: readonly MessageType[] = [
   'readIndex',
   'readIndexAnswer',
 ]
-const TAG_OF = new Map(MESSAGE_TAGS.map((type, at) => [type, at + 1]))
+/** The messages that are not Raft's own have tags from 64 on. */
+const TAG_OF = new Map<MessageType, number>([
+  ...MESSAGE_TAGS.map((type, at) => [type, at + 1] as const),
+  ['ask', 64],
+  ['reply', 65],
+])
+const TYPE_OF = new Map(Array.from(TAG_OF, ([type, tag]) => [tag, type]))
 
 const ID_BYTES = 8
 /** The head of a message: three bytes, two members, eight numbers. */
@@ -126,7 +132,7 @@ export function decodeMessage(bytes: Uint8Array): Message {
   if (version !== VERSION)
     throw new FormatError(`Cannot read a message of version ${version}, only ${VERSION}`)
   const tag = reader.byte()
-  const type = MESSAGE_TAGS[tag - 1]
+  const type = TYPE_OF.get(tag)
   if (type === undefined) throw new FormatError(`Cannot read message: unknown type ${tag}`)
   const flags = reader.byte()
   if (flags > (FLAG_REJECT | FLAG_SNAPSHOT))

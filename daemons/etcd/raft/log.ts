@@ -48,6 +48,8 @@ export class Log {
   taken: number
   /** Durable on this member. */
   stable: number
+  /** The host takes no entries to apply for now. */
+  isApplyPaused = false
 
   /** A log as the disk has it: `entries` follow `start` without a gap. */
   constructor(
@@ -224,7 +226,7 @@ export class Log {
   /** `nextToApply` returns the next entries that are both committed and durable here. */
   nextToApply(bytesMax: number): Entry[] {
     const to = Math.min(this.committed, this.stable)
-    if (to <= this.handed) return []
+    if (to <= this.handed || this.isApplyPaused) return []
     const entries = this.slice(this.handed + 1, to, bytesMax)
     this.handed += entries.length
     return entries
@@ -232,7 +234,7 @@ export class Log {
 
   /** `hasToApply` says whether `nextToApply` has something. */
   get hasToApply(): boolean {
-    return this.handed < this.committed && this.handed < this.stable
+    return this.handed < this.committed && this.handed < this.stable && !this.isApplyPaused
   }
 
   appliedTo(index: number): void {

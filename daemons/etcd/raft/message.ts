@@ -8,7 +8,7 @@ import type { Entry, MemberId, Snapshot } from './types.ts'
  * | `append` | leader → all | `index`, `logTerm` of the entry before `entries`; `entries`; `commit`; `context` 1: no answer when the logs agree |
  * | `appendAnswer` | back | `index` up to which the logs agree durably; with `reject`: the `index` refused and the best guess where they agree, `hintIndex` and `hintTerm` |
  * | `heartbeat` | leader → all | `commit` as far as the receiver is known to agree; `context`: round of reads, or 0 |
- * | `heartbeatAnswer` | back | `context` as asked |
+ * | `heartbeatAnswer` | back | `context` as asked; for the host, `hintIndex` 1: the disk hangs, `hintTerm` 1: it is full |
  * | `vote`, `preVote` | candidate → voters | `index`, `logTerm` of the last entry; `commit`, and as `hintTerm` the term of the entry there; `context` 1: the leader asked for it |
  * | `voteAnswer`, `preVoteAnswer` | back | `reject`, and then `commit` and `hintTerm` as with the question |
  * | `snapshot` | leader → follower | `snapshot`; answered by `appendAnswer` |
@@ -16,6 +16,7 @@ import type { Entry, MemberId, Snapshot } from './types.ts'
  * | `propose` | follower → leader | `entries` without term and index; `term` 0 |
  * | `readIndex` | follower → leader | `context`: number of the question; `term` 0 |
  * | `readIndexAnswer` | back | `context` as asked, `index`; `term` 0 |
+ * | `ask`, `reply` | any → any | not for Raft: see `member/v3/asks.ts`; `term` 0 |
  *
  * The member fills fields that are free here: `member/store-clock.ts` those of `append`, `heartbeat` and `voteAnswer`,
  * `member/stalls.ts` one of `heartbeatAnswer`.
@@ -34,6 +35,8 @@ export type MessageType =
   | 'propose'
   | 'readIndex'
   | 'readIndexAnswer'
+  | 'ask'
+  | 'reply'
 
 /** One message. All types share one shape, so that the code that handles them sees one hidden class. */
 export interface Message {

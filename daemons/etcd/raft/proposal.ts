@@ -17,6 +17,7 @@ import type { Entry } from './types.ts'
  * - `transferring`: leadership is being handed over.
  * - `changePending`: a change of members is not applied yet, or the leader has yet to commit in its term.
  * - `isVoter`: the change would remove a voter, and `demoteFirst` is set.
+ * - `tooManyLearners`: the change would exceed `learnersMax`.
  */
 export type Proposed =
   | 'appended'
@@ -26,6 +27,7 @@ export type Proposed =
   | 'transferring'
   | 'changePending'
   | 'isVoter'
+  | 'tooManyLearners'
 
 /** Takes a proposal into the leader's log, or on the way to the leader. */
 export function propose(core: Core, type: Entry['type'], data: Uint8Array): Proposed {
@@ -42,7 +44,8 @@ export function propose(core: Core, type: Entry['type'], data: Uint8Array): Prop
 function admit(core: Core, type: Entry['type'], data: Uint8Array): Proposed {
   if (core.transferee !== '') return 'transferring'
   if (type === 'config' && !mayChange(core)) return 'changePending'
-  if (type === 'config' && core.settings.demoteFirst && removesVoter(core, data)) return 'isVoter'
+  const refusal = type === 'config' ? refuseChange(core, data) : undefined
+  if (refusal !== undefined) return refusal
   // One entry is always admitted, or a large one never would be.
   const bytes = core.uncommittedBytes + data.length + ENTRY_OVERHEAD_BYTES
   if (core.uncommittedBytes > 0 && bytes > core.settings.uncommittedBytesMax) return 'busy'
@@ -62,16 +65,20 @@ function mayChange(core: Core): boolean {
 }
 
 /**
- * `removesVoter` runs on the leader, because only it knows the configuration that a change will meet. The proposer saw a
- * learner, but a promotion may have overtaken its proposal.
+ * `refuseChange` runs on the leader, because only it knows the configuration that a change will meet. A promotion, or
+ * another learner, may have overtaken the proposal.
  */
-function removesVoter(core: Core, data: Uint8Array): boolean {
+function refuseChange({ configuration, settings }: Core, data: Uint8Array): Proposed | undefined {
+  const { demoteFirst, learnersMax = Number.POSITIVE_INFINITY } = settings
   try {
     const { kind, member } = decodeChange(data)
-    return kind === 'remove' && core.configuration.voters.includes(member)
+    if (demoteFirst && kind === 'remove' && configuration.voters.includes(member)) return 'isVoter'
+    return kind === 'addLearner' && configuration.learners.length >= learnersMax
+      ? 'tooManyLearners'
+      : undefined
   } catch (error) {
     // The host reports a change that it cannot read when it applies it.
-    if (error instanceof FormatError) return false
+    if (error instanceof FormatError) return undefined
     throw error
   }
 }

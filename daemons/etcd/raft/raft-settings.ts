@@ -13,6 +13,8 @@ export interface Settings {
   checkQuorum: boolean
   /** `demoteFirst` makes a leader refuse `remove` of a voter, which enforces duty 16 of `raft.ts`. */
   demoteFirst: boolean
+  /** A leader adds no learner while there are so many; by default there is no limit. */
+  learnersMax?: number
   /** Data of entries in one append message; one entry is always allowed, however long. */
   appendBytesMax: number
   /** Append messages under way to one follower. */
@@ -53,6 +55,7 @@ export const DEFAULTS: Readonly<Settings> = {
 export function settingsFrom(set: Partial<Settings> | undefined): Settings {
   const settings = { ...DEFAULTS, ...set }
   for (const [name, value] of Object.entries(settings)) {
+    if (name === 'learnersMax') continue
     if (typeof value === 'number' && (!Number.isSafeInteger(value) || value < 1))
       throw new RangeError(`${name} must be a whole number above 0, not ${value}`)
   }

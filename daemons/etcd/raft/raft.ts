@@ -36,7 +36,8 @@
  *  7. Apply `committed` in order, each entry once; all of it is durable here already. Then `applied(index)`. Between
  *     the two may be any number of turns. An entry of type `config` is decoded (`decodeChange`) and given to
  *     `applyConfiguration` at its place, before `applied` of it: on every member, or on none if the host's own rules
- *     refuse it. Empty data of a `normal` entry is a new leader's own entry: nothing to apply.
+ *     refuse it. Empty data of a `normal` entry is a new leader's own entry: nothing to apply. A host that stops
+ *     before the last entry calls `handBack`.
  *  8. When a `Ready` has a snapshot, restore the state machine from it; it counts as applied. Such a `Ready` has no
  *     `committed`, and none come before `persisted` of it.
  *  9. To forget old entries: make a snapshot of what is applied, make it durable, call `snapshotTaken`, then `compact`
@@ -137,6 +138,17 @@ export class Raft {
   /** The host has applied everything up to `index`. */
   applied(index: number): void {
     this.#core.log.appliedTo(index)
+  }
+
+  /** While applying is paused, a `Ready` has no `committed`. Everything else goes on. */
+  pauseApplying(isPaused: boolean): void {
+    this.#core.log.isApplyPaused = isPaused
+  }
+
+  /** `handBack` returns the `committed` entries that the host has not applied. A later `Ready` has them again. */
+  handBack(): void {
+    const { log } = this.#core
+    log.handed = log.applied
   }
 
   /** Campaigns now instead of at the next timeout; false when this member may not. */

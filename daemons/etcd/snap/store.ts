@@ -137,6 +137,14 @@ export class SnapshotStore {
     })
   }
 
+  /** `removeBefore` removes the snapshots before `index`. The one at `index` must be marked in the log. */
+  removeBefore(index: number, done: Answer): void {
+    this.#listed((error, files) => {
+      if (error !== undefined) done(error)
+      else this.#removeAll(files.filter(file => file.index < index).map(snapshotFile), done)
+    })
+  }
+
   #tryNext(candidates: Mark[], done: Answer<StoredSnapshot | undefined>): void {
     const candidate = candidates.pop()
     if (candidate === undefined) {

@@ -56,6 +56,24 @@ export class ByteWriter {
   }
 }
 
+const SLAB_BYTES = 32 * 1024
+let slab = Buffer.alloc(0)
+let slabAt = 0
+
+/**
+ * `allocateEntry` returns uninitialized memory that is shared only with other entries. The log keeps an entry for long,
+ * and one from Node's pool would keep 64 KiB of requests and answers alive with it.
+ */
+export function allocateEntry(size: number): Buffer {
+  if (size > SLAB_BYTES / 8) return Buffer.allocUnsafeSlow(size)
+  if (slabAt + size > slab.length) {
+    slab = Buffer.allocUnsafeSlow(SLAB_BYTES)
+    slabAt = 0
+  }
+  slabAt += size
+  return slab.subarray(slabAt - size, slabAt)
+}
+
 /** Writes a whole number from 0 to 2^53-1 at `at` and gives the place after it. */
 export function writeVarint(bytes: Buffer, value: number, at: number): number {
   assert(Number.isSafeInteger(value) && value >= 0, 'a number that can be counted')
@@ -137,7 +155,7 @@ export class ByteReader {
     if (length > this.left) this.fail('is cut off')
     const start = this.#at
     this.#at += length
-    return this.#bytes.toString('utf8', start, this.#at)
+    return length === 0 ? '' : this.#bytes.toString('utf8', start, this.#at)
   }
 
   /** A byte that says yes (1) or no (0). */

@@ -1,6 +1,6 @@
 import assert from 'node:assert'
 import { UserError } from '#lib/errors.ts'
-import { ByteReader, sizeOfVarint, writeText, writeVarint } from './bytes.ts'
+import { allocateEntry, ByteReader, sizeOfVarint, writeText, writeVarint } from './bytes.ts'
 import { PERMANENT } from './node.ts'
 import type { Operation } from './operation.ts'
 
@@ -99,7 +99,7 @@ export function encodeCommand(
   if (flags & PREV_VALUE) size += sizeOfVarint(prevBytes) + prevBytes
   if (flags & PREV_INDEX) size += sizeOfVarint(prevIndex)
 
-  const bytes = Buffer.allocUnsafe(size)
+  const bytes = allocateEntry(size)
   bytes[0] = KIND_V2
   bytes[1] = CODEC_VERSION
   bytes[2] = TYPES.indexOf(operation.type)

@@ -203,8 +203,9 @@ export class Log {
     }
   }
 
-  /** Ends the log when all that was appended is answered. */
+  /** Ends the log when all that was appended is answered. A remembered hard state is written if there is room. */
   close(done: Answer): void {
+    if (this.#hardStateWaits) this.append(undefined, [], () => {})
     this.#closing = done
     if (!this.#isBusy) this.#flush()
   }

@@ -1,15 +1,15 @@
 import { encodeContext } from '../../../daemons/etcd/member/change.ts'
 import type { Disk, DiskError, Env } from '../../../daemons/etcd/member/env.ts'
 import { startMember } from '../../../daemons/etcd/member/member.ts'
-import type { Network } from '../../../daemons/etcd/member/network.ts'
-import type { Probe } from '../../../daemons/etcd/member/options.ts'
+import type { Network, SnapshotSink } from '../../../daemons/etcd/member/network.ts'
+import type { MemberOptions, Probe } from '../../../daemons/etcd/member/options.ts'
 import type { WriteResult } from '../../../daemons/etcd/member/proposals.ts'
 import type { RunningMember } from '../../../daemons/etcd/member/running.ts'
 import { Failure, type MemberService, type PeerStatistics } from '../../../daemons/etcd/member/service.ts'
 import { decodeMessage, encodeMessage } from '../../../daemons/etcd/raft/codec.ts'
 import type { ChangeKind } from '../../../daemons/etcd/raft/membership.ts'
 import { isAnswer, type Message } from '../../../daemons/etcd/raft/message.ts'
-import type { HardState } from '../../../daemons/etcd/raft/types.ts'
+import type { Entry, HardState } from '../../../daemons/etcd/raft/types.ts'
 import { StoreError } from '../../../daemons/etcd/store/errors.ts'
 import type { Event } from '../../../daemons/etcd/store/event.ts'
 import { hashState } from '../../../daemons/etcd/store/hash.ts'
@@ -26,6 +26,7 @@ import type {
   Surroundings,
 } from '../subject.ts'
 import { mix } from '../world/random.ts'
+import { drain } from './streams.ts'
 
 /** The whole state is hashed only every `HASHED_ENTRIES` entries, because that is slow. */
 const HASHED_ENTRIES = 32
@@ -35,6 +36,7 @@ const UNUSABLE = new Set(['ECORRUPT', 'EMARK', 'EVERSION'])
 const PING_MS = 1000
 const UNMEASURED: Omit<PeerStatistics, 'id'> = {
   isActive: false,
+  version: '3.5.30',
   activeSinceMs: 0,
   clockAheadMs: undefined,
   bytesSent: 0,
@@ -65,6 +67,7 @@ export class MemberHost implements Member {
     identity: Identity,
     around: Surroundings,
     options: SubjectOptions,
+    more: Partial<MemberOptions> = {},
   ) {
     this.#env = env
     this.#identity = identity
@@ -91,6 +94,7 @@ export class MemberHost implements Member {
       settings: { preVote, checkQuorum, appendBytesMax, inflightMessagesMax },
       logOptions: { segmentBytesFirst: segmentBytes, segmentBytesMax: 2 * segmentBytes },
       probe: this.#probe(),
+      ...more,
     }
     const begun = (member: unknown): Network => {
       this.#member = member as RunningMember
@@ -117,11 +121,7 @@ export class MemberHost implements Member {
     }
     const { meta, data } = message.snapshot
     const sink = member.snapshotOffered(message, meta)
-    // The data arrives in two pieces, since a network does not preserve the sender's chunks.
-    const half = data.length >> 1
-    sink?.chunk(data.subarray(0, half))
-    sink?.chunk(data.subarray(half))
-    sink?.done(() => {})
+    if (sink !== undefined) this.feed(sink, data)
   }
 
   request(request: Request, done: (reply: Reply) => void): void {
@@ -140,6 +140,25 @@ export class MemberHost implements Member {
     seen.lastIndex = mirror.lastIndex
     seen.durableIndex = mirror.durableIndex
     return seen
+  }
+
+  protected get member(): RunningMember | undefined {
+    return this.#member
+  }
+
+  /** `feed` delivers a snapshot in two pieces, since a network does not preserve the sender's chunks. */
+  protected feed(sink: SnapshotSink, data: Uint8Array): void {
+    const half = data.length >> 1
+    sink.chunk(data.subarray(0, half))
+    sink.chunk(data.subarray(half))
+    sink.done(() => {})
+  }
+
+  /** `logged` shows a subclass each entry before it can be applied, and the index of a snapshot that comes first. */
+  protected logged(_entries: readonly Entry[], _snapshotIndex: number | undefined): void {}
+
+  protected applied(index: number): void {
+    this.#around.applied(index, () => hashAt(index, this.#member!.store))
   }
 
   /**
@@ -180,21 +199,30 @@ export class MemberHost implements Member {
       opened: (hardState, meta, entries) => {
         this.#mirror = new Mirror(meta, entries)
         this.#durableTerm = hardState.term
+        this.logged(entries, meta?.index)
       },
-      saving: (meta, entries) => this.#mirror.save(meta, entries),
+      saving: (meta, entries) => {
+        this.logged(entries, meta?.index)
+        return this.#mirror.save(meta, entries)
+      },
       durable: (hardState: HardState | undefined, saved: unknown) => {
         if (hardState !== undefined) this.#durableTerm = hardState.term
         this.#mirror.durable(saved as Write)
       },
       compacted: index => this.#mirror.compact(index),
       turned: () => this.#look(),
-      applied: index => this.#around.applied(index, () => hashAt(index, this.#member!.store)),
+      applied: index => this.applied(index),
     }
   }
 
   /** `#network`, like the real one, reaches only peers that the member has named or that have called it. */
   #network(): Network {
     let peers: ReadonlyMap<string, unknown> = new Map()
+    const sendWhole = (message: Message, pieces: Uint8Array[], done: (delivered: boolean) => void): void => {
+      const snapshot = { meta: message.snapshot!.meta, data: Buffer.concat(pieces) }
+      this.#around.send(message.to, encodeMessage({ ...message, snapshot }))
+      this.#env.setTimer(0, () => done(true))
+    }
     return {
       send: message => {
         const { to, type } = message
@@ -208,11 +236,13 @@ export class MemberHost implements Member {
         }
         const pieces: Uint8Array[] = []
         for (let next = chunks.next(); next.done !== true; next = chunks.next()) pieces.push(next.value)
-        const snapshot = { meta: message.snapshot!.meta, data: Buffer.concat(pieces) }
-        const whole: Message = { ...message, snapshot }
-        this.#around.send(message.to, encodeMessage(whole))
-        this.#env.setTimer(0, () => done(true))
+        sendWhole(message, pieces, done)
       },
+      streamSnapshot: (message, source, done) =>
+        drain(source, this.#env, pieces => {
+          if (pieces === undefined || !peers.has(message.to)) done(false)
+          else sendWhole(message, pieces, done)
+        }),
       setPeers: others => {
         peers = others
       },

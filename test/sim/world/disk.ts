@@ -375,6 +375,13 @@ class OpenFile implements File {
     this.#run('read', effect, done)
   }
 
+  readNow(offset: number, into: Uint8Array): number {
+    if (this.#content.isRotten(offset, into.length)) this.#disk.felt()
+    const bytes = this.#content.read(offset, into.length)
+    into.set(bytes)
+    return bytes.length
+  }
+
   write(offset: number, pieces: readonly Uint8Array[], done: Answer): void {
     const effect = () => this.#disk.write(this.#content, offset, joined(pieces))
     this.#run('write', effect, done)

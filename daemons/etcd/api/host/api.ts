@@ -10,11 +10,14 @@ import { Accounts } from '../../auth/accounts.ts'
 import { Guard } from '../../auth/guard.ts'
 import { type PasswordEnv, Passwords } from '../../auth/passwords.ts'
 import type { MemberService } from '../../member/service.ts'
+import type { V3Service } from '../../member/service-v3.ts'
 import { AccountsPart, AUTH } from '../accounts.ts'
-import { type ApiContext, JSON_TYPE, jsonReply, send, TEXT_TYPE } from '../context.ts'
+import { type ApiContext, JSON_TYPE, jsonReply, type Part, send, TEXT_TYPE } from '../context.ts'
 import { KEYS, Keys } from '../keys.ts'
 import { MEMBERS, Members, renderMachines } from '../members.ts'
 import { memberMetrics } from '../metrics.ts'
+import { addV3Metrics } from '../metrics-v3.ts'
+import { isProbe, Probes } from '../probes.ts'
 import { STATISTICS, statistics } from '../statistics.ts'
 import { Traffic } from '../traffic.ts'
 import { renderVariables } from '../variables.ts'
@@ -24,6 +27,10 @@ import { Watches } from './watches.ts'
 
 export interface ApiOptions {
   service: MemberService
+  /** Its alarms and sizes go into health checks and metrics. */
+  v3?: V3Service
+  /** Answers the paths of the v3 API's JSON gateway. */
+  gateway?: Part | undefined
   /** Version of this program, such as `3.4.23`. */
   version: string
   /** Origins of web pages that may ask, `*` for all. */
@@ -41,12 +48,11 @@ export interface ApiOptions {
   clock?: () => number
 }
 
-/** The cluster counts as healthy if it agrees on a read within this time. */
-const HEALTH_TIMEOUT_MS = 1000
 const VARIABLES_HEAD = headerLine('Content-Type', 'application/json; charset=utf-8')
 const METRICS_HEAD = headerLine('Content-Type', METRICS_TYPE)
 const BCRYPT_COST = 10
 const PASSWORD_ENV: PasswordEnv = { randomBytes, later: callback => void setImmediate(callback) }
+const GATEWAY = /^\/v3(beta)?\//
 const PORT = /:\d+$/
 
 /**
@@ -56,9 +62,11 @@ const PORT = /:\d+$/
  *                                               ├ writes ─► member.write, for many keys
  *                                               ├ watches ─► store.watch
  *                                               ├ members ─► member.addMember, …
+ *                                               ├ /v3/ ─► the gateway
  *                                               └ statistics, version, health, machines
  */
 export class Api {
+  readonly metrics: Metrics
   readonly #context: ApiContext
   readonly #cors: CrossOrigin
   readonly #hosts: ReadonlySet<string> | undefined
@@ -67,25 +75,29 @@ export class Api {
   readonly #writes: Writes
   readonly #members: Members
   readonly #accounts: AccountsPart
-  readonly #metrics: Metrics
+  readonly #probes: Probes
+  readonly #gateway: Part | undefined
   readonly #setLogLevel: (level: string) => boolean
 
   constructor(options: ApiOptions) {
     const { service, version, now = Date.now, cors = ['*'], hostWhitelist = [] } = options
     const { clock = () => performance.now() } = options
-    this.#metrics = memberMetrics(service, version, processFacts)
-    this.#context = { service, version, now, clock, traffic: new Traffic(this.#metrics) }
+    this.metrics = memberMetrics(service, version, processFacts)
+    if (options.v3 !== undefined) addV3Metrics(this.metrics, options.v3)
+    this.#context = { service, version, now, clock, traffic: new Traffic(this.metrics) }
     this.#cors = new CrossOrigin(cors)
     const isOpen = hostWhitelist.length === 0 || hostWhitelist.includes('*')
     this.#hosts = isOpen ? undefined : new Set(hostWhitelist)
     this.#watches = new Watches(this.#context)
     const accounts = new Accounts(service)
     const passwords = new Passwords(PASSWORD_ENV, options.bcryptCost ?? BCRYPT_COST)
-    const guard = new Guard(accounts, passwords, options.clientCertAuth ?? false)
+    const guard = new Guard(accounts, passwords, options.clientCertAuth ?? false, options.v3?.users)
     this.#keys = new Keys(this.#context, this.#watches, guard)
     this.#writes = new Writes(this.#context, guard)
     this.#members = new Members(this.#context, guard)
     this.#accounts = new AccountsPart(this.#context, accounts, passwords, guard)
+    this.#probes = new Probes(this.#context, options.v3)
+    this.#gateway = options.gateway
     this.#setLogLevel = options.setLogLevel ?? (() => false)
   }
 
@@ -122,7 +134,8 @@ export class Api {
     else if (path === WRITES) this.#writes.answer(request, response, cors)
     else if (isBelow(path, MEMBERS)) this.#members.answer(request, path, response, cors)
     else if (isBelow(path, AUTH)) this.#accounts.answer(request, path, response, cors)
-    else if (path === '/health') this.#health(request, response, cors)
+    else if (isProbe(path)) this.#probes.answer(request, path, response, cors)
+    else if (this.#gateway !== undefined && GATEWAY.test(path)) this.#gateway(request, path, response, cors)
     else if (path === '/config/local/log') this.#logLevel(request, response, cors)
     else if (path.startsWith(`${STATISTICS}/`))
       send(response, cors, statistics(this.#context, request.method, path))
@@ -138,7 +151,7 @@ export class Api {
         send(response, cors, jsonReply(200, `{"etcdserver":"${version}","etcdcluster":"${cluster}"}`))
       }
     } else if (path === '/metrics') {
-      if (method === 'GET') response.end(200, cors + METRICS_HEAD, this.#metrics.text())
+      if (method === 'GET') response.end(200, cors + METRICS_HEAD, this.metrics.text())
       else send(response, cors, methodNotAllowed(['GET']))
     } else if (path === '/debug/vars') {
       if (method === 'GET')
@@ -148,27 +161,6 @@ export class Api {
       if (method !== 'GET' && method !== 'HEAD') send(response, cors, methodNotAllowed(['GET', 'HEAD']))
       else response.end(200, cors + TEXT_TYPE, renderMachines(service.members()))
     } else send(response, cors, notFound())
-  }
-
-  #health({ method }: Request, response: Response, cors: string): void {
-    if (method !== 'GET') {
-      send(response, cors, methodNotAllowed(['GET']))
-      return
-    }
-    const { service, traffic } = this.#context
-    if (service.leader === '' || service.isFull) {
-      traffic.health(false)
-      send(response, cors, textError(503, '{"health":"false"}'))
-      return
-    }
-    service.checkHealth(
-      HEALTH_TIMEOUT_MS,
-      response.guard(isHealthy => {
-        traffic.health(isHealthy)
-        if (isHealthy) response.end(200, cors + TEXT_TYPE, '{"health":"true"}')
-        else send(response, cors, textError(503, '{"health":"false"}'))
-      }),
-    )
   }
 
   #logLevel(request: Request, response: Response, cors: string): void {

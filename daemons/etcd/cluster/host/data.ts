@@ -14,7 +14,7 @@ const FOLDER_ACCESS = constants.R_OK | constants.W_OK | constants.X_OK
 const FORCE_MARK = 'force-new-cluster.spent'
 
 /**
- * The data directory: `member/{wal,snap,origin.json,force-new-cluster.spent}` of a member, `proxy/cluster` of a proxy,
+ * The data directory: `member/{wal,snap,v3,origin.json,force-new-cluster.spent}` of a member, `proxy/cluster` of a proxy,
  * `discovery.json` while a member registers itself under a token.
  */
 export class DataFolder {
@@ -133,11 +133,12 @@ export class DataFolder {
   }
 }
 
-/** `checkAccess` throws unless a folder can be listed, and the logs below it can be written. A missing folder is fine. */
+/** `checkAccess` throws unless a folder can be listed, and the segments below it can be written. A missing folder is fine. */
 async function checkAccess(folder: string): Promise<void> {
   for (const name of await namesIn(folder)) {
-    if (name === 'wal' || name === 'snap') await checkAccess(join(folder, name))
-    else if (name.endsWith('.wal')) await access(join(folder, name), constants.R_OK | constants.W_OK)
+    if (name === 'wal' || name === 'snap' || name === 'v3') await checkAccess(join(folder, name))
+    else if (name.endsWith('.wal') || name.endsWith('.seg'))
+      await access(join(folder, name), constants.R_OK | constants.W_OK)
   }
 }
 

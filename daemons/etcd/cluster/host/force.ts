@@ -38,6 +38,7 @@ async function readOthers(
   data: DataFolder,
 ): Promise<{ clusterId: string; others: readonly ClusterMember[] }> {
   const state = await readStored(data)
+  state?.machine.v3.store.close(() => {})
   const origin = await data.readOrigin()
   const self = state?.identity.member ?? origin?.id
   state?.machine.refreshRoster({ voters: [], learners: [] })

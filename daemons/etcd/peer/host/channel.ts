@@ -46,6 +46,8 @@ const CLOCK_DIFFERENCE_MS_MAX = 1000
 export class Channel {
   readonly id: MemberId
   bytesReceived = 0
+  /** The version in the peer's last greeting, on this stream or on its own. */
+  version: string | undefined
   /** Milliseconds by which the clock of the peer is ahead, as far as the round trip lets one tell. */
   clockDifferenceMs = 0
   #clockAheadMs: number | undefined
@@ -162,6 +164,7 @@ export class Channel {
     return {
       id: this.id,
       isActive: this.isActive,
+      version: this.version,
       activeSinceMs: this.isActive ? Math.round(env.wallClock() - (env.now() - this.#connectedAt)) : 0,
       clockAheadMs: this.#clockAheadMs,
       bytesSent: this.#bytesSent,
@@ -203,6 +206,7 @@ export class Channel {
     this.#cancelDial = undefined
     if ('socket' in dialled) {
       this.#run = dialled.run
+      this.version = dialled.version
       this.#open(dialled.socket, dialled.rest)
       return
     }

@@ -2,7 +2,7 @@ import { type IncomingMessage, request as requestPlain } from 'node:http'
 import type { Socket } from 'node:net'
 import { certificateFault } from '#lib/tls/fault.ts'
 import { request as requestEncrypted } from '#lib/tls/host/https.ts'
-import { greetingHeaders, type OwnGreeting, RUN_HEADER } from '../handshake.ts'
+import { greetingHeaders, type OwnGreeting, RUN_HEADER, VERSION_HEADER } from '../handshake.ts'
 import { clientOptions, type PeerTls } from './tls.ts'
 
 /** The time limit from the first packet until the greeting is answered. */
@@ -24,8 +24,10 @@ export interface DialFailure {
   why: string
 }
 
-/** `Dialled` is a failure, or a connection with the bytes that followed the response and the peer's run id. */
-export type Dialled = { socket: Socket; rest: Buffer; run: string | undefined } | DialFailure
+/** `Dialled` is a failure, or a connection with the bytes after the response, and the peer's run id and version. */
+export type Dialled =
+  | { socket: Socket; rest: Buffer; run: string | undefined; version?: string | undefined }
+  | DialFailure
 
 /** `dial` connects and greets. It calls `done` once, in a later turn, unless the returned function cancels it. */
 export function dial({ url, path, greeting, tls }: Dial, done: (dialled: Dialled) => void): () => void {
@@ -54,9 +56,9 @@ export function dial({ url, path, greeting, tls }: Dial, done: (dialled: Dialled
   }
   request.on('error', error => finish({ status: 0, why: describe(error) }))
   request.on('upgrade', ({ headers }, socket, rest) => {
-    const run = headers[RUN_HEADER.toLowerCase()]
+    const [run, version] = [RUN_HEADER, VERSION_HEADER].map(name => headers[name.toLowerCase()]?.toString())
     if (isOver) socket.destroy()
-    else finish({ socket: prepare(socket as Socket), rest, run: typeof run === 'string' ? run : undefined })
+    else finish({ socket: prepare(socket as Socket), rest, run, version })
   })
   request.on('response', response =>
     readRefusal(response, why => finish({ status: response.statusCode ?? 0, why })),

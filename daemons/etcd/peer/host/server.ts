@@ -131,6 +131,7 @@ class PeerPort {
       clusterId: transport.clusterId,
       id: transport.id,
       wasRemoved: id => service.wasRemoved(id),
+      holdsV3: service.holdsV3,
     })
     const first = judged === undefined ? transport.findFirst(from, greeting.run) : undefined
     const refusal = first === undefined ? judged : refuseSecond(from, first)
@@ -155,6 +156,7 @@ class PeerPort {
     }
     const upgraded = response.upgrade(own)
     if (upgraded === undefined) return
+    transport.greeted(from, greeting.version)
     if (isStream) transport.acceptStream(from, upgraded, greeting.run)
     else transport.acceptSnapshot(from, upgraded)
   }

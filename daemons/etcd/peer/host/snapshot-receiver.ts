@@ -66,6 +66,16 @@ export class SnapshotReceiver {
       else if (this.#state === 'verdict') this.#fail('data follows its end')
       else if (this.#state === 'chunks') this.#go(kind, body)
     }
+    if (this.#sink?.mustWait?.() === true) this.#wait(this.#sink)
+  }
+
+  /** `#wait` stops reading, so that TCP holds the sender back until the disk has caught up. */
+  #wait(sink: SnapshotSink): void {
+    this.#socket.pause()
+    sink.whenDrained?.(isWanted => {
+      if (isWanted) this.#socket.resume()
+      else this.#fail('it cannot be stored')
+    })
   }
 
   #next(): boolean {

@@ -1,4 +1,5 @@
 import type { Socket } from 'node:net'
+import type { SnapshotSource } from '../../member/network.ts'
 import { encodeMessage } from '../../raft/codec.ts'
 import type { Message } from '../../raft/message.ts'
 import { crc32c } from '../../wal/crc32c.ts'
@@ -23,23 +24,28 @@ export class SnapshotSender {
   readonly #owner: ConnectionOwner
   readonly #message: Message
   readonly #chunks: Iterator<Uint8Array>
+  readonly #more: Omit<SnapshotSource, 'head'> | undefined
   readonly #done: (delivered: boolean) => void
   #cancelDial: (() => void) | undefined
   #socket: Socket | undefined = undefined
   #isOver = false
   #isComplete = false
+  #isReading = false
   #length = 0
   #checksum = 0
   // The unsent rest of the current chunk.
   #left: Uint8Array = NO_BYTES
 
+  /** @param more has the chunks that follow `chunks`, and is closed at the end */
   constructor(
     owner: ConnectionOwner,
     url: string,
     message: Message,
     chunks: Iterator<Uint8Array>,
     done: (delivered: boolean) => void,
+    more?: Omit<SnapshotSource, 'head'>,
   ) {
+    this.#more = more
     this.#owner = owner
     this.#message = message
     this.#chunks = chunks
@@ -84,12 +90,18 @@ export class SnapshotSender {
   /** Sends the next chunk. Called again by itself, or when the socket has room. */
   #pump(): void {
     const socket = this.#socket
-    if (this.#isOver || this.#isComplete || socket === undefined || socket.writableNeedDrain) return
+    if (
+      this.#isOver ||
+      this.#isComplete ||
+      this.#isReading ||
+      socket === undefined ||
+      socket.writableNeedDrain
+    )
+      return
     if (this.#left.length === 0) {
       const { done, value } = this.#chunks.next()
       if (done) {
-        this.#isComplete = true
-        socket.write(encodeEnd(this.#length, this.#checksum))
+        this.#readMore(socket)
         return
       }
       this.#left = value
@@ -103,6 +115,26 @@ export class SnapshotSender {
     socket.write(piece)
     socket.uncork()
     if (!socket.writableNeedDrain) this.#pumpSoon()
+  }
+
+  #readMore(socket: Socket): void {
+    const end = (): void => {
+      this.#isComplete = true
+      socket.write(encodeEnd(this.#length, this.#checksum))
+    }
+    if (this.#more === undefined) {
+      end()
+      return
+    }
+    this.#isReading = true
+    this.#more.next((error, chunk) => {
+      this.#isReading = false
+      if (this.#isOver) return
+      if (error !== undefined) return this.#finish(false, error.message)
+      if (chunk === undefined) return end()
+      this.#left = chunk
+      this.#pumpSoon()
+    })
   }
 
   #read(reader: FrameReader, bytes: Buffer): void {
@@ -123,6 +155,7 @@ export class SnapshotSender {
     this.#isOver = true
     this.#socket?.destroy()
     this.#chunks.return?.()
+    this.#more?.close()
     const { to } = this.#message
     if (delivered) this.#owner.log(`sent a snapshot of ${this.#length} bytes to member ${to}`)
     else this.#owner.log(`failed to send a snapshot to member ${to}: ${why}`)

@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto'
 import t, { type Test } from 'tap'
 import { FAST, TestMember, until, Way, worldAt } from '../../../../test/lib/etcd/peer/member.ts'
-import type { SnapshotSink } from '../../member/network.ts'
+import type { SnapshotSink, SnapshotSource } from '../../member/network.ts'
 import { type Message, newMessage } from '../../raft/message.ts'
 
 const META = { term: 2, index: 7, configuration: { voters: ['a', 'b'], learners: ['c'] } }
@@ -59,6 +59,54 @@ class TestSink implements SnapshotSink {
     this.ends.push('failed')
   }
 }
+
+t.test('a snapshot from the disk is read no faster than the receiver stores it', async t => {
+  const { a, b } = await pair(t, worldAt(1 / 10))
+  // The way between them would buffer without a limit.
+  a.transport.setPeers(new Map([['b', [b.url]]]))
+  const count = 64
+  const source = { read: 0, closed: 0 }
+  const sink = new TestSink()
+  let resume: ((isWanted: boolean) => void) | undefined
+  let isSlow = true
+  b.onOffer = () =>
+    Object.assign(sink, {
+      mustWait: () => isSlow,
+      whenDrained: (done: (isWanted: boolean) => void) => {
+        resume = done
+      },
+    })
+  const send = (): Promise<boolean> => {
+    const chunks = chunksOf(count, 1 << 20)
+    const next: SnapshotSource['next'] = done => {
+      source.read += 1
+      setImmediate(done, undefined, chunks.next().value)
+    }
+    const close = (): void => {
+      source.closed += 1
+    }
+    return new Promise(done =>
+      a.transport.streamSnapshot(snapshotMessage(), { head: [Buffer.from('head')], next, close }, done),
+    )
+  }
+
+  const sent = send()
+  await until('the pause', () => resume !== undefined)
+  // The sender takes one chunk in two turns, unless it is held back.
+  for (let turn = 0; turn < 8 * count; turn++) await new Promise(setImmediate)
+  t.ok(source.read < count - 8, `${source.read} chunks were read`)
+  isSlow = false
+  resume!(true)
+  t.equal(await sent, true)
+  t.equal(sink.hash.copy().digest('hex'), hashOf([Buffer.from('head'), ...chunksOf(count, 1 << 20)]))
+
+  isSlow = true
+  resume = undefined as typeof resume
+  const unwanted = send()
+  await until('the pause', () => resume !== undefined)
+  resume!(false)
+  t.strictSame([await unwanted, sink.ends, source.closed], [false, ['done', 'failed'], 2])
+})
 
 t.test('fifty megabytes, while messages go on', async t => {
   // Both ends share this process. On a busy host a pong can take 5 s, which at normal speed drops the connection.

@@ -2,6 +2,7 @@ import {
   checkServerIdentity,
   type PeerCertificate,
   type SecureContextOptions,
+  type SecureVersion,
   type TlsOptions,
 } from 'node:tls'
 import type { ClientCertificate } from '#lib/http/request.ts'
@@ -22,6 +23,9 @@ export interface PeerTls {
   crl?: string | Buffer
   /** The allowed cipher suites in OpenSSL's notation; Node's by default. */
   ciphers?: string
+  /** The range of allowed protocol versions; Node's by default. */
+  minVersion?: SecureVersion
+  maxVersion?: SecureVersion
   /** Connecting peers must present a certificate signed by `ca`. */
   clientCertAuth?: boolean
   /** Encrypts without verifying identities, as with automatic TLS. */
@@ -76,8 +80,9 @@ function checkServer(tls: PeerTls, host: string, certificate: PeerCertificate): 
   return new Error(`the certificate of ${host} (CN ${commonName}) is not that of a member: ${NOT_A_MEMBER}`)
 }
 
-function materials({ cert, key, ca, crl, ciphers }: PeerTls): SecureContextOptions {
+function materials({ cert, key, ca, crl, ciphers, minVersion, maxVersion }: PeerTls): SecureContextOptions {
   const own = cert === undefined || key === undefined ? {} : { cert, key }
   const trust = { ...(ca === undefined ? {} : { ca }), ...(crl === undefined ? {} : { crl }) }
-  return { ...own, ...trust, ...(ciphers === undefined ? {} : { ciphers }) }
+  const versions = { ...(minVersion && { minVersion }), ...(maxVersion && { maxVersion }) }
+  return { ...own, ...trust, ...versions, ...(ciphers === undefined ? {} : { ciphers }) }
 }

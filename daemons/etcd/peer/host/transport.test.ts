@@ -87,7 +87,11 @@ t.test('three members tell each other much, and all of it arrives in order', asy
   t.match(statistics, { id: 'b', isActive: true, successes: 1000, failures: 0 })
   t.ok(statistics!.bytesSent > 50 * 30_000 && statistics!.bytesReceived > 50 * 30_000)
   t.ok(statistics!.activeSinceMs > 0)
-  await until('a sample', () => members[0]!.transport.statistics()[0]!.latency.current > 0)
+  // A sample follows an append only if no other ping is under way or has just left, which all of the above may have met.
+  await until('a sample', () => {
+    members[0]!.send('b', 0)
+    return members[0]!.transport.statistics()[0]!.latency.current > 0
+  })
 })
 
 t.test('what is sent in one turn leaves in one write', async t => {

@@ -1,7 +1,7 @@
 import assert from 'node:assert'
 import { randomBytes } from 'node:crypto'
 import type { Upgraded } from '#lib/http/response.ts'
-import type { Network, NetworkEvents, SnapshotSink } from '../../member/network.ts'
+import type { Network, NetworkEvents, SnapshotSink, SnapshotSource } from '../../member/network.ts'
 import type { PeerStatistics } from '../../member/service.ts'
 import { isAnswer, type Message } from '../../raft/message.ts'
 import type { MemberId } from '../../raft/types.ts'
@@ -94,18 +94,32 @@ export class PeerTransport implements Network, ConnectionOwner {
   }
 
   sendSnapshot(message: Message, chunks: Iterator<Uint8Array>, done: (delivered: boolean) => void): void {
+    this.#sendSnapshot(message, chunks, done, undefined)
+  }
+
+  streamSnapshot(message: Message, source: SnapshotSource, done: (delivered: boolean) => void): void {
+    this.#sendSnapshot(message, source.head[Symbol.iterator](), done, source)
+  }
+
+  #sendSnapshot(
+    message: Message,
+    chunks: Iterator<Uint8Array>,
+    done: (delivered: boolean) => void,
+    more: SnapshotSource | undefined,
+  ): void {
     const { to } = message
     const url = this.#channels.get(to)?.url
     if (url === undefined || this.#senders.has(to)) {
       chunks.return?.()
+      more?.close()
       setImmediate(done, false)
       return
     }
-    const sender = new SnapshotSender(this, url, message, chunks, delivered => {
+    const finished = (delivered: boolean): void => {
       this.#senders.delete(to)
       done(delivered)
-    })
-    this.#senders.set(to, sender)
+    }
+    this.#senders.set(to, new SnapshotSender(this, url, message, chunks, finished, more))
   }
 
   setPeers(peers: ReadonlyMap<MemberId, readonly string[]>): void {
@@ -163,6 +177,12 @@ export class PeerTransport implements Network, ConnectionOwner {
     })
     this.#inbound.set(from, inbound)
     this.#channels.get(from)?.wake()
+  }
+
+  /** `greeted` notes the version of a member that has dialled this one. */
+  greeted(from: MemberId, version: string | undefined): void {
+    const channel = this.#channels.get(from)
+    if (channel !== undefined) channel.version = version
   }
 
   /** Takes a snapshot, in place of one from the same member that has not ended: it sends one at a time. */

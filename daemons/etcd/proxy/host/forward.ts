@@ -13,18 +13,18 @@ const UNREACHABLE = new Set(['ECONNREFUSED', 'EHOSTUNREACH', 'EHOSTDOWN', 'ENETU
 
 /** Passes requests on to members, one after the other until one is reached, and their answers back piece by piece. */
 export class Forwarder {
+  readonly pulse: Pulse
   readonly #director: Director
   readonly #agent: ClientAgent
   readonly #config: Config
   readonly #log: (line: string) => void
-  readonly #pulse: Pulse
 
   constructor(director: Director, agent: ClientAgent, config: Config, log: (line: string) => void) {
     this.#director = director
     this.#agent = agent
     this.#config = config
     this.#log = log
-    this.#pulse = new Pulse({
+    this.pulse = new Pulse({
       ask: url => probe(url, agent),
       isKnown: endpoint => director.has(endpoint),
       failed: endpoint => director.failed(endpoint, performance.now()),
@@ -41,7 +41,7 @@ export class Forwarder {
       answered: endpoint => this.#director.answered(endpoint),
       agent: this.#agent,
       config: this.#config,
-      pulse: this.#pulse,
+      pulse: this.pulse,
       failed: (endpoint, error) => this.#failed(endpoint, error),
     })
     response.onClose = () => attempt.cancel()
@@ -50,7 +50,7 @@ export class Forwarder {
 
   /** `close` stops probing the members. */
   close(): void {
-    this.#pulse.close()
+    this.pulse.close()
   }
 
   #failed(endpoint: Endpoint, error: Error): void {

@@ -2,6 +2,7 @@ import type { SecureContextOptions, TlsOptions } from 'node:tls'
 import type { TlsFiles } from '#lib/etcd/host/transport.ts'
 import { CrossOrigin } from '#lib/http/cors.ts'
 import { ClientAgent, type ClientTls } from '#lib/http/host/client.ts'
+import type { Http2Service } from '#lib/http/host/http2.ts'
 import { DEFAULT_LIMITS } from '#lib/http/limits.ts'
 import { jsonMessage, type Reply } from '#lib/http/reply.ts'
 import type { Request } from '#lib/http/request.ts'
@@ -9,7 +10,7 @@ import type { Response } from '#lib/http/response.ts'
 import type { Config } from '../../config/config.ts'
 import { fetchMembers } from '../../peer/host/fetch.ts'
 import type { PeerTls } from '../../peer/host/tls.ts'
-import { httpServer, Listeners } from '../../server/host/listeners.ts'
+import { ClientListeners } from '../../server/host/client-listeners.ts'
 import type { Log } from '../../server/host/logger.ts'
 import { Director } from '../director.ts'
 import { Forwarder } from './forward.ts'
@@ -38,9 +39,10 @@ export class ProxyServer {
   readonly #options: ProxyOptions
   readonly #director: Director
   readonly #forwarder: Forwarder
-  readonly #port: Listeners
+  readonly #port: ClientListeners
   readonly #agent: ClientAgent
   readonly #crossOrigin: CrossOrigin
+  #clientTls: ClientTls
   #peerUrls: readonly string[]
   #timer: NodeJS.Timeout | undefined
   #isStopping = false
@@ -56,24 +58,21 @@ export class ProxyServer {
     })
     this.#crossOrigin = new CrossOrigin(config.cors)
     this.#forwarder = new Forwarder(this.#director, this.#agent, config, line => log('warn', 'proxy', line))
-    this.#port = new Listeners({
-      urls: config.listenClientUrls,
-      tls: options.tls,
-      make: httpServer({
-        // A request takes a connection to a member, too.
-        limits: { descriptorsEach: 2, pipelineMax: 1 },
-        onRequest: (request, response) => this.#answer(request, response),
-        onError: error => log('warn', 'proxy', error.message),
-      }),
+    this.#clientTls = clientFiles === undefined ? {} : clientTlsOf(clientFiles)
+    this.#port = new ClientListeners(config, options.tls, {
+      // A request takes a connection to a member, too.
+      limits: { descriptorsEach: 2, pipelineMax: 1 },
+      onRequest: (request, response) => this.#answer(request, response),
+      http2: () => this.#loadTunnels(),
+      onError: error => log('warn', 'proxy', error.message),
     })
   }
 
   /** Listens, and looks for members; resolves when it listens. */
   async start(): Promise<void> {
-    const { config, log } = this.#options
+    const { log } = this.#options
     await this.#port.listen()
-    for (const url of config.listenClientUrls)
-      log('notice', 'proxy', `listening for client requests on ${url}`)
+    for (const url of this.#port.urls) log('notice', 'proxy', `listening for client requests on ${url}`)
     log('info', 'proxy', `using peer urls ${this.#peerUrls.join(', ')}`)
     await this.#refresh()
   }
@@ -81,7 +80,9 @@ export class ProxyServer {
   /** `setCertificates` replaces the certificates for new connections, both from clients and to members. */
   setCertificates(port: SecureContextOptions | undefined, clientFiles: TlsFiles | undefined): void {
     if (port !== undefined) this.#port.setCertificates(port)
-    if (clientFiles !== undefined) this.#agent.setTls(clientTlsOf(clientFiles))
+    if (clientFiles === undefined) return
+    this.#clientTls = clientTlsOf(clientFiles)
+    this.#agent.setTls(this.#clientTls)
   }
 
   /** Ends everything that is under way. */
@@ -91,6 +92,19 @@ export class ProxyServer {
     await this.#port.close(CLOSE_GRACE_MS)
     this.#forwarder.close()
     this.#agent.close()
+  }
+
+  /** `#loadTunnels` runs for the first gRPC client, so that a proxy without one never loads HTTP/2. */
+  async #loadTunnels(): Promise<Http2Service> {
+    const { config, log } = this.#options
+    const { Tunnels } = await import('./tunnel.ts')
+    return new Tunnels({
+      config,
+      director: this.#director,
+      pulse: this.#forwarder.pulse,
+      tls: () => this.#clientTls,
+      log: line => log('warn', 'proxy', line),
+    })
   }
 
   #answer(request: Request, response: Response): void {
@@ -110,7 +124,8 @@ export class ProxyServer {
     const { peerTls, config, log, save } = this.#options
     try {
       const { members } = await fetchMembers(this.#peerUrls, FETCH_TIMEOUT_MS, peerTls)
-      const urls = members.flatMap(({ clientUrls }) => clientUrls)
+      // A learner refuses most of v3.
+      const urls = members.flatMap(({ clientUrls, isLearner }) => (isLearner ? [] : clientUrls))
       const peerUrls = members.flatMap(member => member.peerUrls)
       const hadNone = this.#director.urls.length === 0
       const isNew = urls.toSorted().join() !== this.#director.urls.toSorted().join()

@@ -1,8 +1,10 @@
 import type { TlsOptions } from 'node:tls'
 import { UserError } from '#lib/errors.ts'
 import { clientsMax, descriptorsMax } from '#lib/host/descriptors.ts'
+import { collectSooner } from '#lib/host/heap.ts'
 import { Room } from '#lib/http/room.ts'
 import { Api } from '../../api/host/api.ts'
+import { isLiveness, isProbe } from '../../api/probes.ts'
 import { isFreshBackup } from '../../backup/state.ts'
 import type { DataFolder } from '../../cluster/host/data.ts'
 import type { Origin } from '../../cluster/plan.ts'
@@ -10,6 +12,7 @@ import type { Config } from '../../config/config.ts'
 import { VERSION } from '../../config/help.ts'
 import { parseLevel } from '../../config/levels.ts'
 import { hasUrl, isEncrypted, parseTarget, readInitialCluster } from '../../config/urls.ts'
+import type { Env } from '../../env.ts'
 import { nodeDisk } from '../../host/disk.ts'
 import { nodeEnv } from '../../member/host/env.ts'
 import { type Member, startMember } from '../../member/member.ts'
@@ -17,17 +20,20 @@ import type { ExitReason, MemberOptions } from '../../member/options.ts'
 import { createPeerServer } from '../../peer/host/server.ts'
 import { type PeerTls, serverOptions } from '../../peer/host/tls.ts'
 import { PeerTransport } from '../../peer/host/transport.ts'
+import type { Jwt } from '../../users/jwt.ts'
+import { settingsOf } from '../member-options.ts'
 import { connectionShares } from '../shares.ts'
+import { ClientListeners } from './client-listeners.ts'
 import { type Handler, RequestGate } from './client-port.ts'
 import { guardMember } from './guard.ts'
 import { httpServer, Listeners } from './listeners.ts'
 import type { Log } from './logger.ts'
 import { findForeignPeer } from './peers.ts'
 import { PROFILES_PATH, Profiles } from './profiles.ts'
+import { V3Loader } from './v3-loader.ts'
 
 /** `CLOSE_GRACE_MS` limits how long responses and streams in progress may take at shutdown. */
 const CLOSE_GRACE_MS = 500
-const CLUSTER_VERSION = '3.4.0'
 /** Placeholder ids for a member with a complete log, which holds the real ones. */
 const UNKNOWN: Pick<Origin, 'id' | 'clusterId'> = { id: '0', clusterId: '0' }
 
@@ -52,16 +58,26 @@ export class MemberServer {
   readonly #gate = new RequestGate()
   readonly #peersMax: number
   readonly #peerPort: Listeners
-  readonly #clientPort: Listeners
+  readonly #clientPort: ClientListeners
   readonly #metricsPort: Listeners
+  readonly #v3: V3Loader
+  readonly #env: Env
+  #jwt: Jwt | undefined
   #transport: PeerTransport | undefined
   #member: Member | undefined
-  #closeApi: () => void = () => {}
+  #api: Api | undefined
+  #isReady = false
   #isStopping = false
 
   constructor(options: ServerOptions) {
     const { config, log, peerTls } = options
     this.#options = options
+    const onSync = (path: string, ms: number): void => {
+      // A segment keeps the name that it was made under until it is opened again.
+      if (path.startsWith(options.data.walFolder) && !path.includes('.snap'))
+        this.#member?.counters.onWalSync?.(ms)
+    }
+    this.#env = nodeEnv(nodeDisk({ onSync, skipsSync: config.unsafeNoFsync }))
     const shares = connectionShares(clientsMax())
     this.#peersMax = shares.peers
     const room = new Room(shares.clients)
@@ -76,16 +92,18 @@ export class MemberServer {
       tls: peerTls === undefined ? undefined : serverOptions(peerTls),
       make: tls => this.#makePeerServer(tls),
     })
-    const make = httpServer({
+    this.#v3 = new V3Loader(config, log)
+    this.#clientPort = new ClientListeners(config, options.clientTls, {
       room,
-      onRequest: this.#gate.answer,
+      onRequest: this.#answer,
+      http2: this.#v3.http2,
       onError: error => log('warn', 'embed', error.message),
     })
-    this.#clientPort = new Listeners({ urls: config.listenClientUrls, tls: options.clientTls, make })
     const metricsServer = httpServer({
       room,
       onRequest: (request, response) => {
-        if (/^\/(metrics|health)$/.test(request.decodedPath)) this.#gate.answer(request, response)
+        const path = request.decodedPath
+        if (path === '/metrics' || isProbe(path)) this.#answer(request, response)
         else response.end(404, '', '404 page not found\n')
       },
     })
@@ -99,17 +117,20 @@ export class MemberServer {
   /**
    * Listens and starts the member; resolves when it runs, which may be long before it is ready.
    *
-   * @throws UserError for a port or a log that cannot be used
+   * @throws UserError for a port, a key or a log that cannot be used
    */
   async start(): Promise<void> {
     const { config, log } = this.#options
+    const { token } = config.v3
+    if (token.type === 'jwt') this.#jwt = await (await import('../../users/host/jwt-keys.ts')).loadJwt(token)
     await this.#peerPort.listen()
     for (const url of config.listenPeerUrls) log('info', 'embed', `listening for peers on ${url}`)
     await this.#clientPort.listen()
     await this.#metricsPort.listen()
-    for (const url of config.listenClientUrls) log('info', 'embed', `listening for client requests on ${url}`)
+    for (const url of this.#clientPort.urls) log('info', 'embed', `listening for client requests on ${url}`)
     const member = await this.#startMember()
     this.#member = member
+    this.#api = this.#makeApi(member)
     log('info', 'etcdserver', `starting member ${member.id} in cluster ${member.clusterId}`)
     void this.#checkPeers(member)
   }
@@ -118,22 +139,15 @@ export class MemberServer {
   whenReady(done: () => void): void {
     const { config, log } = this.#options
     const member = this.#member
-    if (member === undefined) throw new Error('a member that was not started is never ready')
+    const api = this.#api
+    if (member === undefined || api === undefined)
+      throw new Error('a member that was not started is never ready')
     member.whenPublished(() => {
       if (this.#isStopping) return
       if (config.forceNewCluster || isFreshBackup(this.#options.origin, member.members()))
         this.#sayAddress(member)
-      const { cors, hostWhitelist } = config
-      const setLogLevel = (word: string) => {
-        const level = parseLevel(word)
-        if (level !== undefined) config.logLevel = level
-        return level !== undefined
-      }
-      const { bcryptCost, clientTls } = config
-      const { clientCertAuth } = clientTls
-      const of = { service: member, version: VERSION, cors, hostWhitelist }
-      const api = new Api({ ...of, bcryptCost, clientCertAuth, setLogLevel })
-      this.#closeApi = () => api.close()
+      this.#v3.open({ member, env: this.#env, metrics: api.metrics, jwt: this.#jwt })
+      this.#isReady = true
       this.#gate.open(this.#withProfiles((request, response) => api.answer(request, response)))
       const urls = config.advertiseClientUrls.join(' ')
       log(
@@ -141,15 +155,40 @@ export class MemberServer {
         'etcdserver',
         `published {Name:${config.name} ClientURLs:[${urls}]} to cluster ${member.clusterId}`,
       )
-      const version = (member.clusterVersion ?? CLUSTER_VERSION).split('.').slice(0, 2).join('.')
+      const version = (member.clusterVersion ?? VERSION).split('.').slice(0, 2).join('.')
       log('info', 'etcdserver/api', `enabled capabilities for version ${version}`)
       log('info', 'embed', 'ready to serve client requests')
-      for (const url of config.listenClientUrls) {
+      for (const url of this.#clientPort.urls) {
         const { host, port } = parseTarget(url)
         const how = isEncrypted(url) ? 'serving client requests' : 'serving insecure client requests'
         log('notice', 'embed', `${how} on ${host}${port === 0 ? '' : `:${port}`}`)
       }
       done()
+    })
+  }
+
+  /** Requests wait until the member is ready. Liveness does not, or a supervisor would kill a member that lacks a quorum. */
+  readonly #answer: Handler = (request, response) => {
+    if (!this.#isReady && this.#api !== undefined && isLiveness(request)) this.#api.answer(request, response)
+    else this.#gate.answer(request, response)
+  }
+
+  #makeApi(member: Member): Api {
+    const { config } = this.#options
+    return new Api({
+      service: member,
+      v3: member.v3,
+      gateway: config.v3.hasGateway ? this.#v3.gateway : undefined,
+      version: VERSION,
+      cors: config.cors,
+      hostWhitelist: config.hostWhitelist,
+      bcryptCost: config.bcryptCost,
+      clientCertAuth: config.clientTls.clientCertAuth,
+      setLogLevel: word => {
+        const level = parseLevel(word)
+        if (level !== undefined) config.logLevel = level
+        return level !== undefined
+      },
     })
   }
 
@@ -177,9 +216,10 @@ export class MemberServer {
   /** Hands leadership over, answers pending requests, and closes everything. */
   async stop(): Promise<void> {
     this.#isStopping = true
+    this.#v3.close()
     const member = this.#member
     if (member !== undefined) await new Promise<void>(done => member.stop(done))
-    this.#closeApi()
+    this.#api?.close()
     this.#transport?.close()
     await Promise.all(
       [this.#clientPort, this.#metricsPort, this.#peerPort].map(port => port.close(CLOSE_GRACE_MS)),
@@ -209,11 +249,7 @@ export class MemberServer {
 
   #startMember(): Promise<Member> {
     const { config, data, peerTls, log, onExit } = this.#options
-    const onSync = (path: string, ms: number): void => {
-      // A segment keeps the name that it was made under until it is opened again.
-      if (!path.includes('.snap')) this.#member?.counters.onWalSync?.(ms)
-    }
-    const env = nodeEnv(nodeDisk({ onSync, skipsSync: config.unsafeNoFsync }))
+    const env = this.#env
     return new Promise((resolve, reject) => {
       startMember(
         this.#memberOptions((reason, message) => {
@@ -265,23 +301,18 @@ export class MemberServer {
     return {
       id,
       clusterId,
-      name: config.name,
+      ...settingsOf(config),
       walFolder: data.walFolder,
       snapFolder: data.snapFolder,
       founders: origin?.founders ?? [],
       peers: new Map(origin?.peers.map(peer => [peer.id, peer.peerUrls])),
-      clientUrls: config.advertiseClientUrls,
       log: line => log('info', 'etcdserver', line),
       warn: line => log('warn', 'etcdserver', line),
+      onHoldsV3: () => {
+        collectSooner()
+        this.#v3.preload()
+      },
       onExit,
-      tickMs: config.heartbeatMs,
-      electionTicks: Math.round(config.electionMs / config.heartbeatMs),
-      heartbeatTicks: 1,
-      snapshotCount: config.snapshotCount,
-      snapshotsRetained: config.maxSnapshots,
-      forceNewCluster: config.forceNewCluster,
-      strictReconfig: config.strictReconfig,
-      clusterVersion: CLUSTER_VERSION,
     }
   }
 

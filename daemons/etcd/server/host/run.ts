@@ -94,7 +94,7 @@ class Run {
     const log = this.#log
     const fixtures = `${this.#data.path}/fixtures`
     const peerPaths = await findCertificate(config.peerTls, config.listenPeerUrls, `${fixtures}/peer`)
-    const clientUrls = [...config.listenClientUrls, ...config.listenMetricsUrls]
+    const clientUrls = [config.listenClientUrls, config.listenClientHttpUrls, config.listenMetricsUrls].flat()
     const clientPaths = await findCertificate(config.clientTls, clientUrls, `${fixtures}/client`)
     let peer = readMaterial(peerPaths, config.peerTls)
     let client = readMaterial(clientPaths, config.clientTls)

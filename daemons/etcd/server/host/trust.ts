@@ -6,7 +6,10 @@ import type { PeerTls } from '../../peer/host/tls.ts'
 import type { Material } from './tls.ts'
 
 /** `peerTlsOf` builds the TLS settings of the transport and the peer port; undefined if no flag sets any. */
-export function peerTlsOf(material: Material, { peerTls: settings, ciphers }: Config): PeerTls | undefined {
+export function peerTlsOf(
+  material: Material,
+  { peerTls: settings, ciphers, tlsVersions }: Config,
+): PeerTls | undefined {
   const { cert, key, ca, crl } = material
   const skipsVerification = isSelfMade(settings)
   if (cert === undefined && ca === undefined && !skipsVerification) return undefined
@@ -15,6 +18,7 @@ export function peerTlsOf(material: Material, { peerTls: settings, ciphers }: Co
     ...(ca === undefined ? {} : { ca }),
     ...(crl === undefined ? {} : { crl }),
     ...(ciphers === '' ? {} : { ciphers }),
+    ...tlsVersions,
     clientCertAuth: demandsCertificates('peer', settings),
     skipsVerification,
     ...(settings.allowedCommonName === '' ? {} : { allowedCommonName: settings.allowedCommonName }),
@@ -43,7 +47,7 @@ export function clientFilesOf({ clientTls }: Config, client: Material, peer: Mat
 /** `clientPortOptions` returns the client port's TLS options, or undefined if it has no certificate. */
 export function clientPortOptions(
   material: Material,
-  { clientTls, ciphers }: Config,
+  { clientTls, ciphers, tlsVersions }: Config,
 ): TlsOptions | undefined {
   const { cert, key, ca, crl } = material
   if (cert === undefined || key === undefined) return undefined
@@ -54,6 +58,7 @@ export function clientPortOptions(
     ...(ca === undefined ? {} : { ca }),
     ...(crl === undefined ? {} : { crl }),
     ...(ciphers === '' ? {} : { ciphers }),
+    ...tlsVersions,
     requestCert: asks,
     rejectUnauthorized: asks,
   }

@@ -28,6 +28,8 @@ export interface Node {
   /** `aheadMs` says how far its wall clock is ahead of the world's, in milliseconds; below 0 it is behind. */
   aheadMs: number
   lines: string[]
+  /** The version that it greets with. */
+  version?: string
 }
 
 const LATENCY_MS = 1
@@ -57,6 +59,7 @@ export class World {
       isAlive: true,
       aheadMs: 0,
       lines: [],
+      version: set.clusterVersion ?? '3.5.30',
     }
     this.nodes.set(id, node)
     const options: MemberOptions = {
@@ -77,7 +80,7 @@ export class World {
     }
     startMember(
       options,
-      this.#env(node),
+      this.envOf(node),
       () => this.#network(node),
       (error, member) => {
         node.error = error
@@ -129,8 +132,13 @@ export class World {
 
   /** Writes and waits for the answer. */
   write(node: Node, operation: Operation): WriteResult {
-    let result: { value: WriteResult } | undefined
-    node.member!.write(operation, value => {
+    return this.answer(done => node.member!.write(operation, done))
+  }
+
+  /** `answer` makes a call, and lets time pass until it is answered. */
+  answer<T>(call: (done: (value: T) => void) => void): T {
+    let result: { value: T } | undefined
+    call(value => {
       result = { value }
     })
     this.until('an answer', () => result !== undefined)
@@ -160,7 +168,8 @@ export class World {
     return timer
   }
 
-  #env(node: Node): Env {
+  /** `envOf` returns the clock, timers and disk of a process. */
+  envOf(node: Node): Env {
     return {
       now: () => this.nowMs,
       wallClock: () => WALL_MS + this.nowMs + node.aheadMs,
@@ -219,6 +228,7 @@ function statisticsOf(id: MemberId, node: Node | undefined): PeerStatistics {
   return {
     id,
     isActive,
+    version: node?.version,
     activeSinceMs: isActive ? LONG_AGO_MS : 0,
     clockAheadMs: node === undefined ? undefined : WALL_MS + node.aheadMs,
     bytesSent: 0,

@@ -50,6 +50,9 @@ function bodyOf(type: Message['type'], message: Message): string {
       const { meta } = snapshot!
       return `snapshot ${meta.index}@${meta.term} of ${describeConfiguration(meta.configuration)}`
     }
+    case 'ask':
+    case 'reply':
+      return `${type} ${context}`
     case 'timeoutNow':
       return 'campaign now'
     case 'propose':

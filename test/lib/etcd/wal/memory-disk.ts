@@ -162,6 +162,11 @@ export class MemoryDisk implements Disk {
       size: done => this.#call(`size ${path}`, done, () => content.bytes.length),
       read: (offset, length, done) =>
         this.#call(`read ${path}`, done, () => content.bytes.slice(offset, offset + length)),
+      readNow: (offset, into) => {
+        const bytes = content.bytes.subarray(offset, offset + into.length)
+        into.set(bytes)
+        return this.fault(`readNow ${path}`) ?? bytes.length
+      },
       write: (offset, pieces, done) =>
         this.#call(`write ${path}`, done, () => this.#write(content, offset, pieces)),
       truncate: (length, done) => this.#call(`truncate ${path}`, done, () => content.resize(length)),
