@@ -10,7 +10,8 @@ export interface Call {
   io: Io
 }
 
-export interface Command {
+/** A `Topic` is a command or a group of them, as the help sees it. */
+export interface Topic {
   name: string
   /** One line for the help. */
   usage: string
@@ -19,11 +20,14 @@ export interface Command {
   /** Paragraphs for the help. */
   description?: readonly string[]
   flags?: readonly FlagSpec[]
+  commands?: readonly this[]
+}
+
+export interface Command extends Topic {
   /** It reads `--` among its words as a separator of its own. */
   separates?: boolean
   /** Absent for a group. @returns the status of the program @throws Failure for any other end */
   run?: (call: Call) => Promise<number>
-  commands?: readonly Command[]
 }
 
 /** A flag that is on or off. */

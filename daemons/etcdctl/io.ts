@@ -22,3 +22,19 @@ export interface Io {
   /** Copies a data directory; `note` gets lines about what is damaged. */
   backUp(plan: BackupPlan, note: (line: string) => void): Promise<BackupReport>
 }
+
+/** `FullIo` adds the access that the commands of the v3 API need. Their keys and values are bytes. */
+export interface FullIo extends Io {
+  /** Writes to standard output, and waits for a slow reader. */
+  write(bytes: Uint8Array): Promise<void>
+  /** Standard input as it comes. */
+  input(): AsyncIterable<Uint8Array>
+  /** As `interrupt`, and for SIGTERM too. */
+  termination(): AbortSignal
+  /** Runs a program that shares the terminal, and returns its status or the signal that ended it. */
+  run(file: string, words: readonly string[], env: Readonly<Record<string, string>>): Promise<number | string>
+  /** Writes a private file, which gets its name only when it is complete and on disk. */
+  save(path: string, chunks: AsyncIterable<Uint8Array>): Promise<void>
+  /** `service` tells apart the clusters of one domain. */
+  discover(domain: string, service?: string): Promise<{ secure: string[]; insecure: string[] }>
+}

@@ -1,14 +1,14 @@
+import { runEtcdctl } from './host/dispatch.ts'
 import { processIo } from './host/process.ts'
-import { runProgram } from './host/program.ts'
 
 /**
- * The `etcdctl` command line for the v2 API.
+ * The `etcdctl` command line for the v2 and v3 APIs.
  *
  * @param args without the name of the program
- * @returns the status of the process, see `ExitCode`
+ * @returns the status of the process
  */
 export async function main(args: string[]): Promise<number> {
-  return await runProgram(args, processIo())
+  return await runEtcdctl(args, processIo())
 }
 
 // Tests run this file directly. In the binary, the entry point calls `main`.

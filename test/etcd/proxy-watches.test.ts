@@ -62,5 +62,6 @@ t.test('members that have all failed are tried again at once', async t => {
   await Promise.all(members.map(member => member.kill()))
   t.equal((await front.ask('GET', '/v2/keys/w')).status, 502)
   await Promise.all(places.map(place => place.start(t, []).says('published')))
-  t.equal((await front.ask('GET', '/v2/keys/w')).status, 200)
+  // The member that was paused may still lack the key.
+  t.equal((await front.ask('GET', '/v2/keys/w?quorum=true')).status, 200)
 })

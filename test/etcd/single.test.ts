@@ -58,7 +58,7 @@ t.test('what is refused, in one line', async t => {
   }
   const version = new Program(t, ETCD, ['--version'])
   t.equal(await version.ended(), 0)
-  t.match(version.out, /^etcd Version: 3\.4\.23\nGit SHA: .*\nGo Version: .*\nGo OS\/Arch: linux\/amd64\n$/)
+  t.match(version.out, /^etcd Version: 3\.5\.30\nGit SHA: .*\nGo Version: .*\nGo OS\/Arch: linux\/amd64\n$/)
 })
 
 t.test('the data directory of another cluster', async t => {

@@ -4,13 +4,17 @@ import { dnsResolver } from '#lib/host/dns.ts'
  * Asks DNS for the client endpoints of a domain: `_etcd-client-ssl._tcp` names those with TLS, `_etcd-client._tcp`
  * those without. ORLOP_DNS_SERVERS names other servers than the machine's.
  *
+ * @param suffix follows the service's name, for one of several clusters
  * @throws Error when neither gives any
  */
-export async function discover(domain: string): Promise<{ secure: string[]; insecure: string[] }> {
+export async function discover(
+  domain: string,
+  suffix = '',
+): Promise<{ secure: string[]; insecure: string[] }> {
   const dns = dnsResolver(process.env['ORLOP_DNS_SERVERS'] ?? '')
   const problems: string[] = []
   const look = async (service: string, scheme: string): Promise<string[]> => {
-    const name = `_${service}._tcp.${domain}`
+    const name = `_${service}${suffix && `-${suffix}`}._tcp.${domain}`
     try {
       const records = await dns.resolveSrv(name)
       records.sort((a, b) => a.priority - b.priority || b.weight - a.weight)

@@ -32,9 +32,14 @@ function readLine(input: NodeJS.ReadStream): Promise<string> {
       resolve(line)
     }
     const onData = (chunk: Buffer | string): void => {
-      for (const char of chunk.toString()) {
+      const text = chunk.toString()
+      for (const char of text) {
         if (char === '\n' || char === '\r' || char === CTRL_D) {
           finish()
+          // The rest of a pipe belongs to the next question, or to the command.
+          const bytes = Buffer.from(chunk)
+          const end = bytes.indexOf(text.includes('\r\n') && char === '\r' ? '\n' : char)
+          if (end + 1 < bytes.length) input.pause().unshift(bytes.subarray(end + 1))
           return
         }
         if (char === CTRL_C) leave(input)
@@ -46,6 +51,8 @@ function readLine(input: NodeJS.ReadStream): Promise<string> {
     input.on('data', onData)
     input.on('end', finish)
     input.on('error', reject)
+    if (input.readableEnded) finish()
+    else input.resume()
   })
 }
 

@@ -1,0 +1,45 @@
+import type { FlagSpec } from '#lib/cli/flags.ts'
+import type { Topic } from '../command.ts'
+
+export interface Found<T> {
+  /** The commands that were named, from the group to the last. */
+  path: T[]
+  /** The line without their names. */
+  rest: string[]
+  /** A word that stands where a command should, and is none. */
+  unknown: string | undefined
+}
+
+/** `findCommand` follows the names in a line. Flags may stand before and between them. */
+export function findCommand<T extends Topic>(
+  top: readonly T[],
+  globals: readonly FlagSpec[],
+  line: readonly string[],
+): Found<T> {
+  const path: T[] = []
+  const rest = [...line]
+  for (let level: readonly T[] | undefined = top; level !== undefined; ) {
+    const at = firstOperand(rest, [...globals, ...level.flatMap(flagsBelow)])
+    const command: T | undefined = level.find(({ name }) => name === rest[at])
+    if (command === undefined) return { path, rest, unknown: rest[at] }
+    path.push(command)
+    rest.splice(at, 1)
+    level = command.commands
+  }
+  return { path, rest, unknown: undefined }
+}
+
+function flagsBelow({ flags = [], commands = [] }: Topic): FlagSpec[] {
+  return [...flags, ...commands.flatMap(flagsBelow)]
+}
+
+function firstOperand(words: readonly string[], specs: readonly FlagSpec[]): number {
+  for (let at = 0; at < words.length && words[at] !== '--'; at++) {
+    const word = words[at]!
+    if (!word.startsWith('-')) return at
+    const name = /^(?:--([^=]+)|-(.))$/.exec(word)?.slice(1).find(Boolean)
+    const named = specs.filter(({ names }) => name !== undefined && names.includes(name))
+    if (named.length > 0 && named.every(({ type }) => type !== 'bool')) at++
+  }
+  return words.length
+}
