@@ -274,4 +274,30 @@ systemd: {units: [{name: flanneld.service, dropins: [{name: own.conf, contents: 
     run(Object.fromEntries(Object.entries(env).map(([name, value]) => [`FLANNELD_ETCD_${name}`, value]))),
     `http://a|me:a b|set|/n/config|${network}|`,
   )
+  t.equal(run({ FLANNELD_ETCD_API: '3' }), `||put|/coreos.com/network/config|${network}|`)
+})
+
+t.test('the API of etcd, for each program that uses one', async t => {
+  const sections = [
+    ['fleet', 'FLEET'],
+    ['locksmith', 'LOCKSMITHD'],
+    ['flannel', 'FLANNELD'],
+  ]
+  for (const [section, prefix] of sections) {
+    const forms = [(value: string) => `#cloud-config\ncoreos:\n  ${section}:\n    etcd_api: ${value}\n`]
+    // A Container Linux Config has no section for fleet.
+    if (section !== 'fleet') forms.push(value => `${section}:\n  etcd_api: ${value}\n`)
+    for (const form of forms) {
+      const lines = (value: string) => told(form(value)).filter(line => !line.includes('Butane'))
+      for (const value of ['3', '"3"']) {
+        t.strictSame(lines(value), [], form(value))
+        t.match(JSON.stringify(compiled(form(value)).plan.steps.map(stepJson)), `${prefix}_ETCD_API=3`)
+      }
+      for (const value of ['v3', '4', '3.5'])
+        t.strictSame(
+          lines(value).map(line => line.replace(/^line \S+ /, '')),
+          [`error: invalid value ${value} for "etcd_api": use 2 or 3`],
+        )
+    }
+  }
 })

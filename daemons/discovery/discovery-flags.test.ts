@@ -62,6 +62,14 @@ t.test('settings', t => {
     endpoints: ['http://a:1', 'http://b:2'],
     prefix: '/x/y',
   })
+  const v3 = { DISC_ETCD_API: '3', DISC_ETCD_CAFILE: '/ca', DISC_ETCD_USERNAME: 'u', DISC_ETCD_PASSWORD: 'p' }
+  t.match(readSettings([], v3), {
+    api: 3,
+    tlsPaths: { ca: '/ca' },
+    credentials: { username: 'u', password: 'p' },
+  })
+  t.strictSame([readSettings([], {})?.api, readSettings(['--etcd-api=2'], v3)?.api], [2, 2])
+  t.throws(() => readSettings([], { DISC_ETCD_API: 'v3' }), { message: /"v3" for DISC_ETCD_API: use 2 or 3/ })
   t.equal(readSettings(['--help'], {}), undefined)
   t.match(helpText(), '--new-max')
   const bad: [args: string[], line: RegExp][] = [
@@ -72,6 +80,9 @@ t.test('settings', t => {
     [['--host', 'example.org'], /--host: example\.org must be a URL/],
     [['--host', 'http://h/path'], /--host/],
     [['--etcd', 'http://a:1,,'], /--etcd/],
+    [['--etcd-api', '4'], /invalid value "4" for --etcd-api: use 2 or 3/],
+    [['--etcd-keyfile', '/k'], /belong together/],
+    [['--etcd-password', 'p'], /needs --etcd-username/],
     [['--prefix', '/'], /--prefix must name a directory/],
     [['--size-max', '0'], /--size-max must be from 1 to 100/],
   ]

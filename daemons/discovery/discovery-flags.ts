@@ -1,12 +1,18 @@
-import { FlagError, type FlagSpec, parseFlags } from '#lib/cli/flags.ts'
+import { FlagError, type FlagSpec, type Flags, parseFlags } from '#lib/cli/flags.ts'
 import { describeFlags } from '#lib/cli/help.ts'
 import { UserError } from '#lib/errors.ts'
+import { type EtcdApi, parseEtcdApi } from '#lib/etcd/api.ts'
 
 export interface Settings {
   listen: { host: string; port: number }
   /** The base URL that `/new` puts before a token, without a trailing slash. */
   host: string
   endpoints: string[]
+  /** Absent means 2. */
+  api?: EtcdApi
+  /** Paths of PEM files; `''` for none. */
+  tlsPaths?: { ca: string; cert: string; key: string }
+  credentials?: { username: string; password: string } | undefined
   prefix: string
   sizeMax: number
   newPerHourMax: number
@@ -31,6 +37,12 @@ const FLAGS: readonly FlagSpec[] = [
     default: 'http://127.0.0.1:2379',
     usage: 'client URLs of the etcd that keeps the tokens, separated by commas',
   },
+  { names: ['etcd-api'], type: 'string', default: '2', usage: 'API of that etcd: 2 or 3' },
+  { names: ['etcd-cafile'], type: 'string', usage: 'trusted CA certificates for etcd (PEM)' },
+  { names: ['etcd-certfile'], type: 'string', usage: 'client certificate for etcd (PEM)' },
+  { names: ['etcd-keyfile'], type: 'string', usage: 'private key of that certificate (PEM)' },
+  { names: ['etcd-username'], type: 'string', usage: 'user of etcd' },
+  { names: ['etcd-password'], type: 'string', usage: 'its password; every user can read a command line' },
   { names: ['prefix'], type: 'string', default: '/_etcd/registry', usage: 'directory of the tokens' },
   { names: ['size-max'], type: 'uint', default: '9', usage: 'largest cluster size of a token' },
   { names: ['new-max'], type: 'uint', default: '60', usage: 'new tokens per client address and hour' },
@@ -42,12 +54,10 @@ const FLAGS: readonly FlagSpec[] = [
   { names: ['ttl-days'], type: 'uint', default: String(TTL_DAYS), usage: 'days until a token expires' },
   { names: ['help', 'h'], type: 'bool', usage: '', hidden: true },
 ]
-const VARIABLES: ReadonlyMap<string, string> = new Map([
-  ['DISC_ADDR', 'addr'],
-  ['DISC_HOST', 'host'],
-  ['DISC_ETCD', 'etcd'],
-  ['DISC_TRUSTED_PROXIES', 'trusted-proxies'],
-])
+/** The flags that have a variable. */
+const VARIABLES = FLAGS.map(({ names }) => names[0]!).filter(name =>
+  /^(addr|host|trusted-proxies|etcd.*)$/.test(name),
+)
 
 const INTRODUCTION = `discovery: where members of a new etcd cluster find one another
 
@@ -57,7 +67,7 @@ usage: discovery [flags]
    curl 'http://10.0.0.1:8087/new?size=3'          gives the URL of a token
    etcd --discovery URL …                          on each of the three
 
-Four flags may also be given as DISC_ADDR, DISC_HOST, DISC_ETCD and DISC_TRUSTED_PROXIES.
+Flags may also be given as DISC_ADDR, DISC_HOST, DISC_TRUSTED_PROXIES, DISC_ETCD, DISC_ETCD_API and the other DISC_ETCD_*.
 
 flags:
 `
@@ -82,8 +92,9 @@ export function readSettings(
     if (flags.on('help')) return undefined
     for (const line of flags.overridden()) warn(line)
     if (rest.length > 0) throw new UserError(`unexpected argument '${rest[0]}'`, 'see discovery --help')
-    for (const [variable, name] of VARIABLES) {
-      const value = env[variable] ?? ''
+    const apiSetting = flags.given('etcd-api') ? '--etcd-api' : 'DISC_ETCD_API'
+    for (const name of VARIABLES) {
+      const value = env[`DISC_${name.toUpperCase().replaceAll('-', '_')}`] ?? ''
       if (value !== '' && !flags.given(name)) flags.set(name, value)
     }
     const sizeMax = flags.number('size-max')
@@ -97,6 +108,8 @@ export function readSettings(
         .text('etcd')
         .split(',')
         .map(url => bareUrl('etcd', url.trim())),
+      api: parseEtcdApi(flags.text('etcd-api'), apiSetting),
+      ...readAccess(flags),
       prefix,
       sizeMax,
       newPerHourMax: flags.number('new-max'),
@@ -110,6 +123,18 @@ export function readSettings(
   } catch (error) {
     if (error instanceof FlagError) throw new UserError(error.message, 'see discovery --help')
     throw error
+  }
+}
+
+function readAccess(flags: Flags): Pick<Settings, 'tlsPaths' | 'credentials'> {
+  const [cert, key] = [flags.text('etcd-certfile'), flags.text('etcd-keyfile')]
+  if ((cert === '') !== (key === ''))
+    throw new UserError('--etcd-certfile and --etcd-keyfile belong together', 'give both or neither')
+  const [username, password] = [flags.text('etcd-username'), flags.text('etcd-password')]
+  if (username === '' && password !== '') throw new UserError('--etcd-password needs --etcd-username')
+  return {
+    tlsPaths: { ca: flags.text('etcd-cafile'), cert, key },
+    credentials: username === '' ? undefined : { username, password },
   }
 }
 

@@ -20,7 +20,7 @@ export async function main(args: string[]): Promise<number> {
   }
   const service = new DiscoveryService(settings, log)
   const port = await service.listen()
-  log(`listening on port ${port}, tokens are kept by ${settings.endpoints.join(', ')}`)
+  log(`listening on port ${port}, tokens are kept by ${settings.endpoints.join(', ')} (API ${settings.api})`)
   await new Promise<void>(resolve => {
     process.once('SIGTERM', () => resolve())
     process.once('SIGINT', () => resolve())

@@ -3,7 +3,7 @@ import { nearest } from '#lib/text/nearest.ts'
 export type Route =
   | { kind: 'root' | 'health' | 'robots' }
   | { kind: 'new'; size: string }
-  /** The request is forwarded to the store. `key` lies below the registry; `isMember` decides the allowed methods. */
+  /** The store answers the request. `key` lies below the registry; `isMember` decides the allowed methods. */
   | { kind: 'keys'; key: string; isMember: boolean }
   | { kind: 'unknown' }
 

@@ -1,7 +1,11 @@
 import { parseFlags } from '#lib/cli/flags.ts'
 import { describeFailure } from '#lib/errors.ts'
+import type { EtcdNode } from '#lib/etcd/types.ts'
 import { readConfig } from './core/config.ts'
 import { type Environment, FLAGS, readStore } from './core/locksmith-flags.ts'
+import { decodeSemaphore } from './core/semaphore.ts'
+
+export { FOLDER as LOCK_FOLDER } from './core/places.ts'
 
 /** Says why locksmithd would refuse these variables, for the program that sets them. Undefined if it takes them. */
 export function refusalOf(env: Environment): string | undefined {
@@ -13,5 +17,16 @@ export function refusalOf(env: Environment): string | undefined {
     const line = describeFailure(error)
     if (line === undefined) throw error
     return line
+  }
+}
+
+/** `holdersIn` returns the IDs of the machines that hold a lock at or below this node. An invalid lock has none. */
+export function holdersIn({ key, dir, value, nodes }: EtcdNode): string[] {
+  if (dir) return (nodes ?? []).flatMap(holdersIn)
+  if (!key.endsWith('/semaphore')) return []
+  try {
+    return [...(decodeSemaphore(value, key).holders ?? [])]
+  } catch {
+    return []
   }
 }

@@ -81,7 +81,7 @@ const SOURCES: readonly [units: string, programs: string, rule: Rule][] = [
   ['ssh', 'sshd sshd-session', loginMessage],
   ['etcd', 'etcd check-etcd-data', etcdMessage],
   ['mesh mesh-guard flanneld', 'meshd', message => redactKeys(redactQuoted(message))],
-  ['fleet locksmithd locksmithd-unlock', 'fleetd locksmithd locksmithctl', redactQuoted],
+  ['fleet appd locksmithd locksmithd-unlock', 'fleetd appd locksmithd locksmithctl', redactQuoted],
   [
     'update-engine update-engine-check update-engine-outcome',
     'update_engine update_engine_client',

@@ -1,17 +1,9 @@
 // The programs as processes of their own, against a real etcd.
 
-import { rm, writeFile } from 'node:fs/promises'
-import { join } from 'node:path'
+import { writeFile } from 'node:fs/promises'
 import t from 'tap'
-import { Daemon } from '../../daemons/locksmith/core/daemon.ts'
-import { Coordinator } from '../../daemons/locksmith/host/coordinator.ts'
-import { MachineHealth } from '../../daemons/locksmith/host/health.ts'
-import { LocalWorld, pauseBeside } from '../../daemons/locksmith/host/world.ts'
 import { ownFolder, Place, Program, until } from '../etcd/lib/program.ts'
-import { FakeBus, machineIn } from './lib.ts'
-
-const PAUSE_MS_MAX = 250
-const KEY = '/coreos.com/updateengine/rebootlock/semaphore'
+import { KEY, restartTwo, setUpMachine } from './machines.ts'
 
 /** An etcd, and a way to call `locksmithctl` with it. */
 async function startEtcd(t) {
@@ -56,100 +48,14 @@ t.test('locksmithctl', async t => {
   })
 })
 
-/** A machine with a folder and a bus of its own, and the real daemon. */
-async function setUpMachine(t, id, place) {
-  const folder = await ownFolder(t)
-  const bus = await FakeBus.open(t, folder)
-  bus.answers.set('LoadUnit', ['o', '/unit'])
-  bus.answers.set('Unit.Job', ['(uo)', [0, '/']])
-  bus.answers.set('Unit.ActiveState', ['s', 'inactive'])
-  bus.answers.set('Manager.SystemState', ['s', 'running'])
-  bus.answers.set('Manager.PreparingForShutdown', ['b', false])
-  bus.answers.set('ListSessions', ['a(susso)', []])
-  const machine = await machineIn(folder, bus.env, id)
-  const [bootComplete, commandLine] = [join(folder, 'complete'), join(folder, 'cmdline')]
-  await writeFile(commandLine, 'orlop.slot=a')
-  const places = { bootComplete, commandLine, fleetSocket: join(folder, 'none'), etcd: [] }
-  const store = {
-    endpoints: [place.clientUrl],
-    caFile: '',
-    certFile: '',
-    keyFile: '',
-    username: '',
-    password: '',
-    group: '',
-  }
-  const start = async () => {
-    const coordinator = await Coordinator.open('etcd-lock', join(folder, 'coordinator.conf'))
-    const health = new MachineHealth(bus.env, places)
-    const world = new LocalWorld({ env: bus.env, coordinator, machine, health })
-    const lines = []
-    world.log = line => lines.push(line)
-    // The test shortens the daemon's pauses.
-    world.pause = (ms, signal) => pauseBeside(machine.files.need, Math.min(ms, PAUSE_MS_MAX), signal)
-    const daemon = new Daemon(world, { strategy: 'etcd-lock', store, window: undefined })
-    let isOver = false
-    const over = daemon.run().then(async () => {
-      isOver = true
-      world.close()
-      await coordinator.close()
-    })
-    t.teardown(() => {
-      daemon.stop()
-      return over
-    })
-    return { lines, daemon, over, isOver: () => isOver }
-  }
-  const isRestarting = () => bus.heard.some(line => line.includes('Reboot')) || undefined
-  return { bus, machine, start, isRestarting, bootComplete, commandLine }
-}
-
 t.test('locksmithd: two machines, one after the other, and a version that falls back', async t => {
   const { place, call } = await startEtcd(t)
-  const [a, b] = [await setUpMachine(t, 'a', place), await setUpMachine(t, 'b', place)]
-  const need = '{"version":"1.5.0","slot":"b"}'
-  await writeFile(a.machine.files.need, need)
-  const first = await a.start()
-  await until('a restarts', a.isRestarting)
-  t.equal(await place.get(KEY), '{"semaphore":0,"max":1,"holders":["a"]}')
-  await writeFile(b.machine.files.need, need)
-  const waiting = await b.start()
-  await until('b waits', () => waiting.lines.includes('other machines have the reboot lock') || undefined)
-  // The machine goes down, and systemd ends the daemon.
-  a.bus.answers.set('Manager.SystemState', ['s', 'stopping'])
-  first.daemon.stop()
-  await first.over
-  t.equal(await place.get(KEY), '{"semaphore":0,"max":1,"holders":["a"]}', 'kept over the restart')
-
-  await writeFile(a.machine.files.bootId, 'second')
-  await rm(a.machine.files.need)
-  a.bus.answers.set('Manager.SystemState', ['s', 'running'])
-  const second = await a.start()
-  await until('a is not good yet', () => second.lines.length > 0 || undefined)
-  t.strictSame(second.lines, ['the reboot lock is kept: this start of the machine is not confirmed yet'])
-  const outcome = { outcome: 'fell-back', version: '1.5.0', reason: 'etcd did not come up', at: 't' }
-  await writeFile(a.machine.files.outcome, JSON.stringify(outcome))
-  await writeFile(a.bootComplete, '')
-  await until('a has freed it', () => second.isOver() || undefined)
-  t.equal(await a.machine.holding(), undefined)
-  await until('b knows', () => waiting.lines.some(line => line.includes('1.5.0 fell back on a')) || undefined)
-  t.equal(b.isRestarting(), undefined)
-  t.match(
-    (await call('status')).out,
-    /^Available: 1\nMax: 1\n\nFAILED VERSION .*\n1\.5\.0 +a +\S+ +etcd did not come up\n$/,
-  )
-
-  t.match(await call('retry', '1.5.0'), { status: 0 })
-  await writeFile(b.machine.files.need, '{"version":"1.5.1","slot":"b"}')
-  await until('b restarts into the next version', b.isRestarting)
-  t.match(await b.machine.holding(), { need: { version: '1.5.1' } })
-  waiting.daemon.stop()
-  await waiting.over
+  await restartTwo(t, { settings: { endpoints: [place.clientUrl] }, call, semaphore: () => place.get(KEY) })
 })
 
 t.test('locksmithd that is stopped gives the lock back, and says once that etcd is away', async t => {
   const { place, etcd } = await startEtcd(t)
-  const { machine, bus, start } = await setUpMachine(t, 'a', place)
+  const { machine, bus, start } = await setUpMachine(t, 'a', { endpoints: [place.clientUrl] })
   await writeFile(machine.files.need, '{"version":"1.5.0","slot":"b"}')
   bus.answers.set('Reboot', 'org.freedesktop.login1.OperationInhibited')
   const { lines, daemon, over } = await start()

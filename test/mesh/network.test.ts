@@ -358,6 +358,28 @@ t.test('flannel with a secret waits for its configuration, and moves the machine
   t.strictSame(m.network.kernel().pairs, [['10.1.0.0/16', '10.1.1.0/24']])
 })
 
+t.test('flannel without a secret follows its settings to another etcd, and keeps its block', async t => {
+  const other = new Place('n2', await ownFolder(t))
+  await other.start(t, []).says('published')
+  for (const etcd of [place, other]) await etcd.set(CONFIG, '{"Network":"10.1.0.0/16"}')
+  const [one, two] = [await machineOf(t, 1), await machineOf(t, 2)]
+  one.options.mendMs = 100
+  const first = flanneld(t, one)
+  await first.ready
+  one.etcd = two.etcd = other.clientUrl
+  const lease = () => other.get('/coreos.com/network/subnets/10.1.1.0-24')
+  await becomes(t, async () => (await lease())?.includes(keyOf(1)), true)
+  const second = flanneld(t, two)
+  await second.ready
+  await becomes(
+    t,
+    () => one.tools.calls.some(call => call.includes(keyOf(2))),
+    true,
+    'it watches the new one',
+  )
+  await Promise.all([first.stop(), second.stop()])
+})
+
 t.test('flannel without a secret takes its peers from the leases, and starts again without etcd', async t => {
   const [one, two] = [await machineOf(t, 1), await machineOf(t, 2)]
   const hasRun = (m, ...words) => m.tools.calls.some(call => words.every(word => call.includes(word)))

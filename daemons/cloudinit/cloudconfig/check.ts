@@ -66,14 +66,18 @@ class Checker {
     this.check(name, value, schema)
   }
 
-  #text(name: string, { text, origin }: Text, { pattern, words, lines }: TextSchema): void {
+  #text(name: string, { text, origin }: Text, { pattern, words, advice, lines }: TextSchema): void {
     if (lines !== true && text.length > LINE_LENGTH_MAX) {
       this.#add('error', `"${name}" is longer than ${LINE_LENGTH_MAX} characters`, origin)
       return
     }
     const line = withoutFinalNewlines(text)
     if (words?.includes(line.toLowerCase()) === false)
-      this.#add('error', `invalid value ${shown(text)}${choice(line, words)}`, origin)
+      this.#add(
+        'error',
+        `invalid value ${shown(text)}${advice === undefined ? choice(line, words) : ` for "${name}": ${advice}`}`,
+        origin,
+      )
     else if (pattern?.test(line) === false) this.#add('error', `invalid value ${shown(text)}`, origin)
     else if (lines !== true && CONTROL.test(line))
       this.#add('error', `"${name}" must be one line without control characters`, origin)

@@ -13,6 +13,8 @@ export interface TextSchema {
   kind: 'text'
   pattern?: Pick<RegExp, 'test'>
   words?: readonly string[]
+  /** `advice` follows the error about another word, in place of a guess at the one that was meant. */
+  advice?: string
   /** `lines` allows more than one line. */
   lines?: true
 }

@@ -4,6 +4,7 @@ const text: Schema = { kind: 'text' }
 const bool: Schema = { kind: 'bool' }
 const int: Schema = { kind: 'int' }
 const float: Schema = { kind: 'float' }
+const etcdApi: Schema = { kind: 'text', words: ['2', '3'], advice: 'use 2 or 3' }
 
 function fields(type: Schema, names: string): Fields {
   return Object.fromEntries(names.split(/\s+/).map(name => [name, type]))
@@ -70,7 +71,7 @@ export const ETCD: Fields = {
   ...fields(bool, 'verbose very_verbose very_very_verbose'),
 }
 
-/** Keys of `coreos.fleet`, which become `FLEET_…`, in the order of the original. */
+/** Keys of `coreos.fleet`, which become `FLEET_…`, in the order of the original. The last is ours. */
 export const FLEET: Fields = {
   agent_ttl: text,
   authorized_keys_file: text,
@@ -82,12 +83,14 @@ export const FLEET: Fields = {
   token_limit: int,
   verbosity: int,
   verify_units: bool,
+  etcd_api: etcdApi,
 }
 
-/** Keys of `coreos.flannel`, which become `FLANNELD_…`, in the order of the original. */
+/** Keys of `coreos.flannel`, which become `FLANNELD_…`, in the order of the original. The last is ours. */
 export const FLANNEL: Fields = {
   ...fields(text, 'etcd_endpoints etcd_cafile etcd_certfile etcd_keyfile etcd_prefix etcd_username'),
   ...fields(text, 'etcd_password ip_masq subnet_file interface public_ip'),
+  etcd_api: etcdApi,
 }
 
 /** Keys of `coreos.mesh`, which become those of mesh.json. The parser of that file checks their values. */
@@ -99,7 +102,7 @@ export const MESH: Fields = {
   ...fields(text, 'mtu range'),
 }
 
-/** Keys of `coreos.locksmith`, which become `LOCKSMITHD_…`, in the order of the original. */
+/** Keys of `coreos.locksmith`, which become `LOCKSMITHD_…`, in the order of the original. The last is ours. */
 export const LOCKSMITH: Fields = {
   ...fields(text, 'endpoint etcd_cafile etcd_certfile etcd_keyfile etcd_username etcd_password group'),
   window_start: {
@@ -107,4 +110,5 @@ export const LOCKSMITH: Fields = {
     pattern: /^((sun|mon|tue|wed|thu|fri|sat)[a-z]* )?0*([0-9]|1[0-9]|2[0-3]):0*([0-9]|[1-5][0-9])$/i,
   },
   window_length: { kind: 'text', pattern: /^[-+]?(0|((\d+(\.\d*)?|\.\d+)(ns|us|µs|ms|s|m|h))+)$/ },
+  etcd_api: etcdApi,
 }

@@ -45,7 +45,8 @@ export function checkLocksmith(coreos: View, variables: Record<string, string>, 
   const section = coreos.map('locksmith')
   const isReported = Object.entries(LOCKSMITH).some(([key, schema]) => {
     const value = section.line(key)
-    return value !== undefined && schema.kind === 'text' && schema.pattern?.test(value) === false
+    if (value === undefined || schema.kind !== 'text') return false
+    return schema.pattern?.test(value) === false || schema.words?.includes(value) === false
   })
   const refusal = isReported ? undefined : refusalOf(variables)
   if (refusal !== undefined)

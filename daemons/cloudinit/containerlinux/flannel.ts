@@ -25,7 +25,9 @@ export function networkDropIn(config: string): string {
     ['KEY_FILE', '$FLANNELD_ETCD_KEYFILE'],
     ['USERNAME', `\${FLANNELD_ETCD_USERNAME:+$FLANNELD_ETCD_USERNAME:$FLANNELD_ETCD_PASSWORD}`],
   ].map(([name, value]) => `ETCDCTL_${name}="${value}"`)
-  const script = `${settings.join(' ')} exec etcdctl set "\${FLANNELD_ETCD_PREFIX:-${PREFIX}}/config" "$0"`
+  // The command chooses the API.
+  const verb = '$([ "$FLANNELD_ETCD_API" = 3 ] && echo put || echo set)'
+  const script = `${settings.join(' ')} exec etcdctl ${verb} "\${FLANNELD_ETCD_PREFIX:-${PREFIX}}/config" "$0"`
   return `[Service]\nExecStartPre=/bin/sh -c ${argument(script)} ${argument(config.trim())}\n`
 }
 

@@ -1,6 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import { EtcdClient } from '#lib/etcd/host/client.ts'
-import type { EtcdRequest } from '#lib/etcd/request.ts'
+import { type KeyConnection, openKeyStore } from '#lib/etcd/host/open.ts'
 import type { Reply } from '#lib/etcd/response.ts'
 import { headerBlock } from '#lib/http/header.ts'
 import { createServer, type HttpServer } from '#lib/http/host/server.ts'
@@ -10,7 +9,9 @@ import type { Response } from '#lib/http/response.ts'
 import type { Settings } from '../discovery-flags.ts'
 import { Quota } from '../quota.ts'
 import { checkNewQuery, methodsOf, type Route, readSize, routeOf } from '../route.ts'
+import type { TokenRequest, Tokens } from '../tokens.ts'
 import { Callers } from './callers.ts'
+import { V2Tokens } from './tokens-v2.ts'
 
 /** A registration holds only a name and some URLs. */
 const BODY_BYTES_MAX = 16 * 1024
@@ -23,6 +24,7 @@ const HOUR_MS = 3_600_000
 /** How long one watch lasts before the member has to ask again. */
 const WATCH_MS = 300_000
 const ANSWER_MS = 10_000
+const API_SETTING = '--etcd-api (DISC_ETCD_API)'
 const TOKEN_BYTES = 16
 const HEALTH_TTL_SECONDS = 60
 /** A request takes a connection to the store, too. */
@@ -42,20 +44,21 @@ Use each token for one cluster only.
 /** `DiscoveryService` gives out tokens and keeps them in any etcd (docs/protocols/etcd.md, "Discovery"). */
 export class DiscoveryService {
   readonly #settings: Settings
-  readonly #client: EtcdClient
   readonly #server: HttpServer
   readonly #newQuota: Quota
   readonly #requestQuota = new Quota(REQUESTS_PER_MINUTE_MAX, MINUTE_MS, CALLERS_MAX)
   readonly #ended = new AbortController()
   readonly #log: (line: string) => void
   readonly #callers: Callers
+  #store: KeyConnection | undefined
+  /** Set before the server listens. */
+  #tokens!: Tokens
 
   /** @throws UserError for a proxy that is no address */
   constructor(settings: Settings, log: (line: string) => void) {
     this.#settings = settings
     this.#log = log
     this.#callers = new Callers(settings.trustedProxies)
-    this.#client = new EtcdClient({ endpoints: settings.endpoints })
     this.#newQuota = new Quota(settings.newPerHourMax, HOUR_MS, CALLERS_MAX)
     this.#server = createServer({
       onRequest: (request, response) => this.#answer(request, response),
@@ -64,8 +67,16 @@ export class DiscoveryService {
     })
   }
 
-  /** Listens; gives the port. Rejects with Node's error. */
+  /** Listens; gives the port. Rejects with Node's error, also for a certificate that cannot be read. */
   async listen(): Promise<number> {
+    const { endpoints, api = 2, tlsPaths, credentials, prefix } = this.#settings
+    const store = await openKeyStore({ endpoints, api, apiSetting: API_SETTING, tlsPaths, credentials })
+    store.followTlsFiles(this.#log)
+    this.#store = store
+    this.#tokens =
+      api === 2
+        ? new V2Tokens(store.http, prefix)
+        : new (await import('./tokens-v3.ts')).V3Tokens(store.keys, prefix)
     const address = await this.#server.listen(this.#settings.listen)
     return 'port' in address ? address.port : 0
   }
@@ -73,7 +84,7 @@ export class DiscoveryService {
   async close(graceMs: number): Promise<void> {
     this.#ended.abort(new Error('the service ends'))
     await this.#server.close(graceMs)
-    this.#client.close()
+    this.#store?.close()
   }
 
   async #answer(request: Request, response: Response): Promise<void> {
@@ -115,7 +126,7 @@ export class DiscoveryService {
         await this.#makeToken(route.size, request, response)
         break
       case 'keys':
-        await this.#passOn(route.key, request, response)
+        await this.#serveKey(route.key, request, response)
         break
       default:
         throw new Error(`no route ${route.kind}`)
@@ -136,52 +147,33 @@ export class DiscoveryService {
       return
     }
     const token = randomBytes(TOKEN_BYTES).toString('hex')
-    await this.#create(token, size, ttlSeconds)
+    await this.#tokens.create(token, size, ttlSeconds, AbortSignal.timeout(ANSWER_MS))
     response.end(200, TEXT, `${host}/${token}`)
-  }
-
-  async #create(token: string, size: number, ttlSeconds: number): Promise<void> {
-    const path = `${this.#settings.prefix}/${token}`
-    const signal = AbortSignal.timeout(ANSWER_MS)
-    await this.#client.keys.set(path, '', { dir: true, prevExist: false, ttlSeconds }, signal)
-    await this.#client.keys.create(`${path}/_config/size`, String(size), {}, signal)
   }
 
   async #checkHealth(): Promise<void> {
     const token = randomBytes(TOKEN_BYTES).toString('hex')
-    await this.#create(token, 1, HEALTH_TTL_SECONDS)
-    const path = `${this.#settings.prefix}/${token}`
-    await this.#client.keys.delete(path, { recursive: true }, AbortSignal.timeout(ANSWER_MS))
+    await this.#tokens.create(token, 1, HEALTH_TTL_SECONDS, AbortSignal.timeout(ANSWER_MS))
+    await this.#tokens.remove(token, AbortSignal.timeout(ANSWER_MS))
   }
 
-  /** `#passOn` accepts registrations only under an existing token, so clients cannot create tokens or other keys. */
-  async #passOn(key: string, request: Request, response: Response): Promise<void> {
-    const { prefix } = this.#settings
-    const { method, query } = request
-    const waits = new URLSearchParams(query).get('wait') === 'true'
-    if (method === 'PUT') {
-      const refusal = await this.#refusalOf(key, request)
-      if (refusal !== undefined) {
-        response.end(refusal.status, headersOf(refusal), refusal.body)
-        return
-      }
+  async #serveKey(key: string, request: Request, response: Response): Promise<void> {
+    const { query } = request
+    const method = request.method as TokenRequest['method']
+    const body = request.body.toString('utf8')
+    // etcd takes the value from the query as well as from the body.
+    const values = new URLSearchParams(`${body}&${query}`).getAll('value')
+    if (method === 'PUT' && values.some(value => Buffer.byteLength(value) > VALUE_BYTES_MAX)) {
+      response.end(413, '', 'the value is too long\n')
+      return
     }
+    const waits = new URLSearchParams(query).get('wait') === 'true'
     const gone = new AbortController()
     response.onClose = () => gone.abort(new Error('the client is gone'))
     const bound = AbortSignal.timeout(waits ? WATCH_MS : ANSWER_MS)
-    const passed: EtcdRequest = {
-      method: method as EtcdRequest['method'],
-      path: `/v2/keys${prefix}${key}${query === '' ? '' : `?${query}`}`,
-      body: request.bodyBytes === 0 ? undefined : request.body.toString('utf8'),
-      contentType: 'application/x-www-form-urlencoded',
-      wait: waits,
-      oneShot: method !== 'GET',
-    }
     try {
-      const reply = await this.#client.perform(
-        passed,
-        AbortSignal.any([gone.signal, bound, this.#ended.signal]),
-      )
+      const signal = AbortSignal.any([gone.signal, bound, this.#ended.signal])
+      const reply = await this.#tokens.answer({ method, key, query, body, waits }, signal)
       response.end(reply.status, headersOf(reply), reply.body)
     } catch (error) {
       // The watch timed out without an event. The empty answer makes the client read the token again.
@@ -189,29 +181,6 @@ export class DiscoveryService {
       else if (!gone.signal.aborted) throw error
     }
   }
-
-  async #refusalOf(key: string, request: Request): Promise<Reply | undefined> {
-    const token = key.slice(0, key.indexOf('/', 1))
-    // etcd takes the value from the query as well as from the body.
-    const values = new URLSearchParams(`${request.body.toString('utf8')}&${request.query}`).getAll('value')
-    if (values.some(value => Buffer.byteLength(value) > VALUE_BYTES_MAX))
-      return refuse(413, 'the value is too long')
-    const path = `/v2/keys${this.#settings.prefix}${token}/_config/size`
-    const look: EtcdRequest = {
-      method: 'GET',
-      path,
-      body: undefined,
-      contentType: undefined,
-      wait: false,
-      oneShot: false,
-    }
-    const reply = await this.#client.perform(look, AbortSignal.timeout(ANSWER_MS))
-    return reply.status === 200 ? undefined : reply
-  }
-}
-
-function refuse(status: number, text: string): Reply {
-  return { status, header: () => undefined, body: `${text}\n` }
 }
 
 function headersOf(reply: Reply): string {

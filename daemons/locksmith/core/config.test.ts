@@ -1,6 +1,7 @@
 import t from 'tap'
 import { parseFlags } from '#lib/cli/flags.ts'
 import { readConfig } from './config.ts'
+import { encodeHolding, parseHolding } from './holding.ts'
 import { FLAGS, isSameStore, readStore } from './locksmith-flags.ts'
 
 t.test('when the machine may restart', t => {
@@ -44,4 +45,17 @@ t.test('where the lock is: a flag before its variable', t => {
   t.ok(isSameStore(read(['-endpoint', 'a,b']), read(['-endpoint', 'b', '-endpoint', 'a'])))
   t.notOk(isSameStore(standard, read(['-group', 'x'])))
   t.end()
+})
+
+t.test('the API of the lock', async t => {
+  const read = (words: string[], env = {}) =>
+    readStore(parseFlags(FLAGS, words).flags, words, env, 'LOCKSMITHD')
+  const v3 = read([], { LOCKSMITHD_ETCD_API: '3' })
+  t.strictSame(v3, { ...read([]), api: 3 })
+  t.strictSame(read(['--etcd-api', '2'], { LOCKSMITHD_ETCD_API: '3' }), read([]))
+  t.notOk(isSameStore(v3, read([])), 'one etcd has a lock for each')
+  t.throws(() => read(['--etcd-api=v3']), { message: 'invalid value "v3" for -etcd-api: use 2 or 3' })
+  t.throws(() => read([], { LOCKSMITHD_ETCD_API: '4' }), { message: /for LOCKSMITHD_ETCD_API: use 2 or 3$/ })
+  const kept = (store: object) => parseHolding(encodeHolding({ ...parseHolding(''), store })).store
+  t.strictSame([kept(v3), kept(read([])), kept({ ...v3, api: 4 })], [v3, read([]), undefined])
 })

@@ -5,7 +5,7 @@ import { parseWindow, type RebootWindow } from './window.ts'
 
 /** `Config` holds the daemon's settings from the environment, except for how to reach the lock. */
 export interface Config {
-  /** `best-effort` is `etcd-lock` where there is an etcd, else `reboot`. */
+  /** `best-effort` is `etcd-lock` where the machine runs etcd or is told to use API 3, else `reboot`. */
   strategy: Strategy | 'best-effort'
   /** Undefined when the machine may restart at any time. */
   window: RebootWindow | undefined

@@ -73,7 +73,11 @@ export function parseHolding(text: string): Holding {
 
 function isStore(value: unknown): value is StoreSettings {
   if (typeof value !== 'object' || value === null) return false
-  const { endpoints, ...texts } = value as Record<string, unknown>
+  const { endpoints, api = 2, ...texts } = value as Record<string, unknown>
   const names = ['caFile', 'certFile', 'keyFile', 'username', 'password', 'group']
-  return Array.isArray(endpoints) && names.every(name => typeof texts[name] === 'string')
+  return (
+    Array.isArray(endpoints) &&
+    (api === 2 || api === 3) &&
+    names.every(name => typeof texts[name] === 'string')
+  )
 }

@@ -1,5 +1,6 @@
 import { ErrorCode, hasCode } from '#lib/etcd/errors.ts'
-import type { EtcdNode, KeysResponse, ReadOptions, RemoveOptions, WriteOptions } from '#lib/etcd/types.ts'
+import type { KeyStore } from '#lib/etcd/store.ts'
+import type { EtcdNode } from '#lib/etcd/types.ts'
 import { type Failure, parseFailure } from './failure.ts'
 import type { Places } from './places.ts'
 import {
@@ -12,13 +13,8 @@ import {
   unlock,
 } from './semaphore.ts'
 
-/** `LockStore` is the part of etcd's v2 API that the lock uses. `EtcdClient.keys` implements it. */
-export interface LockStore {
-  get(key: string, options?: ReadOptions, signal?: AbortSignal): Promise<KeysResponse>
-  set(key: string, value: string, options?: WriteOptions, signal?: AbortSignal): Promise<KeysResponse>
-  create(key: string, value: string, options?: WriteOptions, signal?: AbortSignal): Promise<KeysResponse>
-  delete(key: string, options?: RemoveOptions, signal?: AbortSignal): Promise<KeysResponse>
-}
+/** `LockStore` is the part of `KeyStore` that the lock uses. */
+export type LockStore = Pick<KeyStore, 'get' | 'set' | 'create' | 'delete'>
 
 export interface Since {
   machine: string

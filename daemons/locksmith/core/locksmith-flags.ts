@@ -1,9 +1,12 @@
 import type { FlagSpec, Flags } from '#lib/cli/flags.ts'
 import { UserError } from '#lib/errors.ts'
+import { type EtcdApi, parseEtcdApi } from '#lib/etcd/api.ts'
 
 export interface StoreSettings {
   /** Base URLs of members. */
   endpoints: readonly string[]
+  /** Absent for 2, as in the records of releases that had no choice. */
+  api?: EtcdApi
   /** Paths of PEM files; `''` for none. */
   caFile: string
   certFile: string
@@ -32,6 +35,7 @@ export const FLAGS: readonly FlagSpec[] = [
     placeholder: 'URL',
     default: DEFAULT_ENDPOINTS,
   }),
+  text('etcd-api', 'API of etcd that has the lock: 2 or 3', { placeholder: 'version', default: '2' }),
   text('etcd-cafile', 'trusted CA certificates (PEM)', { placeholder: 'file' }),
   text('etcd-certfile', 'client certificate for etcd (PEM)', { placeholder: 'file' }),
   text('etcd-keyfile', 'private key of that certificate (PEM)', { placeholder: 'file' }),
@@ -46,7 +50,7 @@ export const FLAGS: readonly FlagSpec[] = [
  *
  * @param words the flags as they appeared on the command line
  * @param prefix of the variables: `LOCKSMITHCTL` or `LOCKSMITHD`
- * @throws UserError for an endpoint that is not a URL, or a certificate without its key
+ * @throws UserError for an endpoint that is not a URL, an unknown API, or a certificate without its key
  */
 export function readStore(
   flags: Flags,
@@ -63,8 +67,10 @@ export function readStore(
   const [certFile, keyFile] = [read('etcd-certfile'), read('etcd-keyfile')]
   if ((certFile === '') !== (keyFile === ''))
     throw new UserError('-etcd-certfile and -etcd-keyfile belong together', 'give both or neither')
+  const api = parseEtcdApi(read('etcd-api'), flags.given('etcd-api') ? '-etcd-api' : `${prefix}_ETCD_API`)
   return {
     endpoints: endpoints.map(parseEndpoint),
+    ...(api === 2 ? {} : { api }),
     caFile: read('etcd-cafile'),
     certFile,
     keyFile,
@@ -74,9 +80,11 @@ export function readStore(
   }
 }
 
-/** `isSameStore` tells whether two settings lead to the same lock. */
+/** `isSameStore` tells whether two settings lead to the same lock. Each API of one etcd has its own. */
 export function isSameStore(a: StoreSettings, b: StoreSettings): boolean {
-  return a.group === b.group && a.endpoints.toSorted().join() === b.endpoints.toSorted().join()
+  const placeOf = ({ api = 2, group, endpoints }: StoreSettings): string =>
+    JSON.stringify([api, group, endpoints.toSorted()])
+  return placeOf(a) === placeOf(b)
 }
 
 /** All values of `-endpoint`; the flag itself keeps its last one only. */

@@ -1,6 +1,6 @@
 import { posix } from 'node:path'
 
-const FOLDER = '/coreos.com/updateengine/rebootlock'
+export const FOLDER = '/coreos.com/updateengine/rebootlock'
 
 /** `Places` says where the reboot lock of a group of machines is in etcd, and what we keep beside it. */
 export class Places {

@@ -2,6 +2,7 @@ import { readFile } from 'node:fs/promises'
 import { hostname, networkInterfaces, uptime } from 'node:os'
 import type { EtcdClient } from '#lib/etcd/host/client.ts'
 import { jsonRequest } from '#lib/etcd/request.ts'
+import type { Member } from '#lib/etcd/types.ts'
 import { isThere } from '#lib/host/files.ts'
 import { request } from '#lib/http/host/client.ts'
 import { fieldsOf } from '../core/failure.ts'
@@ -15,6 +16,8 @@ export interface HealthPlaces {
   /** The default client URLs of an etcd member. */
   etcd: readonly string[]
 }
+
+type ListMembers = (signal: AbortSignal) => Promise<Member[]>
 
 const PLACES: HealthPlaces = {
   bootComplete: '/run/orlop/boot-complete',
@@ -53,15 +56,22 @@ export class MachineHealth {
     return uptime() * 1000
   }
 
-  /** `trouble` tells why the machine is not good yet; undefined when it is. */
-  async trouble(machine: string, client: EtcdClient): Promise<string | undefined> {
+  /**
+   * `trouble` tells why the machine is not good yet; undefined when it is. An etcd on other machines is not asked for
+   * its health, since this restart cannot have harmed it.
+   */
+  async trouble(
+    machine: string,
+    client: EtcdClient,
+    list: ListMembers = signal => client.members.list(signal),
+  ): Promise<string | undefined> {
     if (!(await isThere(this.#places.bootComplete))) return 'this start of the machine is not confirmed yet'
     const { isStarting, units } = await this.#look(this.#env, [ETCD, FLEET])
     const [etcd, fleet] = units as [UnitLook, UnitLook]
     const isOut = (unit: UnitLook): boolean => unit.state === 'inactive' && !unit.hasJob
     if (isStarting && this.uptimeMs() < START_MS_MAX && (isOut(etcd) || isOut(fleet)))
       return 'services are still being started'
-    if (!isOut(etcd) && !(await isEtcdWell(client, this.#places.etcd)))
+    if (!isOut(etcd) && !(await isEtcdWell(client, list, this.#places.etcd)))
       return 'the etcd of this machine is not healthy'
     if (!isOut(fleet) && !(await this.#isInFleet(machine))) return 'fleet does not list this machine'
     return undefined
@@ -87,8 +97,12 @@ export class MachineHealth {
 }
 
 /** `isEtcdWell` checks whether the member on this machine reports itself healthy, wherever it listens. */
-async function isEtcdWell(client: EtcdClient, standard: readonly string[]): Promise<boolean> {
-  const members = await client.members.list(AbortSignal.timeout(ASK_TIMEOUT_MS)).catch(() => [])
+async function isEtcdWell(
+  client: EtcdClient,
+  list: ListMembers,
+  standard: readonly string[],
+): Promise<boolean> {
+  const members = await list(AbortSignal.timeout(ASK_TIMEOUT_MS)).catch(() => [])
   const known = [...client.endpoints, ...members.flatMap(({ clientURLs }) => clientURLs)].filter(isLocal)
   for (const endpoint of new Set([...known, ...standard])) {
     try {

@@ -4,7 +4,7 @@ import { describeFailure } from '#lib/errors.ts'
 import { type Config, readConfig } from '../core/config.ts'
 import { Daemon } from '../core/daemon.ts'
 import type { Strategy } from '../core/decide.ts'
-import { type Environment, FLAGS, readStore } from '../core/locksmith-flags.ts'
+import { type Environment, FLAGS, readStore, type StoreSettings } from '../core/locksmith-flags.ts'
 import { VERSION } from '../ctl/program.ts'
 import { lookAtUnits } from './bus.ts'
 import { Coordinator } from './coordinator.ts'
@@ -53,7 +53,7 @@ export async function main(args: string[]): Promise<number> {
     }
     const { env, config, problem } = await read(flags.text('update-conf').split(',').filter(Boolean))
     const store = readStore(flags, args.slice(0, args.length - rest.length), env, 'LOCKSMITHD')
-    const strategy = await strategyOf(config)
+    const strategy = await strategyOf(config, store)
     const coordinator = await Coordinator.open(strategy)
     const world = new LocalWorld({ env: process.env, coordinator })
     const daemon = new Daemon(world, { strategy, store, window: config.window })
@@ -84,10 +84,11 @@ async function read(
   }
 }
 
-async function strategyOf({ strategy }: Config): Promise<Strategy> {
+async function strategyOf({ strategy }: Config, { api }: StoreSettings): Promise<Strategy> {
   if (strategy !== 'best-effort') return strategy
   const { units } = await lookAtUnits(process.env, ['etcd.service'])
-  const found = units[0]?.state === 'inactive' ? 'reboot' : 'etcd-lock'
+  // A cluster that has moved to an etcd on other machines must not begin to restart all at once.
+  const found = units[0]?.state === 'inactive' && api !== 3 ? 'reboot' : 'etcd-lock'
   process.stderr.write(`locksmithd: the strategy best-effort is obsolete, and is treated as ${found} here\n`)
   return found
 }

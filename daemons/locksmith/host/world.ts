@@ -1,6 +1,6 @@
 import { type FSWatcher, watch } from 'node:fs'
 import { basename, dirname } from 'node:path'
-import type { EtcdClient } from '#lib/etcd/host/client.ts'
+import type { KeyConnection } from '#lib/etcd/host/open.ts'
 import type { RebootLock } from '../core/lock.ts'
 import type { StoreSettings } from '../core/locksmith-flags.ts'
 import type { CoordinatorState, World } from '../core/world.ts'
@@ -8,7 +8,7 @@ import { confirmUpdate, isGoingDown } from './bus.ts'
 import type { Coordinator } from './coordinator.ts'
 import { MachineHealth } from './health.ts'
 import { LocalMachine } from './machine.ts'
-import { connectStore, lockOf } from './store.ts'
+import { lockOf, openStore } from './store.ts'
 import { findTerminals, writeToTerminals } from './terminals.ts'
 
 export interface LocalWorldOptions {
@@ -25,7 +25,7 @@ export class LocalWorld implements World {
   readonly #env: NodeJS.ProcessEnv
   readonly #coordinator: Coordinator
   readonly #health: MachineHealth
-  readonly #clients = new Map<string, EtcdClient>()
+  readonly #clients = new Map<string, KeyConnection>()
 
   constructor(options: LocalWorldOptions) {
     const { env, coordinator } = options
@@ -49,7 +49,9 @@ export class LocalWorld implements World {
 
   async health(store: StoreSettings): ReturnType<World['health']> {
     const client = await this.#client(store)
-    const trouble = await this.#health.trouble(await this.machine.id(), client)
+    const trouble = await this.#health.trouble(await this.machine.id(), client.http, signal =>
+      client.members(signal),
+    )
     return { trouble, slot: await this.#health.slot(), uptimeMs: this.#health.uptimeMs() }
   }
 
@@ -85,13 +87,12 @@ export class LocalWorld implements World {
     for (const client of this.#clients.values()) client.close()
   }
 
-  async #client(settings: StoreSettings): Promise<EtcdClient> {
+  async #client(settings: StoreSettings): Promise<KeyConnection> {
     const key = JSON.stringify(settings)
     const known = this.#clients.get(key)
     if (known !== undefined) return known
-    const client = await connectStore(settings)
-    const { caFile: ca, certFile: cert, keyFile } = settings
-    client.followTlsFiles({ ca, cert, key: keyFile }, line => this.log(line))
+    const client = await openStore(settings, 'LOCKSMITHD_ETCD_API')
+    client.followTlsFiles(line => this.log(line))
     this.#clients.set(key, client)
     return client
   }

@@ -214,3 +214,19 @@ t.test('status', async t => {
     status: { closed: true, epoch: 0, lines },
   })
 })
+
+t.test('a host of an outside etcd is in the status only if a door answers there', async t => {
+  const core = new Core(roster([1]))
+  const outside = ['etcd.example', 'door.example']
+  core.give({ kind: 'seeds', hosts: [...outside, 'seed.example'], outside })
+  for (const { id, host } of core.take('knock'))
+    core.give({
+      kind: 'knocked',
+      id,
+      outcome: { kind: host === 'door.example' ? 'another-secret' : 'no-answer' },
+    })
+  t.strictSame(
+    core.command({ kind: 'status' }).status.lines.map(({ address }) => address),
+    ['172.17.8.1', 'door.example:2382', 'seed.example:2382'],
+  )
+})

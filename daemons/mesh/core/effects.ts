@@ -58,7 +58,7 @@ export type PollOutcome =
 export type Input =
   | { readonly kind: 'tick' }
   /** All seeds besides `join`, each as `HOST` or `HOST:PORT` of its door. Invalid ones and loopback are ignored. */
-  | { readonly kind: 'seeds'; readonly hosts: readonly string[] }
+  | { readonly kind: 'seeds'; readonly hosts: readonly string[]; readonly outside?: readonly string[] }
   | { readonly kind: 'handshakes'; readonly handshakes: Handshakes }
   /** Somebody has sent a line to the door. */
   | {

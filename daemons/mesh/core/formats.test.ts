@@ -13,7 +13,7 @@ import {
 } from './messages.ts'
 import { decodeMember, decodeRoster } from './roster.ts'
 import { decodeSaved, encodeSaved } from './saved.ts'
-import { etcdWarnings, hostsOf, seedSources } from './seeds.ts'
+import { etcdWarnings, hostsOf, outsideHosts, seedSources } from './seeds.ts'
 import { DEFAULTS, parseSettings } from './settings.ts'
 
 const FULL = member(2, {
@@ -272,6 +272,8 @@ t.test('knowing the own roster changes no result', async t => {
 })
 
 t.test('seeds', async t => {
+  const etcd = { FLEET_ETCD_SERVERS: 'http://a:2379,http://b:2379', ETCD_INITIAL_CLUSTER: 'a=http://a:2380' }
+  t.strictSame([outsideHosts(etcd), outsideHosts({ ...etcd, FLEET_ETCD_API: '3' })], [[], ['b']])
   t.strictSame(
     seedSources({
       ETCD_INITIAL_CLUSTER:

@@ -29,15 +29,19 @@ const EAGER_MS = 120_000
 const KNOCK_PAUSE_MAX_MS = 60_000
 /** One knock each for the other secret, the own serial and the door's serial. */
 const RETRIES_MAX = 3
+const NO_ANSWER = 'no answer at'
 
 /** `setSeeds` replaces the seeds besides `join`. */
-export function setSeeds(state: State, hosts: readonly string[]): void {
+export function setSeeds(state: State, hosts: readonly string[], outside: readonly string[] = []): void {
   const found = hosts.slice(0, SEEDS_MAX).flatMap(host => endpointOf(host, DOOR_PORT) ?? [])
   const endpoints = new Set([...state.settings.join, ...found])
   for (const endpoint of state.seeds.keys()) if (!endpoints.has(endpoint)) state.seeds.delete(endpoint)
   for (const endpoint of endpoints)
     if (!state.seeds.has(endpoint))
       state.seeds.set(endpoint, { endpoint, key: undefined, knocking: newKnocking(state, 0) })
+  const optional = new Set(outside.map(host => endpointOf(host, DOOR_PORT)))
+  for (const [endpoint, seed] of state.seeds)
+    seed.mayBeOutside = optional.has(endpoint) && !state.settings.join.includes(endpoint)
 }
 
 /** `openSeeds` lists the seeds that are neither the address of a member nor known to lead to one that is up. */
@@ -48,6 +52,11 @@ export function openSeeds(state: State): Seed[] {
     const peer = key === undefined ? undefined : state.peers.get(key)
     return peer === undefined || !isUp(peer.state)
   })
+}
+
+/** `hasDoor` tells whether the last knock at a seed was answered, however. */
+export function hasDoor({ knocking: { last, reason } }: Seed): boolean {
+  return last !== 'none' && reason?.startsWith(NO_ANSWER) !== true
 }
 
 /** `knockWhereDue` knocks at each open seed, and at each member that is not up. */
@@ -77,7 +86,7 @@ export function onKnocked(state: State, call: KnockCall, outcome: KnockOutcome):
     knocking.pauseMs = Math.min(2 * knocking.pauseMs, KNOCK_PAUSE_MAX_MS)
   knocking.dueMs = state.nowMs + knocking.pauseMs
   if (outcome.kind === 'no-answer') {
-    note(knocking, 'failed', `no answer at ${endpoint}`)
+    note(knocking, 'failed', `${NO_ANSWER} ${endpoint}`)
   } else if (outcome.kind === 'another-secret') {
     const secret = spareSecret(state)
     if (secret !== undefined && secret !== call.secret) retry(state, { ...call, secret })

@@ -22,6 +22,13 @@ export function seedSources(env: Environment): SeedSources {
   }
 }
 
+/** `outsideHosts` returns the seeds that need not be machines of the cluster: those of an etcd that fleet uses by v3. */
+export function outsideHosts(env: Environment): string[] {
+  if (env.FLEET_ETCD_API !== '3') return []
+  const founders = hostsOf(env.ETCD_INITIAL_CLUSTER ?? '')
+  return hostsOf(env.FLEET_ETCD_SERVERS ?? '').filter(host => !founders.includes(host))
+}
+
 /** `hostsOf` finds the hosts in a list such as `name=URL,URL`. It leaves out loopback, IPv6 and repeats. */
 export function hostsOf(text: string): string[] {
   const doors = urlsOf(text).flatMap(url => endpointOf(url.hostname, DOOR_PORT) ?? [])

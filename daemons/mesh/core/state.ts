@@ -58,6 +58,8 @@ export interface Seed {
   /** The member that answered there last. */
   key: string | undefined
   knocking: Knocking
+  /** It may be a host of an outside etcd, which has no door. */
+  mayBeOutside?: boolean
 }
 
 export interface KnockCall {

@@ -2,7 +2,7 @@
 
 import { splitEndpoint } from './address.ts'
 import type { Status, StatusLine } from './commands.ts'
-import { openSeeds } from './knock.ts'
+import { hasDoor, openSeeds } from './knock.ts'
 import type { State } from './state.ts'
 import { isUp } from './types.ts'
 import { guardOf, placesOf } from './view.ts'
@@ -27,6 +27,7 @@ export function statusOf(state: State): Status {
   const gone = new Set(roster.removed.map(mark => mark.address))
   const seeds = openSeeds(state)
     .filter(({ endpoint, key }) => !gone.has(splitEndpoint(endpoint).host) && !peers.has(key ?? ''))
+    .filter(seed => !seed.mayBeOutside || hasDoor(seed))
     .map(({ endpoint, knocking: { last, reason } }): StatusLine => {
       return { name: null, address: endpoint, block: null, state: last === 'none' ? 'new' : 'down', reason }
     })

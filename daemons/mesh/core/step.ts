@@ -95,7 +95,7 @@ function take(state: State, input: Input): void {
       break
     case 'seeds':
       state.hasSeeds = true
-      setSeeds(state, input.hosts)
+      setSeeds(state, input.hosts, input.outside)
       knockWhereDue(state)
       break
     case 'handshakes':

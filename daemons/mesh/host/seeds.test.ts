@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
 import { DEFAULTS } from '../core/settings.ts'
+import { fleetEnvironment } from '../units/host/environment.ts'
 import { Seeds } from './seeds.ts'
 
 const root = await mkdtemp(join(tmpdir(), 'orlop-mesh-'))
@@ -84,4 +85,15 @@ EnvironmentFiles=${root}/none.env (ignore_errors=yes)`)
   await read()
   t.strictSame(await read(), { hosts: ['192.0.2.2', '192.0.2.3'], isComplete: true })
   t.strictSame(lines, ['etcd listens on port 2390, which is not guarded; add it to coreos.mesh.ports'])
+})
+
+t.test("fleet's variables count while its unit is masked", async t => {
+  await mkdir(join(root, 'etc/default'), { recursive: true })
+  await writeFile(join(root, 'etc/default/fleet'), 'FLEET_ETCD_API=3\n')
+  const apiWhen = async state => {
+    const tool = async () => ({ status: 0, stdout: Buffer.from(`LoadState=${state}\n`), stderr: '' })
+    return (await fleetEnvironment(root, tool)).FLEET_ETCD_API
+  }
+  t.equal(await apiWhen('masked'), '3')
+  t.equal(await apiWhen('loaded'), undefined, 'a unit that does not name the file')
 })

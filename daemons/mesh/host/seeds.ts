@@ -2,7 +2,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { describeFailure, errorCode, UserError } from '#lib/errors.ts'
 import { dnsResolver } from '#lib/host/dns.ts'
 import { ClientError, request } from '#lib/http/host/client.ts'
-import { etcdWarnings, hostsOf, seedSources } from '../core/seeds.ts'
+import { etcdWarnings, hostsOf, outsideHosts, seedSources } from '../core/seeds.ts'
 import type { Settings } from '../core/types.ts'
 import { fleetEnvironment, unitEnvironment } from '../units/host/environment.ts'
 import { registrationsIn, sizeIn } from '../units/token.ts'
@@ -29,6 +29,7 @@ export class Seeds {
   /** A token that has been full, or has expired, and is not read again. */
   #spentToken: string | null = null
   #unitsDueMs = 0
+  #outside: string[] = []
   #warnings: readonly string[] = []
   /** The lines of the round before, which are not logged again. */
   #told: readonly string[] = []
@@ -39,11 +40,11 @@ export class Seeds {
   }
 
   /** Gives the seeds after each round until the signal ends it, also if none could be read. */
-  async follow(give: (hosts: string[]) => void, signal: AbortSignal): Promise<void> {
+  async follow(give: (hosts: string[], outside: string[]) => void, signal: AbortSignal): Promise<void> {
     const eagerUntilMs = performance.now() + EAGER_MS
     while (!signal.aborted) {
       const { hosts, isComplete } = await this.read(signal)
-      give(hosts)
+      give(hosts, this.#outside)
       const isEager = !isComplete && performance.now() < eagerUntilMs
       await pause(isEager ? EAGER_PAUSE_MS : PAUSE_MS, undefined, { signal }).catch(() => {})
     }
@@ -79,6 +80,7 @@ export class Seeds {
     const env = { ...(await fleetEnvironment(root, tool)), ...(await unitEnvironment('etcd.service', tool)) }
     const { hosts, srv, token } = seedSources(env)
     this.#found.set('units', hosts)
+    this.#outside = outsideHosts(env)
     if (srv !== this.#srv) this.#found.delete('srv')
     if (token !== this.#token) this.#found.delete('token')
     this.#srv = srv

@@ -50,7 +50,10 @@ export async function serve(world: World, signal: AbortSignal): Promise<void> {
     setInterval(() => member.give({ kind: 'tick' }), TICK_MS),
     setInterval(() => member.check(), CHECK_MS),
   ]
-  void new Seeds(world, facts.boot.settings).follow(hosts => member.give({ kind: 'seeds', hosts }), signal)
+  void new Seeds(world, facts.boot.settings).follow(
+    (hosts, outside) => member.give({ kind: 'seeds', hosts, outside }),
+    signal,
+  )
   void followHandshakes(world, member, signal)
   if (!signal.aborted) await once(signal, 'abort')
   for (const timer of timers) clearInterval(timer)

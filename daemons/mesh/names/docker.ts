@@ -56,14 +56,17 @@ export function parseContainers(answer: unknown): Container[] {
         return isNetworkName(network) && isAddress(address) ? [{ network, address }] : []
       },
     )
+    // Its own network comes first: the first address is the one that its names give.
+    const { NetworkMode } = fieldsOf(HostConfig)
+    const rank = ({ network }: { network: string }): string => (network === NetworkMode ? '' : network)
     return [
       {
         id,
         name: name?.slice(1) ?? '',
         image: textOf(ImageID) ?? '',
         health: State === 'paused' ? 'unhealthy' : healthOf(textOf(Status) ?? ''),
-        isHost: fieldsOf(HostConfig).NetworkMode === 'host',
-        addresses: addresses.sort((a, b) => (a.network < b.network ? -1 : 1)),
+        isHost: NetworkMode === 'host',
+        addresses: addresses.sort((a, b) => (rank(a) < rank(b) ? -1 : 1)),
         nameLabel: textOf(labels['orlop.name']),
         portLabel: textOf(labels['orlop.port']),
         isTrusted: labels[TRUSTED_LABEL] === 'true',

@@ -64,7 +64,12 @@ t.test('a container counts once, in the first of its networks that others reach'
     report([dockerContainer('web', { networks })], more).report.instances.map(
       one => `${one.network} ${one.address}`,
     )
-  t.strictSame(placesOf({ shop: '10.184.9.2', bridge: '10.184.8.2', away: '192.168.5.2' }), [
+  t.strictSame(
+    placesOf({ shop: '10.184.9.2', bridge: '10.184.8.2', away: '192.168.5.2' }),
+    ['shop 10.184.9.2'],
+    'the network that it was created with comes first',
+  )
+  t.strictSame(placesOf({ away: '192.168.5.2', shop: '10.184.9.2', bridge: '10.184.8.2' }), [
     'bridge 10.184.8.2',
   ])
   t.strictSame(placesOf({ closed: '10.184.9.66', lan: '10.184.9.130', shop: '10.184.9.2' }), [

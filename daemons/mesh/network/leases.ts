@@ -1,6 +1,6 @@
 import { UserError } from '#lib/errors.ts'
 import { ErrorCode, hasCode } from '#lib/etcd/errors.ts'
-import type { KeyStore } from '#lib/fleet/registry/store.ts'
+import type { KeyStore } from '#lib/etcd/store.ts'
 import {
   type Claim,
   chooseBlock,

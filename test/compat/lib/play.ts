@@ -9,23 +9,28 @@ const FOLDER = join(import.meta.dirname, '../script')
 /** A script with its name. */
 export interface Script {
   name: string
+  folder: string
   items: readonly Item[]
 }
 
 /** Every script, by name. */
-export async function readScripts(): Promise<Script[]> {
-  const names = (await readdir(FOLDER)).filter(name => name.endsWith('.txt')).toSorted()
+export async function readScripts(folder: string = FOLDER): Promise<Script[]> {
+  const names = (await readdir(folder)).filter(name => name.endsWith('.txt')).toSorted()
   return await Promise.all(
-    names.map(async name => ({ name, items: parseScript(await readFile(join(FOLDER, name), 'utf8'), name) })),
+    names.map(async name => ({
+      name,
+      folder,
+      items: parseScript(await readFile(join(folder, name), 'utf8'), name),
+    })),
   )
 }
 
 /** Writes the answers of the original into a script, for one that is new. */
 export async function recordScript(
-  { name, items }: Script,
+  { name, folder, items }: Script,
   answers: ReadonlyMap<Step, Answer>,
 ): Promise<void> {
-  await writeFile(join(FOLDER, name), formatScript(items, answers))
+  await writeFile(join(folder, name), formatScript(items, answers))
 }
 
 /** Plays a script against a server; the answers are normalised. */

@@ -74,7 +74,9 @@ async function waitUntilHealthy(client: string): Promise<void> {
 }
 
 async function isPublished(client: string): Promise<boolean> {
-  const { members } = (await (await fetch(`${client}/v2/members`)).json()) as {
+  const answer = await fetch(`${client}/v2/members`)
+  // A server without the v2 API serves nothing before it has published itself.
+  const { members } = (answer.ok ? await answer.json() : { members: [] }) as {
     members: { clientURLs: string[] }[]
   }
   const version = (await (await fetch(`${client}/version`)).json()) as { etcdcluster: string }

@@ -1,6 +1,7 @@
 // `meshd --flannel`, which stands in for flanneld.
 
 import { setTimeout as pause } from 'node:timers/promises'
+import type { KeyStore } from '#lib/etcd/store.ts'
 import { isThere } from '#lib/host/files.ts'
 import { SETTINGS_FILE } from '../../core/settings.ts'
 import { tunnelMtu } from '../../kernel/cards.ts'
@@ -44,12 +45,14 @@ export interface FlanneldOptions {
   ready: () => void | Promise<void>
   /** Replaces `RETRY_MS`. */
   retryMs?: number
+  /** Replaces `MEND_MS`. */
+  mendMs?: number
 }
 
 const RETRY_MS = 2_000
 /** The time for which the start waits for the list of leases, before it uses the saved peers. */
 const LIST_MS_MAX = 3_000
-/** The interval for checking the kernel and the own lease. It also ends a watch that has gone deaf. */
+/** The interval for checking the kernel, etcd's settings and the own lease. It also ends a watch that has gone deaf. */
 const MEND_MS = 30_000
 
 /** `runFlanneld` returns when it is ready if there is a secret, else when it gets one or the signal ends it. @throws UserError */
@@ -73,29 +76,26 @@ async function runAlone(
   settings: FlannelSettings,
   announce: (subnet: Subnet) => Promise<void>,
 ): Promise<void> {
-  const { root = '', tool, log, connect, signal, retryMs = RETRY_MS } = options
+  const { root = '', tool, log, connect, signal, retryMs = RETRY_MS, mendMs = MEND_MS } = options
   const troubles = new Troubles(log)
   const keyFile = `${root}/var/lib/mesh/key`
   const [cards, routes] = [await readCards(tool), await readRoutes(tool)]
   const self = { address: publicAddress(settings, cards, routes), key: await ownKey(keyFile, tool) }
   const roster = () => ({ ...self, peers: [] })
   const flannel = async () => settings
-  const keeper = new BlockKeeper({
-    root,
-    tool,
-    troubles,
-    connect,
-    range: undefined,
-    flannel,
-    roster,
-    retryMs,
-  })
+  const keeper = new BlockKeeper({ ...options, root, troubles, range: undefined, flannel, roster, retryMs })
   await keeper.load()
   const holding = await keeper.lease('flannel', signal)
   const mtu = tunnelMtu(cards, routes, [cardAddress(settings, cards, routes) ?? self.address])
   const kernel = new Kernel({ keyFile, tool })
   const overlay = new Overlay({ root, troubles, kernel, self, holding, mtu })
-  const client = await connect()
+  let client = await connect()
+  /** New settings must count without a restart, which would take Docker along where it requires flanneld. */
+  const reconnect = async (): Promise<void> => {
+    const former = client
+    client = await connect()
+    former.close()
+  }
   const within = (ms: number) => AbortSignal.any([signal, AbortSignal.timeout(ms)])
   /** Returns the index of the listing, or undefined if etcd is away. */
   const readLeases = async (): Promise<number | undefined> => {
@@ -115,27 +115,40 @@ async function runAlone(
     await admitTunnel(tool)
     troubles.set('options', await writeDockerOptions({ root, tool }, holding, { mtu, dns: undefined }))
     await announce({ ...holding, mtu })
-    for (let mendAt = performance.now() + MEND_MS; !signal.aborted; ) {
-      const watcher = client.keys.watch(`${holding.prefix}/subnets`, {
-        afterIndex: index ?? 0,
-        recursive: true,
-      })
-      const event =
-        index === undefined ? undefined : await watcher.next(within(MEND_MS)).catch(() => undefined)
-      if (event === undefined) await pause(retryMs, undefined, { signal })
+    for (let mendAt = performance.now() + mendMs; !signal.aborted; ) {
+      const hasChanged =
+        index !== undefined && (await awaitChange(client.keys, holding, index, within(mendMs)))
+      if (!hasChanged) await pause(retryMs, undefined, { signal })
       // meshd would fight with this process over the link.
       if (await isThere(root + SETTINGS_FILE))
         return log('this machine has a secret now: mesh.service takes over')
+      const isDue = performance.now() >= mendAt
+      if (isDue) await troubles.attempt("read etcd's settings", reconnect)
       index = await readLeases()
       await troubles.attempt('set up the tunnels', () => overlay.apply())
-      if (performance.now() < mendAt) continue
-      mendAt = performance.now() + MEND_MS
+      if (!isDue) continue
+      mendAt = performance.now() + mendMs
       await troubles.attempt('check the tunnels', () => kernel.mend().then(() => admitTunnel(tool)))
       await keeper.check(signal)
     }
   } finally {
     client.close()
   }
+}
+
+/** `awaitChange` returns true when a lease changes after `afterIndex`, and false when the watch ends otherwise. */
+async function awaitChange(
+  keys: KeyStore,
+  { prefix }: Holding,
+  afterIndex: number,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const done = new AbortController()
+  const watcher = keys.watch(`${prefix}/subnets`, { afterIndex, recursive: true })
+  const event = await watcher.next(AbortSignal.any([signal, done.signal])).catch(() => undefined)
+  // A watch of v3 keeps its stream until the signal aborts.
+  done.abort()
+  return event !== undefined
 }
 
 interface OverlayOptions {

@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { UserError } from '#lib/errors.ts'
-import type { KeyStore } from '#lib/fleet/registry/store.ts'
+import type { KeyStore } from '#lib/etcd/store.ts'
 import { readCards, readRoutes } from '../../kernel/host/kernel.ts'
 import type { Tool } from '../../kernel/host/tool.ts'
 import { putFile, textIn } from '../../names/host/files.ts'

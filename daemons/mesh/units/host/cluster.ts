@@ -3,14 +3,15 @@
 import { lookup } from 'node:dns/promises'
 import { UserError } from '#lib/errors.ts'
 import { ApiError, ErrorCode, hasCode, storeSentence } from '#lib/etcd/errors.ts'
-import type { EtcdClient } from '#lib/etcd/host/client.ts'
+import type { KeyConnection } from '#lib/etcd/host/open.ts'
 import type { Member } from '#lib/etcd/types.ts'
 import { decodeMachine } from '#lib/fleet/registry/codec.ts'
 import { Keys } from '#lib/fleet/registry/keys.ts'
 import type { Tool } from '../../kernel/host/tool.ts'
 import { type Environment, urlsIn } from '../environment.ts'
+import { storeSettings } from '../store.ts'
 import { fleetEnvironment } from './environment.ts'
-import { clientOf } from './store.ts'
+import { openStore } from './store.ts'
 
 const STORE_MS_MAX = 10_000
 const FLEET_PREFIX = '/_coreos.com/fleet/'
@@ -19,7 +20,7 @@ const FLEET_PREFIX = '/_coreos.com/fleet/'
 export async function clusterAddresses(root: string, tool: Tool): Promise<string[]> {
   const env = await fleetEnvironment(root, tool)
   return await withStore(env, async (client, signal) => {
-    const members = await Promise.all((await client.members.list(signal)).map(addressesOf))
+    const members = await Promise.all((await client.members(signal)).map(addressesOf))
     const machines = await fleetAddresses(client, new Keys(env.FLEET_ETCD_KEY_PREFIX ?? FLEET_PREFIX), signal)
     return [...new Set([...members.flat(), ...machines])]
       .filter(address => !address.startsWith('127.'))
@@ -34,7 +35,7 @@ export async function etcdMembersAt(
   tool: Tool,
 ): Promise<string[]> {
   return await withStore(await fleetEnvironment(root, tool), async (client, signal) => {
-    const members = await client.members.list(signal)
+    const members = await client.members(signal)
     const places = await Promise.all(members.map(addressesOf))
     return members.filter((_, at) => places[at]!.some(place => addresses.includes(place))).map(({ id }) => id)
   })
@@ -47,7 +48,7 @@ async function addressesOf({ peerURLs }: Member): Promise<string[]> {
   return await Promise.all(peerURLs.flatMap(urlsIn).map(resolve))
 }
 
-async function fleetAddresses(client: EtcdClient, keys: Keys, signal: AbortSignal): Promise<string[]> {
+async function fleetAddresses(client: KeyConnection, keys: Keys, signal: AbortSignal): Promise<string[]> {
   try {
     const { node } = await client.keys.get(keys.machines, { recursive: true }, signal)
     return (node.nodes ?? [])
@@ -62,9 +63,9 @@ async function fleetAddresses(client: EtcdClient, keys: Keys, signal: AbortSigna
 
 async function withStore<T>(
   env: Environment,
-  use: (client: EtcdClient, signal: AbortSignal) => Promise<T>,
+  use: (client: KeyConnection, signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
-  const client = await clientOf(env, 'FLEET')
+  const client = await openStore(storeSettings(env, 'FLEET'))
   try {
     return await use(client, AbortSignal.timeout(STORE_MS_MAX))
   } catch (error) {
