@@ -56,8 +56,11 @@ export class NodeBackend implements Backend {
     this.#machines.close()
   }
 
-  /** Reloads the lazy mirrors after an outage of the store. */
+  /** Reloads the lazy mirrors after an outage of the store, along with the node's own. */
   reread(): void {
+    // New listings include all earlier writes, and a restored store may not reach their indexes for a long time.
+    this.#writtenIndex = 0
+    this.#metadataIndex = 0
     this.#states.reread()
     this.#machines.reread()
   }

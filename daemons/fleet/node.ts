@@ -104,9 +104,12 @@ export class FleetNode {
       isPlaced: name => jobs.isPlacedOn(name, machineId),
       heartbeats: () => jobs.heartbeatsOf(machineId),
       troubles: () => this.agent.troubles,
-      isOnline: () => isMember() && this.agent.isReady && jobs.isFresh && this.#leases.isFresh,
+      isOnline: () =>
+        isMember() && this.agent.isReady && jobs.isFresh && (registry.isV3 || this.#leases.isFresh),
       keeping: () => keepingOf(this.#leases.tree),
     })
+    // A restored store keeps its leases, so the heartbeat may notice nothing.
+    if (registry.isV3) jobs.mirror.onGap = () => this.#returned(false)
     this.#leases.onChange(() => this.#reporter.wake())
     this.#self.onChange(() => {
       this.agent.wake()
@@ -130,7 +133,8 @@ export class FleetNode {
   /** Starts the node. `stop` or `kill` ends it. */
   start(): void {
     const { signal } = this.#ending
-    const mirrors = [this.jobs.mirror, this.#self, this.#leases]
+    // The node watches the leases only for kept states, which v3 does not have.
+    const mirrors = [this.jobs.mirror, this.#self, this.registry.isV3 ? undefined : this.#leases]
     const parts = [this.presence, ...mirrors, this.agent, this.#reporter, this.#active, this.engine]
     this.#running = Promise.all(parts.map(part => part?.run(signal)))
   }

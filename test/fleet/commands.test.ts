@@ -4,7 +4,6 @@ import { spawn } from 'node:child_process'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import t from 'tap'
-import { EtcdClient } from '#lib/etcd/host/client.ts'
 import { Keys } from '#lib/fleet/registry/keys.ts'
 import { Registry } from '#lib/fleet/registry/registry.ts'
 import { type CommandOptions, LiveFleet, type Result, until } from './lib/live.ts'
@@ -219,7 +218,7 @@ t.test('other machines', async t => {
 })
 
 t.test('a unit that was destroyed meanwhile leaves nothing behind', async t => {
-  const client = new EtcdClient({ endpoints: [fleet.etcd] })
+  const client = await fleet.connect()
   t.teardown(() => client.close())
   const registry = new Registry(client.keys, new Keys('/_coreos.com/fleet/'))
   t.equal(await registry.setDesired('ghost.service', 'launched'), undefined)

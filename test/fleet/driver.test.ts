@@ -5,7 +5,6 @@ import { readFileSync } from 'node:fs'
 import { chmod, mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
-import { EtcdClient } from '#lib/etcd/host/client.ts'
 import { encodeMachine } from '#lib/fleet/registry/codec.ts'
 import { Keys } from '#lib/fleet/registry/keys.ts'
 import { versionBanner } from '../../daemons/fleetctl/drivers/version.ts'
@@ -37,13 +36,16 @@ const fleet = await LiveFleet.open()
 t.teardown(() => fleet.close())
 const machine = await fleet.add('a', { zone: 'x' })
 await fleet.add('b')
-const client = new EtcdClient({ endpoints: [fleet.etcd] })
+const client = await fleet.connect()
 t.teardown(() => client.close())
 const keys = new Keys(PREFIX)
 const files = { 'u.service': UNIT, 't@.service': UNIT, 'other.service': UNIT.replace('1000', '2') }
 const run = (...words: string[]): Promise<Result> => fleet.fleetctl(words, { files, driver: 'etcd' })
 const plain = (env: Record<string, string>, ...words: string[]): Promise<Result> =>
-  fleet.fleetctl(words, { files, env: { HOME: fleet.folder, ...env } })
+  fleet.fleetctl(words, {
+    files,
+    env: { HOME: fleet.folder, FLEETCTL_ETCD_API: `${fleet.store.api}`, ...env },
+  })
 
 t.test('both drivers tell the same', async t => {
   t.match(await run('start', 'u.service', 't@1.service', 't@2.service'), { status: 0, err: '' })
@@ -385,6 +387,7 @@ t.test('through a tunnel', async t => {
       main,
       ...common,
       '--driver=etcd',
+      `--etcd-api=${fleet.store.api}`,
       `--endpoint=${fleet.etcd}`,
       'events',
     ],

@@ -1,6 +1,7 @@
 // Each test is the smallest scenario for a bug that the fleet simulation once found.
 
 import t from 'tap'
+import { hashText } from '#lib/fleet/unit/file.ts'
 import { TestFleet, type TestMachine } from './lib/fleet.ts'
 
 const UNIT = '[Service]\nExecStart=/bin/sleep 1\n'
@@ -271,4 +272,23 @@ t.test('a word that is renewed while the agent lets go of the unit is taken back
     f.close()
   }
   t.strictSame(left, [])
+})
+
+t.test('a new text is not reported as running while systemd still runs the old one', async t => {
+  const f = await fleetOf(['a'])
+  t.teardown(() => f.close())
+  const { systemd } = f.machines.get('a')!
+  systemd.callMs = SLOW_MS
+  systemd.clock = f.clock
+  // A real systemd announces changes during a reload, which wakes the reporter.
+  systemd.onAsk = verb => verb === 'reload' && systemd.comeBack()
+  await f.put('a.service', OTHER, 'launched')
+  const seen = new Set()
+  for (let ms = 0; ms < RENEWAL_MS; ms += RENEWAL_STEP_MS) {
+    await f.clock.advance(RENEWAL_STEP_MS)
+    const said = JSON.parse((await f.pass(f.registry.statesSaidBy('a'))).get('a.service'))
+    seen.add(`${said.unitHash === hashText(OTHER)} ${systemd.runs.get('a.service') === OTHER}`)
+  }
+  t.notOk(seen.has('true false'))
+  t.ok(seen.has('true true'))
 })

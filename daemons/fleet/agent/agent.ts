@@ -10,6 +10,7 @@ import { desiredUnits } from './desired.ts'
 import type { UnitFiles } from './files.ts'
 import { adopt, decodeMemory, encodeMemory } from './memory.ts'
 import { type Held, type Step, stepsTo } from './steps.ts'
+import { Stopping } from './stopping.ts'
 import { Troubles } from './troubles.ts'
 
 export interface AgentOptions {
@@ -73,6 +74,7 @@ export class Agent {
   readonly #changedUnits = new ChangedUnits()
   readonly #held = new Map<string, Held>()
   readonly #troubles: Troubles
+  readonly #stopping: Stopping
   // Units that were unloaded while still stopping. If the stop fails, systemd keeps them until they are reset.
   readonly #ending = new Set<string>()
   #isAdopted = false
@@ -84,6 +86,7 @@ export class Agent {
   constructor(options: AgentOptions) {
     this.#options = options
     this.#troubles = new Troubles(options.clock)
+    this.#stopping = new Stopping(options.systemd)
     options.jobs.onDecision(names => {
       this.#changedUnits.add(names)
       this.#wakeup.request()
@@ -172,7 +175,7 @@ export class Agent {
     if (!jobs.isFresh) return RETRY_MS
     this.#changedUnits.clear()
     const desired = desiredUnits({ jobs: jobs.all.values(), broken: jobs.broken.values(), machine })
-    const steps = stepsTo(desired, this.#held, machineId)
+    const steps = await this.#stopping.due(stepsTo(desired, this.#held, machineId))
     // Earlier failures no longer matter for units that have no steps left.
     this.#troubles.keepOnly(new Set(steps.map(step => (step.type === 'reload' ? '' : step.name))))
     if (this.#stale?.isUrgent && !steps.some(({ type }) => type === 'reload'))
@@ -186,7 +189,7 @@ export class Agent {
     })
     await this.#sweep()
     if (this.#stale?.isUrgent) return RETRY_MS
-    return Math.min(this.#troubles.nextMs(ROUND_MS), await this.#settle())
+    return Math.min(this.#troubles.nextMs(ROUND_MS), await this.#settle(), this.#stopping.nextMs)
   }
 
   /**
@@ -315,7 +318,8 @@ export class Agent {
     const { systemd, log } = this.#options
     const { name } = step
     log.info(`${step.type} Unit(${name})`)
-    const held = this.#held.get(name)
+    const found = this.#held.get(name)
+    const held = found && { ...found, runningHash: undefined }
     switch (step.type) {
       case 'load':
         return await this.#load(step)
@@ -342,7 +346,9 @@ export class Agent {
       if (!this.#held.has(name)) await files.remove(name)
       throw error
     }
-    this.#held.set(name, held)
+    const before = this.#held.get(name)
+    const isRunning = before?.state === 'launched' && held.state === 'launched'
+    this.#held.set(name, isRunning ? { ...held, runningHash: before.runningHash ?? before.hash } : held)
   }
 
   /** Removes the file last: as long as it exists, a restarted agent finds the unit and adopts it. */
@@ -351,6 +357,10 @@ export class Agent {
     const held = this.#held.get(name)
     await systemd.stop(name)
     try {
+      if (held !== undefined && (await this.#stopping.lingers(name))) {
+        this.#held.set(name, { ...held, state: 'loaded' })
+        return
+      }
       await systemd.disable(name)
       await systemd.resetFailed(name)
       await files.remove(name)

@@ -30,6 +30,7 @@ export interface ReporterOptions {
   /**
    * Returns the ID under which the leader keeps this machine's states alive, or undefined while the machine must renew
    * them itself. A new ID means that the earlier states are lost (see #lib/fleet/registry/keeping.ts).
+   * It is not used on v3.
    */
   keeping: () => string | undefined
 }
@@ -50,6 +51,9 @@ const LONG_TTL_MS = 10_000
 /** The interval for checking that kept states still exist. They are not renewed, so a deletion goes unnoticed. */
 const LOOK_MS = 60 * 60_000
 
+/** On v3 all keys share the lease of the machine's heartbeat. They are never renewed, only written again after a loss. */
+const LEASED: Life = { seconds: 0, renewAt: Number.POSITIVE_INFINITY, keeping: 'lease' }
+
 /** `renewalMs` returns the time from a write to its renewal: 0.8 of the TTL, or half of a short one. */
 export function renewalMs(ttlMs: number): number {
   return ttlMs > LONG_TTL_MS ? ttlMs * 0.8 : ttlMs / 2
@@ -68,7 +72,7 @@ interface Published {
   hasLegacy: boolean
   hasHeartbeat: boolean
   renewAt: number
-  /** The result of `ReporterOptions.keeping` at the time of the write. */
+  /** The `keeping` of the `Life` at the time of the write. */
   keeping: string | undefined
 }
 
@@ -135,7 +139,7 @@ export class Reporter {
     const states = await this.#states(held)
     const now = clock.now()
     if (now - this.#askedAt >= LOOK_MS && this.#options.isOnline()) await this.#recall(now)
-    const keeping = this.#options.keeping()
+    const { keeping } = this.#life()
     // Kept heartbeats are not renewed, so check them: a machine that did not know yet that it had lost the unit may
     // have overwritten one.
     const said = keeping === undefined ? undefined : new Set(this.#options.heartbeats())
@@ -191,8 +195,9 @@ export class Reporter {
         ...held.keys(),
       ])) {
         const entry = held.get(name)
-        if (entry === undefined || entry.hash === '') continue
-        const { hash, restart, state: agentState } = entry
+        if (entry === undefined || entry.hash === '' || entry.runningHash === '') continue
+        // A client takes the new hash with `active` to mean that the new text runs.
+        const { runningHash: hash = entry.hash, restart, state: agentState } = entry
         states.set(name, { name, machineId, hash, load, active, sub, restart, agentState, reason })
       }
     }
@@ -242,6 +247,7 @@ export class Reporter {
   async #renew(published: Published, state: UnitState): Promise<void> {
     const { registry, machineId } = this.#options
     const { name, value, keeping } = published
+    const mayBeLost = published.renewAt === 0
     const life = this.#life()
     // Set before the write, because `forget` may report meanwhile that the store has lost the state.
     published.renewAt = life.renewAt
@@ -250,8 +256,10 @@ export class Reporter {
       const isAlone = life.keeping !== undefined
       // A kept state has no legacy key to renew.
       const isThere =
-        (isAlone || keeping === undefined) &&
-        (await registry.prolong(registry.keys.state(name, machineId), value, life.seconds))
+        life === LEASED
+          ? !mayBeLost
+          : (isAlone || keeping === undefined) &&
+            (await registry.prolong(registry.keys.state(name, machineId), value, life.seconds))
       if (!isThere) await this.#write(state, life)
       else if (!isAlone) await registry.prolong(registry.keys.legacyState(name), value, life.seconds)
       published.hasLegacy ||= !isAlone
@@ -262,9 +270,10 @@ export class Reporter {
     }
   }
 
-  async #write(state: UnitState, { seconds, keeping }: Life): Promise<void> {
+  async #write(state: UnitState, life: Life): Promise<void> {
     const { registry } = this.#options
-    if (keeping === undefined) await registry.setState(state, seconds)
+    if (life === LEASED) await registry.setLeasedState(state)
+    else if (life.keeping === undefined) await registry.setState(state, life.seconds)
     else await registry.setKeptState(state)
   }
 
@@ -277,6 +286,10 @@ export class Reporter {
       published.hasHeartbeat = false
       return
     }
+    if (life === LEASED) {
+      published.hasHeartbeat = true
+      return await registry.setLeasedHeartbeat(name, machineId)
+    }
     const key = registry.keys.jobKey(name, 'job-state')
     if (published.hasHeartbeat && (await registry.prolong(key, machineId, life.seconds))) return
     published.hasHeartbeat = true
@@ -285,7 +298,8 @@ export class Reporter {
 
   /** Returns the TTL and the renewal time for a write made now. */
   #life(): Life {
-    const { clock, ttlMs } = this.#options
+    const { registry, clock, ttlMs } = this.#options
+    if (registry.isV3) return LEASED
     const keeping = this.#options.keeping()
     const lifeMs = keeping === undefined ? ttlMs : KEPT_SECONDS * 1000
     return { seconds: seconds(lifeMs), renewAt: clock.now() + renewalMs(lifeMs), keeping }

@@ -7,6 +7,8 @@ export interface Held {
   name: string
   /** The hash of the text that systemd was given. */
   hash: string
+  /** Between the load of a new text and the restart: the hash of the text that still runs. */
+  runningHash?: string | undefined
   state: 'loaded' | 'launched'
   hasInstall: boolean
   isGlobal: boolean

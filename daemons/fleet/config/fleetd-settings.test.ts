@@ -24,6 +24,16 @@ t.test('nothing at all', t => {
   t.end()
 })
 
+t.test('the API of etcd is 2 or 3', t => {
+  t.equal(read('').settings.etcdApi, 2)
+  t.equal(read('etcd_api=3').settings.etcdApi, 3)
+  t.equal(read('etcd_api=3', { FLEET_ETCD_API: '2' }).settings.etcdApi, 2)
+  t.throws(() => read('etcd_api=v3'), {
+    message: `invalid value "v3" for etcd_api (${FILE}: line 1): use 2 or 3`,
+  })
+  t.end()
+})
+
 t.test('file and environment', t => {
   const text = `# comment
 etcd_servers=["http://10.0.0.1:2379", "http://10.0.0.2:2379"]

@@ -1,4 +1,5 @@
 import { UserError } from '#lib/errors.ts'
+import { type EtcdApi, parseEtcdApi } from '#lib/etcd/api.ts'
 import { hideLogins } from '#lib/etcd/login.ts'
 import { parseSeconds, parseSpan } from '#lib/fleet/span.ts'
 import { nearest } from '#lib/text/nearest.ts'
@@ -10,6 +11,8 @@ export interface Settings {
   /** Above 0, more is logged. */
   verbosity: number
   etcdServers: readonly string[]
+  /** Absent means 2. */
+  etcdApi?: EtcdApi
   etcdUsername: string
   etcdPassword: string
   etcdCaFile: string
@@ -39,6 +42,7 @@ export interface ReadSettings {
 const DEFAULTS: Readonly<Record<string, string>> = {
   verbosity: '0',
   etcd_servers: 'http://127.0.0.1:2379,http://127.0.0.1:4001',
+  etcd_api: '2',
   etcd_username: '',
   etcd_password: '',
   etcd_cafile: '',
@@ -135,6 +139,7 @@ class Reader {
     return {
       verbosity: this.#integer('verbosity', 0, 10),
       etcdServers: this.#servers(),
+      etcdApi: this.#api(),
       etcdUsername: text('etcd_username'),
       etcdPassword: text('etcd_password'),
       etcdCaFile: text('etcd_cafile'),
@@ -168,6 +173,10 @@ class Reader {
     }
     if (servers.length === 0) throw this.#error('etcd_servers', 'names no server')
     return servers
+  }
+
+  #api(): EtcdApi {
+    return parseEtcdApi(this.#values.etcd_api!, `etcd_api (${this.#sources.etcd_api})`)
   }
 
   #integer(key: string, min: number, max: number): number {

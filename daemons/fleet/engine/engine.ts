@@ -14,6 +14,7 @@ import { Wakeup } from '../wakeup.ts'
 import { Keeper } from './keeper.ts'
 import { ENGINE_VERSION, LeaderLease } from './lease.ts'
 import { Leftovers } from './leftovers.ts'
+import { Patience } from './patience.ts'
 import { type Decision, type Plan, schedule } from './schedule.ts'
 
 export interface EngineOptions {
@@ -154,36 +155,39 @@ class LeaderSession {
   readonly #machines: Mirror
   /** The version of the cluster's engines, which others may raise at any time. */
   readonly #version: Mirror
-  readonly #keeper: Keeper
-  readonly #leftovers: Leftovers
+  /** The parts that look after unit states. On v3 the machines' leases do that. */
+  readonly #upkeep: (Keeper | Leftovers)[] = []
+  readonly #patience: Patience
   readonly #wakeup = new Wakeup()
-  /** The leader waits for missing machines until this time. */
-  readonly #patientUntil: number
   #isOver = false
 
   constructor(options: EngineOptions, lease: LeaderLease, leases: Mirror) {
     this.#options = options
     this.#lease = lease
     const { registry, clock, log, agentTtlMs, intervalMs } = options
-    this.#patientUntil = clock.now() + options.patienceMs()
+    const patientUntil = clock.now() + options.patienceMs()
+    this.#patience = new Patience({ ...options, patientUntil })
     const { store, keys } = registry
     const machines = new Mirror({ store, directory: keys.machines, clock, log })
     this.#machines = machines
     this.#machines.onChange(() => this.#wakeup.request())
     this.#version = new Mirror({ store, directory: directoryOf(keys.engineVersion), clock, log })
     this.#version.onChange(() => this.#heedVersion())
+    if (registry.isV3) return
     const lifeMs = Math.max(agentTtlMs, KEPT_LEASES * 5 * intervalMs)
     const confirm = (): Promise<boolean> => this.#confirm()
     const calmMs = CALM_LIVES * agentTtlMs
-    this.#keeper = new Keeper({ registry, clock, log, machines, leases, confirm, lifeMs, calmMs })
-    this.#leftovers = new Leftovers({ ...options, machines, patientUntil: this.#patientUntil })
+    this.#upkeep.push(
+      new Keeper({ registry, clock, log, machines, leases, confirm, lifeMs, calmMs }),
+      new Leftovers({ ...options, machines, patientUntil }),
+    )
   }
 
   async run(signal: AbortSignal): Promise<void> {
     const ending = new AbortController()
     const both = AbortSignal.any([signal, ending.signal])
     const forget = this.#options.jobs.onDecision(() => this.#wakeup.request())
-    const parts = [this.#machines, this.#version, this.#keeper, this.#leftovers]
+    const parts = [this.#machines, this.#version, ...this.#upkeep]
     const work = [...parts.map(part => part.run(both)), this.#renew(both)]
     try {
       while (!both.aborted && !this.#isOver) {
@@ -226,39 +230,26 @@ class LeaderSession {
   /** Makes one plan and carries it out. Returns the time until the next round. */
   async #round(): Promise<number> {
     const { jobs, log, metrics } = this.#options
-    if (!this.#machines.isFresh || !jobs.isFresh) return RETRY_MS
     try {
+      await this.#patience.learn()
+      if (!this.#machines.isFresh || !jobs.isFresh) return RETRY_MS
       await jobs.refresh()
-      const { machines, awaited, waitMs } = this.#present()
-      const rebalanceMax = waitMs > 0 ? 0 : this.#options.rebalanceMax
-      const plan = schedule({ units: [...jobs.all.values()], machines, awaited, rebalanceMax })
+      const units = [...jobs.all.values()]
+      const machines = machinesOf(this.#machines.tree)
+      const { awaited, waitMs } = this.#patience.waiting(units, machines)
+      const rebalanceMax = awaited.size > 0 ? 0 : this.#options.rebalanceMax
+      const plan = schedule({ units, machines, awaited, rebalanceMax })
       metrics.reconciled()
+      await this.#patience.record()
       if (this.#hasLosses(plan, machines) && !(await this.#confirm())) return 0
       await this.#carryOut(plan)
       await this.#tellProblems(plan)
       await this.#clear()
-      return waitMs > 0 ? waitMs : ROUND_MS
+      return Math.min(waitMs, ROUND_MS)
     } catch (error) {
       log.warn(`engine reconciliation failed: ${reason(error)}`)
       return RETRY_MS
     }
-  }
-
-  /**
-   * Returns the machines to plan with. Early in a session, missing machines that have units get time to report, even if
-   * they were seen before: after an outage, the store first expires the old heartbeats.
-   */
-  #present(): { machines: Machine[]; awaited: Set<string>; waitMs: number } {
-    const { clock, jobs } = this.#options
-    const machines = machinesOf(this.#machines.tree)
-    const awaited = new Set<string>()
-    const waitMs = Math.max(0, this.#patientUntil - clock.now())
-    if (waitMs === 0) return { machines, awaited, waitMs }
-    const known = new Set(machines.map(({ id }) => id))
-    for (const { target } of jobs.all.values()) {
-      if (target !== undefined && !known.has(target)) awaited.add(target)
-    }
-    return { machines, awaited, waitMs: awaited.size > 0 ? waitMs : 0 }
   }
 
   #hasLosses({ decisions }: Plan, machines: readonly Machine[]): boolean {

@@ -1,4 +1,5 @@
 import { placingProblem, type ScheduleUnit } from '#lib/fleet/placing/able.ts'
+import type { Board } from '#lib/fleet/placing/board.ts'
 import type { Station } from '#lib/fleet/placing/station.ts'
 import type { Plan } from './schedule.ts'
 
@@ -7,13 +8,14 @@ const DIFFERENCE_MIN = 2
 
 /**
  * `rebalance` moves at most `movesMax` units from the fullest machines to the emptiest, as after a machine has
- * returned. It skips units that are tied to others or marked to stay.
+ * returned. It skips units that are tied to others or marked to stay, and moves none to more of those that its
+ * `Spread=` names.
  */
 export function rebalance(plan: Plan, units: ReadonlyMap<string, ScheduleUnit>, movesMax: number): void {
   const { board, decisions } = plan
   const asked = new Set([...units.values()].flatMap(unit => unit.requirements.peers))
   for (let moves = 0; moves < movesMax; moves++) {
-    const found = findMove(board.order, units, asked)
+    const found = findMove(board, units, asked)
     if (found === undefined) return
     const { unit, from, to } = found
     board.take(unit.name)
@@ -25,7 +27,7 @@ export function rebalance(plan: Plan, units: ReadonlyMap<string, ScheduleUnit>, 
 }
 
 function findMove(
-  order: readonly Station[],
+  { order, spread }: Board,
   units: ReadonlyMap<string, ScheduleUnit>,
   asked: ReadonlySet<string>,
 ): { unit: ScheduleUnit; from: Station; to: Station } | undefined {
@@ -35,9 +37,13 @@ function findMove(
     for (const { name } of [...from.placed()].sort((a, b) => (a.name < b.name ? 1 : -1))) {
       const unit = units.get(name)
       if (unit === undefined || !isFree(unit, asked)) continue
-      const to = order.find(
+      const countOn = spread.counter(unit)
+      const to = spread.best(
+        [unit],
+        order,
         place =>
           from.count - place.count >= DIFFERENCE_MIN &&
+          countOn(place) <= countOn(from) &&
           placingProblem(unit, place) === undefined &&
           place.replacementOf(unit) === undefined &&
           !place.givesWay(unit),

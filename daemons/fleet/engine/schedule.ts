@@ -44,16 +44,17 @@ export interface Plan {
  * 1. Placed units that may stay are put on the board; the others are taken from their machines.
  * 2. Units that a `Replaces` drives away move, if another machine can have them.
  * 3. Units without a machine get the least loaded one that can run them; those that ask for one another, together.
+ *    `Spread=` comes before the load.
  * 4. If wanted and nothing else is to be done, some units move from the fullest machines to the emptiest.
  *
  * Global units are never placed: they join and give way by themselves, on the board as on each machine (`Station`).
  */
 export function schedule(cluster: Cluster): Plan {
   const settled = cluster.units.filter(unit => unit.target === undefined || !cluster.awaited.has(unit.target))
-  const board = new Board(cluster.machines, globalsOf(settled))
-  const plan: Plan = { decisions: [], problems: new Map(), board }
   const units = new Map(settled.map(unit => [unit.name, unit]))
   const names = [...units.keys()].sort()
+  const board = new Board(cluster.machines, globalsOf(settled), names)
+  const plan: Plan = { decisions: [], problems: new Map(), board }
   keepPlaced(plan, units, names)
   dropLonely(plan, units, names)
   replace(plan, units, names)
@@ -122,7 +123,7 @@ function driveAway({ decisions, board }: Plan, units: Units, unit: Candidate, st
       place !== station &&
       placingProblem(driven, place) === undefined &&
       place.replacementOf(driven) === undefined
-    const free = board.order.find(isFree)
+    const free = board.spread.best([driven], board.order, isFree)
     if (free === undefined) continue
     const from = station.machine.id
     // It may have been placed in this very plan: then its own decision is changed.
@@ -176,8 +177,8 @@ function placeGroup(plan: Plan, group: readonly ScheduleUnit[], units: Units): b
   const isCalm = (place: Station): boolean =>
     !group.some(unit => place.drivesAway(unit) || place.givesWay(unit))
   const station =
-    candidates.find(place => isCalm(place) && fits(group, place)) ??
-    candidates.find(place => fits(group, place))
+    board.spread.best(group, candidates, place => isCalm(place) && fits(group, place)) ??
+    board.spread.best(group, candidates, place => fits(group, place))
   if (station === undefined) return false
   for (const unit of group) {
     board.place(unit, station)

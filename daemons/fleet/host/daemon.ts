@@ -1,8 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import type { OnProblem } from 'systemd-journald-ts'
-import { EtcdClient } from '#lib/etcd/host/client.ts'
+import { type KeyConnection, openKeyStore } from '#lib/etcd/host/open.ts'
 import { Keys } from '#lib/fleet/registry/keys.ts'
-import { readPem } from '#lib/host/pem.ts'
 import type { Address } from '#lib/http/host/listen.ts'
 import { UnitDirectory } from '../agent/host/files.ts'
 import { SystemdUnits } from '../api/host/logs.ts'
@@ -23,7 +22,7 @@ const CLOSE_GRACE_MS = 1_000
 interface Running {
   node: FleetNode
   backend: NodeBackend
-  client: EtcdClient
+  client: KeyConnection
   systemd: DbusManager
   machine: LocalMachine
 }
@@ -142,17 +141,16 @@ function tell(log: Log): OnProblem {
   }
 }
 
-async function connect(settings: Settings, log: Log): Promise<EtcdClient> {
+async function connect(settings: Settings, log: Log): Promise<KeyConnection> {
   const { etcdUsername: username, etcdPassword: password } = settings
-  const read = async (path: string): Promise<string | undefined> =>
-    path === '' ? undefined : await readPem(path)
-  const paths = { ca: settings.etcdCaFile, cert: settings.etcdCertFile, key: settings.etcdKeyFile }
-  const client = new EtcdClient({
+  const client = await openKeyStore({
     endpoints: settings.etcdServers,
-    tls: { ca: await read(paths.ca), cert: await read(paths.cert), key: await read(paths.key) },
+    api: settings.etcdApi ?? 2,
+    apiSetting: 'etcd_api',
+    tlsPaths: { ca: settings.etcdCaFile, cert: settings.etcdCertFile, key: settings.etcdKeyFile },
     ...(username === '' ? {} : { credentials: { username, password } }),
     headerTimeoutMs: Math.max(settings.etcdRequestTimeoutMs, HEADER_TIMEOUT_MS_MIN),
   })
-  client.followTlsFiles(paths, line => log.warn(line))
+  client.followTlsFiles(line => log.warn(line))
   return client
 }

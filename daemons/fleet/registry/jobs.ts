@@ -38,7 +38,8 @@ export class Jobs {
     this.#log = options.log
     this.mirror = new Mirror({ ...options, directory: keys.jobs })
     this.mirror.onChange((groups, file) => {
-      this.#noteWiped(groups === undefined)
+      if (options.store.api === 3) this.#isWiped = !this.mirror.isMade && !this.#hasAny()
+      else this.#noteWiped(groups === undefined)
       if (groups === undefined) this.#dirty = undefined
       else if (this.#dirty !== undefined) for (const group of groups) this.#dirty.add(group)
       for (const listener of this.#listeners) listener(groups)
@@ -66,7 +67,8 @@ export class Jobs {
   /**
    * Whether the store seems to have been wiped. That is so if a listing found no directory of units, or found in it
    * only the daemons' reports on missing units or their directories, and no unit was created since. A registry whose
-   * last unit was destroyed keeps the empty directory.
+   * last unit was destroyed keeps the empty directory. On v3 reports make no directory, so there it is enough that
+   * both the directory and all units are missing.
    */
   get isWiped(): boolean {
     return this.#isWiped
@@ -136,10 +138,15 @@ export class Jobs {
     this.#names = undefined
   }
 
+  #hasAny(): boolean {
+    for (const name of this.mirror.tree.groups()) if (this.has(name)) return true
+    return false
+  }
+
   #noteWiped(isListed: boolean): void {
     if (!isListed && !this.#isWiped) return
     const { isBare, tree } = this.mirror
-    if ([...tree.groups()].some(name => this.has(name))) this.#isWiped = false
+    if (this.#hasAny()) this.#isWiped = false
     else if (!isBare || tree.size > 0) this.#isWiped = true
   }
 

@@ -1,5 +1,6 @@
 import { ErrorCode, hasCode, storeSentence } from '#lib/etcd/errors.ts'
-import type { KeyStore } from '#lib/fleet/registry/store.ts'
+import { type KeyStore, nextEvents } from '#lib/etcd/store.ts'
+import type { KeysResponse } from '#lib/etcd/types.ts'
 import { Subtree } from '#lib/fleet/registry/subtree.ts'
 import type { Clock } from '../clock.ts'
 import type { Log } from '../log.ts'
@@ -16,7 +17,7 @@ const REREAD_MS = 10 * 60_000
  * Called after a change.
  *
  * @param groups the groups that changed; undefined when it may be all
- * @param file name of the one file that changed, where it was one
+ * @param file name of the files that changed, if they all have the same
  */
 export type OnChange = (groups: ReadonlySet<string> | undefined, file?: string) => void
 
@@ -36,12 +37,15 @@ export interface MirrorOptions {
  */
 export class Mirror {
   readonly tree: Subtree
+  /** Called when the store's history does not continue this copy: it was compacted, or restored from a backup. */
+  onGap: (() => void) | undefined
   readonly #options: MirrorOptions
   readonly #listeners = new Set<OnChange>()
   readonly #waiting = new Set<() => void>()
   #watching = new AbortController()
   #isFresh = false
   #isBare = false
+  #isMade = false
   #index = 0
 
   constructor(options: MirrorOptions) {
@@ -56,6 +60,11 @@ export class Mirror {
   /** `isBare` says whether the directory was there when it was listed, with nothing in it, not even an empty one. */
   get isBare(): boolean {
     return this.#isBare
+  }
+
+  /** On v3, `isMade` says whether the directory has a key of its own, by which it exists even when it is empty. */
+  get isMade(): boolean {
+    return this.#isMade
   }
 
   /** The last change of the store that is known here. */
@@ -104,6 +113,7 @@ export class Mirror {
         await this.#watch(AbortSignal.any([signal, this.#watching.signal]))
       } catch (error) {
         if (signal.aborted) break
+        if (hasCode(error, ErrorCode.historyCleared)) this.onGap?.()
         if (hasCode(error, ErrorCode.historyCleared) || this.#watching.signal.aborted) continue
         if (this.#isFresh) log.warn(`cannot watch ${directory}: ${reason(error)}`)
         this.#isFresh = false
@@ -117,6 +127,7 @@ export class Mirror {
 
   async #read(signal: AbortSignal): Promise<void> {
     const { store, directory, clock } = this.#options
+    const known = this.#index
     const late = new AbortController()
     const done = new AbortController()
     void clock.sleep(READ_TIMEOUT_MS, done.signal).then(() => late.abort())
@@ -126,15 +137,18 @@ export class Mirror {
       this.tree.load(listing.node)
       this.#index = Math.max(listing.index, listing.node.modifiedIndex)
       this.#isBare = listing.node.nodes === null || listing.node.nodes.length === 0
+      this.#isMade = listing.node.createdIndex > 0
     } catch (error) {
       if (!hasCode(error, ErrorCode.keyNotFound)) throw error
       this.tree.load(undefined)
       this.#index = error.index
       this.#isBare = false
+      this.#isMade = false
     } finally {
       done.abort()
     }
     this.#isFresh = true
+    if (this.#index < known) this.onGap?.()
     this.#tell(undefined)
   }
 
@@ -146,18 +160,34 @@ export class Mirror {
     void clock.sleep(REREAD_MS, AbortSignal.any([signal, over.signal])).then(() => over.abort())
     const both = AbortSignal.any([signal, over.signal])
     try {
-      for (;;) {
-        const event = await watcher.next(both)
-        this.#index = event.node.modifiedIndex
-        const group = this.tree.apply(event)
-        if (group === undefined) this.#tell(undefined)
-        else this.#tell(new Set([group]), event.node.key.slice(event.node.key.lastIndexOf('/') + 1))
-      }
+      for (;;) this.#apply(await nextEvents(watcher, both))
     } catch (error) {
       if (clock.now() < rereadAt || signal.aborted) throw error
     } finally {
       over.abort()
     }
+  }
+
+  /** Applies all events of one index before it tells anybody, so that nobody sees half a transaction. */
+  #apply(events: readonly KeysResponse[]): void {
+    const { store, directory } = this.#options
+    let groups: Set<string> | undefined = new Set()
+    const files = new Set<string>()
+    for (const event of events) {
+      const { key, dir, modifiedIndex } = event.node
+      this.#index = modifiedIndex
+      files.add(key.slice(key.lastIndexOf('/') + 1))
+      // On v3 the key of a directory stands only for itself: each file in it has its own event.
+      if (dir && store.api === 3) {
+        if (key === directory) this.#isMade = event.action !== 'delete'
+        continue
+      }
+      const group = this.tree.apply(event)
+      if (group === undefined) groups = undefined
+      else groups?.add(group)
+    }
+    const [file] = files
+    this.#tell(groups, groups !== undefined && files.size === 1 ? file : undefined)
   }
 
   #tell(groups: ReadonlySet<string> | undefined, file?: string): void {

@@ -83,7 +83,8 @@ export interface WhyBody {
   machineID?: string
   /** In one sentence. */
   reason: string
-  machines: { id: string; problem: string }[]
+  /** `spread` counts the other units there that the unit's `Spread=` names. */
+  machines: { id: string; problem: string; spread?: number }[]
 }
 
 /** Ours: answer of `GET /fleet/v1/units/N/status?machineID=`. */

@@ -10,6 +10,7 @@ import { type KeysRequest, type Method, readRequest } from '../../../daemons/etc
 import { Cluster, type Node } from '../../sim/cluster.ts'
 import type { MemberHost } from '../../sim/member/host.ts'
 import { memberSubject } from '../../sim/member/subject.ts'
+import { chooseV3Options } from '../../sim/v3/options.ts'
 import { CALM_DISK } from '../../sim/world/disk.ts'
 import { FaultCounts } from '../../sim/world/faults.ts'
 import { CALM_NETWORK, Network } from '../../sim/world/network.ts'
@@ -53,7 +54,7 @@ export class FakeCluster {
       random: random.stream('cluster'),
       network: this.network,
       faults,
-      subject: memberSubject(SUBJECT),
+      subject: memberSubject({ ...SUBJECT, v3: chooseV3Options(random.stream('v3')) }),
       disk: { ...CALM_DISK, syncMsMean: 2 },
       clockDrift: 0,
       log: () => {},

@@ -1,4 +1,6 @@
+import type { EtcdApi } from '#lib/etcd/api.ts'
 import type { EtcdClient } from '#lib/etcd/host/client.ts'
+import type { KeyStore } from '#lib/etcd/store.ts'
 import type { Capacity, TargetState } from '#lib/fleet/model.ts'
 import { Keys } from '#lib/fleet/registry/keys.ts'
 import { Registry } from '#lib/fleet/registry/registry.ts'
@@ -9,9 +11,12 @@ import { MachineClock, VirtualClock } from './clock.ts'
 import { FakeEtcd, type Link } from './etcd.ts'
 import { olderStore } from './older.ts'
 import { FakeSystemd } from './systemd.ts'
+import { endLeases, v3Store } from './v3.ts'
 
 /** `FleetOptions` configures a `TestFleet`. */
 export interface FleetOptions {
+  /** With 3 the daemons see a model of the v3 back end, and none of them is an older one. */
+  api?: EtcdApi
   random?: () => number
   agentTtlMs?: number
   engineIntervalMs?: number
@@ -51,19 +56,21 @@ export class TestFleet {
   readonly client: EtcdClient
   readonly machines = new Map<string, TestMachine>()
   readonly #options: FleetOptions
+  readonly #leased = new Map<string, string>()
 
   constructor(options: FleetOptions = {}) {
     this.#options = options
     const other = options.store?.(this.clock) as FakeEtcd | undefined
     this.etcd = other ?? new FakeEtcd(this.clock, options.random ?? (() => 0.5), options.members ?? 1)
     this.client = this.etcd.connect('test').client
-    this.registry = new Registry(this.client.keys, this.keys)
+    this.registry = new Registry(this.#storeOf(this.client), this.keys)
+    if (options.api === 3) endLeases(this.etcd, this.keys, this.#leased)
   }
 
   /** A machine that is switched on. */
   add(
     id: string,
-    own: Partial<Pick<TestMachine, 'name' | 'metadata' | 'capacity' | 'isOlder'>> = {},
+    own: Partial<Pick<TestMachine, 'name' | 'metadata' | 'capacity' | 'isOlder' | 'systemd'>> = {},
   ): TestMachine {
     const name = own.name ?? id
     const clock = new MachineClock(this.clock)
@@ -72,7 +79,7 @@ export class TestFleet {
       id,
       ip: `10.0.0.${this.machines.size + 1}`,
       clock,
-      systemd: new FakeSystemd(),
+      systemd: own.systemd ?? new FakeSystemd(),
       metadata: own.metadata ?? {},
       capacity: own.capacity ?? { memoryBytes: 0, cpuMillis: 0 },
       boot: `${name}-1`,
@@ -94,7 +101,7 @@ export class TestFleet {
     const hand = handOf(machine, () => machine.link === link && !link.isEnded)
     const build = this.#options.build ?? ((options: NodeOptions) => new FleetNode(options))
     machine.node = build({
-      store: machine.isOlder ? olderStore(client.keys, this.keys, id) : client.keys,
+      store: this.#storeOf(client, machine),
       keys: this.keys,
       systemd: hand,
       files: hand,
@@ -198,6 +205,11 @@ export class TestFleet {
       await this.clock.advance(5)
     }
     return await noted
+  }
+
+  #storeOf({ keys: store }: EtcdClient, machine?: TestMachine): KeyStore {
+    if (this.#options.api === 3) return v3Store(store, this.keys, this.#leased)
+    return machine?.isOlder ? olderStore(store, this.keys, machine.id) : store
   }
 }
 

@@ -3,26 +3,27 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
-import { EtcdClient } from '#lib/etcd/host/client.ts'
+import { type KeyConnection, openKeyStore } from '#lib/etcd/host/open.ts'
 import { Keys } from '#lib/fleet/registry/keys.ts'
 import type { LocalUnits } from '../../../daemons/fleet/api/backend.ts'
 import { ApiServer } from '../../../daemons/fleet/api/host/server.ts'
 import { NodeBackend } from '../../../daemons/fleet/backend.ts'
 import { systemClock } from '../../../daemons/fleet/host/clock.ts'
-import { SILENT } from '../../../daemons/fleet/log.ts'
+import { type Log, SILENT } from '../../../daemons/fleet/log.ts'
 import { FleetNode } from '../../../daemons/fleet/node.ts'
 import { processIo } from '../../../daemons/fleetctl/host/process.ts'
 import type { Io } from '../../../daemons/fleetctl/io.ts'
 import { runProgram } from '../../../daemons/fleetctl/program.ts'
-import { startServer } from '../../compat/lib/server.ts'
 import { patience } from '../../lib/pace.ts'
 import { olderStore } from './older.ts'
 import { originalApi, originalStore } from './original.ts'
+import { type LiveStore, startChosenStore, startMember } from './stores.ts'
 import { FakeSystemd } from './systemd.ts'
 
-const ETCD = join(import.meta.dirname, '../../../daemons/etcd/main.ts')
 /** `TTL_MS` is long because these tests check output: a host that stalls for a second must not lose a machine. */
 const TTL_MS = 30_000
+/** As fleetd's timeout, on a host that may be busy. */
+const REQUEST_MS = patience(5_000)
 const CLOSE_GRACE_MS = 100
 /** Commands poll `HASTE` times as often as in real use. */
 const HASTE = 5
@@ -55,6 +56,10 @@ export interface CommandOptions {
 export interface LiveFleetOptions {
   /** An etcd to start with its flags; ours when not given. */
   server?: { file: string; flags: readonly string[] }
+  /** A store that runs already, in place of `server`. The fleet stops it. */
+  store?: LiveStore
+  /** The log of all daemons. */
+  log?: Log
   /** `ttlMs` sets the heartbeat's TTL, for tests that wait for its expiry or renewal. */
   ttlMs?: number
 }
@@ -72,54 +77,53 @@ export interface LiveMachine {
 /** Machines of a fleet over a real etcd, in real time, with APIs on loopback. */
 export class LiveFleet {
   readonly machines: LiveMachine[] = []
+  readonly store: LiveStore
+  /** The URLs of the store, with commas between them. */
   readonly etcd: string
   /** `etcdPid` is the process ID of etcd. */
   readonly etcdPid: number
   readonly folder: string
   readonly #ttlMs: number
-  readonly #stop: () => Promise<void>
+  readonly #log: Log
   readonly #closing: (() => Promise<void> | void)[] = []
 
-  private constructor(
-    etcd: { client: string; pid: number },
-    folder: string,
-    ttlMs: number,
-    stop: () => Promise<void>,
-  ) {
-    this.etcd = etcd.client
-    this.etcdPid = etcd.pid
+  private constructor(store: LiveStore, folder: string, { ttlMs = TTL_MS, log = SILENT }: LiveFleetOptions) {
+    this.store = store
+    this.etcd = store.endpoints.join(',')
+    this.etcdPid = store.pid
     this.folder = folder
     this.#ttlMs = ttlMs
-    this.#stop = stop
+    this.#log = log
   }
 
-  static async open({ server, ttlMs = TTL_MS }: LiveFleetOptions = {}): Promise<LiveFleet> {
-    const { file, flags } = server ?? {
-      file: process.execPath,
-      flags: ['--disable-warning=ExperimentalWarning', ETCD],
-    }
-    const etcd = await startServer(file, flags)
-    const folder = await mkdtemp(join(tmpdir(), 'orlop-fleet-'))
-    return new LiveFleet(etcd, folder, ttlMs, async () => {
-      await etcd.stop()
-      await rm(folder, { recursive: true, force: true })
-    })
+  static async open(options: LiveFleetOptions = {}): Promise<LiveFleet> {
+    const { server } = options
+    const store =
+      options.store ?? (await (server === undefined ? startChosenStore() : startMember(2, server)))
+    return new LiveFleet(store, await mkdtemp(join(tmpdir(), 'orlop-fleet-')), options)
+  }
+
+  /** Opens a connection to the store, which the caller closes. */
+  async connect(): Promise<KeyConnection> {
+    const { endpoints, api } = this.store
+    return await openKeyStore({ endpoints, api, apiSetting: 'etcd_api', headerTimeoutMs: REQUEST_MS })
   }
 
   /**
    * A machine whose ID is that letter many times.
    *
    * @param own.isOriginal its daemon knows no more than the original's
+   * @param own.systemd of a machine that has run another daemon before
    */
   async add(
     letter: string,
     metadata: Record<string, string> = {},
-    own: { isOriginal?: boolean } = {},
+    own: { isOriginal?: boolean; systemd?: FakeSystemd } = {},
   ): Promise<LiveMachine> {
     const id = letter.repeat(32)
     const ip = `10.0.0.${this.machines.length + 1}`
-    const systemd = new FakeSystemd()
-    const client = new EtcdClient({ endpoints: [this.etcd] })
+    const systemd = own.systemd ?? new FakeSystemd()
+    const client = await this.connect()
     const keys = new Keys('/_coreos.com/fleet/')
     let url = ''
     const node = new FleetNode({
@@ -129,7 +133,7 @@ export class LiveFleet {
       systemd,
       files: systemd,
       clock: systemClock,
-      log: SILENT,
+      log: this.#log,
       machineId: id,
       describe: async () => ({
         id,
@@ -150,6 +154,7 @@ export class LiveFleet {
     await api.listen({ path: this.socketOf(letter) })
     const bound = await api.listen({ host: '127.0.0.1', port: 0 })
     url = 'port' in bound ? `http://127.0.0.1:${bound.port}` : ''
+    node.onReturn = () => backend.reread()
     node.start()
     this.#closing.push(async () => {
       await node.kill()
@@ -201,12 +206,18 @@ export class LiveFleet {
 
   #env(driver: NonNullable<CommandOptions['driver']>): Record<string, string> {
     const api = { FLEETCTL_ENDPOINT: `unix://${this.socketOf('a')}`, HOME: this.folder }
-    return driver !== 'etcd' ? api : { ...api, FLEETCTL_DRIVER: 'etcd', FLEETCTL_ENDPOINT: this.etcd }
+    const etcd = {
+      FLEETCTL_DRIVER: 'etcd',
+      FLEETCTL_ENDPOINT: this.etcd,
+      FLEETCTL_ETCD_API: `${this.store.api}`,
+    }
+    return driver !== 'etcd' ? api : { ...api, ...etcd }
   }
 
   async close(): Promise<void> {
     await Promise.all(this.#closing.map(end => end()))
-    await this.#stop()
+    await this.store.stop()
+    await rm(this.folder, { recursive: true, force: true })
   }
 }
 

@@ -1,12 +1,13 @@
 import { UserError } from '#lib/errors.ts'
+import type { EtcdApi } from '#lib/etcd/api.ts'
 import { ErrorCode, EtcdError, hasCode } from '#lib/etcd/errors.ts'
 import type { EtcdNode } from '#lib/etcd/types.ts'
 import type { Candidate } from '#lib/fleet/placing/crowd.ts'
 import { Station } from '#lib/fleet/placing/station.ts'
-import type { KeyStore } from '#lib/fleet/registry/store.ts'
 import { Engine } from '../../../daemons/fleet/engine/engine.ts'
 import { FleetNode, type NodeOptions } from '../../../daemons/fleet/node.ts'
 import type { Act } from './acts.ts'
+import { changed, like, withStore } from './planting.ts'
 import type { KindName } from './units.ts'
 
 /** `Climate` selects the faults of a run that looks for one bug. The bug must still show by chance. */
@@ -16,6 +17,8 @@ export interface Climate {
   /** Part of the machines that begin with an older daemon. */
   readonly olderPart?: number
   readonly members?: number
+  /** Default 2. */
+  readonly api?: EtcdApi
 }
 
 /** An error that a careless implementation makes, put into the parts that a node is made of. Nothing of it is in service. */
@@ -29,36 +32,6 @@ export interface PlantedFleetBug {
   readonly patch?: () => () => void
 }
 
-/** `storeLike` wraps the store with some methods replaced. */
-function storeLike(store: KeyStore, own: Partial<KeyStore>): KeyStore {
-  return {
-    get: (...words) => store.get(...words),
-    set: (...words) => store.set(...words),
-    create: (...words) => store.create(...words),
-    refresh: (...words) => store.refresh(...words),
-    delete: (...words) => store.delete(...words),
-    watch: (...words) => store.watch(...words),
-    ...own,
-  }
-}
-
-/** `like` replaces some properties of a part, which keeps its private state. */
-function like<T extends object>(part: T, own: Partial<T>): T {
-  return new Proxy(part, {
-    get(target, key) {
-      const value: unknown = Reflect.get(key in own ? own : target, key)
-      return typeof value === 'function' && !(key in own) ? value.bind(target) : value
-    },
-  })
-}
-
-/** Changes a node that was built as it should be. */
-function changed(options: NodeOptions, change: (node: FleetNode) => void): FleetNode {
-  const node = new FleetNode(options)
-  change(node)
-  return node
-}
-
 /** An engine with another patience. */
 function withPatience(options: NodeOptions, patience: (node: FleetNode) => number): FleetNode {
   return changed(options, node => {
@@ -67,10 +40,6 @@ function withPatience(options: NodeOptions, patience: (node: FleetNode) => numbe
     const parts = { registry, jobs, metrics, isMember, intervalMs: options.engineIntervalMs }
     Object.assign(node, { engine: new Engine({ ...options, ...parts, patienceMs: () => patience(node) }) })
   })
-}
-
-function withStore(options: NodeOptions, own: Partial<KeyStore>): FleetNode {
-  return new FleetNode({ ...options, store: storeLike(options.store, own) })
 }
 
 function patchStation(own: Partial<Station>): () => void {
@@ -426,6 +395,33 @@ const KEEPING_BUGS: readonly PlantedFleetBug[] = [
   },
 ]
 
+const V3_BUGS: readonly PlantedFleetBug[] = [
+  {
+    // A key that was written under a lease counts as safe, also after the lease was lost.
+    name: 'trustsLostLease',
+    climate: { harm: ['cut', 'outage'], api: 3 },
+    build: options =>
+      changed(options, ({ registry }) => {
+        const setLeasedState = registry.setLeasedState.bind(registry)
+        const written = new Map<string, string>()
+        registry.setLeasedState = async state => {
+          if (written.get(state.name) !== JSON.stringify(state)) await setLeasedState(state)
+          written.set(state.name, JSON.stringify(state))
+        }
+      }),
+  },
+  {
+    // States are written without the machine's lease.
+    name: 'outlivesMachine',
+    climate: { harm: ['put'], api: 3 },
+    build: options =>
+      withStore(options, {
+        set: (key, value, { livesWith: _, ...wanted } = {}, signal) =>
+          options.store.set(key, value, wanted, signal),
+      }),
+  },
+]
+
 /** `PLANTED_FLEET_BUGS` lists every bug. */
 export const PLANTED_FLEET_BUGS: readonly PlantedFleetBug[] = [
   ...STORE_BUGS,
@@ -433,6 +429,7 @@ export const PLANTED_FLEET_BUGS: readonly PlantedFleetBug[] = [
   ...AGENT_BUGS,
   ...REPORTER_BUGS,
   ...KEEPING_BUGS,
+  ...V3_BUGS,
 ]
 
 /**

@@ -17,6 +17,8 @@ import { MACHINE_CORES, MACHINE_MB, Wishes } from './units.ts'
 /** `ACTS_DEFAULT` is the default number of actions in one run. */
 export const ACTS_DEFAULT = 30
 const TTL_MS = 30_000
+/** The part of the seeds whose fleets are on v3. */
+const V3_PART = 1 / 3
 const PAUSE_MS_MAX = 15_000
 /** A healed fleet must converge within this time: a lost heartbeat, the longest retry pause, and a margin. */
 export const CONVERGE_MS_MAX = 150_000
@@ -89,7 +91,9 @@ class FleetRun {
     const noise = this.#random.stream('noise')
     const options = this.#random.stream('options')
     this.#wishes = new Wishes(options, request.planted?.climate?.kinds)
+    const anyApi = this.#random.stream('api').chance(V3_PART) ? 3 : 2
     this.#fleet = new TestFleet({
+      api: request.planted === undefined ? anyApi : (request.planted.climate?.api ?? 2),
       random: () => noise.next(),
       agentTtlMs: TTL_MS,
       members: request.planted?.climate?.members ?? options.pick([1, 1, 3]),
@@ -158,6 +162,7 @@ class FleetRun {
     const work = Object.keys(WORK) as Act[]
     const some = all.filter(act => !work.includes(act) && random.chance(0.4))
     const harm = this.#request.planted?.climate?.harm ?? some
+    if (this.#fleet.registry.isV3) this.#log('the fleet is on v3')
     for (let n = 0; n < 6; n++) await this.#nemesis.do('put')
     for (let n = this.#request.acts ?? ACTS_DEFAULT; n > 0; n--) {
       await this.#pass(random.below(PAUSE_MS_MAX))
@@ -180,8 +185,9 @@ class FleetRun {
     if (await this.#settle('liveness', CONVERGE_MS_MAX - TTL_MS, STAY_MS)) await this.#keeps()
   }
 
-  /** `#keeps` checks that machines renew their own states exactly when one has an older daemon. */
+  /** `#keeps` checks, on v2, that machines renew their own states exactly when one has an older daemon. */
   async #keeps(): Promise<void> {
+    if (this.#fleet.registry.isV3) return
     const isMixed = [...this.#fleet.machines.values()].some(({ isOlder }) => isOlder)
     const isWrong = (): string[] =>
       wordsOf(this.#fleet)

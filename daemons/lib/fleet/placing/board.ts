@@ -1,5 +1,6 @@
 import type { Machine } from '../model.ts'
 import type { Candidate } from './crowd.ts'
+import { Spread } from './spread.ts'
 import { Station } from './station.ts'
 
 /**
@@ -7,12 +8,17 @@ import { Station } from './station.ts'
  * units come and go, so that 10,000 units on 1,000 machines do not take 10,000 sorts.
  */
 export class Board {
+  readonly spread: Spread
   readonly #stations = new Map<string, Station>()
   readonly #places = new Map<string, string>()
   readonly #order: Station[]
 
-  /** @param globals the global units that should run, sorted by name */
-  constructor(machines: readonly Machine[], globals: readonly Candidate[]) {
+  /**
+   * @param globals the global units that should run, sorted by name
+   * @param names the units that `Spread=` can count, sorted
+   */
+  constructor(machines: readonly Machine[], globals: readonly Candidate[], names: readonly string[] = []) {
+    this.spread = new Spread(names, name => this.placeOf(name))
     for (const machine of machines) this.#stations.set(machine.id, new Station(machine, globals))
     this.#order = [...this.#stations.values()].sort(compare)
   }
@@ -35,6 +41,7 @@ export class Board {
   place(unit: Candidate, station: Station): void {
     this.#move(station, () => station.add(unit))
     this.#places.set(unit.name, station.machine.id)
+    this.spread.note(unit.name, station, 1)
   }
 
   take(name: string): void {
@@ -42,6 +49,7 @@ export class Board {
     if (station === undefined) return
     this.#move(station, () => station.remove(name))
     this.#places.delete(name)
+    this.spread.note(name, station, -1)
   }
 
   #move(station: Station, change: () => void): void {

@@ -6,6 +6,8 @@ import { Board } from './board.ts'
 export interface MachineProblem {
   id: string
   problem: string
+  /** For a unit with `Spread=`: the other units there that it names. */
+  spread?: number
 }
 
 /** `problemsByMachine` checks one unit against each machine, by the engine's rules and the current placement. */
@@ -20,15 +22,18 @@ export function problemsByMachine(
   const board = new Board(
     machines,
     globalsOf(isGlobal ? [...others, { ...unit, desired: 'launched' }] : others),
+    others.map(({ name }) => name).sort(),
   )
   for (const other of others) {
     if (other.target === undefined || other.requirements.isGlobal || other.desired === 'inactive') continue
     const station = board.station(other.target)
     if (station !== undefined) board.place(other, station)
   }
+  const countOn = board.spread.counter(unit)
+  const isSpread = !isGlobal && unit.requirements.spread !== undefined
   return machines.map(({ id }) => {
     const station = board.station(id)!
     const problem = isGlobal ? globalProblem(unit, station) : placingProblem(unit, station)
-    return { id, problem: problem ?? '' }
+    return { id, problem: problem ?? '', ...(isSpread ? { spread: countOn(station) } : {}) }
   })
 }

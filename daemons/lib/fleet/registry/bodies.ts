@@ -124,6 +124,14 @@ function machineField(machineId: string | undefined): { machineID?: string } {
   return machineId === undefined ? {} : { machineID: machineId }
 }
 
+function spreadClause(machineId: string, problems: readonly MachineProblem[]): string {
+  const here = problems.find(({ id }) => id === machineId)?.spread
+  if (here === undefined) return ''
+  const beside = `, beside ${here === 1 ? '1 unit' : `${here} units`} that Spread names`
+  const hasBetter = problems.some(({ problem, spread = 0 }) => problem === '' && spread < here)
+  return hasBetter ? `${beside}; another machine has fewer now, but Spread moves no unit` : beside
+}
+
 function reasonOf(job: Placed, machines: readonly Machine[], problems: readonly MachineProblem[]): string {
   if (job.desired === 'inactive') return 'it is neither loaded nor started'
   const free = problems.filter(({ problem }) => problem === '').length
@@ -134,7 +142,7 @@ function reasonOf(job: Placed, machines: readonly Machine[], problems: readonly 
   if (job.target !== undefined) {
     const isThere = machines.some(({ id }) => id === job.target)
     return isThere
-      ? `it is on machine ${job.target}`
+      ? `it is on machine ${job.target}${spreadClause(job.target, problems)}`
       : `its machine ${job.target} has gone, and is waited for`
   }
   if (job.problem !== '') return job.problem

@@ -16,6 +16,8 @@ import type { Subtree } from './subtree.ts'
  *    Live machines write their keys again and renew them themselves.
  *
  * A daemon declares its support in its machine's entry. While any entry lacks that, rules 1 and 2 do not apply.
+ *
+ * All this is for v2. On v3 a machine's keys share the lease of its heartbeat.
  */
 
 /** The TTL of kept keys. They are still renewed, and have a TTL so that nothing stays for ever. */

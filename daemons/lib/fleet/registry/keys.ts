@@ -1,5 +1,5 @@
 /**
- * `Keys` says where everything is in etcd: the original's layout and three keys of ours (docs/protocols/fleet.md,
+ * `Keys` says where everything is in etcd: the original's layout and a few keys of ours (docs/protocols/fleet.md,
  * "Registry").
  */
 export class Keys {
@@ -47,6 +47,11 @@ export class Keys {
 
   get engineVersion(): string {
     return `${this.prefix}/engine/version`
+  }
+
+  /** Our addition, on v3: it holds the revision of its own creation, which tells the registry from a copy of it. */
+  get engineHome(): string {
+    return `${this.prefix}/engine/home`
   }
 
   unit(hash: string): string {

@@ -42,11 +42,17 @@ export class Registry {
     this.keys = keys
   }
 
+  /** `isV3` says whether the store has leases that keys share, and no directories but those that are made. */
+  get isV3(): boolean {
+    return this.store.api === 3
+  }
+
   /** Creates a unit or replaces its text. The desired state is written last. */
   async putUnit(name: string, options: readonly UnitOption[], desired: TargetState): Promise<number> {
     const hash = hashUnit(options)
     await ignore(ErrorCode.alreadyExists, this.store.create(this.keys.unit(hash), encodeUnit(options)))
     await this.store.set(this.keys.jobKey(name, 'object'), encodeJob(name, hash))
+    if (this.isV3) await this.#makeJobs()
     return indexOf(await this.store.set(this.keys.jobKey(name, 'target-state'), desired))
   }
 
@@ -67,9 +73,23 @@ export class Registry {
         value: encodeJob(name, hashUnit(options)),
       })),
     )
+    if (this.isV3 && units.length > 0) await patiently(() => this.#makeJobs())
     return await this.#setAll(
       units.map(({ name, desired }) => ({ key: this.keys.jobKey(name, 'target-state'), value: desired })),
     )
+  }
+
+  /**
+   * Makes `job/`, so that it outlasts the last unit as on v2. Call it only while a unit exists: agents stop all their
+   * units if they find the directory empty, and none if they find it missing.
+   */
+  async #makeJobs(): Promise<void> {
+    await ignore(ErrorCode.alreadyExists, this.store.set(this.keys.jobs, '', { dir: true, prevExist: false }))
+  }
+
+  async #hasUnit(name: string): Promise<boolean> {
+    const object = this.store.get(this.keys.jobKey(name, 'object'), { quorum: true })
+    return (await ignore(ErrorCode.keyNotFound, object)) !== undefined
   }
 
   /** Writes keys in any order, and gives the last index. One that is to be new and exists counts as written. */
@@ -98,13 +118,14 @@ export class Registry {
     const known = await ignore(ErrorCode.keyNotFound, this.store.set(key, desired, { prevExist: true }))
     if (known !== undefined) return indexOf(known)
     // Every daemon writes this key with the unit. If another writer has not, create it now.
-    const object = this.store.get(this.keys.jobKey(name, 'object'), { quorum: true })
-    if ((await ignore(ErrorCode.keyNotFound, object)) === undefined) return undefined
+    if (!(await this.#hasUnit(name))) return undefined
     return indexOf(await this.store.set(key, desired))
   }
 
   /** Undefined when there was no such unit. */
   async destroyUnit(name: string): Promise<number | undefined> {
+    // A registry that was copied from v2 has units, but not their directory.
+    if (this.isV3 && (await this.#hasUnit(name))) await this.#makeJobs()
     const done = this.store.delete(this.keys.job(name), { recursive: true })
     const answer = await ignore(ErrorCode.keyNotFound, done)
     return answer === undefined ? undefined : indexOf(answer)
@@ -173,6 +194,18 @@ export class Registry {
     await this.store.set(key, encodeState(state), { ttlSeconds: KEPT_SECONDS })
   }
 
+  /** Publishes a state under its machine's lease. It needs v3, and fails with code 100 if the machine is gone. */
+  async setLeasedState(state: UnitState): Promise<void> {
+    const livesWith = this.keys.machineObject(state.machineId)
+    await this.store.set(this.keys.state(state.name, state.machineId), encodeState(state), { livesWith })
+  }
+
+  /** Writes a unit's heartbeat under its machine's lease, like `setLeasedState`. */
+  async setLeasedHeartbeat(name: string, machineId: string): Promise<void> {
+    const livesWith = this.keys.machineObject(machineId)
+    await this.store.set(this.keys.jobKey(name, 'job-state'), machineId, { livesWith })
+  }
+
   /** Returns the raw values of a machine's states, by unit. */
   async statesSaidBy(machineId: string): Promise<Map<string, string>> {
     const listing = this.store.get(this.keys.states, { recursive: true, quorum: true })
@@ -187,7 +220,7 @@ export class Registry {
   /** Deletes this machine's state of a unit, and leaves those of other machines. */
   async clearState(name: string, machineId: string, legacyValue: string): Promise<void> {
     await gone(this.store.delete(this.keys.state(name, machineId)))
-    if (legacyValue !== '')
+    if (legacyValue !== '' && !this.isV3)
       await gone(this.store.delete(this.keys.legacyState(name), { prevValue: legacyValue }))
   }
 

@@ -18,6 +18,8 @@ export interface Requirements {
   reserves: Capacity
   /** Rebalance=no: stays where it is while it can. */
   stays: boolean
+  /** Machines with the fewest units of these names come first. Absent without `Spread=`. */
+  spread?: readonly Glob[]
 }
 
 export const FLEET_SECTION = 'X-Fleet'
@@ -33,6 +35,7 @@ const FORMS: Readonly<Record<string, readonly string[]>> = {
   MemoryReservation: ['MemoryReservation'],
   CPUReservation: ['CPUReservation'],
   Rebalance: ['Rebalance'],
+  Spread: ['Spread'],
 }
 const KNOWN = new Set(Object.values(FORMS).flat())
 const TRUTHY = new Set(['true', 'yes', '1', 'on', 't'])
@@ -78,15 +81,12 @@ export function knownOptions(): readonly string[] {
  */
 export function readRequirements(name: string, options: readonly UnitOption[]): Requirements {
   const fleet = new FleetOptions(options, name)
+  const spread = readPatterns(fleet.all('Spread'))
   return {
     machineId: fleet.first('MachineID'),
     peers: fleet.all('MachineOf'),
     metadata: readMetadata(fleet.all('MachineMetadata')),
-    conflicts: fleet
-      .all('Conflicts')
-      .flatMap(text => text.split(/\s+/))
-      .filter(text => text !== '')
-      .map(compileGlob),
+    conflicts: readPatterns(fleet.all('Conflicts')),
     replaces: fleet.all('Replaces').map(compileGlob),
     isGlobal: isTruthy(fleet.all('Global').at(-1)),
     reserves: {
@@ -94,6 +94,7 @@ export function readRequirements(name: string, options: readonly UnitOption[]): 
       cpuMillis: parseCpu(fleet.all('CPUReservation').at(-1) ?? '0') ?? 0,
     },
     stays: fleet.all('Rebalance').length > 0 && !isTruthy(fleet.all('Rebalance').at(-1)),
+    ...(spread.length === 0 ? {} : { spread }),
   }
 }
 
@@ -124,6 +125,13 @@ export function isTruthy(value: string | undefined): boolean {
 /** `isFalsy` tells whether it is said to be off. To the original, any other word is off as well. */
 export function isFalsy(value: string): boolean {
   return FALSY.has(value.toLowerCase())
+}
+
+function readPatterns(values: readonly string[]): Glob[] {
+  return values
+    .flatMap(text => text.split(/\s+/))
+    .filter(text => text !== '')
+    .map(compileGlob)
 }
 
 function readMetadata(values: readonly string[]): Map<string, Set<string>> {

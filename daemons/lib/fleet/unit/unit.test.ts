@@ -254,6 +254,10 @@ t.test('what is refused', t => {
       'invalid Conflicts "a.service,b.service": separate names by blanks only',
     ],
     ['Replaces=a.service b.service', 'invalid Replaces "a.service b.service": write a line for each name'],
+    ['Spread=%p@* db.service\nMachineOf=a.service', undefined],
+    ['Spread=a*,b*', 'invalid Spread "a*,b*": separate names by blanks only'],
+    ['Spread=%H*', 'invalid Spread "%H*": only %n, %N, %p and %i are replaced in it'],
+    ['Spread=a*\nGlobal=true', 'Global cannot be used with Spread'],
     ['Global=y', 'invalid Global "y": write true or false'],
     ['Global=off', undefined],
     ['MemoryReservation=lots', 'invalid MemoryReservation "lots": write an amount such as 512M'],
@@ -268,6 +272,9 @@ t.test('what is refused', t => {
     optionsProblem([{ section: 'A]', name: 'b', value: 'c' }])?.startsWith('line 1: found garbage'),
     true,
   )
+  t.strictSame(optionsWarnings(fleet('Spread=web %p@*')), [
+    'Spread "web" is not a unit name; did you mean web.service?',
+  ])
   t.strictSame(optionsWarnings(fleet('global=true\nFoo=1\nGlobal=false')), [
     'unrecognized requirement in [X-Fleet] section: "global"; did you mean Global?',
     'unrecognized requirement in [X-Fleet] section: "Foo"',

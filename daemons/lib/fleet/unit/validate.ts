@@ -14,6 +14,7 @@ const FORBIDDEN: readonly (readonly [string, string])[] = [
   ['Global', 'Peers'],
   ['Global', 'Replaces'],
   ['Conflicts', 'Replaces'],
+  ['Global', 'Spread'],
 ]
 
 /**
@@ -100,6 +101,7 @@ function pairProblem(fleet: FleetOptions): string | undefined {
     Conflicts: fleet.all('Conflicts').length > 0,
     Global: isTruthy(fleet.all('Global').at(-1)),
     Replaces: fleet.all('Replaces').length > 0,
+    Spread: fleet.all('Spread').length > 0,
   }
   const pair = FORBIDDEN.find(([a, b]) => has[a] && has[b])
   return pair === undefined ? undefined : `${pair[0]} cannot be used with ${pair[1]}`

@@ -31,7 +31,8 @@ const CHECKS: Readonly<Record<string, Check>> = {
     if (QUOTE.test(sample[0] ?? '')) return 'leave the quotes out'
     return splitPair(sample) === undefined || sample.endsWith(',') ? 'write it as key=value' : undefined
   },
-  Conflicts: ({ sample }) => (/[,"']/.test(sample) ? 'separate names by blanks only' : undefined),
+  Conflicts: checkPatterns,
+  Spread: checkPatterns,
   Replaces: ({ sample }) => (/[\s,"']/.test(sample) ? 'write a line for each name' : undefined),
   Global: checkTruth,
   Rebalance: checkTruth,
@@ -60,7 +61,7 @@ function generalProblem(key: string, { sample }: Value): string | undefined {
 
 /** `patternWarnings` reports plain patterns that are not valid unit names, and so have no effect. */
 export function patternWarnings(options: readonly UnitOption[]): string[] {
-  return ['Conflicts', 'Replaces'].flatMap(key =>
+  return ['Conflicts', 'Replaces', 'Spread'].flatMap(key =>
     valuesOf(options, key)
       .flatMap(({ sample }) => sample.split(/\s+/))
       .filter(name => name !== '' && !/[*?[\\]/.test(name) && nameProblem(name) !== undefined)
@@ -74,6 +75,10 @@ export function patternWarnings(options: readonly UnitOption[]): string[] {
 function valuesOf(options: readonly UnitOption[], key: string): Value[] {
   const samples = new FleetOptions(options, SAMPLE).all(key)
   return new FleetOptions(options).all(key).map((written, at) => ({ written, sample: samples[at]! }))
+}
+
+function checkPatterns({ sample }: Value): string | undefined {
+  return /[,"']/.test(sample) ? 'separate names by blanks only' : undefined
 }
 
 function checkTruth({ sample }: Value): string | undefined {
