@@ -6,8 +6,10 @@ import { ENGINE_MISTAKES } from '../../planted/engine.ts'
 import { MESH_CONFIG_MISTAKES } from '../../planted/mesh-config.ts'
 import { MESH_DAEMON_MISTAKES } from '../../planted/mesh-daemon.ts'
 import { MESH_NAMES_MISTAKES } from '../../planted/mesh-names.ts'
+import { APPS_BUGS } from './apps.ts'
 import type { Mistake, PlantedBug } from './bug.ts'
 import { ETCD_BUGS } from './etcd.ts'
+import { V3_BUGS } from './etcd-v3.ts'
 import { MESH_BUGS } from './mesh.ts'
 import { ROLLOUT_BUGS } from './rollout.ts'
 
@@ -25,7 +27,14 @@ export const MISTAKES: readonly Mistake[] = [
 ]
 
 /** `BUGS` holds every bug that is planted by a change of the source. */
-export const BUGS: readonly PlantedBug[] = [...ETCD_BUGS, ...MESH_BUGS, ...ROLLOUT_BUGS, ...MISTAKES]
+export const BUGS: readonly PlantedBug[] = [
+  ...ETCD_BUGS,
+  ...V3_BUGS,
+  ...MESH_BUGS,
+  ...ROLLOUT_BUGS,
+  ...APPS_BUGS,
+  ...MISTAKES,
+]
 
 let isHooked = false
 

@@ -1,0 +1,113 @@
+import type { Head } from '#lib/apps/head.ts'
+import { isAppName } from '#lib/apps/names.ts'
+import type { Proxies } from '#lib/apps/plan/ingress.ts'
+import { type Cluster, outline, type Plan, planOf, runningOf } from '#lib/apps/plan/plan.ts'
+import type { ImageFacts } from '#lib/apps/revision.ts'
+import { headForDeploy } from '#lib/apps/rollout/begin.ts'
+import type { AppState, FleetView } from '#lib/apps/rollout/view.ts'
+import type { DeployBody, PlanBody } from '#lib/apps/shapes.ts'
+import { imagesOf } from '#lib/apps/translate/needs.ts'
+import { describeFailure } from '#lib/errors.ts'
+import { PullFailed } from '../docker/image.ts'
+import type { AppStore } from '../store/store.ts'
+import { Refusal } from './refusal.ts'
+
+export interface Planning {
+  store: Pick<AppStore, 'read' | 'write'>
+  apps(): Promise<AppState[]>
+  look(): Promise<FleetView>
+  /** Pulls an image, and returns its facts. */
+  pull(name: string): Promise<ImageFacts>
+  /** Returns when two machines, or the only one, have a sent image. */
+  secure(reference: string): Promise<void>
+  proxies(): Promise<Proxies>
+}
+
+/** `readDeploy` checks the outer shape of a request. `translate` checks the project. @throws Refusal */
+export function readDeploy(name: string, value: unknown): DeployBody {
+  const { project, home, start, seed, images = {} } = (value ?? {}) as Partial<DeployBody>
+  const isFacts = (facts: ImageFacts | null): boolean =>
+    typeof facts?.reference === 'string' &&
+    Number.isFinite(facts.startPeriodMs) &&
+    Array.isArray(facts.volumes) &&
+    facts.volumes.every(path => typeof path === 'string')
+  const fields = {
+    project: project?.name === name && typeof project.sources === 'object' && project.sources !== null,
+    home: home === undefined || typeof home === 'string',
+    start: [undefined, 'restore', 'empty'].includes(start),
+    seed: seed === undefined || [seed?.machineId, seed?.upload].every(word => /^\w+$/.test(word ?? '')),
+    images: images !== null && Object.values(images).every(isFacts),
+  }
+  const [invalid] = Object.entries(fields).find(([, isValid]) => !isValid) ?? []
+  if (invalid !== undefined) throw new Refusal(400, `the request has an invalid ${invalid}`)
+  return value as DeployBody
+}
+
+/** `plan` says what a deploy would do. It pulls each image whose digest is not known, or is to be looked up anew. */
+export async function plan(request: DeployBody, planning: Planning): Promise<PlanBody> {
+  const before = await clusterOf(request, planning)
+  const { isRefused, needsProxy } = outline(request, before)
+  const proxies = needsProxy ? await planning.proxies() : undefined
+  if (isRefused || (proxies?.having.length === 0 && proxies.lacking.length > 0))
+    return planOf(request, { ...before, proxies }, {}).body
+  const running = runningOf(before.app)?.services ?? []
+  const known = new Map(
+    running.filter(({ image }) => !image.isSent).map(({ image }) => [image.name, image.facts]),
+  )
+  const pulls = new Map<string, Promise<ImageFacts>>()
+  const images = new Map(Object.entries(request.images ?? {}))
+  const [refusals, unsent] = [[] as string[], new Map<string, string>()]
+  for (const { service, name, isBuilt, pullPolicy } of imagesOf(request.project.compose)) {
+    if (images.has(service)) continue
+    if (isBuilt) {
+      unsent.set(service, `services.${service}.build: its image was not sent. Deploy it with fleetctl`)
+      continue
+    }
+    const kept = request.pull || pullPolicy === 'always' ? undefined : known.get(name)
+    try {
+      if (kept === undefined && !pulls.has(name)) pulls.set(name, planning.pull(name))
+      images.set(service, kept ?? (await pulls.get(name)!))
+    } catch (error) {
+      if (describeFailure(error) === undefined) throw error
+      const line = `services.${service}.image: ${describeFailure(error)}`
+      // A registry that is away for a moment must not turn a running image into an old copy of the client's.
+      if (error instanceof PullFailed && !known.has(name)) unsent.set(service, line)
+      else refusals.push(line)
+    }
+  }
+  const { body } = planOf(
+    request,
+    { ...(await clusterOf(request, planning)), proxies },
+    Object.fromEntries(images),
+  )
+  return {
+    ...body,
+    refusals: [...refusals, ...unsent.values(), ...body.refusals],
+    unsent: Object.fromEntries(unsent),
+  }
+}
+
+/** `deploy` writes the revision of a plan, if the app is still as the plan found it. */
+export async function deploy(request: DeployBody, planning: Planning): Promise<AppState> {
+  const { project, index, images = {}, start, seed } = request
+  const cluster = await clusterOf(request, planning)
+  if ((cluster.app?.index ?? 0) !== index)
+    throw new Refusal(409, `${project.name} has changed since the plan`, 'deploy again')
+  const { body, revision, home }: Plan = planOf(request, cluster, images)
+  if (revision === undefined) throw new Refusal(422, body.refusals.join('; '))
+  if (revision.services.some(({ image }) => image.facts === undefined))
+    throw new Refusal(400, 'the request lacks the images of its plan')
+  if (seed === undefined && (start === 'restore' || body.seeds.length > 0))
+    throw new Refusal(400, 'the request lacks the upload that its data starts with')
+  for (const { image } of revision.services) if (image.isSent) await planning.secure(image.reference)
+  const head: Head = headForDeploy(cluster.app, revision, cluster.view, {
+    home,
+    seed: seed && { ...seed, isRestore: start === 'restore' },
+  })
+  return await planning.store.write(project.name, cluster.app, head, revision)
+}
+
+async function clusterOf({ project }: DeployBody, { store, look, apps }: Planning): Promise<Cluster> {
+  const app = isAppName(project.name) ? await store.read(project.name) : undefined
+  return { app, view: await look(), apps: await apps() }
+}

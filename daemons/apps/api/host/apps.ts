@@ -1,0 +1,222 @@
+// The routes for fleetctl: #lib/apps/shapes.ts lists them.
+
+import { json } from 'node:stream/consumers'
+import { setTimeout as pause } from 'node:timers/promises'
+import type { Head, Home } from '#lib/apps/head.ts'
+import { isAppName } from '#lib/apps/names.ts'
+import { machinesNamed } from '#lib/apps/plan/home.ts'
+import type { Proxies } from '#lib/apps/plan/ingress.ts'
+import { headForRollback, headForUndeploy } from '#lib/apps/rollout/begin.ts'
+import { type AppState, type FleetView, stateOf, unitsByService, versionOf } from '#lib/apps/rollout/view.ts'
+import { type AppBody, type AppsBody, type RollbackBody, WAIT_MS_MAX } from '#lib/apps/shapes.ts'
+import { type LastLine, statusOf } from '#lib/apps/status/status.ts'
+import { UserError } from '#lib/errors.ts'
+import type { AppData } from '../../data/host/data.ts'
+import type { Images } from '../../docker/host/images.ts'
+import type { LocalFleet } from '../../fleet/host/fleet.ts'
+import type { Ingress } from '../../ingress/host/ingress.ts'
+import { type AppStore, HeadChanged, StoreAway } from '../../store/store.ts'
+import { deploy, type Planning, plan, readDeploy } from '../deploy.ts'
+import { Refusal } from '../refusal.ts'
+import { open } from './call.ts'
+import type { Exchange } from './exchange.ts'
+import type { Courier } from './images.ts'
+import type { Route } from './server.ts'
+import type { Sites } from './sites.ts'
+
+/** The leader rewrites the head at each step, so a user's change may need several tries. */
+const TRIES_MAX = 20
+const LOOK_MS = 250
+const LISTING_MS_MAX = 20_000
+/** The question may have to start the other machine's appd. */
+const PROXIES_MS_MAX = 45_000
+
+export interface Parts {
+  machineId: string
+  store: AppStore
+  fleet: LocalFleet
+  images: Images
+  data: AppData
+  sites: Sites
+  courier: Courier
+  ingress: Ingress
+}
+
+/** `appRoutes` returns the API for clients. */
+export function appRoutes(parts: Parts): Route[] {
+  const { store, fleet, images, courier, ingress } = parts
+  const planning = (progress: (line: string) => void, signal: AbortSignal): Planning => ({
+    store,
+    apps: () => allApps(store),
+    look: () => fleet.look(),
+    pull: name => images.facts(name, progress, signal),
+    secure: reference => courier.secure(reference, progress),
+    proxies: () => proxiesOf(parts),
+  })
+  const route = (
+    method: string,
+    path: string,
+    answer: (exchange: Exchange, name: string) => Promise<void>,
+  ): Route => ({ method, path, answer })
+  return [
+    route('GET', '/v1/apps', async exchange => exchange.send(await listing(parts))),
+    route('GET', '/v1/apps/*', async (exchange, name) => exchange.send(await show(parts, name, exchange))),
+    route('POST', '/v1/apps/*/plan', async (exchange, name) => {
+      const request = readDeploy(name, await exchange.json())
+      await exchange.lines(progress => plan(request, planning(progress, exchange.signal)))
+    }),
+    route('POST', '/v1/apps/*/deploy', async (exchange, name) => {
+      const request = readDeploy(name, await exchange.json())
+      await exchange.lines(async progress => {
+        const view = await fleet.look()
+        return describe(parts, await deploy(request, planning(progress, exchange.signal)), view)
+      })
+    }),
+    route('POST', '/v1/apps/*/rollback', async (exchange, name) => {
+      const { revision } = ((await exchange.json()) ?? {}) as RollbackBody
+      exchange.send(await change(parts, name, (app, view) => headForRollback(app, revision, view)))
+    }),
+    route('DELETE', '/v1/apps/*', async (exchange, name) => {
+      const deletesData = exchange.query.get('data') === 'delete'
+      exchange.send(await change(parts, name, (app, view) => headForUndeploy(app, deletesData, view)))
+    }),
+    route('GET', '/v1/apps/*/export', (exchange, name) => exportData(parts, name, exchange)),
+    route('GET', '/v1/site/ingress', async exchange =>
+      exchange.send({ isInstalled: await ingress.proxy.haproxy.isInstalled() }),
+    ),
+    route('POST', '/v1/uploads', exchange => upload(parts, exchange)),
+  ]
+}
+
+function describe({ ingress }: Parts, app: AppState, view: FleetView, lastLine?: LastLine): AppBody {
+  return statusOf(app, view, lastLine, ingress.view())
+}
+
+/** The reports in etcd exist only once an app has a port, so a plan asks the machines themselves. */
+async function proxiesOf({ fleet, sites }: Parts): Promise<Proxies> {
+  const proxies: Proxies = { having: [], lacking: [] }
+  const ask = async ({ id, name }: Home): Promise<void> => {
+    const peer = { ...sites.peer(id), signal: AbortSignal.timeout(PROXIES_MS_MAX) }
+    const { isInstalled } = (await json(await open(peer, 'GET', '/v1/site/ingress'))) as {
+      isInstalled: boolean
+    }
+    proxies[isInstalled ? 'having' : 'lacking'].push(name)
+  }
+  await Promise.allSettled((await fleet.look()).machines.values().map(ask))
+  return proxies
+}
+
+async function existing({ store }: Parts, name: string): Promise<AppState> {
+  const app = isAppName(name) ? await store.read(name) : undefined
+  if (app === undefined) throw new Refusal(404, 'there is no such app', 'fleetctl apps lists them')
+  return app
+}
+
+async function allApps(store: AppStore): Promise<AppState[]> {
+  // A daemon that its socket has just started has not listed the apps yet.
+  for (let waitedMs = 0; store.apps() === undefined; waitedMs += LOOK_MS) {
+    if (waitedMs > LISTING_MS_MAX) throw new StoreAway('etcd does not answer')
+    await pause(LOOK_MS)
+  }
+  return [...store.apps()!.values()].sort((a, b) => (a.name < b.name ? -1 : 1))
+}
+
+async function listing(parts: Parts): Promise<AppsBody> {
+  const { store, fleet } = parts
+  const [view, apps] = [await fleet.look(), await allApps(store)]
+  return {
+    apps: apps.map(app => describe(parts, app, view)),
+    unreadable: [...store.unreadable()].map(([name, reason]) => ({ name, reason })),
+  }
+}
+
+/** `show` reads journals only for a caller that does not wait. They are no part of the tag. */
+async function show(parts: Parts, name: string, { query, signal }: Exchange): Promise<AppBody> {
+  const { store, fleet, sites, ingress } = parts
+  const [app, view] = [await existing(parts, name), await fleet.look()]
+  const asked = new Map<string, Promise<string[]>>()
+  const after = query.get('after')
+  const status = describe(parts, app, view)
+  if (after === null) {
+    describe(parts, app, view, (unit, machineId) => {
+      asked.set(
+        unit,
+        sites.lastLines(unit, machineId, 1).catch(() => []),
+      )
+      return ''
+    })
+    const lines = new Map<string, string>()
+    for (const [unit, last] of asked) lines.set(unit, (await last)[0] ?? '')
+    return { ...describe(parts, app, view, unit => lines.get(unit) ?? ''), tag: status.tag }
+  }
+  if (status.tag !== after) return status
+  const changed = Promise.withResolvers<void>()
+  const look = (): void => {
+    const [now, seen] = [store.apps()?.get(name), fleet.view()]
+    if (now === undefined || seen === undefined || describe(parts, now, seen).tag !== after) changed.resolve()
+  }
+  const subscriptions = [store.onChange(look), fleet.onChange(look), ingress.onChange(look)]
+  const timer = setTimeout(changed.resolve, WAIT_MS_MAX)
+  signal.addEventListener('abort', () => changed.resolve())
+  // The head may have changed while fleet was asked.
+  if (store.apps() !== undefined) look()
+  await changed.promise
+  clearTimeout(timer)
+  for (const end of subscriptions) end()
+  return describe(parts, await existing(parts, name), await fleet.look())
+}
+
+async function change(
+  parts: Parts,
+  name: string,
+  headOf: (app: AppState, view: FleetView) => Head,
+): Promise<AppBody> {
+  for (let tries = 1; ; tries++) {
+    const [app, view] = [await existing(parts, name), await parts.fleet.look()]
+    try {
+      return describe(parts, await parts.store.write(name, app, headOf(app, view)), view)
+    } catch (error) {
+      if (!(error instanceof HeadChanged) || tries >= TRIES_MAX) throw error
+    }
+  }
+}
+
+async function exportData(parts: Parts, name: string, exchange: Exchange): Promise<void> {
+  const [app, view] = [await existing(parts, name), await parts.fleet.look()]
+  const { home, made } = app.head
+  if (home === undefined || made.length === 0) throw new UserError(`${name} has no data`)
+  if (!view.machines.has(home.id)) throw new UserError(`${home.name} has the data of ${name}, and is away`)
+  const isLive = exchange.query.get('live') === '1'
+  const isDown = (unit: string): boolean =>
+    stateOf(view, unit) === 'failed' ||
+    (stateOf(view, unit) === 'stopped' &&
+      (view.states.get(unit) ?? []).every(({ systemdActiveState = '' }) =>
+        ['inactive', 'failed'].includes(systemdActiveState),
+      ))
+  const writers = [...unitsByService(view, name).values()]
+    .flat()
+    .filter(unit => versionOf(app, unit)?.data.length !== 0 && !isDown(unit.name))
+    .map(unit => unit.name)
+  if (writers.length > 0 && !isLive)
+    throw new UserError(
+      `services with data run, so their files may not fit together`,
+      `run fleetctl stop ${writers.join(' ')} first, or add --live`,
+    )
+  await exchange.archive(
+    home.id === parts.machineId
+      ? await parts.data.exportData(name, made)
+      : await open(parts.sites.peer(home.id), 'GET', `/v1/apps/${name}/export?live=1`),
+  )
+}
+
+async function upload({ machineId, fleet, data, sites }: Parts, exchange: Exchange): Promise<void> {
+  const word = exchange.query.get('machine')
+  const found = word === null ? [{ id: machineId }] : machinesNamed(await fleet.look(), word)
+  if (found.length !== 1) throw new UserError('no single machine of that name is up')
+  const { id } = found[0]!
+  exchange.send(
+    id === machineId
+      ? { machineId, upload: await data.saveUpload(exchange.bytes()) }
+      : await json(await open(sites.peer(id), 'POST', '/v1/uploads', exchange.bytes())),
+  )
+}

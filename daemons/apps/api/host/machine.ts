@@ -1,0 +1,160 @@
+// The routes about machines: #lib/apps/machines.ts lists them.
+
+import { readFile, statfs } from 'node:fs/promises'
+import { json } from 'node:stream/consumers'
+import { FACTS_MS_MAX, type MachineFacts, type MachinesBody } from '#lib/apps/machines.ts'
+import { ErrorCode, hasCode } from '#lib/etcd/errors.ts'
+import type { KeyStore } from '#lib/etcd/store.ts'
+import { holdersIn, LOCK_FOLDER } from '../../../locksmith/client.ts'
+import { type FleetView, SiteAway } from '../../world.ts'
+import { Refusal } from '../refusal.ts'
+import { away, open, type Peer } from './call.ts'
+import type { Exchange } from './exchange.ts'
+import type { Route } from './server.ts'
+
+/** Each may be on a disk of its own. */
+const DATA_FOLDERS = ['/var', '/var/lib/docker', '/var/lib/apps']
+const UNIT_NAME = /^[\w:.@\\-]{1,255}$/
+/** This ID names the machine that is asked, so that no request goes round in a circle. */
+const SELF = 'self'
+
+export interface MachineParts {
+  /** Goes before each path. */
+  root: string
+  machineId: string
+  keys: Pick<KeyStore, 'get'>
+  fleet: { look(): Promise<FleetView> }
+  sites: { peer(machineId: string): Peer }
+  journal: {
+    entries(query: {
+      matches: string[]
+      from: { last: number }
+      follow: boolean
+      signal: AbortSignal
+    }): AsyncIterable<{ text(field: string): string | undefined; realtime?: bigint }>
+  }
+}
+
+/** `machineRoutes` serves the facts and journals of this machine, and passes on those of the others. */
+export function machineRoutes(parts: MachineParts): Route[] {
+  const isOwn = (id: string): boolean => id === SELF || id === parts.machineId
+  const peerOf = async (id: string): Promise<Peer> => {
+    await parts.fleet.look()
+    return parts.sites.peer(id)
+  }
+  return [
+    { method: 'GET', path: '/v1/machines', answer: async exchange => exchange.send(await listing(parts)) },
+    {
+      method: 'GET',
+      path: '/v1/machines/*',
+      answer: async (exchange, id) =>
+        exchange.send(isOwn(id!) ? await readFacts(parts.root) : await askFacts(await peerOf(id!))),
+    },
+    {
+      method: 'GET',
+      path: '/v1/machines/*/journal/*',
+      async answer(exchange, id, unit) {
+        const lines = exchange.query.get('lines') ?? ''
+        if (!UNIT_NAME.test(unit!)) throw new Refusal(400, "the unit's name is invalid")
+        if (!/^\d{1,6}$/.test(lines)) throw new Refusal(400, 'lines must be a number below a million')
+        if (isOwn(id!)) return await follow(parts, unit!, Number(lines), exchange)
+        const path = `/v1/machines/${SELF}/journal/${encodeURIComponent(unit!)}?lines=${lines}`
+        const answer = await open({ ...(await peerOf(id!)), signal: exchange.signal }, 'GET', path)
+        await exchange.archive(answer, 'application/x-ndjson')
+      },
+    },
+  ]
+}
+
+async function listing({ fleet, keys }: MachineParts): Promise<MachinesBody> {
+  const { machines } = await fleet.look()
+  const lock = await keys
+    .get(LOCK_FOLDER, { recursive: true }, AbortSignal.timeout(FACTS_MS_MAX))
+    .catch(error => {
+      // No machine has taken the lock yet, or fleet's user may not read it.
+      if (hasCode(error, ErrorCode.keyNotFound) || hasCode(error, ErrorCode.unauthorized)) return undefined
+      throw error
+    })
+  return {
+    names: Object.fromEntries(machines.values().map(({ id, name }) => [id, name])),
+    lockHolders: lock === undefined ? [] : holdersIn(lock.node),
+  }
+}
+
+async function askFacts(peer: Peer): Promise<unknown> {
+  const signal = AbortSignal.timeout(FACTS_MS_MAX)
+  try {
+    return await json(await open({ ...peer, signal }, 'GET', `/v1/machines/${SELF}`))
+  } catch (error) {
+    if (signal.aborted) throw away(peer.name, new Error(`it was silent for ${FACTS_MS_MAX / 1000} s`))
+    throw error instanceof Refusal || error instanceof SiteAway ? error : away(peer.name, error)
+  }
+}
+
+async function follow(
+  { journal }: MachineParts,
+  unit: string,
+  last: number,
+  exchange: Exchange,
+): Promise<void> {
+  // The lines of systemd about the unit say how it ended.
+  const matches = [`_SYSTEMD_UNIT=${unit}`, '+', '_PID=1', `UNIT=${unit}`]
+  await exchange.lines(async progress => {
+    const { signal } = exchange
+    for await (const entry of journal.entries({ matches, from: { last }, follow: true, signal })) {
+      for (const line of (entry.text('MESSAGE') ?? '').split('\n'))
+        progress(`${(entry.realtime ?? 0n) / 1000n} ${line}`)
+      await exchange.drained()
+    }
+    return {}
+  })
+}
+
+/** `readFacts` leaves out a fact whose file is missing or damaged, so that it hides no other. */
+async function readFacts(root: string): Promise<MachineFacts> {
+  const read = <T>(path: string, parse: (text: string) => T): Promise<T | undefined> =>
+    readFile(root + path, 'utf8')
+      .then(parse)
+      .catch(() => undefined)
+  const [version, memory, disk, update, fellBack] = await Promise.all([
+    read('/usr/lib/os-release', text => /^VERSION_ID="?([^"\n]+)/m.exec(text)?.[1]),
+    read('/proc/meminfo', memoryOf),
+    fullestDisk(root),
+    read('/run/update_engine/status.json', text => {
+      const { operation = 'IDLE', newVersion = '', progress = 0, reason = '', hasFailed } = JSON.parse(text)
+      const texts = { operation: `${operation}`, newVersion: `${newVersion}`, reason: `${reason}` }
+      return { ...texts, progress: Number(progress) || 0, hasFailed: hasFailed === true }
+    }),
+    read('/var/lib/update_engine/outcome.json', text => {
+      const { outcome, version, reason = '' } = JSON.parse(text)
+      return outcome === 'fell-back' ? { version: `${version}`, reason: `${reason}` } : undefined
+    }),
+  ])
+  return {
+    ...(version && { version }),
+    ...(memory && { memory }),
+    ...(disk && { disk }),
+    ...(update && { update }),
+    ...(fellBack && { fellBack }),
+  }
+}
+
+function memoryOf(meminfo: string): MachineFacts['memory'] {
+  const [totalBytes = 0, available = 0] = ['MemTotal', 'MemAvailable'].map(
+    name => 1024 * Number(new RegExp(`^${name}: +(\\d+) kB`, 'm').exec(meminfo)?.[1]),
+  )
+  return totalBytes > 0 && available >= 0 ? { usedBytes: totalBytes - available, totalBytes } : undefined
+}
+
+async function fullestDisk(root: string): Promise<MachineFacts['disk']> {
+  let fullest: MachineFacts['disk']
+  for (const path of DATA_FOLDERS) {
+    const { blocks = 0, bfree = 0, bavail = 0, bsize = 0 } = (await statfs(root + path).catch(() => {})) ?? {}
+    // As in df, the blocks that are reserved for root count as neither used nor free.
+    const [usedBytes, totalBytes] = [(blocks - bfree) * bsize, (blocks - bfree + bavail) * bsize]
+    if (totalBytes === 0 || totalBytes === fullest?.totalBytes) continue
+    if (fullest === undefined || usedBytes / totalBytes > fullest.usedBytes / fullest.totalBytes)
+      fullest = { path, usedBytes, totalBytes }
+  }
+  return fullest
+}

@@ -1,0 +1,148 @@
+// The work that one appd asks of another: both ends of it.
+
+import type { Head, Seed } from '#lib/apps/head.ts'
+import { instanceOf, isAppName } from '#lib/apps/names.ts'
+import type { Revision } from '#lib/apps/revision.ts'
+import { type AppState, versionOf } from '#lib/apps/rollout/view.ts'
+import { shownLines } from '#lib/apps/status/lines.ts'
+import type { AppData } from '../../data/host/data.ts'
+import type { AppStore } from '../../store/store.ts'
+import type { Units } from '../../units/host/units.ts'
+import { type Fleet, type Site, SiteAway } from '../../world.ts'
+import { Refusal } from '../refusal.ts'
+import { away, call, open, type Peer } from './call.ts'
+import type { Route } from './server.ts'
+
+const LINES_MS_MAX = 20_000
+/** Some of a unit's lines are left out, so more are read than are wanted. */
+const LINES_READ = 60
+
+export interface Local {
+  store: AppStore
+  units: Units
+  data: AppData
+  /** Returns the last lines that a unit on this machine has printed. */
+  journal(unit: string, lines: number): Promise<string[]>
+}
+
+/** `AddressOf` says where the appd of the machine with this IP address listens. */
+export type AddressOf = (ip: string) => { host: string; port: number }
+
+interface Order {
+  number: number
+  services: string[]
+  made: string[]
+  seed?: Seed
+}
+
+/** `Sites` reaches the appd of any machine that is up, this one's too, by its port. */
+export class Sites {
+  readonly #fleet: () => Pick<Fleet, 'view'>
+  readonly #addressOf: AddressOf
+
+  constructor(fleet: () => Pick<Fleet, 'view'>, addressOf: AddressOf) {
+    this.#addressOf = addressOf
+    this.#fleet = fleet
+  }
+
+  /** @throws SiteAway */
+  peer(machineId: string): Peer {
+    const machine = this.#fleet().view()?.machines.get(machineId)
+    if (machine === undefined) throw new SiteAway(`the machine ${machineId} is away`)
+    return { name: machine.name, ...this.#addressOf(machine.ip) }
+  }
+
+  /** A revision travels by its number: the other machine reads it from etcd. */
+  of(machineId: string): Site {
+    const ask = async <T>(app: string, work: string, order: Partial<Order>): Promise<T> =>
+      await call<T>(this.peer(machineId), `/v1/site/${app}/${work}`, order)
+    return {
+      fetchImages: ({ app, number }, services) => ask(app, 'images', { number, services: [...services] }),
+      makeData: ({ app, number }, made, seed) =>
+        ask(app, 'make', { number, made: [...made], ...(seed && { seed }) }),
+      deleteData: (app, made) => ask(app, 'delete', { made: [...made] }),
+    }
+  }
+
+  async lastLines(unit: string, machineId: string, count: number): Promise<string[]> {
+    const peer = { ...this.peer(machineId), signal: AbortSignal.timeout(LINES_MS_MAX) }
+    return (await call<string[]>(peer, `/v1/units/${encodeURIComponent(unit)}/lines`, {})).slice(-count)
+  }
+
+  async *upload({ machineId, upload }: Seed): AsyncGenerator<Uint8Array> {
+    const peer = this.peer(machineId)
+    const answer = await open(peer, 'GET', `/v1/uploads/${encodeURIComponent(upload)}`)
+    try {
+      yield* answer
+    } catch (error) {
+      throw away(peer.name, error)
+    }
+  }
+}
+
+/** `siteRoutes` serves `Sites`, and `appctl`. */
+export function siteRoutes({ store, units, data, journal }: Local): Route[] {
+  // An order may come late, from a leader that was cut off. It must not delete data, or make any anew.
+  const wanted = async (app: string, isAsked: (head: Head) => boolean): Promise<AppState> => {
+    const state = isAppName(app) ? await store.read(app) : undefined
+    if (state === undefined || !isAsked(state.head))
+      throw new Refusal(409, 'the app does not ask for this work now')
+    return state
+  }
+  const revisionOf = async (app: string, number: number): Promise<Revision> =>
+    (await wanted(app, ({ phase, target }) => phase === 'preparing' && target === number)).revisions.get(
+      number,
+    )!
+  const work = (name: string, run: (app: string, order: Order) => Promise<unknown>): Route => ({
+    method: 'POST',
+    path: `/v1/site/*/${name}`,
+    async answer(exchange, app) {
+      const order = readOrder(await exchange.json())
+      await exchange.lines(async () => (await run(app!, order)) ?? {})
+    },
+  })
+  const forUnit = (
+    name: string,
+    isLocal: boolean,
+    run: (unit: string, progress: (line: string) => void, signal: AbortSignal) => Promise<unknown>,
+  ): Route => ({
+    method: 'POST',
+    path: `/v1/units/*/${name}`,
+    isLocal,
+    answer: (exchange, unit) =>
+      exchange.lines(async progress => (await run(unit!, progress, exchange.signal)) ?? {}),
+  })
+  return [
+    work('images', async (app, { number, services }) =>
+      units.fetchImages(await revisionOf(app, number), services),
+    ),
+    work('make', async (app, { number, made, seed }) =>
+      data.makeData(await revisionOf(app, number), made, seed),
+    ),
+    work('delete', async (app, { made }) => {
+      await wanted(app, ({ phase, deletesData }) => phase === 'removing' && deletesData === true)
+      await units.removeContainers(app)
+      await data.deleteData(app, made)
+    }),
+    forUnit('create', true, (unit, progress, signal) => units.create(unit, progress, signal)),
+    forUnit('ready', true, (unit, progress, signal) => units.ready(unit, progress, signal)),
+    forUnit('lines', false, async unit => {
+      const instance = instanceOf(unit)
+      if (instance === undefined) throw new Refusal(404, 'this is no unit of an app')
+      const app = await store.read(instance.app)
+      return shownLines(await journal(unit, LINES_READ), instance, app && versionOf(app, instance))
+    }),
+    {
+      method: 'GET',
+      path: '/v1/uploads/*',
+      answer: async (exchange, id) => exchange.archive(await data.readUpload(id!)),
+    },
+  ]
+}
+
+function readOrder(value: unknown): Order {
+  const { number = 0, services = [], made = [], seed } = (value ?? {}) as Partial<Order>
+  if (![services, made].every(list => Array.isArray(list) && list.every(item => typeof item === 'string')))
+    throw new Refusal(400, 'services and made must be lists of names')
+  return { number, services, made, ...(seed && { seed }) }
+}

@@ -1,0 +1,45 @@
+import { setTimeout as pause } from 'node:timers/promises'
+import { APPD_SOCKET } from '#lib/apps/shapes.ts'
+import { UserError } from '#lib/errors.ts'
+import { printable } from '#lib/printable.ts'
+import { call } from '../api/host/call.ts'
+import { SiteAway } from '../world.ts'
+
+const HELP = `appctl lets the unit of an app ask this machine's appd. People use fleetctl instead.
+
+usage: appctl create UNIT   checks its data, gets its image, and creates its container
+       appctl ready UNIT    waits until the container has passed, and gives it its names
+`
+/** appd or meshd may restart, and etcd may be away for a while. */
+const TRIES_MAX = 30
+const RETRY_MS = 2_000
+
+/** `main` runs appctl, and returns the status of the process. */
+export async function main(args: string[], socketPath = APPD_SOCKET): Promise<number> {
+  const [verb = '', unit] = args
+  const wantsHelp = args.some(word => /^--?h(elp)?$/.test(word))
+  if (wantsHelp || !['create', 'ready'].includes(verb) || unit === undefined || args.length > 2) {
+    process[wantsHelp ? 'stdout' : 'stderr'].write(HELP)
+    return wantsHelp ? 0 : 2
+  }
+  const say = (line: string): void => void process.stderr.write(`${printable(line)}\n`)
+  for (let tries = 1; ; tries++) {
+    try {
+      await call(
+        { name: 'this machine', socketPath },
+        `/v1/units/${encodeURIComponent(unit)}/${verb}`,
+        {},
+        say,
+      )
+      return 0
+    } catch (error) {
+      if (!(error instanceof SiteAway || error instanceof UserError)) throw error
+      const isLast = error instanceof UserError || tries >= TRIES_MAX
+      if (isLast || tries === 1) say(error.message)
+      if (isLast) return 1
+      await pause(RETRY_MS)
+    }
+  }
+}
+
+if (import.meta.main) void main(process.argv.slice(2)).then(status => process.exit(status))

@@ -1,0 +1,264 @@
+import { mkdir, rm, writeFile } from 'node:fs/promises'
+import { dirname } from 'node:path'
+import { packData } from '#lib/apps/archive/host/pack.ts'
+import { destinations, isWithin, volumeOf } from '#lib/apps/archive/manifest.ts'
+import { readManifest } from '#lib/apps/archive/read.ts'
+import type { Head, Home, Seed } from '#lib/apps/head.ts'
+import { dataFolder, isAppName } from '#lib/apps/names.ts'
+import { type Datum, keyOf, type Revision } from '#lib/apps/revision.ts'
+import { UserError } from '#lib/errors.ts'
+import { replaceFile } from '#lib/host/durable.ts'
+import { isThere, readIfThere } from '#lib/host/files.ts'
+import { runTool } from '#lib/host/run.ts'
+import { APP_LABEL, folderOf, type Volumes } from '../volumes.ts'
+import { holdsAnything, place, stage } from './unpack.ts'
+import { Uploads } from './uploads.ts'
+
+type Bytes = AsyncIterable<Uint8Array>
+
+export interface DataOptions {
+  /** Goes before each path; `''` on a machine. */
+  root: string
+  machine: Home
+  volumes: Volumes
+  /** Reads an upload from another machine. */
+  fetchUpload(seed: Seed): Promise<Bytes>
+  log(line: string): void
+}
+
+/** `Ledger` is the home's own record of an app's data (docs/apps-data.md, "On the home"). */
+interface Ledger {
+  format: 1
+  /** The keys of the data that was made here, and not found here. */
+  created: string[]
+  /** External volumes, which are never deleted. */
+  external: string[]
+  /** An archive that is unpacked whole, and the paths that it is for. */
+  staged?: { upload: string; paths: string[] }
+}
+
+/** No app's name begins with a dot. */
+const LEDGERS = dataFolder('.ledgers')
+const UPLOADS = dataFolder('.uploads')
+
+/** `AppData` makes, checks, exports and deletes the data of the apps whose home is this machine. */
+export class AppData {
+  readonly #options: DataOptions
+  readonly #uploads: Uploads
+  /** By app, the end of its last change. */
+  readonly #turns = new Map<string, Promise<unknown>>()
+
+  constructor(options: DataOptions) {
+    this.#options = options
+    this.#uploads = new Uploads(options.root + UPLOADS, options.machine.name)
+  }
+
+  /** Rejects unless a service that mounts these data may start here. */
+  async checkData(
+    app: string,
+    { home, made }: Pick<Head, 'home' | 'made'>,
+    keys: readonly string[],
+  ): Promise<void> {
+    if (keys.length === 0) return
+    const { id, name } = this.#options.machine
+    if (home?.id !== id)
+      throw new UserError(`the data of ${app} is on ${home?.name ?? 'no machine'}, not on ${name}`)
+    const early = keys.find(key => !made.includes(key))
+    if (early !== undefined) throw new UserError(`${early} has not been made yet on ${name}`)
+    await this.#require(app, keys)
+  }
+
+  /** Makes the data that is not in `made`. After a crash at any step, the same call finishes the work. */
+  makeData(revision: Revision, made: readonly string[], seed: Seed | undefined): Promise<string[]> {
+    return this.#inTurn(revision.app, async () => {
+      const { root } = this.#options
+      const fresh = revision.data.filter(datum => !made.includes(keyOf(datum)))
+      const ledger = await this.#claim(revision.app, fresh)
+      for (const datum of fresh) if (datum.kind === 'volume') await this.#makeVolume(revision.app, datum)
+      if (seed !== undefined && fresh.length > 0) await this.#sow(revision, made, seed, ledger)
+      for (const datum of fresh) {
+        if (datum.kind === 'volume' || (await isThere(root + datum.path))) continue
+        await mkdir(root + (datum.kind === 'file' ? dirname(datum.path) : datum.path), { recursive: true })
+        if (datum.kind === 'file') await writeFile(root + datum.path, '', { flag: 'wx' })
+      }
+      const paths = await Promise.all(fresh.map(datum => this.#pathOf(keyOf(datum))))
+      const written = paths.filter(path => path !== undefined)
+      if (written.length > 0) await runTool('sync', ['--file-system', '--', ...written])
+      return [...made, ...fresh.map(keyOf)]
+    })
+  }
+
+  /** Deletes an app's data, but no external volume, no volume of another app, and no path that was here before. */
+  deleteData(app: string, made: readonly string[]): Promise<void> {
+    return this.#inTurn(app, async () => {
+      const { root, volumes, log } = this.#options
+      const { created, external } = await this.#ledgerOf(app)
+      for (const key of new Set([...made, ...created])) {
+        const name = volumeOf(key)
+        const volume = name === undefined ? undefined : await volumes.inspectVolume(name)
+        const isOwn = (volume?.Labels?.[APP_LABEL] ?? app) === app && !external.includes(key)
+        if (name !== undefined && isOwn) await volumes.removeVolume(name)
+        else if (name === undefined && created.includes(key))
+          await rm(root + key, { recursive: true, force: true })
+        else if (!isWithin(key, dataFolder(app)))
+          log(`${app}: ${key} is kept, because it was not made for this app`)
+      }
+      await rm(root + dataFolder(app), { recursive: true, force: true })
+      await rm(this.#ledgerFile(app), { force: true })
+    })
+  }
+
+  /** Returns an archive of all data. It rejects before the first byte if any is missing. */
+  async exportData(app: string, made: readonly string[]): Promise<Bytes> {
+    await this.#require(app, made)
+    const places = new Map<string, string>()
+    for (const key of made) places.set(key, await this.#filesOf(key))
+    return packData(app, places)
+  }
+
+  saveUpload(body: Bytes): Promise<string> {
+    return this.#prepare().then(() => this.#uploads.save(body))
+  }
+
+  readUpload(id: string): Promise<Bytes> {
+    return this.#uploads.read(id)
+  }
+
+  sweepUploads(): Promise<void> {
+    return this.#uploads.sweep()
+  }
+
+  async #require(app: string, keys: readonly string[]): Promise<void> {
+    const { created } = await this.#ledgerOf(app)
+    for (const key of keys)
+      if (!(await this.#exists(key, created.includes(key))))
+        throw new UserError(`${key} is missing on ${this.#options.machine.name}`, 'it is not made anew')
+  }
+
+  async #exists(key: string, wasCreated = false): Promise<boolean> {
+    const name = volumeOf(key)
+    if (name === undefined) return await isThere(this.#options.root + key)
+    const volume = await this.#options.volumes.inspectVolume(name)
+    if (volume === undefined) return false
+    const folder = folderOf(volume)
+    if (folder === undefined) return true
+    // Any `docker run -v` makes a deleted volume again, empty and without the label.
+    return wasCreated && volume.Labels?.[APP_LABEL] === undefined
+      ? await holdsAnything(folder)
+      : await isThere(folder)
+  }
+
+  /** `#claim` records what is about to be made, so that a repeated call does not mistake it for somebody else's. */
+  async #claim(app: string, fresh: readonly Datum[]): Promise<Ledger> {
+    const ledger = await this.#ledgerOf(app)
+    const [created, external] = [new Set(ledger.created), new Set(ledger.external)]
+    for (const datum of fresh) {
+      const key = keyOf(datum)
+      const isFound = await this.#exists(key)
+      if (datum.kind === 'volume' && datum.isExternal) {
+        const { name } = this.#options.machine
+        if (!isFound)
+          throw new UserError(
+            `the external ${key} does not exist on ${name}`,
+            'make it there by docker volume create',
+          )
+        external.add(key)
+        created.delete(key)
+      } else if (!isFound) created.add(key)
+    }
+    return await this.#save(app, { ...ledger, created: [...created], external: [...external] })
+  }
+
+  async #makeVolume(app: string, { name, options }: Datum & { kind: 'volume' }): Promise<void> {
+    const { volumes } = this.#options
+    if ((await volumes.inspectVolume(name)) === undefined)
+      await volumes.createVolume({
+        Name: name,
+        Labels: { [APP_LABEL]: app },
+        ...(options && { DriverOpts: options }),
+      })
+    const folder = await this.#pathOf(`volume ${name}`)
+    if (folder !== undefined) await mkdir(folder, { recursive: true })
+  }
+
+  /** `#sow` fills new data from an archive. All of it is on disk before any of it gets its name. */
+  async #sow(revision: Revision, made: readonly string[], seed: Seed, ledger: Ledger): Promise<void> {
+    const { machine, fetchUpload, log } = this.#options
+    let { staged } = ledger
+    if (staged?.upload !== seed.upload) {
+      const read = () => (seed.machineId === machine.id ? this.#uploads.read(seed.upload) : fetchUpload(seed))
+      const paths = new Map<string, string>()
+      for (const [from, key] of destinations(await readManifest(await read()), revision)) {
+        const path = await this.#filesOf(key)
+        if (!made.includes(key) && !(await holdsAnything(path))) paths.set(from, path)
+        else if (seed.isRestore)
+          throw new UserError(
+            `${key} exists on ${machine.name}, and nothing is restored over data`,
+            'remove it there, or choose another --home',
+          )
+        else log(`${revision.app}: ${key} exists, so the client's copy is not used`)
+      }
+      await stage(await read(), paths)
+      staged = { upload: seed.upload, paths: [...paths.values()] }
+      await this.#save(revision.app, { ...ledger, staged })
+    }
+    for (const path of staged.paths) await place(path)
+    await this.#uploads.remove(seed.upload)
+  }
+
+  async #pathOf(key: string): Promise<string | undefined> {
+    const name = volumeOf(key)
+    if (name === undefined) return this.#options.root + key
+    const volume = await this.#options.volumes.inspectVolume(name)
+    return volume && folderOf(volume)
+  }
+
+  async #filesOf(key: string): Promise<string> {
+    const path = await this.#pathOf(key)
+    if (path === undefined)
+      throw new UserError(`${key} lies on a device that only Docker mounts`, 'copy it by a container')
+    return path
+  }
+
+  async #ledgerOf(app: string): Promise<Ledger> {
+    const file = this.#ledgerFile(app)
+    const text = (await readIfThere(file))?.toString()
+    if (text === undefined) return { format: 1, created: [], external: [] }
+    try {
+      const ledger = JSON.parse(text) as Ledger
+      if (ledger.format === 1 && Array.isArray(ledger.created) && Array.isArray(ledger.external))
+        return ledger
+    } catch {
+      // The line below covers it.
+    }
+    throw new UserError(
+      `${file} is damaged, or of a newer release`,
+      'update this machine, or delete the file',
+    )
+  }
+
+  async #save(app: string, ledger: Ledger): Promise<Ledger> {
+    await this.#prepare()
+    await replaceFile(this.#ledgerFile(app), JSON.stringify(ledger), { mode: 0o600 })
+    return ledger
+  }
+
+  /** Only root may enter the folder of all data. Docker mounts its parts for the containers. */
+  async #prepare(): Promise<void> {
+    const folder = this.#options.root + LEDGERS
+    await mkdir(folder, { recursive: true, mode: 0o700 })
+  }
+
+  #ledgerFile(app: string): string {
+    if (!isAppName(app)) throw new UserError('invalid name of an app')
+    return `${this.#options.root}${LEDGERS}/${app}.json`
+  }
+
+  #inTurn<T>(app: string, work: () => Promise<T>): Promise<T> {
+    const turn = (this.#turns.get(app) ?? Promise.resolve()).then(work, work)
+    this.#turns.set(app, turn)
+    const forget = (): void => void (this.#turns.get(app) === turn && this.#turns.delete(app))
+    turn.then(forget, forget)
+    return turn
+  }
+}

@@ -1,0 +1,165 @@
+import { reasonOf } from '#lib/apps/images/image.ts'
+import { UserError } from '#lib/errors.ts'
+import { isThere } from '#lib/host/files.ts'
+import { ClientError, request } from '#lib/http/host/client.ts'
+import { checkReference } from '../image.ts'
+import type {
+  ContainerDetails,
+  ContainerRequest,
+  ImageDetails,
+  ListedContainer,
+  ListedImage,
+  ListedNetwork,
+  VolumeDetails,
+} from '../shapes.ts'
+
+/** A volume's `subpath` needs this version, which is Docker 26's. */
+const API = 'http://docker/v1.45'
+/** The first request may start Docker, and a new container first gets a copy of its image's files in each new volume. */
+const ANSWER_MS_MAX = 10 * 60_000
+
+/** `DockerError` is a refusal by Docker, or, with the status 0, the lack of an answer. */
+export class DockerError extends UserError {
+  readonly status: number
+
+  constructor(status: number, message: string, hint?: string) {
+    super(message, hint)
+    this.status = status
+  }
+}
+
+/** `Docker` is a client of Docker's API. Each call starts Docker by its socket, and may reject with a `DockerError`. */
+export class Docker {
+  readonly #socketPath: string
+
+  constructor(socketPath: string) {
+    this.#socketPath = socketPath
+  }
+
+  /** Work in the background asks this first, so that it does not start a Docker that is off. */
+  isRunning(): Promise<boolean> {
+    return isThere(this.#socketPath.replace(/\.sock$/, '.pid'))
+  }
+
+  inspectContainer(name: string): Promise<ContainerDetails | undefined> {
+    return unless(404, this.#ask('GET', `/containers/${encodeURIComponent(name)}/json`))
+  }
+
+  /** Lists the containers, in any state, that have the label `KEY` or `KEY=VALUE`. */
+  listContainers(label: string): Promise<ListedContainer[]> {
+    const filters = encodeURIComponent(JSON.stringify({ label: [label] }))
+    return this.#ask('GET', `/containers/json?all=1&filters=${filters}`)
+  }
+
+  createContainer(name: string, body: ContainerRequest): Promise<{ Id: string; Warnings: string[] | null }> {
+    return this.#ask('POST', `/containers/create?name=${encodeURIComponent(name)}`, body)
+  }
+
+  /** Gives it its own grace period. One that has ended or gone is no error. */
+  async stopContainer(id: string): Promise<void> {
+    await unless(404, unless(304, this.#ask('POST', `/containers/${encodeURIComponent(id)}/stop`)))
+  }
+
+  /** Kills it if it runs. Its volumes stay. */
+  async removeContainer(name: string): Promise<void> {
+    // 409 means that its unit is removing it just now.
+    await unless(404, unless(409, this.#ask('DELETE', `/containers/${encodeURIComponent(name)}?force=1`)))
+  }
+
+  /** A container that has ended or gone is no error. */
+  async signalContainer(id: string, signal: 'SIGHUP'): Promise<void> {
+    const path = `/containers/${encodeURIComponent(id)}/kill?signal=${signal}`
+    await unless(404, unless(409, this.#ask('POST', path)))
+  }
+
+  /** There is no call for one network: Docker would take a name such as `db` for the start of another's ID. */
+  listNetworks(): Promise<ListedNetwork[]> {
+    return this.#ask('GET', '/networks')
+  }
+
+  /** A network of this name that exists already is no error. */
+  async createNetwork(Name: string, Labels: Record<string, string>): Promise<void> {
+    await unless(409, this.#ask('POST', '/networks/create', { Name, Driver: 'bridge', Labels })).catch(
+      error => {
+        if (!(error instanceof DockerError) || !/address pool/.test(error.message)) throw error
+        const hint = 'undeploy an app, or remove a network that docker network ls shows'
+        throw new DockerError(
+          error.status,
+          `this machine has no addresses left for the network ${Name}`,
+          hint,
+        )
+      },
+    )
+  }
+
+  /** A network that a running container uses stays, which is no error. */
+  async removeNetwork(id: string): Promise<void> {
+    await unless(404, unless(403, this.#ask('DELETE', `/networks/${encodeURIComponent(id)}`)))
+  }
+
+  inspectVolume(name: string): Promise<VolumeDetails | undefined> {
+    return unless(404, this.#ask('GET', `/volumes/${encodeURIComponent(name)}`))
+  }
+
+  /** Returns a volume of this name that exists already as it is, whatever its options. */
+  createVolume(body: {
+    Name: string
+    DriverOpts?: Record<string, string> | undefined
+    Labels?: Record<string, string> | undefined
+  }): Promise<VolumeDetails> {
+    return this.#ask('POST', '/volumes/create', body)
+  }
+
+  /** Rejects while a container has the volume, even one that has ended. */
+  async removeVolume(name: string): Promise<void> {
+    await unless(404, this.#ask('DELETE', `/volumes/${encodeURIComponent(name)}`))
+  }
+
+  async inspectImage(reference: string): Promise<ImageDetails | undefined> {
+    checkReference(reference)
+    return await unless(404, this.#ask<ImageDetails>('GET', `/images/${reference}/json`))
+  }
+
+  listImages(): Promise<ListedImage[]> {
+    return this.#ask('GET', '/images/json')
+  }
+
+  /** Removes the name, and the image with its last name. One that a container uses stays, which is no error. */
+  async removeImage(reference: string): Promise<void> {
+    checkReference(reference)
+    await unless(404, unless(409, this.#ask('DELETE', `/images/${reference}`)))
+  }
+
+  async #ask<T>(method: string, path: string, json?: object): Promise<T> {
+    const { status, body } = await request({
+      method,
+      url: API + path,
+      socketPath: this.#socketPath,
+      timeoutMs: ANSWER_MS_MAX,
+      ...(json && { headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(json) }),
+    }).catch(error => {
+      if (!(error instanceof ClientError)) throw error
+      throw new DockerError(0, `Docker does not answer (${error.message})`, 'see journalctl -u docker')
+    })
+    const text = body.toString()
+    if (status < 300) return text === '' ? (undefined as T) : JSON.parse(text)
+    throw new DockerError(status, `Docker: ${reasonOf(messageIn(text)) || `status ${status}`}`)
+  }
+}
+
+async function unless<T>(status: number, call: Promise<T>): Promise<T | undefined> {
+  try {
+    return await call
+  } catch (error) {
+    if (error instanceof DockerError && error.status === status) return undefined
+    throw error
+  }
+}
+
+function messageIn(text: string): string {
+  try {
+    return String(JSON.parse(text).message ?? text)
+  } catch {
+    return text
+  }
+}

@@ -1,0 +1,63 @@
+// The parts of Docker's answers that appd reads, in version 1.45 of its API.
+
+import type { ImageConfig } from '#lib/apps/images/image.ts'
+
+export interface ContainerState {
+  Status: 'created' | 'running' | 'paused' | 'restarting' | 'removing' | 'exited' | 'dead'
+  Pid: number
+  ExitCode: number
+  OOMKilled: boolean
+  /** Why the start failed. It may quote the command, which is a secret. */
+  Error: string
+  /** Absent without a health check, and before the start. */
+  Health?: { Status: 'starting' | 'healthy' | 'unhealthy'; Log: { Output: string }[] | null }
+}
+
+export interface ContainerDetails {
+  Id: string
+  State: ContainerState
+  Config: { Labels: Record<string, string> | null }
+  HostConfig: { NetworkMode: string }
+  NetworkSettings: { Networks: Record<string, { IPAddress: string }> | null }
+}
+
+export interface ListedContainer {
+  Id: string
+  /** Each begins with `/`. */
+  Names: string[]
+  State: ContainerState['Status']
+}
+
+export interface ListedNetwork {
+  Id: string
+  Name: string
+  Labels: Record<string, string> | null
+}
+
+export interface VolumeDetails {
+  Mountpoint: string
+  Labels?: Record<string, string> | null
+  Options?: Record<string, string> | null
+}
+
+export interface ImageDetails extends ImageConfig {
+  Id: string
+  RepoDigests: string[] | null
+  RootFS?: { Layers?: string[] }
+}
+
+export interface ListedImage {
+  Id: string
+  RepoTags: string[] | null
+}
+
+/** The parts of a request to create a container. */
+export interface ContainerRequest {
+  Labels?: Record<string, string>
+  HostConfig?: {
+    NetworkMode?: string
+    Mounts?: { Type: string; Source?: string; Target: string }[]
+    Tmpfs?: Record<string, string>
+  }
+  NetworkingConfig?: { EndpointsConfig?: Record<string, unknown> }
+}

@@ -1,0 +1,163 @@
+import { readFile } from 'node:fs/promises'
+import { sentParts } from '#lib/apps/images/image.ts'
+import { APPS_UNIT } from '#lib/apps/names.ts'
+import { describeFailure } from '#lib/errors.ts'
+import { readIfThere } from '#lib/host/files.ts'
+import type { Address } from '#lib/http/host/listen.ts'
+import { systemClock as clock } from '#lib/time/host/clock.ts'
+import { appRoutes } from '../api/host/apps.ts'
+import { Courier, imageRoutes } from '../api/host/images.ts'
+import { journalRoute } from '../api/host/journal.ts'
+import { machineRoutes } from '../api/host/machine.ts'
+import { ApiServer } from '../api/host/server.ts'
+import { Sites, siteRoutes } from '../api/host/sites.ts'
+import { AppData } from '../data/host/data.ts'
+import { Docker } from '../docker/host/docker.ts'
+import { Images } from '../docker/host/images.ts'
+import { SentImages } from '../docker/host/sent.ts'
+import { LocalFleet } from '../fleet/host/fleet.ts'
+import { hostNamesFrom } from '../fleet/host/names.ts'
+import { Ingress } from '../ingress/host/ingress.ts'
+import { Leader } from '../leader/leader.ts'
+import { AppStore } from '../store/store.ts'
+import { Mesh } from '../units/host/mesh.ts'
+import { followForNginx } from '../units/host/nginx.ts'
+import { Units } from '../units/host/units.ts'
+import { fleetsEtcd, openEtcd } from './etcd.ts'
+import { type Surroundings, systemSurroundings } from './surroundings.ts'
+
+const LOOKS_PER_ROUND = 12
+/** appd.service restarts the daemon after this status. */
+const RESTART_STATUS = 75
+
+/** `runDaemon` serves the sockets until the signal aborts or nothing is left to do, and returns the exit status. */
+export async function runDaemon(
+  addresses: readonly Address[],
+  signal: AbortSignal,
+  around = systemSurroundings(),
+): Promise<number> {
+  const { root, log } = around
+  const meshSocket = `${root}/run/mesh.sock`
+  const machineId = (await readFile(`${root}/etc/machine-id`, 'utf8')).trim()
+  const readEtcd = () => fleetsEtcd(`${root}/etc/fleet/fleet.conf`, around.fleetUnit)
+  const settings = await readEtcd()
+  const { keys } = await openEtcd(settings, log)
+  const store = new AppStore({ keys, clock, log })
+  const sites: Sites = new Sites(() => fleet, around.addressOf)
+  const fleet: LocalFleet = new LocalFleet({
+    socketPath: `${root}/run/fleet.sock`,
+    hostNames: hostNamesFrom(meshSocket),
+    lastLines: (unit, id, count) => sites.lastLines(unit, id, count),
+    log,
+  })
+  const docker = new Docker(`${root}/run/docker.sock`)
+  const [images, mesh] = [new Images(docker, around.docker), new Mesh(meshSocket)]
+  const machine = { id: machineId, name: around.hostName }
+  const data = new AppData({
+    root,
+    machine,
+    volumes: docker,
+    fetchUpload: async seed => sites.upload(seed),
+    log,
+  })
+  const { sent, courier, fetch } = imageParts({ docker, images, machineId, fleet, sites }, around, signal)
+  const units = new Units({ root, docker, images: { fetch }, mesh, store, data })
+  const lookMs = around.roundMs / LOOKS_PER_ROUND
+  const ingress = new Ingress({
+    root,
+    machineId,
+    store,
+    keys,
+    fleet,
+    clock,
+    place: around.proxy,
+    lookMs,
+    log,
+  })
+  const server = new ApiServer(
+    [
+      ...appRoutes({ machineId, store, fleet, images, data, sites, courier, ingress }),
+      ...imageRoutes(sent, courier),
+      journalRoute(machineId, id => sites.peer(id), around.journal),
+      ...machineRoutes({ root, machineId, keys, fleet, sites, journal: around.journal }),
+      ...siteRoutes({ store, units, data, journal: around.lastLines }),
+    ],
+    log,
+  )
+  void store.run(signal)
+  void new Leader({ store, keys, fleet, siteOf: id => sites.of(id), clock, machineId, log }).run(signal)
+  void ingress.run(signal)
+  void courier.keep(store, clock, around.roundMs, signal)
+  void followForNginx({ mesh, docker, machineId, log }, signal)
+  for (const address of addresses) await server.listen(address)
+  const hasMoved = async (): Promise<boolean> =>
+    JSON.stringify(await readEtcd().catch(() => settings)) !== JSON.stringify(settings)
+  const status = await serve({ store, server, units, data, sent, hasMoved }, around, signal)
+  // Open calls are cut without an error, so that appctl and other machines ask the next daemon.
+  await server.close(0)
+  images.close()
+  return status
+}
+
+/** `imageParts` returns what moves sent images, and a `fetch` for images of both kinds. */
+function imageParts(
+  {
+    docker,
+    images,
+    sites,
+    ...cluster
+  }: { docker: Docker; images: Images; sites: Sites; machineId: string; fleet: LocalFleet },
+  { root, docker: words, log }: Surroundings,
+  signal: AbortSignal,
+) {
+  const command = { words, signal }
+  const sent = new SentImages(docker, command)
+  const courier = new Courier({ ...cluster, root, images: sent, command, peer: id => sites.peer(id), log })
+  const fetch: Images['fetch'] = (reference, ...rest) =>
+    sentParts(reference) ? courier.fetch(reference, rest[0]) : images.fetch(reference, ...rest)
+  return { sent, courier, fetch }
+}
+
+interface Running {
+  store: AppStore
+  server: ApiServer
+  units: Units
+  data: AppData
+  sent: SentImages
+  /** Tells whether fleet has been given other settings for etcd. */
+  hasMoved(): Promise<boolean>
+}
+
+/** `serve` does the chores once a round, until the daemon is to exit. */
+async function serve(
+  { store, server, units, data, sent, hasMoved }: Running,
+  { root, roundMs, log }: Surroundings,
+  signal: AbortSignal,
+): Promise<number> {
+  const report = (error: unknown): void => log(describeFailure(error) ?? String(error))
+  let [hasApps, neededAt, choresAt] = [false, clock.now(), clock.now()]
+  const isIdle = (): boolean => clock.now() - neededAt >= roundMs && server.idleMs >= roundMs
+  while (!signal.aborted) {
+    await clock.sleep(roundMs / LOOKS_PER_ROUND, signal)
+    const apps = store.apps()
+    if (apps !== undefined)
+      hasApps = store.unreadable().size > 0 || apps.values().some(({ head }) => head.phase !== 'removed')
+    if (hasApps || (await isWantedByFleet(root))) neededAt = clock.now()
+    if (signal.aborted || (clock.now() - choresAt < roundMs && !isIdle())) continue
+    choresAt = clock.now()
+    await units.sweep().catch(report)
+    await sent.sweep(store).catch(report)
+    await data.sweepUploads().catch(report)
+    if (isIdle()) break
+    if (!(await hasMoved())) continue
+    log('fleet has other settings for etcd now; restarting')
+    return RESTART_STATUS
+  }
+  return 0
+}
+
+/** fleet starts `APPS_UNIT` only once. A daemon that left while etcd was away would never be started again. */
+async function isWantedByFleet(root: string): Promise<boolean> {
+  const active = await readIfThere(`${root}/run/fleet/active`)
+  return active?.toString().split('\n').includes(APPS_UNIT) ?? false
+}

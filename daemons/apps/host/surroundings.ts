@@ -1,0 +1,58 @@
+import { hostname } from 'node:os'
+import { Journal } from 'systemd-journald-ts'
+import { APPD_PORT } from '#lib/apps/shapes.ts'
+import { UserError } from '#lib/errors.ts'
+import { tryTool } from '#lib/host/run.ts'
+import type { Entries } from '../api/host/journal.ts'
+import type { AddressOf } from '../api/host/sites.ts'
+import type { ProxyPlace } from '../ingress/host/haproxy.ts'
+import { lastLines } from './journal.ts'
+
+const ROUND_MS = 60_000
+
+/** `Surroundings` holds all that differs between a machine and a test. */
+export interface Surroundings {
+  /** Goes before each path; `''` on a machine. */
+  root: string
+  hostName: string
+  /** The unit whose variables say how fleet reaches etcd; `''` to read only fleet.conf. */
+  fleetUnit: string
+  /** The command that pulls, saves and loads images. */
+  docker: readonly string[]
+  /** The interval of the chores. Without an app, the daemon exits when nobody has asked anything for this long. */
+  roundMs: number
+  addressOf: AddressOf
+  proxy: ProxyPlace
+  lastLines: typeof lastLines
+  journal: Entries
+  log(line: string): void
+}
+
+/** `systemSurroundings` describes the machine on which the daemon runs. */
+export function systemSurroundings(): Surroundings {
+  return {
+    root: '',
+    hostName: hostname(),
+    fleetUnit: 'fleet.service',
+    docker: ['docker'],
+    roundMs: ROUND_MS,
+    addressOf: host => ({ host, port: APPD_PORT }),
+    proxy: {
+      folder: '/run/ingress',
+      nameServer: '169.254.53.53:53',
+      addresses: ['0.0.0.0', '::'],
+      webOffset: 0,
+      haproxy: '/usr/sbin/haproxy',
+      uacme: '/usr/bin/uacme',
+      hook: '/usr/lib/ingress/hook',
+      master: '/run/haproxy/master.sock',
+      async control(verb) {
+        const { status } = await tryTool('systemctl', [verb, 'ingress.service'])
+        if (status !== 0) throw new UserError(`ingress.service does not ${verb}`, 'see journalctl -u ingress')
+      },
+    },
+    lastLines,
+    journal: new Journal(),
+    log: line => void process.stderr.write(`${line}\n`),
+  }
+}

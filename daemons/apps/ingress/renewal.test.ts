@@ -1,0 +1,44 @@
+import t from 'tap'
+import { lifeOf } from '#lib/apps/ingress/pem.ts'
+import { NO_ORDER } from '#lib/apps/ingress/records.ts'
+import { testCertificate } from '../../../test/lib/tls/certificates.ts'
+import { answered, claimed, isDue, isWornOut } from './renewal.ts'
+
+const [MINUTE_MS, DAY_MS] = [60_000, 86_400_000]
+const URL = 'https://authority.test/dir'
+const { cert: pem } = testCertificate('shop')
+const { startsAt, expiresAt } = lifeOf(pem)
+
+t.test('a claim keeps other machines off until its own has had its time', async t => {
+  const order = claimed(NO_ORDER, URL, 0)
+  t.strictSame(
+    [3, 4].map(minutes => isDue(order, URL, minutes * MINUTE_MS)),
+    [false, true],
+  )
+  t.ok(isDue(order, `${URL}2`, 0), 'another authority is asked at once')
+  t.ok(isDue({ ...order, dueAt: 365 * DAY_MS }, URL, 0), 'a wrong clock does not stop renewals')
+})
+
+t.test('failures wait longer and longer, and keep the certificate', async t => {
+  let order = answered(claimed(NO_ORDER, URL, startsAt), { pem }, startsAt)
+  const minutes = []
+  for (let tries = 0; tries < 8; tries++) {
+    order = answered(claimed(order, URL, 0), { why: 'away' }, 0)
+    minutes.push(order.dueAt / MINUTE_MS)
+  }
+  t.strictSame([minutes, order.pem], [[2, 4, 8, 16, 32, 64, 120, 120], pem])
+})
+
+t.test('a certificate is checked daily, and replaced in its last third', async t => {
+  const order = answered(claimed(NO_ORDER, URL, startsAt), { pem }, startsAt)
+  t.equal(order.dueAt, startsAt + DAY_MS)
+  t.strictSame(
+    [0.66, 0.67].map(part => isWornOut(order, startsAt + (expiresAt - startsAt) * part)),
+    [false, true],
+  )
+  t.equal(
+    answered(order, { pem }, expiresAt).dueAt,
+    expiresAt + DAY_MS,
+    'a clock far ahead orders once a day',
+  )
+})

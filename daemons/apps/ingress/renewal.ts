@@ -1,0 +1,94 @@
+// When an authority is asked, and what is kept of its answer: docs/protocols/apps-ingress.md, "Certificates".
+
+import { createPublicKey, hash } from 'node:crypto'
+import { lifeOf } from '#lib/apps/ingress/pem.ts'
+import type { Order } from '#lib/apps/ingress/records.ts'
+import { printable } from '#lib/printable.ts'
+
+const MINUTE_MS = 60_000
+const DAY_MS = 24 * 60 * MINUTE_MS
+/** Let's Encrypt allows five failures an hour for a name. */
+const FIRST_RETRY_MS = 2 * MINUTE_MS
+const RETRY_MS_MAX = 120 * MINUTE_MS
+/** An order ends within this time. If its machine dies, another takes over a little later. */
+export const ORDER_MS_MAX = 3 * MINUTE_MS
+const CLAIM_MS = ORDER_MS_MAX + MINUTE_MS
+const WHY_LENGTH_MAX = 500
+
+export interface Request {
+  host: string
+  url: string
+  accountKey: string
+  /** A certificate to ask about, with its key; `''` to order a new one. */
+  pem: string
+}
+
+/** `Answer` has a new chain and key, or says why there is none. With neither, the old certificate is still good. */
+export interface Answer {
+  pem?: string
+  why?: string
+}
+
+/** `isDue` tells whether a machine should ask the authority now. A time far ahead came from a wrong clock. */
+export function isDue(order: Order, url: string, now: number): boolean {
+  return order.url !== url || now >= order.dueAt || order.dueAt > now + 2 * DAY_MS
+}
+
+/** `claimed` returns the order as a machine writes it before it asks, so that no other does. */
+export function claimed(order: Order, url: string, now: number): Order {
+  return { ...order, ...(order.url !== url && { url, failures: 0, why: '' }), dueAt: now + CLAIM_MS }
+}
+
+/** `isWornOut` tells whether a new certificate is needed, whatever the authority thinks of the old one. */
+export function isWornOut({ pem, issuer, url }: Order, now: number): boolean {
+  return pem === '' || issuer !== url || now >= renewalOf(pem).at
+}
+
+/** `answered` returns a claimed order after the authority's answer. */
+export function answered(order: Order, { pem, why }: Answer, now: number): Order {
+  if (why !== undefined) {
+    const pauseMs = Math.min(FIRST_RETRY_MS * 2 ** order.failures, RETRY_MS_MAX)
+    return { ...order, failures: order.failures + 1, why, dueAt: now + pauseMs }
+  }
+  const { at, thirdMs } = renewalOf(pem ?? order.pem)
+  // To a clock that is far ahead every new certificate looks old. It must not order one after another.
+  const dueAt = Math.min(pem === undefined ? at : Math.max(at, now + thirdMs), now + DAY_MS)
+  return { ...order, ...(pem !== undefined && { pem, issuer: order.url }), failures: 0, why: '', dueAt }
+}
+
+/** `keptSeconds` returns the TTL of an order. A route that comes back finds its certificate while that is valid. */
+export function keptSeconds({ pem }: Order, now: number): number {
+  return Math.ceil(Math.max(pem === '' ? 0 : lifeOf(pem).expiresAt - now, 2 * DAY_MS) / 1000)
+}
+
+/** `thumbprintOf` returns the thumbprint of an account key, by RFC 7638. */
+export function thumbprintOf(key: string): string {
+  const { crv, kty, x, y } = createPublicKey(key).export({ format: 'jwk' })
+  return hash('sha256', JSON.stringify({ crv, kty, x, y }), 'base64url')
+}
+
+/** `whyOf` makes one line of uacme's errors, which quote the authority's JSON. */
+export function whyOf(errors: string, host: string): string {
+  const [type, detail] = ['type', 'detail'].map(
+    name =>
+      new RegExp(
+        `"${name}": "(${name === 'type' ? 'urn:ietf:params:acme:error:' : ''}(?:[^"\\\\]|\\\\.)*)"`,
+      ).exec(errors)?.[1],
+  )
+  const line = (text: string): string =>
+    printable(text.replaceAll(/\\(["\\])/g, '$1').slice(0, WHY_LENGTH_MAX))
+  if (detail !== undefined) {
+    const isUnreached = /:(connection|dns|unauthorized|incorrectResponse|tls)$/.test(type ?? '')
+    const hint = isUnreached ? `; ${host} must lead to port 80 of machines with the extension ingress` : ''
+    return `the authority refuses: ${line(detail)}${hint}`
+  }
+  const lost = /curl_\w+: \w+ \S+ failed: (.*)/.exec(errors)?.[1]
+  if (lost !== undefined) return `the authority does not answer: ${line(lost)}`
+  return line(errors.split('\n').at(-1) ?? '') || 'uacme ended without a reason'
+}
+
+function renewalOf(pem: string): { at: number; thirdMs: number } {
+  const { startsAt, expiresAt } = lifeOf(pem)
+  const thirdMs = Math.round((expiresAt - startsAt) / 3)
+  return { at: expiresAt - thirdMs, thirdMs }
+}

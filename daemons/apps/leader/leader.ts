@@ -1,0 +1,210 @@
+import type { Head } from '#lib/apps/head.ts'
+import { APPS_UNIT } from '#lib/apps/names.ts'
+import { APPS_TEXT, hasAppsUnit } from '#lib/apps/rollout/fixtures.ts'
+import { next } from '#lib/apps/rollout/next.ts'
+import type { Decision, Task } from '#lib/apps/rollout/steps.ts'
+import { Timers } from '#lib/apps/rollout/timers.ts'
+import type { AppState } from '#lib/apps/rollout/view.ts'
+import { describeFailure } from '#lib/errors.ts'
+import type { KeyStore } from '#lib/etcd/store.ts'
+import { printable } from '#lib/printable.ts'
+import type { Clock } from '#lib/time/clock.ts'
+import { Wakeup } from '#lib/time/wakeup.ts'
+import { type AppStore, HeadChanged } from '../store/store.ts'
+import { type Fleet, type Site, SiteAway } from '../world.ts'
+import { Lease } from './lease.ts'
+
+/** Timers are looked at this often during a roll-out. */
+const TICK_MS = 1_000
+const IDLE_MS = 60_000
+const RETRY_MS = 3_000
+const LAST_LINES = 20
+const LINE_LENGTH_MAX = 500
+
+export interface LeaderOptions {
+  store: AppStore
+  keys: KeyStore
+  fleet: Fleet
+  siteOf(machineId: string): Site
+  clock: Clock
+  machineId: string
+  log(line: string): void
+  /** Replaces `next`, so that the simulation can plant mistakes. */
+  decide?: typeof next
+}
+
+/** `Leader` carries out the roll-outs of all apps while this machine holds the lease. */
+export class Leader {
+  readonly #options: LeaderOptions
+  readonly #lease: Lease
+  readonly #wakeup = new Wakeup()
+  readonly #timers = new Map<string, Timers>()
+  /** The apps, and `APPS_UNIT`, for which a move is under way. A slow one holds up no other. */
+  readonly #busy = new Set<string>()
+  readonly #troubles = new Map<string, string>()
+
+  constructor(options: LeaderOptions) {
+    this.#options = options
+    this.#lease = new Lease('rollout', options)
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    const { store, fleet, clock } = this.#options
+    const wanted = new Wakeup()
+    let wasNeeded = false
+    const onChange = (): void => {
+      this.#observe()
+      this.#wakeup.request()
+      if (!wasNeeded && this.#isNeeded()) wanted.request()
+    }
+    const subscriptions = [store.onChange(onChange), fleet.onChange(onChange)]
+    const tending = (async () => {
+      while (!signal.aborted) {
+        wasNeeded = this.#isNeeded()
+        const pauseMs = wasNeeded ? await this.#lease.tend(signal) : IDLE_MS
+        this.#wakeup.request()
+        await wanted.wait(clock, pauseMs, signal)
+      }
+    })()
+    while (!signal.aborted) {
+      this.#observe()
+      this.#look(signal)
+      await this.#wakeup.wait(clock, this.#timers.size > 0 ? TICK_MS : IDLE_MS, signal)
+    }
+    await tending
+    for (const end of subscriptions) end()
+  }
+
+  /** A machine whose fleetd is away lets the lease go to another. */
+  #isNeeded(): boolean {
+    const [apps, view] = [this.#options.store.apps(), this.#options.fleet.view()]
+    if (apps === undefined || view === undefined) return false
+    return hasAppsUnit(view) || apps.values().some(({ head }) => head.phase !== 'removed')
+  }
+
+  #observe(): void {
+    const { store, fleet, clock } = this.#options
+    const [apps, view] = [store.apps(), fleet.view()]
+    // Time without etcd or fleet does not count against a roll-out.
+    if (!this.#lease.isHeld || apps === undefined || view === undefined) {
+      this.#timers.clear()
+      return
+    }
+    for (const [name, { key }] of this.#timers) {
+      const app = apps.get(name)
+      if (app === undefined || key !== Timers.keyOf(app)) this.#timers.delete(name)
+    }
+    for (const app of apps.values()) {
+      if (['running', 'failed', 'removed'].includes(app.head.phase)) continue
+      if (!this.#timers.has(app.name)) this.#timers.set(app.name, new Timers(app, clock.now()))
+      this.#timers.get(app.name)!.observe(app, view, clock.now())
+    }
+  }
+
+  #look(signal: AbortSignal): void {
+    const { store, fleet, clock, decide = next } = this.#options
+    const [apps, view] = [store.apps(), fleet.view()]
+    if (!this.#lease.isHeld || apps === undefined || view === undefined) return
+    const isWanted = store.unreadable().size > 0 || apps.values().some(({ head }) => head.phase !== 'removed')
+    if (isWanted ? !view.units.has(APPS_UNIT) : hasAppsUnit(view))
+      this.#begin(APPS_UNIT, signal, () =>
+        isWanted ? fleet.launch(APPS_UNIT, APPS_TEXT) : fleet.destroy(APPS_UNIT),
+      )
+    for (const app of [...apps.values()]) {
+      if (this.#busy.has(app.name)) continue
+      const timers = this.#timers.get(app.name) ?? new Timers(app, clock.now())
+      try {
+        const decision = decide(app, view, timers)
+        if (decision.task !== undefined && timers.task === undefined)
+          void this.#work(app, decision.task, timers, signal)
+        if (decision.head !== undefined || decision.steps.length > 0)
+          this.#begin(app.name, signal, () => this.#carryOut(app, decision))
+      } catch (error) {
+        this.#begin(app.name, signal, () => Promise.reject(error))
+      }
+    }
+  }
+
+  #begin(name: string, signal: AbortSignal, work: () => Promise<void>): void {
+    if (this.#busy.has(name)) return
+    const { store, clock, log } = this.#options
+    this.#busy.add(name)
+    const mend = async (error: unknown): Promise<void> => {
+      if (error instanceof HeadChanged)
+        return void (await store.read(name).catch(() => clock.sleep(RETRY_MS, signal)))
+      const line = describeFailure(error) ?? String((error as Error)?.stack ?? error)
+      if (this.#troubles.get(name) !== line && !signal.aborted) log(`${name}: ${line}`)
+      this.#troubles.set(name, line)
+      await clock.sleep(RETRY_MS, signal)
+    }
+    void work()
+      .then(() => void this.#troubles.delete(name), mend)
+      .then(() => {
+        this.#busy.delete(name)
+        this.#wakeup.request()
+      })
+  }
+
+  async #carryOut(before: AppState, { head, blamed, steps }: Decision): Promise<void> {
+    const { store, fleet, log } = this.#options
+    if (head === null) return await store.remove(before)
+    if (head !== undefined) {
+      const app = await store.write(before.name, before, await this.#withLines(head, blamed))
+      if (head.phase === before.head.phase) return
+      log(`${app.name}: ${head.phase}${head.target === 0 ? '' : `, revision ${head.target}`}`)
+      if (['running', 'failed', 'removed'].includes(head.phase)) await store.prune(app)
+      return
+    }
+    let app = before
+    for (const step of steps) {
+      // Rewriting the head proves that no other leader and no user has acted since the decision.
+      app = await store.write(app.name, app, app.head)
+      await (step.kind === 'launch' ? fleet.launch(step.unit, step.text) : fleet.destroy(step.unit))
+    }
+  }
+
+  async #withLines(head: Head, blamed: Decision['blamed']): Promise<Head> {
+    if (blamed === undefined || head.failure === undefined) return head
+    const lines = await this.#options.fleet
+      .lastLines(blamed.unit, blamed.machineId, LAST_LINES)
+      .catch(error => [`(its journal cannot be read: ${describeFailure(error) ?? error})`])
+    return {
+      ...head,
+      failure: { ...head.failure, lines: lines.map(line => printable(line.slice(0, LINE_LENGTH_MAX))) },
+    }
+  }
+
+  async #work(
+    { name, head, revisions }: AppState,
+    task: Task,
+    timers: Timers,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { siteOf, clock } = this.#options
+    timers.task = 'running'
+    try {
+      const site = siteOf(task.home.id)
+      if (task.kind === 'delete') {
+        await site.deleteData(name, head.made)
+        timers.task = { made: [] }
+      } else {
+        const target = revisions.get(head.target)!
+        await site.fetchImages(
+          target,
+          target.services.filter(({ isAtHome }) => isAtHome).map(({ name }) => name),
+        )
+        // The user may have turned the roll-out back during the pull.
+        if (this.#timers.get(name) !== timers) return
+        timers.task = {
+          made: await site.makeData(target, head.newHome === undefined ? head.made : [], head.seed),
+        }
+      }
+    } catch (error) {
+      if (error instanceof SiteAway) {
+        await clock.sleep(RETRY_MS, signal)
+        timers.task = undefined
+      } else timers.task = { error: describeFailure(error) ?? String(error) }
+    }
+    this.#wakeup.request()
+  }
+}

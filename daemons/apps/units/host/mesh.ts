@@ -1,0 +1,35 @@
+import { UserError } from '#lib/errors.ts'
+import { ClientError, request } from '#lib/http/host/client.ts'
+import { SiteAway } from '../../world.ts'
+import type { Listing } from '../addresses.ts'
+
+const ANSWER_MS_MAX = 60_000
+
+/** `Mesh` asks this machine's meshd. A call rejects with a `UserError`, or with `SiteAway`, after which appctl asks again. */
+export class Mesh {
+  readonly #socketPath: string
+
+  constructor(socketPath: string) {
+    this.#socketPath = socketPath
+  }
+
+  /** Returns when every machine that is up has heard of it. */
+  async set(kind: 'drain' | 'undrain', container: string): Promise<void> {
+    await this.#ask('/v1/commands', { method: 'POST', body: JSON.stringify({ kind, container }) })
+  }
+
+  /** Waits a while for a listing other than `after`. */
+  instances(after: string, signal: AbortSignal): Promise<Listing> {
+    return this.#ask(`/v1/instances${after === '' ? '' : `?after=${encodeURIComponent(after)}`}`, { signal })
+  }
+
+  async #ask<T>(path: string, more: object): Promise<T> {
+    const where = { url: `http://meshd${path}`, socketPath: this.#socketPath, timeoutMs: ANSWER_MS_MAX }
+    const { status, body } = await request({ ...where, ...more }).catch(error => {
+      if (!(error instanceof ClientError)) throw error
+      throw new SiteAway(`meshd does not answer (${error.message}); see systemctl status mesh`)
+    })
+    if (status !== 200) throw new UserError(`meshd refuses: ${body.toString().trim()}`)
+    return JSON.parse(body.toString())
+  }
+}

@@ -1,0 +1,34 @@
+import type { Seed } from '#lib/apps/head.ts'
+import type { Revision } from '#lib/apps/revision.ts'
+import type { FleetView } from '#lib/apps/rollout/view.ts'
+
+export type { FleetView }
+
+/** `Fleet` is fleet as `appd` uses it. A call that fails rejects with a `UserError`. */
+export interface Fleet {
+  /** Returns undefined while the copy is not known to be fresh. A call's own write shows before the call returns. */
+  view(): FleetView | undefined
+  /** Returns a function that ends the subscription. */
+  onChange(listener: () => void): () => void
+  /** Creates the unit, or replaces its text, and launches it. */
+  launch(name: string, text: string): Promise<void>
+  destroy(name: string): Promise<void>
+  lastLines(name: string, machineId: string, count: number): Promise<string[]>
+}
+
+/**
+ * `Site` is the work that the leader asks of one machine's `appd`. Each call can be repeated, also while the first
+ * still runs. It rejects with `SiteAway` if the machine did not answer, and with a `UserError` if the work failed.
+ */
+export interface Site {
+  /** Gets the images of these services. */
+  fetchImages(revision: Revision, services: readonly string[]): Promise<void>
+  /** Makes the revision's data that is not in `made`, durably, and returns the keys of all that now exists. */
+  makeData(revision: Revision, made: readonly string[], seed: Seed | undefined): Promise<string[]>
+  deleteData(app: string, made: readonly string[]): Promise<void>
+}
+
+/** `SiteAway` is no failure of a roll-out: the leader asks again. */
+export class SiteAway extends Error {
+  override name = 'SiteAway'
+}

@@ -1,0 +1,67 @@
+/** The phases of an app: docs/protocols/apps-rollout.md, "Phases". */
+export type Phase =
+  | 'preparing'
+  | 'rolling'
+  | 'watching'
+  | 'returning'
+  | 'running'
+  | 'failed'
+  | 'removing'
+  | 'removed'
+
+/** `Head` is all of an app's state that changes. It is written only with the index at which it was read. */
+export interface Head {
+  phase: Phase
+  /** The revision that is wanted. Here and below, 0 means none. */
+  target: number
+  /** The last revision that ran. */
+  good: number
+  /** The revision that ran before `good`. */
+  before: number
+  /** The highest number that was given out. */
+  last: number
+  /** The services that this roll-out moves. */
+  touched: string[]
+  jobsDone: string[]
+  /** It stays until the next roll-out begins. */
+  failure?: RolloutFailure
+  home?: Home
+  /** While `preparing`: it becomes the home once its data is made, so that a failed restore changes nothing. */
+  newHome?: Home
+  /** The `keyOf` of each datum that exists on the home. Data in this list is never made again. */
+  made: string[]
+  /** Paths on the client that are data. */
+  dataPaths: string[]
+  /** New data starts with the content of this archive. */
+  seed?: Seed
+  /** While `removing`: the data goes too. */
+  deletesData?: boolean
+}
+
+export interface Home {
+  id: string
+  /** Its host name, for messages while it is away. */
+  name: string
+}
+
+/** `Seed` names an archive in the format of `fleetctl export`, which a client has uploaded to a machine. */
+export interface Seed {
+  machineId: string
+  upload: string
+  /** A restore fails if its data exists already. */
+  isRestore: boolean
+}
+
+export interface RolloutFailure {
+  revision: number
+  /** `''` if no service is to blame. */
+  service: string
+  /** A host name; `''` if no machine is to blame. */
+  machine: string
+  /** Such as `it ended 3 times`. */
+  reason: string
+  /** The unit's last lines. */
+  lines: string[]
+  /** A job or a service with data had started, and data does not go back. */
+  mayHaveChangedData: boolean
+}

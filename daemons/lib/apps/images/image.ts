@@ -1,0 +1,53 @@
+import { UserError } from '../../errors.ts'
+import { printable } from '../../printable.ts'
+import type { ImageFacts } from '../revision.ts'
+
+export const PLATFORM = 'linux/amd64'
+const ID_DIGITS = 12
+const SENT = /^localhost\/([a-z0-9][a-z0-9_-]*)\/[a-z0-9][a-z0-9._-]*:([0-9a-f]{12})$/
+const REASON_LENGTH_MAX = 500
+
+export interface ImageConfig {
+  Os: string
+  Architecture: string
+  Config: {
+    Volumes?: Record<string, unknown> | null
+    /** `StartPeriod` is in nanoseconds. */
+    Healthcheck?: { Test?: string[] | null; StartPeriod?: number } | null
+  } | null
+}
+
+/** `sentName` names an image that travels without a registry. @param id the hash of its configuration, in hex */
+export function sentName(app: string, service: string, id: string): string {
+  // Docker's names have stricter rules for dots and underscores than a service's.
+  const part = service.toLowerCase().replaceAll(/[._-]{2,}|[._-]$/g, found => `${'-'.repeat(found.length)}0`)
+  return `localhost/${app}/${part}:${id.slice(0, ID_DIGITS)}`
+}
+
+/** `sentParts` takes the name of a sent image apart, and returns undefined for any other. */
+export function sentParts(reference: string): { app: string; id: string } | undefined {
+  const [, app, id] = SENT.exec(reference) ?? []
+  return app === undefined ? undefined : { app, id: id! }
+}
+
+/** `factsOf` reads an image's configuration. @throws UserError if the machines cannot run it */
+export function factsOf(reference: string, { Os, Architecture, Config }: ImageConfig): ImageFacts {
+  if (`${Os}/${Architecture}` !== PLATFORM)
+    throw new UserError(
+      `${reference.split('@')[0]} is an image for ${printable(`${Os}/${Architecture}`)}`,
+      `use one for ${PLATFORM}`,
+    )
+  const check = Config?.Healthcheck
+  return {
+    reference,
+    volumes: Object.keys(Config?.Volumes ?? {}).sort(),
+    hasHealthCheck: (check?.Test?.[0] ?? 'NONE') !== 'NONE',
+    startPeriodMs: Math.ceil((check?.StartPeriod ?? 0) / 1e6),
+  }
+}
+
+/** `reasonOf` makes one line of Docker's words. */
+export function reasonOf(text: string): string {
+  const line = printable(text).replaceAll(/\s+/g, ' ').trim()
+  return line.replace(/^Error response from daemon: /, '').slice(0, REASON_LENGTH_MAX)
+}

@@ -1,0 +1,80 @@
+import type { AppState, FleetView } from '../rollout/view.ts'
+import type { CertificateBody, IngressBody } from '../shapes.ts'
+import { lifeOf } from './pem.ts'
+import type { IngressView, ProxyReport } from './records.ts'
+import { HTTP_PORT, HTTPS_PORT, overlap, type Wants, wantsOf } from './wants.ts'
+
+export const INSTALL_INGRESS =
+  'Run sudo extensionctl install ingress on each machine, or npm run orlop -- extension install ingress'
+
+type Reported = ProxyReport & { name: string }
+
+/** `ingressOf` says what keeps visitors from an app. It returns undefined for an app without ports and routes. */
+export function ingressOf(app: AppState, view: FleetView, ingress: IngressView): IngressBody | undefined {
+  const wants = wantsOf([app])
+  if (wants.ports.length + wants.routes.length === 0) return undefined
+  const reports = [...view.machines.values()]
+    .flatMap(({ id, name }) => (ingress.reports.has(id) ? { ...ingress.reports.get(id)!, name } : []))
+    .sort((a, b) => (a.name < b.name ? -1 : 1))
+  const proxies = reports.filter(({ isInstalled }) => isInstalled)
+  const isNowhere = proxies.length === 0 && reports.length === view.machines.size
+  return {
+    troubles: [
+      ...(isNowhere ? [`no machine that is up has the extension ingress. ${INSTALL_INGRESS}`] : []),
+      ...portTroubles(wants, proxies),
+      ...sentences(
+        proxies,
+        ({ refused }) => refused.find(one => one.app === app.name)?.why,
+        'refuses this app',
+      ),
+      ...sentences(proxies, ({ failure }) => failure, 'is out of date or down'),
+    ],
+    certificates: [...wants.hosts].map(([host, source]) => certificateOf(host, source, ingress)),
+  }
+}
+
+function sentences(
+  proxies: Reported[],
+  whyOf: (report: Reported) => string | undefined,
+  verb: string,
+): string[] {
+  return [...Map.groupBy(proxies, whyOf)].flatMap(([why, some]) =>
+    why ? `the proxy on ${namesOf(some)} ${verb}: ${why}` : [],
+  )
+}
+
+function portTroubles({ ports, routes, hosts }: Wants, proxies: Reported[]): string[] {
+  const web = [...(routes.length > 0 ? [HTTP_PORT] : []), ...(hosts.size > 0 ? [HTTPS_PORT] : [])]
+  const all = [...ports, ...web.map(published => ({ address: '', published }))]
+  return [
+    ...new Set(
+      all.flatMap(({ address, published }) => {
+        const lacking = (why: string): Reported[] =>
+          proxies.filter(({ unbound }) =>
+            unbound.some(one => one.why === why && one.port === published && overlap(one.address, address)),
+          )
+        const [held, absent] = [lacking('held'), lacking('absent')]
+        if (held.length > 0)
+          return `port ${published} is not published on ${namesOf(held)}: another program holds it`
+        // An address usually belongs to one machine.
+        if (address === '' || absent.length === 0 || absent.length < proxies.length) return []
+        return `port ${published} is not published: no machine with a proxy has the address ${address}`
+      }),
+    ),
+  ]
+}
+
+function certificateOf(
+  host: string,
+  source: { pem: string } | { url: string },
+  { orders }: IngressView,
+): CertificateBody {
+  if ('pem' in source) return { host, expiresAt: lifeOf(source.pem).expiresAt, isOwn: true, why: '' }
+  const { pem = '', url, why = '', dueAt = 0 } = orders.get(host) ?? {}
+  const failure = url === source.url && why !== '' ? { why, retryAt: dueAt } : { why: '' }
+  return { host, ...(pem !== '' && { expiresAt: lifeOf(pem).expiresAt }), isOwn: false, ...failure }
+}
+
+function namesOf(reports: readonly Reported[]): string {
+  return reports.map(({ name }) => name).join(', ')
+}

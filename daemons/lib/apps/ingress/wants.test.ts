@@ -1,0 +1,28 @@
+import t from 'tap'
+import { translationOf } from '../../../../test/lib/apps/revisions.ts'
+import { wantsOf } from './wants.ts'
+
+function appOf(name, good, target, ...routes) {
+  const revisions = routes.map((to, at) => [
+    at + 1,
+    translationOf({ web: {} }, { app: name, number: at + 1, choices: { routes: { [`${name}.test`]: to } } })
+      .revision,
+  ])
+  return {
+    name,
+    head: { phase: good === target ? 'running' : 'rolling', good, target },
+    revisions: new Map(revisions),
+  }
+}
+
+t.test('the end of a roll-out changes nothing for the proxies', async t => {
+  const [during, after] = [0, 1].map(good =>
+    wantsOf([appOf('shop', 1, 1, 'web:80'), appOf('chat', good, 1, 'web:80')]),
+  )
+  t.strictSame([during.routes, [...during.hosts]], [after.routes, [...after.hosts]])
+})
+
+t.test('a route leads to the revision that runs, until the next one does', async t => {
+  const targets = [1, 2].map(good => wantsOf([appOf('shop', good, 2, 'web:80', 'web:81')]).routes[0].target)
+  t.strictSame(targets, [80, 81])
+})

@@ -1,0 +1,34 @@
+/*
+ * The routes of appd about machines, which `fleetctl dashboard` asks.
+ *
+ *   GET /v1/machines                          MachinesBody; it asks no other machine
+ *   GET /v1/machines/ID                       MachineFacts, from that machine's appd within FACTS_MS_MAX
+ *   GET /v1/machines/ID/journal/UNIT?lines=N  lines without end, for any unit; each `progress` is `MILLISECONDS TEXT`
+ */
+
+/** The other machine's appd may have to start first. */
+export const FACTS_MS_MAX = 10_000
+
+export interface MachinesBody {
+  /** Host names by the ID of each machine that is up. */
+  names: Record<string, string>
+  /** The IDs of the machines that hold a reboot lock, of any group. */
+  lockHolders: string[]
+}
+
+export interface Usage {
+  usedBytes: number
+  totalBytes: number
+}
+
+/** A fact that the machine cannot read is absent. */
+export interface MachineFacts {
+  version?: string
+  memory?: Usage
+  /** The fullest of the file systems that hold images and data. */
+  disk?: Usage & { path: string }
+  /** From the update agent's status. `progress` goes from 0 to 1. */
+  update?: { operation: string; newVersion: string; progress: number; reason: string; hasFailed: boolean }
+  /** The last update did not get healthy, and the machine went back. */
+  fellBack?: { version: string; reason: string }
+}

@@ -1,0 +1,100 @@
+// The part of a plan about ports and routes.
+
+import { INSTALL_INGRESS } from '../ingress/status.ts'
+import { isWebPort, LETS_ENCRYPT, overlap, sourceOf, urlOf } from '../ingress/wants.ts'
+import type { Revision } from '../revision.ts'
+import type { AppState } from '../rollout/view.ts'
+import type { Change } from '../shapes.ts'
+
+/** `Proxies` names the machines with and without the extension. One that did not answer is in neither list. */
+export interface Proxies {
+  having: string[]
+  lacking: string[]
+}
+
+/** `needsProxy` tells whether a revision has ports or routes. */
+export function needsProxy({ ports, routes }: Revision): boolean {
+  return ports.length + routes.length > 0
+}
+
+/** `proxyRemarks` returns what a plan says about machines without the extension. */
+export function proxyRemarks(revision: Revision, proxies?: Proxies): { notes: string[]; refusals: string[] } {
+  if (!needsProxy(revision) || proxies === undefined || proxies.lacking.length === 0)
+    return { notes: [], refusals: [] }
+  if (proxies.having.length === 0)
+    return {
+      notes: [],
+      refusals: [
+        `ports and routes: they need the extension ingress, and no machine has it. ${INSTALL_INGRESS}`,
+      ],
+    }
+  const names = proxies.lacking.toSorted().join(', ')
+  return {
+    notes: [`ports and routes do not answer on ${names}, for lack of the extension ingress`],
+    refusals: [],
+  }
+}
+
+/** `clashes` refuses the ports and routes that other apps have. */
+export function clashes(revision: Revision, apps: readonly AppState[]): string[] {
+  const others = apps
+    .filter(({ name }) => name !== revision.app)
+    .flatMap(({ head, revisions }) => [head.good, head.target].flatMap(number => revisions.get(number) ?? []))
+  const ports = Map.groupBy(
+    others.flatMap(({ app, ports }) => ports.map(port => ({ app, ...port }))),
+    ({ published }) => published,
+  )
+  const routes = new Map(
+    others.flatMap(({ app, routes }) => routes.map(({ host, path }) => [host + path, app])),
+  )
+  const [router] = routes.values()
+  const web = [...ports.values()].flat().find(isWebPort)
+  return [
+    ...revision.ports.flatMap(port => {
+      const { address, published, service } = port
+      const place = `services.${service}.ports`
+      if (router !== undefined && isWebPort(port))
+        return `${place}: port ${published} belongs to the routes of the app ${router}. Add --route HOST=${service}:${port.target}, or choose another number`
+      const owner = ports.get(published)?.find(other => overlap(other.address, address))
+      return owner ? `${place}: the app ${owner.app} has port ${published}. Choose another number` : []
+    }),
+    ...revision.routes.flatMap(({ host, path }) => {
+      const place = `--route ${host}${path}`
+      if (web !== undefined)
+        return `${place}: routes need port ${web.published}, and the app ${web.app} publishes it. Deploy that app with --route first`
+      const owner = routes.get(host + path)
+      return owner ? `${place}: the app ${owner} has this route. Choose another host or path` : []
+    }),
+  ]
+}
+
+/** `entranceChanges` lists the ports and routes that are new, changed or removed. */
+export function entranceChanges(old: Revision | undefined, next: Revision): Change[] {
+  const [had, has] = [entrancesOf(old), entrancesOf(next)]
+  const changes: Change[] = []
+  for (const [name, { detail, pem }] of has) {
+    const was = had.get(name)
+    if (was?.detail !== detail) changes.push({ sign: was === undefined ? '+' : '~', name, detail })
+    else if (was.pem !== pem) changes.push({ sign: '~', name, detail: 'a new certificate' })
+  }
+  for (const [name, { detail }] of had) if (!has.has(name)) changes.push({ sign: '-', name, detail })
+  return changes
+}
+
+function entrancesOf(revision: Revision | undefined): Map<string, { detail: string; pem?: string }> {
+  const all = new Map<string, { detail: string; pem?: string }>()
+  if (revision === undefined) return all
+  for (const { address, published, service, target } of revision.ports)
+    all.set(`port ${address && `${address}:`}${published}`, { detail: `-> ${service}:${target}` })
+  for (const route of revision.routes) {
+    const source = sourceOf(revision, route.host)
+    const to = `-> ${route.service}:${route.target}`
+    if (route.isPlain) all.set(urlOf(route), { detail: to })
+    else if ('pem' in source) all.set(urlOf(route), { detail: `${to} (your certificate)`, ...source })
+    else {
+      const authority = source.url === LETS_ENCRYPT ? "Let's Encrypt" : source.url
+      all.set(urlOf(route), { detail: `${to} (${authority}, under its terms)` })
+    }
+  }
+  return all
+}

@@ -1,0 +1,57 @@
+import type { Choices, Entry, ImageFacts, Revision } from './revision.ts'
+
+/** `Project` is a Compose project as the client found it. It travels as JSON, and `appd` trusts none of it. */
+export interface Project {
+  /** The app's name. */
+  name: string
+  /** The absolute path of the first file's folder. */
+  folder: string
+  /** The output of `docker compose config --format json`. */
+  compose: unknown
+  /** By absolute path: the sources of bind mounts, secrets and configs. */
+  sources: Record<string, Source>
+  /** The variables that secrets and configs name by `environment`. */
+  variables: Record<string, string>
+}
+
+export interface Source {
+  kind: 'missing' | 'file' | 'folder'
+  isEmpty: boolean
+  /** The size of its files, or a lower bound once that is past the limit. */
+  bytes: number
+  /** Absent if it is too large to be sent, or has a problem. */
+  entries?: Entry[]
+  /** Why it cannot be sent, such as a link that leaves it. */
+  problem?: string
+}
+
+/** `ChoiceChanges` holds the choices of one command line. An empty value takes a choice back. */
+export interface ChoiceChanges {
+  routes: Record<string, string>
+  scale: Record<string, string>
+  /** `''` takes all back. */
+  data: string[]
+  acme?: string
+  /** By host, the text of the file. */
+  certificates?: Record<string, string>
+}
+
+export interface TranslateInput {
+  project: Project
+  choices: Choices
+  number: number
+  /** A service that equals its version in this revision keeps its `since`. */
+  running?: Revision
+  /** Of the head. */
+  dataPaths: readonly string[]
+  /** By service. `--print` has none. */
+  images: Readonly<Record<string, ImageFacts>>
+}
+
+export interface Translation {
+  /** Absent if there is a refusal. */
+  revision?: Revision
+  notes: string[]
+  /** Each is `services.web.runtime: WHY. WAY OUT`. */
+  refusals: string[]
+}

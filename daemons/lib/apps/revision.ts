@@ -1,0 +1,140 @@
+/*
+ * A revision is one deployed version of an app. It is stored once and never changed (docs/protocols/apps-rollout.md).
+ * It holds the app's secrets, so no part of `container`, `files` or `certificates` may reach a unit, a plan, a log or
+ * an answer.
+ */
+
+export interface Revision {
+  app: string
+  number: number
+  choices: Choices
+  /** Sorted by name. */
+  services: Service[]
+  /** The data of all services, each once. */
+  data: Datum[]
+  /** TCP ports that answer on every machine. */
+  ports: Port[]
+  routes: Route[]
+  /** The `K=V` that the home must have; undefined if no service lives at home. */
+  homeMetadata?: string[]
+}
+
+/** `Choices` holds the settings that a Compose file cannot express. The app remembers them from deploy to deploy. */
+export interface Choices {
+  /** `[http://]HOST[/PATH]` to `SERVICE[:PORT]`. */
+  routes: Record<string, string>
+  scale: Record<string, number>
+  /** Absolute paths on the client that are data, although they have content. */
+  data: string[]
+  /** The directory of an ACME server; absent for Let's Encrypt. */
+  acme?: string
+  /** By host, the user's own chain and key, in PEM. */
+  certificates?: Record<string, string>
+}
+
+export interface Service {
+  name: string
+  /** The revision in which its request, files, image or unit text last changed: the N in its units' names. */
+  since: number
+  /** A job runs once to its end. A global service has one unit, which runs on every machine. */
+  kind: 'service' | 'job' | 'global'
+  count: number
+  isAtHome: boolean
+  /** The reason why old instances must stop before new ones start, such as `it has data`; `''` for none. */
+  stopsFirst: string
+  dependsOn: string[]
+  /** How long the roll-out watches after the last unit has passed. */
+  monitorMs: number
+  startPeriodMs: number
+  /** The text of each instance's unit. */
+  unit: string
+  image: Image
+  /** The body of Docker's `POST /containers/create`. `requestOf` adds the parts that depend on `since` and `count`. */
+  container: Record<string, unknown>
+  /** Docker networks, the app's own first. Empty with `network_mode` `host` or `none`. */
+  networks: string[]
+  /** Without a health check, the container has passed when one of these ports accepts a connection. */
+  readyPorts: number[]
+  files: SentMount[]
+  /** The `keyOf` of each datum that it mounts. */
+  data: string[]
+  /** Volumes that are no data, which any machine makes when it needs them: NFS, CIFS, tmpfs, and a global service's. */
+  volumes: Volume[]
+}
+
+export interface Image {
+  /** The name in the Compose file; `''` for a service that only has `build`. */
+  name: string
+  /** The name that Docker is given: with its digest, or `localhost/APP/SERVICE:ID` if it is sent. */
+  reference: string
+  isSent: boolean
+  facts?: ImageFacts
+}
+
+/** `ImageFacts` holds the properties of an image that decide about its units. */
+export interface ImageFacts {
+  reference: string
+  /** Paths of its `VOLUME`s. */
+  volumes: string[]
+  hasHealthCheck: boolean
+  startPeriodMs: number
+}
+
+/** A file or folder of the client, which is mounted read-only. */
+export interface SentMount {
+  /** The path in the container. */
+  target: string
+  /** The absolute path on the client; `''` for content that stands in the Compose file or in a variable. */
+  source: string
+  /** Parents come before their children. The first entry has the path `''`, and is the file or folder itself. */
+  entries: Entry[]
+}
+
+export interface Entry {
+  path: string
+  kind: 'file' | 'folder' | 'link'
+  mode: number
+  uid?: number
+  gid?: number
+  /** A file's bytes in base64, or the target of a link. */
+  content?: string
+}
+
+export interface Volume {
+  /** Docker's name. */
+  name: string
+  options?: Record<string, string>
+}
+
+/** `Datum` is a volume or a path that exists only on the app's home. */
+export type Datum =
+  | (Volume & { kind: 'volume'; isExternal: boolean })
+  | {
+      kind: 'folder' | 'file'
+      /** The path on the home. */
+      path: string
+      /** The absolute path on the client. */
+      source: string
+    }
+
+export interface Port {
+  /** `''` for all addresses. */
+  address: string
+  published: number
+  service: string
+  target: number
+}
+
+export interface Route {
+  host: string
+  /** `''` or a path that begins with `/`. */
+  path: string
+  isPlain: boolean
+  service: string
+  target: number
+}
+
+/** `keyOf` names a datum in heads and messages: `volume reader_db`, or its path. */
+export function keyOf(datum: Datum): string {
+  return datum.kind === 'volume' ? `volume ${datum.name}` : datum.path
+}

@@ -1,0 +1,113 @@
+// The changes of a head that a user asks for. The leader makes all others.
+
+import { UserError } from '../../errors.ts'
+import type { Head, Home, Seed } from '../head.ts'
+import type { Revision } from '../revision.ts'
+import { type AppState, type FleetView, namesOf, stateOf, unitsByService } from './view.ts'
+
+const NO_HEAD: Head = {
+  phase: 'removed',
+  target: 0,
+  good: 0,
+  before: 0,
+  last: 0,
+  touched: [],
+  jobsDone: [],
+  made: [],
+  dataPaths: [],
+}
+
+/** `touchedBy` names the services that differ from the running revision or are not well, and the jobs before them. */
+export function touchedBy(app: AppState | undefined, target: Revision, view: FleetView): string[] {
+  const running = new Map(app?.revisions.get(app.head.good)?.services.map(service => [service.name, service]))
+  const wanted = new Map(target.services.map(service => [service.name, service]))
+  const units = unitsByService(view, target.app)
+  const touched = new Set<string>()
+  for (const service of target.services) {
+    const old = running.get(service.name)
+    const names = service.kind === 'job' ? [] : namesOf(target.app, service)
+    const isWell =
+      names.every(name => stateOf(view, name) === 'passed') &&
+      (units.get(service.name) ?? []).every(({ name, exists }) => !exists || names.includes(name))
+    if (old?.since !== service.since || old.count !== service.count || !isWell) touched.add(service.name)
+  }
+  for (const name of touched)
+    for (const other of wanted.get(name)!.dependsOn) if (wanted.get(other)?.kind === 'job') touched.add(other)
+  for (const name of running.keys()) if (!wanted.has(name)) touched.add(name)
+  return [...touched].sort()
+}
+
+/** `busyReason` says why an app takes no deploy now. */
+export function busyReason(app: AppState | undefined): string | undefined {
+  if (app === undefined) return undefined
+  const { name, head } = app
+  if (head.phase === 'removing') return `${name} is being removed; wait until that is done`
+  if (head.phase === 'returning')
+    return `${name} is going back to revision ${head.target}; wait until that is done`
+  if (!isAdvancing(head)) return undefined
+  const way =
+    head.good === 0 ? `end it by fleetctl undeploy ${name}` : `turn it back by fleetctl rollback ${name}`
+  return `${name} is rolling out revision ${head.target}; wait for it, or ${way}`
+}
+
+/** `headForDeploy` begins the roll-out of a revision. @throws UserError */
+export function headForDeploy(
+  app: AppState | undefined,
+  revision: Revision,
+  view: FleetView,
+  { home, seed }: { home?: Home | undefined; seed?: Seed | undefined } = {},
+): Head {
+  const reason = busyReason(app)
+  if (reason !== undefined) throw new UserError(reason)
+  const { failure: _, ...head } = settled(app?.head ?? NO_HEAD)
+  return {
+    ...head,
+    phase: 'preparing',
+    target: revision.number,
+    last: Math.max(head.last, revision.number),
+    touched: touchedBy(app, revision, view),
+    jobsDone: [],
+    ...(home !== undefined && (home.id !== head.home?.id || seed?.isRestore) && { newHome: home }),
+    ...(seed !== undefined && { seed }),
+  }
+}
+
+/** `headForRollback` turns a roll-out back, or else begins that of an earlier revision. @throws UserError */
+export function headForRollback(app: AppState, number: number | undefined, view: FleetView): Head {
+  const { name, head, revisions } = app
+  if (isAdvancing(head) && head.good !== 0 && (number ?? head.good) === head.good)
+    return { ...settled(head), phase: 'returning', target: head.good }
+  const reason = busyReason(app)
+  if (reason !== undefined) throw new UserError(reason)
+  const revision = revisions.get(number ?? (head.phase === 'failed' ? head.good : head.before))
+  if (revision === undefined) {
+    const kept = [...revisions.keys()].sort((a, b) => a - b).join(', ') || 'none'
+    const lack = number === undefined ? 'no revision that ran before' : `no revision ${number}`
+    throw new UserError(`${name} has ${lack}`, `its revisions are: ${kept}`)
+  }
+  const begun = headForDeploy(app, revision, view)
+  if (revision.services.some(service => service.isAtHome && begun.touched.includes(service.name)))
+    requireHome(app, view, 'roll back when it is up')
+  return begun
+}
+
+/** `headForUndeploy` begins the removal, in any phase. @throws UserError */
+export function headForUndeploy(app: AppState, deletesData: boolean, view: FleetView): Head {
+  if (deletesData) requireHome(app, view, 'delete the data when it is up, or leave out --delete-data')
+  const { failure: _, ...head } = settled(app.head)
+  return { ...head, phase: 'removing', ...(deletesData && { deletesData }) }
+}
+
+/** `settled` drops the fields that belong to one command. */
+export function settled({ newHome: _home, seed: _seed, deletesData: _deletes, ...head }: Head): Head {
+  return head
+}
+
+function isAdvancing({ phase }: Head): boolean {
+  return phase === 'preparing' || phase === 'rolling' || phase === 'watching'
+}
+
+function requireHome({ name, head: { home } }: AppState, view: FleetView, hint: string): void {
+  if (home !== undefined && !view.machines.has(home.id))
+    throw new UserError(`${home.name} is away, and is the home of ${name}'s data`, hint)
+}

@@ -1,0 +1,88 @@
+// docs/protocols/apps-rollout.md, "Failure"
+
+import type { Revision } from '../revision.ts'
+import { settled } from './begin.ts'
+import { becoming, type Decision } from './steps.ts'
+import type { Timers } from './timers.ts'
+import { type AppState, type FleetView, namesOf, reportsOf, stateOf, stateOn } from './view.ts'
+
+export const ENDINGS_MAX = 3
+/** A roll-out fails when no unit has passed for this long, plus the longest start period. */
+export const STALL_MS_MAX = 10 * 60_000
+
+export interface Fault {
+  reason: string
+  service?: string
+  unit?: string
+  machineId?: string | undefined
+}
+
+/** `faultOf` finds a new unit that has failed or keeps ending. A machine's death is neither. */
+export function faultOf(app: AppState, target: Revision, view: FleetView, timers: Timers): Fault | undefined {
+  for (const { service, unit } of newUnits(app, target, view))
+    for (const report of reportsOf(view, unit)) {
+      if (report === undefined) continue
+      const where = { service, unit, machineId: report.machineID }
+      if (stateOn(report) === 'failed') return { ...where, reason: report.reason || 'it ended with an error' }
+      if ((timers.endings.get(`${unit} ${report.machineID}`) ?? 0) >= ENDINGS_MAX)
+        return { ...where, reason: `it ended ${ENDINGS_MAX} times` }
+    }
+  return undefined
+}
+
+/** `stallOf` blames the first unit that has not passed, once the roll-out has stood still for too long. */
+export function stallOf(app: AppState, target: Revision, view: FleetView, timers: Timers): Fault | undefined {
+  const limitMs = STALL_MS_MAX + Math.max(0, ...target.services.map(s => s.startPeriodMs + s.monitorMs))
+  if (timers.now - timers.progressAt < limitMs) return undefined
+  const time = `${Math.floor(limitMs / 60_000)} minutes`
+  const late = newUnits(app, target, view).find(({ unit }) => stateOf(view, unit) !== 'passed')
+  if (late === undefined) return { reason: `the roll-out stood still for ${time}` }
+  const report = reportsOf(view, late.unit).find(
+    report => report !== undefined && stateOn(report) !== 'passed',
+  )
+  const why = view.units.get(late.unit)?.reason
+  return {
+    ...late,
+    machineId: report?.machineID,
+    reason: `it has not passed in ${time}${why ? `: ${why}` : ''}`,
+  }
+}
+
+/** `failing` turns a roll-out back, or gives up if nothing is left to go back to. */
+export function failing(
+  app: AppState,
+  view: FleetView,
+  { reason, service = '', unit, machineId }: Fault,
+): Decision {
+  const { head } = app
+  const target = app.revisions.get(head.target)
+  const hasWritten = (target === undefined ? [] : newUnits(app, target, view)).some(
+    ({ version }) => version.kind === 'job' || version.data.length > 0,
+  )
+  const failure = {
+    revision: head.target,
+    service,
+    machine: view.machines.get(machineId ?? '')?.name ?? '',
+    reason,
+    lines: [],
+    mayHaveChangedData: head.phase !== 'preparing' && (hasWritten || head.jobsDone.length > 0),
+  }
+  const blame = unit === undefined || machineId === undefined ? {} : { blamed: { unit, machineId } }
+  // The first failure explains why the app tried to go back.
+  if (head.phase === 'returning' && head.failure !== undefined) {
+    const both = `${head.failure.reason}. Going back failed too: ${service === '' ? '' : `${service}: `}${reason}`
+    return becoming({ ...head, phase: 'failed', failure: { ...head.failure, reason: both } })
+  }
+  const end =
+    head.good === 0 || head.phase === 'returning'
+      ? { phase: 'failed' as const }
+      : { phase: 'returning' as const, target: head.good }
+  return { ...becoming({ ...settled(head), ...end, failure }), ...blame }
+}
+
+function newUnits({ name: app, head }: AppState, target: Revision, view: FleetView) {
+  return target.services
+    .filter(({ name }) => head.touched.includes(name) && !head.jobsDone.includes(name))
+    .flatMap(version => namesOf(app, version).map(unit => ({ service: version.name, unit, version })))
+    .filter(({ unit }) => view.units.has(unit))
+}

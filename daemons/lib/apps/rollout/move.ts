@@ -1,0 +1,36 @@
+// docs/protocols/apps-rollout.md, "Moving a service"
+
+import type { Service } from '../revision.ts'
+import { destroying, type Step } from './steps.ts'
+import { type AppState, type FleetView, namesOf, stateOf, type Unit, versionOf } from './view.ts'
+
+/** `stopsFirst` tells whether a unit must be gone before another version of its service starts. */
+export function stopsFirst(app: AppState, unit: Unit): boolean {
+  return (versionOf(app, unit)?.stopsFirst ?? 'its revision is gone') !== ''
+}
+
+/** `move` returns the next steps towards a service's version: none to wait, and undefined when it is finished. */
+export function move(
+  app: AppState,
+  service: Service,
+  units: readonly Unit[],
+  view: FleetView,
+): Step[] | undefined {
+  const names = namesOf(app.name, service)
+  const present = units.filter(({ exists }) => exists)
+  const old = present.filter(({ since }) => since !== service.since)
+  const made = names.filter(name => view.units.has(name))
+  const launches = names
+    .filter(name => !view.units.has(name))
+    .map((unit): Step => ({ kind: 'launch', unit, text: service.unit }))
+
+  const unwell = old.filter(({ name }) => stateOf(view, name) !== 'passed')
+  if (unwell.length > 0) return destroying(unwell)
+  if (old.some(unit => service.stopsFirst !== '' || stopsFirst(app, unit))) return destroying(old)
+  const beyond = present.filter(({ since, index }) => since === service.since && index > service.count)
+  if (present.length < units.length || made.some(name => stateOf(view, name) !== 'passed')) return []
+  if (old.length > 0)
+    return old.length + made.length > service.count ? destroying(old.slice(-1)) : launches.slice(0, 1)
+  const steps = [...launches, ...destroying(beyond)]
+  return steps.length > 0 ? steps : undefined
+}

@@ -1,0 +1,197 @@
+import t from 'tap'
+import { parseUnit } from '../../fleet/unit/file.ts'
+import { headForDeploy, headForRollback, headForUndeploy, touchedBy } from './begin.ts'
+import { next, waitingFor } from './next.ts'
+import { Timers } from './timers.ts'
+
+const DB = { isAtHome: true, stopsFirst: 'it has data', data: ['volume shop_db'] }
+const REPORTS = {
+  passed: ['active', 'running'],
+  starting: ['activating', 'start-post'],
+  restarting: ['activating', 'auto-restart'],
+  failed: ['failed', 'failed'],
+}
+
+function revision(number, services) {
+  const all = Object.entries(services).map(([name, own]) => ({
+    ...{ name, since: number, kind: 'service', count: 1, isAtHome: false, stopsFirst: '', dependsOn: [] },
+    ...{ monitorMs: 10_000, startPeriodMs: 0, unit: '[Service]\nExecStart=/bin/true\n', data: [], ...own },
+  }))
+  const home = all.some(({ isAtHome }) => isAtHome)
+  const data = home ? [{ kind: 'volume', name: 'shop_db' }] : []
+  return { app: 'shop', number, services: all, data, ...(home && { homeMetadata: [] }) }
+}
+
+/** A fleet of one machine that does each step at once, and a log of the steps and phases. */
+class Scene {
+  view = {
+    units: new Map(),
+    states: new Map(),
+    machines: new Map([['m', { id: 'm', name: 'core', metadata: {} }]]),
+  }
+  app = undefined
+  now = 0
+  /** The state in which a unit is reported after its launch. */
+  fate = () => 'passed'
+  result = { made: ['volume shop_db'] }
+  #timers
+
+  deploy(wanted, options) {
+    const revisions = new Map([...(this.app?.revisions ?? []), [wanted.number, wanted]])
+    this.app = {
+      name: 'shop',
+      index: 1,
+      head: headForDeploy(this.app, wanted, this.view, options),
+      revisions,
+    }
+    return this.settle()
+  }
+
+  report(name, state) {
+    const [systemdActiveState, systemdSubState] = REPORTS[state]
+    this.view.states.set(name, [{ name, machineID: 'm', systemdActiveState, systemdSubState }])
+  }
+
+  /** Decides until nothing is left to do within `ms`. */
+  settle(ms = 20_000) {
+    const log = []
+    for (const end = this.now + ms; this.app !== undefined && this.now <= end; ) {
+      if (this.#timers?.key !== Timers.keyOf(this.app)) this.#timers = new Timers(this.app, this.now)
+      this.#timers.observe(this.app, this.view, this.now)
+      const { head, steps, task } = next(this.app, this.view, this.#timers)
+      if (task !== undefined) this.#timers.task = this.result
+      if (head !== undefined && head?.phase !== this.app.head.phase) log.push(head?.phase ?? 'gone')
+      if (head !== undefined) this.app = head === null ? undefined : { ...this.app, head }
+      for (const step of steps) log.push(this.#step(step))
+      if (head === undefined && steps.length === 0) this.now += 1_000
+    }
+    return log.join(' ').replaceAll(/shop\.|\.service/g, '')
+  }
+
+  #step({ kind, unit: name, text }) {
+    if (kind === 'destroy') {
+      this.view.units.delete(name)
+      this.view.states.delete(name)
+      return `-${name}`
+    }
+    this.view.units.set(name, { name, options: parseUnit(text), desiredState: 'launched', machineID: 'm' })
+    this.report(name, this.fate(name))
+    return `+${name}`
+  }
+}
+
+const STACK = {
+  app: { count: 2, dependsOn: ['migrate'] },
+  db: DB,
+  migrate: { kind: 'job', dependsOn: ['db'] },
+}
+const changed = (number, names) =>
+  revision(
+    number,
+    Object.fromEntries(
+      Object.entries(STACK).map(([name, own]) => [
+        name,
+        { ...own, since: names.includes(name) ? number : 1 },
+      ]),
+    ),
+  )
+
+function running() {
+  const scene = new Scene()
+  scene.deploy(revision(1, STACK))
+  return scene
+}
+
+t.test('a first deploy settles the home, and then goes by the dependencies', async t => {
+  const scene = new Scene()
+  t.equal(
+    scene.deploy(revision(1, STACK)),
+    '+home rolling +home +db.r1@1 +migrate.r1@1 -migrate.r1@1 +app.r1@1 +app.r1@2 watching running',
+  )
+  t.match(scene.app.head, { good: 1, home: { name: 'core' }, made: ['volume shop_db'] })
+  t.strictSame(touchedBy(scene.app, changed(2, []), scene.view), [])
+})
+
+t.test('start-first replaces one instance at a time, and stop-first leaves a gap', async t => {
+  t.equal(
+    running().deploy(changed(2, ['app'])),
+    'rolling +migrate.r1@1 -migrate.r1@1 +app.r2@1 -app.r1@2 +app.r2@2 -app.r1@1 watching running',
+  )
+  t.equal(running().deploy(changed(2, ['db'])), 'rolling -db.r1@1 +db.r2@1 watching running')
+})
+
+t.test('a failure takes all services back, and runs no job', async t => {
+  const scene = running()
+  scene.fate = name => (name.includes('app.r2') ? 'failed' : 'passed')
+  t.equal(
+    scene.deploy(changed(2, ['app', 'db'])),
+    'rolling -db.r1@1 +db.r2@1 +migrate.r1@1 -migrate.r1@1 +app.r2@1 returning -app.r2@1 -db.r2@1 +db.r1@1 running',
+  )
+  t.match(scene.app.head, {
+    good: 1,
+    target: 1,
+    failure: { revision: 2, service: 'app', machine: 'core', mayHaveChangedData: true },
+  })
+})
+
+t.test('three endings are a failure, but not while another service starts for the first time', async t => {
+  const scene = new Scene()
+  scene.fate = () => 'starting'
+  scene.deploy(revision(1, { a: {}, b: {} }))
+  const end = () =>
+    ['restarting', 'starting']
+      .map(state => {
+        scene.report('shop.a.r1@1.service', state)
+        return scene.settle(1_000)
+      })
+      .join('')
+  t.equal(end() + end() + end() + end(), '')
+  scene.report('shop.b.r1@1.service', 'passed')
+  t.strictSame([end(), end(), end()], ['', '', 'failed'])
+  t.equal(scene.app.head.failure.reason, 'it ended 3 times')
+})
+
+t.test('a unit that never passes fails after ten minutes, and rollback does not wait for that', async t => {
+  const [late, turned] = [running(), running()]
+  for (const scene of [late, turned]) {
+    scene.fate = name => (name.includes('db.r2') ? 'starting' : 'passed')
+    scene.deploy(changed(2, ['db']))
+  }
+  t.equal(waitingFor(late.app, late.view), 'db')
+  t.throws(() => late.deploy(changed(3, [])), /is rolling out revision 2/)
+  t.equal(late.settle(500_000), '')
+  t.equal(late.settle(200_000), 'returning -db.r2@1 +db.r1@1 running')
+  turned.app.head = headForRollback(turned.app, undefined, turned.view)
+  t.equal(turned.settle(), '-db.r2@1 +db.r1@1 running')
+})
+
+t.test('a failed restore leaves the recorded home as it was', async t => {
+  const scene = running()
+  scene.view.machines.set('n', { id: 'n', name: 'new', metadata: {} })
+  scene.result = { error: 'no room' }
+  t.equal(scene.deploy(changed(2, []), { home: { id: 'n', name: 'new' } }), 'returning running')
+  t.match(scene.app.head, {
+    home: { id: 'm' },
+    newHome: undefined,
+    made: ['volume shop_db'],
+    failure: { reason: 'no room' },
+  })
+})
+
+t.test('a running app gets its missing units back, but no job and no stopped unit', async t => {
+  const scene = running()
+  scene.view.units.get('shop.app.r1@1.service').desiredState = 'loaded'
+  scene.view.units.delete('shop.app.r1@2.service')
+  scene.view.states.clear()
+  t.equal(scene.settle(), '+app.r1@2')
+})
+
+t.test('undeploy removes dependents first, and keeps the head while there is data', async t => {
+  const scene = new Scene()
+  scene.deploy(revision(1, { app: { dependsOn: ['db'] }, db: DB }))
+  scene.app.head = headForUndeploy(scene.app, false, scene.view)
+  t.equal(scene.settle(), '-app.r1@1 -db.r1@1 -home removed')
+  t.throws(() => headForUndeploy(scene.app, true, { ...scene.view, machines: new Map() }), /core is away/)
+  scene.app.head = headForUndeploy(scene.app, true, scene.view)
+  t.equal(scene.settle(), 'gone')
+})

@@ -1,0 +1,30 @@
+import type { Head, Home } from '../head.ts'
+
+export type Step = { kind: 'launch'; unit: string; text: string } | { kind: 'destroy'; unit: string }
+
+/** `Task` is slow work on the home: getting images and making data, or deleting data. */
+export interface Task {
+  kind: 'prepare' | 'delete'
+  home: Home
+}
+
+/** `Decision` is the leader's next move for one app. A decision with a head has no steps. */
+export interface Decision {
+  /** `null` deletes it. */
+  head?: Head | null
+  /** The unit whose last lines belong into the new head's failure. */
+  blamed?: { unit: string; machineId: string }
+  steps: Step[]
+  task?: Task
+  waiting: string
+}
+
+/** `destroying` returns the steps that destroy those of the units that still exist. */
+export function destroying(units: readonly { name: string; exists: boolean }[]): Step[] {
+  return units.filter(({ exists }) => exists).map(({ name }) => ({ kind: 'destroy', unit: name }))
+}
+
+/** `becoming` returns the decision to write a head. */
+export function becoming(head: Head | null): Decision {
+  return { head, steps: [], waiting: '' }
+}

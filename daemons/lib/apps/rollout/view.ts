@@ -1,0 +1,90 @@
+import type { UnitBody, UnitStateBody } from '../../fleet/shapes.ts'
+import { matchesMetadata, readRequirements } from '../../fleet/unit/requirements.ts'
+import type { Head, Home } from '../head.ts'
+import { type Instance, instanceOf, unitName } from '../names.ts'
+import type { Revision, Service } from '../revision.ts'
+import type { InstanceBody } from '../shapes.ts'
+
+/** `FleetView` is fleet's state at one moment. It has the units of apps only. */
+export interface FleetView {
+  units: ReadonlyMap<string, UnitBody>
+  /** By unit. A destroyed unit has states until its machines have stopped it. */
+  states: ReadonlyMap<string, readonly UnitStateBody[]>
+  /** The machines that are up, by ID. */
+  machines: ReadonlyMap<string, Home & { ip: string; metadata: Readonly<Record<string, string>> }>
+}
+
+/** `AppState` is an app as etcd held it at one index. */
+export interface AppState {
+  name: string
+  /** Of the head. */
+  index: number
+  head: Head
+  revisions: ReadonlyMap<number, Revision>
+}
+
+export type State = InstanceBody['state']
+
+/** `Unit` is an instance that fleet knows. If it does not exist, it is destroyed and a machine still reports it. */
+export interface Unit extends Instance {
+  name: string
+  exists: boolean
+}
+
+/** A global unit has the first of these that any of its machines has. */
+const WORST_FIRST: readonly State[] = ['failed', 'restarting', 'starting', 'waiting', 'passed']
+
+/** `stateOn` reads one machine's report. An inactive unit may only be waiting for Docker, so it has not passed. */
+export function stateOn({ systemdActiveState, systemdSubState = '', reason = '' }: UnitStateBody): State {
+  if (systemdActiveState === 'active') return 'passed'
+  if (systemdSubState.includes('auto-restart')) return 'restarting'
+  return systemdActiveState === 'failed' || reason !== '' ? 'failed' : 'starting'
+}
+
+/** `reportsOf` returns the report of each machine that should run a unit, or undefined where there is none yet. */
+export function reportsOf(view: FleetView, name: string): (UnitStateBody | undefined)[] {
+  const unit = view.units.get(name)
+  if (unit === undefined) return []
+  const { isGlobal, metadata } = readRequirements(name, unit.options ?? [])
+  const states = view.states.get(name) ?? []
+  return [...view.machines.values()]
+    .filter(machine =>
+      isGlobal ? matchesMetadata(metadata, machine.metadata) : machine.id === unit.machineID,
+    )
+    .map(({ id }) => states.find(({ machineID }) => machineID === id))
+}
+
+/** `stateOf` sums up a unit. */
+export function stateOf(view: FleetView, name: string): State {
+  const desired = view.units.get(name)?.desiredState
+  if (desired !== undefined && desired !== 'launched') return 'stopped'
+  const states = reportsOf(view, name).map(report => (report === undefined ? 'waiting' : stateOn(report)))
+  return WORST_FIRST.find(state => states.includes(state)) ?? 'waiting'
+}
+
+/** `unitsByService` lists an app's instances, each service's in the order of their numbers. */
+export function unitsByService(view: FleetView, app: string): Map<string, Unit[]> {
+  const units: Unit[] = []
+  for (const name of new Set([...view.units.keys(), ...view.states.keys()])) {
+    const instance = name.startsWith(`${app}.`) ? instanceOf(name) : undefined
+    const exists = view.units.has(name)
+    if (instance !== undefined && (exists || view.states.get(name)?.length))
+      units.push({ ...instance, name, exists })
+  }
+  units.sort((a, b) => a.index - b.index || a.since - b.since)
+  return Map.groupBy(units, ({ service }) => service)
+}
+
+/** `namesOf` returns the names of a service's units. */
+export function namesOf(app: string, { name, since, count }: Service): string[] {
+  return Array.from({ length: count }, (_, at) => unitName({ app, service: name, since, index: at + 1 }))
+}
+
+/** `versionOf` finds the service that a unit was made from. */
+export function versionOf({ revisions }: AppState, unit: Instance): Service | undefined {
+  for (const { services } of revisions.values()) {
+    const found = services.find(({ name, since }) => name === unit.service && since === unit.since)
+    if (found !== undefined) return found
+  }
+  return undefined
+}

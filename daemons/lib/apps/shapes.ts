@@ -1,0 +1,161 @@
+import type { Home, Phase, RolloutFailure, Seed } from './head.ts'
+import type { ChoiceChanges, Project } from './project.ts'
+import type { ImageFacts, Port, Route } from './revision.ts'
+
+/*
+ * The API of appd (docs/protocols/apps.md, "API"). An error is a status with fleet's `ErrorBody`. The answers marked
+ * `lines` take long: they are one `Line` of JSON after another.
+ *
+ *   GET    /v1/apps                       AppsBody
+ *   GET    /v1/apps/APP[?after=TAG]       AppBody; with `after` it waits up to WAIT_MS_MAX for another tag
+ *   POST   /v1/apps/APP/plan              DeployBody, lines to PlanBody
+ *   POST   /v1/apps/APP/deploy            DeployBody with `index`, lines to AppBody; 409 if the head has changed
+ *   POST   /v1/apps/APP/rollback          RollbackBody, AppBody
+ *   DELETE /v1/apps/APP[?data=delete]     AppBody
+ *   GET    /v1/apps/APP/export[?live=1]   a tar, from the home
+ *   POST   /v1/uploads[?machine=NAME]     a tar, UploadBody
+ *   POST   /v1/images/layers              LayersBody, HeldBody
+ *   POST   /v1/images?reference=NAME      an archive for `docker load`, lines to {}
+ *   GET    /v1/units/UNIT/journal?machine=ID&lines=N[&follow=1]
+ *                                         lines to {}; each `progress` is a line of the journal, a blank for an empty one
+ *   POST   /v1/units/UNIT/create          lines to {}; for appctl, on the unix socket only
+ *   POST   /v1/units/UNIT/ready           lines to {}; likewise
+ */
+
+export const APPD_SOCKET = '/run/appd.sock'
+export const APPD_PORT = 49154
+export const WAIT_MS_MAX = 25_000
+
+/** An empty `progress` is a heartbeat, which comes at least every `WAIT_MS_MAX`. */
+export type Line<T> = { progress: string } | { result: T } | { error: { code: number; message: string } }
+
+export interface DeployBody {
+  project: Project
+  choices: ChoiceChanges
+  /** Looks tags up anew. */
+  pull: boolean
+  /** A machine's name, ID or the start of its ID. */
+  home?: string
+  /** How a new home gets its data. */
+  start?: 'restore' | 'empty'
+  /** With `restore`: the `Manifest` of the archive. */
+  archive?: unknown
+  /** For `deploy` only: it repeats the plan's, so that the app gets what was shown. */
+  index?: number
+  /** By service: those of an earlier plan, and those that the client sends. */
+  images?: Record<string, ImageFacts>
+  /** For `deploy` only. */
+  seed?: Seed
+}
+
+export interface PlanBody {
+  app: string
+  revision: number
+  /** The head's index; 0 for a new app. */
+  index: number
+  /** Empty if there is nothing to do. */
+  changes: Change[]
+  notes: string[]
+  refusals: string[]
+  images: Record<string, ImageFacts>
+  /** By service whose image the client must bring, its line in `refusals`. The client then plans again. */
+  unsent: Record<string, string>
+  /** New data that starts as a copy of the client's: the client uploads each `source` under its `path`. */
+  seeds: { source: string; path: string }[]
+}
+
+export interface Change {
+  sign: '+' | '~' | '-'
+  /** A service, a port or a route. */
+  name: string
+  /** Such as `environment: LISTEN_ADDR`: names, and never values. */
+  detail: string
+}
+
+export interface LayersBody {
+  reference: string
+  /** The hashes of the image's layers, the lowest first. */
+  layers: string[]
+}
+
+export interface HeldBody {
+  hasImage: boolean
+  /** How many of the lowest layers the machine has. */
+  layers: number
+}
+
+export interface RollbackBody {
+  revision?: number
+}
+
+export type UploadBody = Pick<Seed, 'machineId' | 'upload'>
+
+export interface AppsBody {
+  apps: AppBody[]
+  /** Apps whose keys cannot be read. */
+  unreadable: { name: string; reason: string }[]
+}
+
+export interface AppBody {
+  name: string
+  /** It changes whenever anything else here does. */
+  tag: string
+  phase: Phase
+  target: number
+  good: number
+  before: number
+  /** The revisions that are kept. */
+  revisions: number[]
+  touched: string[]
+  /** The thing that the present phase waits for; `''` for nothing. */
+  waiting: string
+  home?: Home & { isUp: boolean }
+  failure?: RolloutFailure
+  services: ServiceBody[]
+  ports: Port[]
+  routes: Route[]
+  /** Absent if the app has no port and no route. */
+  ingress?: IngressBody
+}
+
+export interface IngressBody {
+  /** Such as `port 8000 is not published on core-02: another program holds it`. */
+  troubles: string[]
+  /** One for each host with HTTPS. */
+  certificates: CertificateBody[]
+}
+
+export interface CertificateBody {
+  host: string
+  /** In milliseconds since 1970; absent while there is no certificate. */
+  expiresAt?: number
+  /** The user gave it, and so must renew it. */
+  isOwn: boolean
+  /** Why it is missing, or was not renewed; `''` if all is well. */
+  why: string
+  /** With `why`: when the authority is asked again. */
+  retryAt?: number
+}
+
+export interface ServiceBody {
+  name: string
+  kind: 'service' | 'job' | 'global'
+  image: string
+  /** Its version in the target. */
+  since: number
+  /** Instances that have passed, of any version. A job that is done counts as ready. */
+  ready: number
+  wanted: number
+  /** Why it has fewer; `''` if it has all. */
+  why: string
+  instances: InstanceBody[]
+}
+
+export interface InstanceBody {
+  unit: string
+  index: number
+  since: number
+  state: 'waiting' | 'starting' | 'passed' | 'restarting' | 'failed' | 'stopped'
+  /** Absent while it has no machine. */
+  machine?: Home & { ip: string }
+}

@@ -1,0 +1,43 @@
+import { printable } from '../../printable.ts'
+import { containerName, type Instance } from '../names.ts'
+import { variablesOf } from '../plan/changes.ts'
+import type { Service } from '../revision.ts'
+
+const LINE_CHARACTERS_MAX = 500
+/** Shorter values are words such as `postgres`, without which a line says nothing. */
+const VALUE_CHARACTERS_MIN = 16
+const SECRET_CHARACTERS_MIN = 4
+const SECRET_NAME = /PASS|PWD|SECRET|TOKEN|KEY|SALT|CREDENTIAL/i
+const PASSWORD_IN_URL = /:\/\/[^/:@\s]*:([^@\s]+)@/
+
+/**
+ * `shownLines` makes a unit's last lines fit for a head or an answer. It leaves out the echoes of the commands that
+ * remove the container, and writes `$NAME` for a variable's value that may be a secret.
+ */
+export function shownLines(
+  lines: readonly string[],
+  instance: Instance,
+  service: Service | undefined,
+): string[] {
+  const container = containerName(instance)
+  const secrets = Object.entries(service === undefined ? {} : variablesOf(service))
+    .flatMap(([name, value]) => secretsIn(name, value).map(secret => ({ name, secret })))
+    .sort((a, b) => b.secret.length - a.secret.length)
+  const masked = (line: string): string =>
+    secrets.reduce((text, { name, secret }) => text.replaceAll(secret, () => `$${name}`), line)
+  return lines
+    .filter(
+      line => line.trim() !== '' && line !== container && !line.endsWith(`No such container: ${container}`),
+    )
+    .map(line => printable(masked(line)))
+    .map(line => (line.length > LINE_CHARACTERS_MAX ? `${line.slice(0, LINE_CHARACTERS_MAX)}…` : line))
+}
+
+function secretsIn(name: string, value: string): string[] {
+  const least = SECRET_NAME.test(name) ? SECRET_CHARACTERS_MIN : VALUE_CHARACTERS_MIN
+  const password = PASSWORD_IN_URL.exec(value)?.[1] ?? ''
+  return [
+    ...value.split('\n').filter(line => line.length >= least),
+    ...(password.length >= SECRET_CHARACTERS_MIN ? [password] : []),
+  ]
+}

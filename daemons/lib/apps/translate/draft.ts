@@ -1,0 +1,125 @@
+import type { TranslateInput } from '../project.ts'
+import type { Datum, SentMount, Volume } from '../revision.ts'
+import type { Field } from './field.ts'
+import type { Report } from './report.ts'
+
+/** `Context` holds the things that all services of one translation share. */
+export interface Context {
+  input: TranslateInput
+  app: string
+  report: Report
+  /** The definitions at the top of the file, by name. */
+  top: Record<'volumes' | 'networks' | 'secrets' | 'configs', ReadonlyMap<string, Field>>
+  /** By `keyOf`. */
+  data: Map<string, Datum>
+  /** The size of each thing that is sent, by its source. */
+  sentBytes: Map<string, number>
+  /** All services but global ones live at home. */
+  isAllAtHome: boolean
+}
+
+export interface PublishedPort {
+  address: string
+  published: number
+  target: number
+}
+
+/** `Draft` is a service while its keys are read. */
+export interface Draft {
+  name: string
+  field: Field
+  context: Context
+  /** Docker's request, and its `HostConfig`. */
+  config: Record<string, unknown>
+  host: Record<string, unknown>
+  image: string
+  isBuilt: boolean
+  isGlobal: boolean
+  isJob: boolean
+  count: number
+  restart: 'always' | 'on-failure' | 'no'
+  graceSeconds: number
+  order: string
+  monitorMs: number
+  startPeriodMs: number
+  /** Undefined if the image decides. */
+  hasHealthCheck?: boolean
+  variables: string[]
+  labels: Map<string, string>
+  /** `K=V`. */
+  metadata: string[]
+  memoryBytes: number
+  cpuMillis: number
+  /** The names by which others reach it, its own first. */
+  names: string[]
+  networkMode: '' | 'host' | 'none'
+  externalNetworks: string[]
+  dependsOn: string[]
+  /** TCP ports that answer on every machine. */
+  ports: PublishedPort[]
+  /** Ports in the container of all published TCP ports. */
+  tcpTargets: number[]
+  /** Ports that Docker publishes, by `PORT/PROTOCOL`. */
+  bindings: Map<string, { HostIp: string; HostPort: string }[]>
+  /** By path in the container. `shown` names the source in the unit. */
+  targets: Map<string, { shown: string; isFile: boolean }>
+  mounts: Record<string, unknown>[]
+  binds: string[]
+  files: SentMount[]
+  data: Set<string>
+  volumes: Map<string, Volume>
+  /** The `keyOf` of each datum that a global service has on each machine. */
+  localData: Set<string>
+}
+
+/** `newDraft` returns a service without keys, which has Compose's defaults. */
+export function newDraft(name: string, field: Field, context: Context): Draft {
+  return {
+    name,
+    field,
+    context,
+    config: {},
+    host: {},
+    image: '',
+    isBuilt: false,
+    isGlobal: false,
+    isJob: false,
+    count: 1,
+    restart: 'on-failure',
+    graceSeconds: 10,
+    order: '',
+    monitorMs: 10_000,
+    startPeriodMs: 0,
+    variables: [],
+    labels: new Map(),
+    metadata: [],
+    memoryBytes: 0,
+    cpuMillis: 0,
+    names: [name],
+    networkMode: '',
+    externalNetworks: [],
+    dependsOn: [],
+    ports: [],
+    tcpTargets: [],
+    bindings: new Map(),
+    targets: new Map(),
+    mounts: [],
+    binds: [],
+    files: [],
+    data: new Set(),
+    volumes: new Map(),
+    localData: new Set(),
+  }
+}
+
+/** `ignored` returns the reader of a key that has no effect. All services with that key share one note. */
+export function ignored(why: string): (field: Field, draft: Draft) => void {
+  return (field, { name, context }) =>
+    context.report.noteFor(name, `${field.place.slice(`services.${name}.`.length)} is ignored: ${why}`)
+}
+
+/** `keepAllAtHome` puts all services of the app on one machine, and says why. */
+export function keepAllAtHome({ name, context }: Draft, why: string): void {
+  context.isAllAtHome = true
+  context.report.note(`the whole app lives on one machine, its home: ${name} ${why}`)
+}

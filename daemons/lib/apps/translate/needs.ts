@@ -1,0 +1,49 @@
+import { Field } from './field.ts'
+import { cleanPath, isMachinePath } from './paths.ts'
+import { Report } from './report.ts'
+
+/* The things that `translate` needs to be told. A wrong shape is passed over here, and refused there. */
+
+export interface ImageNeed {
+  service: string
+  /** `''` for a service that only has `build`. */
+  name: string
+  isBuilt: boolean
+  pullPolicy: string
+}
+
+/** `imagesOf` returns the image of each service. */
+export function imagesOf(compose: unknown): ImageNeed[] {
+  return new Field(compose, '', new Report())
+    .get('services')
+    .entries()
+    .map(([service, field]) => ({
+      service,
+      name: field.get('image').text(),
+      isBuilt: !field.get('build').isEmpty,
+      pullPolicy: field.get('pull_policy').text(),
+    }))
+}
+
+/** `sourcesOf` returns the paths and variables that the client must look at, for a project in this folder. */
+export function sourcesOf(compose: unknown, folder = '/'): { paths: string[]; variables: string[] } {
+  const file = new Field(compose, '', new Report())
+  const services = file.get('services').entries()
+  const usesOf = (key: string) => services.flatMap(([, service]) => service.get(key).list())
+  const paths = new Set<string>()
+  const variables = new Set<string>()
+  for (const mount of usesOf('volumes')) {
+    const path = mount.get('type').text() === 'bind' ? cleanPath(mount.get('source').text()) : undefined
+    if (path !== undefined && !isMachinePath(path, folder)) paths.add(path)
+  }
+  for (const kind of ['secrets', 'configs']) {
+    const used = new Set(usesOf(kind).map(use => use.get('source').text()))
+    for (const [name, definition] of file.get(kind).entries()) {
+      if (!used.has(name)) continue
+      const path = cleanPath(definition.get('file').text())
+      if (path !== undefined) paths.add(path)
+      if (!definition.get('environment').isEmpty) variables.add(definition.get('environment').text())
+    }
+  }
+  return { paths: [...paths], variables: [...variables] }
+}

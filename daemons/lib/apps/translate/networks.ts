@@ -1,0 +1,88 @@
+import { OF_ANOTHER } from './container-keys.ts'
+import { type Draft, keepAllAtHome } from './draft.ts'
+import { type Field, type Keys, skip } from './field.ts'
+
+/** The mesh takes this many names from the label `orlop.name`. */
+const MESH_NAMES_MAX = 8
+const MESH_NAME = /^[a-z0-9_-]{1,63}(\.[a-z0-9_-]{1,63})?$/
+const DOMAIN = 'cluster.internal'
+
+export const DOCKER_NAME = /^[A-Za-z0-9][\w.-]{0,254}$/
+/** Docker gives these names of networks a meaning of its own. */
+export const DOCKER_NETWORKS: readonly string[] = ['host', 'none', 'bridge', 'default']
+
+function refuseAddress(field: Field): void {
+  field.refuse('an instance gets its address from the machine that runs it', "Use the service's name")
+}
+
+const ATTACHMENT_KEYS: Keys<Draft> = {
+  aliases: (field, draft) => {
+    draft.names = draft.names.concat(field.texts())
+  },
+  ipv4_address: refuseAddress,
+  ipv6_address: refuseAddress,
+}
+
+/** `readNetworkMode` reads the key `network_mode`. */
+export function readNetworkMode(field: Field, draft: Draft): void {
+  const mode = field.text()
+  if (mode === 'host' || mode === 'none') draft.networkMode = mode
+  else if (/^(service|container):/.test(mode)) field.refuse(...OF_ANOTHER)
+  else if (mode !== 'bridge' && mode !== 'default')
+    field.refuse('it can only be host, none or bridge', 'Name a network under networks:')
+  if (mode === 'host')
+    field.report.noteFor(draft.name, "the host's network reaches etcd, and so is root on all machines")
+}
+
+/** `readNetworks` reads the key `networks`, and the definitions that it names. */
+export function readNetworks(field: Field, draft: Draft): void {
+  for (const [key, attachment] of field.entries()) {
+    attachment.read(ATTACHMENT_KEYS, draft)
+    const network = draft.context.top.networks.get(key)
+    if (network?.get('external').flag()) {
+      joinExternal(network.get('name').text() || key, network, draft)
+      continue
+    }
+    const ignore = () =>
+      field.report.noteFor(key, 'networks are ignored: all services of an app reach one another')
+    if (key !== 'default') ignore()
+    const internal = () => field.report.noteFor(key, 'internal is ignored: services reach the outside')
+    network?.read({ name: skip, external: skip, internal }, undefined, ignore)
+  }
+}
+
+function joinExternal(name: string, network: Field, draft: Draft): void {
+  if (name === 'bridge') {
+    network.report.noteFor(draft.name, "Docker's network bridge is not joined: it has no names")
+    return
+  }
+  if (DOCKER_NETWORKS.includes(name)) network.refuse(`${name} is Docker's own network`, 'Use network_mode')
+  else if (!DOCKER_NAME.test(name)) network.refuse('its name is invalid', 'Use letters, digits and _.-')
+  draft.externalNetworks.push(name)
+  network.report.noteFor(
+    name,
+    'an external network joins the containers of one machine; across machines, use the name SERVICE.APP',
+  )
+}
+
+/** `settleNames` gives a container its networks and names, and returns the networks. */
+export function settleNames(draft: Draft): string[] {
+  const { app } = draft.context
+  draft.host.NetworkMode = draft.networkMode || app
+  if (draft.networkMode === 'none') return []
+  // Without ndots, Alpine's resolver does not search: Docker would write ndots:0.
+  Object.assign(draft.host, { DnsSearch: [`${app}.${DOMAIN}`, DOMAIN], DnsOptions: ['ndots:1'] })
+  const names = [...new Set(draft.names.map(name => name.toLowerCase()))].filter(name => name !== '')
+  const inMesh = names.filter(name => MESH_NAME.test(name)).slice(0, MESH_NAMES_MAX)
+  if (inMesh.length > 0) draft.labels.set('orlop.name', inMesh.map(name => `${name}.${app}`).join(','))
+  if (draft.networkMode === 'host') return []
+
+  // A resolver does not search for a name with a dot, so only Docker can answer it, and only on one machine.
+  const aliases = names.filter(name => name.includes('.') || !inMesh.includes(name))
+  if (aliases.length > 0 && !draft.isGlobal)
+    keepAllAtHome(draft, `has the name ${aliases[0]}, which only Docker can answer`)
+  const networks = [...new Set([app, ...draft.externalNetworks])]
+  const endpoints = networks.map(network => [network, { Aliases: network === app ? aliases : names }])
+  draft.config.NetworkingConfig = { EndpointsConfig: Object.fromEntries(endpoints) }
+  return networks
+}

@@ -1,0 +1,38 @@
+import { containerName, homeUnit, unitName } from '../names.ts'
+import type { Translation } from '../project.ts'
+import type { Port } from '../revision.ts'
+import { homeText } from '../rollout/fixtures.ts'
+import { requestOf } from './request.ts'
+
+/** `Printed` is the output of `fleetctl deploy --print --json`. */
+export interface Printed {
+  /** Texts, by the unit's name. */
+  units: Record<string, string>
+  /** Requests to Docker, with secrets, by the container's name. */
+  containers: Record<string, Record<string, unknown>>
+  ports: Port[]
+  notes: string[]
+  refusals: string[]
+}
+
+/** `printOf` lists the units and containers of a translation; after a refusal there are none. */
+export function printOf({ revision, notes, refusals }: Translation): Printed {
+  const printed: Printed = { units: {}, containers: {}, ports: revision?.ports ?? [], notes, refusals }
+  if (revision === undefined) return printed
+  const { app, homeMetadata } = revision
+  if (homeMetadata !== undefined) printed.units[homeUnit(app)] = homeText(app, homeMetadata)
+  for (const service of revision.services)
+    for (let index = 1; index <= service.count; index++) {
+      const instance = { app, service: service.name, since: service.since, index }
+      printed.units[unitName(instance)] = service.unit
+      printed.containers[containerName(instance)] = requestOf(revision, service, index)
+    }
+  return printed
+}
+
+/** `unitsText` returns each unit after a line `# NAME`. */
+export function unitsText({ units }: Printed): string {
+  return Object.entries(units)
+    .map(([name, text]) => `# ${name}\n${text}`)
+    .join('\n')
+}

@@ -1,0 +1,145 @@
+import { CONTAINER_KEYS, LIMIT_KEYS, NO_GPU, OF_ANOTHER, readCommand } from './container-keys.ts'
+import { type Draft, ignored } from './draft.ts'
+import { type Field, type Keys, own, skip } from './field.ts'
+import { readTmpfs, readVolumes } from './mounts.ts'
+import { readNetworkMode, readNetworks } from './networks.ts'
+import { readPorts } from './ports.ts'
+import { readSecrets } from './sent.ts'
+
+export const INSTANCES_MAX = 20
+
+const IMAGE = /^[A-Za-z0-9][\w./:@[\]-]{0,399}$/
+const PLATFORM = /^(linux|(linux\/)?(amd64|x86_64)(\/v1)?)$/
+const LABEL_CONSTRAINT = /^node\.labels\.([\w./:@-]{1,200}) *== *([\w./:@-]{1,200})$/
+const RESTARTS: Readonly<Record<string, Draft['restart']>> = {
+  always: 'always',
+  'unless-stopped': 'always',
+  any: 'always',
+  no: 'no',
+  none: 'no',
+}
+
+const NO_DNS = ignored('names come from the cluster')
+const SWARM = ignored('it is a setting of Swarm')
+
+/** Returns the reader of a mapping below `deploy`, where other keys are ignored. */
+function within(keys: Keys<Draft>): Keys<Draft>[string] {
+  return (field, draft) => field.read(keys, draft, other => SWARM(other, draft))
+}
+
+function set<K extends keyof Draft>(key: K, read: (field: Field) => Draft[K]): Keys<Draft>[string] {
+  return (field, draft) => {
+    draft[key] = read(field)
+  }
+}
+
+function oneOf(field: Field, ...words: string[]): string {
+  if (!words.includes(field.text())) field.refuse(`it can only be ${words.join(' or ')}`)
+  return field.text()
+}
+
+const count = set('count', field => {
+  const instances = field.integer(0)
+  if (instances > INSTANCES_MAX)
+    field.refuse(`a service has at most ${INSTANCES_MAX} instances`, 'Ask for fewer')
+  return instances
+})
+const restart = set('restart', field => own(RESTARTS, field.text()) ?? 'on-failure')
+const memory = set('memoryBytes', field => field.integer(0))
+
+const RESERVATION_KEYS: Keys<Draft> = {
+  memory,
+  cpus: set('cpuMillis', field => Math.round(field.number() * 1000)),
+  devices: field => field.refuse(...NO_GPU),
+  generic_resources: field => field.refuse(...NO_GPU),
+}
+
+const DEPLOY_KEYS: Keys<Draft> = {
+  mode: set('isGlobal', field => oneOf(field, 'replicated', 'global') === 'global'),
+  replicas: count,
+  resources: within({
+    limits: (field, draft) => field.read(LIMIT_KEYS, draft),
+    reservations: (field, draft) => field.read(RESERVATION_KEYS, draft),
+  }),
+  restart_policy: within({ condition: restart }),
+  update_config: within({
+    order: set('order', field => oneOf(field, 'start-first', 'stop-first')),
+    monitor: set('monitorMs', field => field.milliseconds()),
+  }),
+  placement: within({ constraints: readConstraints }),
+}
+
+/**
+ * All keys of a service (docs/apps-compose.md); any other is refused. The order counts: `deploy` overrules the keys
+ * before it, mounts need to know its mode, and ports need to know the network's.
+ */
+export const SERVICE_KEYS: Keys<Draft> = {
+  image: set('image', field => {
+    if (!IMAGE.test(field.text())) field.refuse('it is not the name of an image', 'Correct it')
+    return field.text()
+  }),
+  build: set('isBuilt', () => true),
+  pull_policy: skip,
+  ...CONTAINER_KEYS,
+  mem_reservation: memory,
+  restart,
+  scale: count,
+  deploy: within(DEPLOY_KEYS),
+  // `linkServices` reads these two, when it knows all services.
+  depends_on: skip,
+  links: skip,
+  container_name: (field, draft) => draft.names.push(field.text()),
+  hostname: (field, draft) => {
+    draft.config.Hostname = field.text()
+    if (!field.text().includes('.')) draft.names.push(field.text())
+  },
+  network_mode: readNetworkMode,
+  networks: readNetworks,
+  ports: readPorts,
+  tmpfs: readTmpfs,
+  volumes: readVolumes,
+  secrets: (field, draft) => readSecrets(field, draft, 'secrets'),
+  configs: (field, draft) => readSecrets(field, draft, 'configs'),
+
+  logging: ignored('output goes to the journal'),
+  dns: NO_DNS,
+  dns_search: NO_DNS,
+  dns_opt: NO_DNS,
+  stdin_open: ignored('a service has no input'),
+  expose: skip,
+  profiles: skip,
+  develop: skip,
+  attach: skip,
+
+  platform: field => {
+    if (!PLATFORM.test(field.text()))
+      field.refuse('the machines run only linux/amd64', 'Use an image for that platform')
+  },
+  runtime: field => {
+    if (field.text() !== 'runc') field.refuse('the machines have only runc', 'Run this service elsewhere')
+  },
+  gpus: field => field.refuse(...NO_GPU),
+  volumes_from: field => field.refuse(...OF_ANOTHER),
+}
+
+/** `readService` reads all keys that concern this service alone. */
+export function readService(draft: Draft): void {
+  draft.field.read(SERVICE_KEYS, draft)
+  readCommand(draft)
+  if (draft.image === '' && !draft.isBuilt) draft.field.refuse('it has no image', 'Give it image: or build:')
+}
+
+function readConstraints(field: Field, draft: Draft): void {
+  for (const constraint of field.texts().map(text => text.trim())) {
+    const [, key, value] = LABEL_CONSTRAINT.exec(constraint) ?? []
+    const [, about] = /^(node\.(?:role|platform))\b/.exec(constraint) ?? []
+    if (key !== undefined) draft.metadata.push(`${key}=${value}`)
+    else if (about !== undefined)
+      field.report.noteFor(draft.name, `a constraint on ${about} is ignored: all machines are alike`)
+    else
+      field.refuse(
+        `the constraint ${JSON.stringify(constraint)} is not supported`,
+        "Write node.labels.KEY == VALUE for a machine's metadata, or take it out in a second file, by !reset",
+      )
+  }
+}

@@ -1,0 +1,106 @@
+import { sentParts } from '../images/image.ts'
+import type { Image, Route, Service } from '../revision.ts'
+import type { Draft } from './draft.ts'
+import { isMapping, own } from './field.ts'
+import { unitTextOf } from './unit-text.ts'
+
+/** `serviceOf` finishes a draft, once the whole app has been read. `names` are those of all services. */
+export function serviceOf(
+  draft: Draft,
+  networks: string[],
+  routes: readonly Route[],
+  names: readonly string[],
+): Service {
+  const { input, isAllAtHome } = draft.context
+  const image = imageOf(draft)
+  const isAtHome = !draft.isGlobal && (isAllAtHome || draft.data.size > 0)
+  const routed = routes.filter(route => route.service === draft.name).map(route => route.target)
+  const service: Service = {
+    name: draft.name,
+    since: input.number,
+    kind: draft.isGlobal ? 'global' : draft.isJob ? 'job' : 'service',
+    count: draft.isGlobal ? 1 : draft.count,
+    isAtHome,
+    stopsFirst: stopsFirst(draft),
+    dependsOn: draft.dependsOn,
+    monitorMs: draft.monitorMs,
+    startPeriodMs: draft.startPeriodMs || (image.facts?.startPeriodMs ?? 0),
+    unit: unitTextOf(draft, image.reference, isAtHome, names),
+    image,
+    container: containerOf(draft, image),
+    networks,
+    readyPorts: [...new Set(routed.length > 0 ? routed : draft.tcpTargets)],
+    files: draft.files,
+    data: [...draft.data],
+    volumes: [...draft.volumes.values()],
+  }
+  const running = input.running?.services.find(({ name }) => name === draft.name)
+  if (running !== undefined && versionOf(running) === versionOf(service)) service.since = running.since
+  review(draft, service)
+  return service
+}
+
+function imageOf({ name, image, isBuilt, context }: Draft): Image {
+  const facts = own(context.input.images, name)
+  const reference =
+    facts?.reference ?? (isBuilt ? `localhost/${context.app}/${name.toLowerCase()}:unbuilt` : image)
+  const isSent = isBuilt || (facts !== undefined && sentParts(reference) !== undefined)
+  return { name: image, reference, isSent, ...(facts && { facts }) }
+}
+
+function containerOf(
+  { config, host, labels, bindings, mounts, binds }: Draft,
+  image: Image,
+): Record<string, unknown> {
+  const hasPorts = bindings.size > 0
+  return {
+    Image: image.reference,
+    ...config,
+    Labels: Object.fromEntries(labels),
+    ...(hasPorts && { ExposedPorts: Object.fromEntries([...bindings.keys()].map(port => [port, {}])) }),
+    HostConfig: {
+      ...host,
+      ...(hasPorts && { PortBindings: Object.fromEntries(bindings) }),
+      ...(binds.length > 0 && { Binds: binds }),
+      Mounts: mounts,
+    },
+  }
+}
+
+function stopsFirst(draft: Draft): string {
+  if (draft.data.size + draft.localData.size > 0 && draft.order !== 'start-first') return 'it has data'
+  if (draft.bindings.size > 0) return 'Docker publishes its ports'
+  if (draft.networkMode === 'host') return "it has the host's network"
+  return draft.order === 'stop-first' ? 'its update_config says so' : ''
+}
+
+/** Neither the order of keys nor the place of the project on the client makes a new version. */
+function versionOf({ container, files, unit, volumes }: Service): string {
+  const parts = [container, files.map(({ target, entries }) => [target, entries]), unit, volumes]
+  return JSON.stringify(parts, (_, value: unknown) =>
+    isMapping(value) ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1))) : value,
+  )
+}
+
+function review(draft: Draft, { name, kind, count, isAtHome, image, readyPorts }: Service): void {
+  const { report, data } = draft.context
+  if (kind !== 'job' && readyPorts.length > 0 && !(draft.hasHealthCheck ?? image.facts?.hasHealthCheck)) {
+    const unless = draft.hasHealthCheck === undefined && !image.facts ? ', unless its image has one' : ''
+    report.note(
+      `${name} has no healthcheck${unless}: it passes when port ${readyPorts.slice(0, 5).join(' or ')} answers`,
+    )
+  }
+  if (count > 1 && draft.data.size > 0)
+    report.note(`the ${count} instances of ${name} share their data, on one machine`)
+  const hasFixedPort = [...draft.bindings.values()].flat().some(({ HostPort }) => /^\d+$/.test(HostPort))
+  if (count > 1 && isAtHome && hasFixedPort)
+    draft.field
+      .get('ports')
+      .refuse(`${count} instances at the app's home cannot share a port`, 'Run one instance')
+  // A global service makes the things that it lacks, and would hide the loss of the home's data.
+  for (const key of draft.localData)
+    if (data.has(key))
+      draft.field
+        .get('volumes')
+        .refuse(`a global service cannot share ${key} with one at home`, 'Give it its own')
+}

@@ -1,0 +1,144 @@
+import { isAppName, isServiceName, NAME_BYTES_MAX, SERVICE_BYTES_MAX } from '../names.ts'
+import type { TranslateInput, Translation } from '../project.ts'
+import { keyOf, type Revision } from '../revision.ts'
+import { type Context, type Draft, newDraft } from './draft.ts'
+import { Field, isMapping, own } from './field.ts'
+import { linkServices } from './links.ts'
+import { addImageVolumes } from './mounts.ts'
+import { DOCKER_NETWORKS, settleNames } from './networks.ts'
+import { cleanPath, isWithin } from './paths.ts'
+import { portsOf, routesOf } from './ports.ts'
+import { Report } from './report.ts'
+import { addMountPoints, checkSentSize } from './sent.ts'
+import { serviceOf } from './service.ts'
+import { INSTANCES_MAX, readService } from './service-keys.ts'
+
+export const SERVICES_MAX = 100
+
+/**
+ * `translate` turns a Compose project into a revision (docs/apps-compose.md). The project may have any shape: all that
+ * is wrong with it comes back as refusals.
+ */
+export function translate(input: TranslateInput): Translation {
+  const report = new Report()
+  const revision = revisionOf(input, report)
+  const { notes, refusals } = report
+  return revision !== undefined && refusals.length === 0 ? { revision, notes, refusals } : { notes, refusals }
+}
+
+function revisionOf(input: TranslateInput, report: Report): Revision | undefined {
+  const { project, choices, number } = input
+  if (!isMapping(project) || typeof project.name !== 'string' || !isFolder(project.folder)) {
+    report.refuse('project', 'it has no name, or its folder is no absolute path', 'Deploy it with fleetctl')
+    return undefined
+  }
+  const app = project.name
+  if (!isAppName(app) || DOCKER_NETWORKS.includes(app))
+    report.refuse(
+      'name',
+      `${JSON.stringify(app)} cannot be the name of an app`,
+      `Give -p up to ${NAME_BYTES_MAX} of a-z, 0-9, _ and -, but not unit, machine, ${DOCKER_NETWORKS.join(', ')}`,
+    )
+  const file = new Field(project.compose, '', report)
+  file.allow('name', 'version', 'services', 'volumes', 'networks', 'secrets', 'configs')
+  const named = (key: string) => new Map(file.get(key).entries())
+  const top = {
+    volumes: named('volumes'),
+    networks: named('networks'),
+    secrets: named('secrets'),
+    configs: named('configs'),
+  }
+  const context: Context = {
+    input,
+    app,
+    report,
+    top,
+    data: new Map(),
+    sentBytes: new Map(),
+    isAllAtHome: false,
+  }
+
+  const drafts = draftsOf(file.get('services'), context)
+  if (drafts.size === 0) return undefined
+  linkServices(drafts)
+  applyScale(context, drafts)
+  checkSentSize(context)
+  // Names can send the whole app home, so they are settled before any unit is written.
+  const networks = [...drafts.values()].map(settleNames)
+  const routes = routesOf(context, drafts)
+  const ports = portsOf(context, drafts, routes)
+  const names = [...drafts.keys()]
+  const services = [...drafts.values()].map((draft, at) => serviceOf(draft, networks[at]!, routes, names))
+  const data = [...context.data.values()].sort((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1))
+  for (const path of choices.data)
+    if (!data.some(datum => datum.kind !== 'volume' && isWithin(datum.source, path)))
+      report.note(`--data ${path} has no effect: it must name the source of a mount, or a folder above one`)
+
+  const atHome = services.filter(service => service.isAtHome).map(service => drafts.get(service.name)!)
+  for (const service of services) if (!service.isAtHome) metadataOf([drafts.get(service.name)!])
+  const home = atHome.length > 0 && { homeMetadata: metadataOf(atHome) }
+  return { app, number, choices, services, data, ports, routes, ...home }
+}
+
+function isFolder(path: unknown): boolean {
+  return typeof path === 'string' && cleanPath(path) === path
+}
+
+function draftsOf(services: Field, context: Context): Map<string, Draft> {
+  const drafts = new Map<string, Draft>()
+  const entries = services.entries()
+  if (entries.length === 0) services.refuse('the app has none', 'Add one, or name its --profile')
+  if (entries.length > SERVICES_MAX) {
+    services.refuse(
+      `the app has ${entries.length}, and may have ${SERVICES_MAX}`,
+      'Split it into several apps',
+    )
+    return drafts
+  }
+  const byLowerCase = new Map<string, string>()
+  for (const [name, field] of entries) {
+    if (!isServiceName(name))
+      field.refuse(
+        'its name is invalid',
+        `Use up to ${SERVICE_BYTES_MAX} letters, digits and ._-, with a letter or digit first`,
+      )
+    const twin = byLowerCase.get(name.toLowerCase())
+    if (twin !== undefined) field.refuse(`its name differs from ${twin} only in case`, 'Rename one')
+    byLowerCase.set(name.toLowerCase(), name)
+    const draft = newDraft(name, field, context)
+    readService(draft)
+    addImageVolumes(draft, own(context.input.images, name)?.volumes ?? [])
+    addMountPoints(draft)
+    drafts.set(name, draft)
+  }
+  return drafts
+}
+
+function applyScale({ input, report }: Context, drafts: ReadonlyMap<string, Draft>): void {
+  for (const [name, count] of Object.entries(input.choices.scale)) {
+    const refuse = (why: string) => report.refuse(`--scale ${name}`, why, `Take it back by --scale ${name}=`)
+    const draft = drafts.get(name)
+    if (draft === undefined) refuse('the app has no such service')
+    else if (draft.isGlobal) refuse('a global service has one instance on each machine')
+    else if (count > INSTANCES_MAX) refuse(`a service has at most ${INSTANCES_MAX} instances`)
+    else draft.count = count
+  }
+}
+
+/** Returns the constraints of services that share a machine. Two values of a key would mean either to fleet. */
+function metadataOf(drafts: readonly Draft[]): string[] {
+  const pairs = new Map<string, string>()
+  for (const { metadata, field } of drafts)
+    for (const pair of metadata) {
+      const key = pair.split('=', 1)[0]!
+      const other = pairs.get(key) ?? pair
+      if (other !== pair)
+        field
+          .get('deploy')
+          .get('placement')
+          .get('constraints')
+          .refuse(`its machine cannot have both ${other} and ${pair}`, 'Take one out')
+      pairs.set(key, other)
+    }
+  return [...pairs.values()].sort()
+}

@@ -1,0 +1,95 @@
+import { edits, type PlantedBug } from './bug.ts'
+
+const ROLLOUT = 'daemons/lib/apps/rollout'
+
+/** An `AppsBug` names the checkers that may find it, and the seed at which its search begins. */
+export interface AppsBug extends PlantedBug {
+  checkers: readonly string[]
+  seed: number
+}
+
+/** `APPS_BUGS` are mistakes in roll-outs that their simulation must find. */
+export const APPS_BUGS: readonly AppsBug[] = [
+  {
+    name: 'stoppingNotAwaited',
+    checkers: ['stop-first'],
+    seed: 1,
+    edits: edits(`${ROLLOUT}/move.ts`, ['present.length < units.length || ', '']),
+  },
+  {
+    // fleetd forgets a destroyed instance while it still stops.
+    name: 'stoppingNotReported',
+    checkers: ['stop-first'],
+    seed: 1,
+    edits: edits('daemons/fleet/agent/stopping.ts', ['instanceOf(name) === undefined', 'true']),
+  },
+  {
+    name: 'oldStopsTooSoon',
+    checkers: ['start-first'],
+    seed: 1,
+    edits: edits(`${ROLLOUT}/move.ts`, ['made.length > service.count', 'made.length >= service.count']),
+  },
+  {
+    name: 'dependenciesIgnored',
+    checkers: ['order'],
+    seed: 1,
+    edits: edits(`${ROLLOUT}/next.ts`, ['other => moves.has(other)', '() => false']),
+  },
+  {
+    name: 'watchingSkipped',
+    checkers: ['broken-good'],
+    seed: 12,
+    edits: edits(`${ROLLOUT}/next.ts`, ['timers.now - timers.wellSince < monitorMs', 'false']),
+  },
+  {
+    name: 'jobsKeptRunning',
+    checkers: ['one-revision', 'job-once'],
+    seed: 1,
+    edits: edits(`${ROLLOUT}/next.ts`, ["service.kind === 'job' ? [] : namesOf(", 'namesOf(']),
+  },
+  {
+    // The leader destroys a job that has ended, and does not write that down.
+    name: 'jobForgotten',
+    checkers: ['job-once'],
+    seed: 1,
+    edits: edits(`${ROLLOUT}/next.ts`, [
+      'becoming({ ...head, jobsDone: [...head.jobsDone, service.name] })',
+      "{ steps: destroying(own), waiting: '' }",
+    ]),
+  },
+  {
+    name: 'straysKept',
+    checkers: ['one-revision'],
+    seed: 2,
+    edits: edits(`${ROLLOUT}/next.ts`, ['destroying(strays)', '[]']),
+  },
+  {
+    name: 'homeNotPinned',
+    checkers: ['home'],
+    seed: 2,
+    edits: edits(`${ROLLOUT}/fixtures.ts`, ['[`MachineID=', '[`Rebalance=no\\n# ']),
+  },
+  {
+    name: 'dataAlwaysDeleted',
+    checkers: ['data-kept'],
+    seed: 2,
+    edits: edits(`${ROLLOUT}/next.ts`, ['if (!head.deletesData) return becoming(removed)', '']),
+  },
+  {
+    // A unit that has lost its machine counts as failed.
+    name: 'deathIsFailure',
+    checkers: ['sound-failed'],
+    seed: 2,
+    edits: edits(`${ROLLOUT}/failure.ts`, [
+      'for (const report of reportsOf(view, unit)) {',
+      "for (const report of view.units.get(unit).reason ? [{ reason: 'gone' }] : reportsOf(view, unit)) {",
+    ]),
+  },
+  {
+    // Of two clients, the later one overwrites the head of the other.
+    name: 'headWrittenBlindly',
+    checkers: ['revision-kept'],
+    seed: 1,
+    edits: edits('daemons/apps/store/store.ts', ['text, condition, signal', 'text, {}, signal']),
+  },
+]
