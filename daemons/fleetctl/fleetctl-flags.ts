@@ -1,4 +1,5 @@
 import type { FlagSpec, Flags } from '#lib/cli/flags.ts'
+import { parseEtcdApi } from '#lib/etcd/api.ts'
 import { parseSeconds } from '#lib/fleet/span.ts'
 import { truthOfWord } from '#lib/text/scalar.ts'
 import { type ConnectOptions, Failure, type Io, type SshOptions } from './io.ts'
@@ -28,6 +29,7 @@ export const GLOBAL_FLAGS: readonly FlagSpec[] = [
     default: '/_coreos.com/fleet/',
     usage: 'where in etcd the registry is, for --driver=etcd',
   },
+  { names: ['etcd-api'], type: 'string', default: '2', usage: 'API of etcd, 2 or 3, for --driver=etcd' },
   { names: ['ca-file', 'etcd-cafile'], type: 'string', usage: 'trusted CAs for https, PEM' },
   { names: ['cert-file', 'etcd-certfile'], type: 'string', usage: 'client certificate, PEM' },
   { names: ['key-file', 'etcd-keyfile'], type: 'string', usage: 'its key, PEM' },
@@ -106,6 +108,7 @@ export async function readSettings(flags: Flags, io: Io): Promise<Settings> {
     throw new Failure(`${UNABLE}: --cert-file and --key-file belong together`)
   const connect: ConnectOptions = {
     endpoints: readEndpoints(text('endpoint'), driver, io),
+    etcdApi: parseEtcdApi(text('etcd-api'), '--etcd-api'),
     caFile: text('ca-file'),
     certFile: text('cert-file'),
     keyFile: text('key-file'),

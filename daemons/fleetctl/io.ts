@@ -1,4 +1,6 @@
+import type { EtcdApi } from '#lib/etcd/api.ts'
 import type { KeyStore } from '#lib/fleet/registry/store.ts'
+import type { Context } from './command.ts'
 
 /** `Failure` ends the command with a message on stderr and an exit status. */
 export class Failure extends Error {
@@ -29,7 +31,7 @@ export interface ApiTransport {
   /** @throws RequestError when there is no answer */
   request(method: string, path: string, body?: string): Promise<ApiReply>
   /** Resolves with the status, and then streams the lines of the answer. */
-  stream(path: string): Promise<ApiStream>
+  stream(path: string, signal?: AbortSignal): Promise<ApiStream>
   close(): void
 }
 
@@ -41,6 +43,8 @@ export interface StoreConnection {
 export interface ConnectOptions {
   /** One URL for the API, or any number for etcd. */
   endpoints: readonly string[]
+  /** For etcd; absent means 2. */
+  etcdApi?: EtcdApi
   caFile: string
   certFile: string
   keyFile: string
@@ -87,5 +91,9 @@ export interface Io {
   machineId(): Promise<string>
   /** Joins standard input and output with a unix socket until either ends. */
   joinSocket(path: string): Promise<void>
+  /** Runs a command for apps, and loads their code for that. */
+  runApps?(command: string, context: Context): Promise<number>
+  /** Serves the page of the cluster, and loads its code for that. */
+  runDashboard?(context: Context): Promise<number>
   isTerminal: boolean
 }

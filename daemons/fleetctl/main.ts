@@ -9,7 +9,11 @@ import { runProgram } from './program.ts'
  */
 export async function main(args: string[]): Promise<number> {
   endWithReader()
-  return await runProgram(args, processIo())
+  return await runProgram(args, {
+    ...processIo(),
+    runApps: async (command, context) => (await import('./apps/host/run.ts')).runApps(command, context),
+    runDashboard: async context => (await import('./dashboard/host/run.ts')).runDashboard(context),
+  })
 }
 
 // Called as a file of its own, as tests do; in the binary, its entry calls `main`.

@@ -4,6 +4,8 @@ import { Keys } from '#lib/fleet/registry/keys.ts'
 import { FLEET_VERSION } from '#lib/fleet/version.ts'
 import { type Client, RequestError } from './client.ts'
 import type { Command } from './command.ts'
+import { APP_COMMANDS } from './commands/apps.ts'
+import { DASHBOARD_COMMAND } from './commands/dashboard.ts'
 import { LISTING_COMMANDS } from './commands/listing.ts'
 import { LOOK_COMMANDS } from './commands/look.ts'
 import { REMOTE_COMMANDS } from './commands/remote.ts'
@@ -45,6 +47,8 @@ const VERIFY_COMMAND: Command = {
 }
 
 export const COMMANDS: readonly Command[] = [
+  ...APP_COMMANDS,
+  DASHBOARD_COMMAND,
   ...LISTING_COMMANDS,
   ...LOOK_COMMANDS,
   ...REMOTE_COMMANDS,
@@ -155,7 +159,10 @@ function splitCommand(words: readonly string[]): {
 function findCommand(name: string): Command {
   const exact = COMMANDS.find(command => command.name === name)
   if (exact !== undefined) return exact
-  const matching = COMMANDS.filter(command => command.hidden !== true && command.name.startsWith(name))
+  const all = COMMANDS.filter(command => command.hidden !== true && command.name.startsWith(name))
+  // Scripts abbreviate the commands for units, such as `de` for destroy, so those come first.
+  const forUnits = all.filter(command => !APP_COMMANDS.includes(command) && command !== DASHBOARD_COMMAND)
+  const matching = forUnits.length > 0 ? forUnits : all
   if (matching.length === 1) return matching[0]!
   const hint =
     matching.length > 1

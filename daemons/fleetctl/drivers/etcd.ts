@@ -147,10 +147,10 @@ export class RegistryClient implements Client {
     this.#store.close()
   }
 
-  /** Returns the store's current index. */
+  /** Returns the store's current index. It reads one key, since v3 would list all that is below a directory. */
   async #index(): Promise<number> {
     try {
-      return indexOf(await this.#store.keys.get(this.#keys.prefix || '/', { quorum: true }))
+      return indexOf(await this.#store.keys.get(this.#keys.engineVersion, { quorum: true }))
     } catch (error) {
       if (hasCode(error, ErrorCode.keyNotFound)) return error.index
       throw error

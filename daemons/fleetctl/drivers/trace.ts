@@ -21,6 +21,7 @@ export function tracedApi(transport: ApiTransport, io: Io): ApiTransport {
 /** `tracedStore` prints the requests to etcd, for `--debug`. */
 export function tracedStore({ keys, close }: StoreConnection, io: Io): StoreConnection {
   const traced: KeyStore = {
+    api: keys.api ?? 2,
     get: (key, ...rest) => {
       say(io, `get ${key}`)
       return keys.get(key, ...rest)

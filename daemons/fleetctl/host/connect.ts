@@ -8,16 +8,20 @@ import { hostAndPort, openTunnel } from './tunnel.ts'
 const USER_AGENT = 'fleetctl'
 const LOCAL_HOST = 'fleet'
 
-interface Place {
+export interface Place {
   url: string
   socketPath: string | undefined
   close: () => void
 }
 
-/** Connects to the API: over a unix socket or TCP, directly or through an SSH host. */
-export async function connectApi(options: ConnectOptions): Promise<ApiTransport> {
+/**
+ * Connects to the API: over a unix socket or TCP, directly or through an SSH host.
+ *
+ * @param found a place that the caller has found already
+ */
+export async function connectApi(options: ConnectOptions, found?: Place): Promise<ApiTransport> {
   const agent = new ClientAgent({ tls: await readTls(options) })
-  const place = await findPlace(options)
+  const place = found ?? (await findPlace(options))
   const { url, socketPath } = place
   const common = {
     agent,
@@ -28,6 +32,7 @@ export async function connectApi(options: ConnectOptions): Promise<ApiTransport>
     const where = socketPath ?? url
     throw new RequestError(
       `fleetd at ${where} does not answer: ${error instanceof Error ? error.message : error}`,
+      { cause: error },
     )
   }
   return {
@@ -42,9 +47,9 @@ export async function connectApi(options: ConnectOptions): Promise<ApiTransport>
         retryAfter: reply.headers['retry-after'],
       }
     },
-    async stream(path) {
+    async stream(path, signal) {
       const headers = { 'User-Agent': USER_AGENT }
-      const reply = await openLines({ ...common, url: `${url}${path}`, headers }).catch(explain)
+      const reply = await openLines({ ...common, url: `${url}${path}`, headers, signal }).catch(explain)
       return { status: reply.status, lines: reply.lines, retryAfter: reply.headers['retry-after'] }
     },
     close: () => {
@@ -54,24 +59,31 @@ export async function connectApi(options: ConnectOptions): Promise<ApiTransport>
   }
 }
 
-async function findPlace(options: ConnectOptions): Promise<Place> {
-  const target = parseEndpoint(options.endpoints[0]!)
-  if (options.tunnel !== '') return await throughTunnel(options, target)
-  const close = (): void => {}
-  if ('socketPath' in target) return { url: `http://${LOCAL_HOST}`, socketPath: target.socketPath, close }
-  return { url: target.url, socketPath: undefined, close }
+/** `findPlace` says where requests for the first endpoint go, and opens the tunnel if one is set. */
+export async function findPlace(options: ConnectOptions): Promise<Place> {
+  return (await findPlaces({ ...options, endpoints: options.endpoints.slice(0, 1) }))[0]!
 }
 
-/** The OpenSSH client forwards a socket of ours to the API behind the bastion. */
-async function throughTunnel(
-  options: ConnectOptions,
-  target: ReturnType<typeof parseEndpoint>,
-): Promise<Place> {
-  const remote = 'socketPath' in target ? target.socketPath : hostAndPort(target.url)
-  const { sockets, close } = await openTunnel(options.ssh, [remote])
-  const isEncrypted = 'url' in target && target.url.startsWith('https:')
-  const url = `${isEncrypted ? 'https' : 'http'}://${'url' in target ? new URL(target.url).host : LOCAL_HOST}`
-  return { url, socketPath: sockets[0]!, close }
+/** `findPlaces` does that for each endpoint. They share one tunnel, so the user logs in once, and one `close` ends all. */
+export async function findPlaces({ endpoints, tunnel, ssh }: ConnectOptions): Promise<Place[]> {
+  const targets = endpoints.map(parseEndpoint)
+  if (tunnel === '')
+    return targets.map(target => ({
+      url: `http://${LOCAL_HOST}`,
+      socketPath: undefined,
+      ...target,
+      close() {},
+    }))
+  // The OpenSSH client forwards sockets of ours to those behind the bastion.
+  const remotes = targets.map(target =>
+    'socketPath' in target ? target.socketPath : hostAndPort(target.url),
+  )
+  const { sockets, close } = await openTunnel(ssh, remotes)
+  return targets.map((target, at) => ({
+    url: 'url' in target ? new URL(target.url).origin : `http://${LOCAL_HOST}`,
+    socketPath: sockets[at]!,
+    close,
+  }))
 }
 
 async function readTls(options: ConnectOptions): Promise<ClientTls> {

@@ -1,5 +1,4 @@
-import { EtcdClient } from '#lib/etcd/host/client.ts'
-import { HttpTransport } from '#lib/etcd/host/transport.ts'
+import { openKeyStore } from '#lib/etcd/host/open.ts'
 import type { ConnectOptions, StoreConnection } from '../io.ts'
 import { readCertificates } from './certificates.ts'
 import { hostAndPort, openTunnel } from './tunnel.ts'
@@ -12,8 +11,8 @@ export async function connectStore(options: ConnectOptions): Promise<StoreConnec
   const tunnel = options.tunnel === '' ? undefined : await openTunnel(options.ssh, targets)
   const socketOf = (url: URL): string | undefined => tunnel?.sockets[targets.indexOf(hostAndPort(url.href))]
   const dial = timeoutMs > 0 ? { dialTimeoutMs: timeoutMs } : {}
-  const transport = new HttpTransport({ tls, socketOf, ...dial })
-  const client = new EtcdClient({ endpoints, transport, headerTimeoutMs: timeoutMs })
+  const api = { api: options.etcdApi ?? 2, apiSetting: '--etcd-api' }
+  const client = await openKeyStore({ endpoints, ...api, tls, socketOf, ...dial, headerTimeoutMs: timeoutMs })
   return {
     keys: client.keys,
     close: () => {

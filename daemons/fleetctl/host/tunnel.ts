@@ -32,7 +32,9 @@ export async function openTunnel(options: SshOptions, targets: readonly string[]
   const forwards = targets.flatMap((target, index) => ['-L', `${sockets[index]}:${target}`])
   const args = [...rest.reverse(), '-N', '-o', 'ExitOnForwardFailure=yes', ...forwards, host!]
   const child = spawn('ssh', args, { stdio: ['inherit', 'ignore', 'inherit'] })
+  const closed = new AbortController()
   const close = (): void => {
+    closed.abort()
     child.kill()
     // Remove it synchronously, because the process exits as soon as its command is done.
     rmSync(folder, { recursive: true, force: true })
@@ -51,7 +53,7 @@ export async function openTunnel(options: SshOptions, targets: readonly string[]
   })
   ended.catch(() => {}) // After the tunnel is open, failing requests show that it has closed.
   try {
-    for (const socket of sockets) await Promise.race([ended, untilOpen(socket)])
+    for (const socket of sockets) await Promise.race([ended, untilOpen(socket, closed.signal)])
   } catch (error) {
     close()
     throw error
@@ -66,8 +68,8 @@ export function hostAndPort(url: string): string {
 }
 
 /** `untilOpen` waits for the socket, which appears after login. It has no timeout: the user may have to type. */
-async function untilOpen(path: string): Promise<void> {
-  for (;;) {
+async function untilOpen(path: string, signal: AbortSignal): Promise<void> {
+  while (!signal.aborted) {
     const isOpen = await new Promise<boolean>(resolve => {
       const socket = connect(path)
       socket.once('connect', () => {

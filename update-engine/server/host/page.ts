@@ -1,9 +1,7 @@
+import type { PageFile } from '#lib/page/file.ts'
 import { bundlePage } from '../page/host/bundle.ts'
 
-export interface PageFile {
-  type: string
-  bytes: Uint8Array
-}
+export type { PageFile }
 
 /**
  * The page of the update server, by path: `/`, `/page.js` and so on. Programs that are packed have it in them; in a

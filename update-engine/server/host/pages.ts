@@ -2,18 +2,10 @@ import { createHash } from 'node:crypto'
 import { headerBlock } from '#lib/http/header.ts'
 import type { Request } from '#lib/http/request.ts'
 import type { Response } from '#lib/http/response.ts'
+import { PAGE_HEADERS } from '#lib/page/file.ts'
 import { type PageFile, readPage } from './page.ts'
 
-/** These headers forbid external resources, content injected through machines' reports, and framing by other pages. */
-const SAFE = headerBlock([
-  [
-    'Content-Security-Policy',
-    "default-src 'self'; base-uri 'none'; form-action 'self'; frame-ancestors 'none'",
-  ],
-  ['X-Content-Type-Options', 'nosniff'],
-  ['Referrer-Policy', 'no-referrer'],
-  ['Cache-Control', 'no-cache'],
-])
+const SAFE = headerBlock([...PAGE_HEADERS, ['Cache-Control', 'no-cache']])
 
 /** `Pages` serves the page's files, which it builds on the first request. */
 export class Pages {

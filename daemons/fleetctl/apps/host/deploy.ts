@@ -1,0 +1,153 @@
+import { createReadStream } from 'node:fs'
+import { resolve } from 'node:path'
+import { text as textOf } from 'node:stream/consumers'
+import { packSeeds } from '#lib/apps/archive/host/pack.ts'
+import { readManifest } from '#lib/apps/archive/read.ts'
+import type { Seed } from '#lib/apps/head.ts'
+import { PEM_BYTES_MAX, readCertificate } from '#lib/apps/ingress/pem.ts'
+import type { ChoiceChanges, Project } from '#lib/apps/project.ts'
+import type { AppBody, DeployBody, PlanBody, UploadBody } from '#lib/apps/shapes.ts'
+import { applyChoices, NO_CHOICES } from '#lib/apps/translate/choices.ts'
+import { printOf, unitsText } from '#lib/apps/translate/print.ts'
+import { translate } from '#lib/apps/translate/translate.ts'
+import { UserError } from '#lib/errors.ts'
+import type { Context } from '../../command.ts'
+import { Failure } from '../../io.ts'
+import { jsonText, linesText, planLines } from '../text.ts'
+import { type Appd, appPath } from './appd.ts'
+import { begin, confirm, follow, requireTerminal } from './follow.ts'
+import { OwnImages } from './images.ts'
+import { readProject } from './project.ts'
+
+/** `deploy` runs `fleetctl deploy`. */
+export async function deploy(context: Context, appd: Appd): Promise<number> {
+  const { flags, words, io } = context
+  const [home, restore] = [flags.text('home'), flags.text('restore')]
+  const choices = await checkFlags(context)
+  const read = await readProject(
+    {
+      files: [...flags.all('file'), ...words],
+      name: flags.text('project-name') || undefined,
+      profiles: flags.all('profile'),
+      envFiles: flags.all('env-file'),
+    },
+    io.env,
+  )
+  const { project, warnings } = read
+  io.err(linesText(warnings))
+  if (flags.on('print')) return print(project, choices, context)
+
+  const body: DeployBody = {
+    project,
+    choices,
+    pull: flags.on('pull'),
+    ...(home !== '' && { home }),
+    ...(flags.on('empty') && { start: 'empty' }),
+    ...(restore !== '' && { start: 'restore', archive: await readManifest(createReadStream(restore)) }),
+  }
+  await using own = new OwnImages(io)
+  const plan = await planWithImages(body, appd, unsent => own.gather(read, unsent))
+  if (plan.refusals.length > 0) {
+    io.err(linesText([...plan.refusals, 'Nothing was changed.']))
+    return 1
+  }
+  if (plan.changes.length === 0) {
+    io.out(`${plan.app}: nothing to do\n`)
+    return 0
+  }
+  io.out(linesText([...planLines(plan), ...plan.notes.map(note => `note: ${note}`)]))
+  if (flags.on('dry-run')) return 0
+  await confirm(context, 'Deploy?')
+  await own.send(appd)
+  const seed = await upload(plan, context, appd)
+  const { index, images } = plan
+  const send = () => appd.lines<AppBody>(`${appPath(plan.app)}/deploy`, { ...body, index, images, seed })
+  return await follow(appd, await begin(plan.app, send, io), context)
+}
+
+/** `planWithImages` builds nothing while the cluster has another reason to refuse. */
+async function planWithImages(
+  body: DeployBody,
+  appd: Appd,
+  gather: (unsent: PlanBody['unsent']) => Promise<Pick<PlanBody, 'images' | 'refusals'>>,
+): Promise<PlanBody> {
+  const ask = (request: DeployBody) => appd.lines<PlanBody>(`${appPath(body.project.name)}/plan`, request)
+  const first = await ask(body)
+  // A machine that is not updated yet asks for none.
+  const asked = Object.values(first.unsent ?? {})
+  if (asked.length === 0) return first
+  const others = first.refusals.filter(line => !asked.includes(line))
+  if (others.length > 0) return { ...first, refusals: others }
+  const { images, refusals } = await gather(first.unsent)
+  return refusals.length > 0
+    ? { ...first, refusals }
+    : await ask({ ...body, images: { ...first.images, ...images } })
+}
+
+async function checkFlags(context: Context): Promise<ChoiceChanges> {
+  const { flags } = context
+  // An unset variable in a script must not turn into another app, or into a deploy without its data.
+  for (const name of ['project-name', 'home', 'restore'])
+    if (flags.given(name) && flags.text(name) === '') throw new Failure(`--${name} has an empty value`, 2)
+  const starts = [flags.given('restore') && '--restore', flags.on('empty') && '--empty'].filter(Boolean)
+  if (starts.length > 1) throw new Failure('--restore and --empty exclude each other', 2)
+  if (starts.length > 0 && flags.text('home') === '')
+    throw new Failure(`${starts[0]} needs --home MACHINE`, 2)
+  if (flags.on('json') && !flags.on('print'))
+    throw new Failure('--json needs --print; see also fleetctl apps --json', 2)
+  const pairs = (name: string, form: string): Record<string, string> =>
+    Object.fromEntries(
+      flags.all(name).map(word => {
+        const at = name === 'certificate' ? word.indexOf('=') : word.lastIndexOf('=')
+        if (at < 1) throw new Failure(`--${name} ${JSON.stringify(word)}: write ${form}`, 2)
+        return [word.slice(0, at), word.slice(at + 1)]
+      }),
+    )
+  const certificates = new Map<string, string>()
+  for (const [host, file] of Object.entries(pairs('certificate', 'HOST=FILE')))
+    certificates.set(host.toLowerCase(), file === '' ? '' : await readCertificateFile(host, file))
+  const choices = {
+    ...(flags.given('acme') && { acme: flags.text('acme') }),
+    ...(certificates.size > 0 && { certificates: Object.fromEntries(certificates) }),
+    routes: pairs('route', 'HOST=SERVICE'),
+    scale: pairs('scale', 'SERVICE=N'),
+    data: flags.all('data').map(path => (path === '' ? '' : resolve(path))),
+  }
+  if (!flags.on('print') && !flags.on('dry-run')) requireTerminal(context)
+  return choices
+}
+
+async function readCertificateFile(host: string, file: string): Promise<string> {
+  try {
+    const text = await textOf(createReadStream(file, { end: PEM_BYTES_MAX }))
+    const { pem, expiresAt } = readCertificate(host, text)
+    if (expiresAt < Date.now()) throw new UserError(`it expired at ${new Date(expiresAt).toISOString()}`)
+    return pem
+  } catch (error) {
+    if (!(error instanceof UserError)) throw error
+    throw new Failure(
+      `${file}: ${error.message}; give one file with a valid chain and its key. Nothing was changed`,
+    )
+  }
+}
+
+function print(project: Project, changes: ChoiceChanges, { flags, io }: Context): number {
+  const choices = applyChoices(NO_CHOICES, changes)
+  const printed = printOf(translate({ project, choices, number: 1, dataPaths: [], images: {} }))
+  io.out(flags.on('json') ? jsonText(printed) : unitsText(printed))
+  io.err(linesText([...printed.notes.map(note => `note: ${note}`), ...printed.refusals]))
+  return printed.refusals.length === 0 ? 0 : 1
+}
+
+/** `upload` sends the archive that new data starts with, to the home if that is known. */
+async function upload(plan: PlanBody, { flags, io }: Context, appd: Appd): Promise<Seed | undefined> {
+  const [home, restore] = [flags.text('home'), flags.text('restore')]
+  const isRestore = restore !== ''
+  if (!isRestore && plan.seeds.length === 0) return undefined
+  io.out(linesText([`sending ${isRestore ? restore : plan.seeds.map(({ source }) => source).join(', ')}`]))
+  const bytes = isRestore
+    ? createReadStream(restore)
+    : packSeeds(plan.app, plan.seeds, line => io.err(`note: ${line}\n`))
+  const query = home === '' ? '' : `?machine=${encodeURIComponent(home)}`
+  return { ...(await appd.json<UploadBody>('POST', `/v1/uploads${query}`, bytes)), isRestore }
+}

@@ -1,0 +1,111 @@
+import { createInterface } from 'node:readline/promises'
+import type { AppBody } from '#lib/apps/shapes.ts'
+import type { Context } from '../../command.ts'
+import { Failure, type Io } from '../../io.ts'
+import { entranceLines, failureLines, linesText, progressLines, startLines } from '../text.ts'
+import { type Appd, AppdError, isPassing } from './appd.ts'
+import { beforeEnding } from './ending.ts'
+
+/** A machine may restart meanwhile. */
+const AWAY_MS_MAX = 5 * 60_000
+const RETRY_MS = 2_000
+
+/** `requireTerminal` refuses a command that would have to ask, before it does any work. */
+export function requireTerminal({ flags, io }: Context): void {
+  if (!flags.on('yes') && !io.isTerminal) throw new Failure('there is no terminal to ask on; add --yes', 2)
+}
+
+/** `confirm` asks, unless `--yes` is given. @throws Failure after a no */
+export async function confirm({ flags }: Context, question: string): Promise<void> {
+  if (flags.on('yes')) return
+  const terminal = createInterface({ input: process.stdin, output: process.stderr, terminal: false })
+  const ended = new Promise<string>(resolve => terminal.once('close', () => resolve('')))
+  const answer = await Promise.race([terminal.question(`${question} [y/N] `).catch(() => ''), ended])
+  terminal.close()
+  if (!/^y(es)?$/i.test(answer.trim())) throw new Failure('Nothing was changed.')
+}
+
+/** `changesOf` yields an app at each change, and undefined once it is gone. It outlasts a lost connection. */
+export async function* changesOf(appd: Appd, first: AppBody, io: Io): AsyncGenerator<AppBody | undefined> {
+  let awaySince: number | undefined
+  yield first
+  for (let { tag } = first; ; ) {
+    try {
+      const app = await appd.app(first.name, tag)
+      if (awaySince !== undefined) io.err('appd answers again\n')
+      awaySince = undefined
+      if (app?.tag !== tag) yield app
+      if (app === undefined) return
+      tag = app.tag
+    } catch (error) {
+      if (!isPassing(error)) throw error
+      if (awaySince === undefined) io.err(`${error.message}; trying again\n`)
+      awaySince ??= io.now()
+      if (io.now() - awaySince > AWAY_MS_MAX)
+        throw new Failure(`${error.message}; see fleetctl apps ${first.name}`)
+      await appd.close()
+      await io.sleep(RETRY_MS)
+    }
+  }
+}
+
+/** `begin` sends a change. It is not sent again, since a lost answer does not tell whether it was carried out. */
+export async function begin(name: string, send: () => Promise<AppBody>, io: Io): Promise<AppBody> {
+  const advice = `fleetctl apps ${name} shows whether the change has begun`
+  using _ = beforeEnding(() => io.err(`\nInterrupted; ${advice}\n`))
+  return await send().catch(error => {
+    throw error instanceof AppdError && error.code === 0 ? new Failure(`${error.message}; ${advice}`) : error
+  })
+}
+
+/** `follow` prints a roll-out or a removal to its end. It returns 0 only if that is the end that was asked for. */
+export async function follow(appd: Appd, begun: AppBody, { flags, io }: Context): Promise<number> {
+  const say = (...lines: string[]): void => io.out(linesText(lines))
+  const { name, target } = begun
+  const isRemoval = begun.phase === 'removing' || begun.phase === 'removed'
+  const goesOn = `the cluster goes on; see fleetctl apps ${name}`
+  if (flags.on('no-block')) {
+    say(`${name}: ${begun.phase}; see fleetctl apps ${name}`)
+    return 0
+  }
+  using _ = beforeEnding(() => io.err(`\nOnly the waiting has ended: ${goesOn}\n`))
+  const told = new Set<string>()
+  const once = (key: string, ...lines: string[]): void => {
+    if (!told.has(key)) say(...lines)
+    told.add(key)
+  }
+  for await (const app of changesOf(appd, begun, io)) {
+    if (app?.failure !== undefined && app.failure.reason !== begun.failure?.reason)
+      once('failure', ...failureLines(app.failure))
+    if (app === undefined || app.phase === 'removed') {
+      say(`${name} is removed${app?.home === undefined ? '' : `; its data stays on ${app.home.name}`}`)
+      return isRemoval && app?.failure === undefined ? 0 : 1
+    }
+    if (app.target === target && !isRemoval) {
+      for (const [service, line] of progressLines(app)) once(service, line)
+      for (const line of startLines(app)) once(line, line)
+    }
+    if (app.phase === 'failed') {
+      say(`${name} has failed, and its units stay for fleetctl logs ${name}; mend it and deploy again`)
+      return 1
+    }
+    if (app.phase === 'running') {
+      const isReached = app.good === target && !isRemoval && !told.has('failure')
+      if (isReached) say(...entranceLines(app, Date.now()))
+      say(
+        isReached
+          ? `${name} runs revision ${target}`
+          : `${name} is ${app.good === begun.good ? 'back ' : ''}at revision ${app.good}`,
+      )
+      return isReached ? 0 : 1
+    }
+    const isForeign = !told.has('failure') && begun.phase !== 'returning'
+    if (app.phase === 'returning')
+      once(
+        'returning',
+        `${isForeign ? 'somebody has turned the roll-out' : 'going'} back to revision ${app.target}`,
+      )
+    else if (app.waiting !== '') once(`waiting ${app.waiting}`, `waiting for ${app.waiting}`)
+  }
+  return 1
+}

@@ -1,0 +1,174 @@
+// All that the commands for apps print about plans and apps.
+
+import type { RolloutFailure } from '#lib/apps/head.ts'
+import { urlOf } from '#lib/apps/ingress/wants.ts'
+import type { AppBody, AppsBody, CertificateBody, PlanBody, ServiceBody } from '#lib/apps/shapes.ts'
+
+/** These characters end a line, steer a terminal, or turn the direction of the text. A tab does no harm. */
+const CONTROLS = /(?!\t)[\p{Cc}\u2028-\u202e\u2066-\u2069]/gu
+
+/** `linesText` ends each line. Names and journals come from others, so a control character is shown as its escape. */
+export function linesText(lines: readonly string[]): string {
+  const escaped = (char: string): string => (char > '\xff' ? `\\u${hex(char, 4)}` : `\\x${hex(char, 2)}`)
+  return lines.map(line => `${line.trimEnd().replaceAll(CONTROLS, escaped)}\n`).join('')
+}
+
+/** `jsonText` also escapes the control characters that JSON allows in a string. */
+export function jsonText(value: unknown): string {
+  const text = JSON.stringify(value, undefined, 2)
+  return `${text.replaceAll(CONTROLS, char => (char === '\n' ? char : `\\u${hex(char, 4)}`))}\n`
+}
+
+function hex(char: string, digits: number): string {
+  return char.charCodeAt(0).toString(16).padStart(digits, '0')
+}
+
+/** `planLines` shows the changes of a deploy. */
+export function planLines({ app, revision, changes }: PlanBody): string[] {
+  const width = Math.max(0, ...changes.filter(({ detail }) => detail !== '').map(({ name }) => name.length))
+  return [
+    `${app}, revision ${revision}`,
+    ...changes.map(({ sign, name, detail }) => `  ${sign} ${name.padEnd(width)}  ${detail}`),
+  ]
+}
+
+/** `failureLines` says why a roll-out failed, with the container's last lines. */
+export function failureLines({
+  service,
+  machine,
+  reason,
+  lines,
+  mayHaveChangedData,
+}: RolloutFailure): string[] {
+  const head = `${service === '' ? '' : `${service}: `}failed${machine === '' ? '' : ` on ${machine}`}: ${reason}`
+  return [
+    lines.length === 0 ? head : `${head}. Its last lines:`,
+    ...lines.map(line => `  ${line}`),
+    ...(mayHaveChangedData
+      ? ['note: a job or a service with data had started, and data does not go back']
+      : []),
+  ]
+}
+
+/** `progressLines` returns a line for each touched service that has arrived at its version, by its name. */
+export function progressLines(app: AppBody): Map<string, string> {
+  const lines = new Map<string, string>()
+  if (app.phase === 'preparing') return lines
+  for (const service of app.services.filter(({ name }) => app.touched.includes(name))) {
+    const { name, kind, since, instances, wanted, ready } = service
+    const own = instances.filter(instance => instance.since === since && instance.state === 'passed')
+    if (kind === 'job' && ready >= wanted) lines.set(name, `${name}: done`)
+    if (kind === 'job' || own.length < wanted || own.length < instances.length || wanted === 0) continue
+    const isHome = own.length === 1 && own[0]!.machine?.id === app.home?.id && app.home !== undefined
+    lines.set(
+      name,
+      `${name}: passed on ${machinesOf(service)}${isHome ? `, the home of ${app.name}'s data` : ''}`,
+    )
+  }
+  return lines
+}
+
+/** `startLines` tells of the new instances that start, end, or have no machine. */
+export function startLines({ phase, services, touched }: AppBody): string[] {
+  if (phase === 'preparing') return []
+  return services
+    .filter(({ name }) => touched.includes(name))
+    .flatMap(({ name, since, instances, why }) =>
+      instances
+        .filter(instance => instance.since === since)
+        .flatMap(({ state, machine }) => {
+          // Every new unit waits a moment for its machine. Only a reason of fleet is news.
+          const hasReason = state === 'waiting' && why !== '' && !why.startsWith('waits for ')
+          if (machine === undefined) return hasReason ? `${name}: ${why}` : []
+          if (state === 'restarting') return `${name}: ended on ${machine.name}, and starts again`
+          return state === 'starting' ? `${name}: starting on ${machine.name}` : []
+        }),
+    )
+}
+
+/** `appsLines` lists all apps. */
+export function appsLines({ apps, unreadable }: AppsBody): string[] {
+  if (apps.length + unreadable.length === 0)
+    return ['No app is deployed. Begin with: fleetctl deploy compose.yaml']
+  return columns([
+    ['APP', 'REVISION', 'HOME', 'STATE'],
+    ...apps.map(app => [app.name, String(app.target || '-'), app.home?.name ?? '-', stateOf(app)]),
+    ...unreadable.map(({ name, reason }) => [name, '-', '-', reason]),
+  ])
+}
+
+/** `appLines` shows one app. */
+export function appLines(app: AppBody, now: number): string[] {
+  const { name, target, services, home, revisions, failure } = app
+  const rows = services.map(one => [one.name, `${one.ready}/${one.wanted}`, machinesOf(one) || '-', one.why])
+  return [
+    `${name}: ${target === 0 ? '' : `revision ${target}, `}${stateOf(app)}`,
+    ...(rows.length === 0 ? [] : columns([['SERVICE', 'READY', 'MACHINES', 'WHY'], ...rows])),
+    ...entranceLines(app, now),
+    ...(home === undefined ? [] : [`data: on ${home.name}${home.isUp ? '' : ', which is away'}`]),
+    ...(revisions.length === 0 ? [] : [`revisions: ${revisions.join(', ')}`]),
+    ...(failure === undefined
+      ? []
+      : [
+          `last failure${failure.revision ? `, of revision ${failure.revision}` : ''}:`,
+          ...failureLines(failure),
+        ]),
+  ]
+}
+
+/** `entranceLines` shows the ports and routes of an app, and what keeps visitors from them. */
+export function entranceLines({ ports, routes, ingress }: AppBody, now: number): string[] {
+  return [
+    ...ports.map(
+      ({ address, published, service, target }) =>
+        `port ${address && `${address}:`}${published} -> ${service}:${target}`,
+    ),
+    ...routes.map(route => {
+      const certificate = route.isPlain
+        ? undefined
+        : ingress?.certificates.find(({ host }) => host === route.host)
+      return `${urlOf(route)} -> ${route.service}:${route.target}${certificate ? `, certificate: ${certificateText(certificate, now)}` : ''}`
+    }),
+    ...(ingress?.troubles ?? []),
+  ]
+}
+
+function certificateText({ expiresAt, isOwn, why, retryAt }: CertificateBody, now: number): string {
+  const life = expiresAt === undefined ? 'none yet' : expiresAt < now ? 'expired' : spanText(expiresAt - now)
+  if (isOwn) return `${life}, your own`
+  const retry = retryAt === undefined || retryAt < now ? '' : ` (next try in ${spanText(retryAt - now)})`
+  return why === '' ? life : `${life}; ${why}${retry}`
+}
+
+function spanText(ms: number): string {
+  const minutes = Math.ceil(ms / 60_000)
+  if (minutes >= 2 * 24 * 60) return `${Math.floor(ms / 86_400_000)} days`
+  return minutes > 120 ? `${Math.floor(minutes / 60)} hours` : `${minutes} min`
+}
+
+function stateOf({ phase, services, waiting, ingress }: AppBody): string {
+  if (phase === 'removed') return 'removed, its data is kept'
+  if (phase !== 'running' && phase !== 'failed')
+    return waiting === '' ? phase : `${phase}, waits for ${waiting}`
+  const lasting = services.filter(({ kind }) => kind !== 'job')
+  const down = lasting.filter(({ ready, wanted }) => ready === 0 && wanted > 0).length
+  const short = lasting.filter(({ ready, wanted }) => ready > 0 && ready < wanted).length
+  const some = (count: number, one: string, many: string): string =>
+    count === 0 ? '' : `, ${count} of ${lasting.length} services ${count === 1 ? one : many}`
+  const isTroubled = ingress?.troubles.length || ingress?.certificates.some(({ why }) => why !== '')
+  return (
+    phase +
+    some(down, 'is down', 'are down') +
+    some(short, 'lacks instances', 'lack instances') +
+    (isTroubled ? ', a port or route has trouble' : '')
+  )
+}
+
+function machinesOf({ instances }: ServiceBody): string {
+  return [...new Set(instances.flatMap(({ machine }) => machine?.name ?? []))].sort().join(',')
+}
+
+function columns(rows: readonly (readonly string[])[]): string[] {
+  const widths = rows[0]!.map((_, at) => Math.max(...rows.map(row => row[at]!.length)))
+  return rows.map(row => row.map((cell, at) => cell.padEnd(widths[at]!)).join('  '))
+}

@@ -1,0 +1,152 @@
+import type { FlagSpec } from '#lib/cli/flags.ts'
+import type { Command, Context } from '../command.ts'
+import { Failure } from '../io.ts'
+import { SSH_PORT } from './there.ts'
+
+const flag = (name: string, usage: string): FlagSpec => ({ names: [name], type: 'bool', usage })
+const list = (names: FlagSpec['names'], placeholder: string, usage: string): FlagSpec => ({
+  names,
+  type: 'string',
+  placeholder,
+  usage,
+  isRepeatable: true,
+})
+
+const YES: FlagSpec = { names: ['yes', 'y'], type: 'bool', usage: 'do not ask; needed without a terminal' }
+const NO_BLOCK = flag('no-block', 'do not wait for the end')
+const JSON_FLAG = flag('json', 'print JSON')
+
+const DESCRIBED: readonly Omit<Command, 'run'>[] = [
+  {
+    name: 'deploy',
+    summary: 'Run a Compose file on the cluster, or change the app that it made',
+    usage: '[FILE...]',
+    description: `Shows a plan, asks, and rolls the services out by their health. If one fails, all go back.
+The roll-out goes on without this command. Without FILE it takes the Compose file of this folder.
+
+fleetctl deploy compose.yaml
+fleetctl deploy --scale web=3 --yes
+fleetctl deploy --route shop.example.com=web          # HTTPS on every machine
+fleetctl deploy --print                               # the units; needs no cluster
+fleetctl deploy --home core-03 --restore shop.tar     # data of fleetctl export`,
+    flags: [
+      list(['file', 'f'], 'FILE', 'a Compose file, like FILE'),
+      {
+        names: ['project-name', 'p'],
+        type: 'string',
+        placeholder: 'NAME',
+        usage: "the app's name; default: as in Compose",
+      },
+      list(['profile'], 'NAME', 'a profile of Compose'),
+      list(['env-file'], 'FILE', 'variables for Compose, in place of .env'),
+      list(['scale'], 'SERVICE=N', 'instances of a service; remembered until SERVICE='),
+      list(['data'], 'PATH', 'a mounted path that is data and starts as a copy; remembered'),
+      list(
+        ['route'],
+        'HOST=SERVICE',
+        'HTTPS for a service, as [http://]HOST[/PATH]=SERVICE[:PORT]; remembered until HOST=',
+      ),
+      list(
+        ['certificate'],
+        'HOST=FILE',
+        'your own chain and key for a route, in PEM; remembered until HOST=',
+      ),
+      {
+        names: ['acme'],
+        type: 'string',
+        placeholder: 'URL',
+        usage: "an authority in place of Let's Encrypt; remembered until --acme=",
+      },
+      { names: ['home'], type: 'string', placeholder: 'MACHINE', usage: "the machine for the app's data" },
+      {
+        names: ['restore'],
+        type: 'string',
+        placeholder: 'FILE',
+        usage: 'with --home: start with this export',
+      },
+      flag('empty', 'with --home: start there without the old data'),
+      flag('pull', "look the images' tags up anew"),
+      flag('dry-run', 'stop after the plan'),
+      flag('print', 'print the units of revision 1, and ask no cluster'),
+      flag('json', 'with --print: print JSON, with the requests to Docker and their secrets'),
+      YES,
+      NO_BLOCK,
+    ],
+  },
+  {
+    name: 'apps',
+    summary: 'List the apps, or show the services of one',
+    usage: '[APP]',
+    description:
+      'With APP it also says why a service is down, and why the last roll-out failed.\n\nfleetctl apps\nfleetctl apps shop',
+    flags: [JSON_FLAG],
+  },
+  {
+    name: 'rollback',
+    summary: 'Take an app back to an earlier revision',
+    usage: 'APP [REVISION]',
+    description: `Rolls out the revision that ran before, or turns a roll-out back. Data does not go back.
+
+fleetctl rollback shop
+fleetctl rollback shop 3`,
+    flags: [NO_BLOCK],
+  },
+  {
+    name: 'undeploy',
+    summary: 'Remove an app, but not its data',
+    usage: 'APP',
+    description:
+      'The next deploy finds the data again.\n\nfleetctl undeploy shop\nfleetctl undeploy --delete-data shop',
+    flags: [flag('delete-data', 'delete its volumes and folders too'), YES, NO_BLOCK],
+  },
+  {
+    name: 'logs',
+    summary: "Print the journals of an app's services",
+    usage: 'APP [SERVICE]',
+    description:
+      'Each line begins with its service and instance.\n\nfleetctl logs shop\nfleetctl logs -f shop web',
+    flags: [
+      { names: ['lines', 'n'], type: 'uint', default: '20', usage: 'recent lines of each instance' },
+      { names: ['follow', 'f'], type: 'bool', usage: 'keep printing new lines, also of new instances' },
+    ],
+  },
+  {
+    name: 'exec',
+    summary: "Run a command in a service's container",
+    usage: 'APP SERVICE COMMAND...',
+    description: `Runs it in the first instance, by SSH. Input and exit status are passed on.
+
+fleetctl exec shop db psql -U postgres
+fleetctl exec shop db pg_dumpall -U postgres > shop.sql`,
+    flags: [SSH_PORT],
+    passesOn: true,
+  },
+  {
+    name: 'export',
+    summary: "Write an archive of an app's data",
+    usage: 'APP [FILE]',
+    description: `Writes a tar for deploy --restore, to stdout or to FILE, which appears only when it is whole.
+Stop the services with data first, or their files may not fit together.
+
+fleetctl export shop shop.tar
+fleetctl export --live shop | gzip > shop.tar.gz`,
+    flags: [
+      flag('live', 'export although services with data run'),
+      {
+        names: ['output', 'o'],
+        type: 'string',
+        placeholder: 'FILE',
+        usage: 'the same as the operand FILE',
+      },
+    ],
+  },
+]
+
+/** The code of these commands is loaded only when one of them runs. */
+export const APP_COMMANDS: readonly Command[] = DESCRIBED.map(command => ({
+  ...command,
+  async run(context: Context) {
+    if (context.io.runApps === undefined) throw new Failure(`${command.name} is not available here`)
+    return await context.io.runApps(command.name, context)
+  },
+}))

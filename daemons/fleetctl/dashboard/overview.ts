@@ -1,0 +1,59 @@
+import { APPS_UNIT } from '#lib/apps/names.ts'
+import { appRow, appTroubles, moveOf } from './apps.ts'
+import { machinesOf } from './machines.ts'
+import type { Seen } from './seen.ts'
+import type { Overview, Trouble, UnitRow } from './shapes.ts'
+import { unitRows, unitTroubles } from './units.ts'
+import { byLevel, counted } from './words.ts'
+
+const ONLY_FLEET =
+  'This is what fleet knows. Apps, host names, memory, disks and updates come from appd, which needs the mesh'
+
+/** `overviewOf` returns all that the page shows at the time `now`. */
+export function overviewOf(seen: Seen, now: number): Overview {
+  const { place, away, appdAway } = seen
+  const [machines, units] = [machinesOf(seen), unitRows(seen)]
+  const apps = seen.apps?.apps.map(app => ({ app, troubles: appTroubles(app, now) }))
+  // Only a cluster with apps needs appd.
+  const needsAppd = seen.units.some(({ name }) => name === APPS_UNIT)
+  // Within a level, causes come before their effects.
+  const known: Trouble[] = [
+    ...(appdAway && needsAppd ? [{ level: 'warn', what: 'appd is away', ...appdAway } as const] : []),
+    ...machines.flatMap(one => one.troubles),
+    ...(seen.apps?.unreadable ?? []).map(
+      ({ name, reason }) => ({ level: 'bad', what: `${name} cannot be read`, why: reason }) as const,
+    ),
+    ...(apps ?? []).flatMap(one => one.troubles),
+    ...units.flatMap(unitTroubles),
+  ].sort(byLevel)
+  // Old troubles may be over, and must not look like news.
+  const troubles: Trouble[] = away ? [{ level: 'bad', ...away }] : known
+  return {
+    place,
+    verdict: verdictOf(seen, troubles, units),
+    isStale: away !== undefined,
+    troubles,
+    ...(apps && { apps: apps.map(({ app, troubles }) => appRow(app, troubles)) }),
+    units,
+    machines: machines.map(({ row }) => row),
+    ...(appdAway && !needsAppd && { note: `${ONLY_FLEET} (${appdAway.why}).` }),
+  }
+}
+
+function verdictOf(seen: Seen, troubles: readonly Trouble[], units: readonly UnitRow[]): Overview['verdict'] {
+  const [worst, ...others] = troubles
+  if (worst !== undefined) {
+    const more = others.length === 0 ? '' : `, and ${counted(others.length, 'more trouble')}`
+    return { level: worst.level, text: worst.what + more }
+  }
+  const apps = seen.apps?.apps.filter(({ phase }) => phase !== 'removed') ?? []
+  const size = [
+    counted(seen.machines.length, 'machine'),
+    apps.length === 0 && units.length > 0 ? counted(units.length, 'unit') : counted(apps.length, 'app'),
+  ].join(', ')
+  const [move] = [
+    ...apps.flatMap(app => (moveOf(app) === undefined ? [] : `${app.name} is ${moveOf(app)}`)),
+    ...units.flatMap(({ name, level, state }) => (level === 'moving' ? `${name} is ${state}` : [])),
+  ]
+  return { level: move === undefined ? 'good' : 'moving', text: `${size}: ${move ?? 'all is well'}` }
+}

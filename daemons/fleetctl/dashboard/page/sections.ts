@@ -1,0 +1,160 @@
+import { type ComponentChild, h } from 'preact'
+import { useState } from 'preact/hooks'
+import type { Usage } from '#lib/apps/machines.ts'
+import type { AppRow, MachineRow, Trouble, UnitRow } from '../shapes.ts'
+import { Dots, Mark, type Open, Section, timeOf, useFirst } from './parts.ts'
+
+/** The machines must stay within reach, however much is above them. */
+const TROUBLES_SHOWN = 5
+const UNITS_SHOWN = 8
+const GIB = 2 ** 30
+const FULL = 0.9
+
+/** Each trouble with its why. */
+export function Troubles({ troubles, open }: { troubles: Trouble[]; open: Open }): ComponentChild {
+  const [shown, more] = useFirst(troubles, TROUBLES_SHOWN)
+  const item = ({ level, what, why, since, lines = [], command, dot }: Trouble) =>
+    h(
+      'li',
+      { key: what, class: level },
+      h(Mark, { level }),
+      h(
+        'div',
+        null,
+        h('p', null, h('b', null, what), since !== undefined && h('time', null, ` since ${timeOf(since)}`)),
+        why && h('p', null, why),
+        lines.length > 0 &&
+          h('pre', { tabIndex: 0, role: 'group', 'aria-label': 'Its last lines' }, lines.join('\n')),
+        command && h('p', { class: 'command' }, h('code', null, command)),
+      ),
+      dot &&
+        h(
+          'button',
+          { type: 'button', 'aria-label': `Journal of ${dot.unit}`, onClick: () => open(dot) },
+          'Journal',
+        ),
+    )
+  return h(Section, { id: 'troubles', title: 'Troubles' }, h('ul', null, shown.map(item)), more)
+}
+
+/** Each app with its services. */
+export function Apps({ apps, open }: { apps: AppRow[]; open: Open }): ComponentChild {
+  const link = ({ text, url }: AppRow['links'][number]) =>
+    url === undefined
+      ? h('span', { class: 'hint' }, text)
+      : h('a', { href: url, target: '_blank', rel: 'noreferrer' }, text)
+  const app = ({ name, level, state, links, services }: AppRow) =>
+    h(
+      'article',
+      { key: name, 'aria-label': name },
+      h(
+        'div',
+        { class: 'head' },
+        h('h3', null, h(Mark, { level }), name),
+        h('span', { class: 'hint' }, state),
+        h('span', { class: 'links' }, links.map(link)),
+      ),
+      h(
+        'ul',
+        null,
+        services.map(({ name, image, level, ready, why, dots }) =>
+          h(
+            'li',
+            { key: name, class: `row ${level}` },
+            h('span', { class: 'name' }, name),
+            h('span', { class: 'state' }, ready),
+            h('span', { class: 'where' }, h(Dots, { dots, open }), why && h('span', { class: 'why' }, why)),
+            h('span', { class: 'image' }, image),
+          ),
+        ),
+      ),
+    )
+  const none = h(
+    'p',
+    { class: 'empty' },
+    'No app is deployed. Begin with ',
+    h('code', null, 'fleetctl deploy compose.yaml'),
+  )
+  return h(Section, { id: 'apps', title: 'Apps' }, apps.length === 0 ? none : apps.map(app))
+}
+
+/** The units of no app, the worst first. */
+export function Units({
+  units,
+  title,
+  open,
+}: {
+  units: UnitRow[]
+  title: string
+  open: Open
+}): ComponentChild {
+  const [typed, setTyped] = useState('')
+  const words = typed.toLowerCase().split(' ')
+  const found = units.filter(({ name, state, dots }) => {
+    const text = [name, state, ...dots.map(({ machine }) => machine?.name)].join(' ').toLowerCase()
+    return words.every(word => text.includes(word))
+  })
+  const [shown, more] = useFirst(found, UNITS_SHOWN)
+  const tools =
+    (units.length > UNITS_SHOWN || typed !== '') &&
+    h('input', {
+      type: 'search',
+      placeholder: 'Name, state or machine',
+      'aria-label': 'Find units',
+      onInput: (event: Event) => setTyped((event.currentTarget as HTMLInputElement).value),
+    })
+  const row = ({ name, level, state, why, dots }: UnitRow) =>
+    h(
+      'li',
+      { key: name, class: `row ${level}` },
+      h('span', { class: 'name' }, name),
+      h('span', { class: 'state' }, state),
+      h('span', { class: 'where' }, h(Dots, { dots, open }), why && h('span', { class: 'why' }, why)),
+    )
+  const list =
+    shown.length === 0 ? h('p', { class: 'empty' }, 'No unit matches.') : h('ul', null, shown.map(row))
+  return h(Section, { id: 'units', title, tools }, list, more)
+}
+
+/** The table of machines. It has no column that is empty, as most are without appd. */
+export function Machines({ machines }: { machines: MachineRow[] }): ComponentChild {
+  const all: [string, (machine: MachineRow) => ComponentChild][] = [
+    ['Address', ({ address }) => address],
+    ['Memory', ({ memory }) => memory && meter('Memory', memory)],
+    ['Disk', ({ disk }) => disk && meter('Disk', disk)],
+    ['Units', ({ isUp, units }) => isUp && String(units)],
+    ['Home of', ({ homeOf }) => homeOf.join(', ')],
+    ['Version', ({ version }) => version],
+  ]
+  const columns = all.filter(([, cell]) => machines.some(cell))
+  const row = (machine: MachineRow) =>
+    h(
+      'tr',
+      { key: machine.id, class: machine.level },
+      h(
+        'th',
+        { scope: 'row', title: machine.id },
+        h(Mark, { level: machine.level }),
+        machine.name,
+        machine.notes.length > 0 && h('small', null, machine.notes.join(', ')),
+      ),
+      columns.map(([name, cell]) => h('td', { 'data-name': name }, cell(machine) || null)),
+    )
+  const heads = ['Name', ...columns.map(([name]) => name)].map(name => h('th', { scope: 'col' }, name))
+  return h(
+    Section,
+    { id: 'machines', title: 'Machines' },
+    h('table', null, h('thead', null, h('tr', null, heads)), h('tbody', null, machines.map(row))),
+  )
+}
+
+function meter(name: string, { usedBytes, totalBytes }: Usage): ComponentChild {
+  const size = (bytes: number) => (bytes / GIB).toFixed(totalBytes < 10 * GIB ? 1 : 0)
+  const value = usedBytes / totalBytes
+  return h(
+    'span',
+    { class: value >= FULL ? 'usage full' : 'usage' },
+    `${size(usedBytes)} of ${size(totalBytes)} GiB`,
+    h('progress', { value, 'aria-label': `${name} in use` }),
+  )
+}

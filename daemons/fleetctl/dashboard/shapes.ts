@@ -1,0 +1,110 @@
+/*
+ * fleetctl sends these to its page. Each request has the token in `TOKEN_HEADER`. An error is `{error}`, with a
+ * status or as the end of a stream. A stream is one JSON after another, each on a line; an empty line is a heartbeat.
+ *
+ *   GET /api/overview                    a stream of Overview: at once, and after each change
+ *   GET /api/unit?unit=NAME              UnitDetails
+ *   GET /api/journal?unit=NAME&machine=ID   a stream of JournalLine: the last JOURNAL_LINES_MAX, then the new ones
+ */
+
+import type { Usage } from '#lib/apps/machines.ts'
+
+export const TOKEN_HEADER = 'x-dashboard-token'
+export const JOURNAL_LINES_MAX = 5_000
+export const HEARTBEAT_MS = 15_000
+
+export type Level = 'bad' | 'warn' | 'moving' | 'good' | 'idle'
+
+export interface Overview {
+  /** The host by which the cluster is reached. */
+  place: string
+  verdict: { level: Level; text: string }
+  /** The cluster cannot be seen, so all else is as it was last. */
+  isStale: boolean
+  /** The worst first. */
+  troubles: Trouble[]
+  /** Absent while appd does not answer. */
+  apps?: AppRow[]
+  units: UnitRow[]
+  machines: MachineRow[]
+  /** It says what the page lacks in a cluster without appd. */
+  note?: string
+}
+
+export interface Trouble {
+  level: Level
+  what: string
+  why: string
+  /** Milliseconds since 1970. */
+  since?: number
+  /** The last lines of a unit. */
+  lines?: string[]
+  /** A command that says more, or mends it. */
+  command?: string
+  /** The instance whose journal says more. */
+  dot?: Dot
+}
+
+/** `Dot` is one unit on one machine. */
+export interface Dot {
+  unit: string
+  /** It stays while the unit moves to another machine. */
+  key: string
+  level: Level
+  state: string
+  machine?: { id: string; name: string }
+}
+
+export interface AppRow {
+  name: string
+  level: Level
+  /** Such as `revision 2, running`. */
+  state: string
+  links: { text: string; url?: string }[]
+  services: ServiceRow[]
+}
+
+export interface ServiceRow {
+  name: string
+  image: string
+  level: Level
+  /** Such as `1/2`, or `done` for a job. */
+  ready: string
+  why: string
+  dots: Dot[]
+}
+
+export interface UnitRow {
+  name: string
+  level: Level
+  state: string
+  why: string
+  dots: Dot[]
+}
+
+export interface MachineRow {
+  id: string
+  name: string
+  address: string
+  level: Level
+  isUp: boolean
+  units: number
+  /** The apps whose data it has. */
+  homeOf: string[]
+  version: string
+  memory?: Usage
+  disk?: Usage
+  /** The state of its update, or the reason why its facts are missing. */
+  notes: string[]
+}
+
+export interface UnitDetails {
+  text: string[]
+  /** Why it has its machine, or none. */
+  why: string
+  /** The machines that cannot run it. */
+  problems: { machine: string; problem: string }[]
+}
+
+/** `at` is in milliseconds since 1970, and 0 if unknown. An error ends the stream. */
+export type JournalLine = { at: number; text: string } | { error: string }

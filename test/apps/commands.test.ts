@@ -1,0 +1,234 @@
+// The commands for apps against a scripted appd on a socket. A shell script stands for Compose.
+
+import { join } from 'node:path'
+import t from 'tap'
+import type { InstanceBody } from '#lib/apps/shapes.ts'
+import { type Answer, app, instance, LOST, plan, Script, web } from './commands-script.ts'
+
+const PLANNED = 'shop, revision 2\n  ~ web  environment: A\n'
+const BEGUN = [{ result: app('preparing') }]
+const BACK = { target: 1, good: 1 }
+const FAILURE = {
+  revision: 2,
+  service: 'web',
+  machine: 'core-01',
+  reason: 'it ended 3 times',
+  lines: ['\x1b[2Jboom'],
+  mayHaveChangedData: true,
+}
+
+const script = await Script.open(t)
+const fleetctl = (line: string | string[], ...answers: Answer[]) => script.run(line, answers)
+const rolling = (...answers: Answer[]) => fleetctl('deploy --yes', plan(), BEGUN, ...answers)
+
+t.test('deploy plans, and tells each step once', async t => {
+  const job = (instances: InstanceBody[], ready: number) =>
+    web(instances, { name: 'job', kind: 'job', wanted: 1, ready })
+  const old = [instance(1, 'passed', 1), instance(2, 'passed', 1)]
+  const passed = [job([], 1), web([instance(1, 'passed'), instance(2, 'passed')])]
+  const seen = await fleetctl(
+    'deploy --scale web=2 --scale job= --data /srv/d -y',
+    plan({ notes: ['a note'] }),
+    BEGUN,
+    app('rolling', { services: [job([instance(3, 'starting')], 0), web(old)] }),
+    app('rolling', { services: [job([], 1), web([...old, instance(1, 'starting')])] }),
+    app('watching', { services: passed }),
+    app('running', { services: passed }),
+  )
+  const steps =
+    'job: starting on core-03\njob: done\nweb: starting on core-01\nweb: passed on core-01,core-02\n'
+  t.strictSame(
+    [seen.status, seen.out, seen.err],
+    [0, `${PLANNED}note: a note\n${steps}shop runs revision 2\n`, ''],
+  )
+  const { project: _, ...sent } = seen.bodies[1]!
+  const choices = { routes: {}, scale: { web: '2', job: '' }, data: ['/srv/d'] }
+  t.strictSame(sent, { choices, pull: false, index: 41, images: { web: 'i' } })
+})
+
+t.test('deploy stops before it changes anything', async t => {
+  const ends = async (line: string, answer: Answer) => {
+    const { status, out, err, asked } = await fleetctl(line, answer)
+    t.strictSame(asked, ['POST /v1/apps/shop/plan'])
+    return [status, out, err]
+  }
+  t.strictSame(await ends('deploy --dry-run', plan()), [0, PLANNED, ''])
+  t.strictSame(await ends('deploy -y', plan({ changes: [] })), [0, 'shop: nothing to do\n', ''])
+  t.strictSame(await ends('deploy -y', plan({ refusals: ['a', 'b'] })), [
+    1,
+    '',
+    'a\nb\nNothing was changed.\n',
+  ])
+  t.strictSame(await ends('deploy -y', [{ error: { code: 409, message: 'busy' } }]), [1, '', 'busy\n'])
+  t.match((await ends('deploy -y', LOST))[2], /^appd does not answer.*coreos\.mesh\.secret.*release.*\n$/)
+})
+
+t.test('wrong usage asks nobody', async t => {
+  const lines = ['deploy', 'undeploy shop', 'deploy -y --json', 'deploy -y --scale web', 'deploy -y -p=']
+  lines.push(
+    'deploy -y --home a --restore a --empty',
+    'deploy -y --home a --restore=',
+    'rollback shop 0',
+    'apps a b',
+  )
+  lines.push(
+    'logs',
+    'exec shop web',
+    'exec shop web --',
+    'export shop a -o b',
+    `export shop ${script.folder}`,
+  )
+  lines.push('apps --endpoint=https://127.0.0.1:49153')
+  for (const line of lines) {
+    const { status, asked, err } = await fleetctl(line, 500)
+    t.strictSame([status, asked, err.split('\n').length], [2, [], 2], line)
+  }
+})
+
+t.test('a roll-out that does not end at its revision is a failure', async t => {
+  const failed = await rolling(
+    app('returning', { ...BACK, failure: FAILURE }),
+    app('running', { ...BACK, failure: FAILURE }),
+  )
+  t.equal(failed.status, 1)
+  t.match(
+    failed.out,
+    /core-01: it ended 3 times\. Its last lines:\n {2}\\x1b\[2Jboom\nnote: .*\ngoing back.*\nshop is back at revision 1\n$/,
+  )
+  t.match(await rolling(app('returning', BACK), app('running', BACK)), {
+    status: 1,
+    out: /somebody has turned/,
+  })
+  t.match(await rolling(app('running', { target: 3, good: 3 })), { status: 1, out: /is at revision 3/ })
+  t.match(await rolling(app('failed', { good: 0, failure: FAILURE })), {
+    status: 1,
+    out: /boom.*fleetctl logs shop/s,
+  })
+  t.match(await rolling(404), { status: 1, out: /is removed/ })
+  const again = [app('running'), app('preparing', { good: 2 }), app('running', { failure: FAILURE })]
+  t.equal(
+    (await fleetctl('rollback shop 2', ...again)).status,
+    1,
+    'the running revision fails to start again',
+  )
+})
+
+t.test('a unit without a machine is told only with a reason', async t => {
+  const homeless = (why: string) =>
+    app('rolling', { services: [web([{ ...instance(1, 'waiting'), machine: undefined }], { why })] })
+  const { out } = await rolling(
+    homeless('waits for a machine'),
+    homeless('no machine has disk=ssd'),
+    app('running'),
+  )
+  t.equal(out, `${PLANNED}web: no machine has disk=ssd\nshop runs revision 2\n`)
+})
+
+t.test('a lost connection is retried within a bound, but a change is not sent twice', async t => {
+  t.match(await rolling(LOST, 503, LOST, app('running')), {
+    status: 0,
+    err: /^.*trying again\nappd answers again\n$/,
+  })
+  const away = await rolling(LOST)
+  t.strictSame([away.status, Math.round(away.ms / 60_000)], [1, 5])
+  const unsure = await fleetctl('deploy -y', plan(), [{ progress: '' }])
+  t.match(unsure, { status: 1, err: /whether the change has begun/, asked: { length: 2 } })
+})
+
+t.test('seeds go up after the plan', async t => {
+  const upload = { machineId: 'id3', upload: 'u' }
+  const seeds = [{ source: join(script.folder, 'compose.yaml'), path: '/srv/b' }]
+  const { status, asked, bodies } = await fleetctl(
+    'deploy -y --no-block --home core-03',
+    plan({ seeds }),
+    upload,
+    BEGUN,
+  )
+  t.strictSame(
+    [status, asked[1], bodies[1]?.seed],
+    [0, 'POST /v1/uploads?machine=core-03', { ...upload, isRestore: false }],
+  )
+})
+
+t.test('rollback and undeploy wait for their end', async t => {
+  const turned = await fleetctl('rollback shop', app('rolling'), app('returning', BACK), app('running', BACK))
+  t.strictSame([turned.status, turned.out], [0, 'going back to revision 1\nshop runs revision 1\n'])
+  const home = { id: 'id2', name: 'core-02', isUp: true }
+  const removing = [app('running', { home }), app('removing', { home })]
+  const kept = await fleetctl('undeploy -y shop', ...removing, app('removed', { home }))
+  t.strictSame(
+    [kept.status, kept.out, kept.asked[1]],
+    [0, 'shop is removed; its data stays on core-02\n', 'DELETE /v1/apps/shop'],
+  )
+  const gone = await fleetctl('undeploy shop --delete-data -y', ...removing, 404)
+  t.strictSame([gone.status, gone.asked[1]], [0, 'DELETE /v1/apps/shop?data=delete'])
+})
+
+t.test('apps says what is down, and why', async t => {
+  const services = [
+    web([], { name: 'db', wanted: 1, why: 'waits for core-02' }),
+    web([instance(1, 'passed'), instance(3, 'passed')]),
+  ]
+  const shop = app('running', { services, home: { id: 'id2', name: 'core-02', isUp: false } })
+  t.strictSame((await fleetctl('apps shop', shop)).out.split('\n'), [
+    'shop: revision 2, running, 1 of 2 services is down',
+    'SERVICE  READY  MACHINES         WHY',
+    'db       0/1    -                waits for core-02',
+    'web      2/2    core-01,core-03',
+    'data: on core-02, which is away',
+    'revisions: 1, 2',
+    '',
+  ])
+  const all = await fleetctl('apps', { apps: [shop], unreadable: [{ name: 'x', reason: 'no JSON' }] })
+  t.match(all.out, /\nshop +2 +core-02 +running, 1 of 2.*\nx .*no JSON\n$/)
+  const odd = app('running', { waiting: '\x9b\u202e\n' })
+  const { out } = await fleetctl('apps shop --json', odd)
+  t.strictSame([JSON.parse(out), /[^\n -~]/.test(out)], [odd, false])
+})
+
+t.test('logs reads each machine through appd, and takes up new instances', async t => {
+  const at = (...instances: InstanceBody[]) => app('running', { services: [web(instances)] })
+  const once = await fleetctl(
+    'logs shop',
+    at(instance(1, 'passed'), instance(2, 'passed'), instance(3, 'passed')),
+  )
+  const lines = (index: number, count: number) =>
+    `web.${index} | ${count} of shop.web.r2@${index}.service on id${index}\nweb.${index} |\nweb.${index} | a\tb\\x1b\\u2028c\n`
+  t.strictSame([once.status, once.out, once.err], [1, lines(1, 20) + lines(3, 20), 'web.2: id2 is away\n'])
+  const [first, second] = [at(instance(1, 'passed')), at(instance(1, 'passed'), instance(3, 'starting'))]
+  const followed = await fleetctl(
+    'logs -f -n 5 shop web',
+    first,
+    script.after(lines(1, 5), second),
+    script.after(lines(3, 1000), 404),
+  )
+  t.strictSame([followed.status, followed.out], [0, lines(1, 5) + lines(3, 1000)])
+  await script.journalsClosed()
+  t.match(await fleetctl('logs shop wbe', first), { status: 1, err: 'no service "wbe"; it has: web' })
+})
+
+t.test('exec quotes each word, and passes the status on', async t => {
+  const shop = app('running', { services: [web([instance(1, 'failed'), instance(2, 'passed')])] })
+  const { status, ran } = await fleetctl(['exec', 'shop', 'web', 'echo', "it's $A", '', '--help'], shop)
+  t.strictSame(
+    [status, ...ran.slice(-3)],
+    [7, 'core@10.0.0.2', '--', `docker exec -i shop.web.r2.2 echo 'it'\\''s $A' '' --help`],
+  )
+  const here = await fleetctl(
+    'exec shop web -- ls',
+    app('running', { services: [web([instance(9, 'passed')])] }),
+  )
+  t.strictSame(here.ran, ['docker', 'exec', '-i', 'shop.web.r2.9', 'ls'])
+})
+
+t.test('short names of the commands for units keep their meaning', async t => {
+  for (const [short, name] of Object.entries({
+    d: 'destroy',
+    e: 'events',
+    lo: 'load',
+    r: 'restart',
+    un: 'unload',
+    dep: 'deploy',
+  }))
+    t.match((await fleetctl(`help ${short}`)).out, `fleetctl ${name} - `)
+})

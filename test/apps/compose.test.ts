@@ -1,0 +1,195 @@
+// The real Compose reads small files of our own. ORLOP_COMPOSE names the folder of another docker-compose.
+
+import { execFileSync } from 'node:child_process'
+import fs from 'node:fs'
+import { dirname, join } from 'node:path'
+import t from 'tap'
+import { NO_CHOICES } from '#lib/apps/translate/choices.ts'
+import { printOf, unitsText } from '#lib/apps/translate/print.ts'
+import { translate } from '#lib/apps/translate/translate.ts'
+import { readProject } from '../../daemons/fleetctl/apps/host/project.ts'
+import { lookAt } from '../../daemons/fleetctl/apps/host/project-sources.ts'
+import { findCompose } from '../compat/lib/compose.ts'
+import { ownFolder } from '../etcd/lib/program.ts'
+
+const PATH = process.env.ORLOP_COMPOSE ?? (await findCompose())
+const ODD = 'marked $A $$ %n "q" \'s\' \\n\\ \n é'
+const ONE = 'services: {web: {image: x}}'
+
+async function folderWith(t, files) {
+  const folder = await ownFolder(t)
+  for (const [name, text] of Object.entries(files)) {
+    fs.mkdirSync(dirname(join(folder, name)), { recursive: true })
+    fs.writeFileSync(join(folder, name), text)
+  }
+  return folder
+}
+
+async function read(cwd, options = {}, env = {}) {
+  const { project, warnings } = await readProject(
+    { files: [], name: 'shop', profiles: [], envFiles: [], cwd, ...options },
+    { PATH, ...env },
+  )
+  const translation = translate({ project, choices: NO_CHOICES, number: 1, dataPaths: [], images: {} })
+  return { project, warnings, ...translation, printed: printOf(translation) }
+}
+
+t.test('values arrive byte for byte, and stay out of units and notes', async t => {
+  const written = ODD.replaceAll('$', '$$$$')
+  const path = 'a$b %n "é"\\'
+  const web = {
+    image: 'x',
+    env_file: 'web.env',
+    environment: { WRITTEN: written, PASSED: null, UNSET: null },
+    command: ['echo', written],
+    healthcheck: { test: written },
+    labels: { note: written },
+    volumes: [
+      { type: 'bind', source: `./${path.replace('$', '$$$$')}`, target: `/${path.replace('$', '$$$$')}` },
+    ],
+    secrets: ['passed', 'dotenv'],
+    configs: ['inline'],
+  }
+  const secrets = { passed: { environment: 'PASSED' }, dotenv: { environment: 'DOTENV' } }
+  const cwd = await folderWith(t, {
+    'compose.yaml': JSON.stringify({ services: { web }, secrets, configs: { inline: { content: written } } }),
+    'web.env': "FILE='marked $A $$'\n",
+    '.env': "DOTENV='marked $$ too'\n",
+    [path]: ODD,
+  })
+  const { revision, printed, refusals, notes } = await read(cwd, {}, { PASSED: ODD })
+  t.strictSame(refusals, [])
+  const { Env, Cmd, Healthcheck, Labels } = printed.containers['shop.web.r1.1']
+  t.strictSame(Env, ['FILE=marked $A $$', `PASSED=${ODD}`, `WRITTEN=${ODD}`])
+  t.strictSame([Cmd, Healthcheck.Test, Labels.note], [['echo', ODD], ['CMD-SHELL', ODD], ODD])
+  t.strictSame(
+    Object.fromEntries(
+      revision.services[0].files.map(({ target, entries }) => [
+        target,
+        Buffer.from(entries[0].content, 'base64').toString(),
+      ]),
+    ),
+    { [`/${path}`]: ODD, '/run/secrets/passed': ODD, '/run/secrets/dotenv': 'marked $$ too', '/inline': ODD },
+  )
+  t.notMatch(unitsText(printed) + notes.join(), 'marked')
+})
+
+t.test('the short syntax means the same in each version of Compose', async t => {
+  const text = `services:
+  web:
+    image: x
+    entrypoint: ""
+    ports: ["8000-8001:80-81", "[::1]:70:70", "53:53/udp"]
+    extra_hosts: ["host:host-gateway"]
+    devices: ["/dev/a:/dev/b:r"]
+    mem_limit: 1g
+    cpus: 0.1
+    ulimits: {core: 0}
+    volumes: ["db:/db:nocopy", "./data:/data:z", "/anonymous"]
+    configs: [{source: c, mode: 0440}]
+volumes: {db: }
+configs: {c: {content: x}}
+`
+  const { revision, refusals } = await read(await folderWith(t, { 'compose.yaml': text }))
+  t.strictSame(refusals, [])
+  const [{ container, data, files }] = revision.services
+  const { PortBindings, ExtraHosts, Devices, Memory, NanoCpus, Ulimits } = container.HostConfig
+  t.strictSame(
+    revision.ports.map(({ address, published, target }) => `${address} ${published} ${target}`),
+    [' 8000 80', ' 8001 81', '::1 70 70'],
+  )
+  t.strictSame(
+    {
+      entrypoint: container.Entrypoint,
+      mode: files[0].entries[0].mode,
+      PortBindings,
+      ExtraHosts,
+      Devices,
+      Memory,
+      NanoCpus,
+      Ulimits,
+    },
+    {
+      entrypoint: [],
+      mode: 0o440,
+      PortBindings: { '53/udp': [{ HostIp: '', HostPort: '53' }] },
+      ExtraHosts: ['host:host-gateway'],
+      Devices: [{ PathOnHost: '/dev/a', PathInContainer: '/dev/b', CgroupPermissions: 'r' }],
+      Memory: 2 ** 30,
+      NanoCpus: 1e8,
+      Ulimits: [{ Name: 'core', Soft: 0, Hard: 0 }],
+    },
+  )
+  t.strictSame(data, ['volume shop_db', '/var/lib/apps/shop/project/data', 'volume shop_web_anonymous'])
+})
+
+t.test('files, profiles and env files go to Compose, and its warnings come back', async t => {
+  const cwd = await folderWith(t, {
+    'sub/compose.yaml':
+      'services: {web: {image: "x:$TAG$NONE", mac_address: "02:00:00:00:00:01"}, tool: {image: x, profiles: [p]}}',
+    'sub/compose.override.yaml': 'services: {web: {image: over}}',
+    'cluster.yaml': 'services: {web: {mac_address: !reset null}}',
+    'other.env': 'TAG=7',
+  })
+  const images = ({ revision }) => revision.services.map(({ image }) => image.name)
+  const given = await read(cwd, {
+    files: ['sub/compose.yaml', 'cluster.yaml'],
+    profiles: ['p'],
+    envFiles: ['other.env'],
+    name: undefined,
+  })
+  t.strictSame(
+    [given.project.name, given.project.folder, images(given)],
+    ['sub', join(cwd, 'sub'), ['x', 'x:7']],
+  )
+  t.strictSame(given.warnings, ['The "NONE" variable is not set. Defaulting to a blank string.'])
+  const { services } = (await read(join(cwd, 'sub'))).project.compose
+  t.strictSame(
+    Object.values(services).map(({ image }) => image),
+    ['over'],
+    'the override, and no profile',
+  )
+})
+
+t.test('each failure is one line that says what to do', async t => {
+  const cwd = await folderWith(t, {
+    'compose.yaml': ONE,
+    'below/bad.yaml': 'services: {web: {image: x, depends_on: [db]}}',
+    'old/docker-compose': '#!/bin/sh\necho 2.9.0\n',
+  })
+  fs.chmodSync(join(cwd, 'old/docker-compose'), 0o755)
+  await t.rejects(read(join(cwd, 'below')), { name: 'UserError', message: /has none of compose\.yaml/ })
+  await t.rejects(read(cwd, { files: ['below/bad.yaml'] }), { message: /^Compose: .*undefined service.*$/ })
+  await t.rejects(read(cwd, {}, { PATH: cwd }), {
+    message: 'Docker Compose is missing',
+    hint: /2\.26 or newer/,
+  })
+  await t.rejects(read(cwd, {}, { PATH: join(cwd, 'old') }), { message: 'Docker Compose 2.9 is too old' })
+})
+
+t.test('a source is read only if it can be sent', async t => {
+  const cwd = await folderWith(t, {
+    'empty/a/.gitkeep': '',
+    'empty/.git/HEAD': 'x',
+    'conf/run': 'x',
+    'huge/a': '',
+    'huge/b': 'x',
+    'out/a': 'x',
+    'pipe/a': 'x',
+  })
+  fs.chmodSync(join(cwd, 'conf/run'), 0o750)
+  fs.symlinkSync('run', join(cwd, 'conf/link'))
+  fs.symlinkSync('../conf', join(cwd, 'out/link'))
+  fs.truncateSync(join(cwd, 'huge/a'), 1e10)
+  execFileSync('mkfifo', [join(cwd, 'pipe/p')])
+  const look = name => lookAt(join(cwd, name))
+  t.equal((await look('nothing')).kind, 'missing')
+  t.equal((await look('empty')).isEmpty, true)
+  t.strictSame((await look('conf')).entries.slice(1), [
+    { path: 'link', kind: 'link', mode: 0o777, content: 'run' },
+    { path: 'run', kind: 'file', mode: 0o750, content: 'eA==' },
+  ])
+  t.strictSame(await look('huge'), { kind: 'folder', isEmpty: false, bytes: 1e10 })
+  t.equal((await look('out')).problem, 'the link link leaves it')
+  t.equal((await look('pipe')).problem, 'p is a device, a socket or a pipe')
+})

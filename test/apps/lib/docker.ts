@@ -1,0 +1,293 @@
+// A Docker 26 without containers: its API on a socket, and `docker pull`, `save` and `load`.
+// The test plays the part of the processes.
+
+import { hash } from 'node:crypto'
+import { EventEmitter, once } from 'node:events'
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { createServer, type IncomingMessage } from 'node:http'
+import { buffer } from 'node:stream/consumers'
+import type { ContainerRequest, ContainerState, ImageDetails } from '../../../daemons/apps/docker/shapes.ts'
+import { FakeLayers } from './layers.ts'
+
+type Strings = Record<string, string>
+type Answer = [status: number, body?: unknown]
+type Body = ContainerRequest & Record<string, unknown>
+
+export interface FakeContainer {
+  Id: string
+  request: Body
+  State: ContainerState
+  networks: string[]
+}
+
+/** The command hands its arguments and its input to the fake, and prints the answer. */
+const COMMAND = `
+const [socketPath, ...args] = process.argv.slice(1)
+const path = '/command?' + new URLSearchParams({ args: JSON.stringify(args) })
+const call = require('node:http').request({ socketPath, method: 'POST', path }, answer => {
+  require('node:stream/consumers').json(answer).then(({ out = '', message }) => {
+    process.stdout.write(out, args[0] === 'save' ? 'base64' : 'utf8')
+    if (message) console.error(message)
+    process.exitCode = message ? 1 : 0
+  })
+})
+args[0] === 'load' ? process.stdin.pipe(call) : call.end()`
+
+const NAME = /^[a-zA-Z0-9][a-zA-Z0-9_.-]+$/
+const refusal = (status: number, message: string): Answer => [status, { message }]
+const repositoryOf = (name: string) => name.replace(/@.*/, '').replace(/:[^:/]*$/, '')
+const hasLabel = (labels: Strings, wanted: string) =>
+  Object.entries(labels).some(([key, value]) => wanted === key || wanted === `${key}=${value}`)
+/** Docker ignores the tag beside a digest. */
+const keyOf = (name: string) =>
+  name.includes('@')
+    ? `${repositoryOf(name)}@${name.split('@')[1]}`
+    : name + (name === repositoryOf(name) ? ':latest' : '')
+
+/** `FakeDocker` emits `request` with `METHOD PATH` after each answer. */
+export class FakeDocker extends EventEmitter {
+  readonly socketPath: string
+  readonly command: string[]
+  /** The images that can be pulled, by name. The digest follows from name and content. */
+  readonly registry = new Map<string, Partial<ImageDetails>>()
+  readonly images = new Map<string, ImageDetails>()
+  readonly layers = new FakeLayers(this.images)
+  readonly containers = new Map<string, FakeContainer>()
+  readonly networks = new Map<string, { Id: string; Name: string; Labels: Strings }>()
+  readonly volumes = new Map<
+    string,
+    { Mountpoint: string; Labels: Strings | null; Options: Strings | null }
+  >()
+  readonly pulls: string[] = []
+  /** `NAME SIGNAL` for each signal. */
+  readonly signals: string[] = []
+  networksMax = 28
+  /** A test can hold or refuse a request with this. */
+  before: (request: string) => Promise<Answer | undefined> | Answer | undefined = () => undefined
+  readonly #root: string
+  readonly #published = new Map<string, Partial<ImageDetails>>()
+  #ids = 0
+  readonly #server = createServer(async (request, response) => {
+    const [status, body] = await this.#answer(request)
+    response.writeHead(status, { 'Content-Type': 'application/json' }).end(JSON.stringify(body))
+    this.emit('request', `${request.method} ${request.url}`)
+  })
+
+  private constructor(root: string) {
+    super()
+    this.#root = root
+    this.socketPath = `${root}/run/docker.sock`
+    this.command = [process.execPath, '-e', COMMAND, '--', this.socketPath]
+  }
+
+  static async open(root: string): Promise<FakeDocker> {
+    const docker = new FakeDocker(root)
+    mkdirSync(`${root}/run`, { recursive: true })
+    writeFileSync(`${root}/run/docker.pid`, '1')
+    await once(docker.#server.listen(docker.socketPath), 'listening')
+    return docker
+  }
+
+  async close(): Promise<void> {
+    rmSync(`${this.#root}/run/docker.pid`, { force: true })
+    this.#server.closeAllConnections()
+    await new Promise(resolve => this.#server.close(resolve))
+  }
+
+  /** Starts a container as `docker start` would. Its address is 127.0.0.1. */
+  start(name: string, Pid = 100): void {
+    const { State, request, networks } = this.containers.get(name)!
+    const missing = networks.find(network => !this.networks.has(network))
+    if (missing !== undefined) throw new Error(`network ${missing} not found`)
+    const image = this.images.get(keyOf(String(request.Image)))
+    const test = (request.Healthcheck as { Test?: string[] })?.Test ?? image?.Config?.Healthcheck?.Test
+    Object.assign(State, { Status: 'running', Pid })
+    if ((test?.[0] ?? 'NONE') !== 'NONE') State.Health = { Status: 'starting', Log: [] }
+  }
+
+  end(name: string, ExitCode: number): void {
+    const { State } = this.containers.get(name)!
+    Object.assign(State, { Status: 'exited', Pid: 0, ExitCode })
+    if (State.Health) State.Health.Status = 'unhealthy'
+  }
+
+  setHealth(name: string, Status: 'starting' | 'healthy' | 'unhealthy', Output = ''): void {
+    this.containers.get(name)!.State.Health = { Status, Log: [{ Output }] }
+  }
+
+  async #answer(request: IncomingMessage): Promise<Answer> {
+    const bytes = await buffer(request).catch(() => Buffer.alloc(0))
+    const sent = `${bytes}`
+    const { pathname, searchParams: query } = new URL(request.url!, 'http://docker')
+    const line = `${request.method} ${decodeURIComponent(pathname).replace(/^\/v1\.45\//, '/')}`
+    const planted = await this.before(line)
+    if (planted !== undefined) return planted
+    if (pathname === '/command') return await this.#command(JSON.parse(query.get('args')!), bytes)
+    if (!pathname.startsWith('/v1.45/')) return refusal(400, 'the fake speaks version 1.45 only')
+    if (sent !== '' && request.headers['content-type'] !== 'application/json')
+      return refusal(400, "unsupported Content-Type header: must be 'application/json'")
+    const body = JSON.parse(sent || '{}')
+    const image = /^GET \/images\/(.+)\/json$/.exec(line)?.[1]
+    if (image !== undefined) {
+      const found = this.images.get(keyOf(image)) ?? this.images.values().find(({ Id }) => Id === image)
+      return found ? [200, found] : refusal(404, 'No such image')
+    }
+    if (line === 'GET /images/json')
+      return [200, [...this.images].map(([tag, { Id }]) => ({ Id, RepoTags: [tag] }))]
+    if (line.startsWith('DELETE /images/'))
+      return this.images.delete(line.slice('DELETE /images/'.length))
+        ? [200, []]
+        : refusal(404, 'No such image')
+    const [, kind, name = '', verb = ''] = line.split('/')
+    const call = `${request.method} ${verb}`.trim()
+    if (kind === 'containers') return this.#container(call, name, query, body)
+    if (kind === 'networks') return this.#network(call, name, body)
+    return kind === 'volumes' ? this.#volume(call, name, body) : refusal(404, 'page not found')
+  }
+
+  async #command(args: string[], input: Buffer): Promise<Answer> {
+    try {
+      if (args[0] === 'save') return [200, { out: (await this.layers.save(args.at(-1)!)).toString('base64') }]
+      return args[0] === 'load' ? [200, await this.layers.load(input)] : this.#pull(args)
+    } catch (error) {
+      return refusal(500, (error as Error).message)
+    }
+  }
+
+  #pull([verb, dashes, name = '', ...rest]: string[]): Answer {
+    if (verb !== 'pull' || dashes !== '--' || rest.length > 0) return refusal(400, 'unknown command')
+    this.pulls.push(name)
+    const digestOf = (tag: string, image: object) =>
+      `sha256:${hash('sha256', keyOf(tag) + JSON.stringify(image))}`
+    for (const [tag, image] of this.registry)
+      this.#published.set(`${repositoryOf(tag)}@${digestOf(tag, image)}`, image)
+    const tagged = [...this.registry].find(([tag]) => keyOf(tag) === keyOf(name))
+    const digest = name.split('@')[1] ?? (tagged && digestOf(...tagged))
+    const canonical = `${repositoryOf(name)}@${digest}`
+    const image = tagged?.[1] ?? this.#published.get(canonical)
+    if (image === undefined)
+      return refusal(404, `Error response from daemon: manifest for ${name} not found: manifest unknown`)
+    const details = {
+      Id: digest!,
+      Os: 'linux',
+      Architecture: 'amd64',
+      Config: {},
+      RepoDigests: [canonical],
+      ...image,
+    }
+    this.images.set(canonical, details).set(keyOf(name), details)
+    const layer = ['Pulling fs layer', 'Download complete', 'Pull complete'].map(
+      step => `0123456789ab: ${step}`,
+    )
+    const lines = [`latest: Pulling from ${repositoryOf(name)}`, ...layer, `Digest: ${digest}`, name]
+    return [200, { out: `${lines.join('\n')}\n` }]
+  }
+
+  #container(call: string, asked: string, query: URLSearchParams, body: Body): Answer {
+    if (call === 'POST' && asked === 'create') return this.#create(query.get('name') ?? '', body)
+    if (call === 'GET' && asked === 'json') {
+      const labels: string[] = JSON.parse(query.get('filters') ?? '{}').label ?? []
+      const listed = [...this.containers]
+        .filter(([, { State }]) => query.has('all') || State.Status === 'running')
+        .filter(([, { request }]) => labels.every(label => hasLabel(request.Labels ?? {}, label)))
+      return [200, listed.map(([name, { Id, State }]) => ({ Id, Names: [`/${name}`], State: State.Status }))]
+    }
+    const found = [...this.containers].find(([name, { Id }]) => asked === name || asked === Id)
+    if (found === undefined) return refusal(404, `No such container: ${asked}`)
+    const [name, { Id, State, request, networks }] = found
+    const isRunning = State.Status === 'running'
+    if (call === 'GET json') {
+      const Networks = Object.fromEntries(
+        networks.map(one => [one, { IPAddress: isRunning ? '127.0.0.1' : '' }]),
+      )
+      const HostConfig = { NetworkMode: 'default', ...request.HostConfig }
+      return [200, { Id, State, Config: request, HostConfig, NetworkSettings: { Networks } }]
+    }
+    if (call === 'POST stop') {
+      if (!isRunning) return [304]
+      this.signals.push(`${name} SIGTERM`)
+      this.end(name, 0)
+      return [204]
+    }
+    if (call === 'POST kill') {
+      if (!isRunning) return refusal(409, `container ${Id} is not running`)
+      this.signals.push(`${name} ${query.get('signal') ?? 'SIGKILL'}`)
+      return [204]
+    }
+    if (call !== 'DELETE') return refusal(404, 'page not found')
+    if (isRunning && !query.has('force')) return refusal(409, 'container is running')
+    this.containers.delete(name)
+    return [204]
+  }
+
+  #create(name: string, request: Body): Answer {
+    if (!NAME.test(name)) return refusal(400, `Invalid container name (${name})`)
+    if (!this.images.has(keyOf(String(request.Image)))) return refusal(404, `No such image: ${request.Image}`)
+    if (this.containers.has(name))
+      return refusal(409, `Conflict. The container name "/${name}" is already in use`)
+    // Docker makes a missing volume without a word.
+    for (const { Type, Source } of request.HostConfig?.Mounts ?? [])
+      if (Type === 'volume' && Source) this.#volume('POST', 'create', { Name: Source })
+    const names = [
+      request.HostConfig?.NetworkMode,
+      ...Object.keys(request.NetworkingConfig?.EndpointsConfig ?? {}),
+    ]
+    const networks = [...new Set(names)].filter(one => one !== undefined && one !== 'host' && one !== 'none')
+    const State: ContainerState = { Status: 'created', Pid: 0, ExitCode: 0, OOMKilled: false, Error: '' }
+    const Id = this.#newId()
+    this.containers.set(name, { Id, request, State, networks: networks as string[] })
+    return [201, { Id, Warnings: [] }]
+  }
+
+  #network(call: string, asked: string, body: { Name: string; Labels?: Strings }): Answer {
+    if (call === 'GET' && asked === '') return [200, [...this.networks.values()]]
+    if (call === 'POST' && asked === 'create') {
+      const { Name, Labels = {} } = body
+      if (['bridge', 'host', 'none', 'default'].includes(Name))
+        return refusal(403, `operation is not permitted on predefined ${Name} network`)
+      if (this.networks.has(Name)) return refusal(409, `network with name ${Name} already exists`)
+      if (this.networks.size >= this.networksMax)
+        return refusal(
+          404,
+          'could not find an available, non-overlapping IPv4 address pool among the defaults to assign to the network',
+        )
+      this.networks.set(Name, { Id: this.#newId(), Name, Labels })
+      return [201, { Id: this.networks.get(Name)!.Id, Warning: '' }]
+    }
+    const network = [...this.networks.values()].find(({ Id, Name }) => asked === Id || asked === Name)
+    if (network === undefined) return refusal(404, `network ${asked} not found`)
+    if (call !== 'DELETE') return refusal(404, 'page not found')
+    const users = this.containers.values().filter(({ networks }) => networks.includes(network.Name))
+    if (users.some(({ State }) => State.Status === 'running'))
+      return refusal(403, `error while removing network: network ${network.Name} has active endpoints`)
+    this.networks.delete(network.Name)
+    return [204]
+  }
+
+  #volume(
+    call: string,
+    name: string,
+    body: { Name: string; Labels?: Strings; DriverOpts?: Strings },
+  ): Answer {
+    if (call === 'POST' && name === 'create') {
+      const { Name, Labels = null, DriverOpts: Options = null } = body
+      if (!NAME.test(Name)) return refusal(400, `create ${Name}: includes invalid characters`)
+      const Mountpoint = `${this.#root}/var/lib/docker/volumes/${Name}/_data`
+      mkdirSync(Mountpoint, { recursive: true })
+      if (!this.volumes.has(Name)) this.volumes.set(Name, { Mountpoint, Labels, Options })
+      return [201, this.volumes.get(Name)]
+    }
+    if (!this.volumes.has(name)) return refusal(404, `get ${name}: no such volume`)
+    if (call === 'GET') return [200, this.volumes.get(name)]
+    if (call !== 'DELETE') return refusal(404, 'page not found')
+    const mounts = this.containers.values().flatMap(({ request }) => request.HostConfig?.Mounts ?? [])
+    if (mounts.some(({ Source }) => Source === name)) return refusal(409, `remove ${name}: volume is in use`)
+    rmSync(`${this.#root}/var/lib/docker/volumes/${name}`, { recursive: true, force: true })
+    this.volumes.delete(name)
+    return [204]
+  }
+
+  #newId(): string {
+    return hash('sha256', `${this.#root} ${this.#ids++}`)
+  }
+}

@@ -1,0 +1,94 @@
+import { instanceOf } from '#lib/apps/names.ts'
+import type { Clock } from '../../../daemons/fleet/clock.ts'
+import { FakeSystemd } from '../../fleet/lib/systemd.ts'
+import type { Random } from '../../sim/world/random.ts'
+import { flawIn } from './apps.ts'
+
+/** `Witness` hears what the containers of one machine do. */
+export interface Witness {
+  starts(unit: string): void
+  /** A service has passed, or a job has ended with 0. */
+  passed(unit: string): void
+  /** An instance that had passed was told to stop. */
+  stops(unit: string): void
+}
+
+const START_MS_MAX = 4_000
+const STOP_MS_MAX = 6_000
+const RESTART_MS = 3_000
+const LATE_MS = 3_000
+
+/** `AppSystemd` runs instances as their images say: starts and stops take time, and broken ones fail. */
+export class AppSystemd extends FakeSystemd {
+  readonly #world: Clock
+  readonly #random: Random
+  readonly #witness: Witness
+  /** The number of each instance's pending change. A later one cancels it. */
+  readonly #pending = new Map<string, number>()
+  #changes = 0
+
+  /** @param world goes on while the machine's daemons are paused */
+  constructor(world: Clock, random: Random, witness: Witness) {
+    super()
+    this.#world = world
+    this.#random = random
+    this.#witness = witness
+  }
+
+  override async start(name: string): Promise<void> {
+    if (instanceOf(name) === undefined) return await super.start(name)
+    const active = this.units.get(name)?.active
+    if (active === 'deactivating') this.#after(name, STOP_MS_MAX, () => this.#run(name))
+    else if (active !== 'active' && active !== 'activating') this.#run(name)
+  }
+
+  override async restart(name: string): Promise<void> {
+    if (instanceOf(name) === undefined) return await super.restart(name)
+    await this.stop(name)
+    await this.start(name)
+  }
+
+  override async stop(name: string): Promise<void> {
+    if (instanceOf(name) === undefined) return await super.stop(name)
+    const active = this.units.get(name)?.active
+    if (active === undefined || active === 'inactive' || active === 'failed') return
+    this.end(name, 'deactivating', 'stop')
+    if (active === 'active') this.#witness.stops(name)
+    this.#after(name, this.#random.below(STOP_MS_MAX), () => this.end(name, 'inactive', 'dead'))
+  }
+
+  override reboot(): void {
+    this.#pending.clear()
+    super.reboot()
+  }
+
+  #run(name: string): void {
+    const text = this.files.get(name) ?? ''
+    const flaw = flawIn(text)
+    this.#witness.starts(name)
+    this.end(name, 'activating', 'start-post')
+    this.#after(name, this.#random.between(300, START_MS_MAX), () => {
+      if (flaw === 'hangs') return
+      if (flaw === 'sound' || flaw === 'late') {
+        this.end(name, 'active', text.includes('Type=oneshot') ? 'exited' : 'running')
+        this.#witness.passed(name)
+        if (flaw === 'late') this.#after(name, LATE_MS, () => this.#crash(name, text))
+      } else this.#crash(name, text)
+    })
+  }
+
+  #crash(name: string, text: string): void {
+    if (/^Restart=(always|on-failure)$/m.test(text)) {
+      this.end(name, 'activating', 'auto-restart')
+      this.#after(name, RESTART_MS, () => this.#run(name))
+    } else this.end(name, 'failed', 'failed')
+  }
+
+  #after(name: string, ms: number, change: () => void): void {
+    const number = ++this.#changes
+    this.#pending.set(name, number)
+    void this.#world.sleep(ms).then(() => {
+      if (this.#pending.get(name) === number) change()
+    })
+  }
+}
