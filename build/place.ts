@@ -9,6 +9,7 @@ export const PROGRAMS = {
   console: 'build/vm/machine/host/console-relay.ts',
   discovery: 'daemons/discovery/main.ts',
   etcd: 'daemons/etcd/main.ts',
+  fleetctl: 'daemons/fleetctl/main.ts',
   packer: 'build/bundle/host/packer.ts',
   registry: 'build/vm/registry/main.ts',
   switch: 'build/vm/switch/host/main.ts',

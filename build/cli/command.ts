@@ -42,6 +42,8 @@ export interface Command {
   completes?: 'machines' | 'files'
   /** The command reads `Arguments.rest`. For other commands, the words after `--` are operands. */
   takesRest?: boolean
+  /** All words are `Arguments.rest`, because they belong to another program. */
+  isVerbatim?: boolean
   /** Command lines that can be pasted, each with what it does. */
   examples: [line: string, meaning: string][]
   run(parsed: Arguments, context: CliContext): Promise<number>
@@ -103,6 +105,8 @@ export function asUsage<T>(command: string, read: () => T): T {
 
 /** Splits the arguments after the command's name at `--`. */
 function splitWords(command: Command, words: string[]): { before: string[]; after: string[] | undefined } {
+  if (command.isVerbatim && !words[0]?.match(/^(--help|-h)$/))
+    return { before: [], after: words[0] === '--' ? words.slice(1) : words }
   // pnpm passes on the `--` of `pnpm start -- --instances 1`, which npm removes.
   const own = words[0] === '--' && !command.takesRest ? words.slice(1) : words
   const cut = own.indexOf('--')

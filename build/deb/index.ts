@@ -22,13 +22,19 @@ export interface Candidate {
   conflicts: Dependency[]
 }
 
+interface Entry {
+  suite: string
+  version: string
+  text: string
+}
+
 /**
  * All packages of some suites: of each name the newest version only, which is also what apt would take.
  *
  * An index has some 70 000 stanzas of which a few hundred matter, so each is kept as text and parsed when asked for.
  */
 export class PackageIndex {
-  readonly #stanzas = new Map<string, { suite: string; version: string; text: string }>()
+  readonly #stanzas = new Map<string, Entry>()
   readonly #parsed = new Map<string, Candidate>()
   readonly #providers = new Map<string, Set<string>>()
   readonly #avoided: readonly Pick<Candidate, 'version' | 'path'>[]
@@ -41,7 +47,8 @@ export class PackageIndex {
   /**
    * Adds the packages of a suite, in the text of its `Packages` file.
    *
-   * @param takes which packages to take, by name; all when absent
+   * @param takes which packages to take, by name; all when absent. It is also asked for `NAME/SUITE`, under which a
+   *   package is kept apart from those of other suites.
    */
   add(suite: string, text: string, architecture: string, takes?: (name: string) => boolean): void {
     for (const stanza of text.split('\n\n')) {
@@ -50,20 +57,29 @@ export class PackageIndex {
       if (name === undefined || version === undefined) continue
       const own = field(stanza, 'Architecture')
       if (own !== architecture && own !== 'all') continue
-      if (takes !== undefined && !takes(name)) continue
+      const isTaken = takes === undefined || takes(name)
+      const isTakenApart = takes?.(`${name}/${suite}`) === true
+      if (!isTaken && !isTakenApart) continue
       const isAvoided = this.#avoided.some(
         item => item.version === version && folderOf(item.path) === folderOf(field(stanza, 'Filename') ?? ''),
       )
       if (isAvoided) continue
-      const known = this.#stanzas.get(name)
-      if (known !== undefined && compareVersions(known.version, version) >= 0) continue
-      this.#stanzas.set(name, { suite, version, text: stanza })
-      this.#parsed.delete(name)
+      const entry = { suite, version, text: stanza }
+      if (isTakenApart) this.#keepNewest(`${name}/${suite}`, entry)
+      if (!isTaken || !this.#keepNewest(name, entry)) continue
       for (const provided of parseProvides(field(stanza, 'Provides'))) {
         const providers = this.#providers.get(provided.name) ?? new Set()
         this.#providers.set(provided.name, providers.add(name))
       }
     }
+  }
+
+  #keepNewest(name: string, entry: Entry): boolean {
+    const known = this.#stanzas.get(name)
+    if (known !== undefined && compareVersions(known.version, entry.version) >= 0) return false
+    this.#stanzas.set(name, entry)
+    this.#parsed.delete(name)
+    return true
   }
 
   /** The newest version of a package, or undefined when no suite has it. */
@@ -72,7 +88,7 @@ export class PackageIndex {
     if (parsed !== undefined) return parsed
     const found = this.#stanzas.get(name)
     if (found === undefined) return undefined
-    const candidate = parseCandidate(found.suite, parseStanzas(found.text)[0] ?? new Map())
+    const candidate = { ...parseCandidate(found.suite, parseStanzas(found.text)[0] ?? new Map()), name }
     this.#parsed.set(name, candidate)
     return candidate
   }

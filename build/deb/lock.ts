@@ -3,6 +3,7 @@ import { parseJson } from '#lib/text/json.ts'
 import { type Request, requestHash } from './request.ts'
 
 export interface LockedPackage {
+  /** `NAME/SUITE` for a package that was asked for in that form. */
   name: string
   version: string
   architecture: string
@@ -46,7 +47,7 @@ const HINT = 'run `npm run orlop -- lock` to regenerate it'
 /** The year 10000, where the snapshot service's form of a date ends. */
 const DATE_MAX = 253_402_300_800
 const PACKAGE_FIELDS: Record<Exclude<keyof LockedPackage, 'date'>, RegExp> = {
-  name: /^[a-z0-9][a-z0-9+.-]+$/,
+  name: /^[a-z0-9][a-z0-9+.-]+(\/[a-z][a-z0-9-]*)?$/,
   version: /^[A-Za-z0-9.+:~-]+$/,
   architecture: /^(all|[a-z0-9-]+)$/,
   size: /^[1-9][0-9]*$/,

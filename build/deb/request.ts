@@ -22,6 +22,7 @@ export interface SuiteRequest {
 
 /** Packages for one purpose. Two groups may share packages; each is complete in itself. */
 export interface GroupRequest {
+  /** `NAME/SUITE`, as apt writes it, is that suite's package, and is locked beside another one of the same name. */
   wanted: string[]
   /** Includes the dependencies of the packages. */
   closure: boolean
@@ -35,6 +36,7 @@ export interface GroupRequest {
 }
 
 const PACKAGE_NAME = /^[a-z0-9][a-z0-9+.-]+$/
+const WANTED = /^[a-z0-9][a-z0-9+.-]+(\/[a-z][a-z0-9-]*)?$/
 const PATTERN = /^[a-z0-9][a-z0-9+.-]*\*?$/
 const SUITE_NAME = /^[a-z][a-z0-9-]*$/
 
@@ -116,7 +118,7 @@ function parseGroup(reader: Reader, data: unknown, path: string): GroupRequest {
   if (!closure && Object.keys(exclude).length > 0) {
     throw reader.error(`${path}.exclude`, 'has a meaning only with "closure": true')
   }
-  const wanted = reader.strings(group.wanted, `${path}.wanted`, PACKAGE_NAME)
+  const wanted = reader.strings(group.wanted, `${path}.wanted`, WANTED)
   const both = wanted.find(name => name in exclude)
   if (both !== undefined) throw reader.error(`${path}.exclude`, `has ${both}, which is also wanted`)
   return { wanted, closure, follow, exclude }

@@ -82,6 +82,20 @@ t.test('the packed package, where it is installed', async t => {
     t.match(wrong, { status: 2, stdout: '', stderr: /^orlop: orlop has no command 'frobnicate'; .*\n$/ })
   })
 
+  await t.test('has fleetctl, as one file that runs anywhere', async t => {
+    t.match(await run(join(place, 'node_modules/.bin/fleetctl'), ['version'], place), {
+      status: 0,
+      stderr: '',
+    })
+    const copy = join(folder, 'fleetctl')
+    await cp(join(place, 'node_modules/.bin/fleetctl'), copy, { dereference: true })
+    const away = await run(process.execPath, [copy, 'apps', `--endpoint=unix://${folder}/fleet.sock`], folder)
+    t.match(away, { status: 1, stderr: /^appd does not answer .*coreos\.mesh\.secret.*\n$/ })
+    t.match(await run(command, ['fleetctl', 'help', 'deploy'], place), { status: 0, stdout: /--dry-run/ })
+    const none = await run(command, ['fleetctl', 'list-units'], place)
+    t.match(none, { status: 1, stderr: /^orlop: no machine .*npx orlop up/ })
+  })
+
   await t.test("reads the user's own files where the command is typed", async t => {
     await mkdir(join(place, 'image/variants'), { recursive: true })
     await writeFile(join(place, 'image/variants/lab.json'), '{ "why": "x", "name": "Lab", "colour": 1 }')

@@ -46,3 +46,13 @@ t.test('a daemon takes no code from the folder of another', async t => {
 t.test('a character of a bundle takes one byte of memory', async t => {
   for (const [name, text] of Object.entries(texts)) t.equal(Buffer.byteLength(text), text.length, name)
 })
+
+t.test("the image's fleetctl has no dashboard, and says where that runs", async t => {
+  t.strictSame(
+    modulesIn(texts.fleetctl).filter(
+      path => path.includes('/dashboard/') && !/(elsewhere|run)\.ts$/.test(path),
+    ),
+    [],
+  )
+  t.match(texts.fleetctl, 'the dashboard runs beside your browser')
+})

@@ -18,7 +18,7 @@ import { multicallSource, type Programs, parsePrograms } from '../programs.ts'
 import { threadInside } from '../thread.ts'
 import { steadyHeader } from './header.ts'
 import { type Library, librariesOf } from './notices.ts'
-import { pageInside } from './page.ts'
+import { pageInside, withoutDashboard } from './page.ts'
 import { markModules, steadyBundle } from './steady.ts'
 
 const require = createRequire(import.meta.url)
@@ -165,7 +165,7 @@ export async function bundleWithInputs(
       keepNames: true,
       legalComments: 'inline',
       logLevel: 'silent',
-      plugins: [pageInside(pageInputs), threadInside(), markModules],
+      plugins: [withoutDashboard, pageInside(pageInputs), threadInside(), markModules],
     })
     const inputs = [...Object.keys(result.metafile.inputs), ...pageInputs]
     return { bundle: steadyBundle(Buffer.from(asciiOnly(result.outputFiles[0]!.text))), inputs }

@@ -9,6 +9,7 @@ import { BUNDLES, DAEMONS, PROGRAMS, root } from '../../place.ts'
 import { parsePrograms } from '../programs.ts'
 import { threadInside } from '../thread.ts'
 import { bundleEach, DAEMON_LIBRARIES } from './binary.ts'
+import { bundleFleetctl } from './fleetctl.ts'
 import { librariesOf, noticesFor } from './notices.ts'
 import { pageInside } from './page.ts'
 
@@ -30,6 +31,7 @@ try {
   await writeFile(join(work, DAEMONS), JSON.stringify(daemons.bundles))
   await writeFile(join(work, DAEMON_LIBRARIES), JSON.stringify(await librariesOf(daemons.inputs, root)))
   const inputs = await bundleHost(work)
+  await bundleFleetctl(join(work, 'fleetctl.cjs'))
   await writeFile(join(work, 'LICENSES.txt'), await noticesFor([...daemons.inputs, ...inputs], root))
   await writeFile(join(work, PACKED_COMMIT), `${findCommit(root) ?? ''}\n`)
   await rm(out, { recursive: true, force: true })

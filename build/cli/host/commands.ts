@@ -8,6 +8,7 @@ import { destroyCommand } from './destroy.ts'
 import { doctorCommand } from './doctor.ts'
 import { diffCommand, inspectCommand, verifyCommand } from './examine.ts'
 import { extensionCommand } from './extension.ts'
+import { fleetctlCommand } from './fleetctl.ts'
 import { keysCommand } from './keys.ts'
 import { lockCommand } from './lock.ts'
 import { networkCommand } from './network.ts'
@@ -52,6 +53,7 @@ export const COMMANDS: readonly Command[] = [
   upCommand,
   sshCommand,
   sshConfigCommand,
+  fleetctlCommand,
   consoleCommand,
   statusCommand,
   haltCommand,

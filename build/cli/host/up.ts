@@ -14,7 +14,7 @@ import { beganFrom, hasDisk } from '../../vm/machine/host/disk.ts'
 import { accelerationFor, Machine } from '../../vm/machine/host/machine.ts'
 import type { MachineOptions } from '../../vm/machine/plan.ts'
 import type { MachineRecord } from '../../vm/machine/record.ts'
-import { busyboxRegistry } from '../../vm/registry/host/busybox.ts'
+import { chooseRegistry } from '../../vm/registry/host/applications.ts'
 import type { Arguments, CliContext, Command } from '../command.ts'
 import { watchBoot } from './boot.ts'
 import { VERSION_FLAG } from './build.ts'
@@ -258,7 +258,7 @@ class Start {
       twins,
       lifetime: 'detached',
       isLean: true,
-      registry: await busyboxRegistry(tools, cache),
+      registry: await chooseRegistry(tools, { ...this.#context, cache }),
       // Autologin is safe: anyone who can reach this machine's console owns its disk file anyway.
       credentials: { 'agetty.autologin': 'core', 'login.noauth': 'yes' },
     }

@@ -100,6 +100,37 @@ t.test('packages that a suite has to itself come from it alone, and nothing else
   t.not(lock.request, requestHash(REQUEST))
 })
 
+t.test('a package asked for as NAME/SUITE is locked beside another of its name', async t => {
+  const { mirror, context } = await setUp(t)
+  await publish(mirror, { suite: 'bookworm', packages: stanza('bash', '5.1-1'), secret: trusted.secret })
+  const suites = [
+    ...REQUEST.suites,
+    { name: 'bookworm', archive: 'main' as const, components: ['main'], packages: ['bash'] },
+  ]
+  const asking = (name: string) => ({
+    ...context,
+    request: parseRequest(
+      JSON.stringify({
+        ...REQUEST,
+        suites,
+        groups: { root: { wanted: ['bash'] }, other: { wanted: [name] } },
+      }),
+      'packages.json',
+    ),
+  })
+  const lock = parseLock(formatLock(await makeLock(asking('bash/trixie'))), 'lock')
+  t.strictSame(lock.groups, { other: ['bash/trixie', 'libc6'], root: ['bash'] })
+  t.strictSame(
+    lock.packages.map(item => [item.name, item.version, item.suite]),
+    [
+      ['bash', '5.1-1', 'bookworm'],
+      ['bash/trixie', '5.2-1', 'trixie'],
+      ['libc6', '2.41-1+deb13u1', 'trixie-security'],
+    ],
+  )
+  await t.rejects(makeLock(asking('bash/sid')), /no suite has a package bash\/sid/)
+})
+
 t.test('an old suite that has left the mirrors holds nothing else up', async t => {
   const { mirror, context } = await setUp(t)
   const packages = [stanza('etcd', '3.4', { Depends: 'libc6, libold' }), stanza('libold', '1')].join('\n')

@@ -143,7 +143,9 @@ function addSuite(
   const named = new Set(lists.flatMap(({ wanted }) => wanted))
   for (const [component, text] of texts) {
     const isOpen = component !== NON_FREE_FIRMWARE
-    index.add(suite.name, text, request.architecture, name => takes(name) && (isOpen || named.has(name)))
+    index.add(suite.name, text, request.architecture, name =>
+      name.includes('/') ? named.has(name) : takes(name) && (isOpen || named.has(name)),
+    )
   }
 }
 

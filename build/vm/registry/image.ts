@@ -12,6 +12,9 @@ export interface RegistryImage {
   manifest: Digest
 }
 
+/** One name in a layer. It belongs to root unless it says otherwise. */
+export type LayerFile = Partial<Header> & { name: string; content?: Uint8Array | string }
+
 /** Media type of an image manifest (OCI image specification). */
 export const MANIFEST_TYPE = 'application/vnd.oci.image.manifest.v1+json'
 const CONFIG_TYPE = 'application/vnd.oci.image.config.v1+json'
@@ -30,7 +33,10 @@ const FOLDERS = [
   'var',
   'var/tmp',
 ]
-const FILES: Record<string, string> = {
+/** The best compression of a larger layer would take many seconds. */
+const LARGE_BYTES = 8 * 1024 * 1024
+/** The account files of every image. */
+export const ACCOUNTS = {
   'etc/group': 'root:x:0:\nnogroup:x:65534:\n',
   'etc/passwd': 'root:x:0:0:root:/root:/bin/sh\nnobody:x:65534:65534:nobody:/:/bin/false\n',
 }
@@ -46,16 +52,33 @@ export async function busyboxImage(
   applets: readonly string[],
   epoch: number,
 ): Promise<RegistryImage> {
-  const layer = await layerTar(busybox, applets, epoch)
-  const packed = gzipSync(layer, { level: 9 })
+  const settings = { Env: ['PATH=/bin:/usr/bin'], Cmd: ['sh'] }
+  return await imageOf(busyboxFiles(busybox, applets), settings, 'busybox-static', epoch)
+}
+
+/**
+ * An image of one layer. The same bytes for the same input.
+ *
+ * @param files a later one replaces an earlier one of its name
+ * @param settings the member `config` of the image's configuration
+ * @param origin the Debian package that the image is named after
+ */
+export async function imageOf(
+  files: readonly LayerFile[],
+  settings: object,
+  origin: string,
+  epoch: number,
+): Promise<RegistryImage> {
+  const layer = await layerTar(files, epoch)
+  const packed = gzipSync(layer, { level: layer.length > LARGE_BYTES ? 4 : 9 })
   const created = new Date(epoch * 1000).toISOString()
   const config = json({
     architecture: 'amd64',
     os: 'linux',
     created,
-    config: { Env: ['PATH=/bin:/usr/bin'], Cmd: ['sh'] },
+    config: settings,
     rootfs: { type: 'layers', diff_ids: [digestOf(layer)] },
-    history: [{ created, created_by: 'orlop: busybox-static of Debian' }],
+    history: [{ created, created_by: `orlop: ${origin} of Debian` }],
   })
   const manifest = json({
     schemaVersion: 2,
@@ -72,23 +95,30 @@ export function digestOf(bytes: Uint8Array): Digest {
   return `sha256:${createHash('sha256').update(bytes).digest('hex')}`
 }
 
-async function layerTar(busybox: Uint8Array, applets: readonly string[], epoch: number): Promise<Buffer> {
-  const tar = pack()
-  const common = { uid: 0, gid: 0, mtime: new Date(epoch * 1000) }
-  const add = (header: Partial<Header> & { name: string }, content?: Uint8Array | string) =>
-    content === undefined
-      ? tar.entry({ ...common, ...header })
-      : tar.entry({ ...common, ...header }, Buffer.from(content))
+/** The folders and accounts of every image, and busybox with a link in /bin for each applet. */
+export function busyboxFiles(busybox: Uint8Array, applets: readonly string[]): LayerFile[] {
+  const files: LayerFile[] = []
   for (const name of FOLDERS) {
     const mode = name === 'tmp' || name === 'var/tmp' ? 0o1777 : name === 'root' ? 0o700 : 0o755
-    add({ name, type: 'directory', mode })
+    files.push({ name, type: 'directory', mode })
   }
-  for (const [name, content] of Object.entries(FILES)) add({ name, type: 'file', mode: 0o644 }, content)
-  add({ name: 'bin/busybox', type: 'file', mode: 0o755 }, busybox)
+  for (const [name, content] of Object.entries(ACCOUNTS))
+    files.push({ name, type: 'file', mode: 0o644, content })
+  files.push({ name: 'bin/busybox', type: 'file', mode: 0o755, content: busybox })
   for (const applet of [...new Set(applets)].sort()) {
     if (applet === 'busybox') continue
     if (!/^[A-Za-z0-9._[\]-]+$/.test(applet)) throw new Error(`busybox: invalid applet name '${applet}'`)
-    add({ name: `bin/${applet}`, type: 'symlink', linkname: 'busybox', mode: 0o777 })
+    files.push({ name: `bin/${applet}`, type: 'symlink', linkname: 'busybox', mode: 0o777 })
+  }
+  return files
+}
+
+async function layerTar(files: readonly LayerFile[], epoch: number): Promise<Buffer> {
+  const tar = pack()
+  const common = { uid: 0, gid: 0, mtime: new Date(epoch * 1000) }
+  for (const { content, ...header } of new Map(files.map(file => [file.name, file])).values()) {
+    if (content === undefined) tar.entry({ ...common, ...header })
+    else tar.entry({ ...common, ...header }, Buffer.from(content))
   }
   tar.finalize()
   const chunks: Buffer[] = []

@@ -7,7 +7,7 @@ import t, { type Test } from 'tap'
 import { extract } from 'tar-stream'
 import { answer, parseRange } from './answer.ts'
 import { folderContents, registryServer, writeRegistry } from './host/folder.ts'
-import { busyboxImage, digestOf } from './image.ts'
+import { busyboxImage, digestOf, imageOf } from './image.ts'
 
 const BUSYBOX = Buffer.from('not really busybox')
 const EPOCH = 1_700_000_000
@@ -39,6 +39,16 @@ t.test('the image is the same each time and hangs together', async t => {
   }
   t.ok(names.includes('file bin/busybox') && names.includes('symlink bin/sh'), names.join())
   await t.rejects(busyboxImage(BUSYBOX, ['../x'], EPOCH), /applet/)
+})
+
+t.test('an image under the tag * has every tag, and a later file replaces an earlier one', async t => {
+  const folder = join(t.testdir({}), 'registry')
+  const file = (content: string) => ({ name: 'etc/passwd', content })
+  const image = await imageOf([file('old'), file('new')], { Cmd: ['x'] }, 'x', EPOCH)
+  t.equal(image.manifest, (await imageOf([file('new')], { Cmd: ['x'] }, 'x', EPOCH)).manifest)
+  await writeRegistry(folder, { 'library/x:*': image })
+  t.equal(folderContents(folder).tag('library/x', '17-alpine'), image.manifest)
+  t.equal(folderContents(folder).tag('library/y', 'latest'), undefined)
 })
 
 t.test('answers', async t => {

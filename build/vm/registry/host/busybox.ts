@@ -8,7 +8,7 @@ import { writeRegistry } from './folder.ts'
 /** To be raised with every change of what the image is made of. */
 const FORMAT = 1
 /** 2024-01-01: the image changes with busybox, not with the clock. */
-const EPOCH = 1_704_067_200
+export const EPOCH = 1_704_067_200
 
 /** The folder of a registry that holds `library/busybox:latest`, made of the tools' busybox-static. */
 export async function busyboxRegistry(tools: Tools, cache: Cache): Promise<string> {

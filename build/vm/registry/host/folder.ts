@@ -7,7 +7,7 @@ import { answer, type RegistryContents } from '../answer.ts'
 import type { Digest, RegistryImage } from '../image.ts'
 
 /*
- *     FOLDER/index.json         { "library/busybox:latest": "sha256:…" }
+ *     FOLDER/index.json         { "library/busybox:latest": "sha256:…" }; the tag * stands for any
  *     FOLDER/blobs/sha256:HEX   manifests, configurations, layers
  */
 
@@ -24,8 +24,7 @@ export async function writeRegistry(folder: string, images: Record<string, Regis
 export function folderContents(folder: string): RegistryContents {
   const index: Record<string, Digest> = JSON.parse(readFileSync(join(folder, 'index.json'), 'utf8'))
   return {
-    tag: (repository, tag) =>
-      Object.hasOwn(index, `${repository}:${tag}`) ? index[`${repository}:${tag}`] : undefined,
+    tag: (repository, tag) => index[`${repository}:${tag}`] ?? index[`${repository}:*`],
     size: digest => {
       if (!/^sha256:[0-9a-f]{64}$/.test(digest)) return undefined
       return statSync(join(folder, 'blobs', digest), { throwIfNoEntry: false })?.size
