@@ -22,9 +22,9 @@ import { runFile } from './runner/file.ts'
 import { fillGaps } from './runner/gaps.ts'
 import { endAll } from './runner/group.ts'
 import { recentChanges } from './runner/history.ts'
+import type { Needs } from './runner/listed.ts'
 import { closingLine, type Outcome, outcomeLine, slowParts, totalsOf } from './runner/outcome.ts'
 import { type Job, runJobs } from './runner/schedule.ts'
-import type { Needs } from './runner/table.ts'
 
 const HELP = `Runs the tests of Orlop.
 

@@ -7,25 +7,36 @@ import { timeDecisions } from './fleet/decisions.ts'
 import { countIdle, originalHeartbeats } from './fleet/idle.ts'
 import { measureLive } from './fleet/live.ts'
 import { measureMachines } from './fleet/machines.ts'
-import { type FleetCase, type FleetResults, fleetGoals, formatFleet } from './fleet/report.ts'
+import { countOnOriginal } from './fleet/original.ts'
+import {
+  type FleetCase,
+  type FleetOnOriginal,
+  type FleetResults,
+  fleetGoals,
+  formatFleet,
+  formatOnOriginal,
+  goalsOnOriginal,
+} from './fleet/report.ts'
 import { UNITS } from './fleet/synthetic.ts'
 import { describeHost } from './host.ts'
 import { publish, runBench, saveResults } from './output.ts'
-import { formatGoals, isMissed } from './tables.ts'
+import { formatGoals, isMissed, paragraphs } from './tables.ts'
 
-const HELP = `Measures how fleet grows: 3, 100 and 1,000 machines with 10,000 units. Takes about 8 minutes.
+const HELP = `Measures how fleet grows: 3, 100 and 1,000 machines with 10,000 units. Takes about 11 minutes.
 
-usage: npm run bench:fleet [-- --no-machines] [-- --json]
+usage: npm run bench:fleet [-- --no-machines] [-- --original] [-- --json]
 
   --no-machines   without the part that boots virtual machines
+  --original      only the idle requests to the original etcd by v3; takes 3 minutes
   --json          prints the results as JSON
 
 For each size: the engine's own time to place all units and to react to the loss of a machine, the same through a real
 etcd, the requests of a machine while nothing changes, and the memory of the daemon that leads. Then the machines of
 \`npm start\` are booted, and a hundred units are started on them.
-Writes bench-results/fleet.json and its section of docs/numbers.md. Run it on an idle machine.
+Writes bench-results/fleet.json, fleet-original.json and their sections of docs/numbers.md. Run it on an idle machine.
 `
 const SIZES = [3, 100, 1000]
+const MACHINES_ON_ORIGINAL = 100
 const OUTPUT_BYTES_MAX = 1 << 20
 const ETCD = resolve(import.meta.dirname, '../../daemons/etcd/main.ts')
 
@@ -50,6 +61,7 @@ async function main(): Promise<void> {
     json: { type: 'boolean' },
     help: { type: 'boolean', short: 'h' },
     'no-machines': { type: 'boolean' },
+    original: { type: 'boolean' },
     part: { type: 'string' },
   } as const
   const { values, positionals } = parseArgs({ options, allowPositionals: true })
@@ -59,16 +71,35 @@ async function main(): Promise<void> {
     return print(JSON.stringify(await PARTS[values.part as Part](Number(machines), endpoint)))
   }
   if (positionals.length > 0) throw new UserError(`unexpected argument '${positionals[0]}'`, 'see --help')
+  if (values.original) {
+    const original = await measureOriginal()
+    return print(values.json ? JSON.stringify(original) : formatOnOriginal(original))
+  }
   const machine = await describeHost('tcg')
+  const original = await measureOriginal()
   const cases: FleetCase[] = []
   for (const machines of SIZES) cases.push(await measureSize(machines))
   const cluster = values['no-machines'] ? undefined : await measureMachines()
   const results: FleetResults = { cases, machine, cluster }
-  print(values.json ? JSON.stringify(results) : formatFleet(results))
+  print(
+    values.json
+      ? JSON.stringify({ ...results, original })
+      : paragraphs(formatFleet(results), formatOnOriginal(original)),
+  )
   process.stderr.write(`\n${formatGoals(fleetGoals(results))}\n`)
   if (fleetGoals(results).some(isMissed)) process.exitCode = 1
   await saveResults('fleet', results)
   await publish({ fleet: formatFleet(results) })
+}
+
+async function measureOriginal(): Promise<FleetOnOriginal> {
+  process.stderr.write(`the original etcd by v3, ${UNITS} units\n`)
+  const original = await countOnOriginal(MACHINES_ON_ORIGINAL, UNITS)
+  process.stderr.write(`${formatGoals(goalsOnOriginal(original))}\n`)
+  if (goalsOnOriginal(original).some(isMissed)) process.exitCode = 1
+  await saveResults('fleet-original', original)
+  await publish({ 'fleet-original': formatOnOriginal(original) })
+  return original
 }
 
 async function measureSize(machines: number): Promise<FleetCase> {

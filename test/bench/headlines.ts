@@ -31,7 +31,15 @@ const HEADLINES: [what: string, section: string, quote: (row: FindRow) => string
     row => `${hundreds(row('checks a second, at full load')[0])} a second`,
   ],
   [
-    'writes to three members of etcd, 64 connections',
+    'v3 puts to three members of etcd, 64 connections',
+    'etcd-v3',
+    row => {
+      const [ours, theirs] = row('put', '3', '64 × 1')
+      return `${hundreds(ours)} a second; ${hundreds(theirs)} with etcd 3.5 in the same run`
+    },
+  ],
+  [
+    'v2 writes to three members of etcd, 64 connections',
     'etcd',
     row => {
       const [ours, theirs] = row('PUT', '3', '64')

@@ -20,9 +20,10 @@ import { formatGoals } from './tables.ts'
 const HELP = `Measures what the mesh costs: the idle memory of a member, and the throughput between two containers beside that
 of bare WireGuard. It starts three clusters of three machines, one after the other, and takes about 20 minutes on two cores.
 
-usage: npm run bench:mesh [-- --no-memory]
+usage: npm run bench:mesh [-- --no-memory | --only-closed]
 
-  --no-memory   measure the throughput alone, on one cluster
+  --no-memory     measure the throughput alone, on one cluster
+  --only-closed   print the idle memory of a closed cluster's members, and write nothing; takes about 5 minutes
 
 Writes bench-results/mesh.json, and its sections of docs/numbers.md. Run it on an idle host.
 `
@@ -36,9 +37,14 @@ const progress = terminalProgress(process.stderr, () => performance.now())
 
 async function main(): Promise<void> {
   const { values } = parseArgs({
-    options: { 'no-memory': { type: 'boolean' }, help: { type: 'boolean', short: 'h' } },
+    options: {
+      'no-memory': { type: 'boolean' },
+      'only-closed': { type: 'boolean' },
+      help: { type: 'boolean', short: 'h' },
+    },
   })
   if (values.help) return void process.stdout.write(HELP)
+  if (values['only-closed']) return await printClosed()
   const hasMemory = values['no-memory'] !== true
   if (hasMemory && releasedIsMissing) throw new UserError(releasedIsMissing, 'run git fetch --unshallow')
   const { host, cache } = await openLaboratory()
@@ -53,6 +59,17 @@ async function main(): Promise<void> {
   process.stdout.write(`${[...Object.values(sections), formatGoals(meshGoals(results))].join('\n\n')}\n`)
   await saveResults('mesh', results)
   await publish(sections)
+}
+
+/** A closed cluster has the sockets of all daemons, so this shows the cost of one that is not used, such as appd. */
+async function printClosed(): Promise<void> {
+  const each = await withLab('A closed cluster', async lab => {
+    await lab.orlop.shown('up')
+    return await idleMemory(lab)
+  })
+  process.stdout.write(
+    `idle members of a closed cluster: ${each.join(', ')} MiB; compare with docs/numbers.md\n`,
+  )
 }
 
 /** Both clusters get the former release's sample, which has no secret. */

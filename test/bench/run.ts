@@ -1,18 +1,19 @@
 // `npm run bench` lists the benches.
 
 const BENCHES: [name: string, measures: string, takes: string][] = [
-  ['etcd', 'our etcd beside the original: requests, watchers, memory, failover', '15 minutes'],
+  ['etcd', 'our etcd beside the original: requests, watchers, memory, failover', '20 minutes'],
   ['fleet', '3, 100 and 1,000 machines with 10,000 units: placing, requests, memory', '8 minutes'],
   ['http', 'our HTTP server beside node:http', '80 seconds'],
   ['image', 'build time, sizes, boot time and idle memory of the image and its variants', '25 minutes'],
   ['mesh', 'throughput between containers beside bare WireGuard, and idle memory', '20 minutes'],
   ['update', 'bytes and memory of updates, beside casync', '12 minutes'],
   ['update-server', 'the update server with 10,000 machines: checks a second, lists, memory', '1 minute'],
+  ['apps', 'the plan of a deploy for 10 and for 100 services', '20 seconds'],
   ['user-data', 'reading user-data: cost by size, peak memory of the worst shapes', '3 minutes'],
 ]
 
 console.log(
-  'Each bench prints its tables and goals. All but the last refresh their part of docs/numbers.md.\n',
+  'Each bench prints its tables and goals. All but the last two refresh their part of docs/numbers.md.\n',
 )
 for (const [name, measures, takes] of BENCHES)
   console.log(`  npm run bench:${name.padEnd(14)} ${measures} (about ${takes})`)

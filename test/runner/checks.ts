@@ -28,6 +28,7 @@ export function sourceChecks(root: string): Check[] {
     { name: 'types (tsc)', command: types('.') },
     // The page has a check of its own, because a browser has other globals than Node.
     { name: 'types of the page (tsc)', command: types('update-engine/server/page') },
+    { name: 'types of the dashboard (tsc)', command: types('daemons/fleetctl/dashboard/page') },
     {
       name: 'style (biome)',
       command: [

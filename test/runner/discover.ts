@@ -1,6 +1,7 @@
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
-import { type Listed, lookUp } from './table.ts'
+import type { Listed } from './listed.ts'
+import { lookUp } from './table.ts'
 
 /** A test file. */
 export interface TestFile {

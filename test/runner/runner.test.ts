@@ -12,9 +12,10 @@ import { describe, findTests, selectTests } from './discover.ts'
 import { runFile } from './file.ts'
 import { fillGaps } from './gaps.ts'
 import { recentChanges } from './history.ts'
+import type { Listed, Needs } from './listed.ts'
 import { closingLine, failureText, type Outcome, outcomeLine, slowParts, totalsOf } from './outcome.ts'
 import { runJobs } from './schedule.ts'
-import { FILLERS, LISTED, type Listed, lookUp, type Needs } from './table.ts'
+import { FILLERS, LISTED, lookUp } from './table.ts'
 
 const fixtures = join(import.meta.dirname, '../fixtures/runner')
 

@@ -5,7 +5,14 @@ import { isCode, type Source } from './sources.ts'
 /** Folders of ours that code of a folder may import from, beside its own. Longest match counts. */
 const ARROWS: Record<string, string[]> = {
   // The host checks user-data as the machines will, and knows which ports they guard.
-  build: ['update-engine', 'daemons/lib', 'daemons/cloudinit', 'daemons/mesh/core'],
+  // It also builds the dashboard's page into fleetctl.
+  build: [
+    'update-engine',
+    'daemons/lib',
+    'daemons/cloudinit',
+    'daemons/mesh/core',
+    'daemons/fleetctl/dashboard',
+  ],
   'update-engine': ['daemons/lib'],
   'daemons/lib': [],
   // This is a separate package that others use too, so it imports nothing of ours.
@@ -86,18 +93,23 @@ function problemOf(path: string, specifier: string): string | undefined {
 }
 
 /**
- * The packages of npm that go into the binary; none has dependencies of its own. YAML and XML are too large to parse by
- * hand, JSON.parse gives no line and column of a value, and Node cannot decompress the xz of old journals.
+ * The packages of npm that go into the binary. YAML and XML are too large to parse by
+ * hand, JSON.parse gives no line and column of a value, and Node cannot decompress the xz of old journals. The
+ * messages of etcd's v3 API are generated for the protobuf library. tar-stream, the only one with dependencies, lets
+ * appd and fleetctl check each entry of an archive before it is written.
  */
 const BUNDLED = [
+  '@bufbuild/protobuf',
+  '@bufbuild/protobuf/wire',
   'yaml',
+  'tar-stream',
   'xz-decompress',
   '@rgrove/parse-xml',
   'jsonc-parser',
   'jsonc-parser/lib/esm/impl/scanner.js',
 ]
-/** The page of the update server runs in browsers, and is bundled with what it imports. */
-const IN_BROWSER = /^update-engine\/server\/page\//
+/** Pages run in browsers, and are bundled with what they import. Packed programs do not have the bundler. */
+const IN_BROWSER = /^(update-engine\/server|daemons\/fleetctl\/dashboard|daemons\/lib)\/page\//
 
 function packageProblem(path: string, specifier: string): string | undefined {
   const isTest = path.endsWith('.test.ts') || path.startsWith('test/')

@@ -35,7 +35,6 @@ const MUTUAL: readonly string[] = [
   'daemons/etcd/{proxy,server}',
   'update-engine/{agent,extensions}',
   'update-engine/{extensions,release}',
-  'update-engine/server/{host,page}',
 ]
 const BUILD_README = 'build/README.md'
 

@@ -1,11 +1,12 @@
 import { resolveImport } from './arrows.ts'
 import { importsOf, programOf } from './scan.ts'
-import type { Source } from './sources.ts'
+import { isCode, type Source } from './sources.ts'
 
 /** `PRODUCT` matches the code that must be pure, so that it can be tested in every case and simulated. */
 const PRODUCT = /^(build|daemons|update-engine)\/.*\.ts$/
-/** `MAY_DO_IO` matches the files whose path says that they do I/O: `host/`, programs, the browser's page, and tests. */
-const MAY_DO_IO = /\/host\/|^update-engine\/server\/page\/|\/main\.ts$|\.test\.ts$/
+/** `MAY_DO_IO` matches the files whose path says that they do I/O: `host/`, programs, pages for browsers, and tests. */
+const MAY_DO_IO =
+  /\/host\/|^(update-engine\/server|daemons\/fleetctl\/dashboard)\/page\/|\/main\.ts$|\.test\.ts$/
 /** `ENTRY_POINTS` lists the files that only re-export a folder's public names, some of them from `host/`. */
 const ENTRY_POINTS = ['daemons/etcd/client.ts', 'daemons/journald/mod.ts']
 
@@ -18,6 +19,7 @@ const COMPUTING = new Set([
   '@rgrove/parse-xml',
   'jsonc-parser/lib/esm/impl/scanner.js',
   'node:assert',
+  'node:buffer',
   'node:crypto',
   'node:path',
   'node:path/posix',
@@ -25,6 +27,8 @@ const COMPUTING = new Set([
   'node:zlib',
   'tar-stream',
   'xz-decompress',
+  '@bufbuild/protobuf',
+  '@bufbuild/protobuf/wire',
   'yaml',
 ])
 /** `OUTSIDE` matches uses of the clock, randomness, the process, the network, or a later turn of the event loop. */
@@ -34,7 +38,7 @@ const REMEDY = 'take it as an argument, or move the file into host/'
 
 /** `checkPurity` reports each import and each word by which a file outside `host/` reaches the outside. */
 export function checkPurity(sources: readonly Source[]): string[] {
-  return sources.filter(({ path }) => mustBePure(path)).flatMap(problemsOf)
+  return sources.filter(source => isCode(source) && mustBePure(source.path)).flatMap(problemsOf)
 }
 
 function problemsOf({ path, text }: Source): string[] {
@@ -42,7 +46,7 @@ function problemsOf({ path, text }: Source): string[] {
   for (const { specifier, typeOnly } of importsOf(text)) {
     if (typeOnly || COMPUTING.has(specifier)) continue
     const target = resolveImport(path, specifier)
-    if (target === undefined || !mustBePure(target))
+    if (target === undefined || !(mustBePure(target) || target.includes('/generated/')))
       problems.push(`${path} is pure, ${specifier} is not; ${REMEDY}`)
   }
   const lines = programOf(text).split('\n')

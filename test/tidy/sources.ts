@@ -32,9 +32,9 @@ export async function listSources(root: string = ROOT): Promise<Source[]> {
   return sources
 }
 
-/** TypeScript of ours. */
+/** TypeScript of ours, without the declarations that a generator wrote. */
 export function isCode(source: Source): boolean {
-  return source.path.endsWith('.ts')
+  return source.path.endsWith('.ts') && !source.path.includes('/generated/')
 }
 
 /** `isProduct` selects the code that the length rules apply to: all but test files and test/fixtures. */

@@ -42,7 +42,7 @@ t.test('imports follow the arrows of the architecture', t => {
     ['daemons/fleet/x.ts', "import { a } from '../journald/read/file.ts'", /not from daemons\/journald/],
     ['daemons/lib/x.ts', "import { a } from 'systemd-journald-ts'", /nothing of ours/],
     ['daemons/journald/x.ts', "import { a } from '#lib/a.ts'", /nothing of ours/],
-    ['daemons/etcd/x.ts', "import tar from 'tar-stream'", /needs Node only/],
+    ['daemons/etcd/x.ts', "import { build } from 'esbuild'", /needs Node only/],
     ['update-engine/server/x.ts', "import { h } from 'preact'", /needs Node only/],
     ['update-engine/server/page/x.ts', "import { h } from 'preact'", undefined],
     ['build/deb/x.ts', "import pty from 'node-pty'", /stays on the host/],

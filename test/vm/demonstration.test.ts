@@ -60,6 +60,7 @@ t.test('three machines find one another', async t => {
   })
   await type(t, 'etcdctl set')
   await type(t, 'etcdctl get')
+  await type(t, 'etcdctl put')
   t.match(
     await orlop.said('core-01', 'systemctl is-system-running; systemctl --failed --no-legend'),
     'running',

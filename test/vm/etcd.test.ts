@@ -29,6 +29,7 @@ t.test('etcd on a machine', async t => {
   await t.test('gives out tokens', t => checkDiscovery(t, machine))
   await t.test('is back with its data after kill -9', t => checkKill(t, machine))
   await t.test('is restored from a backup as the manual says', t => checkRestore(t, machine))
+  await t.test('speaks v3, and is restored from a snapshot file', t => checkV3(t, machine))
   await t.test('stops in order, and starts as etcd2 with its drop-in', t => checkAlias(t, machine))
   await t.test('does not start on state that is not its own', t => checkLostState(t, machine))
 
@@ -57,6 +58,24 @@ async function checkRestore(t: Test, machine: Machine): Promise<void> {
   )
   const restore = 'sudo chown -R etcd: /var/lib/etcd && sudo systemctl restart etcd'
   t.equal(await said(machine, `${restore} && etcdctl get /saved`), 'kept')
+}
+
+async function checkV3(t: Test, machine: Machine): Promise<void> {
+  t.equal(
+    await said(machine, 'env | grep -c ETCD; etcdctl put foo bar && etcdctl get foo'),
+    '0\nOK\nfoo\nbar',
+  )
+  const range = await said(machine, `curl -s http://127.0.0.1:2379/v3/kv/range -d '{"key":"Zm9v"}'`)
+  t.equal(JSON.parse(range).kvs[0].value, 'YmFy')
+  t.equal(await said(machine, 'etcdctl lock job echo held'), 'held')
+  await said(
+    machine,
+    `set -e; cd; etcdctl snapshot save backup.db; etcdutl snapshot status backup.db; etcdctl del foo
+     sudo systemctl stop etcd; sudo mv /var/lib/etcd/member /var/backup/member.v3
+     sudo etcdutl snapshot restore backup.db --data-dir /var/lib/etcd --initial-cluster-token restored-1
+     sudo chown -R etcd: /var/lib/etcd; sudo systemctl start etcd`,
+  )
+  t.equal(await said(machine, 'etcdctl get foo; etcdctl get /saved'), 'foo\nbar\nkept')
 }
 
 async function checkPasswords(t: Test, machine: Machine): Promise<void> {

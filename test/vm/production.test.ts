@@ -1,18 +1,15 @@
 // These tests run the commands of docs/production.md on three machines, from the secret to the restore. The
 // machines of `orlop up` stand in for installed ones; releases and the installer have tests of their own.
 
-import { execFile } from 'node:child_process'
 import { mkdir, mkdtemp, readFile, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { promisify } from 'node:util'
 import t from 'tap'
-import { patience } from '../lib/pace.ts'
-import { openLaboratory, ROOT, testImage } from './lib/image.ts'
+import { openLaboratory, testImage } from './lib/image.ts'
 import { keepMachines } from './lib/keeper.ts'
 import { Orlop } from './lib/orlop.ts'
+import { here, Workstation } from './lib/workstation.ts'
 
-const BLOCK_MS = 600_000
 const SSH_FAILED = 255
 const CURL_TIMED_OUT = 28
 const NAMES = ['core-01', 'core-02', 'core-03']
@@ -25,26 +22,18 @@ t.teardown(() => keeper.end())
 const { cache } = await openLaboratory()
 await testImage({ quick: true })
 
-const page = await readFile(join(ROOT, 'docs/production.md'), 'utf8')
-const blocks = [...page.matchAll(/^```sh\n(.*?)^```$/gms)].map(([, text]) => here(text))
-const user = join(home, 'user')
-await mkdir(join(user, '.ssh'), { recursive: true })
-await mkdir(join(user, 'bin'))
-// The machines' addresses exist only on their own switch.
-await writeFile(
-  join(user, 'bin/ssh'),
-  `#!/bin/sh\nname=core-0\${1#core@172.17.8.10}\nshift\nPATH=\${PATH#*:} exec '${process.execPath}' build/cli/main.ts ssh $name -- "$*"\n`,
-  { mode: 0o755 },
-)
+const station = await Workstation.open('production.md', orlop, cache)
+const user = station.home
+await mkdir(join(user, '.ssh'))
 const key = Buffer.from(`\0\0\0\vssh-ed25519\0\0\0 ${'x'.repeat(32)}`).toString('base64')
 await writeFile(join(user, '.ssh/id_ed25519.pub'), `ssh-ed25519 ${key} test\n`)
 
 t.test('machines boot without the secret, and wait', async t => {
-  await run(t, 'openssl rand')
-  await run(t, 'cp image/examples/production.yml')
+  await station.run(t, 'openssl rand')
+  await station.run(t, 'cp image/examples/production.yml')
   const copy = join(user, 'cluster/production.yml')
   await writeFile(copy, here(await readFile(copy, 'utf8')))
-  await run(t, 'orlop -- validate')
+  await station.run(t, 'orlop -- validate')
   for (const name of NAMES) await up(name)
   t.equal(
     await said('core-01', 'systemctl is-system-running --wait; systemctl --failed --no-legend'),
@@ -54,9 +43,12 @@ t.test('machines boot without the secret, and wait', async t => {
 })
 
 t.test('the cluster starts, and is closed', async t => {
-  await run(t, 'mesh.json')
+  await station.run(t, 'mesh.json')
   await untilWhole()
-  t.match(await run(t, 'etcdctl cluster-health'), /^closed, epoch 0.*cluster is healthy.*Available: 1/s)
+  t.match(
+    await station.run(t, 'etcdctl cluster-health'),
+    /^closed, epoch 0.*cluster is healthy.*Available: 1/s,
+  )
   t.equal(await said('core-01', 'meshctl secret'), await secret())
   t.equal(await said('core-01', 'sudo stat -c "%a %U" /etc/orlop/mesh.json'), '600 root')
   t.match(await said('core-01', 'ip route get 172.17.8.102'), 'dev mesh0')
@@ -68,7 +60,7 @@ t.test('a machine restarts under the lock, and frees it', async t => {
   const boot = 'cat /proc/sys/kernel/random/boot_id'
   const before = await said('core-02', boot)
   // The restart may cut the connection before the command has ended.
-  await run(t, 'locksmithctl reboot').catch(error => t.equal(error.code, SSH_FAILED, error.message))
+  await station.run(t, 'locksmithctl reboot').catch(error => t.equal(error.code, SSH_FAILED, error.message))
   t.match(await said('core-01', 'locksmithctl status'), 'Available: 0')
   await orlop.until('a free lock', async () =>
     (await asked('core-01', 'locksmithctl status')).includes('Available: 1'),
@@ -79,9 +71,9 @@ t.test('a machine restarts under the lock, and frees it', async t => {
 
 t.test('a backup is restored', async t => {
   await said('core-01', `etcdctl set /value old && ${start('old')}`)
-  await run(t, 'etcdctl backup')
+  await station.run(t, 'etcdctl backup')
   await said('core-01', `etcdctl set /value new && ${start('new')}`)
-  await run(t, 'sudo systemctl stop etcd')
+  await station.run(t, 'sudo systemctl stop etcd')
   await untilWhole()
   for (const name of NAMES) t.equal(await said(name, 'etcdctl get --quorum /value'), 'old', name)
   for (const name of NAMES)
@@ -93,40 +85,18 @@ t.test('a backup is restored', async t => {
 t.test('a lost machine is replaced', async t => {
   await orlop.shown('destroy', 'core-03')
   const before = await secret()
-  await run(t, 'meshctl remove')
+  await station.run(t, 'meshctl remove')
   t.not(await secret(), before)
   t.equal(await said('core-02', 'meshctl secret'), await secret())
   await up('core-03')
   const ask = 'curl -s -m 5 http://172.17.8.101:2379/version; echo $?'
   t.equal(await said('core-03', ask), `${CURL_TIMED_OUT}`, 'without the secret it is a stranger')
-  await said('core-03', take('echo ETCD_REJOIN=true'))
-  await run(t, 'mesh.json')
+  await said('core-03', station.take('echo ETCD_REJOIN=true'))
+  await station.run(t, 'mesh.json')
   await untilWhole()
   t.match(await said('core-03', ask), 'etcdserver')
   t.equal(await said('core-03', 'etcdctl get --quorum /value'), 'old')
 })
-
-function here(text) {
-  return text.replaceAll('10.0.0.10', '172.17.8.10')
-}
-
-/** The first block of the page that has these words. */
-function take(words) {
-  const block = blocks.find(text => text.includes(words))
-  if (block === undefined) throw new Error(`docs/production.md has no command with '${words}'`)
-  return block
-}
-
-async function run(t, words) {
-  const PATH = `${join(user, 'bin')}:${process.env.PATH}`
-  const env = { ...process.env, HOME: user, ORLOP_HOME: home, ORLOP_CACHE: cache.root, PATH }
-  const options = { cwd: ROOT, env, timeout: patience(BLOCK_MS) }
-  const running = promisify(execFile)('bash', ['-eo', 'pipefail', '-c', take(words)], options)
-  running.child.stdin.end()
-  const { stdout } = await running
-  t.comment(`${words}: ${stdout}`)
-  return stdout
-}
 
 async function secret() {
   return (await readFile(join(user, 'cluster/secret'), 'utf8')).trim()

@@ -131,7 +131,7 @@ t.test('the user-data of coreos-vagrant', async t => {
         machine,
         'etcdctl set /message hello && curl -s http://10.0.2.15:4001/version | jq -r .etcdserver',
       ),
-      'hello\n3.4.23',
+      'hello\n3.5.30',
     )
     t.equal(
       await said(machine, 'systemctl is-active docker-tcp.socket; systemctl is-enabled docker-tcp.socket'),

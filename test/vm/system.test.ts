@@ -167,6 +167,7 @@ t.test('a machine, and what it stands on', async t => {
       '2382/tcp',
       '2382/udp',
       '49153/tcp',
+      '49154/tcp',
     ])
   })
 })

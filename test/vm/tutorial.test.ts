@@ -7,6 +7,7 @@ import { homedir, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
 import { Terminal } from '../../build/vm/machine/host/terminal.ts'
+import { findCompose } from '../compat/lib/compose.ts'
 import { openLaboratory, ROOT, testImage } from './lib/image.ts'
 import { keepMachines } from './lib/keeper.ts'
 import { Orlop } from './lib/orlop.ts'
@@ -27,6 +28,7 @@ await writeFile(session, '')
 const env = {
   ...process.env,
   HOME: user,
+  PATH: `${await findCompose()}:${process.env.PATH}`,
   ORLOP_HOME: home,
   // With the same cache and keys, `up` takes the image that is built already.
   ORLOP_CACHE: cache.root,
@@ -106,6 +108,10 @@ t.test('roll out a new version', async t => {
   t.match(seen[0], /^Hello/)
   await typeAnywhere(t, 'curl')
   t.strictSame(await answers(2), greetings('Ahoy'))
+})
+
+t.test('the same from a Compose file', async t => {
+  await type(t, 'cat > compose.yaml', 'chmod', 'fleetctl deploy', 'curl')
 })
 
 t.test('clean up', async t => {

@@ -1,4 +1,5 @@
 import { UserError } from '#lib/errors.ts'
+import { V3_IDS } from './v3/cases.ts'
 
 /** `Operation` is a write, a read of the member alone, or a read that a quorum confirms. */
 export type Operation = 'put' | 'get' | 'qget'
@@ -43,14 +44,17 @@ export const WATCH_CASES: readonly WatchCase[] = [1_000, 10_000].map(watchers =>
   watchers,
 }))
 
-/** `CASE_IDS` lists the names for `--only`: loads, fan-outs, and these three. */
-export const CASE_IDS: readonly string[] = [
+/** `V2_IDS` lists the cases of the v2 API: loads, fan-outs, and these three. */
+export const V2_IDS: readonly string[] = [
   ...LOAD_CASES.map(({ id }) => id),
   ...WATCH_CASES.map(({ id }) => id),
   'memory',
   'restart',
   'failover',
 ]
+
+/** `CASE_IDS` lists the names for `--only`. */
+export const CASE_IDS: readonly string[] = [...V2_IDS, ...V3_IDS]
 
 /** A first look: the loads that decide, one fan-out, memory, and the rest with few turns. */
 export const QUICK_IDS: readonly string[] = [
@@ -62,7 +66,7 @@ export const QUICK_IDS: readonly string[] = [
 ]
 
 /**
- * The cases that words of the command line name: an id, or how ids begin (`put`, `put-1`, `watch`).
+ * The cases that words of the command line name: an id, or how ids begin (`put`, `put-1`, `v3`), or `v2`.
  *
  * @throws UserError for a word that names none
  */
@@ -70,7 +74,7 @@ export function selectCases(words: readonly string[]): Set<string> {
   if (words.length === 0) return new Set(CASE_IDS)
   const chosen = new Set<string>()
   for (const word of words) {
-    const found = CASE_IDS.filter(id => id === word || id.startsWith(`${word}-`))
+    const found = word === 'v2' ? V2_IDS : CASE_IDS.filter(id => id === word || id.startsWith(`${word}-`))
     if (found.length === 0) throw new UserError(`unknown case '${word}'`, `cases: ${CASE_IDS.join(' ')}`)
     for (const id of found) chosen.add(id)
   }

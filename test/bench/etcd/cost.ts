@@ -5,7 +5,7 @@ const TOLERANCE = 0.05
 /** `STUDENT` holds the two-sided 95 % quantiles of Student's t, by degrees of freedom from 1. */
 const STUDENT = [12.71, 4.3, 3.18, 2.78, 2.57, 2.45, 2.36, 2.31, 2.26, 2.23]
 /** `DERIVED` matches the results that only give another view of a case's rounds. */
-const DERIVED = /-(p50|p99|max)$/
+const DERIVED = /-(p50|p99|max|generator)$/
 
 /** `Cost` says how many times as much time or memory ours takes, with the bounds of a 95 % interval. */
 export interface Cost {

@@ -62,6 +62,8 @@ t.test('cases have names that are their own, and are chosen by them', t => {
   t.strictSame([...selectCases(['put-1'])], ['put-1-1', 'put-1-64', 'put-1-256'])
   t.strictSame([...selectCases(['watch', 'memory'])], ['watch-1-1000', 'watch-1-10000', 'memory'])
   t.strictSame([...selectCases(['put-3-64', 'put-3-64'])], ['put-3-64'])
+  t.strictSame([...selectCases(['v3-put-1'])], ['v3-put-1-64', 'v3-put-1-256', 'v3-put-1-1x64'])
+  t.strictSame([...selectCases(['v2', 'v3'])], CASE_IDS)
   t.throws(() => selectCases(['put-1', 'put-2']), /unknown case 'put-2'/)
   t.throws(() => selectCases(['']), /unknown case ''/)
   t.match(

@@ -31,7 +31,6 @@ const LOAD_HEADINGS = [
 
 /** `formatResults` returns the section of docs/numbers.md. */
 export function formatResults(results: EtcdResults): string {
-  const { machine, fsync, versions, repeated } = results
   const byId = new Map(results.cases.map(result => [result.id, result]))
   const others = Object.entries(NAMES).flatMap(([id, name]) => {
     const result = byId.get(id)
@@ -46,14 +45,21 @@ export function formatResults(results: EtcdResults): string {
     ]
   })
   const loads = LOAD_CASES.flatMap(load => loadRow(load, byId))
-  const again = repeated.ours + repeated.theirs
   return paragraphs(
-    `${measuredBy('etcd', machine)} Ours: ${versions.ours}; theirs: ${versions.theirs}. ` +
-      `Medians of ${results.rounds} rounds in turns, loads of ${results.seconds} s each. ` +
-      `The disk alone, for 512 bytes and fdatasync: p50 ${fsync.p50Ms.toFixed(3)} ms, p99 ${fsync.p99Ms.toFixed(3)} ms. ` +
-      (again === 0 ? 'No request failed.' : `Turns repeated after failed requests: ${again}.`),
+    describeRun(results),
     table(LOAD_HEADINGS, loads),
     table(['what', 'ours', 'theirs', 'ratio'], others),
+  )
+}
+
+/** `describeRun` returns the paragraph above the tables. */
+export function describeRun({ machine, fsync, versions, repeated, rounds, seconds }: EtcdResults): string {
+  const again = repeated.ours + repeated.theirs
+  return (
+    `${measuredBy('etcd', machine)} Ours: ${versions.ours}; theirs: ${versions.theirs}. ` +
+    `Medians of ${rounds} rounds in turns, loads of ${seconds} s each. ` +
+    `The disk alone, for 512 bytes and fdatasync: p50 ${fsync.p50Ms.toFixed(3)} ms, p99 ${fsync.p99Ms.toFixed(3)} ms. ` +
+    (again === 0 ? 'No request failed.' : `Turns repeated after failed requests: ${again}.`)
   )
 }
 
@@ -89,10 +95,12 @@ function loadRow(load: LoadCase, byId: ReadonlyMap<string, CaseResult>): string[
   ]
 }
 
-function ratioText(ratio: number): string {
+/** `ratioText` writes a dash where there is no ratio. */
+export function ratioText(ratio: number): string {
   return Number.isFinite(ratio) ? ratio.toFixed(2) : '–'
 }
 
-function withUnit(value: number, unit: string): string {
+/** `withUnit` gives small values a decimal. */
+export function withUnit(value: number, unit: string): string {
   return `${value.toFixed(value < 100 ? 1 : 0)} ${unit}`
 }

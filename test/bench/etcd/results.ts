@@ -7,7 +7,7 @@ export type Side = 'ours' | 'theirs'
 export type Pair<T> = Record<Side, T>
 
 /** Unit of a result; less is better for all but requests. */
-export type Unit = 'req/s' | 'ms' | 'MiB'
+export type Unit = 'req/s' | 'ms' | 'µs' | 'MiB' | '%'
 
 /** One number of ours beside one of theirs. */
 export interface CaseResult {
@@ -59,6 +59,11 @@ export function resultOf(
   const theirs = pick(samples.theirs)
   const ratio = theirs === 0 ? Number.NaN : ours / theirs
   return { id, unit, ours, theirs, ratio, samples }
+}
+
+/** `resultBy` sums up one figure of the rounds of a case. */
+export function resultBy<T>(id: string, unit: Unit, found: Pair<T[]>, get: (one: T) => number): CaseResult {
+  return resultOf(id, unit, { ours: found.ours.map(get), theirs: found.theirs.map(get) })
 }
 
 /** Quantile of times: the value that the given share of them does not exceed. */

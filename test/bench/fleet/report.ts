@@ -33,6 +33,14 @@ export interface FleetCluster {
   activeSeconds: number
 }
 
+/** Requests a minute of idle machines to the original etcd, by v3. It is the text of bench-results/fleet-original.json. */
+export interface FleetOnOriginal {
+  machines: number
+  units: number
+  follower: number
+  leader: number
+}
+
 /** The text of bench-results/fleet.json. */
 export interface FleetResults {
   cases: FleetCase[]
@@ -105,6 +113,17 @@ export function fleetGoals({ cases }: FleetResults): Target[] {
       ],
     ]
   })
+}
+
+/** `formatOnOriginal` returns its section of docs/numbers.md. It names no host, since the counts do not depend on one. */
+export function formatOnOriginal({ machines, units, follower, leader }: FleetOnOriginal): string {
+  const headings = ['store', 'machines', 'units', 'idle etcd requests a minute: a follower', 'the leader']
+  return table(headings, [['the original etcd, by v3', machines, units, number(follower), number(leader)]])
+}
+
+/** `goalsOnOriginal` asks for few idle requests. */
+export function goalsOnOriginal({ follower, leader }: FleetOnOriginal): Target[] {
+  return [['the original by v3, idle requests a minute', Math.max(follower, leader), '≤', GOALS.idleOps]]
 }
 
 function number(value: number): string {

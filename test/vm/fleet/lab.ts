@@ -16,7 +16,19 @@ import { type FleetctlOptions, fleetctl, type Said } from './fleetctl.ts'
 import { Guest } from './guest.ts'
 
 /** `FleetTest` holds a test's name, the prefix of its unit names (which no other test's units have), and its body. */
-export type FleetTest = readonly [name: string, prefix: string, run: (t: Test, fleet: Fleet) => Promise<void>]
+export type FleetTest = readonly [
+  name: string,
+  prefix: string,
+  run: (t: Test, fleet: Fleet, store: Store) => Promise<void>,
+]
+
+/** `Store` is the etcd that the fleet runs on: ours on the machines, or the original on this host. */
+export interface Store {
+  /** Stops all members, runs `act`, and starts them again. */
+  without(act: () => Promise<void>): Promise<void>
+  /** Returns the machine whose clock matters most to heartbeats. */
+  timekeeper(): Promise<Member | undefined>
+}
 
 /** `Member` holds the connections to one machine of the fleet. */
 export interface Member {

@@ -1,6 +1,6 @@
 import { setTimeout } from 'node:timers/promises'
 import type { Test } from 'tap'
-import { type Fleet, type FleetTest, type Member, TTL_SECONDS } from './lab.ts'
+import { type Fleet, type FleetTest, type Member, type Store, TTL_SECONDS } from './lab.ts'
 import { sleeper } from './units.ts'
 
 /** The original's groups `cluster`, `connectivity`, `node`, `server` and `shutdown` test machines that leave. */
@@ -74,7 +74,7 @@ async function migration(t: Test, fleet: Fleet): Promise<void> {
  * The original had one machine. Here all machines lose the store, so that none can move units elsewhere. The test first
  * blocks connections to the store, then stops the store itself.
  */
-async function connectivityLoss(t: Test, fleet: Fleet): Promise<void> {
+async function connectivityLoss(t: Test, fleet: Fleet, store: Store): Promise<void> {
   const kinds = { 'loss-single': [`MachineID=${fleet.members[0]!.id}`], 'loss-global': ['Global=true'] }
   for (const [kind, options] of Object.entries(kinds)) {
     await fleet.write(`${kind}@.service`, sleeper(options))
@@ -117,12 +117,7 @@ async function connectivityLoss(t: Test, fleet: Fleet): Promise<void> {
   }
   await fleet.untilMachines(fleet.members.length)
   t.strictSame(await statesOf(fleet, "'loss-*'"), states, 'when it is back')
-  await fleet.everywhere(() => 'systemctl stop etcd2')
-  try {
-    await outage('while the store is down')
-  } finally {
-    await fleet.everywhere(() => 'systemctl start etcd2')
-  }
+  await store.without(() => outage('while the store is down'))
   await fleet.untilMachines(fleet.members.length)
   await setTimeout(AFTER_SECONDS * 1000)
   t.strictSame(await statesOf(fleet, "'loss-*'"), states, 'and after')

@@ -1,6 +1,7 @@
 import type { Test } from 'tap'
 import { keptCluster } from '../lib/kept.ts'
-import { DEFAULT_TTL_SECONDS, type Fleet, type FleetTest } from './lab.ts'
+import { DEFAULT_TTL_SECONDS, type Fleet, type FleetTest, type Store } from './lab.ts'
+import { onOurs, type WithStore } from './stores.ts'
 
 /** Tests of a fleet, each with units of its own. */
 export interface FleetTests {
@@ -19,23 +20,32 @@ const JOBS = 2
 export async function testFleet(
   t: Test,
   { together = [], alone = [], ttlSeconds = DEFAULT_TTL_SECONDS }: FleetTests,
+  withStore: WithStore = onOurs,
 ): Promise<void> {
   t.setTimeout(0)
   const { openFleet } = await keptCluster(t)
   const fleet = await openFleet()
   t.teardown(() => fleet.close())
-  await fleet.configure(ttlSeconds)
-  if (together.length > 0) await t.test('together', t => runTests(t, fleet, together, JOBS))
-  if (alone.length > 0) await t.test('alone', t => runTests(t, fleet, alone, 1))
+  await withStore(t, fleet, async store => {
+    await fleet.configure(ttlSeconds)
+    if (together.length > 0) await t.test('together', t => runTests(t, fleet, store, together, JOBS))
+    if (alone.length > 0) await t.test('alone', t => runTests(t, fleet, store, alone, 1))
+  })
 }
 
-async function runTests(t: Test, fleet: Fleet, tests: readonly FleetTest[], jobs: number): Promise<void> {
+async function runTests(
+  t: Test,
+  fleet: Fleet,
+  store: Store,
+  tests: readonly FleetTest[],
+  jobs: number,
+): Promise<void> {
   t.jobs = jobs
   const runs = tests.map(([name, prefix, run], at) =>
     t.test(name, { buffered: jobs > 1 }, async t => {
       const own = fleet.only(prefix, jobs > 1 ? fleet.members[at % fleet.members.length]! : fleet.via)
       try {
-        await run(t, own)
+        await run(t, own, store)
       } finally {
         await own.clean()
       }

@@ -1,6 +1,6 @@
 import type { Test } from 'tap'
 import { hashUnit, parseUnit } from '#lib/fleet/unit/file.ts'
-import { DEFAULT_TTL_SECONDS, type Fleet, type FleetTest, type Member } from './lab.ts'
+import { DEFAULT_TTL_SECONDS, type Fleet, type FleetTest, type Member, type Store } from './lab.ts'
 import { sleeper } from './units.ts'
 
 /** The groups `install` and `systemd` of the original's tests. */
@@ -109,14 +109,12 @@ async function restartBus(t: Test, fleet: Fleet): Promise<void> {
   t.equal(await guest.said('systemctl show --value -p MainPID fleet'), fleetd, 'fleetd is the same')
 }
 
-/** `jumpClock` changes the clock of the etcd leader's machine, because TTLs are measured by that clock. */
-async function jumpClock(t: Test, fleet: Fleet): Promise<void> {
+async function jumpClock(t: Test, fleet: Fleet, store: Store): Promise<void> {
   await fleet.write('clock-unit@.service', sleeper())
   await fleet.said('start', ...[1, 2, 3].map(number => `${fleet.folder}/clock-unit@${number}.service`))
   await fleet.said('start', await fleet.write('clock-everywhere.service', sleeper(['Global=true'])))
   await fleet.untilRunning(6)
-  const leads = await fleet.everywhere(() => 'curl -s http://127.0.0.1:2379/v2/stats/self')
-  const member = fleet.members[leads.findIndex(text => text.includes('"StateLeader"'))]!
+  const member = (await store.timekeeper())!
   t.ok(member, 'one of them leads')
   const list = async (): Promise<string[]> => await fleet.listed('list-units')
   const states = (): Promise<string[]> =>

@@ -1,10 +1,9 @@
-import { readFile } from 'node:fs/promises'
 import { setTimeout as pause } from 'node:timers/promises'
-import type { Member } from '../../../cluster/lib/member.ts'
 import { type CaseResult, type Pair, resultOf, turnsOf } from '../results.ts'
 import type { BenchCluster } from './cluster.ts'
 import { type BenchContext, withClusters } from './context.ts'
 import { fillMany, put } from './keys.ts'
+import { type Memory, memoryOf } from './memory.ts'
 
 const KEYS = 100_000
 /** The server idles this long before its memory is read, so that it can collect garbage. */
@@ -83,24 +82,5 @@ export async function untilWritten(url: string, timeoutMs: number, tryTimeoutMs:
       if (performance.now() > end) throw error
     }
     await pause(TRY_PAUSE_MS)
-  }
-}
-
-/** In MiB. */
-interface Memory {
-  rss: number
-  pss: number
-}
-
-/** By what the kernel says: proc_pid_status(5), proc_pid_smaps(5). */
-async function memoryOf(member: Member): Promise<Memory> {
-  const folder = `/proc/${member.pid}`
-  const kibibytes = async (file: string, field: string): Promise<number> => {
-    const text = await readFile(`${folder}/${file}`, 'utf8')
-    return Number(new RegExp(`^${field}:\\s+(\\d+) kB$`, 'm').exec(text)![1])
-  }
-  return {
-    rss: (await kibibytes('status', 'VmRSS')) / 1024,
-    pss: (await kibibytes('smaps_rollup', 'Pss')) / 1024,
   }
 }

@@ -14,7 +14,8 @@ const PORT_LAST = 29_999
 const EXIT_INTERRUPTED = 130
 
 const helpers = new Set<ChildProcess>()
-let portNext = PORT_FIRST
+/** A port is free until its user listens, so tests that run side by side begin at different ones. */
+let portNext = PORT_FIRST + (process.pid % 160) * 50
 
 /**
  * A folder on a real disk, for all data of the run. It is removed when this process ends, in whatever way but SIGKILL;

@@ -18,13 +18,9 @@ export async function measureWatches(
   context: BenchContext,
   chosen: ReadonlySet<string>,
 ): Promise<CaseResult[]> {
-  const filesMax = await openFilesMax()
   const results: CaseResult[] = []
   for (const fanOut of WATCH_CASES.filter(({ id }) => chosen.has(id))) {
-    if (fanOut.watchers + FILES_BESIDE > filesMax) {
-      context.note(`${fanOut.id} is skipped: a process may open only ${filesMax} files (see ulimit -Hn)`)
-      continue
-    }
+    if (!(await hasFilesFor(context, fanOut.id, fanOut.watchers))) continue
     results.push(...(await withClusters(context, 1, clusters => measureFanOut(context, clusters, fanOut))))
   }
   return results
@@ -92,6 +88,14 @@ async function told(client: ChildProcess): Promise<unknown> {
     ended.catch(() => undefined)
     stop.abort()
   }
+}
+
+/** `hasFilesFor` tells whether a process may open that many connections, and says so if the case must be skipped. */
+export async function hasFilesFor(context: BenchContext, id: string, connections: number): Promise<boolean> {
+  const filesMax = await openFilesMax()
+  if (connections + FILES_BESIDE <= filesMax) return true
+  context.note(`${id} is skipped: a process may open only ${filesMax} files (see ulimit -Hn)`)
+  return false
 }
 
 /** Node and Go raise the soft limit to the hard one, so that one counts. */
