@@ -1,4 +1,5 @@
 import type { FlagSpec, Flags } from '#lib/cli/flags.ts'
+import { timeFactorOf } from '#lib/time/factor.ts'
 import type { Io } from './io.ts'
 
 export interface Settings {
@@ -69,6 +70,7 @@ export const GLOBAL_FLAGS: readonly FlagSpec[] = [
  */
 export function readSettings(flags: Flags, env: Io['env']): Settings {
   const text = (flag: string, variable: string): string => flags.text(flag) || env[variable] || ''
+  const time = (flag: string): number => flags.number(flag) * (flags.given(flag) ? 1 : timeFactorOf(env))
   const endpoints =
     text('endpoints', 'ETCDCTL_ENDPOINTS') ||
     text('endpoint', 'ETCDCTL_ENDPOINT') ||
@@ -85,8 +87,8 @@ export function readSettings(flags: Flags, env: Io['env']): Settings {
     keyFile: text('key-file', 'ETCDCTL_KEY_FILE'),
     caFile: text('ca-file', 'ETCDCTL_CA_FILE'),
     username: text('username', 'ETCDCTL_USERNAME'),
-    timeoutMs: flags.number('timeout'),
-    totalTimeoutMs: flags.number('total-timeout'),
+    timeoutMs: time('timeout'),
+    totalTimeoutMs: time('total-timeout'),
   }
 }
 

@@ -2,6 +2,7 @@
 
 import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
+import { createServer as createHttp } from 'node:http'
 import { createServer as createHttp2 } from 'node:http2'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { join } from 'node:path'
@@ -99,6 +100,27 @@ t.test('without v3, get is that of v2', async t => {
   }
   const silent = { ...(await behind(t, socket => socket.resume())), ETCDCTL_DIAL_TIMEOUT: '1h' }
   t.match(await run('get foo', silent), { out: /^old\n$/, err: /v3 API did not answer in time/, status: 0 })
+})
+
+t.test('v2 has answered before the member is made to load v3', async t => {
+  const events: string[] = []
+  const slow = createHttp((request, response) => {
+    if (!request.url.startsWith('/v2/keys')) return void response.writeHead(404).end()
+    setTimeout(() => {
+      events.push('v2 answers')
+      response.setHeader('content-type', 'application/json')
+      response.end(JSON.stringify({ action: 'get', node: { key: '/foo', value: 'late' } }))
+    }, 2200)
+  }).on('clientError', (_, socket) => {
+    events.push('v3 asks')
+    socket.end('HTTP/1.1 400 Bad Request\r\n\r\n')
+  })
+  await once(slow.listen(0, '127.0.0.1'), 'listening')
+  t.teardown(() => void slow.close())
+  const ETCDCTL_ENDPOINTS = `http://127.0.0.1:${(slow.address() as AddressInfo).port}`
+  const answer = await run('get foo', { ETCDCTL_ENDPOINTS, ORLOP_TIME_FACTOR: '10' })
+  t.strictSame(answer, says('late\n'), 'a time factor lets it take more than 2 s')
+  t.strictSame([...new Set(events)], ['v2 answers', 'v3 asks'])
 })
 
 t.test('v3 is loaded only by a line that needs it', t => {

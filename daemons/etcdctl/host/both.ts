@@ -4,6 +4,7 @@ import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseFlags } from '#lib/cli/flags.ts'
 import { jsonRequest } from '#lib/etcd/request.ts'
+import { timeFactorOf } from '#lib/time/factor.ts'
 import { GLOBAL_FLAGS, readSettings } from '../etcdctl-flags.ts'
 import { ExitCode } from '../exit.ts'
 import type { FullIo } from '../io.ts'
@@ -25,26 +26,24 @@ const NOT_FOUND = 404
 export async function getFromBoth(line: Line, key: string, io: FullIo): Promise<number> {
   const held = { out: '', err: '' }
   const asking = askingOnce(io)
-  const v2 = runProgram(line.words, {
+  // v2 goes first. Loading v3 blocks this process and then the member, which would use up v2's time on a slow machine.
+  const status = await runProgram(line.words, {
     ...asking,
     out: text => (held.out += text),
     err: text => (held.err += text),
   })
   // A key of v2 must not make anybody type a password for v3.
   const askPassword = async (prompt: string): Promise<string> =>
-    (await v2) === ExitCode.success
-      ? Promise.reject(new Error('no password'))
-      : await asking.askPassword(prompt)
+    status === ExitCode.success ? Promise.reject(new Error('no password')) : await asking.askPassword(prompt)
   const v3 = await openBeside(line, { ...io, askPassword })
   try {
     const peeking = v3.peek(key)
-    const status = await v2
     let finding = status === ExitCode.success ? await withinGrace(peeking, io) : await peeking
     const isV3Key = finding.is === 'found'
     const isV3Only = status !== ExitCode.success && finding.is !== 'absent' && !(await servesV2(line, io))
     // The member's own copy may be behind, so only a read through the leader settles that a key is missing.
     if (isV3Key || (finding.is === 'missing' && status !== ExitCode.success))
-      finding = await v3.get(key, isV3Key || isV3Only ? undefined : GRACE_MS)
+      finding = await v3.get(key, isV3Key || isV3Only ? undefined : graceMs(io))
     if (finding.is === 'found' || (finding.is === 'missing' && isV3Only)) return ExitCode.success
     if (finding.is === 'failed' && (isV3Key || isV3Only)) return v3.report(finding.error)
     io.err(held.err)
@@ -57,9 +56,13 @@ export async function getFromBoth(line: Line, key: string, io: FullIo): Promise<
   }
 }
 
+function graceMs({ env }: FullIo): number {
+  return GRACE_MS * timeFactorOf(env)
+}
+
 async function withinGrace(peeking: Promise<Finding>, io: FullIo): Promise<Finding> {
   const settled = new AbortController()
-  const late = sleep(GRACE_MS, undefined, { signal: settled.signal }).catch(() => undefined)
+  const late = sleep(graceMs(io), undefined, { signal: settled.signal }).catch(() => undefined)
   const finding = await Promise.race([peeking, late]).finally(() => settled.abort())
   if (finding === undefined) io.err('warning: the v3 API did not answer in time; this is the key of v2\n')
   return finding ?? { is: 'absent' }

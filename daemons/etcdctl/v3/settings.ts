@@ -1,4 +1,5 @@
 import { FlagError, type FlagSpec, type Flags } from '#lib/cli/flags.ts'
+import { timeFactorOf } from '#lib/time/factor.ts'
 import { boolFlag, textFlag } from '../command.ts'
 import type { Io } from '../io.ts'
 import { COPY_VARIABLES } from './copy/flags.ts'
@@ -82,8 +83,14 @@ export function applyVariables(flags: Flags, env: Io['env']): string[] {
       warnings.push(`${variable} is ignored: ${error.message}`)
     }
   }
+  stretchTimeouts(flags, timeFactorOf(env))
   const unknown = Object.keys(env).filter(name => isStrict && name.startsWith('ETCDCTL_') && !known.has(name))
   return [...warnings, ...unknown.map(name => `${name} means nothing to the v3 API`)]
+}
+
+function stretchTimeouts(flags: Flags, factor: number): void {
+  for (const name of ['command-timeout', 'dial-timeout', 'keepalive-timeout'])
+    flags.setDefault(name, `${flags.number(name) * factor}ms`)
 }
 
 /** `styleOf` reads the flags of the output. @throws Failure */

@@ -82,6 +82,12 @@ export class Flags {
     this.#given.add(name)
   }
 
+  /** Replaces the default of a flag that was not given. It still counts as not given. */
+  setDefault(name: string, text: string): void {
+    const spec = this.#spec(name)
+    if (!this.given(name)) this.#values.set(spec, parseValue(spec.type, name, text))
+  }
+
   /**
    * A warning for each flag that was set again to another value. The last one counts, as in Go. The values are not
    * shown, since they may be passwords.

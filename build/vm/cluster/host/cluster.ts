@@ -5,6 +5,7 @@ import { errorCode, UserError } from '#lib/errors.ts'
 import { plainText } from '#lib/fleet/text.ts'
 import { readBounded } from '#lib/host/text.ts'
 import { textOf } from '#lib/text/decode.ts'
+import { TIME_FACTOR_FILE } from '#lib/time/factor.ts'
 import { readJson, writeJson } from '../../machine/host/service.ts'
 import type { MachineOptions } from '../../machine/plan.ts'
 import { startSwitch, stopSwitch } from '../../switch/host/start.ts'
@@ -46,6 +47,8 @@ export const USER_DATA_NAME = 'opt/io.orlop/config'
 const METADATA_NAME = 'opt/io.orlop/metadata'
 /** The environment file that etcd.service reads before it starts. */
 const ETCD_ENVIRONMENT = '/run/etcd.env'
+/** Code that an emulated processor meets for the first time takes at least so many times as long. */
+const EMULATED_TIME_FACTOR = 6
 
 /** The machines of this user that form a cluster, with what they share. */
 export class Cluster {
@@ -128,6 +131,8 @@ export class Cluster {
     const text = needsToken(userData) ? await this.#fill(userData, record, { count, fresh }) : userData
     const pace = isEmulated ? emulatedPace(userData) : undefined
     const guestFiles = pace === undefined ? [] : [{ path: ETCD_ENVIRONMENT, mode: '0644', content: pace }]
+    if (isEmulated)
+      guestFiles.push({ path: TIME_FACTOR_FILE, mode: '0644', content: `${EMULATED_TIME_FACTOR}\n` })
     return new Map(
       members.map(member => [
         member.name,
