@@ -1,12 +1,11 @@
-import { CancelledError, ErrorCode, hasCode } from '#lib/etcd/errors.ts'
-import { type KeyStore, nextEvents } from '#lib/etcd/store.ts'
+import { ErrorCode, hasCode } from '#lib/etcd/errors.ts'
+import type { KeyStore } from '#lib/etcd/store.ts'
 import type { EtcdNode, WriteOptions } from '#lib/etcd/types.ts'
 import type { Clock } from '#lib/time/clock.ts'
 import { within } from '#lib/time/within.ts'
+import { changesBelow, isOvertaken } from './changes.ts'
 
 const REQUEST_MS_MAX = 30_000
-/** A watch cannot tell a quiet etcd from a lost one, so the keys are listed again after this long. */
-const QUIET_MS_MAX = 60_000
 const RETRY_MS = 2_000
 
 export interface FolderOptions<T> {
@@ -50,8 +49,7 @@ export class KeyFolder<T> {
       const write = (late: AbortSignal) => keys.set(`${this.#key}/${name}`, text, options, late)
       return (await within(clock, REQUEST_MS_MAX, write)).node.modifiedIndex
     } catch (error) {
-      const lost = [ErrorCode.compareFailed, ErrorCode.alreadyExists, ErrorCode.keyNotFound]
-      if (lost.some(code => hasCode(error, code))) return undefined
+      if (isOvertaken(error)) return undefined
       throw error
     }
   }
@@ -72,17 +70,10 @@ export class KeyFolder<T> {
   }
 
   async #follow(afterIndex: number, signal: AbortSignal): Promise<void> {
-    const { keys, clock, onChange } = this.#options
-    const watcher = keys.watch(this.#key, { afterIndex, recursive: true })
-    for (;;) {
-      const next = (late: AbortSignal) => nextEvents(watcher, late)
-      const events = await within(clock, QUIET_MS_MAX, next, signal).catch(error => {
-        if (!(error instanceof CancelledError) && !hasCode(error, ErrorCode.historyCleared)) throw error
-      })
-      if (events === undefined || events.some(({ node }) => node.dir)) return
-      for (const { action, node } of events)
-        this.#take(node, ['delete', 'compareAndDelete', 'expire'].includes(action))
-      onChange()
+    for await (const changes of changesBelow(this.#key, afterIndex, this.#options, signal)) {
+      if (changes.some(({ node }) => node.dir)) return
+      for (const { node, isGone } of changes) this.#take(node, isGone)
+      this.#options.onChange()
     }
   }
 

@@ -3,17 +3,16 @@ import { isAppName } from '#lib/apps/names.ts'
 import type { Revision } from '#lib/apps/revision.ts'
 import type { AppState } from '#lib/apps/rollout/view.ts'
 import { describeFailure, UserError } from '#lib/errors.ts'
-import { CancelledError, ErrorCode, EtcdError, hasCode, storeSentence } from '#lib/etcd/errors.ts'
-import { type KeyStore, nextEvents } from '#lib/etcd/store.ts'
+import { CancelledError, ErrorCode, hasCode, storeSentence } from '#lib/etcd/errors.ts'
+import type { KeyStore } from '#lib/etcd/store.ts'
 import type { EtcdNode, KeysResponse } from '#lib/etcd/types.ts'
 import type { Clock } from '#lib/time/clock.ts'
 import { within } from '#lib/time/within.ts'
+import { changesBelow, isOvertaken } from './changes.ts'
 import { decodeHead, decodeRevision, encodeHead, encodeRevision, numberOf, partsOf } from './codec.ts'
 
 export const APPS_KEY = '/_orlop/apps'
 const REQUEST_MS_MAX = 30_000
-/** A watch cannot tell a quiet etcd from a lost one, so the heads are listed again after this long. */
-const QUIET_MS_MAX = 60_000
 const RETRY_MS = 2_000
 
 /** `HeadChanged` means that somebody else wrote the head first. Nothing was changed. */
@@ -157,19 +156,9 @@ export class AppStore {
 
   /** `#follow` returns when the heads must be listed again. */
   async #follow(afterIndex: number, signal: AbortSignal): Promise<void> {
-    const { keys, clock } = this.#options
-    const watcher = keys.watch(APPS_KEY, { afterIndex, recursive: true })
-    for (;;) {
-      const events = await within(clock, QUIET_MS_MAX, late => nextEvents(watcher, late), signal).catch(
-        error => {
-          if (error instanceof CancelledError || hasCode(error, ErrorCode.historyCleared)) return undefined
-          throw error
-        },
-      )
-      if (events === undefined) return
-      for (const { action, node } of events) {
+    for await (const changes of changesBelow(APPS_KEY, afterIndex, this.#options, signal)) {
+      for (const { node, isGone } of changes) {
         const [app = '', leaf] = node.key.slice(APPS_KEY.length + 1).split('/')
-        const isGone = ['delete', 'compareAndDelete', 'expire'].includes(action)
         if (leaf === undefined && isGone) return
         if (leaf === 'head' && isAppName(app))
           await this.#take(app, isGone ? undefined : node, node.modifiedIndex)
@@ -235,11 +224,9 @@ export class AppStore {
   }
 
   async #change(app: string, write: (signal: AbortSignal) => Promise<KeysResponse>): Promise<KeysResponse> {
-    const lost: readonly number[] = [ErrorCode.compareFailed, ErrorCode.alreadyExists, ErrorCode.keyNotFound]
     return await this.#ask(signal =>
       write(signal).catch(error => {
-        if (error instanceof EtcdError && lost.includes(error.code))
-          throw new HeadChanged(`${app} has changed meanwhile`, 'run the command again')
+        if (isOvertaken(error)) throw new HeadChanged(`${app} has changed meanwhile`, 'run the command again')
         throw error
       }),
     )

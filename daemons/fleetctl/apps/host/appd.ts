@@ -1,16 +1,15 @@
 import { type IncomingMessage, request } from 'node:http'
-import { dirname, join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { pipeline } from 'node:stream/promises'
-import { APPD_PORT, type AppBody, type Line, WAIT_MS_MAX } from '#lib/apps/shapes.ts'
+import { type AppBody, type Line, WAIT_MS_MAX } from '#lib/apps/shapes.ts'
 import { errorCode } from '#lib/errors.ts'
 import { LineSplitter } from '#lib/http/lines.ts'
 import { printable } from '#lib/printable.ts'
 import type { Context } from '../../command.ts'
-import { parseEndpoint } from '../../fleetctl-flags.ts'
 import { findPlace, type Place } from '../../host/connect.ts'
 import { Failure } from '../../io.ts'
 import { linesText } from '../text.ts'
+import { appdEndpoint } from './endpoint.ts'
 
 /** appd sends something at least every `WAIT_MS_MAX`, but may have to start first on a slow machine. */
 const SILENCE_MS_MAX = WAIT_MS_MAX + 95_000
@@ -125,18 +124,11 @@ export class Appd {
 
   #endpoint(): string {
     const { settings, io } = this.#context
-    if (io.env.FLEETCTL_APPS_ENDPOINT) return io.env.FLEETCTL_APPS_ENDPOINT
-    if (settings.driver !== 'API')
+    if (settings.driver !== 'API' && !io.env.FLEETCTL_APPS_ENDPOINT)
       throw new Failure('apps need a machine to talk to; leave out --driver=etcd', 2)
-    const fleet = parseEndpoint(settings.connect.endpoints[0]!)
-    if ('url' in fleet && fleet.url.startsWith('https:') && settings.connect.tunnel === '')
-      throw new Failure(
-        "appd has no TLS, so the app's secrets would travel unencrypted; use --tunnel HOST",
-        2,
-      )
-    return 'url' in fleet
-      ? `http://${new URL(fleet.url).hostname}:${APPD_PORT}`
-      : `unix://${join(dirname(fleet.socketPath), 'appd.sock')}`
+    const endpoint = appdEndpoint(this.#context)
+    if (endpoint !== undefined) return endpoint
+    throw new Failure("appd has no TLS, so the app's secrets would travel unencrypted; use --tunnel HOST", 2)
   }
 
   #lost(error: unknown): unknown {

@@ -1,10 +1,9 @@
-import { dirname, join } from 'node:path'
-import { APPD_PORT, type Line } from '#lib/apps/shapes.ts'
+import type { Line } from '#lib/apps/shapes.ts'
 import { serializeUnit } from '#lib/fleet/unit/file.ts'
+import { appdEndpoint } from '../../apps/host/endpoint.ts'
 import { RequestError } from '../../client.ts'
 import type { Context } from '../../command.ts'
 import { ApiClient } from '../../drivers/api.ts'
-import { parseEndpoint } from '../../fleetctl-flags.ts'
 import { connectApi, findPlaces } from '../../host/connect.ts'
 import type { ApiTransport } from '../../io.ts'
 import { nameOf, type Seen } from '../seen.ts'
@@ -40,7 +39,7 @@ export class Link {
   /** It may wait for the user to answer ssh. @throws Failure if the tunnel does not open */
   static async open(context: Context): Promise<Link> {
     const { connect } = context.settings
-    const endpoints = [connect.endpoints[0]!, ...appdEndpoint(context)]
+    const endpoints = [connect.endpoints[0], appdEndpoint(context)].filter(one => one !== undefined)
     const options = { ...connect, endpoints, timeoutMs: connect.timeoutMs || REQUEST_MS_MAX }
     const places = await findPlaces(options)
     try {
@@ -132,15 +131,6 @@ export function reasonOf(error: unknown): string {
   if (!(error instanceof Error)) return String(error)
   if (error instanceof RequestError && error.cause !== undefined) return reasonOf(error.cause)
   return error.message.replace(/^(googleapi: Error \d+|Failed building SSH client): /, '')
-}
-
-/** appd is where the commands for apps find it. It has no TLS, so a user who wants TLS does without it. */
-function appdEndpoint({ settings: { connect }, io }: Context): string[] {
-  if (io.env.FLEETCTL_APPS_ENDPOINT) return [io.env.FLEETCTL_APPS_ENDPOINT]
-  const fleet = parseEndpoint(connect.endpoints[0]!)
-  if ('socketPath' in fleet) return [`unix://${join(dirname(fleet.socketPath), 'appd.sock')}`]
-  if (fleet.url.startsWith('https:') && connect.tunnel === '') return []
-  return [`http://${new URL(fleet.url).hostname}:${APPD_PORT}`]
 }
 
 function messageIn(body: string): string | undefined {
