@@ -1,5 +1,5 @@
 import { runEtcdctl } from './host/dispatch.ts'
-import { processIo, withTimeFactor } from './host/process.ts'
+import { processIo } from './host/process.ts'
 
 /**
  * The `etcdctl` command line for the v2 and v3 APIs.
@@ -8,7 +8,7 @@ import { processIo, withTimeFactor } from './host/process.ts'
  * @returns the status of the process
  */
 export async function main(args: string[]): Promise<number> {
-  return await runEtcdctl(args, await withTimeFactor(processIo()))
+  return await runEtcdctl(args, processIo())
 }
 
 // Tests run this file directly. In the binary, the entry point calls `main`.

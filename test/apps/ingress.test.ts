@@ -206,6 +206,19 @@ test('no request fails while instances change, are absent, and another app gets 
   )
 })
 
+test('while a roll-out changes the port, old and new instances are both reached', async t => {
+  const port = await freePort()
+  await instance('moved', '127.0.1.5', port)
+  await laptop.write({ web: { environment: { HANG: '1' }, healthcheck: { test: ['CMD', 'true'] } } }, 'chat')
+  t.match(await laptop.fleetctl(`deploy -y --no-block --route http://chat.test=web:${port}`), /^0 /)
+  proxies.names.set('web.chat', ['127.0.1.1', '127.0.1.5'])
+  const seen = new Set()
+  await until(async () => seen.add(await get('http://chat.test/', { method: 'POST' })).size > 1, SOON_MS)
+  t.strictSame([...seen].sort(), ['moved', 'web'])
+  t.match(await laptop.fleetctl('rollback chat'), /^0 /)
+  await until(async () => !(await configOf(first)).includes(`internal:${port} `), SOON_MS)
+})
+
 test('the proxy outlives appd, appd replaces a dead proxy, and one app cannot take the others down', async t => {
   const { starts } = proxies
   await cluster.killAppd(first)

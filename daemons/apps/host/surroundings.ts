@@ -3,6 +3,8 @@ import { Journal } from 'systemd-journald-ts'
 import { APPD_PORT } from '#lib/apps/shapes.ts'
 import { UserError } from '#lib/errors.ts'
 import { tryTool } from '#lib/host/run.ts'
+import { timeFactorOf } from '#lib/time/factor.ts'
+import { withTimeFactor } from '#lib/time/host/factor.ts'
 import type { Entries } from '../api/host/journal.ts'
 import type { AddressOf } from '../api/host/sites.ts'
 import type { ProxyPlace } from '../ingress/host/haproxy.ts'
@@ -42,6 +44,7 @@ export function systemSurroundings(): Surroundings {
       nameServer: '169.254.53.53:53',
       addresses: ['0.0.0.0', '::'],
       webOffset: 0,
+      timeFactor: timeFactorOf(withTimeFactor(process.env)),
       haproxy: '/usr/sbin/haproxy',
       uacme: '/usr/bin/uacme',
       hook: '/usr/lib/ingress/hook',

@@ -1,7 +1,7 @@
 // HAProxy's configuration: docs/protocols/apps-ingress.md, "The proxy".
 
 import { hash } from 'node:crypto'
-import { HTTP_PORT, HTTPS_PORT, overlap, type Wants } from '#lib/apps/ingress/wants.ts'
+import { type Destination, HTTP_PORT, HTTPS_PORT, overlap, type Wants } from '#lib/apps/ingress/wants.ts'
 import { UserError } from '#lib/errors.ts'
 
 /** A connection takes two files. Unlike `maxconn`, this limit yields to a lower one of the system. */
@@ -10,6 +10,8 @@ const FILES_MAX = 20_480
 const SERVERS_MAX = 32
 /** A process of an earlier configuration serves its open connections until so many later ones have come. */
 const RELOADS_MAX = 20
+/** A successor needs a resolver of its own, because each gives an address to only one server of a backend. */
+const RESOLVERS = ['mesh', 'successor']
 /** These characters mean nothing to HAProxy's parser. */
 const WORD = /^[\w./][\w./:@=-]*$/
 
@@ -22,6 +24,8 @@ export interface Layout {
   addresses: readonly string[]
   /** Is added to 80 and 443, which an ordinary user cannot have. */
   webOffset: number
+  /** Multiplies the time for which a request waits. An emulated machine may take a minute to replace a container. */
+  timeFactor?: number
 }
 
 export interface Listener {
@@ -45,8 +49,6 @@ export interface ProxyConfig {
   /** By name, the files that it refers to. A name is a hash, so the text changes with any of them. */
   files: Map<string, string>
 }
-
-type Target = { app: string; service: string; target: number }
 
 /** `listenersOf` returns the sockets that the proxy should have. An app that publishes 80 keeps it until it is routed. */
 export function listenersOf({ ports, routes }: Wants, { addresses }: Layout): Listener[] {
@@ -101,17 +103,17 @@ export function configOf(input: ProxyInput, layout: Layout): ProxyConfig {
   return { text: `# appd writes this file from the apps in etcd.\n\n${text}`, files }
 }
 
-function common({ nameServer }: Layout): string[][] {
+function common({ nameServer, timeFactor = 1 }: Layout): string[][] {
   return [
     ['global', `fd-hard-limit ${FILES_MAX}`, `mworker-max-reloads ${RELOADS_MAX}`],
-    [
-      'resolvers mesh',
+    ...RESOLVERS.map(name => [
+      `resolvers ${name}`,
       `nameserver mesh ${nameServer}`,
       'accepted_payload_size 8192',
       'timeout resolve 500ms',
       'timeout retry 500ms',
       ...['valid', 'nx', 'other'].map(answer => `hold ${answer} 500ms`),
-    ],
+    ]),
     [
       'defaults',
       'mode http',
@@ -119,7 +121,7 @@ function common({ nameServer }: Layout): string[][] {
       ...['client', 'server', 'tunnel'].map(side => `timeout ${side} 1h`),
       'timeout http-request 60s',
       // With `wait` below, this holds a request for a minute while its service has no instance.
-      'retries 60',
+      `retries ${60 * timeFactor}`,
       'option redispatch 2',
       'balance roundrobin',
     ],
@@ -127,7 +129,12 @@ function common({ nameServer }: Layout): string[][] {
 }
 
 function web(binds: readonly string[], { routes, thumbprint }: ProxyInput): string[][] {
-  const nameOf = ({ app, service, target }: Target): string => word(`to.${app}.${service}.${target}`)
+  const nameOf = (to: Destination): string =>
+    word(
+      `to.${to.app}.${placesOf(to)
+        .map(({ service, target }) => `${service}.${target}`)
+        .join(':')}`,
+    )
   const rules = routes
     .toSorted((a, b) => b.path.length - a.path.length)
     .flatMap(route => {
@@ -170,12 +177,17 @@ function web(binds: readonly string[], { routes, thumbprint }: ProxyInput): stri
   ]
 }
 
-function servers({ app, service, target }: Target): string[] {
-  const name = word(`${service}.${app}.cluster.internal:${target}`.toLowerCase())
-  return [
-    `server-template i ${SERVERS_MAX} ${name} resolvers mesh init-addr none resolve-prefer ipv4`,
-    'server wait 127.0.0.1:1 backup',
-  ]
+function servers(to: Destination): string[] {
+  const templates = placesOf(to).map(({ service, target }, at) => {
+    const name = word(`${service}.${to.app}.cluster.internal:${target}`.toLowerCase())
+    return `server-template ${RESOLVERS[at]} ${SERVERS_MAX} ${name} resolvers ${RESOLVERS[at]} init-addr none resolve-prefer ipv4`
+  })
+  return [...templates, 'server wait 127.0.0.1:1 backup']
+}
+
+/** With a successor, an instance refuses one of the two ports, and the proxy then tries another server. */
+function placesOf(to: Destination): { service: string; target: number }[] {
+  return to.successor === undefined ? [to] : [to, to.successor]
 }
 
 function word(text: string): string {

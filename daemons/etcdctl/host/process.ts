@@ -1,11 +1,11 @@
 import { type ChildProcess, spawn } from 'node:child_process'
-import { open, readFile, rename, rm, writeFile } from 'node:fs/promises'
+import { open, rename, rm, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { errorCode } from '#lib/errors.ts'
 import { syncDirectory } from '#lib/host/durable.ts'
 import { readPem } from '#lib/host/pem.ts'
-import { TIME_FACTOR_FILE } from '#lib/time/factor.ts'
+import { withTimeFactor } from '#lib/time/host/factor.ts'
 import type { FullIo } from '../io.ts'
 import { discover } from './discovery.ts'
 import { askPassword } from './password.ts'
@@ -15,7 +15,7 @@ export function processIo(): FullIo {
   // `etcdctl ls | head -1` closes the pipe: nobody is left to write for.
   process.stdout.on('error', error => process.exit(errorCode(error) === 'EPIPE' ? 0 : 1))
   return {
-    env: process.env,
+    env: withTimeFactor(process.env),
     out: line => void process.stdout.write(line),
     err: line => void process.stderr.write(line),
     readInput: () => text(process.stdin),
@@ -36,13 +36,6 @@ export function processIo(): FullIo {
       ),
     save,
   }
-}
-
-/** `withTimeFactor` adds the machine's time factor to the environment, unless that has its own. */
-export async function withTimeFactor(io: FullIo): Promise<FullIo> {
-  // Without the file, or the right to read it, the usual timeouts hold.
-  const ORLOP_TIME_FACTOR = await readFile(TIME_FACTOR_FILE, 'utf8').catch(() => undefined)
-  return { ...io, env: { ORLOP_TIME_FACTOR, ...io.env } }
 }
 
 function abortOn(...signals: NodeJS.Signals[]): AbortSignal {

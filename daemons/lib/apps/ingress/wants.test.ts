@@ -26,3 +26,19 @@ t.test('a route leads to the revision that runs, until the next one does', async
   const targets = [1, 2].map(good => wantsOf([appOf('shop', good, 2, 'web:80', 'web:81')]).routes[0].target)
   t.strictSame(targets, [80, 81])
 })
+
+t.test('a service that is replaced is sought at both ports, also on the way back', async t => {
+  const app = appOf('shop', 1, 2, 'web:80', 'web:81')
+  const successorIn = head =>
+    wantsOf([{ ...app, head: { ...app.head, last: 2, ...head } }]).routes[0].successor
+  app.revisions.get(2).services[0].since = 2
+  for (const head of [
+    {},
+    { phase: 'returning', target: 1 },
+    { phase: 'failed', target: 1, failure: { revision: 2 } },
+  ])
+    t.strictSame(successorIn(head), { service: 'web', target: 81 })
+  for (const good of [1, 2]) t.equal(successorIn({ phase: 'running', good, target: good }), undefined)
+  app.revisions.get(2).services[0].since = 1
+  t.equal(successorIn({}), undefined, 'but not one that stays')
+})
