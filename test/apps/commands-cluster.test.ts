@@ -41,6 +41,14 @@ t.test('an app from its first deploy to its move and its end', { timeout: 170_00
   t.match(await fleetctl('rollback shop'), /^0 .*shop runs revision 1\n$/s)
   t.match(await fleetctl('rollback shop 9'), /^1 shop has no revision 9; .*1, 2\n$/)
 
+  await write({ CRASH: '1' })
+  t.match(await fleetctl('deploy -y'), /^1 .*shop is back at revision 1/s)
+  await write({})
+  const before = cluster.containers
+  t.match(await fleetctl('deploy -y'), /^0 .*~ shop +its failure is cleared; nothing restarts\n/s)
+  t.strictSame(cluster.containers, before)
+  t.notMatch(await fleetctl('apps shop'), 'failed')
+
   await writeFile(rows(1), 'three rows')
   t.match(await fleetctl('export shop shop.tar'), /^1 services with data run.*--live\n$/)
   t.match(await fleetctl('undeploy -y shop'), /^0 .*shop is removed; its data stays on core-02\n$/s)

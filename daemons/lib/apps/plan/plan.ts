@@ -61,6 +61,9 @@ export function planOf(request: DeployBody, cluster: Cluster, images: Images): P
   const changes = [...changesBetween(app?.revisions.get(app.head.good), revision, touched), ...home.changes]
   if (changes.length === 0 && app?.head.phase === 'failed')
     changes.push({ sign: '~', name: app.name, detail: 'is rolled out again' })
+  // A user who has taken a wrong change back would else see its failure until the next change.
+  if (changes.length === 0 && app?.head.failure !== undefined)
+    changes.push({ sign: '~', name: app.name, detail: 'its failure is cleared; nothing restarts' })
   const proxy = proxyRemarks(revision, cluster.proxies)
   const body = {
     ...base,
