@@ -32,7 +32,7 @@ export async function visit(
   url: string,
   host: string,
   port: number,
-  more: { ca?: string; headers?: object; method?: string } = {},
+  more: { ca?: string; headers?: object; method?: string; signal?: AbortSignal } = {},
 ): Promise<Visit> {
   const { protocol, hostname, pathname } = new URL(url)
   const headers = { host: hostname, ...more.headers }

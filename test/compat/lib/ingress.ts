@@ -5,33 +5,24 @@ import { createSocket, type Socket } from 'node:dgram'
 import { once } from 'node:events'
 import { writeFile } from 'node:fs/promises'
 import { get } from 'node:https'
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { text } from 'node:stream/consumers'
-import { silent } from '#lib/progress.ts'
-import { Cache } from '../../../build/cache/host/cache.ts'
 import { groupOfExtension } from '../../../build/deb/extensions.ts'
-import { findMirrors } from '../../../build/deb/host/apt.ts'
-import { readLock } from '../../../build/deb/host/repository.ts'
-import { packagesOf } from '../../../build/deb/lock.ts'
-import { Tools } from '../../../build/tools/host/tools.ts'
 import { answerQuery } from '../../../daemons/mesh/names/answer.ts'
 import type { Directory } from '../../../daemons/mesh/names/directory.ts'
 import { freePort } from '../../bench/etcd/host/stage.ts'
 import { testCertificate } from '../../lib/tls/certificates.ts'
+import { findOnHost } from './compose.ts'
 import { openOriginals } from './programs.ts'
 
 /** `findIngress` returns a folder with the programs of the extension `ingress`. */
-export async function findIngress(): Promise<string> {
-  const lock = await readLock(resolve(import.meta.dirname, '../../..'))
-  const namesOf = (group: string): string[] => packagesOf(lock, group).map(({ name }) => name)
+export function findIngress(): Promise<string> {
   // An extension's group lacks the libraries that the image has.
-  const ingress = [
+  return findOnHost('ingress', namesOf => [
     ...namesOf(groupOfExtension('ingress')),
     ...namesOf('root').filter(name => /^z?lib/.test(name)),
-  ]
-  const context = { cache: await Cache.open(), mirrors: findMirrors, progress: silent }
-  return (await Tools.open({ ...lock, groups: { ingress } }, context, 'ingress')).programs
+  ])
 }
 
 /** `serveNames` answers with the mesh's own code, but for names of any domain. */

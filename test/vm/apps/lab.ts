@@ -22,18 +22,33 @@ export class Lab {
   upFlags: string[] = []
   /** All that fleetctl has printed about plans and apps. */
   printed = ''
-  readonly #env: NodeJS.ProcessEnv
+  /** The environment of fleetctl. */
+  readonly env: NodeJS.ProcessEnv
 
   private constructor(home: string, compose: string) {
     this.orlop = new Orlop(home)
     this.folder = join(home, 'projects')
-    this.#env = { ...process.env, ORLOP_HOME: home, PATH: `${compose}:${process.env.PATH}` }
+    this.env = { ...process.env, ORLOP_HOME: home, PATH: `${compose}:${process.env.PATH}` }
   }
 
   static async open(home: string): Promise<Lab> {
     const lab = new Lab(home, await findCompose())
     await mkdir(lab.folder, { recursive: true })
     return lab
+  }
+
+  /** Installs the extension, and waits until fleet knows all machines. */
+  async installIngress(): Promise<void> {
+    await this.orlop.shown(
+      'extension',
+      'install',
+      'ingress',
+      ...MACHINES.flatMap(name => ['--machine', name]),
+    )
+    await this.orlop.until('the fleet', async () => {
+      const { out } = await this.run('list-machines', '--no-legend')
+      return out.trim().split('\n').length === MACHINES.length
+    })
   }
 
   async write(files: Readonly<Record<string, string>>): Promise<void> {
@@ -48,7 +63,7 @@ export class Lab {
     const args = [join(ROOT, 'build/cli/main.ts'), 'fleetctl', ...words]
     const child = spawn(process.execPath, args, {
       cwd: this.folder,
-      env: this.#env,
+      env: this.env,
       stdio: ['ignore', 'pipe', 'pipe'],
       detached: true,
     })
@@ -81,6 +96,13 @@ export class Lab {
       if (status === 0 && holds(JSON.parse(out))) return JSON.parse(out)
       if (performance.now() > endAt) throw new Error(`${what}: not in time; last seen: ${out}${err}`)
     }
+  }
+
+  /** Waits until all instances of an app have passed. */
+  untilReady(name: string): Promise<AppBody> {
+    return this.until(name, 'all instances', ({ services }) =>
+      services.every(one => one.ready === one.wanted),
+    )
   }
 
   /** Runs a command on each of these machines, and returns the lines of all. */

@@ -99,9 +99,7 @@ async function withoutEtcd(t: Test, lab: Lab): Promise<void> {
   )
   await lab.lines('sudo systemctl start etcd2')
   t.match(said, /^active/)
-  await lab.until('shop', 'all instances', ({ services }) =>
-    services.every(({ ready, wanted }) => ready === wanted),
-  )
+  await lab.untilReady('shop')
 }
 
 async function remove(t: Test, lab: Lab): Promise<void> {

@@ -20,15 +20,11 @@ async function run(t: Test, steps: Steps): Promise<void> {
   t.teardown(() => keeper.end())
   lab.upFlags = ['--image', (await testImage({ quick: true })).images.raw]
   await lab.orlop.shown('up', ...lab.upFlags)
-  await lab.orlop.shown('extension', 'install', 'ingress')
+  await lab.installIngress()
   t.strictSame(
     await lab.lines('pgrep -c -x appd || :'),
     ['0', '0', '0'],
     'a machine without an app runs no appd',
-  )
-  await lab.orlop.until(
-    'the fleet',
-    async () => (await lab.run('list-machines', '--no-legend')).out.split('\n').length === 4,
   )
   for (const [name, step] of steps) if (t.passing()) await t.test(name, { timeout: 0 }, t => step(t, lab))
 }
