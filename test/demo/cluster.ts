@@ -6,6 +6,7 @@ import type { MachineStatus } from '../../build/cli/host/status.ts'
 import { ROOT } from '../vm/lib/image.ts'
 import { keepMachines } from '../vm/lib/keeper.ts'
 import type { Releases } from '../vm/lib/releases.ts'
+import { tell } from './tell.ts'
 import { LockWatch, Prober } from './watches.ts'
 
 /** The machines of the demo. */
@@ -41,15 +42,6 @@ export const releases = join(home, 'releases')
 const env = { ...process.env, ORLOP_HOME: join(home, 'machines'), ORLOP_KEYS: keys }
 /** `keeper` ends the machines, however the demo ends. */
 export const keeper = keepMachines(env.ORLOP_HOME)
-const begun = performance.now()
-
-/** `tell` prints a progress line with the elapsed time. */
-export function tell(line: string): void {
-  const seconds = Math.round((performance.now() - begun) / 1000)
-  process.stdout.write(
-    `${String(Math.floor(seconds / 60)).padStart(3)}:${String(seconds % 60).padStart(2, '0')}  ${line}\n`,
-  )
-}
 
 /** `orlop` runs an `orlop` command. @throws Error with the command's output when it fails */
 export async function orlop(words: readonly string[], input = ''): Promise<string> {

@@ -19,11 +19,11 @@ import {
   said,
   startService,
   table,
-  tell,
   until,
   untilAllRun,
 } from './cluster.ts'
 import { DemoServer } from './server.ts'
+import { tell } from './tell.ts'
 
 /**
  * `TIMER` makes machines check every minute instead of every 45. A manual check would not do, because it skips the

@@ -66,9 +66,10 @@ export async function runWrk(
   operation: Operation,
   connections: number,
   seconds: number,
+  flags: readonly string[] = [],
 ): Promise<Load> {
   const words = ['-t1', `-c${connections}`, `-d${seconds}s`, '--timeout', '20s', '--latency', '-s', SCRIPT]
-  const child = spawnHelper(wrk, [...words, url, '--', operation, String(KEYS)])
+  const child = spawnHelper(wrk, [...words, ...flags, url, '--', operation, String(KEYS)])
   let output = ''
   for (const stream of [child.stdout!, child.stderr!])
     stream.setEncoding('utf8').on('data', (text: string) => (output += text))

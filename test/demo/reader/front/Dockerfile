@@ -1,0 +1,2 @@
+FROM nginx
+COPY default.conf /etc/nginx/conf.d/
