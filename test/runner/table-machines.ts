@@ -151,6 +151,7 @@ export const ON_MACHINES: readonly Listed[] = [
   { path: 'test/vm/mesh/guard.test.ts', needs: 'machines', tier: 'long', seconds: 800, of: MESH },
   { path: 'test/vm/mesh/flannel.test.ts', needs: 'machines', tier: 'long', seconds: 350, of: MESH },
   { path: 'test/vm/mesh/closing.test.ts', needs: 'machines', tier: 'long', seconds: 900, of: MESH },
+  { path: 'test/vm/apps/ingress.test.ts', needs: 'machines', tier: 'long', seconds: 1300, of: APPS },
   { path: 'test/vm/apps/', needs: 'machines', tier: 'long', seconds: 1000, of: APPS },
   { path: 'test/vm/move.test.ts', needs: 'machines', tier: 'long', seconds: 900, of: [...FLEET, ...KEYS] },
   { path: 'test/vm/fleet/', needs: 'machines', tier: 'long', seconds: 180, of: FLEET },

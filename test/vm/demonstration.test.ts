@@ -13,6 +13,7 @@ import { Orlop } from './lib/orlop.ts'
 import { Readme } from './lib/readme.ts'
 
 const UP_MS = 400_000
+const TIMED_OUT = /deadline exceeded|header timeout|timed out|no leader|leader changed/
 const NAMES = ['core-01', 'core-02', 'core-03']
 
 t.setTimeout(0)
@@ -58,9 +59,7 @@ t.test('three machines find one another', async t => {
     await readme.open(status).ended
     return readme.missing(status).length === 0
   })
-  await type(t, 'etcdctl set')
-  await type(t, 'etcdctl get')
-  await type(t, 'etcdctl put')
+  for (const command of ['set', 'get', 'put']) await askEtcd(t, `etcdctl ${command}`)
   t.match(
     await orlop.said('core-01', 'systemctl is-system-running; systemctl --failed --no-legend'),
     'running',
@@ -130,6 +129,19 @@ async function type(t, words) {
   t.comment(`$ ${step.line}\n${text}`)
   t.strictSame(missing, [], step.line)
   return text
+}
+
+/** A starved host makes etcd lose its leader, so a command that times out is typed again. Any other error is final. */
+async function askEtcd(t, words) {
+  const step = readme.next(words)
+  let status: number | null = null
+  await orlop.until(`an answer to ${words}`, async () => {
+    const terminal = readme.open(step)
+    status = await terminal.ended
+    t.comment(`$ ${step.line}\n${terminal.text}`)
+    return status === 0 || !TIMED_OUT.test(terminal.text)
+  })
+  t.strictSame([status, readme.missing(step)], [0, []], step.line)
 }
 
 async function speaks(name) {
