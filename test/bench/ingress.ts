@@ -13,7 +13,7 @@ import { formatGoals, measuredBy, paragraphs, type Target, table } from './table
 import { median } from './timing.ts'
 
 const HELP = `Measures the requests a second through an app's route, beside a HAProxy with one fixed server on the same machines.
-It starts three machines, and takes about 10 minutes on two cores.
+It starts three machines, and takes about 15 minutes on two cores.
 
 usage: npm run bench:ingress
 

@@ -5,7 +5,7 @@ const BENCHES: [name: string, measures: string, takes: string][] = [
   ['fleet', '3, 100 and 1,000 machines with 10,000 units: placing, requests, memory', '8 minutes'],
   ['http', 'our HTTP server beside node:http', '80 seconds'],
   ['image', 'build time, sizes, boot time and idle memory of the image and its variants', '25 minutes'],
-  ['ingress', "requests through an app's route, beside HAProxy with a fixed server", '10 minutes'],
+  ['ingress', "requests through an app's route, beside HAProxy with a fixed server", '15 minutes'],
   ['mesh', 'throughput between containers beside bare WireGuard, and idle memory', '20 minutes'],
   ['update', 'bytes and memory of updates, beside casync', '12 minutes'],
   ['update-server', 'the update server with 10,000 machines: checks a second, lists, memory', '1 minute'],
