@@ -37,6 +37,7 @@ export interface GroupRequest {
 
 const PACKAGE_NAME = /^[a-z0-9][a-z0-9+.-]+$/
 const WANTED = /^[a-z0-9][a-z0-9+.-]+(\/[a-z][a-z0-9-]*)?$/
+const EXCLUDED = /^[a-z0-9][a-z0-9+.-]+(>[a-z0-9][a-z0-9+.-]+)?$/
 const PATTERN = /^[a-z0-9][a-z0-9+.-]*\*?$/
 const SUITE_NAME = /^[a-z][a-z0-9-]*$/
 
@@ -110,7 +111,7 @@ function parseGroup(reader: Reader, data: unknown, path: string): GroupRequest {
   const follow = reader.strings(group.follow ?? [], `${path}.follow`, PATTERN)
   const exclude: Record<string, string> = {}
   for (const [name, reason] of Object.entries(reader.record(group.exclude ?? {}, `${path}.exclude`))) {
-    reader.string(name, `${path}.exclude`, PACKAGE_NAME)
+    reader.string(name, `${path}.exclude`, EXCLUDED)
     exclude[name] = reader.string(reason, `${path}.exclude["${name}"] (the reason)`, /\S/)
   }
   if (closure && follow.length > 0)

@@ -104,6 +104,15 @@ t.test('excluded packages count as present', async t => {
   t.throws(() => resolve(index, ['a'], { exclude: { debcon: 'typo' } }), /exclude names debcon/)
 })
 
+t.test('an exclusion can hold for one package alone', async t => {
+  const needs = { Depends: 'python' }
+  const index = indexOf(stanza('a', '1', needs), stanza('b', '1', needs), stanza('python', '1'))
+  const exclude = { 'a>python': 'its script is pruned' }
+  t.equal(resolve(index, ['a'], { exclude }), 'a')
+  t.equal(resolve(index, ['a', 'b'], { exclude }), 'a b python')
+  t.throws(() => resolve(index, ['a'], { exclude: { 'c>python': 'typo' } }), /exclude names c,/)
+})
+
 t.test('says who wants what cannot be had', async t => {
   const index = indexOf(
     stanza('docker', '1', { Depends: 'containerd' }),

@@ -11,7 +11,8 @@ import { satisfies } from './version.ts'
  *   names, because the image never installs packages later.
  * - A dependency that something chosen already satisfies adds nothing. Else its first alternative that exists is
  *   taken; for a virtual package the provider with Debian's highest priority, then the first by name.
- * - An excluded package counts as present but is left out.
+ * - An excluded package counts as present but is left out. `A>B` excludes B only as a dependency of A, so that
+ *   variants and extensions, which inherit the exclusions of the root, can still get it.
  *
  * The wanted packages are all chosen before any dependency is looked at, and dependencies are visited breadth
  * first from the sorted list: so the result depends on the request and the index alone.
@@ -58,7 +59,9 @@ class Resolver {
     for (const candidate of this.#chosen.values()) {
       for (const dependency of candidate.depends) this.#satisfy(candidate, dependency)
     }
-    const unknown = Object.keys(this.#group.exclude).find(name => this.#index.get(name) === undefined)
+    const unknown = Object.keys(this.#group.exclude)
+      .flatMap(key => key.split('>'))
+      .find(name => this.#index.get(name) === undefined)
     if (unknown !== undefined) {
       throw new UserError(
         `${this.#label}: exclude names ${unknown}, which no suite has`,
@@ -106,10 +109,11 @@ class Resolver {
 
   #satisfy(candidate: Candidate, dependency: Dependency): void {
     if (dependency.some(alternative => this.#isMet(alternative))) return
-    if (dependency.some(({ name }) => name in this.#group.exclude)) return
+    const { exclude } = this.#group
+    if (dependency.some(({ name }) => name in exclude || `${candidate.name}>${name}` in exclude)) return
     const found = this.#pick(dependency)
     if (found === undefined) throw this.#unmet(candidate, dependency)
-    if (found.name in this.#group.exclude) return // it provides the name
+    if (found.name in exclude) return // it provides the name
     this.#choose(found, candidate)
   }
 

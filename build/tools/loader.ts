@@ -5,7 +5,7 @@ export const LOADER = 'usr/lib64/ld-linux-x86-64.so.2'
 export const LIBRARY_FOLDERS = ['usr/lib/x86_64-linux-gnu', 'usr/lib'] as const
 
 /** Library folders that programs refer to by absolute path, which would point outside the tree. */
-const OWN_LIBRARY_FOLDERS = ['usr/lib/x86_64-linux-gnu/systemd'] as const
+const OWN_LIBRARY_FOLDERS = ['usr/lib/x86_64-linux-gnu/systemd', 'usr/lib/x86_64-linux-gnu/swtpm'] as const
 
 /** Folders in which a program is looked for when it is named without one. */
 export const PROGRAM_FOLDERS = ['usr/bin', 'usr/sbin'] as const
