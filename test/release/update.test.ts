@@ -17,6 +17,7 @@ import { type Publisher, publishChannel } from '../../build/release/host/publish
 import { makeRelease, planRelease } from '../../build/release/host/release.ts'
 import { type Answered, serveFolder } from '../../build/release/host/serve.ts'
 import type { ChannelEdit } from '../../build/release/next-channel.ts'
+import { isClosedPipe } from '../../build/tools/host/process.ts'
 import { placeInLine } from '../../update-engine/release/choice.ts'
 import { madeUpBlock, madeUpSlot } from '../lib/release.ts'
 import { TestMachine } from '../lib/update/machine.ts'
@@ -176,7 +177,10 @@ t.test('pushed by hand: only what the machine lacks is copied', async t => {
 async function inShell(command: string, { input }: { input?: Readable } = {}): Promise<string> {
   const child = spawn('sh', ['-c', command], { stdio: ['pipe', 'ignore', 'inherit'] })
   const ended = once(child, 'close')
-  await pipeline(input ?? Readable.from([]), child.stdin)
+  // A command may end before its input is closed, and is judged by its status.
+  await pipeline(input ?? Readable.from([]), child.stdin).catch(error => {
+    if (!isClosedPipe(error)) throw error
+  })
   const [code] = await ended
   if (code !== 0) throw new Error(`${command}: status ${code}`)
   return ''

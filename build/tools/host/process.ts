@@ -32,7 +32,7 @@ const OUTPUT_BYTES_MAX = 64 * 1024 * 1024
 const STDERR_LINES_MAX = 5
 
 /** `isClosedPipe` tells whether the program stopped reading, rather than the source failing. */
-function isClosedPipe(error: unknown): boolean {
+export function isClosedPipe(error: unknown): boolean {
   return ['EPIPE', 'ECONNRESET', 'ERR_STREAM_PREMATURE_CLOSE'].includes(errorCode(error) ?? '')
 }
 

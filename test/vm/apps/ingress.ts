@@ -1,4 +1,4 @@
-// What visitors see of an app with a built image: through roll-outs, a death, a new disk, and a power cut.
+// An app with a built image, as its visitors see it through roll-outs, a death, a new disk, and a power cut.
 
 import { once } from 'node:events'
 import { request } from 'node:http'

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { Duplex, Readable, type Writable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { UserError } from '#lib/errors.ts'
+import { isClosedPipe } from '../../../tools/host/process.ts'
 import { shellQuote } from '../arguments.ts'
 import { SSH_FILES, type SshTarget, sshArguments } from '../ssh-arguments.ts'
 import { TimeoutError } from './deadline.ts'
@@ -182,7 +183,9 @@ async function runProgram(program: ProgramCommand, cwd: string, options: ExecOpt
   try {
     // A command that ends before it has read its input is judged by its status.
     child.stdin.on('error', () => undefined)
-    const fed = pipeline(options.input ?? Readable.from([]), child.stdin)
+    const fed = pipeline(options.input ?? Readable.from([]), child.stdin).catch(error => {
+      if (child.exitCode === null || !isClosedPipe(error)) throw error
+    })
     const ended = new Promise<number>((resolve, reject) => {
       child.on('error', reject)
       child.on('close', code => resolve(code ?? SSH_FAILED))
