@@ -1,3 +1,4 @@
+import { applyArguments } from '#lib/kernel-arguments.ts'
 import { checkVersion } from '../../update-engine/release/version.ts'
 import { parseCommandLineWords } from '../kernel/cmdline.ts'
 import { parseOptionRules } from '../kernel/options.ts'
@@ -26,6 +27,7 @@ export async function readInputs(root: string, version?: string, variantId?: str
   const recipe = await read('image/recipe.json', parseRecipe)
   const variant = variantId === undefined ? undefined : await readVariant(root, variantId)
   const modules = await read('kernel-config/modules.json', parseModuleRules)
+  const words = await read('kernel-config/cmdline.json', parseCommandLineWords)
   const own = recipe.version ?? (await read('package.json', versionOf))
   const whole: Recipe = { ...recipe, version: checkVersion(version ?? own, 'the version of an image') }
   return {
@@ -33,7 +35,7 @@ export async function readInputs(root: string, version?: string, variantId?: str
     recipe: variant ? variantRecipe(whole, variant) : whole,
     modules: variant ? variantModules(modules, variant) : modules,
     options: await read('kernel-config/options.json', parseOptionRules),
-    words: await read('kernel-config/cmdline.json', parseCommandLineWords),
+    words: variant?.cmdline ? applyArguments(words, variant.cmdline) : words,
     accounts: await readAccounts(root),
     sysctl: await read('kernel-config/sysctl.conf', text => text),
     init: bytesOf(await readInit(root)),

@@ -1,5 +1,7 @@
 import { UserError } from '#lib/errors.ts'
+import type { KernelArguments } from '#lib/kernel-arguments.ts'
 import { VARIANT_NAME } from '#lib/update-conf/keys.ts'
+import { BOOT_WORD } from '../../update-engine/release/release.ts'
 import { expandBraces } from '../rootfs/glob.ts'
 import { compressionRules, type ErofsSettings } from '../rootfs/recipe.ts'
 import { parseStrict, type StrictObject } from '../rootfs/strict.ts'
@@ -42,6 +44,8 @@ export interface Variant {
   add: Changes & Hardware & { files?: string }
   /** Firmware files that its modules name and it goes without. */
   waivedFirmware?: Choice[]
+  /** Kernel arguments, beside or in place of those of kernel-config/cmdline.json. */
+  cmdline?: KernelArguments
   /** Its machines refuse releases of other variants. */
   ownUpdates?: boolean
   /** Files that are compressed otherwise than in the default image. */
@@ -78,6 +82,8 @@ export function parseVariant(text: string, file: string, id: string): Variant {
   if (add?.has('microcode')) variant.add.microcode = packagesIn(add, file, 'add.microcode')
   if (drop?.has('firmware')) variant.drop.firmware = packagesIn(drop, file, 'drop.firmware')
   if (top.has('waivedFirmware')) variant.waivedFirmware = choicesIn(top, file, 'waivedFirmware')
+  if (add?.has('cmdline') || drop?.has('cmdline'))
+    variant.cmdline = { add: wordsIn(add, file, 'add.cmdline'), remove: wordsIn(drop, file, 'drop.cmdline') }
   if (top.flag('ownUpdates')) variant.ownUpdates = true
   for (const object of [drop, add, top]) object?.end()
   return variant
@@ -98,6 +104,12 @@ function changesIn(object: StrictObject | undefined, file: string, key: string):
 
 function packagesIn(object: StrictObject | undefined, file: string, path: string): Choice[] {
   return choicesIn(object, file, path, PACKAGE, 'names of Debian packages')
+}
+
+function wordsIn(object: StrictObject | undefined, file: string, path: string): string[] {
+  return choicesIn(object, file, path, BOOT_WORD, 'kernel arguments without blanks and quotes').flatMap(
+    ({ names }) => names,
+  )
 }
 
 function choicesIn(

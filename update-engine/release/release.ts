@@ -16,7 +16,7 @@ export const PRODUCT = '0f6b6c1e-5a3d-4a55-9c0a-2f6f1f0f7a11'
 export const BOOT_INTERFACE = 1
 
 /** `BOOT_WORD` excludes spaces, quotes and characters that are special to GRUB. */
-const BOOT_WORD = /^(?!orlop\.)[A-Za-z0-9._,:=/@%+-]{1,256}$/
+export const BOOT_WORD = /^(?!orlop\.)[A-Za-z0-9._,:=/@%+-]{1,256}$/
 /** `SIGNATURE` allows signatures by keys of up to 8192 bits. */
 const SIGNATURE = /^[A-Za-z0-9+/]{64,1600}={0,2}$/
 const WORDS_MAX = 64

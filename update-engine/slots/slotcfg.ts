@@ -12,14 +12,18 @@ export interface SlotConfig {
 
 /** The script that GRUB sources. Nothing in it is quoted twice: words with spaces or quotes are refused earlier. */
 export function encodeSlotConfig(config: SlotConfig): string {
-  const { rootHash, salt, dataBlocks } = config.verity
-  const own = [
-    `orlop.slot=${config.slot}`,
-    `orlop.roothash=${rootHash}`,
-    `orlop.salt=${salt}`,
-    `orlop.datablocks=${dataBlocks}`,
+  return `set slotversion="${config.version}"\nset slotargs="${slotWords(config).join(' ')}"\n`
+}
+
+/** `slotWords` returns the whole command line of a slot. */
+export function slotWords({ slot, words, verity }: SlotConfig): string[] {
+  return [
+    ...words,
+    `orlop.slot=${slot}`,
+    `orlop.roothash=${verity.rootHash}`,
+    `orlop.salt=${verity.salt}`,
+    `orlop.datablocks=${verity.dataBlocks}`,
   ]
-  return `set slotversion="${config.version}"\nset slotargs="${[...config.words, ...own].join(' ')}"\n`
 }
 
 /** Reads it back. @throws UserError saying what is wrong in `file` */

@@ -7,6 +7,7 @@ import { syncDirectory } from '#lib/host/durable.ts'
 import { UpdateError } from '../../release/failure.ts'
 import type { Release } from '../../release/release.ts'
 import { encodeChecksum } from '../../slots/checksums.ts'
+import { inheritedArguments } from '../../slots/host/arguments.ts'
 import type { Esp } from '../../slots/host/esp.ts'
 import { encodeSlotConfig } from '../../slots/slotcfg.ts'
 import type { SlotName } from '../../slots/state.ts'
@@ -29,8 +30,11 @@ export async function writeBootFiles(
   await mkdir(own, { recursive: true })
   for (const name of await readdir(own)) await rm(join(own, name), { recursive: true })
   await syncDirectory(own)
-  const { version, words, root } = release
-  const config = Buffer.from(encodeSlotConfig({ slot, version, verity: root.verity, words }))
+  const { version, words, root, signatures } = release
+  const described = { slot, version, verity: root.verity, words }
+  // A signature covers the release's lines alone.
+  const inherited = signatures === undefined ? await inheritedArguments(folder, described) : ''
+  const config = Buffer.from(encodeSlotConfig(described) + inherited)
   await checkRoom(folder, [
     ...BOOT_NAMES.map(name => release.boot[name].size),
     encodeChecksum(0).length,
@@ -54,7 +58,6 @@ export async function writeBootFiles(
       )
   await write('checksums', [Buffer.from(encodeChecksum(checksum))])
   await write('slot.cfg', [config])
-  const { signatures } = release
   if (signatures !== undefined) {
     const { vmlinuz, initrd, slots } = signatures
     for (const [name, text] of Object.entries({ vmlinuz, initrd, 'slot.cfg': slots[slot] }))

@@ -1,11 +1,12 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { parseArgs } from 'node:util'
-import { UserError } from '#lib/errors.ts'
+import { describeFailure, UserError } from '#lib/errors.ts'
 import { type Boot, parseKernelCommandLine } from '../boot.ts'
 import { chooseSlot } from '../choice.ts'
 import { decodeEnvironment, encodeState, readOrRepair, readState } from '../grubenv.ts'
 import { markBad, markGood, prefer, type SlotName, type SlotState } from '../state.ts'
 import { type Esp, readPublishedEnvironment, withEsp, withEspFolder } from './esp.ts'
+import { settleWanted } from './wanted-arguments.ts'
 
 const HELP = `slotctl: shows and sets which of the two system slots boots
 
@@ -13,10 +14,12 @@ usage: slotctl status [--json]       the state of each slot, and which boots nex
        slotctl mark-good             this boot is healthy: refund its tries (done by orlop-mark-good.service)
        slotctl mark-bad a|b          do not boot this slot again while there is another
        slotctl set-active a|b        boot this slot next, with all its tries
+       slotctl kernel-arguments      apply /etc/orlop/kernel-arguments, whose lines are +WORD or -WORD
 
 options:
   --esp FOLDER      where the EFI system partition is mounted (default: mounted for the time needed)
   --cmdline FILE    kernel command line to read (default /proc/cmdline)
+  --retry           try kernel arguments again that were undone
   --json            print JSON
   --help            this text
 
@@ -50,6 +53,8 @@ export async function main(args: string[]): Promise<number> {
   if (more.length > 0) throw new UserError(`too many arguments after ${verb}`, 'see slotctl --help')
   if (verb === 'status' && operand === undefined) return await status(boot, options)
   if (verb === 'mark-good' && operand === undefined) return await markThisGood(boot, options)
+  if (verb === 'kernel-arguments' && operand === undefined)
+    return await kernelArguments(boot, options, values.retry === true)
   if (verb === 'mark-bad') return await change(operand, boot, options, markBad)
   if (verb === 'set-active') return await change(operand, boot, options, prefer)
   throw new UserError(`unknown command '${positionals.join(' ')}'`, 'see slotctl --help')
@@ -65,6 +70,7 @@ function parseWords(args: string[]) {
         esp: { type: 'string' },
         cmdline: { type: 'string' },
         json: { type: 'boolean' },
+        retry: { type: 'boolean' },
         help: { type: 'boolean', short: 'h' },
       },
     })
@@ -120,11 +126,44 @@ async function markThisGood(boot: Boot, options: Options): Promise<number> {
       if (problem !== undefined) process.stderr.write(`slotctl: ${problem}; rewritten\n`)
       const block = encodeState(markGood(state, slot), environment)
       if (!Buffer.from(old).equals(block)) await esp.writeEnvironment(block)
+      if (options.esp === undefined) await proveArguments(esp, slot, options)
     })
     process.stdout.write(`slot ${slot} marked good\n`)
   }
   if (options.esp === undefined) await announce(boot)
   return 0
+}
+
+/** `proveArguments` keeps the kernel arguments of a good boot. The boot stays good if that fails. */
+async function proveArguments(esp: Esp, slot: SlotName, options: Options): Promise<void> {
+  try {
+    const commandLine = await readFile(options.cmdline, 'utf8')
+    const request = { root: '/', commandLine, isGood: true, isRetried: false }
+    const { state, message } = await settleWanted(esp, slot, request)
+    if (state !== 'active') process.stderr.write(`slotctl: ${message}\n`)
+  } catch (error) {
+    process.stderr.write(`slotctl: ${describeFailure(error) ?? error}\n`)
+  }
+}
+
+async function kernelArguments({ slot }: Boot, options: Options, isRetried: boolean): Promise<number> {
+  if (slot === undefined)
+    throw new UserError('this machine runs from memory', 'set its kernel arguments on the boot server')
+  needRoot(options)
+  const request = {
+    root: '/',
+    commandLine: await readFile(options.cmdline, 'utf8'),
+    isGood: false,
+    isRetried,
+  }
+  const settled = await openEsp(options, 'rw', esp => settleWanted(esp, slot, request))
+  process.stdout.write(`${options.json ? JSON.stringify(settled) : settled.message}\n`)
+  return 0
+}
+
+function needRoot({ esp }: Options): void {
+  if (esp === undefined && process.getuid?.() !== 0)
+    throw new UserError('only root can change the boot slots', 'use sudo')
 }
 
 /** The line on the console by which people and tests know that the boot is complete. */
@@ -146,8 +185,7 @@ async function change(
 ): Promise<number> {
   if (operand !== 'a' && operand !== 'b')
     throw new UserError(`the slot must be a or b, not '${operand ?? ''}'`)
-  if (options.esp === undefined && process.getuid?.() !== 0)
-    throw new UserError('only root can change the boot slots', 'use sudo')
+  needRoot(options)
   await openEsp(options, 'rw', async esp => {
     if (operation === prefer && !(await esp.holdsSystem(operand)))
       throw new UserError(`slot ${operand} holds no system to boot`)
