@@ -16,6 +16,7 @@ export function fillRemotes(plan: Plan, fetched: ReadonlyMap<Remote, Uint8Array>
     return bytes === undefined ? content : { kind: 'inline', bytes }
   }
   const steps = plan.steps.map((step): Step => {
+    if (step.kind === 'luks') return { ...step, key: step.key && fill(step.key) }
     if (step.kind !== 'file') return step
     const { content, append } = step
     return { ...step, content: content && fill(content), append: append.map(fill) }
@@ -24,6 +25,7 @@ export function fillRemotes(plan: Plan, fetched: ReadonlyMap<Remote, Uint8Array>
 }
 
 function contentsOf(step: Step): Content[] {
+  if (step.kind === 'luks') return step.key === undefined ? [] : [step.key]
   if (step.kind !== 'file') return []
   return [...(step.content === undefined ? [] : [step.content]), ...step.append]
 }

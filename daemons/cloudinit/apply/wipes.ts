@@ -89,7 +89,7 @@ export function judge(
   record: Wipes | string,
   entries: readonly FilesystemStep[],
 ): Verdict {
-  if (held.type === undefined) return { action: 'make' }
+  if (held.type === undefined) return { action: step.format === 'none' ? 'keep' : 'make' }
   const holds = `${step.device} holds ${describeHeld(held)}`
   if (!step.wipe)
     return fits(step, held)
@@ -97,7 +97,7 @@ export function judge(
       : { action: 'refuse', why: `${holds}, and wipeFilesystem is not set` }
   const why = typeof record === 'string' ? record : whySpared(step, held, record, entries)
   if (why === undefined) return { action: 'wipe' }
-  if (fits(step, held)) return { action: 'keep', why }
+  if (fits(step, held) || step.format === 'none') return { action: 'keep', why }
   const advice = 'check the name of the device, or erase it with wipefs --all'
   return { action: 'refuse', why: `${holds}, and is not wiped: ${why}; ${advice}` }
 }

@@ -64,7 +64,12 @@ class Embedder {
         append: file.each('append', one => this.#resource(one)),
       }),
     )
-    const whole = withKeys(storage.whole, { files })
+    const luks = storage.each('luks', one =>
+      withKeys(one.whole, {
+        key_file: one.has('key_file') ? this.#resource(one.map('key_file')) : undefined,
+      }),
+    )
+    const whole = withKeys(storage.whole, { files, luks })
     const trees = storage.maps('trees')
     if (trees.length === 0) return whole
     const nodes = new Nodes(new Part(whole))

@@ -101,10 +101,7 @@ locksmith:
 
 t.test('what is refused, and what is wrong', t => {
   const cases: [string, string][] = [
-    [
-      'storage: {disks: [{device: /dev/vdb}]}',
-      'line 1:18: error: not supported: storage.disks; make partitions before the installation, with sgdisk',
-    ],
+    ['storage: {disks: [{device: vdb}]}', "line 1:20: error: device 'vdb' must be a path that begins with /"],
     [
       'storage: {files: [{path: /opt/a, filesystem: data}]}',
       'line 1:46: error: not supported: a path on the file system "data": there is no such file system',

@@ -22,7 +22,7 @@ function section(fields: Fields, more: Record<string, Schema>): Schema {
 
 /** A whole Container Linux Config, as `ct` made Ignition 2 of it. */
 export const CONTAINER_LINUX: Schema = map({
-  ...version2(REFERENCE, CONTENTS),
+  ...version2(REFERENCE, CONTENTS, string),
   etcd: section(ETCD2, { version: string }),
   flannel: section(FLANNEL, { version: string, network_config: string }),
   docker: map({ flags: list(string) }),

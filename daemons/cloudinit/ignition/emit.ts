@@ -7,6 +7,7 @@ import { hasInstall } from '../cloudconfig/unitfile.ts'
 import { lastingOptions } from '../containerlinux/flannel.ts'
 import type { Content, FileStep, Ownership, Plan, Step, Verb } from '../plan/plan.ts'
 import { compileIgnition } from './compile.ts'
+import { compact, emitStorage, ifAny, type Json, type StorageStep } from './emit-storage.ts'
 
 /** A converted plan, and what the target language cannot express. */
 export interface Emitted {
@@ -17,12 +18,12 @@ export interface Emitted {
   mistakes: string[]
 }
 
-type Json = Record<string, unknown>
 type StepOf<K extends Step['kind']> = Extract<Step, { kind: K }>
 
 /** The oldest version that can express the content, so that the most readers accept it. */
-const VERSION = '3.3.0'
-const VARIANT = { variant: 'flatcar', version: '1.0.0' }
+const VERSIONS = { ignition: '3.3.0', butane: '1.0.0' }
+/** These add `discard` and `openOptions` of LUKS. */
+const NEWER_VERSIONS = { ignition: '3.4.0', butane: '1.1.0' }
 const STARTING: ReadonlySet<Verb> = new Set(['start', 'restart', 'reload-or-restart'])
 const PERMISSIONS = 0o777
 const NETWORK = /\.(network|netdev|link)$/
@@ -65,7 +66,8 @@ class Emitter {
   readonly #lines = new Map<string, string[]>()
   readonly #directories: Json[] = []
   readonly #links: Json[] = []
-  readonly #filesystems: Json[] = []
+  readonly #storage: StorageStep[] = []
+  #kernelArguments: Json | undefined
   readonly #units = new Map<string, Json>()
 
   constructor(language: 'ignition' | 'butane') {
@@ -86,8 +88,15 @@ class Emitter {
       case 'keys':
         this.#keys(step)
         return
+      case 'kernel-arguments':
+        this.#kernelArguments = compact({ shouldExist: ifAny(step.add), shouldNotExist: ifAny(step.remove) })
+        return
+      case 'encrypted-state':
+      case 'partitions':
+      case 'raid':
+      case 'luks':
       case 'filesystem':
-        this.#filesystem(step)
+        this.#storage.push(step)
         return
       case 'directory':
         this.#directory(step)
@@ -120,18 +129,23 @@ class Emitter {
     const section = (fields: Json) =>
       Object.values(fields).some(value => value !== undefined) ? compact(fields) : undefined
     const body = compact({
+      kernelArguments: this.#kernelArguments,
       passwd: section({ users: list(this.#users.values()), groups: list(this.#groups) }),
       storage: section({
-        filesystems: list(this.#filesystems),
+        ...emitStorage(this.#storage, content => this.#resource(content)),
         directories: list(this.#directories),
         files: list(this.#allFiles()),
         links: list(this.#links),
       }),
       systemd: section({ units: list(this.#units.values()) }),
     })
+    const isNewer = this.#storage.some(
+      one => one.kind === 'luks' && (one.discard || one.openOptions.length > 0),
+    )
+    const version = (isNewer ? NEWER_VERSIONS : VERSIONS)[this.#language]
     if (this.#language === 'ignition')
-      return `${JSON.stringify({ ignition: { version: VERSION }, ...body }, null, 2)}\n`
-    return writeYaml({ ...VARIANT, ...(snake(body) as Json) })
+      return `${JSON.stringify({ ignition: { version }, ...body }, null, 2)}\n`
+    return writeYaml({ variant: 'flatcar', version, ...(snake(body) as Json) })
   }
 
   #user(step: StepOf<'user'>): void {
@@ -173,30 +187,6 @@ class Emitter {
     // A key that is in two sets appears once.
     const all = new Set([...((user.sshAuthorizedKeys ?? []) as string[]), ...keys])
     this.#users.set(name, { ...user, sshAuthorizedKeys: [...all] })
-  }
-
-  #filesystem({
-    device,
-    format,
-    label,
-    uuid,
-    wipe,
-    options,
-    path,
-    mountOptions = [],
-  }: StepOf<'filesystem'>): void {
-    this.#filesystems.push(
-      compact({
-        device,
-        format,
-        label,
-        uuid,
-        wipeFilesystem: wipe || undefined,
-        options: options.length > 0 ? options : undefined,
-        path,
-        mountOptions: mountOptions.length > 0 ? mountOptions : undefined,
-      }),
-    )
   }
 
   #directory(step: StepOf<'directory'>): void {
@@ -354,14 +344,11 @@ function owner({ user, group }: Ownership): Json {
   return { user: named(user), group: named(group) }
 }
 
-function compact(fields: Json): Json {
-  return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined))
-}
-
 /** Keys in the manner of Butane. */
 function snake(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(snake)
   if (typeof value !== 'object' || value === null) return value
-  const name = (key: string) => key.replaceAll(/[A-Z]/g, letter => `_${letter.toLowerCase()}`)
+  const name = (key: string) =>
+    key.replace(/MiB$/, 'Mib').replaceAll(/[A-Z]/g, letter => `_${letter.toLowerCase()}`)
   return Object.fromEntries(Object.entries(value).map(([key, one]) => [name(key), snake(one)]))
 }

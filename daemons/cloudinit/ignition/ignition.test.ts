@@ -160,20 +160,8 @@ t.test('what is refused, and what is wrong', t => {
     [{ ignition: { version: '3' } }, "error: version '3' must be like 3.6.0"],
     [{ ignition: {} }, 'error: a version is missing, such as 3.6.0'],
     [
-      { storage: { luks: [{ name: 'x' }] } },
-      'error: not supported: storage.luks; disks are not encrypted here',
-    ],
-    [
-      { storage: { raid: [{ name: 'md' }] } },
-      'error: not supported: storage.raid; make it before the installation, with mdadm',
-    ],
-    [
-      { storage: { disks: [{ device: '/dev/vdb' }] } },
-      'error: not supported: storage.disks; make partitions before the installation, with sgdisk',
-    ],
-    [
-      { kernelArguments: { shouldExist: ['a'] } },
-      'error: not supported: kernelArguments; the image sets the kernel arguments',
+      { kernelArguments: { shouldExist: ['orlop.slot=b'] } },
+      "error: kernel argument 'orlop.slot=b' belongs to the boot loader",
     ],
     [
       { ignition: { ...V, timeouts: { httpTotal: 3 } } },
@@ -184,8 +172,8 @@ t.test('what is refused, and what is wrong', t => {
       'error: not supported: ignition.security; certificates of your own go to /etc/ssl/certs by storage.files',
     ],
     [
-      { storage: { filesystems: [{ device: '/dev/vdb', format: 'xfs' }] } },
-      "error: not supported: format 'xfs'; use one of ext4, vfat, swap",
+      { storage: { filesystems: [{ device: '/dev/vdb', format: 'zfs' }] } },
+      "error: not supported: format 'zfs'; use one of ext4, xfs, btrfs, vfat, swap, none",
     ],
     [
       { storage: { filesystems: [{ device: '/dev/vdb', format: 'ext4', path: 'x' }] } },
@@ -313,7 +301,7 @@ storage:
       'variant: fcos\nversion: 1.9.0',
       /version 1\.9\.0 is not supported, only 1\.0\.0 to 1\.7\.0: write 1\.7\.0/,
     ],
-    ['variant: fcos\nversion: 1.4.0\nboot_device: {luks: {tpm2: yes}}', /not supported: boot_device/],
+    ['variant: fcos\nversion: 1.4.0\nboot_device: {mirror: {devices: [a]}}', /not supported: boot_device/],
     ['variant: fcos\nversion: 1.4.0\nstorage:\n  trees: [{local: a}]', /not supported: storage\.trees/],
     [
       'variant: fcos\nversion: 1.4.0\nstorage:\n  files:\n    - path: /a\n      contents: {local: x}',

@@ -1,11 +1,16 @@
 import type { Entry, Value } from '../cloudconfig/document.ts'
 
 /** The keys that identify the items of lists. */
-const KEYS = ['path', 'name', 'device'] as const
+const KEYS = ['path', 'name', 'device', 'number', 'label'] as const
 /** Lists whose items are never merged: the child's are appended to the parent's. */
-const APPENDED = new Set(['append', 'options', 'mount_options'])
+const APPENDED = new Set(['append', 'options', 'mount_options', 'open_options'])
 /** Lists of one tree of paths: a file may take the place of a directory or a link. */
 const PATH_LISTS = ['files', 'directories', 'links']
+/** `RIVALS` names the lists of a section of which an item can be in only one. */
+const RIVALS = new Map([
+  ['storage', PATH_LISTS],
+  ['kernel_arguments', ['should_exist', 'should_not_exist']],
+])
 
 /**
  * Puts a child into its parent (Ignition, "config merging"): objects key by key, lists by the names of their items. For
@@ -17,7 +22,7 @@ export function mergeValues(parent: Value, child: Value): Value {
 
 function merge(parent: Value, child: Value, key: string): Value {
   if (parent.kind === 'map' && child.kind === 'map') {
-    const before = key === 'storage' ? withoutReplaced(parent.entries, child.entries) : parent.entries
+    const before = withoutReplaced(parent.entries, child.entries, RIVALS.get(key) ?? [])
     return { ...child, entries: mergeEntries(before, child.entries) }
   }
   if (parent.kind === 'list' && child.kind === 'list') {
@@ -60,17 +65,19 @@ function mergeItems(parent: readonly Value[], child: readonly Value[], list: str
   return [...merged, ...named.values(), ...rest]
 }
 
-/** The parent's storage without what the child has at the same path in another of the lists of paths. */
-function withoutReplaced(parent: readonly Entry[], child: readonly Entry[]): Entry[] {
+/** The parent's entries without the items that the child has in another of the rival lists. */
+function withoutReplaced(
+  parent: readonly Entry[],
+  child: readonly Entry[],
+  rivals: readonly string[],
+): Entry[] {
   return parent.map(entry => {
-    if (!PATH_LISTS.includes(entry.key) || entry.value.kind !== 'list') return entry
-    const others = child.filter(({ key }) => key !== entry.key && PATH_LISTS.includes(key))
-    const paths = new Set(
-      others.flatMap(({ value }) =>
-        value.kind === 'list' ? value.items.map(item => textOf(item, 'path')) : [],
-      ),
+    if (!rivals.includes(entry.key) || entry.value.kind !== 'list') return entry
+    const others = child.filter(({ key }) => key !== entry.key && rivals.includes(key))
+    const taken = new Set(
+      others.flatMap(({ value }) => (value.kind === 'list' ? value.items.map(keyOf) : [])),
     )
-    const items = entry.value.items.filter(item => !paths.has(textOf(item, 'path')))
+    const items = entry.value.items.filter(item => !taken.has(keyOf(item)))
     return { ...entry, value: { ...entry.value, items } }
   })
 }
@@ -79,7 +86,7 @@ function keyOf(value: Value): string | undefined {
   if (value.kind !== 'map') return value.kind === 'text' ? `text ${value.text}` : undefined
   for (const key of KEYS) {
     const text = textOf(value, key)
-    if (text !== undefined) return `${key} ${text}`
+    if (text !== undefined && !(key === 'number' && text === '0')) return `${key} ${text}`
   }
   return undefined
 }

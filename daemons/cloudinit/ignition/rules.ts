@@ -16,8 +16,8 @@ const KEY =
   /^(?:[^"\s]*(?:"[^"]*"[^"\s]*)*\s+)?((ssh|ecdsa|sk)-[\w@.-]+)\s+[A-Za-z0-9+/]+={0,2}([ \t][^\0-\x08\x0a-\x1f\x7f]*)?$/
 /** Matches a crypt(5) hash or a locked password. */
 const PASSWORD = /^([!*].*|\$[A-Za-z0-9]+\$.+|_[./A-Za-z0-9]{19}|[./A-Za-z0-9]{13})$/
-/** Characters of a label (mkfs.ext4, mkfs.vfat, mkswap). */
-const LABEL_MAX: Readonly<Record<string, number>> = { ext4: 16, vfat: 11, swap: 15 }
+/** Characters of a label in each format. */
+const LABEL_MAX: Readonly<Record<string, number>> = { ext4: 16, xfs: 12, btrfs: 255, vfat: 11, swap: 15 }
 const SHOWN_MAX = 40
 
 /** `checkRules` checks the rules that the schema cannot express: paths, names and conflicting settings. */
@@ -50,7 +50,8 @@ class Rules {
     for (const file of storage.maps('files'))
       if (file.flag('overwrite') === true && !this.#hasContents(file))
         this.#error('overwrite needs contents', file.at('overwrite'))
-    this.#unique(storage.maps('filesystems'), 'device')
+    for (const list of ['disks', 'filesystems']) this.#unique(storage.maps(list), 'device')
+    for (const list of ['raid', 'luks']) this.#unique(storage.maps(list), 'name')
     for (const filesystem of storage.maps('filesystems')) this.#filesystem(filesystem)
   }
 

@@ -86,6 +86,40 @@ const ACCOUNTS_AND_UNITS: Record<string, Schema> = {
   }),
 }
 
+/** `disks` returns the schema of `storage.disks`, with the keys of a partition that only some languages have. */
+export function disks(more: Record<string, Schema>): Schema {
+  const partition = map({
+    label: string,
+    number: int,
+    size_mib: int,
+    start_mib: int,
+    type_guid: string,
+    guid: string,
+    wipe_partition_entry: bool,
+    should_exist: bool,
+    ...more,
+  })
+  return list(map({ device: string, wipe_table: bool, partitions: list(partition) }))
+}
+
+export const RAID: Schema = list(
+  map({ name: string, level: string, devices: list(string), spares: int, options: list(string) }),
+)
+const NO_PIN = refused('use tpm2, or a key file')
+const PINS: Record<string, Schema> = { tpm2: bool, threshold: int, tang: NO_PIN }
+const LUKS: Record<string, Schema> = {
+  name: string,
+  device: string,
+  label: string,
+  uuid: string,
+  options: list(string),
+  open_options: list(string),
+  discard: bool,
+  wipe_volume: bool,
+  clevis: map({ ...PINS, custom: NO_PIN }),
+  cex: NO_PIN,
+}
+
 function config(resource: Record<string, Schema>): Record<string, Schema> {
   return {
     ignition: map({
@@ -121,13 +155,13 @@ function config(resource: Record<string, Schema>): Record<string, Schema> {
           with_mount_unit: bool,
         }),
       ),
-      disks: refused('make partitions before the installation, with sgdisk'),
-      raid: refused('make it before the installation, with mdadm'),
-      luks: refused('disks are not encrypted here'),
+      disks: disks({ resize: bool }),
+      raid: RAID,
+      luks: list(map({ ...LUKS, key_file: map(resource) })),
       trees: refused('name the files one by one'),
     }),
     ...ACCOUNTS_AND_UNITS,
-    kernel_arguments: refused('the image sets the kernel arguments'),
+    kernel_arguments: map({ should_exist: list(string), should_not_exist: list(string) }),
   }
 }
 
@@ -137,7 +171,11 @@ export const IGNITION: Schema = map(config(RESOURCE))
 export const BUTANE: Schema = map({
   variant: string,
   version: string,
-  boot_device: refused('it belongs to another system'),
+  boot_device: map({
+    layout: string,
+    luks: map({ ...PINS, discard: bool, cex: NO_PIN, device: refused('STATE is found by itself') }),
+    mirror: refused('the boot disk cannot be mirrored; keep data on an array of storage.raid'),
+  }),
   grub: refused('the boot loader is a part of the image'),
   openshift: refused('it belongs to another system'),
   ...config(BUTANE_RESOURCE),
@@ -145,5 +183,5 @@ export const BUTANE: Schema = map({
 
 /** A name in the manner of Ignition: `ssh_authorized_keys` is `sshAuthorizedKeys`. */
 export function camelName(name: string): string {
-  return name.replaceAll(/_([a-z])/g, (_all, letter: string) => letter.toUpperCase())
+  return name.replace(/_mib$/, 'MiB').replaceAll(/_([a-z])/g, (_all, letter: string) => letter.toUpperCase())
 }

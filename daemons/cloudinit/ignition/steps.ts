@@ -6,10 +6,12 @@ import { plainPath, whyImage, withoutLinks } from '../plan/places.ts'
 import type { Content, FilesystemStep, Origin, Ownership, Step } from '../plan/plan.ts'
 import { type Finding, findingOf } from '../plan/report.ts'
 import { shown } from '../source/shown.ts'
+import { bootSteps, withoutSystemVolumes } from './boot-disk.ts'
 import { type Language, modeOf } from './check.ts'
 import { ResourceError, readResource } from './resource.ts'
+import { volumeSteps } from './volumes.ts'
 
-const FORMATS = ['ext4', 'vfat', 'swap'] as const
+const FORMATS = ['ext4', 'xfs', 'btrfs', 'vfat', 'swap', 'none'] as const
 const KEY_SET = 'ignition'
 
 /** `compileSteps` compiles a merged, type-checked configuration. It reports and skips impossible entries. */
@@ -19,7 +21,7 @@ export function compileSteps(
   findings: Finding[],
   unpacker: Unpacker = new Unpacker(),
 ): Step[] {
-  return new Compiler(language, findings, unpacker).compile(config)
+  return withoutSystemVolumes(new Compiler(language, findings, unpacker).compile(config), findings)
 }
 
 class Compiler {
@@ -39,6 +41,8 @@ class Compiler {
     return [
       ...passwd.maps('groups').flatMap(group => this.#group(group)),
       ...passwd.maps('users').flatMap(user => this.#user(user)),
+      ...bootSteps(config, this.#findings),
+      ...volumeSteps(storage, this.#findings, resource => this.#content(resource)),
       ...storage.maps('filesystems').flatMap(filesystem => this.#filesystem(filesystem)),
       ...storage.maps('directories').flatMap(directory => this.#directory(directory)),
       ...storage.maps('files').flatMap(file => this.#file(file)),
@@ -136,7 +140,7 @@ class Compiler {
 
   /** Butane's with_mount_unit. */
   #mount(filesystem: View, { device, format, path, origin }: FilesystemStep): Step[] {
-    if (filesystem.flag('with_mount_unit') !== true) return []
+    if (filesystem.flag('with_mount_unit') !== true || format === 'none') return []
     const isSwap = format === 'swap'
     if (path === undefined && !isSwap) {
       this.#error('with_mount_unit needs a path', filesystem.at('with_mount_unit'))

@@ -1,4 +1,4 @@
-import { bool, int, list, map, mode, refused, type Schema, string } from './schema.ts'
+import { bool, disks, int, list, map, mode, RAID, refused, type Schema, string } from './schema.ts'
 
 const REFERENCE = map({
   source: string,
@@ -47,8 +47,9 @@ const MOUNT = map({
  *
  * @param reference another configuration
  * @param contents of a file
+ * @param extent the start or size of a partition
  */
-export function version2(reference: Schema, contents: Schema): Record<string, Schema> {
+export function version2(reference: Schema, contents: Schema, extent: Schema = int): Record<string, Schema> {
   return {
     ignition: map({
       version: string,
@@ -58,8 +59,8 @@ export function version2(reference: Schema, contents: Schema): Record<string, Sc
       security: refused('certificates of your own go to /etc/ssl/certs by storage.files'),
     }),
     storage: map({
-      disks: refused('make partitions before the installation, with sgdisk'),
-      raid: refused('make it before the installation, with mdadm'),
+      disks: disks({ size: extent, start: extent }),
+      raid: RAID,
       filesystems: list(map({ name: string, path: string, mount: MOUNT })),
       files: list(map({ ...NODE, append: bool, contents, mode })),
       directories: list(map({ ...NODE, mode })),

@@ -187,8 +187,6 @@ t.test('other configurations, also of version 3', t => {
 
 t.test('what is refused', t => {
   const cases: [object, RegExp][] = [
-    [{ storage: { disks: [{ device: '/dev/vdb' }] } }, /^error: not supported: storage\.disks; /],
-    [{ storage: { raid: [{ name: 'md' }] } }, /^error: not supported: storage\.raid; /],
     [{ storage: { files: [{ ...root, path: 7 }] } }, /^error: storage\.files\[0\]\.path must be a string/],
     [{ systemd: { units: [{ name: 'a.service', masc: true }] } }, /^warning: .* did you mean "mask"\?/],
   ]

@@ -3,6 +3,7 @@ import type { Origin } from '../plan/plan.ts'
 import type { Finding, Severity } from '../plan/report.ts'
 import { shown } from '../source/shown.ts'
 import { mergeValues } from './merge.ts'
+import { translateDisk } from './v2-disks.ts'
 import { flagAt, mapAt, Part, resourceAt, textAt, withKeys, withoutKeys } from './values.ts'
 
 /** `SYSROOT` is where the root was mounted while the original ran. */
@@ -67,6 +68,8 @@ class Translation {
         .flatMap(unit => this.#networkFiles(unit)),
     ]
     const lists = {
+      disks: storage.each('disks', disk => translateDisk(disk, this.findings)),
+      raid: storage.find('raid'),
       filesystems: storage.each('filesystems', one => this.#filesystem(one)),
       files: { kind: 'list', items: files, origin: storage.at('files') } as const,
       directories: this.#joined(

@@ -1,3 +1,4 @@
+import { signedWords } from '#lib/kernel-arguments.ts'
 import { isSecret } from '#lib/update-conf/keys.ts'
 import { hideSecrets, isMeshFile } from './mesh.ts'
 import type { Content, Ownership, Step } from './plan.ts'
@@ -13,6 +14,16 @@ export function describeStep(step: Step): string {
       return step.present ? describeUser(step) : `no user ${step.name}`
     case 'keys':
       return `${count(step.keys.length, 'key')} of ${step.user} in set ${step.set}`
+    case 'kernel-arguments':
+      return `kernel arguments ${signedWords(step).join(' ')}`
+    case 'encrypted-state':
+      return 'STATE encrypted with the TPM, if orlop-install is given this configuration'
+    case 'partitions':
+      return `${count(step.partitions.filter(one => one.present).length, 'partition')} on ${step.device}`
+    case 'raid':
+      return `${step.level} /dev/md/${step.name} of ${step.devices.join(', ')}`
+    case 'luks':
+      return `LUKS /dev/mapper/${step.name} on ${step.device}, opened by ${step.tpm ? 'the TPM' : 'a key file'}`
     case 'filesystem':
       return `${step.format} on ${step.device}${step.label === undefined ? '' : ` labelled ${step.label}`}`
     case 'directory':
@@ -34,8 +45,9 @@ export function describeStep(step: Step): string {
   }
 }
 
-/** A step as a value for JSON: bytes become text, or base64 where they are not UTF-8. The mesh's secret is hidden. */
+/** A step as a value for JSON: bytes become text, or base64 where they are not UTF-8. Secrets of mesh and disks are hidden. */
 export function stepJson(step: Step): Record<string, unknown> {
+  if (step.kind === 'luks') return { ...step, key: step.key && '(hidden)' }
   return plain(step, isMeshFile(step)) as Record<string, unknown>
 }
 

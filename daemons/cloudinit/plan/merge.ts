@@ -23,7 +23,9 @@ export function mergePlans(plans: readonly Plan[]): Plan {
 function keyOf(step: Step): string | undefined {
   switch (step.kind) {
     case 'hostname':
-      return 'hostname'
+    case 'kernel-arguments':
+    case 'encrypted-state':
+      return step.kind
     case 'file':
       return step.append.length > 0 ? undefined : `path ${step.path}`
     case 'directory':

@@ -70,7 +70,7 @@ export function disksOf(plan: Plan): Disk[] {
     const points = [...own].map((unit): MountPoint => ({ path: unit.where, options: unit.options, unit }))
     if (step.path !== undefined && atPath === undefined)
       points.push({ path: step.path, options: step.mountOptions ?? [] })
-    return { step, points: step.format === 'swap' ? [] : points }
+    return { step, points: step.format === 'swap' || step.format === 'none' ? [] : points }
   })
   const depth = ({ points }: Disk) =>
     points[0] === undefined ? 0 : realPlace(points[0].path).split('/').length

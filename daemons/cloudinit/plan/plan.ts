@@ -132,11 +132,78 @@ export interface LinkStep extends Common, Ownership {
   overwrite: boolean
 }
 
+/** `PartitionEntry` describes a partition. A field that is absent matches any, and so does a start of 0. */
+export interface PartitionEntry {
+  /** 0: the partition of this label, or else the next free number. */
+  number: number
+  label?: string | undefined
+  startMiB?: number | undefined
+  /** 0: up to the next partition, or the end of the disk. */
+  sizeMiB?: number | undefined
+  guid?: string | undefined
+  typeGuid?: string | undefined
+  present: boolean
+  resize: boolean
+  /** `wipe` allows, once, to delete a partition that does not match. */
+  wipe: boolean
+}
+
+/** The partitions of one disk. Those that it does not list stay, unless the table is wiped. */
+export interface PartitionsStep extends Common {
+  kind: 'partitions'
+  device: string
+  wipe: boolean
+  partitions: PartitionEntry[]
+}
+
+/** An array /dev/md/NAME. Its last devices are the spares. */
+export interface RaidStep extends Common {
+  kind: 'raid'
+  name: string
+  /** As mdadm prints it, such as `raid1`. */
+  level: string
+  devices: string[]
+  spares: number
+  options: string[]
+}
+
+/** An encrypted volume /dev/mapper/NAME. With neither key nor TPM it gets a random key. */
+export interface LuksStep extends Common {
+  kind: 'luks'
+  name: string
+  device: string
+  key?: Content | undefined
+  tpm: boolean
+  label?: string | undefined
+  uuid?: string | undefined
+  wipe: boolean
+  discard: boolean
+  /** Further arguments of `cryptsetup luksFormat`. */
+  options: string[]
+  /** Further arguments of `cryptsetup open`, which the volume's header keeps. */
+  openOptions: string[]
+}
+
+/** `VolumeStep` makes devices that file systems, or other such steps, can lie on. */
+export type VolumeStep = PartitionsStep | RaidStep | LuksStep
+
+/** Only the installer can encrypt STATE. A running machine warns if it is not. */
+export interface EncryptedStateStep extends Common {
+  kind: 'encrypted-state'
+}
+
+export interface KernelArgumentsStep extends Common {
+  kind: 'kernel-arguments'
+  add: string[]
+  remove: string[]
+}
+
 /** A file system on an existing device, made unless it is there. */
 export interface FilesystemStep extends Common {
   kind: 'filesystem'
   device: string
-  format: 'ext4' | 'vfat' | 'swap'
+  /** `none` asks for a blank device. */
+  format: 'ext4' | 'xfs' | 'btrfs' | 'vfat' | 'swap' | 'none'
   label?: string | undefined
   uuid?: string | undefined
   /** `wipe` replaces what the device holds, once. Without it, a different file system on the device is an error. */
@@ -200,6 +267,9 @@ export type Step =
   | GroupStep
   | UserStep
   | KeysStep
+  | KernelArgumentsStep
+  | EncryptedStateStep
+  | VolumeStep
   | FilesystemStep
   | DirectoryStep
   | FileStep
@@ -210,7 +280,10 @@ export type Step =
   | ScriptStep
 
 export const PHASES: readonly (readonly Step['kind'][])[] = [
+  // The machine may restart for them, and a disk may appear only with them.
+  ['kernel-arguments', 'encrypted-state'],
   ['hostname'],
+  ['partitions', 'raid', 'luks'],
   // Before the accounts, because a home may lie on a data disk.
   ['filesystem'],
   ['group'],

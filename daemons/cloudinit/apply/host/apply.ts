@@ -18,6 +18,7 @@ import {
 import { concernsOf } from '../early.ts'
 import { editSettings } from '../env-file.ts'
 import { unitFolder } from '../unitpaths.ts'
+import { applyKernelArguments, checkEncryptedState } from './boot.ts'
 import { Disks } from './disks.ts'
 import { Early, type Stage } from './early.ts'
 import { applyDirectory, applyFile, applyLink, makeParents } from './files.ts'
@@ -26,12 +27,15 @@ import { raiseGuard } from './mesh.ts'
 import { MountUnits } from './mount-units.ts'
 import { type NodeStep, Once } from './once.ts'
 import { People } from './people.ts'
+import { Volumes } from './storage/volumes.ts'
 import { Units } from './units.ts'
 
 export interface Outcome {
   changed: number
   unchanged: number
   failures: string[]
+  /** The machine restarts for its kernel arguments, and the rest of the plan is not applied yet. */
+  isRestarting?: true
 }
 
 export interface ApplyOptions {
@@ -64,6 +68,7 @@ class Application {
   readonly #target: Target
   readonly #people: People
   readonly #units: Units
+  readonly #volumes: Volumes
   readonly #disks: Disks
   readonly #mounts: MountUnits
   readonly #once: Once
@@ -79,27 +84,33 @@ class Application {
     this.#target = target
     this.#people = people
     this.#units = new Units(target)
-    this.#disks = new Disks(plan, target)
+    this.#volumes = new Volumes(plan, target)
+    this.#disks = new Disks(plan, target, step => this.#volumes.whyNot(step))
     this.#mounts = new MountUnits(plan, this.#disks, target)
     this.#once = new Once(target)
   }
 
   async run(): Promise<Outcome> {
     for (const kinds of PHASES) {
+      if (this.#outcome.isRestarting) break
       if (this.#isUnguarded && (kinds[0] === 'unit' || kinds[0] === 'command')) {
         this.#outcome.failures.push('no unit was started, because the ports of the cluster would be open')
         break
       }
-      const steps =
-        kinds[0] === 'filesystem'
-          ? this.#disks.steps
-          : this.#plan.steps.filter(step => kinds.includes(step.kind))
+      const steps = this.#stepsOf(kinds)
       if (kinds[0] === 'command') await this.#command(steps.filter(step => step.kind === 'command'))
       else for (const step of steps) await this.#apply(this.#adjusted(step))
       if (kinds[0] === 'settings') await this.#afterFiles()
       if (kinds[0] === 'unit') await this.#afterUnits()
     }
     return this.#outcome
+  }
+
+  #stepsOf(kinds: readonly Step['kind'][]): Step[] {
+    if (kinds[0] === 'partitions') return this.#volumes.steps
+    return kinds[0] === 'filesystem'
+      ? this.#disks.steps
+      : this.#plan.steps.filter(step => kinds.includes(step.kind))
   }
 
   /** The unit of a failed file system is written, so that RequiresMountsFor= holds, and is not enabled. */
@@ -145,7 +156,7 @@ class Application {
       await this.#attempt(place(step), () => this.#units.apply(step))
     await this.#attempt('', async () => (await this.#mounts.tie()) && this.#units.touch())
     const concerns = concernsOf(this.#written)
-    if (concerns.manager) this.#units.touch()
+    if (concerns.manager || this.#volumes.steps.some(({ kind }) => kind === 'luks')) this.#units.touch()
     if (stage !== undefined) await this.#stopDisabled()
     this.#outcome.failures.push(...(await this.#units.reload()))
     await this.#startMesh()
@@ -195,6 +206,22 @@ class Application {
         return await people.applyUser(step)
       case 'keys':
         return await people.applyKeys(step)
+      case 'kernel-arguments': {
+        const { changed, isRestarting } = await applyKernelArguments(
+          step,
+          this.#options.stage !== undefined,
+          target,
+        )
+        if (isRestarting) this.#outcome.isRestarting = true
+        return changed
+      }
+      case 'encrypted-state':
+        await checkEncryptedState(target)
+        return false
+      case 'partitions':
+      case 'raid':
+      case 'luks':
+        return await this.#volumes.apply(step)
       case 'filesystem':
         return await this.#disks.apply(step)
       case 'directory':

@@ -13,8 +13,10 @@ import { DEVICE_SECONDS, followLinks, makeMountPoint, mount, mountedOn, unmount 
  * No further disk is begun after this time. With one more mkfs it stays within the units' TimeoutStartSec and the
  * boot's deadline, so that keys are installed however slow the disks are.
  */
-const DISKS_MS_MAX = 180_000
+export const DISKS_MS_MAX = 280_000
 const ENABLED = ['local-fs.target.wants', 'local-fs.target.requires', 'multi-user.target.wants']
+
+type WhyNot = (step: FilesystemStep) => Promise<unknown>
 
 /** `Disks` makes the file systems of a plan, and keeps them mounted while its files are written. */
 export class Disks {
@@ -25,6 +27,7 @@ export class Disks {
   /** The mount units of file systems that have never been ready, which nothing may start. */
   readonly unready = new Set<string>()
   readonly #target: Target
+  readonly #whyNot: WhyNot
   readonly #disks: Map<FilesystemStep, Disk>
   readonly #problems: ReadonlyMap<Step, string>
   readonly #failed = new Set<Disk>()
@@ -35,7 +38,9 @@ export class Disks {
   readonly #began = performance.now()
   #nodes: Promise<ReadonlyMap<string, string>> | undefined
 
-  constructor(plan: Plan, target: Target) {
+  /** @param whyNot returns the error of a file system that the check of the whole plan has refused */
+  constructor(plan: Plan, target: Target, whyNot: WhyNot = async () => undefined) {
+    this.#whyNot = whyNot
     this.#target = target
     this.#disks = new Map(disksOf(plan).map(disk => [disk.step, disk]))
     this.#problems = mountProblems(plan)
@@ -137,9 +142,11 @@ export class Disks {
   }
 
   async #nodeOf(step: FilesystemStep): Promise<string> {
+    const refusal = await this.#whyNot(step)
+    if (refusal !== undefined) throw refusal
     const { devices } = this.#target
     if (devices === undefined) return step.device
-    this.#nodes ??= devices(this.steps.filter(one => !this.#problems.has(one)).map(one => one.device))
+    this.#nodes ??= this.#awaited().then(devices)
     const nodes = await this.#nodes
     const node = nodes.get(step.device)
     if (node === undefined)
@@ -147,6 +154,13 @@ export class Disks {
     const first = this.steps.find(one => nodes.get(one.device) === node)!
     if (first !== step) throw new UserError(`${step.device} and ${first.device} are the same device`)
     return node
+  }
+
+  async #awaited(): Promise<string[]> {
+    const names: string[] = []
+    for (const step of this.steps)
+      if (!this.#problems.has(step) && (await this.#whyNot(step)) === undefined) names.push(step.device)
+    return names
   }
 
   /** `#free` undoes what the units of an earlier configuration did with a device that is to be wiped. */

@@ -9,12 +9,14 @@ import {
   hasActed,
   judge,
   parseWipes,
+  type Verdict,
   WIPES_FILE,
   type Wipes,
   withWipe,
 } from '../wipes.ts'
 import { lstatIfThere, makeParents } from './files.ts'
 import { complaint, locate, STATE_LOST, type Target } from './machine.ts'
+import { needDataDevice } from './system-disk.ts'
 
 /** `NOTHING_FOUND` is the exit status of blkid(8) when it recognizes nothing on a device, or cannot open it. */
 const NOTHING_FOUND = 2
@@ -43,6 +45,7 @@ export async function applyFilesystem(
   }
   // A link such as /dev/disk/by-label/… goes away with the old file system.
   const node = target.root === '/' ? await realpath(step.device) : step.device
+  await needDataDevice(step.device, node, target)
   if (typeof record === 'string') {
     await make(step, node, target)
     return true
@@ -92,8 +95,22 @@ export async function foretellWipe(
     if (typeof record === 'string') return `not wiped: ${record}`
     return hasActed(record, step) ? 'not wiped: this entry has already wiped it once' : unseen
   }
-  const verdict = judge(step, held, record, entries)
-  if (verdict.action === 'keep') return `not wiped: ${verdict.why}`
+  return describeVerdict(judge(step, held, record, entries), held)
+}
+
+/** `judgeFilesystem` decides about a device that will hold `held` when its turn comes. */
+export async function judgeFilesystem(
+  step: FilesystemStep,
+  held: Held,
+  target: Target,
+  entries: readonly FilesystemStep[],
+): Promise<Verdict> {
+  return judge(step, held, await readWipes(target), entries)
+}
+
+/** `describeVerdict` words a verdict for a dry run. */
+export function describeVerdict(verdict: Verdict, held: Held): string {
+  if (verdict.action === 'keep') return verdict.why === undefined ? 'kept' : `not wiped: ${verdict.why}`
   if (verdict.action === 'refuse') return `fails: ${verdict.why}`
   return verdict.action === 'make' ? 'the device is blank' : `DESTROYS the ${describeHeld(held)} on it`
 }
@@ -137,7 +154,7 @@ async function write(record: Wipes, target: Target, between?: () => Promise<void
   })
 }
 
-/** `erase` removes all signatures. wipefs refuses a device that is in use, which protects the system's own disk. */
+/** `erase` removes all signatures. wipefs refuses a device that is in use. */
 async function erase(step: FilesystemStep, node: string, target: Target): Promise<void> {
   const ran = await target.run('wipefs', ['--all', node])
   if (ran.status !== 0) throw new UserError(`${step.device} cannot be wiped: ${complaint(ran)}`)
@@ -146,12 +163,15 @@ async function erase(step: FilesystemStep, node: string, target: Target): Promis
 async function make(step: FilesystemStep, node: string, target: Target): Promise<void> {
   // Without its label, a device that is named by it would not be found again.
   const label = step.label ?? BY_LABEL.exec(step.device)?.[1]
-  const ran = await target.run(...command(step, label, node))
+  const words = command(step, label, node)
+  if (words === undefined) return
+  const ran = await target.run(...words)
   if (ran.status !== 0) throw new UserError(`${step.device}: cannot create ${step.format}: ${complaint(ran)}`)
 }
 
-async function probe(device: string, target: Target): Promise<Held> {
-  const ran = await target.run('blkid', ['--probe', '--output', 'export', device])
+/** `probe` reads what a device holds, or the part of it that `range` gives in options of blkid. */
+export async function probe(device: string, target: Target, range: readonly string[] = []): Promise<Held> {
+  const ran = await target.run('blkid', ['--probe', '--output', 'export', ...range, device])
   if (ran.status === NOTHING_FOUND && ran.stderr === '') return {}
   if (ran.status !== 0) throw new UserError(`${device}: ${complaint(ran)}`)
   const values = new Map(ran.stdout.split('\n').map(line => line.split(/=(.*)/s, 2) as [string, string]))
@@ -171,12 +191,28 @@ function unescaped(value: string): string {
   return text.includes('\ufffd') ? value.replaceAll(/\\(.)/gs, '$1') : text
 }
 
-function command(step: FilesystemStep, label: string | undefined, node: string): [string, string[]] {
+function command(
+  step: FilesystemStep,
+  label: string | undefined,
+  node: string,
+): [string, string[]] | undefined {
   const { format, uuid, options } = step
   const named = (flag: string, value: string | undefined) => (value === undefined ? [] : [flag, value])
   switch (format) {
     case 'ext4':
       return ['mkfs.ext4', ['-F', ...named('-L', label), ...named('-U', uuid), ...options, node]]
+    case 'xfs':
+      return [
+        'mkfs.xfs',
+        ['-f', ...named('-L', label), ...named('-m', uuid && `uuid=${uuid}`), ...options, node],
+      ]
+    case 'btrfs': {
+      // The options may name further devices, which only a wipe may overwrite.
+      const force = step.wipe ? ['--force'] : []
+      return ['mkfs.btrfs', [...force, ...named('-L', label), ...named('-U', uuid), ...options, node]]
+    }
+    case 'none':
+      return undefined
     case 'vfat':
       return ['mkfs.vfat', [...named('-n', label), ...named('-i', uuid?.replace('-', '')), ...options, node]]
     case 'swap':

@@ -11,7 +11,7 @@ export interface Ran {
   stderr: string
 }
 
-export type Runner = (program: string, args: readonly string[]) => Promise<Ran>
+export type Runner = (program: string, args: readonly string[], input?: string) => Promise<Ran>
 
 /** mkfs on a slow disk may take long; systemctl with --no-block does not. */
 const PROGRAM_MS = 120_000
@@ -19,14 +19,16 @@ const OUTPUT_BYTES_MAX = 1024 * 1024
 const ENDED = 128
 
 /** Runs programs of this machine, each for two minutes at most. */
-export const runProgram: Runner = (program, args) =>
+export const runProgram: Runner = (program, args, input) =>
   new Promise((resolve, reject) => {
     const options = { timeout: PROGRAM_MS, maxBuffer: OUTPUT_BYTES_MAX, encoding: 'utf8' as const }
-    execFile(program, args, options, (error, stdout, stderr) => {
+    const child = execFile(program, args, options, (error, stdout, stderr) => {
       if (error === null) resolve({ status: 0, stdout, stderr })
       else if (errorCode(error) === 'ENOENT') reject(new UserError(`${program}: command not found`))
       else resolve({ status: typeof error.code === 'number' ? error.code : ENDED, stdout, stderr })
     })
+    // A program that ends before it has read its input is judged by its status.
+    child.stdin?.on('error', () => undefined).end(input)
   })
 
 export interface Target {

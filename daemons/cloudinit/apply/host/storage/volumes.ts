@@ -1,0 +1,175 @@
+import { describeFailure, UserError } from '#lib/errors.ts'
+import { isVolume } from '../../../plan/devices.ts'
+import { mountProblems } from '../../../plan/mounts.ts'
+import type { FilesystemStep, Plan, Step, VolumeStep } from '../../../plan/plan.ts'
+import { MIB } from '../../storage/table.ts'
+import { DISKS_MS_MAX } from '../disks.ts'
+import { lstatIfThere } from '../files.ts'
+import { describeVerdict, foretellWipe, judgeFilesystem } from '../filesystems.ts'
+import { locate, type Target } from '../machine.ts'
+import { needDataDevice } from '../system-disk.ts'
+import { type Decision, Devices, Missing } from './devices.ts'
+import { examineLuks } from './luks.ts'
+import { Marks } from './marks.ts'
+import { examinePartitions } from './partitions.ts'
+import { examineRaid } from './raid.ts'
+import { needTool } from './tools.ts'
+
+type Checked = { effect: string; writes: boolean } | { error: unknown; isSequel: boolean }
+
+const ORDER: readonly Step['kind'][] = ['partitions', 'raid', 'luks', 'filesystem']
+/** The formats that only the full image can make, with their smallest size. */
+const MIB_MIN: Partial<Record<FilesystemStep['format'], number>> = { xfs: 300, btrfs: 16 }
+
+/**
+ * `Volumes` makes the partitions, arrays and encrypted volumes of a plan. It goes through them twice. The check includes
+ * the file systems, and writes nothing. If it refuses a step, no disk is changed, and what exists is still opened.
+ */
+export class Volumes {
+  /** The steps in the order in which they must be applied. */
+  readonly steps: VolumeStep[]
+  readonly #plan: Plan
+  readonly #target: Target
+  readonly #filesystems: FilesystemStep[]
+  readonly #devices: Devices
+  readonly #began = performance.now()
+  #marks: Marks | undefined
+  #checked: Promise<Map<Step, Checked>> | undefined
+  #failed: Step | undefined
+
+  constructor(plan: Plan, target: Target) {
+    this.#plan = plan
+    this.#target = target
+    this.steps = plan.steps.filter(isVolume).sort((a, b) => ORDER.indexOf(a.kind) - ORDER.indexOf(b.kind))
+    this.#filesystems = plan.steps.filter(step => step.kind === 'filesystem')
+    this.#devices = new Devices(target, { isCheck: false, isPatient: true })
+  }
+
+  /** `foretell` says for a dry run what each step would do on this machine, or could do on another. */
+  async foretell(): Promise<Map<Step, string>> {
+    const target = this.#target
+    const canSee = target.chown && (await lstatIfThere(locate(target, '/run/orlop'))) !== undefined
+    const checked = canSee ? await this.#check(true) : new Map<Step, Checked>()
+    const effects = new Map<Step, string>()
+    for (const step of [...this.steps, ...this.#filesystems]) {
+      const result = checked.get(step)
+      if (result !== undefined)
+        effects.set(
+          step,
+          'effect' in result ? result.effect : `fails: ${describeFailure(result.error) ?? result.error}`,
+        )
+      else if (step.kind === 'filesystem' && step.wipe)
+        effects.set(step, await foretellWipe(step, target, this.#filesystems))
+      else if (step.kind !== 'raid' && step.wipe)
+        effects.set(
+          step,
+          `DESTROYS all data on ${step.device}, unless it was already wiped once on the machine`,
+        )
+      else if (step.kind === 'partitions' && step.partitions.some(one => one.wipe))
+        effects.set(step, 'DESTROYS the partitions with wipePartitionEntry that do not match, once')
+    }
+    return effects
+  }
+
+  /** `apply` returns whether a disk changed, or undefined if the step is left out because another has failed. */
+  async apply(step: VolumeStep): Promise<boolean | undefined> {
+    const checked = (await this.#results()).get(step)!
+    if ('error' in checked) {
+      if (checked.isSequel) return undefined
+      throw checked.error
+    }
+    if (this.#failed !== undefined && checked.writes) return undefined
+    try {
+      if (checked.writes && performance.now() - this.#began > DISKS_MS_MAX)
+        throw new UserError('skipped until the next boot: the other disks took too long')
+      this.#devices.isPatient = this.#failed === undefined
+      const { open, write, record } = await this.#examine(step, this.#devices)
+      await open?.()
+      if (write !== undefined) {
+        if (this.#failed !== undefined) return undefined
+        await this.#marks!.save()
+        await write()
+      }
+      // A wipe that kept the table must still count when the array on it is made.
+      if (this.#failed === undefined || step.kind !== 'partitions') await record?.()
+      return write !== undefined
+    } catch (error) {
+      if (error instanceof Missing && this.#failed !== undefined) return undefined
+      this.#failed ??= step
+      throw error
+    }
+  }
+
+  /** `whyNot` returns the error of a file system that must not be made or waited for; else undefined. */
+  async whyNot(step: FilesystemStep): Promise<unknown> {
+    const checked = (await this.#results()).get(step)
+    if (checked === undefined || this.#failed === undefined) return undefined
+    if ('error' in checked ? !checked.isSequel : !checked.writes)
+      return 'error' in checked ? checked.error : undefined
+    return new UserError(`${step.device} is left out, because ${this.#failed.origin.path} has failed`)
+  }
+
+  #results(): Promise<Map<Step, Checked>> {
+    this.#checked ??= this.#check(false)
+    return this.#checked
+  }
+
+  async #check(isDry: boolean): Promise<Map<Step, Checked>> {
+    const results = new Map<Step, Checked>()
+    // Plain file systems on plain devices do not depend on one another.
+    if (this.steps.length === 0 && !this.#filesystems.some(({ format }) => format in MIB_MIN)) return results
+    this.#marks = await Marks.open(this.#target)
+    const devices = new Devices(this.#target, { isCheck: true, isPatient: !isDry })
+    await devices.settle()
+    const problems = mountProblems(this.#plan)
+    for (const step of [...this.steps, ...this.#filesystems]) {
+      try {
+        if (step.kind === 'filesystem') {
+          if (problems.has(step)) throw new UserError(problems.get(step)!)
+          results.set(step, await this.#checkFilesystem(step, devices))
+          continue
+        }
+        const { effect, open, write } = await this.#examine(step, devices)
+        // Opening shows the later steps what is inside.
+        if (!isDry) await open?.()
+        results.set(step, { effect, writes: write !== undefined })
+      } catch (error) {
+        const isSequel = error instanceof Missing && this.#failed !== undefined && step.kind !== 'partitions'
+        results.set(step, { error, isSequel })
+        this.#failed ??= step
+        devices.isPatient = false
+      }
+    }
+    return results
+  }
+
+  #examine(step: VolumeStep, devices: Devices): Promise<Decision> {
+    if (step.kind === 'raid') return examineRaid(step, devices)
+    return step.kind === 'luks'
+      ? examineLuks(step, devices, this.#marks!)
+      : examinePartitions(step, devices, this.#marks!)
+  }
+
+  async #checkFilesystem(step: FilesystemStep, devices: Devices): Promise<Checked> {
+    const target = this.#target
+    const device = await devices.find(step.device)
+    devices.claim(step.device, device, step.origin)
+    const { held, bytes = Number.POSITIVE_INFINITY } = device
+    if (held === undefined) {
+      const effect = step.wipe ? await foretellWipe(step, target, this.#filesystems) : 'kept, if it is there'
+      return { effect, writes: true }
+    }
+    const verdict = await judgeFilesystem(step, held, target, this.#filesystems)
+    if (verdict.action === 'refuse') throw new UserError(verdict.why)
+    const effect = describeVerdict(verdict, held)
+    if (verdict.action === 'keep') return { effect, writes: device.block === undefined }
+    await needDataDevice(step.device, device.node, target)
+    const mibMin = MIB_MIN[step.format]
+    if (mibMin !== undefined) await needTool(`mkfs.${step.format}`, target)
+    if (bytes < (mibMin ?? 0) * MIB)
+      throw new UserError(
+        `${step.device} has ${Math.floor(bytes / MIB)} MiB, and ${step.format} needs ${mibMin}`,
+      )
+    return { effect, writes: true }
+  }
+}
