@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto'
 import { mkdir, rm, stat } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { replaceFile } from '#lib/host/durable.ts'
-import { convert, type Format } from '../../formats/host/formats.ts'
+import { convert, FORMATS, type Format, imageFile } from '../../formats/host/formats.ts'
 import { isUntouched, type Mark, makeOnce, markOf, readNote } from '../../fs/host/mark.ts'
 import { hashOf } from '../../rootfs/content.ts'
 import { composeDisk, type DiskContext, type DiskRequest } from './disk.ts'
@@ -42,12 +42,13 @@ export async function writeImages(
   if (stamp?.key !== key || !(await isUntouched(images.raw, stamp))) {
     await rm(stampPath(out, name), { force: true })
     await composeDisk({ ...request.disk, out: images.raw }, context)
-    for (const format of ['qcow2', 'vmdk']) await rm(`${base}.${format}`, { force: true })
+    for (const format of FORMATS.filter(one => one !== 'raw'))
+      await rm(imageFile(base, format), { force: true })
     const written: Stamp = { key, identity, ...(await markOf(images.raw)) }
     await replaceFile(stampPath(out, name), `${JSON.stringify(written)}\n`)
   }
   for (const format of request.formats) {
-    const path = `${base}.${format}`
+    const path = imageFile(base, format)
     images[format] = path
     // A file of this name may also be one with a guest agent.
     await makeOnce(

@@ -8,7 +8,7 @@ import type { KitParts } from '../../kits/host/kits.ts'
 import { addToOem, type OemFile } from '../../kits/host/oem.ts'
 import { OVA_VERSION, packOva } from '../../kits/host/ova.ts'
 import { copyDisk, growDisk } from '../../kits/host/work.ts'
-import { convert, type Format } from './formats.ts'
+import { convert, type Format, imageFile } from './formats.ts'
 
 /** The formats whose disk can have files of one's own in OEM. */
 export type DiskFormat = Format | 'ova'
@@ -34,7 +34,7 @@ export async function writeTailored(request: Tailored, context: BuildContext): P
   const { out, name, format, oem, isSecret } = request
   await mkdir(out, { recursive: true })
   if (isSecret) await chmod(out, 0o700)
-  const file = `${name}.${format}`
+  const file = imageFile(name, format)
   const hash = createHash('sha256').update(JSON.stringify([VERSION, OVA_VERSION, request.key]))
   for (const { path, mode, bytes } of oem)
     hash.update(JSON.stringify([path, mode, bytes.length])).update(bytes)

@@ -22,8 +22,8 @@ t.test('a descriptor that does not look as expected is an error', async t => {
 t.test('formats by name', async t => {
   t.equal(parseFormat('qcow2'), 'qcow2')
   t.equal(parseFormat('ova'), 'ova')
-  t.throws(() => parseFormat('vhd'), {
-    message: /unknown image format 'vhd'/,
-    hint: /^known formats: raw, qcow2, vmdk, ova/,
+  t.throws(() => parseFormat('vdi'), {
+    message: /unknown image format 'vdi'/,
+    hint: /^known formats: raw, qcow2, vmdk, vhd, gce, raw\.xz, raw\.gz, ova/,
   })
 })
