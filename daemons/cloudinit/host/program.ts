@@ -10,12 +10,14 @@ import type { Settings } from '../cloudinit-flags.ts'
 import { fillRemotes, remotesOf } from '../fetch.ts'
 import { emitPlan } from '../ignition/emit.ts'
 import { joinMetadata, type Metadata, metadataSteps, NO_METADATA } from '../metadata/metadata.ts'
-import { platformPlan, withOemKeys } from '../metadata/platform.ts'
+import { cloudKeysPlan, platformPlan, withOemKeys } from '../metadata/platform.ts'
 import { describeStep, stepJson } from '../plan/describe.ts'
 import { mergePlans } from '../plan/merge.ts'
 import type { Plan, Remote, Step } from '../plan/plan.ts'
 import { type Format, hasErrors } from '../plan/report.ts'
 import { autologinCredentials, COMMAND_LINE_KEYS } from '../source/cmdline.ts'
+import { reportReady } from '../source/host/cloud.ts'
+import { withCloud } from '../source/host/cloudboot.ts'
 import { unmatchedNetworkFiles } from '../source/host/devices.ts'
 import { withDriveNetwork } from '../source/host/drivenetwork.ts'
 import { USER_DATA_BYTES_MAX } from '../source/host/files.ts'
@@ -24,6 +26,7 @@ import { networkSteps } from '../source/networkd.ts'
 import type { Found } from '../source/source.ts'
 import { formatState, hostnameMark, parseState, withApplied } from '../state.ts'
 import { type Part, Reader } from './reader.ts'
+import { noteApplied, withoutRepeats } from './stages.ts'
 import { settleDisks, thisMachine } from './target.ts'
 
 export interface Output {
@@ -58,18 +61,14 @@ class Program {
   }
 
   async run(): Promise<number> {
-    const { mode, boot, explicit, workspace } = this.#settings
+    const { mode, boot, explicit } = this.#settings
     const network = boot !== 'local'
     this.#warn(this.#settings.warnings ?? [])
     if (!network) await settleDisks()
     if (this.#settings.input) return await this.#show(await this.#reader.read(await readInput(), NO_METADATA))
-    let search = await findConfig({ network, explicit, log: () => undefined, ...this.#reader.patience })
-    if (mode === 'apply' && explicit.length === 0) {
-      search = await withDriveNetwork(search, { network, workspace })
-      for (const line of search.trail ?? []) this.#output.out(line)
-    }
+    if (mode === 'apply') return await this.#configure(network)
+    const search = await findConfig({ network, explicit, log: () => undefined, ...this.#reader.patience })
     this.#warn(search.warnings ?? [])
-    if (mode === 'apply') return await this.#apply(search)
     this.#say(search.failures)
     if (this.#failed && search.main === undefined) return 1
     if (search.main?.userData === undefined && explicit.length === 0)
@@ -77,6 +76,23 @@ class Program {
     return await this.#show(
       await this.#reader.read(search.main ?? nothingAt(explicit[0]!.argument), NO_METADATA),
     )
+  }
+
+  async #configure(network: boolean): Promise<number> {
+    const { explicit, workspace } = this.#settings
+    const log = (line: string) => this.#output.out(line)
+    let search = await findConfig({ network, explicit, log: () => undefined, defersCloud: true })
+    if (explicit.length === 0) search = await withDriveNetwork(search, { network, workspace })
+    try {
+      search = await withCloud(search, { network, workspace, log })
+      if (explicit.length === 0) for (const line of search.trail ?? []) log(line)
+      this.#warn(search.warnings ?? [])
+      await this.#apply(search)
+    } finally {
+      // Azure gives up a machine that does not report, and then nobody could log in to mend its user data.
+      if (network && search.cloud !== undefined) this.#say(await reportReady(search.cloud.row, { log }))
+    }
+    return this.#failed ? 1 : 0
   }
 
   /** Shows a configuration: what is wrong, what it would do, or another language. */
@@ -120,9 +136,9 @@ class Program {
     if (json) this.#output.out(JSON.stringify(shown))
   }
 
-  async #apply(search: Search): Promise<number> {
+  async #apply(search: Search): Promise<void> {
     const { boot, workspace } = this.#settings
-    const { main, oem } = search
+    const { main, oem, cloud } = search
     this.#say(search.failures)
     const metadata = joinMetadata(search.machine ?? NO_METADATA, main?.metadata ?? NO_METADATA)
     const state = parseState(await readText(join(workspace, STATE_FILE)))
@@ -147,6 +163,7 @@ class Program {
       // The parts that are still to be fetched may name the machine; if not, the network stage sets the platform's name.
       const mayName = isDone ? state.once.includes(hostnameMark(part.digest)) : part.references.length > 0
       if (part.once && !hasErrors(part.findings) && (mayName || writesHostname(part.plan))) isNamed = true
+      if (isDone && cloud !== undefined && overridesName(part, metadata)) isNamed = true
       if (hasErrors(part.findings)) this.#failed = true
       else if (isDone) {
         this.#tell(found, 'was applied at an earlier boot')
@@ -165,17 +182,18 @@ class Program {
     )
     const platform = platformPlan(own, applied, set)
     const whole = await this.#fetched(withOemKeys(applied))
-    const plans = [platform, ...whole.map(({ plan }) => plan)]
+    const due = boot === 'network' ? await withoutRepeats(whole) : whole
+    const plans = [platform, ...due.map(({ plan }) => plan), cloudKeysPlan(cloud?.keys, whole)]
     const startEnabled = whole.some(({ format }) => STARTED.has(format))
     const outcome = await applyPlan(mergePlans(plans), { startEnabled, workspace, stage: boot }, target)
     this.#warn(await unmatchedNetworkFiles())
     this.#sum(whole, outcome)
     if (outcome.failures.length === 0) await this.#remember(whole)
     if (later && boot === 'local') {
+      if (cloud !== undefined) await noteApplied(whole)
       const { status, stderr } = await target.run('systemctl', ['--no-block', 'start', NETWORK_UNIT])
       if (status !== 0) this.#say([`${NETWORK_UNIT}: ${stderr.trim()}`])
     }
-    return this.#failed ? 1 : 0
   }
 
   /** Returns the steps that come from the platform and the kernel command line, apart from user data. */
@@ -270,6 +288,11 @@ function writesHostname({ steps }: Plan): boolean {
   return steps.some(
     step => step.kind === 'file' && step.path === '/etc/hostname' && step.content !== undefined,
   )
+}
+
+/** `overridesName` tells whether a cloud-config keeps the platform from naming the machine. */
+function overridesName({ plan, preservesHostname }: Part, { hostname }: Metadata): boolean {
+  return preservesHostname ?? plan.steps.some(step => step.kind === 'hostname' && step.name !== hostname)
 }
 
 /** `nameOf` returns the name of a source, or the place itself if a flag named it. */

@@ -7,6 +7,7 @@ export interface Applied extends Pick<CompiledCloudConfig, 'plan' | 'keyHolders'
 }
 
 const ORIGIN = { path: 'ssh_authorized_keys', line: 0, column: 0 }
+const CLOUD_KEYS = 'cloud'
 
 /**
  * Returns the platform's plan, as far as the configurations leave it. It comes first, and later plans override it.
@@ -24,6 +25,17 @@ export function platformPlan(steps: readonly Step[], applied: readonly Applied[]
       : holders.map((user): KeysStep => ({ kind: 'keys', user, set, keys: [], origin: ORIGIN }))
   const keepsName = applied.some(({ preservesHostname }) => preservesHostname)
   return { steps: [...emptied, ...steps.filter(({ kind }) => kind !== 'hostname' || !keepsName)] }
+}
+
+/**
+ * A cloud's keys are a set of their own, so that they and those of user data never replace each other. They go to `core`
+ * and to the default user. The plan follows those of the configurations, which create that user.
+ */
+export function cloudKeysPlan(keys: string[] | undefined, applied: readonly Applied[]): Plan {
+  if (keys === undefined) return { steps: [] }
+  const users = new Set(['core', ...applied.flatMap(({ keyHolders = [] }) => keyHolders)])
+  const origin = { ...ORIGIN, path: 'metadata' }
+  return { steps: [...users].map(user => ({ kind: 'keys', user, set: CLOUD_KEYS, keys, origin })) }
 }
 
 /**

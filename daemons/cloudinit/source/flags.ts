@@ -1,4 +1,5 @@
 import { FlagError, type FlagSpec, type Flags } from '#lib/cli/flags.ts'
+import { CLOUDS, cloudNamed } from './clouds/table.ts'
 import { EC2_BASE, type Explicit } from './source.ts'
 
 export interface SourceFlags {
@@ -16,7 +17,7 @@ export const SOURCE_FLAGS: readonly FlagSpec[] = [
   { names: ['from-vmware-guestinfo'], type: 'bool', usage: 'reads VMware guestinfo' },
   place('from-vmware-ovf-env', 'PATH', 'reads an OVF environment (ovf-env.xml)'),
   place('from-waagent', 'DIR', 'reads the CustomData file of the Azure agent'),
-  place('oem', 'NAME', 'uses the sources of a platform: ec2-compat or vmware'),
+  place('oem', 'NAME', 'uses the sources of a platform: vmware, ec2-compat, or a cloud such as hetzner'),
   place('convert-netconf', 'KIND', 'debian or vmware; networks are converted without it as well'),
   ...['gce', 'digitalocean', 'packet', 'cloudsigma'].map(
     (name): FlagSpec => ({
@@ -49,10 +50,7 @@ const PLATFORMS = new Map<string, Explicit[]>([
   ['vmware', [{ kind: 'guestinfo', argument: '' }]],
 ])
 const OTHER_PLATFORMS = new Map([
-  ['digitalocean', 'its metadata service is not supported'],
-  ['gce', 'its metadata service is not supported'],
   ['rackspace-onmetal', 'use -from-configdrive DIR'],
-  ['azure', 'use -from-waagent DIR'],
   ['cloudsigma', 'its server context is not supported'],
   ['packet', 'its metadata service is not supported'],
 ])
@@ -66,7 +64,9 @@ export function readSourceFlags(flags: Flags): SourceFlags {
   const explicit: Explicit[] = []
   for (const name of ['gce', 'digitalocean', 'packet', 'cloudsigma'])
     if (flags.given(`from-${name}-metadata`))
-      throw new FlagError(`-from-${name}-metadata: not supported; provide the user data another way`)
+      throw new FlagError(
+        `-from-${name}-metadata: not supported; ${cloudNamed(name) ? `use -oem ${name}` : 'provide the user data another way'}`,
+      )
   for (const [flag, kind] of KINDS) {
     if (!flags.given(flag)) continue
     const argument = flags.text(flag)
@@ -87,9 +87,11 @@ function readPlatform(flags: Flags): Explicit[] {
   const name = flags.text('oem')
   const places = PLATFORMS.get(name)
   if (places !== undefined) return places
+  if (cloudNamed(name) !== undefined) return [{ kind: 'cloud', argument: name }]
   const reason = OTHER_PLATFORMS.get(name)
   if (reason !== undefined) throw new FlagError(`-oem ${name}: ${reason}`)
-  throw new FlagError(`-oem ${name}: must be one of ${[...PLATFORMS.keys()].join(', ')}`)
+  const names = [...PLATFORMS.keys(), ...CLOUDS.map(({ ids }) => ids[0])]
+  throw new FlagError(`-oem ${name}: must be one of ${names.join(', ')}`)
 }
 
 function checkConversion(flags: Flags): void {

@@ -4,7 +4,6 @@ import { describeFlags } from '#lib/cli/help.ts'
 import { parseCommandLine } from './cmdline.ts'
 import { readSourceFlags, SOURCE_FLAGS } from './flags.ts'
 import {
-  EC2_BASE,
   explicitPlaces,
   type Facts,
   firmwarePath,
@@ -59,12 +58,12 @@ t.test('all sources at once are tried in the fixed order', t => {
       ['installed user_data', 'file', INSTALLED],
       ['Vagrant', 'file', VAGRANT],
       ['NoCloud', 'nocloud', '/dev/disk/by-label/CIDATA'],
-      ['metadata service', 'ec2', EC2_BASE],
+      ['metadata service', 'cloud', 'aws'],
     ],
   )
   t.strictSame(
     candidates.filter(needsNetwork).map(({ kind }) => kind),
-    ['url', 'ec2'],
+    ['url', 'cloud'],
   )
   t.strictSame(OEM.places(all), [
     { source: 'OEM', kind: 'file', argument: '/usr/share/oem/cloud-config.yml' },
@@ -98,10 +97,15 @@ t.test('when each source applies', t => {
     ['a share', facts('', [], { shares: ['x', 'config-2'] }), ['share config-2']],
     ['another share', facts('', [], { shares: ['home'] }), []],
     ['a disk before a share', facts('', [DRIVE], { shares: ['config-2'] }), [`drive ${DRIVE}`]],
-    ['Nitro', facts('', [], amazon), [`ec2 ${EC2_BASE}`]],
-    ['Xen of EC2', facts('', [], { vendor: 'Xen', productVersion: '4.11.amazon' }), [`ec2 ${EC2_BASE}`]],
-    ['OpenStack', facts('', [], { product: 'OpenStack Nova' }), [`ec2 ${EC2_BASE}`]],
-    ['another cloud', facts('coreos.oem.id=gce'), []],
+    ['Nitro', facts('', [], amazon), ['cloud aws']],
+    ['Xen of EC2', facts('', [], { vendor: 'Xen', productVersion: '4.11.amazon' }), ['cloud aws']],
+    ['OpenStack', facts('', [], { product: 'OpenStack Nova' }), ['cloud openstack']],
+    ['the command line before the firmware', facts('ignition.platform.id=gcp', [], amazon), ['cloud gce']],
+    ['an unknown cloud', facts('coreos.oem.id=packet'), []],
+    ['a cloud that is forbidden', facts('coreos.oem.id=none', [], amazon), []],
+    ['a dedicated server', facts('', [], { vendor: 'Hetzner', isVirtual: false }), []],
+    ['Hyper-V', facts('', [], { vendor: 'Microsoft Corporation', product: 'Virtual Machine' }), []],
+    ['VirtualBox', facts('', [], { vendor: 'Oracle Corporation' }), []],
   ]
   for (const [name, known, expected] of cases) {
     t.strictSame(places(known), expected, name)
@@ -141,13 +145,13 @@ t.test('flags name places', t => {
     { kind: 'guestinfo', argument: '' },
   ])
   t.strictSame(read('-oem=ec2-compat', '-convert-netconf=debian').length, 2)
+  t.strictSame(read('-oem=azure'), [{ kind: 'cloud', argument: 'azure' }])
   const bad: [words: string[], problem: RegExp][] = [
-    [['-from-gce-metadata'], /-from-gce-metadata: not supported/],
+    [['-from-gce-metadata'], /-from-gce-metadata: not supported; use -oem gce/],
     [['-from-digitalocean-metadata', 'http://a/'], /not supported/],
     [['-from-packet-metadata=x'], /not supported/],
     [['-from-cloudsigma-metadata'], /not supported/],
-    [['-oem=azure'], /-oem azure: use -from-waagent DIR/],
-    [['-oem=gce'], /-oem gce: its metadata service is not supported/],
+    [['-oem=packet'], /-oem packet: its metadata service is not supported/],
     [['-oem=mine'], /must be one of ec2-compat, vmware/],
     [['-convert-netconf=packet'], /must be debian or vmware/],
     [['-from-file='], /-from-file must not be empty/],

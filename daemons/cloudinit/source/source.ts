@@ -1,4 +1,5 @@
 import type { Metadata } from '../metadata/metadata.ts'
+import { CLOUDS, cloudNamed, LINK_LOCAL } from './clouds/table.ts'
 import type { CommandLine } from './cmdline.ts'
 import type { NetworkFile } from './networkd.ts'
 
@@ -34,6 +35,7 @@ export interface Facts {
   vendor: string
   product: string
   productVersion: string
+  assetTag?: string
   /** The processor or the firmware reports a hypervisor. */
   isVirtual: boolean
   /** Tags of 9p shares that the hypervisor offers. */
@@ -52,19 +54,20 @@ export type Kind =
   | 'share'
   | 'nocloud'
   | 'ec2'
+  | 'cloud'
   | 'waagent'
 
 export interface Candidate {
   source: SourceName
   kind: Kind
-  /** Path, URL, device or tag, by the kind. */
+  /** Path, URL, device, tag or a cloud's id, by the kind. */
   argument: string
 }
 
 /** A place that a flag names. */
 export interface Explicit {
   /** `cmdline`: whatever the kernel's command line points to; `drive`: a config drive, if there is one. */
-  kind: 'file' | 'url' | 'cmdline' | 'guestinfo' | 'ovf' | 'directory' | 'drive' | 'ec2' | 'waagent'
+  kind: 'file' | 'url' | 'cmdline' | 'guestinfo' | 'ovf' | 'directory' | 'drive' | 'ec2' | 'cloud' | 'waagent'
   /** Empty when the kind needs none. */
   argument: string
 }
@@ -100,7 +103,7 @@ const OEM_FILES = [`${OEM_FOLDER}/cloud-config.yml`, `${OEM_FOLDER}/config.ign`]
 /** Programs that read guestinfo. Reading it without them takes instructions for I/O ports. */
 export const GUESTINFO_PROGRAMS = ['/usr/bin/vmware-rpctool', '/usr/bin/vmtoolsd']
 /** The address of EC2-compatible metadata services. */
-export const EC2_BASE = 'http://169.254.169.254/'
+export const EC2_BASE = LINK_LOCAL
 
 /** The paths whose existence decides which sources there are. */
 export const FACT_PATHS: readonly string[] = [
@@ -152,7 +155,7 @@ export function mayLackDrive(facts: Facts): boolean {
 
 /** `needsNetwork` tells whether a place can be read only when there is a network. */
 export function needsNetwork({ kind }: Candidate): boolean {
-  return kind === 'url' || kind === 'ec2'
+  return kind === 'url' || kind === 'ec2' || kind === 'cloud'
 }
 
 /** The places to look at, in their order, and why the other sources have none. */
@@ -201,6 +204,7 @@ const EXPLICIT_ORDER: readonly Explicit['kind'][] = [
   'drive',
   'waagent',
   'ec2',
+  'cloud',
 ]
 
 function commandLinePlaces({ commandLine }: Facts): Candidate[] | string {
@@ -258,13 +262,18 @@ function filePlaces({ paths }: Facts, source: SourceName, wanted: readonly strin
   return path === undefined ? `no ${wanted.join(', ')}` : [{ source, kind: 'file', argument: path }]
 }
 
-function metadataPlaces({ vendor, product, productVersion, commandLine }: Facts): Candidate[] | string {
-  const firmware = `${vendor} ${product} ${productVersion}`
-  const isAmazon = /\bamazon\b/i.test(firmware)
-  const isOpenStack = /\bopenstack\b/i.test(firmware)
-  if (!isAmazon && !isOpenStack && !EC2_PLATFORMS.has(commandLine.oemId ?? ''))
-    return 'neither on EC2 nor on OpenStack, and no coreos.oem.id=ec2'
-  return [{ source: 'metadata service', kind: 'ec2', argument: EC2_BASE }]
+function metadataPlaces(facts: Facts): Candidate[] | string {
+  const { vendor, product, productVersion, assetTag = '', isVirtual, commandLine } = facts
+  if (commandLine.oemId === 'none') return 'forbidden on the kernel command line'
+  const cloud =
+    cloudNamed(commandLine.oemId) ??
+    CLOUDS.filter(({ isVirtualOnly }) => isVirtual || !isVirtualOnly).find(
+      ({ firmware }) =>
+        firmware.vendor?.test(vendor) ||
+        firmware.product?.test(product) ||
+        firmware.assetTag?.test(assetTag) ||
+        firmware.any?.test(`${vendor} ${product} ${productVersion}`),
+    )
+  if (cloud === undefined) return 'neither the firmware nor coreos.oem.id= names a known cloud'
+  return [{ source: 'metadata service', kind: 'cloud', argument: cloud.ids[0] }]
 }
-
-const EC2_PLATFORMS = new Set(['ec2', 'ec2-compat', 'aws', 'ami', 'openstack'])

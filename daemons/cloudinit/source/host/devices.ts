@@ -42,6 +42,16 @@ export async function waitForDrives(root = '/'): Promise<void> {
   await waitWhile(UDEV_MS_MAX, () => isDriveComing(root))
 }
 
+/** The optical drives in which udev has found a file system. */
+export async function loadedDiscs(root = '/'): Promise<string[]> {
+  await waitForDrives(root)
+  const devices: string[] = []
+  for (const name of (await list(root, BLOCK)).filter(name => /^sr\d+$/.test(name)))
+    if (/^E:ID_FS_TYPE=./m.test(await read(root, UDEV_DATA, `b${await read(root, BLOCK, name, 'dev')}`)))
+      devices.push(`/dev/${name}`)
+  return devices
+}
+
 /** One line for each network file of this machine that matches no card, whoever wrote it. */
 export async function unmatchedNetworkFiles(root = '/'): Promise<string[]> {
   const files = new Map<string, NetworkFile>()

@@ -97,8 +97,8 @@ function emptyFound(place: string): Found {
   return { source: 'NoCloud', place, userData: undefined, metadata: NO_METADATA, networkFiles: [] }
 }
 
-/** User data with network files of its own cannot wait for the network that they make. */
-function lacksAddress(found: Found | undefined, known: Substitutes): boolean {
+/** Tells whether user data must wait for an address. With network files of its own it cannot: they make the network. */
+export function lacksAddress(found: Found | undefined, known: Substitutes): boolean {
   if (found?.userData === undefined) return false
   const { text } = sniff(found.userData)
   return substitute(text, known).missing.length > 0 && !NETWORK_FILE.test(text)

@@ -27,6 +27,7 @@ export async function gatherFacts(root = '/'): Promise<Facts> {
     vendor,
     product,
     productVersion,
+    assetTag: await read(`${DMI}/chassis_asset_tag`),
     isVirtual: isXen || /^flags\s*:.*\bhypervisor\b/m.test(processor) || VIRTUAL.test(`${vendor} ${product}`),
     shares: await shares(root),
   }

@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto'
+import { Agent } from 'node:http'
 import type { LookupFunction } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
@@ -31,6 +32,8 @@ export interface FetchOptions extends Partial<Pick<Remote, 'headers' | 'compress
   ca?: string
   /** The name resolver; by default the system's. */
   lookup?: LookupFunction | undefined
+  /** The source port, for http only. */
+  localPort?: number | undefined
   /** One line for each try that failed. */
   log?: (line: string) => void
 }
@@ -44,6 +47,9 @@ export class FetchError extends UserError {
     this.status = status
   }
 }
+
+/** `TransientError` reports a failed fetch that may succeed later. */
+export class TransientError extends FetchError {}
 
 /** The original's timing, plus an overall deadline. */
 export const FETCH_TIMING: FetchTiming = {
@@ -83,6 +89,9 @@ export async function fetchUrl(url: string, options: FetchOptions = {}): Promise
       const bytes = await fetchOnce(start, options, timing, signal)
       return await check(bytes, options)
     } catch (error) {
+      if (error instanceof TooLargeError) throw new TransientError(`${place}: ${error.message}`)
+      if (options.localPort !== undefined && errorCode(error) === 'EACCES')
+        throw new FetchError(`${place}: needs a source port below 1024; run this as root`)
       if (error instanceof UserError)
         throw new FetchError(
           `${place}: ${error.message}`,
@@ -92,7 +101,7 @@ export async function fetchUrl(url: string, options: FetchOptions = {}): Promise
       if (fault !== undefined) throw new FetchError(`${place}: ${fault}; ${CERTIFICATE_HINT}`)
       if (options.signal?.aborted) throw new FetchError(`${place}: cancelled`)
       if (deadline.aborted)
-        throw new FetchError(
+        throw new TransientError(
           `${place}: not fetched in ${timing.deadlineMs / 1000} s${reason && `: ${reason}`}`,
         )
       reason = error instanceof StallError ? `no answer for ${timing.silenceMs / 1000} s` : reasonOf(error)
@@ -103,7 +112,9 @@ export async function fetchUrl(url: string, options: FetchOptions = {}): Promise
     // An abort is seen by the next try.
     await sleep(waitMs, undefined, { signal }).catch(() => undefined)
   }
-  throw new FetchError(`${place}: ${reason} (tried ${timing.triesMax} times)`)
+  throw new TransientError(
+    `${place}: ${reason}${timing.triesMax > 1 ? ` (tried ${timing.triesMax} times)` : ''}`,
+  )
 }
 
 /** A URL for messages: without the password or the signed query that may be in it. */
@@ -123,7 +134,7 @@ function parseUrl(url: string): URL {
 /** One try with its redirects. A `UserError` is final, any other is worth another try. */
 async function fetchOnce(
   url: URL,
-  { method = 'GET', bytesMax = BYTES_MAX, headers = [], ca, lookup }: FetchOptions,
+  { method = 'GET', bytesMax = BYTES_MAX, headers = [], ca, lookup, localPort }: FetchOptions,
   { silenceMs }: FetchTiming,
   signal: AbortSignal,
 ): Promise<Buffer> {
@@ -133,6 +144,7 @@ async function fetchOnce(
     credentials: Object.fromEntries(headers.map(({ name, value }) => [name, value])),
     followsRedirects: method === 'GET',
     connection: { ca, lookup },
+    ...(localPort === undefined ? {} : { agentFor: () => new Agent({ localPort }) }),
     silenceMs,
     signal,
   })

@@ -4,6 +4,8 @@ import { describeFailure, UserError } from '#lib/errors.ts'
 import { type Runner, runProgram } from '../../apply/host/machine.ts'
 import type { Metadata } from '../../metadata/metadata.ts'
 import type { Card } from '../cards.ts'
+import type { Cloud } from '../clouds/cloud.ts'
+import { cloudNamed } from '../clouds/table.ts'
 import {
   type Candidate,
   type Explicit,
@@ -19,6 +21,7 @@ import {
   placesToTry,
 } from '../source.ts'
 import { decodeCustomData } from '../waagent.ts'
+import { readCloud } from './cloud.ts'
 import { readConfigDrive, readMounted } from './configdrive.ts'
 import { readCards, waitForDrives } from './devices.ts'
 import { gatherFacts } from './facts.ts'
@@ -28,15 +31,18 @@ import { readFirmware, readFirmwareMetadata } from './fwcfg.ts'
 import { readEc2 } from './metadata.ts'
 import { isNoCloud, readNoCloud } from './nocloud.ts'
 import { newReading, type Reading, readUserData } from './reading.ts'
+import type { ServiceOptions } from './service.ts'
 import { OVF_FILE, readGuestinfoByProgram, readOvfFile } from './vmware.ts'
 
-export interface SearchOptions {
+export interface SearchOptions extends Pick<ServiceOptions, 'reach'> {
   /** `/`, or a folder that replaces it in tests. Paths that a flag names are not below it. */
   root?: string
   /** Whether the network is up; without it, the search ends at the first place that needs it. */
   network: boolean
   /** Only these places, if any are named; and no OEM. */
   explicit?: readonly Explicit[]
+  /** Set if a cloud is only noted in the result, and left to `withCloud`. */
+  defersCloud?: boolean
   /** Receives a line for each place examined. */
   log: (line: string) => void
   run?: Runner
@@ -67,6 +73,14 @@ export interface Search {
   trail?: string[]
   /** Set if there is a config drive or a NoCloud drive: whether its network could be read. */
   drive?: 'read' | 'damaged'
+  /** The cloud of a search with `defersCloud`. */
+  cloud?: {
+    row: Cloud
+    /** Whether its user data counts, since no earlier source has any. */
+    isReached: boolean
+    /** Its keys, once they are known. */
+    keys?: string[] | undefined
+  }
 }
 
 const LOCAL_MS = 30_000
@@ -85,7 +99,10 @@ export async function findConfig(options: SearchOptions): Promise<Search> {
   for (const line of without) note(line, search, options)
   if (isExplicit && candidates.length === 0) search.failures.push(...without)
   if (!isExplicit) await findOem(search, options)
+  const row = cloudNamed(candidates.find(({ kind }) => kind === 'cloud')?.argument)
+  if (row !== undefined && options.defersCloud) search.cloud = { row, isReached: false }
   const main = await findMain(candidates, search, options)
+  if (row?.hasFullDrive && search.drive !== undefined && !search.cloud?.isReached) delete search.cloud
   if (main !== undefined) search.main = main
   if (!isExplicit && main?.source !== 'fw_cfg' && facts.paths.has(firmwarePath(FIRMWARE_METADATA)))
     await findMachine(search, options)
@@ -144,6 +161,10 @@ async function findMain(
       search.waitsFor = `${candidate.source}: ${shownUrl(candidate.argument)}`
       note(`${search.waitsFor}: needs the network`, search, options)
       return undefined
+    }
+    if (candidate.kind === 'cloud' && search.cloud !== undefined) {
+      search.cloud.isReached = true
+      break
     }
     if (needsNetwork(candidate) && !options.network) return waits()
     const reading = await readPlace(candidate, search, options)
@@ -249,6 +270,8 @@ async function read(
       )
     case 'ec2':
       return await readEc2(argument, fetchOptions(options))
+    case 'cloud':
+      return (await readCloud(cloudNamed(argument)!, options)).reading
     case 'waagent':
       return await readCustomData(join(path, 'CustomData'), join(argument, 'CustomData'))
   }
