@@ -188,6 +188,8 @@ class Program {
     const outcome = await applyPlan(mergePlans(plans), { startEnabled, workspace, stage: boot }, target)
     this.#warn(await unmatchedNetworkFiles())
     this.#sum(whole, outcome)
+    // The next boot applies the rest, so the configuration must not count as applied.
+    if (outcome.isRestarting) return
     if (outcome.failures.length === 0) await this.#remember(whole)
     if (later && boot === 'local') {
       if (cloud !== undefined) await noteApplied(whole)
