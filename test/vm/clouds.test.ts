@@ -48,7 +48,7 @@ async function said(machine, command: string): Promise<string> {
 }
 
 async function shutDown(t, machine) {
-  t.comment(await said(machine, JOURNAL))
+  if (!t.passing()) t.comment(await said(machine, JOURNAL))
   await machine.powerdown()
 }
 
@@ -94,6 +94,15 @@ t.test('Hetzner', async t => {
     'paris\n',
     'the default user has the keys',
   )
+
+  mock.id = 'gce'
+  mock.server.keys = [`${key} google-ssh {"expireOn":"2118-12-04T20:12:00+0000"}`]
+  await said(machine, 'sudo coreos-cloudinit -oem gce')
+  t.match(
+    (await machine.ssh.exec(KEYS, { user: 'ann' })).stdout,
+    /^expiry-time=.*\n$/,
+    'sshd takes a key that expires',
+  )
   await shutDown(t, machine)
 })
 
@@ -104,7 +113,8 @@ t.test('Azure', async t => {
   await writeFile(join(folder, 'disc.iso'), discOf('provisioning', { 'CustomData.bin': USER_DATA }))
   // biome-ignore format: each flag stands beside its value
   let machine = await start([
-    '-drive', 'if=none,id=disc,file=disc.iso,format=raw,media=cdrom', '-device', 'ide-cd,drive=disc',
+    '-drive', 'if=none,id=disc,file=disc.iso,format=raw,media=cdrom',
+    '-device', 'virtio-scsi-pci', '-device', 'scsi-cd,drive=disc',
     '-netdev', 'hubport,id=fast,hubid=0', '-device', 'e1000,netdev=fast,romfile=,addr=0x12',
   ])
   const all = `hostname; ${KEYS}; ${FAILED}; cat /run/seen`
