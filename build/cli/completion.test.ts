@@ -17,7 +17,7 @@ const OFFERS = {
   ss: ['ssh', 'ssh-config'],
   'build --qui': ['--quick', '--quiet'],
   'up --firmware ': ['bios', 'uefi'],
-  'build --format iso,v': ['iso,vagrant', 'iso,vmdk'],
+  'build --format iso,v': ['iso,vagrant', 'iso,vhd', 'iso,vmdk'],
   'up --memory ': [],
   'destroy ': ['core-01', 'two'],
   'network par': ['partition'],

@@ -116,6 +116,20 @@ t.test("the user's own numbers for accounts", async t => {
   await t.rejects(readInputs(root), { message: /Orlop gives core the number/ })
 })
 
+t.test("a variant's kernel arguments", async t => {
+  const { own, root } = goBeside(t, t.testdir())
+  for (const name of ['image', 'kernel-config', 'package.json'])
+    cpSync(join(checkout, name), join(root, name), { recursive: true })
+  const wordsWith = async (added: string) => {
+    const [add, drop] = [added, 'quiet'].map(word => ({ cmdline: [{ why: 'x', names: [word] }] }))
+    put(own, 'image/variants/lab.json', { why: 'x', name: 'Lab', add, drop })
+    return (await readInputs(root, undefined, 'lab')).words
+  }
+  const usual = (await readInputs(root)).words.filter(word => word !== 'quiet')
+  t.strictSame(await wordsWith('console=ttyS1,9600'), [...usual, 'console=ttyS1,9600'])
+  await t.rejects(wordsWith('orlop.slot=a'), { message: /add\.cmdline.*must be kernel arguments/ })
+})
+
 t.test('all files as Windows saves them', async t => {
   const root = t.testdir()
   const paths = [

@@ -40,6 +40,16 @@ const disk = (more: object) => ({
   storage: { filesystems: [{ device: '/dev/vdb', format: 'ext4', ...more }] },
 })
 
+const parted = (...partitions: object[]) => ({
+  ignition,
+  storage: { disks: [{ device: '/dev/vdb', partitions }] },
+})
+const raid = (more: object) => ({
+  ignition,
+  storage: { raid: [{ name: 'r', level: 'mirror', devices: ['/dev/a', '/dev/b'], ...more }] },
+})
+const luks = (more: object) => ({ ignition, storage: { luks: [{ name: 'l', device: '/dev/a', ...more }] } })
+
 /** Configurations that both accept. */
 const GOOD: object[] = [
   { ignition },
@@ -68,6 +78,13 @@ const GOOD: object[] = [
     },
   },
   disk({ label: 'sixteen-letters-', uuid: 'e1c5b5c0-0000-4000-8000-000000000000', options: ['-m', '1'] }),
+  disk({ format: 'xfs', label: 'twelve-chars' }),
+  disk({ format: 'none', wipeFilesystem: true }),
+  parted({ label: 'a', sizeMiB: 5, resize: true }, { number: 2, startMiB: 0, guid: '' }),
+  parted({ number: 2, shouldExist: false, wipePartitionEntry: true }),
+  raid({ spares: 1 }),
+  luks({ keyFile: { source: 'data:,key' }, clevis: { tpm2: true }, wipeVolume: true }),
+  { ignition, kernelArguments: { shouldExist: ['a=b,c'], shouldNotExist: ['quiet'] } },
   disk({ format: 'swap', wipeFilesystem: true }),
   unit({ enabled: false, mask: false, contents: '[Unit]\nDescription=a\n' }),
   unit({ name: 'a@.socket', dropins: [{ name: 'x.conf', contents: '[Unit]\n' }] }),
@@ -119,6 +136,19 @@ const BAD: (object | string)[] = [
   { ignition, storage: { files: [{ path: '/a' }], links: [{ path: '/a', target: '/b' }] } },
   { ignition, storage: { links: [{ path: '/a', target: '/b' }], files: [{ path: '/a/c' }] } },
   { ignition, storage: { files: {} } },
+  parted({ sizeMiB: 5 }),
+  parted({ label: 'a:b' }),
+  parted({ number: 1 }, { number: 1 }),
+  parted({ number: 1, typeGuid: '8300' }),
+  parted({ number: 1, label: 'a', shouldExist: false }),
+  parted({ number: 1, startMiB: 1, sizeMiB: 9 }, { number: 2, startMiB: 5, sizeMiB: 9 }),
+  raid({ level: 'raid7' }),
+  raid({ level: 'stripe', spares: 1 }),
+  raid({ devices: [] }),
+  luks({ name: 'a/b' }),
+  luks({ device: null }),
+  { ignition, kernelArguments: { shouldExist: ['a'], shouldNotExist: ['a'] } },
+  disk({ format: 'xfs', label: 'thirteen-char' }),
   disk({ device: 'vdb' }),
   disk({ format: 'ntfs' }),
   disk({ label: 'seventeen-letters' }),

@@ -1,14 +1,13 @@
 // Machines with data disks, configured by Butane: the first boot, a changed configuration, a boot without one of the
 // disks, and a first boot that needs the network.
 
-import { writeFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import type { Machine } from '../../build/vm/machine/host/machine.ts'
 import { patience } from '../lib/pace.ts'
-import { FILE_TIMEOUT_MS, machineFolder, said, startMachine } from './lib/guest.ts'
+import { apply, asRoot, attach, finish, JOURNAL } from './lib/disks.ts'
+import { FILE_TIMEOUT_MS, machineFolder, startMachine } from './lib/guest.ts'
 import { openLaboratory, testImage } from './lib/image.ts'
 
 t.setTimeout(FILE_TIMEOUT_MS)
@@ -16,13 +15,6 @@ t.setTimeout(FILE_TIMEOUT_MS)
 const laboratory = await openLaboratory()
 const { images } = await testImage({ quick: true })
 const DISKS = ['mnt', 'media', 'data', 'seed']
-
-/** Returns a folder for a machine, with blank data disks in it. */
-async function folderWithDisks(): Promise<string> {
-  const folder = await machineFolder(t)
-  for (const name of DISKS) await writeFile(join(folder, `${name}.img`), Buffer.alloc(16 * 1024 ** 2))
-  return folder
-}
 
 const CONFIG = `variant: flatcar
 version: 1.1.0
@@ -80,15 +72,9 @@ systemd:
         WantedBy=multi-user.target
 `
 const WITNESS = 'first 262144 777 POSIX /run/made /sys/class/net/lan0 /sys/module/dummy /mnt/fast app.conf'
-const JOURNAL = 'journalctl -b -o cat -t coreos-cloudinit'
 
 async function start(t: Test, folder: string, config: string, disks: readonly string[]): Promise<Machine> {
-  const extra = disks.flatMap(name => [
-    '-drive',
-    `if=none,id=${name},format=raw,file=${join(folder, `${name}.img`)}`,
-    '-device',
-    `virtio-blk-pci,drive=${name},serial=${name}`,
-  ])
+  const extra = await attach(folder, disks, 16)
   const disk = { base: images.raw, format: 'raw' } as const
   const firmwareFiles = { 'opt/io.orlop/config': config, 'opt/io.orlop/metadata': '{"hostname": "platform"}' }
   const machine = await startMachine(t, laboratory, { folder, disk, firmwareFiles, extra })
@@ -98,28 +84,12 @@ async function start(t: Test, folder: string, config: string, disks: readonly st
   return machine
 }
 
-/** Runs a script as root, and returns all that it prints, whatever its status. */
-function asRoot(machine: Machine, script: string): Promise<string> {
-  return said(machine, `echo ${Buffer.from(script).toString('base64')} | base64 -d | sudo bash 2>&1 || true`)
-}
-
-/** Applies a configuration by hand, and returns what the program says. */
-function apply(machine: Machine, config: string, flag = '--from-file'): Promise<string> {
-  return asRoot(machine, `cat > /run/config <<'END'\n${config}\nEND\ncoreos-cloudinit ${flag} /run/config`)
-}
-
 async function witness(machine: Machine): Promise<string> {
   await asRoot(machine, 'systemctl is-system-running --wait')
   return (await asRoot(machine, 'cat /run/witness')).replaceAll('\n', ' ')
 }
 
-async function finish(t: Test, machine: Machine): Promise<void> {
-  if (!t.passing())
-    t.comment(await asRoot(machine, 'journalctl -b -o short-monotonic | grep -v kernel: | tail -n 400'))
-  await machine.powerdown()
-}
-
-const folder = await folderWithDisks()
+const folder = await machineFolder(t)
 
 await t.test('the first boot, and changed configurations', async t => {
   const machine = await start(t, folder, CONFIG, DISKS)
@@ -230,7 +200,7 @@ await t.test('a first boot in which the configuration is applied when the networ
   const config = CONFIG.replace('  files:\n', files)
     .replace('path: /srv/seed}', 'path: /srv, with_mount_unit: true}')
     .replace('path: /mnt/data, with', 'path: /home/core, with')
-  const machine = await start(t, await folderWithDisks(), config, DISKS)
+  const machine = await start(t, await machineFolder(t), config, DISKS)
   const root = (script: string) => asRoot(machine, script)
   t.equal(await witness(machine), `${WITNESS} lost+found pg`)
   t.comment(await root(JOURNAL))

@@ -47,6 +47,10 @@ storage:
   filesystems:
     - {device: /dev/vdb, format: ext4, path: /var/lib/x, with_mount_unit: true}
   trees: [{local: tree, path: /opt}]
+  disks: [{device: /dev/vdc, partitions: [{label: a, number: 1, size_mib: 5}]}]
+  raid: [{name: r, level: raid1, devices: [/dev/vdc1, /dev/vdd]}]
+  luks: [{name: l, device: /dev/md/r, key_file: {local: f}, clevis: {tpm2: true}}]
+kernel_arguments: {should_exist: [a=1]}
 passwd:
   users:
     - {name: core, ssh_authorized_keys: [ssh-rsa AAAA]}

@@ -12,10 +12,13 @@ import { makeRelease, planRelease } from '../../../build/release/host/release.ts
 import { serveFolder } from '../../../build/release/host/serve.ts'
 import type { SlotParts } from '../../../build/release/host/write.ts'
 import type { Owner } from '../../../build/secure-boot/owner.ts'
+import type { Machine } from '../../../build/vm/machine/host/machine.ts'
 import type { Release } from '../../../update-engine/release/release.ts'
+import { patience } from '../../lib/pace.ts'
 import { ROOT } from './image.ts'
 
 const CHANNEL_DAYS = 7
+const UPDATE_MS = 600_000
 
 /** A folder of releases that machines reach over their network. */
 export class Releases {
@@ -67,6 +70,15 @@ export class Releases {
     const release = await makeRelease(planned, change(parts), { progress: silent })
     await publishChannel(this.#publisher, 'stable', { version, add: [version], days: CHANNEL_DAYS })
     return release
+  }
+
+  /** `update` has a machine install the newest release, which it boots at its next restart. */
+  async update(machine: Machine): Promise<void> {
+    const settings = `MIRROR=${this.mirror}\\nREBOOT_STRATEGY=off\\n`
+    await machine.ssh.output(
+      `sudo mkdir -p /etc/coreos; printf '${settings}' | sudo tee /etc/coreos/update.conf; sudo update_engine_client -update`,
+      { timeoutMs: patience(UPDATE_MS) },
+    )
   }
 
   async revoke(version: string): Promise<void> {

@@ -61,10 +61,7 @@ export async function settleArguments(
   // A slot without tries is empty, has failed, or is being written by an update.
   const other =
     state[otherSlot(running)].tries > 0 ? await readSlot(esp.folder, otherSlot(running)) : undefined
-  if (other !== undefined && !other.isSigned) {
-    const { failed: _, ...rest } = other.own
-    await writeOwn(other, withWanted(own.failed ? { ...rest, failed: own.failed } : rest, wanted, boot.id))
-  }
+  if (other !== undefined && !other.isSigned) await writeOwn(other, own)
   if (own.failed !== undefined) return 'undone'
   const booted = boot.words.filter(word => !/^(orlop\.|BOOT_IMAGE=)/.test(word))
   return isWaiting && booted.join() !== applyArguments(file.config.words, wanted).join()

@@ -18,7 +18,7 @@ import {
 import { concernsOf } from '../early.ts'
 import { editSettings } from '../env-file.ts'
 import { unitFolder } from '../unitpaths.ts'
-import { applyKernelArguments, checkEncryptedState } from './boot.ts'
+import { applyKernelArguments, checkEncryptedState, growState } from './boot.ts'
 import { Disks } from './disks.ts'
 import { Early, type Stage } from './early.ts'
 import { applyDirectory, applyFile, applyLink, makeParents } from './files.ts'
@@ -100,6 +100,7 @@ class Application {
       const steps = this.#stepsOf(kinds)
       if (kinds[0] === 'command') await this.#command(steps.filter(step => step.kind === 'command'))
       else for (const step of steps) await this.#apply(this.#adjusted(step))
+      if (kinds[0] === 'partitions' && this.#options.stage === 'network') await growState(this.#target)
       if (kinds[0] === 'settings') await this.#afterFiles()
       if (kinds[0] === 'unit') await this.#afterUnits()
     }

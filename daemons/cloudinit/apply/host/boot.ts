@@ -55,3 +55,9 @@ export async function checkEncryptedState(target: Target): Promise<void> {
       'STATE is NOT encrypted; use orlop-install --encrypt tpm2, or an image of orlop build --encrypt-state',
     )
 }
+
+/** `growState` makes room for fetched files. orlop-state-grow.service runs only later, and reports a failure. */
+export async function growState(target: Target): Promise<void> {
+  if ((await lstatIfThere(locate(target, '/run/orlop/dev/state'))) !== undefined)
+    await target.run('/usr/lib/orlop/grow-state', [])
+}

@@ -57,9 +57,9 @@ export function parseTable(json: string, geometry: Geometry): Table {
   return { first: printed.firstlba * sectorBytes, end, partitions }
 }
 
-/** `partitionLine` returns the input of `sfdisk -N` for a partition. */
+/** `partitionLine` returns the input of `sfdisk -N` for a partition. Without its number a new one would get the first free one. */
 export function partitionLine(
-  { start, size, label, guid, typeGuid }: Partition,
+  { number, start, size, label, guid, typeGuid }: Partition,
   sectorBytes: number,
 ): string {
   const name = [...Buffer.from(label)].map(byte => `\\x${byte.toString(16).padStart(2, '0')}`).join('')
@@ -70,7 +70,7 @@ export function partitionLine(
   ]
   if (guid !== undefined) fields.push(`uuid=${guid}`)
   if (name !== '') fields.push(`name="${name}"`)
-  return `${fields.join(', ')}\n`
+  return `${number}: ${fields.join(', ')}\n`
 }
 
 /** `describePartition` names a partition, for messages. */
