@@ -30,7 +30,7 @@ import type { Owner } from '../secure-boot/owner.ts'
 import { signProgram } from '../secure-boot/program.ts'
 import { together } from '../together.ts'
 import { VARIANTS } from '../variants/host/read.ts'
-import { variantLock } from '../variants/lock.ts'
+import { checkCanEncrypt, variantLock } from '../variants/lock.ts'
 import { holderOf } from './data.ts'
 import { checkFirmware } from './firmware.ts'
 import { type Inputs, readInputs } from './inputs.ts'
@@ -58,6 +58,8 @@ export interface BuildOptions {
   boxUrl?: string | undefined
   /** Fills slot b with the same system too: for tests of falling back. */
   bothSlots?: boolean
+  /** Each machine of the image encrypts STATE with its TPM at the first boot. */
+  encryptsState?: boolean
   /** The version of the image. Defaults to that of package.json. */
   version?: string | undefined
   /** Name of a file in image/variants; by default the image is that of image/ itself. */
@@ -162,6 +164,7 @@ export async function prepareSystem(options: Omit<BuildOptions, 'out'>): Promise
   const inputs = await readInputs(root, options.version, options.variant)
   if (keyring.root.isForDevelopment) inputs.recipe.variant = 'development keys'
   const { variant } = inputs
+  if (options.encryptsState && variant) checkCanEncrypt(variant)
   const { mayRefresh = false } = options
   const note = noteOnce(progress)
   for (const line of await ignoredFiles(root)) note(line)
@@ -270,7 +273,16 @@ async function writeSystem(
       out: options.out,
       name,
       identity,
-      disk: { sizes: recipe.sizes, slots, grubConfig, words, time, isQuick, owner: options.owner },
+      disk: {
+        sizes: recipe.sizes,
+        slots,
+        grubConfig,
+        words,
+        time,
+        isQuick,
+        owner: options.owner,
+        encryptsState: options.encryptsState,
+      },
       formats: options.formats ?? [],
     },
     context,
@@ -337,7 +349,7 @@ function identityOf({ inputs, composed, initrd, vmlinuz }: System): string {
 /** `orlop-0.1.0`, `orlop-minimal-0.1.0`; with both slots filled it is another image and gets another name. */
 function imageName(recipe: Recipe, options: BuildOptions): string {
   const variant = options.variant === undefined ? '' : `-${options.variant}`
-  return `${recipe.id}${variant}-${recipe.version}${options.bothSlots ? '-both-slots' : ''}${options.owner ? '-secure-boot' : ''}`
+  return `${recipe.id}${variant}-${recipe.version}${options.bothSlots ? '-both-slots' : ''}${options.owner ? '-secure-boot' : ''}${options.encryptsState ? '-encrypted' : ''}`
 }
 
 /** SHA-256 of a file, for people who compare builds. */

@@ -86,6 +86,16 @@ export function variantLock(lock: Lock, variant: Variant): Lock {
   return { ...lock, groups }
 }
 
+/** `checkCanEncrypt` refuses a variant whose machines could not encrypt STATE. @throws UserError */
+export function checkCanEncrypt({ id, drop }: Variant): void {
+  const name = namesOf(drop.packages).find(name => /cryptsetup|^libtss2-/.test(name))
+  if (name !== undefined)
+    throw new UserError(
+      `the variant ${id} cannot encrypt STATE, because it drops ${name}`,
+      'use the default image or metal',
+    )
+}
+
 function droppedFrom(lock: Lock, group: string, drop: readonly Choice[]): Set<string> {
   const members = lock.groups[group] ?? []
   for (const { names, place } of drop) {

@@ -92,7 +92,7 @@ const SOURCES: readonly [units: string, programs: string, rule: Rule][] = [
     'extensionctl slotctl modprobe',
     redactQuoted,
   ],
-  ['orlop-state-grow orlop-state-reserve', 'grow-state orlop-state', redactQuoted],
+  ['orlop-state-grow orlop-state-reserve orlop-state-access', 'grow-state orlop-state', redactQuoted],
   ['orlop-docker-wanted', 'docker-wanted', redactQuoted],
   ['orlop-boot-failed orlop-boot-deadline orlop-ssh-key', 'boot-failed make-ssh-key', redactQuoted],
   // The administrator's own checks print to this unit too.

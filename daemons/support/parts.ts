@@ -140,6 +140,7 @@ function hardwareParts(): Part[] {
     // The options of a file system's own, such as a password of CIFS, are not among VFS-OPTIONS.
     run('disks.txt', 'findmnt --list --notruncate -o TARGET,SOURCE,FSTYPE,VFS-OPTIONS'),
     read('disks.txt', '/proc/mdstat'),
+    run('disks.txt', 'orlop-encryption status'),
     run('network.txt', 'ip -s address'),
     run('network.txt', 'ip route show table all'),
     run('network.txt', 'ip rule'),

@@ -8,6 +8,11 @@ S=/sysroot/state
 # Services whose identity lives on STATE must not start then: ConditionPathExists=!/run/orlop/state-lost.
 mount_state() {
   device=/dev/$(part "$disk" STATE)
+  if ! open_state; then
+    lose_state
+    run_in_root /usr/lib/orlop/encryption/access restore
+    return
+  fi
   unguard # a check of a large disk takes as long as it takes
   e2fsck -p "$device" > /run/orlop/fsck.log 2>&1
   code=$?
@@ -23,10 +28,15 @@ mount_state() {
   done
   guard "mounting state" $PHASE_SECONDS
   mount -t ext4 -o noatime,errors=remount-ro "$device" /sysroot/state && return
-  say "slot=$slot state lost: $device cannot be mounted, running on an empty state in memory"
   echo "$device cannot be mounted; see /run/orlop/fsck.log" > /run/orlop/state-lost
+  lose_state
+  [ "$device" != /dev/mapper/orlop-state ] || run_in_root /usr/lib/orlop/encryption/access restore
+}
+
+lose_state() {
+  say "slot=$slot state lost: $(cat /run/orlop/state-lost) (running on an empty state in memory)"
   mkdir -p /run/issue.d
-  printf '%s\n\n' "STATE is lost, and changes are kept in memory alone: $(cat /run/orlop/state-lost)" > /run/issue.d/30-state-lost.issue
+  printf '%s\n\n' "STATE is not mounted, and changes are kept in memory alone: $(cat /run/orlop/state-lost)" > /run/issue.d/30-state-lost.issue
   mount_memory_state
 }
 
@@ -54,10 +64,10 @@ give_up_reserve() {
 
 # Runs a script of the root on STATE, and says what it says.
 run_in_root() {
-  unguard # removing many files takes as long as it takes
-  mount --bind /dev /sysroot/dev
+  unguard # removing many files takes as long as it takes, and the prompt for a key has its own bounds
+  for name in dev proc sys run; do mount --bind /$name /sysroot/$name; done
   chroot /sysroot /usr/bin/env PATH=/usr/sbin:/usr/bin "$@" 2>&1 | while read -r line; do say "$line"; done
-  umount /sysroot/dev
+  umount /sysroot/dev /sysroot/proc /sysroot/sys /sysroot/run
   guard "mounting state" $PHASE_SECONDS
 }
 

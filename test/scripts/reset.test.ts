@@ -153,3 +153,14 @@ t.test('a member of etcd may be reset once it was removed, or with its data and 
   t.equal(ask(machineWith(t, member), '--keep-identity', '--keep', '/var/lib/etcd').status, 0)
   t.equal(ask(machineWith(t, member), '--force').status, 0)
 })
+
+t.test('the keys of data disks outlast a reset, but are in no template', async t => {
+  const files = { 'state/etc.upper/luks/data': 'key' }
+  // This is the request of orlop.reset=1.
+  const locked = machineWith(t, { ...files, 'state/install/reset': '' })
+  t.strictSame(afterReset(locked), { ...FRESH, 'etc.upper/luks/data': 'key' })
+  const template = machineWith(t, files)
+  t.match(ask(template, '--dry-run').said, 'keeps /etc/luks')
+  t.match(ask(template, '--template').said, 'warning: the keys of encrypted data disks are removed')
+  t.strictSame(afterReset(template), FRESH)
+})

@@ -18,6 +18,8 @@ export interface Settings {
   /** Copies this system's networkd files to the disk. */
   copiesNetwork: boolean
   overwrites: boolean
+  /** Encrypts STATE even if the configuration does not ask for it. */
+  encrypts?: true
   isPlanOnly: boolean
   json: boolean
   verbose: boolean
@@ -51,6 +53,12 @@ const FLAGS: readonly FlagSpec[] = [
   { names: ['n'], type: 'bool', usage: 'copies the files for networkd in /run/systemd/network' },
   { names: ['y'], type: 'bool', usage: 'checks everything, shows what would be done, and exits' },
   { names: ['overwrite'], type: 'bool', usage: 'erases a disk that is not empty' },
+  {
+    names: ['encrypt'],
+    type: 'string',
+    placeholder: 'tpm2',
+    usage: "encrypts STATE with this machine's TPM, and prints a recovery key",
+  },
   { names: ['json'], type: 'bool', usage: 'prints one JSON object per line' },
   { names: ['v'], type: 'bool', usage: 'prints more details' },
   { names: ['s'], type: 'bool', usage: '', hidden: true },
@@ -95,6 +103,9 @@ export function readSettings(
   if (rest.length > 0) throw new FlagError(`unexpected argument '${rest[0]}'; name the disk with -d`)
   if (flags.text('c') !== '' && flags.text('i') !== '') throw new FlagError('-c and -i cannot be combined')
   if (flags.text('b') !== '' && flags.text('f') !== '') throw new FlagError('-b and -f cannot be combined')
+  const encrypts = flags.given('encrypt')
+  if (encrypts && flags.text('encrypt') !== 'tpm2')
+    throw new FlagError(`--encrypt must be tpm2, not '${flags.text('encrypt')}'`)
   const unattended = flags.on('unattended')
   const disk = (unattended ? kernel.disk : flags.text('d')) || (flags.on('s') ? SMALLEST : '')
   if (disk === '') throw new FlagError('-d is missing: which disk?')
@@ -106,6 +117,7 @@ export function readSettings(
     version: flags.text('V') || undefined,
     copiesNetwork: flags.on('n'),
     overwrites: flags.on('overwrite') || (unattended && kernel.overwrites),
+    ...(encrypts && { encrypts }),
     isPlanOnly: flags.on('y'),
     json: flags.on('json'),
     verbose: flags.on('v'),

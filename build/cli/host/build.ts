@@ -50,7 +50,7 @@ export async function ownerOf(parsed: Arguments): Promise<Owner | undefined> {
 export const buildCommand: Command = {
   name: 'build',
   summary: 'build the image',
-  usage: `[--version X.Y.Z] [--variant NAME] [--format ${[...FORMATS, ...KITS].join('|')}]... [--user-data FILE] [--quick] [--both-slots] [--json]`,
+  usage: `[--version X.Y.Z] [--variant NAME] [--format ${[...FORMATS, ...KITS].join('|')}]... [--user-data FILE] [--encrypt-state] [--quick] [--both-slots] [--json]`,
   flags: {
     version: VERSION_FLAG,
     variant: {
@@ -71,6 +71,7 @@ export const buildCommand: Command = {
       value: 'FILE',
       help: 'embed a cloud-config, Ignition, Butane or script; the images go to out/configured',
     },
+    'encrypt-state': { type: 'boolean', help: 'each machine encrypts STATE with its TPM at the first boot' },
     'no-agent': {
       type: 'boolean',
       help: 'leave the guest agent out of the qcow2 (qemu-agent) and the OVA (vmware)',
@@ -126,9 +127,22 @@ async function build(
       'leave --secure-boot out, and install from it with Secure Boot off',
     )
   const url = boxUrl(parsed.text('url'), formats.includes('vagrant'))
+  const userData = await userDataOf(parsed, context, formats)
+  const encryptsState = parsed.set('encrypt-state') || userData?.encryptsState === true
+  if (encryptsState && foreign !== undefined)
+    throw new UsageError(
+      `build: --encrypt-state cannot be used with --format ${foreign}, which has no STATE`,
+      'install with `orlop-install --encrypt tpm2`',
+    )
+  if (encryptsState && formats.includes('vagrant'))
+    throw new UsageError(
+      'build: --encrypt-state cannot be used with --format vagrant, whose machines have no TPM',
+      'use another format',
+    )
   return await buildOutputs({
     root: context.root,
-    userData: await userDataOf(parsed, context, formats),
+    userData,
+    encryptsState,
     withoutAgent: parsed.set('no-agent'),
     owner: await ownerOf(parsed),
     cache: await Cache.open(),

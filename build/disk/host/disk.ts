@@ -49,6 +49,8 @@ export interface DiskRequest {
   time: number
   /** A quick image is not for release. It only has to fit, because later systems in its slots are released ones. */
   isQuick?: boolean
+  /** Asks the first boot to encrypt STATE. */
+  encryptsState?: boolean | undefined
   /** Signs all that a machine with Secure Boot starts. By default that is what Microsoft and Debian have signed. */
   owner?: Owner | undefined
 }
@@ -61,6 +63,8 @@ export interface DiskContext {
 
 /** MiB of journal; STATE's is for the large file system that it grows into. */
 export const JOURNAL = { oem: 4, state: 32 }
+/** image/initrd/encrypted.sh looks for this text in the first sector of STATE, which ext4 leaves unused. */
+const ENCRYPTION_REQUEST = 'orlop-encrypt-tpm2'
 
 /**
  * Writes the raw, sparse image of a whole disk. Same request and tools, same bytes.
@@ -98,6 +102,10 @@ export async function composeDisk(request: DiskRequest, context: DiskContext): P
     }
     context.signal?.throwIfAborted()
     await makeFileSystems(partial, { request, layout, loader, seed }, context)
+    if (request.encryptsState) {
+      await using disk = await open(partial, 'r+')
+      await writeFully(disk, Buffer.from(ENCRYPTION_REQUEST), layout.parts.STATE.offset)
+    }
     context.signal?.throwIfAborted()
   })
   task.end(`${Math.round(layout.size / (1 << 20))} MiB`)

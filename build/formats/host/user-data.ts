@@ -15,6 +15,7 @@ export interface UserData {
   /** A part of the image's name, so that the images of several files can lie side by side. */
   label: string
   file: OemFile
+  encryptsState?: true
 }
 
 /** Machines tell the language by the content, whatever this name says. */
@@ -42,7 +43,12 @@ export async function readUserData(path: string, warn: (line: string) => void): 
     metadata: NO_METADATA,
     networkFiles: [],
   }
-  const { format, findings, notes = [] } = await new Reader(call.settings, warn).read(found, NO_METADATA)
+  const {
+    format,
+    findings,
+    plan,
+    notes = [],
+  } = await new Reader(call.settings, warn).read(found, NO_METADATA)
   if (format === 'empty')
     throw new UserError(`${path} is empty`, 'name a configuration, or leave --user-data out')
   const all = sortFindings([...findings, ...notes])
@@ -59,6 +65,7 @@ export async function readUserData(path: string, warn: (line: string) => void): 
   return {
     label: words.join('-').slice(0, LABEL_CHARACTERS_MAX),
     file: { path: OEM_PATH, bytes, mode: 0o600 },
+    ...(plan.steps.some(({ kind }) => kind === 'encrypted-state') && { encryptsState: true }),
   }
 }
 

@@ -5,11 +5,14 @@ import { UserError } from '#lib/errors.ts'
 import { namesIn } from '#lib/host/files.ts'
 import { tryTool } from '#lib/host/run.ts'
 import { withoutSecrets } from '#lib/http/download.ts'
+import type { KernelArguments } from '#lib/kernel-arguments.ts'
 import { fetchFile, isAddress } from './fetch.ts'
 import type { StateFile } from './state.ts'
 
 /** The same limit as for user data from any other source. */
 const BYTES_MAX = 16 << 20
+/** A plan holds the files of a configuration unpacked. */
+const PLAN_BYTES_MAX = 16 * BYTES_MAX
 /** `USER_DATA` is where a machine looks for the configuration of its installation. */
 const USER_DATA = 'var/lib/coreos-install/user_data'
 const NETWORK = { from: '/run/systemd/network', to: 'etc.upper/systemd/network' }
@@ -25,18 +28,49 @@ interface Finding {
 export async function readConfig(from: string, warn: (line: string) => void): Promise<StateFile> {
   const bytes = isAddress(from) ? await fetchFile(from, BYTES_MAX) : await readFile(from)
   const place = isAddress(from) ? withoutSecrets(from) : from
-  const folder = await mkdtemp(join(tmpdir(), 'orlop-install-'))
-  try {
-    const copy = join(folder, basename(USER_DATA))
-    await writeFile(copy, bytes, { mode: 0o600 })
+  await withCopy(bytes, async copy => {
     const { status, stdout, stderr } = await tryTool('coreos-cloudinit', ['--validate', '--json', copy])
     if (status !== 0 && stdout.length === 0)
       throw new UserError(`${place}: ${stderr.replaceAll(copy, place)}`)
     judge(place, JSON.parse(stdout.toString()) as Finding[], warn)
+  })
+  return { path: USER_DATA, bytes, mode: 0o600 }
+}
+
+/** The parts of a configuration that the installer carries out itself. */
+export interface Wishes {
+  encrypts: boolean
+  kernelArguments: KernelArguments | undefined
+}
+
+/** `readWishes` looks into the plan of a valid configuration. @throws UserError when it cannot tell about encryption */
+export async function readWishes({ bytes }: StateFile): Promise<Wishes> {
+  const { stdout, stderr } = await withCopy(bytes, copy =>
+    tryTool('coreos-cloudinit', ['--dry-run', '--json', copy], { outputMax: PLAN_BYTES_MAX }),
+  )
+  // A plan may need files that only the installed machine can fetch.
+  if (stdout.length === 0 && Buffer.from(bytes).includes('tpm2'))
+    throw new UserError(
+      `cannot tell whether the configuration encrypts STATE: ${stderr.split('\n').at(-1)}`,
+      'nothing was written; try it with coreos-cloudinit --dry-run',
+    )
+  const steps = JSON.parse(stdout.toString() || '[]') as ({ kind: string } & KernelArguments)[]
+  const step = steps.find(({ kind }) => kind === 'kernel-arguments')
+  return {
+    encrypts: steps.some(({ kind }) => kind === 'encrypted-state'),
+    kernelArguments: step && { add: step.add, remove: step.remove },
+  }
+}
+
+async function withCopy<T>(bytes: Uint8Array, use: (path: string) => Promise<T>): Promise<T> {
+  const folder = await mkdtemp(join(tmpdir(), 'orlop-install-'))
+  try {
+    const copy = join(folder, basename(USER_DATA))
+    await writeFile(copy, bytes, { mode: 0o600 })
+    return await use(copy)
   } finally {
     await rm(folder, { recursive: true, force: true })
   }
-  return { path: USER_DATA, bytes, mode: 0o600 }
 }
 
 function judge(place: string, findings: readonly Finding[], warn: (line: string) => void): void {

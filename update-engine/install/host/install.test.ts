@@ -36,6 +36,8 @@ function setUp(t, findings: object[] = []) {
   const bin = {
     lsblk: printing({ blockdevices: [disk] }),
     'coreos-cloudinit': printing(findings),
+    encrypter:
+      '#!/bin/sh\n[ -z "$PROBLEM" ] || { echo $PROBLEM >&2; exit 1; }\nprintf LUKS 1<> "$1"; echo the-key\n',
     blockdev: '#!/bin/sh\n',
     // The real one also exits with 0 when its commands fail.
     debugfs: '#!/bin/sh\n',
@@ -48,7 +50,11 @@ function setUp(t, findings: object[] = []) {
   const output = { tell: line => lines.push(line), warn: line => lines.push(line), progress: () => {} }
   const run = (...words: string[]) => {
     const settings = readSettings(['-d', path('disk'), '-f', path('packed'), ...words], readKernelWords(''))
-    return install(settings, output, { list: path('list'), root: path('root') })
+    return install(settings, output, {
+      list: path('list'),
+      root: path('root'),
+      encrypter: path('bin/encrypter'),
+    })
   }
   return { run, lines, config: path('config'), holds: bytes => readFileSync(path('disk')).equals(bytes) }
 }
@@ -75,5 +81,27 @@ t.test('one error in the configuration stops the installation', async t => {
 t.test('a configuration that debugfs fails to write stops the installation', async t => {
   const { run, config, holds } = setUp(t)
   await t.rejects(run('-c', config), { message: 'debugfs did not write var/lib/coreos-install/user_data' })
+  t.ok(holds(BLANK))
+})
+
+t.test('STATE is encrypted by the flag or by the configuration', async t => {
+  const encrypted = Buffer.concat([head, root, Buffer.from('LUKS'), Buffer.alloc(PIECE_BYTES - 4)])
+  for (const isFlag of [true, false])
+    await t.test(isFlag ? 'flag' : 'configuration', async t => {
+      const { run, config, lines, holds } = setUp(t, [{ kind: 'encrypted-state' }])
+      const words = isFlag ? ['--encrypt', 'tpm2'] : ['-c', config]
+      await run(...words, '-y')
+      t.notMatch(lines.join(), 'the-key', 'a plan shows no key')
+      await run(...words)
+      t.ok(holds(encrypted), 'nothing of the plain file system is left')
+      t.match(lines.join(), 'the-key')
+    })
+})
+
+t.test('an encryption that cannot be done writes nothing', async t => {
+  const { run, holds } = setUp(t)
+  process.env.PROBLEM = 'no TPM'
+  await t.rejects(run('--encrypt', 'tpm2'), { message: 'cannot encrypt STATE: no TPM' })
+  for (const how of ['tang', '']) t.throws(() => run('--encrypt', how), /--encrypt must be tpm2/)
   t.ok(holds(BLANK))
 })

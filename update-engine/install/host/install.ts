@@ -9,7 +9,9 @@ import { LARGE_SECTOR } from '../large-table.ts'
 import { type InstallList, originOf, PIECE_BYTES, pieceSize } from '../pieces.ts'
 import { unpackPieces } from '../unpack.ts'
 import { type Job, writeDisk } from '../write.ts'
-import { readConfig, readNetworkFiles } from './config.ts'
+import { putArguments } from './arguments.ts'
+import { readConfig, readNetworkFiles, readWishes } from './config.ts'
+import { encryptState } from './encrypt.ts'
 import { post } from './fetch.ts'
 import { findPieces, readOwnList } from './files.ts'
 import { addToState, type StateFile } from './state.ts'
@@ -36,7 +38,7 @@ export interface Output {
 export async function install(
   settings: Settings,
   output: Output,
-  memory: { list?: string; root?: string } = {},
+  memory: { list?: string; root?: string; encrypter?: string } = {},
 ): Promise<void> {
   if (process.getuid?.() !== 0) throw new UserError('only root can write to disks', 'use sudo')
   const own = await readOwnList(memory.list)
@@ -50,9 +52,16 @@ export async function install(
   const place = await findPieces(own, settings)
   const files: StateFile[] = []
   if (settings.config !== undefined) files.push(await readConfig(settings.config, output.warn))
+  const wishes = files[0] && (await readWishes(files[0]))
   if (settings.copiesNetwork) files.push(...(await readNetworkFiles()))
   const pieces = unpackPieces(own, await place.read())
-  const image: Image = { list: await addToState(own, pieces, files), piece: index => pieces.get(index) }
+  const how = { isUnattended: settings.restarts, program: memory.encrypter }
+  const encrypted =
+    settings.encrypts || wishes?.encrypts ? await encryptState(own, pieces, files, how) : undefined
+  const image: Image = {
+    list: encrypted?.list ?? (await addToState(own, pieces, files)),
+    piece: index => pieces.get(index),
+  }
   const isLarge = disk.sectorSize === LARGE_SECTOR
   const { list, piece } = isLarge ? withLargeSectors(image) : image
 
@@ -61,6 +70,7 @@ export async function install(
   output.tell(`system         version ${own.version}: ${describeParts(own)} from ${place.name}`)
   output.tell(`configuration  ${settings.config ?? 'none: nobody can log in without one'}`)
   if (settings.verbose) for (const { path, bytes } of files) output.tell(`  ${path}, ${bytes.length} bytes`)
+  if (encrypted) output.tell("STATE          encrypted, and opened by this machine's TPM")
   if (settings.isPlanOnly) {
     output.tell('nothing was written')
     return
@@ -73,6 +83,14 @@ export async function install(
     return await readFully(root, index * PIECE_BYTES - list.root.offset, pieceSize(list, index))
   }
   await withTarget(disk, target => writeDisk(target, { list, read, progress: output.progress }))
+  if (encrypted) {
+    output.tell('recovery key   shown only now: keep it outside this machine')
+    output.tell(`  ${encrypted.recoveryKey}`)
+  }
+  if (wishes?.kernelArguments)
+    await putArguments(disk.path, wishes.kernelArguments).catch((error: unknown) =>
+      output.warn(`the kernel arguments come only after the first boot: ${describeFailure(error) ?? error}`),
+    )
   output.tell(`${disk.path} has the system now: restart the machine from it`)
   if (settings.report !== undefined)
     await post(settings.report).catch((error: unknown) =>

@@ -16,7 +16,7 @@ export interface StateFile {
 }
 
 /** On first boot, the initrd copies this folder's contents over the folders that it fills, and then removes it. */
-const FOLDER = 'install'
+export const FOLDER = 'install'
 /** Words that debugfs takes without quotes. */
 const PATH = /^[A-Za-z0-9._@:+/-]+$/
 
@@ -45,7 +45,8 @@ export async function addToState(
   }
 }
 
-function stateOf({ state }: InstallList): { first: number; last: number } {
+/** `stateOf` returns the first and the last piece that STATE touches. */
+export function stateOf({ state }: InstallList): { first: number; last: number } {
   return {
     first: Math.floor(state.offset / PIECE_BYTES),
     last: Math.ceil((state.offset + state.size) / PIECE_BYTES) - 1,
@@ -91,7 +92,8 @@ async function putFiles(device: string, files: readonly StateFile[], folder: str
   }
 }
 
-function foldersAbove(path: string): string[] {
+/** `foldersAbove` lists the folders of a relative path, from the top down. */
+export function foldersAbove(path: string): string[] {
   const above = dirname(path)
   return above === '.' ? [] : [...foldersAbove(above), above]
 }
