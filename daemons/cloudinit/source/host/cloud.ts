@@ -67,8 +67,8 @@ export async function readCloud(
 async function readDisc({ discFile }: Cloud, options: CloudOptions): Promise<Uint8Array | undefined> {
   const { root = '/', run = runProgram } = options
   if (discFile === undefined) return undefined
-  for (const source of await loadedDiscs(root)) {
-    const bytes = await readMounted({ source, isShare: false, what: 'disc' }, root, run, folder =>
+  for (const disc of await loadedDiscs(root)) {
+    const bytes = await readMounted({ ...disc, isShare: false, what: 'disc' }, root, run, folder =>
       readInside(folder, discFile, USER_DATA_BYTES_MAX),
     )
     if (bytes !== undefined) return bytes

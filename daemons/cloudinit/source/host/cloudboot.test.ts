@@ -99,7 +99,10 @@ t.test("Azure's custom data outlasts its disc, and user data comes first", async
     '/run/udev/data/b11:0': 'E:ID_FS_TYPE=udf\n',
     [`${MOUNTED}/CustomData.bin`]: 'custom',
   })
-  t.equal((await boot()).got.userData, USER_DATA)
+  const ran = []
+  const run = async (...words) => ran.push(words.flat().join(' ')) && { status: 0, stdout: '', stderr: '' }
+  t.equal((await boot({ run })).got.userData, USER_DATA)
+  t.match(ran[0], /^mount -t udf .* \/dev\/sr0 /)
   await rm(join(root, 'run'), { recursive: true })
   mock.server.userData = undefined
   t.equal((await boot()).got.userData, 'custom')

@@ -67,6 +67,8 @@ export interface Drive {
   /** Device, or tag of a 9p share. */
   source: string
   isShare: boolean
+  /** The file system, if known. A UDF disc may also mount as iso9660, and then has other files. */
+  type?: string
   /** The drive's name in messages. */
   what: string
 }
@@ -85,7 +87,7 @@ export async function readMounted<Result>(
   const folder = join(root, MOUNT_POINT)
   await mkdir(folder, { recursive: true, mode: 0o700 })
   const { source, isShare, what } = drive
-  const type = isShare ? '9p' : DISK_TYPES
+  const type = isShare ? '9p' : (drive.type ?? DISK_TYPES)
   const options = isShare ? `${MOUNT_OPTIONS},${SHARE_OPTIONS}` : MOUNT_OPTIONS
   const mounted = await run('mount', ['-t', type, '-o', options, source, folder])
   if (mounted.status !== 0)

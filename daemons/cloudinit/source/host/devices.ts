@@ -42,14 +42,16 @@ export async function waitForDrives(root = '/'): Promise<void> {
   await waitWhile(UDEV_MS_MAX, () => isDriveComing(root))
 }
 
-/** The optical drives in which udev has found a file system. */
-export async function loadedDiscs(root = '/'): Promise<string[]> {
+/** The optical drives in which udev has found a file system, with its type. */
+export async function loadedDiscs(root = '/'): Promise<{ source: string; type: string }[]> {
   await waitForDrives(root)
-  const devices: string[] = []
-  for (const name of (await list(root, BLOCK)).filter(name => /^sr\d+$/.test(name)))
-    if (/^E:ID_FS_TYPE=./m.test(await read(root, UDEV_DATA, `b${await read(root, BLOCK, name, 'dev')}`)))
-      devices.push(`/dev/${name}`)
-  return devices
+  const discs: { source: string; type: string }[] = []
+  for (const name of (await list(root, BLOCK)).filter(name => /^sr\d+$/.test(name))) {
+    const data = await read(root, UDEV_DATA, `b${await read(root, BLOCK, name, 'dev')}`)
+    const type = /^E:ID_FS_TYPE=(udf|iso9660)$/m.exec(data)?.[1]
+    if (type !== undefined) discs.push({ source: `/dev/${name}`, type })
+  }
+  return discs
 }
 
 /** One line for each network file of this machine that matches no card, whoever wrote it. */
