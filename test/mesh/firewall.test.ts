@@ -25,8 +25,13 @@ import { canUnshare, Namespace, openNetworkTools } from './lib/namespace.ts'
 
 const [SELF, PUBLIC, PEER, GUEST] = ['192.0.2.1', '198.51.100.1', '192.0.2.2', '10.183.0.1']
 const [STRANGER, ALLOWED] = ['192.0.2.50', '192.0.2.60']
-/** The rule on the metadata service gets this address in place of the real one. */
-const METADATA = '192.0.2.254'
+/** The rule on the metadata services gets these addresses in place of the real ones. */
+const STAND_INS = {
+  '169.254.169.254': '192.0.2.254',
+  '169.254.42.42': '192.0.2.253',
+  '168.63.129.16': '192.0.2.252',
+}
+const METADATA = Object.values(STAND_INS)
 const [ORDINARY, TRUSTED, SAME_NETWORK, OTHER_NETWORK] = [
   '10.184.8.2',
   '10.184.8.3',
@@ -79,7 +84,7 @@ async function build(t) {
   const tools = await openNetworkTools()
   const machine = await Namespace.open(t, tools)
   const [wire, peer, containers] = await Promise.all([1, 2, 3].map(() => Namespace.open(t, tools, machine)))
-  const outside = [STRANGER, ALLOWED, PEER, METADATA].map(address => `${address}/24`)
+  const outside = [STRANGER, ALLOWED, PEER, ...METADATA].map(address => `${address}/24`)
   await machine.link('eth0', wire, [...outside, '10.184.16.9/32', 'fd00::50/64'])
   await machine.link(
     'mesh0',
@@ -104,7 +109,11 @@ async function build(t) {
   const wireGuard = new MockKernel()
   await wireGuard.tool('ip', ['-batch', '-'], 'link add mesh0 type wireguard')
   const tool = (program, args, input) =>
-    (program === 'wg' ? wireGuard : machine).tool(program, args, input?.replace('169.254.169.254', METADATA))
+    (program === 'wg' ? wireGuard : machine).tool(
+      program,
+      args,
+      input?.replaceAll(/[\d.]{13,}/g, one => STAND_INS[one] ?? one),
+    )
   const keyFile = join(await temporaryFolder(t, tmpdir(), 'orlop-mesh-'), 'key')
   return { machine, wire, peer, containers, tool, keyFile, kernel: new Kernel({ keyFile, tool }) }
 }
@@ -146,7 +155,7 @@ t.test(
         [wire, ALLOWED, `${SELF}:2379`, ALLOWED],
         [machine, SELF, `${STRANGER}:2380`, SELF],
         [containers, ORDINARY, `${PEER}:2379`, SELF],
-        [containers, ORDINARY, `${METADATA}:80`, SELF],
+        ...METADATA.map(one => [containers, ORDINARY, `${one}:80`, SELF]),
         [wire, STRANGER, `${SELF}:2383`, DROPPED],
       ])
       t.strictSame(await readStrangers(tool), [ORDINARY, STRANGER])
@@ -194,7 +203,12 @@ t.test(
     })
 
     await t.test('only the label lets a container reach guarded ports', async t => {
-      const guarded = [`${SELF}:2379`, '10.184.8.1:49153', `${PEER}:2379`, `${METADATA}:80`]
+      const guarded = [
+        `${SELF}:2379`,
+        '10.184.8.1:49153',
+        `${PEER}:2379`,
+        ...METADATA.map(one => `${one}:80`),
+      ]
       await expect(t, [
         ...guarded.map(to => [containers, ORDINARY, to, DROPPED]),
         ...guarded.map((to, at) => [containers, TRUSTED, to, at < 2 ? TRUSTED : SELF]),

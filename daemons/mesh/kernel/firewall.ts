@@ -29,8 +29,11 @@ const PORTS = 'type inet_service;'
 const INSIDE = ['lo', LINK, 'docker0', 'br-*', 'cni0']
 const TO_RESOLVED = `ip daddr ${DNS_ADDRESS} meta l4proto { tcp, udp } th dport 53 dnat ip to ${DNS_ADDRESS}:${DNS_PORT}`
 const TO_CARD = 'dnat ip to ip daddr map @public'
-/** The metadata service of clouds gives out the user-data, and so the secret. */
-const METADATA = 'ip daddr 169.254.169.254 tcp dport 80'
+/** The metadata service of clouds gives out the user-data, and so the secret. Azure's also serves DNS, which stays open. */
+const METADATA = [
+  'ip daddr { 169.254.169.254, 169.254.42.42, 168.63.129.16 } tcp dport { 80, 32526 }',
+  'ip6 daddr { fd00:ec2::254, fd00:42::42 } tcp dport 80',
+]
 
 /** Every packet of a tunnel passes the chains twice, so they let it go before they look into a set. */
 const NOT_TCP = 'meta l4proto != tcp accept'
@@ -80,7 +83,7 @@ const GUARD_CHAINS: Table['chains'] = {
       'ct direction reply accept',
       `tcp dport ${POLL_PORT} ip daddr @members drop`,
       'tcp dport @ports ip daddr @members jump guard',
-      `${METADATA} jump guard`,
+      ...METADATA.map(service => `${service} jump guard`),
       'ct status dnat meta l4proto tcp ct original proto-dst @ports jump guard',
     ],
   },
