@@ -3,8 +3,9 @@ import { join } from 'node:path'
 import { describeFailure, UserError } from '#lib/errors.ts'
 import { replaceFile } from '#lib/host/durable.ts'
 import { applyPlan, type Outcome } from '../apply/host/apply.ts'
-import { adoptFilesystems, foretellWipe } from '../apply/host/filesystems.ts'
+import { adoptFilesystems } from '../apply/host/filesystems.ts'
 import { readText } from '../apply/host/machine.ts'
+import { Volumes } from '../apply/host/storage/volumes.ts'
 import { renderFindings } from '../cloudconfig/render.ts'
 import type { Settings } from '../cloudinit-flags.ts'
 import { fillRemotes, remotesOf } from '../fetch.ts'
@@ -125,11 +126,10 @@ class Program {
   async #dryRun({ steps }: Plan): Promise<void> {
     const { json } = this.#settings
     const target = thisMachine(() => undefined)
-    const filesystems = steps.filter(step => step.kind === 'filesystem')
+    const effects = await new Volumes({ steps }, target).foretell()
     const shown: Record<string, unknown>[] = []
     for (const step of steps) {
-      const isWipe = step.kind === 'filesystem' && step.wipe
-      const effect = isWipe ? await foretellWipe(step, target, filesystems) : undefined
+      const effect = effects.get(step)
       if (json) shown.push({ ...stepJson(step), effect })
       else this.#output.out(effect === undefined ? describeStep(step) : `${describeStep(step)}: ${effect}`)
     }
