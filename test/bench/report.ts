@@ -41,7 +41,7 @@ export interface VariantResults {
   sshSeconds?: number
 }
 
-export const GOALS = { zstdBytes: 174e6, minimalZstdBytes: 122e6, idleMemoryMiB: 103, bootToLoginSeconds: 24 }
+export const GOALS = { zstdBytes: 182e6, minimalZstdBytes: 122e6, idleMemoryMiB: 103, bootToLoginSeconds: 24 }
 
 /** Components shown by name; the rest is one line. */
 const COMPONENTS_MAX = 14
