@@ -1,17 +1,27 @@
 // A machine that nobody watches: installed with an encrypted STATE, and looked after by SSH alone.
 
-import { truncate, writeFile } from 'node:fs/promises'
+import { rm, truncate, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
 import { silent } from '#lib/progress.ts'
 import { buildSlot } from '../../build/host/image.ts'
 import { within } from '../../build/vm/machine/host/deadline.ts'
 import { ensureKey } from '../../build/vm/machine/host/ssh.ts'
-import { BOUND, diskHolds, fetchUpdate, RECOVERY_KEY, SETTLED, shown, stateMiB } from './lib/encrypted.ts'
+import { SSH_FILES } from '../../build/vm/machine/ssh-arguments.ts'
+import {
+  BOUND,
+  diskHolds,
+  fetchUpdate,
+  ONE_CPU,
+  RECOVERY_KEY,
+  SETTLED,
+  shown,
+  stateMiB,
+} from './lib/encrypted.ts'
 import { FILE_TIMEOUT_MS, machineFolder, startMachine } from './lib/guest.ts'
 import { openLaboratory, ROOT, testImage } from './lib/image.ts'
 import { Releases } from './lib/releases.ts'
-import { asRoot, BOOT_MS, reboot } from './lib/shell.ts'
+import { asRoot, BOOT_MS } from './lib/shell.ts'
 import { makeTpm } from './lib/tpm.ts'
 
 t.setTimeout(2 * FILE_TIMEOUT_MS)
@@ -46,6 +56,7 @@ t.test('a headless machine with an encrypted STATE', async t => {
   const tpm = await makeTpm(t)
   const start = async (more: object) =>
     await startMachine(t, laboratory, {
+      ...ONE_CPU,
       folder,
       disk: { file, format: 'raw' },
       extra: await tpm.plug(),
@@ -103,7 +114,10 @@ t.test('a headless machine with an encrypted STATE', async t => {
   )
   t.match(await sh(`echo ${key} | orlop-encryption enroll`), 'Restart the machine')
   await sh(`${SETTLED}; echo start=2560MiB,size=100MiB | sfdisk --force --append /dev/vda`)
-  await reboot(machine)
+  await sh('systemctl reboot')
+  // The host key of the locked boot was a temporary one.
+  await rm(join(folder, SSH_FILES.knownHosts))
+  await machine.waitBoot({ count: 2, timeoutMs: BOOT_MS })
   t.equal(await sh(INTACT), AS_INSTALLED, 'it is enrolled again by SSH')
   t.equal(Math.round((await stateMiB(machine)) / 100), 13, 'it has grown up to the next partition')
   t.equal(await sh('lsblk -nro SIZE /dev/vda7'), '100M')

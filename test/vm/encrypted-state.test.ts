@@ -10,7 +10,16 @@ import { copySparse, readExactly } from '../../build/fs/host/sparse.ts'
 import { buildImage } from '../../build/host/image.ts'
 import { copyDisk } from '../../build/kits/host/work.ts'
 import { layReleased, releasedIsMissing } from '../lib/released.ts'
-import { BOUND, diskHolds, fetchUpdate, RECOVERY_KEY, SETTLED, shown, stateMiB } from './lib/encrypted.ts'
+import {
+  BOUND,
+  diskHolds,
+  fetchUpdate,
+  ONE_CPU,
+  RECOVERY_KEY,
+  SETTLED,
+  shown,
+  stateMiB,
+} from './lib/encrypted.ts'
 import { FILE_TIMEOUT_MS, machineFolder, startMachine } from './lib/guest.ts'
 import { openLaboratory, ROOT, testImage } from './lib/image.ts'
 import { Releases } from './lib/releases.ts'
@@ -36,7 +45,11 @@ t.test('an encrypted STATE', async t => {
   const releases = await Releases.open(join(work, 'releases'))
   t.teardown(() => releases.close())
   const start = async (tpm?: Tpm) =>
-    await startMachine(t, laboratory, { disk: { file, format: 'raw' }, extra: (await tpm?.plug()) ?? [] })
+    await startMachine(t, laboratory, {
+      ...ONE_CPU,
+      disk: { file, format: 'raw' },
+      extra: (await tpm?.plug()) ?? [],
+    })
 
   let machine = await start()
   const sh = (script: string) => asRoot(machine, script)

@@ -6,6 +6,8 @@ import { asRoot, BOOT_MS, once } from './shell.ts'
 
 export const RECOVERY_KEY = /(?:[b-v]{8}-){7}[b-v]{8}/
 export const BOUND = 'STATE is encrypted, and open.\nThe TPM opens it, bound to PCR 7.'
+/** With two emulated processors on a busy host, one can lose its timer while the kernel starts. These tests boot often. */
+export const ONE_CPU = { cpus: 1 }
 export const SETTLED = 'systemctl is-system-running --wait'
 
 /** `diskHolds` searches every byte of a raw disk for a text. */
