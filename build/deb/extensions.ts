@@ -66,7 +66,8 @@ function resolveExtension(
   const root = request.groups.root as GroupRequest
   const inImage = new Set(packagesOf(lock, 'root').map(item => item.name))
   const had = extension.wanted.filter(wish => inImage.has(wish))
-  if (had.length > 0)
+  // A recipe stays valid when some of its packages move into the image.
+  if (had.length > 0 && had.length === extension.wanted.length)
     throw new UserError(`${label}: the image has ${had.join(', ')} already`, 'leave it out of "packages"')
   const excluded = Object.entries({ ...root.exclude, ...extension.exclude })
   const exclude = Object.fromEntries(excluded.filter(([excluded]) => !extension.wanted.includes(excluded)))

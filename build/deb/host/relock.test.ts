@@ -202,6 +202,8 @@ t.test('an extension adds what the image lacks, and moves nothing else', async t
     })
   await refuse('toool', /^image\/extensions\/tools\.json: no suite has a package toool/)
   await refuse('libc6', /the image has libc6 already/)
+  const mixed = await extendLock(lock, { ...context, extensions: asking('tool', 'libc6') })
+  t.strictSame(mixed.groups, longer.groups, 'beside others it is passed over')
   await publishMain([moved, stanza('tool', '1', { Depends: 'bash (>= 5.2-2)' })])
   await refuse('tool', /tool needs bash \(>= 5\.2-2\), but bash is at 5\.2-1/)
 })
