@@ -68,8 +68,14 @@ async function readDisc({ discFile }: Cloud, options: CloudOptions): Promise<Uin
   const { root = '/', run = runProgram } = options
   if (discFile === undefined) return undefined
   for (const disc of await loadedDiscs(root)) {
-    const bytes = await readMounted({ ...disc, isShare: false, what: 'disc' }, root, run, folder =>
-      readInside(folder, discFile, USER_DATA_BYTES_MAX),
+    // Linux shows the names of a plain ISO 9660 in lower case.
+    const bytes = await readMounted(
+      { ...disc, isShare: false, what: 'disc' },
+      root,
+      run,
+      async folder =>
+        (await readInside(folder, discFile, USER_DATA_BYTES_MAX)) ??
+        readInside(folder, discFile.toLowerCase(), USER_DATA_BYTES_MAX),
     )
     if (bytes !== undefined) return bytes
   }
