@@ -98,7 +98,7 @@ await t.test('a partition grows with its data, and a wipe acts once', async t =>
   await run(
     `disks: [{device: ${A}, partitions: [{number: 1, should_exist: false, wipe_partition_entry: true}, {label: b}]}]`,
   )
-  t.equal(await seen(), 'b 62M')
+  t.equal(await seen(), 'b 62M MINE', 'a partition at the old start has the old data')
 })
 
 /** Kills the configuration after each kind of write, the first time that it comes. */
