@@ -56,6 +56,9 @@ export function lockExtensions(
   }
 }
 
+/** Released images lacked these, so recipes that name nothing else exist, and machines have their extensions. */
+const ONCE_EXTENSIONS = /^(btrfs-progs|cryptsetup-bin|fdisk|mdadm|systemd-cryptsetup|xfsprogs|libtss2-.*)$/
+
 /** An extension is resolved together with the image's packages, so that their dependencies and exclusions apply too. */
 function resolveExtension(
   lock: Lock,
@@ -65,7 +68,7 @@ function resolveExtension(
   const label = recipePath(name)
   const root = request.groups.root as GroupRequest
   const inImage = new Set(packagesOf(lock, 'root').map(item => item.name))
-  const had = extension.wanted.filter(wish => inImage.has(wish))
+  const had = extension.wanted.filter(wish => inImage.has(wish) && !ONCE_EXTENSIONS.test(wish))
   // A recipe stays valid when some of its packages move into the image.
   if (had.length > 0 && had.length === extension.wanted.length)
     throw new UserError(`${label}: the image has ${had.join(', ')} already`, 'leave it out of "packages"')
