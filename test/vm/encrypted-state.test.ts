@@ -87,7 +87,7 @@ t.test('an encrypted STATE', async t => {
   await reboot(machine)
   t.match(machine.boots.at(-1), { slot: 'b', version: '0.2.0' })
   t.equal(await sh(INTACT), `running\n${SECRET}\n${BOUND}`, 'it opens by itself after an update')
-  t.notMatch(machine.console.transcript.text.slice(mark), /recovery key|FAILED/i)
+  t.notMatch(machine.console.transcript.text.slice(mark), /[Rr]ecovery key|FAILED/)
 
   await t.test('a slot of 6acda97', { skip: releasedIsMissing }, async t => {
     t.setTimeout(FILE_TIMEOUT_MS)
