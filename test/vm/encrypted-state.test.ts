@@ -1,7 +1,7 @@
 // The life of a disk from `orlop build --encrypt-state`, written over a plain installation.
 
 import { execFileSync } from 'node:child_process'
-import { open, stat } from 'node:fs/promises'
+import { open, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
 import { silent } from '#lib/progress.ts'
@@ -9,6 +9,7 @@ import { withDisk } from '../../build/disk/host/read.ts'
 import { copySparse, readExactly } from '../../build/fs/host/sparse.ts'
 import { buildImage } from '../../build/host/image.ts'
 import { copyDisk } from '../../build/kits/host/work.ts'
+import { SSH_FILES } from '../../build/vm/machine/ssh-arguments.ts'
 import { layReleased, releasedIsMissing } from '../lib/released.ts'
 import {
   BOUND,
@@ -98,7 +99,10 @@ t.test('an encrypted STATE', async t => {
     await releases.offer('0.3.0', () => parts)
     await fetchUpdate(machine, releases)
     const before = await readExactly(disk, offset, HEADER_BYTES)
-    await reboot(machine)
+    await sh('systemctl reboot')
+    // That release does not announce its new host key.
+    await rm(join(machine.folder, SSH_FILES.knownHosts))
+    await machine.waitBoot({ count: 3, timeoutMs: BOOT_MS })
     t.match(machine.boots.at(-1), { slot: 'a', version: '0.3.0' })
     t.match(await sh('cat /run/orlop/fsck.log'), 'trying backup blocks', 'its e2fsck looks for superblocks')
     await sh(`${SETTLED}; ${once('test -e /run/orlop/boot-complete')}; slotctl set-active b; sync`)
