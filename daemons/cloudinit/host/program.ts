@@ -11,7 +11,7 @@ import type { Settings } from '../cloudinit-flags.ts'
 import { fillRemotes, remotesOf } from '../fetch.ts'
 import { emitPlan } from '../ignition/emit.ts'
 import { joinMetadata, type Metadata, metadataSteps, NO_METADATA } from '../metadata/metadata.ts'
-import { cloudKeysPlan, platformPlan, withOemKeys } from '../metadata/platform.ts'
+import { cloudKeysPlan, platformPlan, withNameOf, withOemKeys } from '../metadata/platform.ts'
 import { describeStep, stepJson } from '../plan/describe.ts'
 import { mergePlans } from '../plan/merge.ts'
 import type { Plan, Remote, Step } from '../plan/plan.ts'
@@ -149,10 +149,11 @@ class Program {
     )
     const applied: Part[] = []
     let isNamed = false
+    let given = metadata
     let later = search.waitsFor !== undefined
     for (const found of [oem, main]) {
       if (found?.userData === undefined) continue
-      const part = await this.#reader.read(found, metadata).catch((error: unknown) => {
+      const part = await this.#reader.read(found, given).catch((error: unknown) => {
         const reason = describeFailure(error)
         if (reason === undefined) throw error
         this.#say([`${nameOf(found)}: ${reason}`])
@@ -164,6 +165,7 @@ class Program {
       const mayName = isDone ? state.once.includes(hostnameMark(part.digest)) : part.references.length > 0
       if (part.once && !hasErrors(part.findings) && (mayName || writesHostname(part.plan))) isNamed = true
       if (isDone && cloud !== undefined && overridesName(part, metadata)) isNamed = true
+      if (cloud !== undefined && !hasErrors(part.findings)) given = withNameOf(part, isNamed, metadata)
       if (hasErrors(part.findings)) this.#failed = true
       else if (isDone) {
         this.#tell(found, 'was applied at an earlier boot')

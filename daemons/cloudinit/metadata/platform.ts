@@ -1,6 +1,7 @@
 import type { CompiledCloudConfig } from '../cloudconfig/compile.ts'
 import type { KeysStep, Plan, Step } from '../plan/plan.ts'
 import { isDrive, type SourceName } from '../source/source.ts'
+import type { Metadata } from './metadata.ts'
 
 export interface Applied extends Pick<CompiledCloudConfig, 'plan' | 'keyHolders' | 'preservesHostname'> {
   found: { source: SourceName }
@@ -25,6 +26,18 @@ export function platformPlan(steps: readonly Step[], applied: readonly Applied[]
       : holders.map((user): KeysStep => ({ kind: 'keys', user, set, keys: [], origin: ORIGIN }))
   const keepsName = applied.some(({ preservesHostname }) => preservesHostname)
   return { steps: [...emptied, ...steps.filter(({ kind }) => kind !== 'hostname' || !keepsName)] }
+}
+
+/**
+ * `withNameOf` returns the metadata for the configurations after `part`. A cloud-config without a hostname takes that
+ * of the metadata, which must not undo the one of built-in user data.
+ *
+ * @param isNamed the machine has its name already
+ */
+export function withNameOf(part: Applied, isNamed: boolean, { hostname, ...rest }: Metadata): Metadata {
+  const kept = isNamed || part.preservesHostname ? undefined : hostname
+  const name = part.plan.steps.find(step => step.kind === 'hostname')?.name ?? kept
+  return name === undefined ? rest : { ...rest, hostname: name }
 }
 
 /**
