@@ -137,7 +137,7 @@ t.test('all files as Windows saves them', async t => {
       name => `image/${name}`,
     ),
     ...['extensions/nfs.json', 'boot/grub.cfg'].map(name => `image/${name}`),
-    ...['init', 'disk.sh', 'root.sh', 'state.sh'].map(name => `image/initrd/${name}`),
+    ...['init', 'disk.sh', 'root.sh', 'encrypted.sh', 'state.sh'].map(name => `image/initrd/${name}`),
     ...['cmdline.json', 'modules.json', 'options.json', 'sysctl.conf'].map(name => `kernel-config/${name}`),
     'package.json',
   ]

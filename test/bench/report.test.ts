@@ -182,8 +182,8 @@ t.test('the other tables', t => {
 })
 
 t.test('goals are reached or missed, if they were measured', t => {
-  t.strictSame(formatGoals(imageGoals(defaultAlone)).split('\n'), [
-    'missed: image, zstd -19, bytes: 180600000, goal ≤ 174000000',
+  t.strictSame(formatGoals(imageGoals({ ...defaultAlone, imageBytesZstd: 183e6 })).split('\n'), [
+    'missed: image, zstd -19, bytes: 183000000, goal ≤ 182000000',
     'reached: boot to login, s: 22.04, goal ≤ 24',
     'reached: memory when idle, MiB: 99.2, goal ≤ 103',
   ])
