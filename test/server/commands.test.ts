@@ -8,6 +8,7 @@ import { parseCommandLine, UsageError } from '../../build/cli/command.ts'
 import { serveCommand } from '../../build/cli/host/serve.ts'
 import { runServe } from '../../update-engine/server/host/run.ts'
 import { main } from '../../update-engine/server/main.ts'
+import { useEnvironment } from '../lib/environment.ts'
 import { testCertificate } from '../lib/tls/certificates.ts'
 
 async function serve(...words) {
@@ -20,7 +21,7 @@ async function serve(...words) {
 t.test('wrong usage ends with 2, and creates nothing', async t => {
   const folder = t.testdir()
   const stderr = t.capture(process.stderr, 'write')
-  t.intercept(process, 'env', { value: {} })
+  useEnvironment(t, {})
   for (const [line, message] of [
     ['tokn', /no subcommand 'tokn'; did you mean 'token'\?/],
     ['token bob', /--data is missing/],

@@ -6,6 +6,8 @@ import { isCode, type Source } from './sources.ts'
 const LOOSE = /\b\w+\.(same|notSame)\(/g
 /** These compare a part: an empty list or object as the pattern fits every list or object. */
 const PARTIAL = /\bt\.(match|has|hasStrict|matchStrict)\(/g
+/** Children inherit the real environment, whatever object stands in its place. */
+const OTHER_ENVIRONMENT = /\bprocess\.env = |\bintercept\(process, 'env'/g
 const EMPTY = /(?:^|[:,[])\s*(\[\]|\{\})\s*(?=[,}\]]|$)/
 
 /** `checkAssertions` finds loose comparisons, and patterns that cannot fail. */
@@ -17,6 +19,9 @@ export function checkAssertions(sources: readonly Source[]): string[] {
     const place = (at: number): string => `${path}:${program.slice(0, at).split('\n').length}`
     for (const { index, 1: name } of program.matchAll(LOOSE))
       problems.push(`${place(index)}: ${name} takes '1' for 1; use strictSame or strictNotSame`)
+    for (const { index } of text.matchAll(OTHER_ENVIRONMENT))
+      if (program[index] !== ' ')
+        problems.push(`${place(index)}: children do not see another process.env; call useEnvironment`)
     for (const { index, 0: call, 1: name } of program.matchAll(PARTIAL)) {
       const empty = EMPTY.exec(argumentsOf(program, index + call.length)[1] ?? '')?.[1]
       if (empty !== undefined)

@@ -164,6 +164,7 @@ t.test('every check can fail', t => {
     ['t.has(a, {})', /in t\.has, \{\} matches/],
     ['t.match(a, [])', /\[\] matches/],
     ['t.same(a, 1)', /use strictSame/],
+    ["t.intercept(process, 'env', {})", /call useEnvironment/],
     ['t.match(f([], {}), { a: g(1, []), b: /\\[\\]/, c: "[]" })', /^$/],
     ['t.match({ a: [] }, b)', /^$/],
     ['t.strictSame(a, { broken: [] })', /^$/],

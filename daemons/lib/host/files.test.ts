@@ -1,6 +1,7 @@
 import { chmod, open, readFile, symlink, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
+import { useEnvironment } from '../../../test/lib/environment.ts'
 import { isThere, namesIn, readFully, readIfThere, readUpTo, writeFully } from './files.ts'
 import { lockFile, withLock } from './flock.ts'
 import { runTool, tryTool } from './run.ts'
@@ -50,7 +51,7 @@ t.test('a lock is held until its file is closed', async t => {
 t.test('a flock that fails has locked nothing', async t => {
   const folder = t.testdir({ lock: '' })
   await using file = await open(join(folder, 'lock'))
-  t.intercept(process, 'env', { value: { PATH: folder } })
+  useEnvironment(t, { PATH: folder })
   await t.rejects(lockFile(file, 0, 'it'), { message: 'cannot lock it: flock does not start (ENOENT)' })
   for (const [script, end] of [
     ['exit 1', 'status 1'],

@@ -4,6 +4,7 @@ import type { Test } from 'tap'
 import { type Progress, silent } from '#lib/progress.ts'
 import { Cache } from '../../../build/cache/host/cache.ts'
 import { refreshLock } from '../../../build/deb/host/repository.ts'
+import { useEnvironment } from '../environment.ts'
 import { lockedAs, makeDeb } from './deb.ts'
 import { FakeMirror, makeKey, publish, stanza } from './mirror.ts'
 
@@ -54,13 +55,10 @@ export interface SmallDebian {
 /** Starts a small Debian, and names it in the environment until the test ends. */
 export async function startDebian(t: Test): Promise<SmallDebian> {
   const mirror = await FakeMirror.start()
-  const before = { ...process.env }
-  t.teardown(() => {
-    mirror.stop()
-    process.env = before
-  })
+  t.teardown(() => mirror.stop())
   const folder = t.testdir()
-  Object.assign(process.env, {
+  useEnvironment(t, {
+    ...process.env,
     ORLOP_DEBIAN_MIRROR: mirror.url,
     ORLOP_DEBIAN_SECURITY_MIRROR: mirror.url,
     ORLOP_DEBIAN_SNAPSHOT: 'off',

@@ -3,6 +3,7 @@ import { chmodSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { zstdCompressSync } from 'node:zlib'
 import t from 'tap'
+import { useEnvironment } from '../../../test/lib/environment.ts'
 import { readKernelWords, readSettings } from '../install-flags.ts'
 import { encodeInstallList, PIECE_BYTES } from '../pieces.ts'
 import { sha256 } from '../unpack.ts'
@@ -44,7 +45,7 @@ function setUp(t, findings: object[] = []) {
   }
   t.testdir({ bin, disk: BLANK, list: LIST, root, packed: PACKED, config: '#cloud-config\n' })
   for (const name of Object.keys(bin)) chmodSync(path(`bin/${name}`), 0o755)
-  t.intercept(process, 'env', { value: { PATH: path('bin') } })
+  useEnvironment(t, { PATH: path('bin') })
   t.capture(process, 'getuid', () => 0)
   const lines: string[] = []
   const output = { tell: line => lines.push(line), warn: line => lines.push(line), progress: () => {} }
