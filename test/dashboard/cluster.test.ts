@@ -12,7 +12,7 @@ const DB = 'reader.db.r1@1.service'
 t.setTimeout(3 * timeout)
 const browser = await openBrowser()
 if (browser === undefined) {
-  t.skip('there is no chromium on PATH')
+  t.plan(0, 'there is no chromium on PATH')
   process.exit()
 }
 const cluster = await openCluster()

@@ -20,7 +20,7 @@ const LONG = 'w'.repeat(58)
 t.setTimeout(2 * timeout)
 const browser = await openBrowser()
 if (browser === undefined) {
-  t.skip('there is no chromium on PATH')
+  t.plan(0, 'there is no chromium on PATH')
   process.exit()
 }
 t.teardown(() => browser.close())

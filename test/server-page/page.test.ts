@@ -9,7 +9,7 @@ import { MockServer } from './mock.ts'
 t.setTimeout(patience(120_000))
 const browser = await openBrowser()
 if (browser === undefined) {
-  t.skip('there is no chromium on PATH')
+  t.plan(0, 'there is no chromium on PATH')
   process.exit()
 }
 t.teardown(() => browser.close())

@@ -16,7 +16,7 @@ import { openBrowser } from './browser.ts'
 t.setTimeout(patience(60_000))
 const browser = await openBrowser()
 if (browser === undefined) {
-  t.skip('there is no chromium on PATH')
+  t.plan(0, 'there is no chromium on PATH')
   process.exit()
 }
 t.teardown(() => browser.close())

@@ -12,7 +12,7 @@ t.test('a lean machine', async t => {
   const { images } = await testImage()
   const disk = { base: images.raw, format: 'raw' } as const
   const machine = await startMachine(t, await openLaboratory(), { disk, isLean: true })
-  if (machine.accelerator === 'kvm') return t.pass('only emulated machines are lean', { skip: true })
+  if (machine.accelerator === 'kvm') return t.plan(0, 'only emulated machines are lean')
   await machine.waitBoot()
   const modeOf = (device: string) => said(machine, `sudo udevadm settle; stat -c '%a %G' ${device}`)
 

@@ -82,7 +82,7 @@ t.test('it starts a signed update', async t => {
   t.match(await said(machine, '. /etc/os-release; echo $VERSION_ID'), SECOND)
 })
 
-t.test('it refuses a slot in whose configuration one word was added', async () => {
+t.test('it refuses a slot in whose configuration one word was added', async t => {
   await said(
     machine,
     `sudo mount /run/orlop/dev/esp /mnt
@@ -92,7 +92,10 @@ t.test('it refuses a slot in whose configuration one word was added', async () =
   const from = machine.console.mark()
   await machine.ssh.exec('sudo systemctl reboot')
   await machine.console.waitFor('not as its owner has signed it', { from, timeoutMs: REFUSAL_MS })
-  await machine.console.waitFor('ORLOP: grub can not load slot=b', { from, timeoutMs: REFUSAL_MS })
+  await t.resolves(
+    machine.console.waitFor('ORLOP: grub can not load slot=b', { from, timeoutMs: REFUSAL_MS }),
+    'GRUB refuses the slot',
+  )
   await machine.close()
 })
 

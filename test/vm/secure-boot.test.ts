@@ -30,12 +30,15 @@ t.test('a machine with Secure Boot', async t => {
     await checkHealthy(t, machine)
   })
 
-  await t.test('refuses a kernel with one byte changed', async () => {
+  await t.test('refuses a kernel with one byte changed', async t => {
     await damageKernel(machine)
     const from = machine.console.mark()
     await machine.ssh.exec('sudo systemctl reboot')
     await machine.console.waitFor('bad shim signature', { from, timeoutMs: GRUB_MS })
-    await machine.console.waitFor('ORLOP: grub can not load slot=a', { timeoutMs: GRUB_MS })
+    await t.resolves(
+      machine.console.waitFor('ORLOP: grub can not load slot=a', { timeoutMs: GRUB_MS }),
+      'GRUB refuses the slot',
+    )
   })
 })
 

@@ -35,10 +35,13 @@ t.test('a machine with UEFI, NVMe and e1000e', async t => {
     await checkHealthy(t, machine)
   })
 
-  await t.test('does not start a damaged kernel', async () => {
+  await t.test('does not start a damaged kernel', async t => {
     await damageKernel(machine)
     const from = machine.console.mark()
     await machine.ssh.exec('sudo systemctl reboot')
-    await machine.console.waitFor('ORLOP: grub can not load slot=a', { from, timeoutMs: GRUB_MS })
+    await t.resolves(
+      machine.console.waitFor('ORLOP: grub can not load slot=a', { from, timeoutMs: GRUB_MS }),
+      'GRUB refuses the slot',
+    )
   })
 })

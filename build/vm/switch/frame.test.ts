@@ -41,8 +41,10 @@ t.test('random frames in random pieces', async t => {
       at = end
     }
     const { frames } = read(chunks)
-    if (frames.length !== sent.length || !frames.every((frame, index) => frame.equals(sent[index]!)))
-      t.fail(`round ${round}`)
+    t.ok(
+      frames.length === sent.length && frames.every((frame, index) => frame.equals(sent[index]!)),
+      `round ${round}`,
+    )
   }
 })
 

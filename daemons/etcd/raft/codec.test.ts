@@ -81,34 +81,38 @@ function plain(value: unknown): string {
 }
 
 t.test('a message is what it was', t => {
+  const problems = []
   const random = seeded(1)
   for (let round = 0; round < 2000; round++) {
     const message = someMessage(random)
     const back = decodeMessage(encodeMessage(message))
     if (plain(back) !== plain(message))
-      t.fail(`round ${round}: ${plain(message)} came back as ${plain(back)}`)
+      problems.push(`round ${round}: ${plain(message)} came back as ${plain(back)}`)
   }
+  t.strictSame(problems, [])
   t.end()
 })
 
 t.test('bytes too few, too many or changed are refused or mean something else', t => {
+  const problems = []
   const random = seeded(2)
   for (let round = 0; round < 200; round++) {
     const bytes = encodeMessage(someMessage(random))
     for (let length = 0; length < Math.min(bytes.length, 80); length++)
       if (!refuses(() => decodeMessage(bytes.subarray(0, length))))
-        t.fail(`${length} of ${bytes.length} bytes`)
-    if (!refuses(() => decodeMessage(Buffer.concat([bytes, Buffer.of(0)])))) t.fail('one byte more')
+        problems.push(`${length} of ${bytes.length} bytes`)
+    if (!refuses(() => decodeMessage(Buffer.concat([bytes, Buffer.of(0)])))) problems.push('one byte more')
     const at = Math.floor(random() * bytes.length)
     const changed = Buffer.from(bytes)
     changed[at] = changed[at]! ^ (1 << Math.floor(random() * 8))
     // One form for every value: what is accepted is written again the same.
     refuses(() => same(encodeMessage(decodeMessage(changed)), changed))
   }
+  t.strictSame(problems, [])
   t.end()
 
   function same(a: Uint8Array, b: Uint8Array): void {
-    if (Buffer.compare(a, b) !== 0) t.fail('a message has two forms')
+    if (Buffer.compare(a, b) !== 0) problems.push('a message has two forms')
   }
 })
 

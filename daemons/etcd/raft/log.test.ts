@@ -50,6 +50,7 @@ t.test('who has the later term, then the longer log, is up to date', t => {
 })
 
 t.test('merging agrees with doing it the simple way', t => {
+  const problems = []
   const seed = 5
   const random = seeded(seed)
   for (let round = 0; round < 3000; round++) {
@@ -63,16 +64,17 @@ t.test('merging agrees with doing it the simple way', t => {
     const agrees = before === 0 || (before <= ours.length && ours[before - 1] === term)
     const result = log.merge(before, term, sent, false)
     if (!agrees) {
-      if (result !== NO_TERM) t.fail(`seed ${seed} round ${round}: took what does not fit`)
+      if (result !== NO_TERM) problems.push(`seed ${seed} round ${round}: took what does not fit`)
       continue
     }
     const conflict = sent.some(entry => entry.index > ours.length || ours[entry.index - 1] !== entry.term)
     const wanted = conflict ? [...ours.slice(0, before), ...theirs.slice(before, to)] : ours
     if (result !== to || termsOf(log).join() !== wanted.join())
-      t.fail(
+      problems.push(
         `seed ${seed} round ${round}: ${ours} and ${theirs} from ${before} to ${to} gave ${termsOf(log)}`,
       )
   }
+  t.strictSame(problems, [])
   t.end()
 })
 

@@ -172,6 +172,7 @@ t.test('what is cut off, too long or of the future is refused', t => {
 })
 
 t.test('garbage is refused or means one thing', t => {
+  const problems = []
   const random = seeded(20261123)
   for (let round = 0; round < 20_000; round++) {
     const clockMs = round % 2 === 0 ? 0 : 1_800_000_000_000
@@ -183,11 +184,12 @@ t.test('garbage is refused or means one thing', t => {
       const again = encodeCommand(session, sequence, operation, clockMs)
       // Invalid UTF-8 decodes to replacement characters. Only such input may encode differently.
       if (!again.equals(bytes) && !JSON.stringify(operation).includes('\ufffd'))
-        t.fail(`round ${round}: ${bytes.toString('hex')} is ${JSON.stringify(operation)}`)
+        problems.push(`round ${round}: ${bytes.toString('hex')} is ${JSON.stringify(operation)}`)
     } catch (error) {
-      if (!(error instanceof UserError)) t.fail(`round ${round}: ${error}`)
+      if (!(error instanceof UserError)) problems.push(`round ${round}: ${error}`)
     }
   }
+  t.strictSame(problems, [])
   t.end()
 })
 

@@ -404,12 +404,6 @@ function checkRestored(seed: number, store: Store, nowMs: number): string | unde
 }
 
 t.test(`${SEEDS * OPERATIONS} operations give what a naive store gives`, t => {
-  for (let seed = 1; seed <= SEEDS; seed++) {
-    const difference = run(seed)
-    if (difference !== undefined) {
-      t.fail(difference)
-      break
-    }
-  }
+  for (let seed = 1; seed <= SEEDS && t.passing(); seed++) t.equal(run(seed), undefined, `seed ${seed}`)
   t.end()
 })

@@ -33,7 +33,7 @@ t.test('resizing', async t => {
   t.teardown(() => terminal.kill('SIGKILL'))
   await terminal.waitFor('ready', { timeoutMs: 5000 })
   terminal.resize(100, 30)
-  await terminal.waitFor('30 100', { timeoutMs: 5000 })
+  t.match(await terminal.waitFor(/\d+ \d+\s/, { timeoutMs: 5000 }), /^30 100\s/)
 })
 
 /** Streams as the process's own would be, recording the terminal mode. */

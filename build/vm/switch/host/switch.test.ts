@@ -345,7 +345,7 @@ t.test('control: a client that takes no answers does not keep the switch from en
   while (socket.write('{"do":"status"}\n'.repeat(1000)));
   await client.status()
   await client.stop()
-  await instance.ended
+  await t.resolves(instance.ended)
   socket.destroy()
 })
 

@@ -245,7 +245,7 @@ t.test('a peer that comes is looked for at once', async t => {
   await until('refused', () => b.log.some(line => line.includes('503')))
   a.hasStarted = true
   a.transport.setPeers(new Map([['b', [b.url]]]))
-  await until('found, though b never tries by itself', () => b.transport.activeCount === 1)
+  await t.resolves(until('found, though b never tries by itself', () => b.transport.activeCount === 1))
 })
 
 t.test('who calls is answered, also where nobody knows of it', async t => {
@@ -285,7 +285,7 @@ t.test('a peer at a unix socket', async t => {
   a.transport.setPeers(new Map([['b', [`unix://${folder}/b`]]]))
   await until('connected', () => a.transport.activeCount === 1)
   a.send('b', 1)
-  await until('arrived', () => b.messages.length === 1)
+  await t.resolves(until('arrived', () => b.messages.length === 1))
 })
 
 t.test('who is no peer any more hears the last word and nothing else', async t => {
