@@ -2,22 +2,19 @@
 
 import { basename } from 'node:path'
 import t from 'tap'
-import { patience } from '../lib/pace.ts'
 import { extensionBuilder } from './lib/extension.ts'
-import { FILE_TIMEOUT_MS, machineFolder, restart, said, startMachine } from './lib/guest.ts'
-import { openLaboratory, testImage } from './lib/image.ts'
+import { FILE_TIMEOUT_MS, machineFolder, restart, said } from './lib/guest.ts'
+import { openLaboratory } from './lib/image.ts'
+import { keptMachine } from './lib/kept.ts'
 
 t.setTimeout(FILE_TIMEOUT_MS)
 
-const BOOT_MS = patience(240_000)
 const laboratory = await openLaboratory()
-const { images } = await testImage()
 const out = await machineFolder(t)
 const build = await extensionBuilder(laboratory, out)
 const files = [await build('tree'), await build('nfs'), await build('tree', '9.9.9')]
 
-const machine = await startMachine(t, laboratory, { disk: { base: images.raw, format: 'raw' } })
-await machine.waitBoot({ timeoutMs: BOOT_MS })
+const machine = await keptMachine(t)
 for (const { path } of files) await machine.ssh.copyIn(path, `/home/core/${basename(path)}`)
 const [tree, nfs, other] = files.map(({ path }) => basename(path))
 

@@ -2,11 +2,10 @@
 
 import t from 'tap'
 import { afterReplacement, beforeReplacement } from '../fleet/replaced.ts'
-import { testImage } from '../lib/image.ts'
 import { keptCluster } from '../lib/kept.ts'
 
 t.setTimeout(0)
-const { orlop, openFleet } = await keptCluster(t)
+const { orlop, openFleet, image } = await keptCluster(t)
 const asked = (name: string, command: string) => orlop.run('ssh', name, '--', command)
 
 t.test('one that is held is missed by nobody, and catches up', async t => {
@@ -43,7 +42,7 @@ t.test('a new disk for one of them: TestDynamicClusterMemberReboot', async t => 
   const places = await beforeReplacement(fleet)
   await fleet.close()
   await orlop.shown('destroy', 'core-02', '--force')
-  await orlop.shown('up', 'core-02', '--image', (await testImage()).images.raw)
+  await orlop.shown('up', 'core-02', '--image', image)
   await orlop.until('three healthy members', async () => {
     const { text } = await asked('core-01', 'etcdctl cluster-health')
     return text.includes('cluster is healthy') && (text.match(/is healthy: got healthy/g) ?? []).length === 3

@@ -3,13 +3,12 @@
 import t from 'tap'
 import { DETACH_KEY } from '../../../build/vm/machine/host/attach.ts'
 import { patience } from '../../lib/pace.ts'
-import { testImage } from '../lib/image.ts'
 import { keptCluster } from '../lib/kept.ts'
 
 const SOON = { timeoutMs: patience(120_000) }
 
 t.setTimeout(0)
-const { orlop } = await keptCluster(t)
+const { orlop, image } = await keptCluster(t)
 const said = (name: string, command: string) => orlop.said(name, command)
 
 t.test('what the user-data and the host have told them', async t => {
@@ -29,8 +28,7 @@ t.test('what the user-data and the host have told them', async t => {
 })
 
 t.test('commands', async t => {
-  const { images } = await testImage()
-  t.match(await orlop.shown('up', 'core-01', '--image', images.raw), 'Machine core-01 is already running')
+  t.match(await orlop.shown('up', 'core-01', '--image', image), 'Machine core-01 is already running')
   t.match(await said('core-01', "echo 'a  b' $HOME"), 'a  b /home/core')
   t.match(await orlop.shown('ssh', '--', 'hostname'), 'core-01', 'the first one is meant')
   t.match(await orlop.shown('ssh', 'core-01', '--', 'echo', 'a  b', '$HOME'), 'a  b $HOME')

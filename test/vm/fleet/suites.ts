@@ -1,4 +1,5 @@
-// fleet's functional tests, named as in the original. Each suite has a file for our etcd, and one in original-etcd/.
+// fleet's functional tests, named as in the original. Each suite has a file for our etcd. original-etcd/ runs the two
+// that depend on the store's watches and expiry.
 
 import { CLIENT_TESTS, HOST_KEY_TESTS } from './client.ts'
 import { TTL_SECONDS } from './lab.ts'

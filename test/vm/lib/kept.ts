@@ -4,9 +4,11 @@ import { createHash } from 'node:crypto'
 import { mkdir, readdir, readFile, rm, stat, utimes } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import type { Test } from 'tap'
+import { silent } from '#lib/progress.ts'
 import type { Cache } from '../../../build/cache/host/cache.ts'
 import type { MachineStatus } from '../../../build/cli/host/status.ts'
 import { Machine } from '../../../build/vm/machine/host/machine.ts'
+import { chooseRegistry } from '../../../build/vm/registry/host/applications.ts'
 import { copyTree } from '../../lib/copy.ts'
 import { patience } from '../../lib/pace.ts'
 import { Fleet } from '../fleet/lab.ts'
@@ -28,6 +30,8 @@ const SHARED = ['memory', 'base']
 export interface KeptCluster {
   orlop: Orlop
   laboratory: Laboratory
+  /** The path of the image from which the machines were made. */
+  image: string
   /** `openFleet` opens persistent connections to the three machines. The fleet ends with the test. */
   openFleet(): Promise<Fleet>
 }
@@ -35,8 +39,15 @@ export interface KeptCluster {
 /** `keptCluster` resumes a cluster of three machines from a snapshot taken after it had settled. */
 export async function keptCluster(t: Test): Promise<KeptCluster> {
   const laboratory = await openLaboratory()
-  const { images } = await testImage()
-  const kept = await entry(laboratory.cache, CLUSTER, await keyOf(images.raw), async home => {
+  const { images } = await testImage({ quick: true })
+  // One saved cluster serves all tests, so its registry has the applications that those of apps need.
+  process.env.ORLOP_TEST_IMAGES = '1'
+  const registry = await chooseRegistry(laboratory.tools, {
+    root: ROOT,
+    cache: laboratory.cache,
+    progress: silent,
+  })
+  const kept = await entry(laboratory.cache, CLUSTER, await keyOf(images.raw, registry), async home => {
     await mkdir(home)
     const keeper = keepMachines(home)
     try {
@@ -66,14 +77,14 @@ export async function keptCluster(t: Test): Promise<KeptCluster> {
       { withinMs: patience(FLEET_MS) },
     )
   await fleet.close()
-  return { orlop, laboratory, openFleet }
+  return { orlop, laboratory, image: images.raw, openFleet }
 }
 
 /** One machine as it is after its first boot, without any user-data; it ends with the test. */
 export async function keptMachine(t: Test): Promise<Machine> {
   const { cache, host, registry } = await openLaboratory()
-  const { images } = await testImage()
-  const kept = await entry(cache, MACHINE, await keyOf(images.raw), async folder => {
+  const { images } = await testImage({ quick: true })
+  const kept = await entry(cache, MACHINE, await keyOf(images.raw, registry), async folder => {
     const disk = { base: images.raw, format: 'raw' } as const
     const machine = await Machine.start({ name: 'test', folder, disk, registry }, host)
     try {
@@ -106,11 +117,11 @@ async function makeCluster(orlop: Orlop, image: string): Promise<void> {
 }
 
 /** `keyOf` hashes the inputs that determine a machine's memory and command line. */
-async function keyOf(image: string): Promise<string> {
+async function keyOf(image: string, registry: string): Promise<string> {
   const stamp = await readFile(image.replace(/\.raw$/, '.json'), 'utf8')
   const userData = await readFile(join(ROOT, 'image/examples/user-data'))
   return createHash('sha256')
-    .update(JSON.stringify([FORMAT, stamp, ROOT, process.execPath]))
+    .update(JSON.stringify([FORMAT, stamp, registry, ROOT, process.execPath]))
     .update(userData)
     .digest('hex')
 }

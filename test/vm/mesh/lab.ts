@@ -10,6 +10,7 @@ import { patience } from '../../lib/pace.ts'
 import { Guest } from '../fleet/guest.ts'
 import { type Laboratory, openLaboratory } from '../lib/image.ts'
 import { keepMachines } from '../lib/keeper.ts'
+import { keptCluster } from '../lib/kept.ts'
 import { Orlop } from '../lib/orlop.ts'
 
 export type Step = readonly [name: string, run: (t: Test, lab: Lab) => Promise<void>]
@@ -45,6 +46,15 @@ export class Lab {
     const keeper = keepMachines(home)
     const lab = new Lab(new Orlop(home), await openLaboratory())
     t.teardown(() => lab.close().then(() => keeper.end()))
+    return lab
+  }
+
+  /** Restores the three machines of `npm start`, and waits until they see one another. */
+  static async restore(t: Test): Promise<Lab> {
+    const { orlop, laboratory } = await keptCluster(t)
+    const lab = new Lab(orlop, laboratory)
+    t.teardown(() => lab.close())
+    await lab.untilMeshed([1, 2, 3])
     return lab
   }
 

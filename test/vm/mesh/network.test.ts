@@ -5,8 +5,6 @@ import { Lab } from './lab.ts'
 import { STEPS } from './network.ts'
 
 t.setTimeout(0)
-const lab = await Lab.open(t)
-await lab.orlop.shown('up')
-await lab.untilMeshed([1, 2, 3])
+const lab = await Lab.restore(t)
 
 for (const [name, run] of STEPS) t.test(name, t => run(t, lab))
