@@ -2,7 +2,7 @@ import { timeYardstick } from './yardstick.ts'
 
 /**
  * `PACE` says how many times as long things take here and now as on the idle host that the table of tests describes. The
- * runner measures it before each file; a file that is run by itself measures it when it is loaded.
+ * runner measures it as it goes; a file that is run by itself measures it when it is loaded.
  */
 const PACE = Number(process.env.ORLOP_TEST_PACE ?? Number.NaN)
 /**
@@ -11,13 +11,25 @@ const PACE = Number(process.env.ORLOP_TEST_PACE ?? Number.NaN)
  */
 const YARDSTICK_MS = 240
 const PACE_MAX = 12
+/** A measurement takes both cores for a moment, so the runner uses it for this long. */
+const FRESH_MS = 20_000
 
 /** `measurePace` measures this host with its other work: 1 on an idle one, 3 where a test gets a third of each core. */
-export function measurePace(): number {
+function measurePace(): number {
   return Math.min(PACE_MAX, Math.max(1, timeYardstick() / YARDSTICK_MS))
 }
 
-const pace = Number.isNaN(PACE) ? measurePace() : PACE
+let pace = Number.isNaN(PACE) ? measurePace() : PACE
+let measuredMs = performance.now()
+
+/** `currentPace` returns a recent measurement, or the pace that the environment gives. */
+export function currentPace(): number {
+  if (Number.isNaN(PACE) && performance.now() - measuredMs > FRESH_MS) {
+    pace = measurePace()
+    measuredMs = performance.now()
+  }
+  return pace
+}
 
 /** `patience` returns the bound of a wait that has `ms` on an idle host. */
 export function patience(ms: number): number {

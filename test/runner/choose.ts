@@ -1,11 +1,16 @@
 import type { TestFile } from './discover.ts'
-import { FILLERS } from './table.ts'
+import type { ImageKind } from './listed.ts'
 
 /** `Changes` lists the paths that each of the last commits changed, the newest commit first. */
 export type Changes = readonly (readonly string[])[]
 
 /** The longer ago a commit, the less it counts. */
 const COMMITS_MAX = 50
+/** A unit test that needs longer is broken. */
+const UNIT_LIMIT_MS = 120_000
+/** A file hangs when it takes `LIMIT_TIMES` as long as usual, and `LIMIT_SPARE_MS` more for filling an empty cache. */
+const LIMIT_TIMES = 3
+const LIMIT_SPARE_MS = 180_000
 
 /**
  * Tests in the order in which they are worth their time: first those that stand nearest to the last changes, then the
@@ -31,59 +36,46 @@ function concerns({ path, listed }: TestFile, changed: string): boolean {
 }
 
 /**
- * The tests that fit into a time, as far as anybody can know, in their order.
+ * `fitting` returns the tests that should fit into a time at pace 1, in their order.
  *
- * @param pace how many times as long as on an idle host things take
+ * @param lanes so many run at once, except those that need the whole host
  */
-export function fitting(files: readonly TestFile[], seconds: number, pace: number): TestFile[] {
+export function fitting(files: readonly TestFile[], seconds: number, lanes: number): TestFile[] {
   let left = seconds
   return files.filter(file => {
-    const costs = costOf(file) * pace
-    if (costs > left) return false
-    left -= costs
+    const cost = file.listed?.needs === 'machines' ? file.seconds : file.seconds / lanes
+    if (cost > left || file.seconds > seconds) return false
+    left -= cost
     return true
   })
 }
 
-/** Seconds of the host: two of those that leave a core to others go on at once. */
-export function costOf({ listed }: TestFile): number {
-  if (listed === undefined) return 1
-  return listed.needs === 'machine' || listed.needs === 'machines' ? listed.seconds : listed.seconds / 2
+/**
+ * `limitMsOf` returns the time at pace 1 after which a file hangs. A recorded pass does not lower it, since that run may
+ * have found its images and saved machines in the cache.
+ */
+export function limitMsOf({ listed, seconds }: TestFile): number {
+  if (listed === undefined) return UNIT_LIMIT_MS
+  return Math.max(seconds, listed.seconds) * 1000 * LIMIT_TIMES + LIMIT_SPARE_MS
 }
 
-/**
- * `sideBySide` returns the tests that get one core each, longest first, or none when they cannot fill the lanes twice. A
- * boot with one emulated processor costs a quarter less than one with two, and leaves no core idle.
- */
-export function sideBySide(files: readonly TestFile[], lanes: number): TestFile[] {
-  const single = files.filter(({ listed }) => listed?.needs === 'machine' || listed?.needs === 'processor')
-  if (lanes < 2 || single.length < 2 * lanes) return []
-  return single.sort((a, b) => b.listed!.seconds - a.listed!.seconds)
+/** `imageOf` names the image that must be built before a file starts, if any. */
+export function imageOf({ listed }: TestFile): ImageKind | undefined {
+  return (
+    listed?.image ?? (listed?.needs === 'machine' || listed?.needs === 'machines' ? 'released' : undefined)
+  )
 }
 
-/** `ImageKind` names one of the two images of a system (docs/image.md#two-images-of-one-system). */
-export type ImageKind = 'quick' | 'released'
-
-/**
- * `imageFor` says which image is built before the machines of these files start, if any. The quick tier boots what
- * `npm start` boots, because compressing the released image takes minutes. The long proofs are about what is released.
- */
+/** `imageFor` names the one image that serves all these files. A test of the quick one also takes the released one. */
 export function imageFor(files: readonly TestFile[]): ImageKind | undefined {
-  const tiers = files.filter(({ path }) => path.startsWith('test/vm/')).map(({ listed }) => listed?.tier)
-  if (tiers.includes('long')) return 'released'
-  return tiers.includes('quick') ? 'quick' : undefined
+  const kinds = files.map(imageOf)
+  return (['released', 'quick'] as const).find(kind => kinds.includes(kind))
 }
 
 /**
- * `widthFor` says how many checks and tests without a machine run at a time. Quick tests often wait for a process or a
- * timer, and one more of them fills the cores meanwhile. The long proofs fill them by themselves.
+ * `widthFor` says how many checks and tests run at a time. Quick tests often wait for a process or a timer, and one
+ * more of them fills the cores meanwhile. The long proofs fill them by themselves.
  */
-export function widthFor(files: readonly TestFile[], cores: number): number {
-  return files.some(({ listed }) => listed?.tier === 'long') ? cores : cores + 1
-}
-
-/** `fillersOf` returns the tests that are held back for the time when the quick tier's machines wait. */
-export function fillersOf(files: readonly TestFile[]): TestFile[] {
-  if (imageFor(files) !== 'quick') return []
-  return FILLERS.flatMap(filler => files.filter(({ path }) => path === filler))
+export function widthFor(files: readonly TestFile[], cores: number, lanes: number): number {
+  return files.every(({ listed }) => listed === undefined || listed.tier === 'quick') ? cores + 1 : lanes
 }

@@ -1,6 +1,6 @@
 import { TapFile } from 'tap'
 import { type End, pause, type Start, startProgram, waitForEnd } from './group.ts'
-import { type Failure, failureText, type Outcome, type Totals } from './outcome.ts'
+import { type Failure, failureText, type Outcome } from './outcome.ts'
 import { Tally } from './tally.ts'
 
 /** `Result` has the fields of tap's assertions that the runner reads. */
@@ -14,8 +14,6 @@ export interface FileRun extends Start {
   name: string
   /** After this the file is ended and has failed. */
   timeoutMs: number
-  /** After this the whole run has to end: the file is stopped, and that is no failure of its own. */
-  leftMs?: number
 }
 
 /** `OUTPUT_BYTES_MAX` limits the output other than TAP that a failure report keeps. */
@@ -36,22 +34,22 @@ export async function runFile(run: FileRun): Promise<Outcome> {
   const output = new Tail(OUTPUT_BYTES_MAX)
   child.stderr.on('data', chunk => output.add(chunk))
   const reader = new TapFile({ name: run.name, filename: run.name, tapStream: child.stdout })
-  const { totals, parts } = new Tally(reader.parser)
+  const { totals, parts, skips, refusals } = new Tally(reader.parser)
   reader.parser.on('extra', (text: string) => output.add(text))
   const read = new Promise<void>(resolve => reader.main(resolve))
-  const isShort = (run.leftMs ?? Number.POSITIVE_INFINITY) < run.timeoutMs
-  let before: Totals | undefined
-  const end = await waitForEnd(child, isShort ? run.leftMs! : run.timeoutMs, () => {
-    before = { ...totals }
-  })
-  if (isShort && before !== undefined) return cutOutcome(run.name, before, started)
+  const end = await waitForEnd(child, run.timeoutMs)
   await Promise.race([read, pause(DRAIN_MS)])
   child.stdout.destroy()
   child.stderr.destroy()
-  const { pass, fail, skip } = reader.counts
+  const { pass, fail } = reader.counts
   const failures = reader.lists.fail.map(item => toFailure(item))
-  const problem = fileProblem(end, { pass, fail, skip }, reader.results, run.timeoutMs)
-  const details = failures.map(failureText)
+  const problem = fileProblem(
+    end,
+    { pass, fail, skip: skips.length + refusals.length },
+    reader.results,
+    run.timeoutMs,
+  )
+  const details = [...failures.map(failureText), ...refusals.map(refusal => `✗ ${refusal}`)]
   if (problem !== undefined) details.push(`✗ ${problem}`)
   if (details.length > 0 && output.text.trim() !== '') details.push(`output:\n${indent(output.text.trim())}`)
   return {
@@ -62,14 +60,9 @@ export async function runFile(run: FileRun): Promise<Outcome> {
     seconds: (performance.now() - started) / 1000,
     details,
     parts,
+    skips,
+    hangs: end.timedOut,
   }
-}
-
-/** `cutOutcome` counts a file's results up to its stop, and ignores the failures that the stop causes. */
-function cutOutcome(name: string, totals: Totals, started: number): Outcome {
-  const seconds = (performance.now() - started) / 1000
-  const details = totals.failed > 0 ? ['✗ it had failed when it was stopped: run it alone to see where'] : []
-  return { name, ...totals, seconds, details, isCut: true }
 }
 
 /** `fileProblem` tells why the file failed as a whole; undefined when its assertions say all. */

@@ -1,6 +1,4 @@
 import { type ChildProcessByStdio, spawn } from 'node:child_process'
-import { writeFileSync } from 'node:fs'
-import { constants, setPriority } from 'node:os'
 import type { Readable } from 'node:stream'
 import { endMarked, marked } from './leftovers.ts'
 
@@ -13,8 +11,6 @@ export interface Start {
   command: [string, ...string[]]
   cwd: string
   env: Record<string, string | undefined>
-  /** Takes only what others leave of the processors. */
-  yields?: boolean
 }
 
 /** `End` says how a program ended. */
@@ -31,9 +27,11 @@ const GRACE_MS = 5_000
 
 /** Programs under way, each with the name of its mark. */
 const running = new Map<Program, string>()
+/** After `endAll` no wait resolves, because its caller would start the next program. */
+let isEnding = false
 
 /** Starts a program whose output is read. */
-export function startProgram({ command, cwd, env, yields = false }: Start): Program {
+export function startProgram({ command, cwd, env }: Start): Program {
   const [file, ...words] = command
   const mark = marked(env)
   const program = spawn(file, words, {
@@ -43,38 +41,24 @@ export function startProgram({ command, cwd, env, yields = false }: Start): Prog
     detached: true,
   })
   running.set(program, mark.name)
-  if (yields && program.pid !== undefined) giveWay(program.pid)
   return program
 }
 
-/** Of a process and all that it will start. Where sessions share processors as such, theirs is what counts (sched(7)). */
-function giveWay(pid: number): void {
-  setPriority(pid, constants.priority.PRIORITY_LOW)
-  try {
-    writeFileSync(`/proc/${pid}/autogroup`, String(constants.priority.PRIORITY_LOW))
-  } catch {
-    // A kernel without such groups.
-  }
-}
-
-/**
- * Waits for the program itself; nothing that it started is left when this resolves, however it ended.
- *
- * @param onTimeout called before it is told to end for being late
- */
-export async function waitForEnd(program: Program, timeoutMs: number, onTimeout?: () => void): Promise<End> {
+/** Waits for the program itself; nothing that it started is left when this resolves, however it ended. */
+export async function waitForEnd(program: Program, timeoutMs: number): Promise<End> {
   let timedOut = false
   let hard: NodeJS.Timeout | undefined
   const timer = setTimeout(() => {
     timedOut = true
-    onTimeout?.()
     signalGroup(program, 'SIGTERM')
     hard = setTimeout(() => signalGroup(program, 'SIGKILL'), GRACE_MS)
   }, timeoutMs)
   try {
     return await new Promise<End>(resolve => {
       program.on('error', error => resolve({ code: null, signal: null, timedOut, error }))
-      program.on('exit', (code, signal) => resolve({ code, signal, timedOut }))
+      program.on('exit', (code, signal) => {
+        if (!isEnding) resolve({ code, signal, timedOut })
+      })
     })
   } finally {
     clearTimeout(timer)
@@ -85,6 +69,7 @@ export async function waitForEnd(program: Program, timeoutMs: number, onTimeout?
 
 /** Ends every program under way and whatever it started, for a runner that is told to stop. */
 export async function endAll(): Promise<void> {
+  isEnding = true
   const programs = [...running.keys()]
   for (const program of programs) signalGroup(program, 'SIGTERM')
   const gone = Promise.all(programs.map(program => new Promise(resolve => program.once('exit', resolve))))

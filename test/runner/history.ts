@@ -9,19 +9,43 @@ const MARK = '\u0001'
 
 /** `recentChanges` returns the paths of the last commits and the count of all. Both are empty without a history. */
 export async function recentChanges(root: string): Promise<{ changes: Changes; count: number }> {
-  const git = async (...words: string[]): Promise<string> => {
-    const { stdout } = await promisify(execFile)('git', ['-C', root, ...words], {
-      maxBuffer: OUTPUT_BYTES_MAX,
-    })
-    return stdout
-  }
   try {
-    const log = await git('log', `-${COMMITS_MAX}`, '--no-merges', `--format=format:${MARK}`, '--name-only')
+    const log = await git(
+      root,
+      'log',
+      `-${COMMITS_MAX}`,
+      '--no-merges',
+      `--format=format:${MARK}`,
+      '--name-only',
+    )
     const changes = log.split(MARK).slice(1)
-    const count = Number(await git('rev-list', '--count', 'HEAD'))
+    const count = Number(await git(root, 'rev-list', '--count', 'HEAD'))
     return { changes: changes.map(text => text.split('\n').filter(path => path !== '')), count }
   } catch {
     // No git, or no repository: a copy of the files alone can be tested too.
     return { changes: [], count: 0 }
   }
+}
+
+/** `cleanCommit` names the commit that is checked out, unless a file other than `except` differs from it. */
+export async function cleanCommit(root: string, except: string): Promise<string | undefined> {
+  try {
+    const changes = await git(
+      root,
+      'status',
+      '--porcelain',
+      '--untracked-files=normal',
+      '--',
+      '.',
+      `:!${except}`,
+    )
+    return changes === '' ? (await git(root, 'rev-parse', '--short=8', 'HEAD')).trim() : undefined
+  } catch {
+    // No git, or no repository.
+    return undefined
+  }
+}
+
+async function git(root: string, ...words: string[]): Promise<string> {
+  return (await promisify(execFile)('git', ['-C', root, ...words], { maxBuffer: OUTPUT_BYTES_MAX })).stdout
 }

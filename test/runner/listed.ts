@@ -1,23 +1,26 @@
 /** `Needs` names the share of the host that a test takes while it runs. */
 export type Needs =
-  /** Processes of its own, which wait for one another most of the time. */
+  /** Processes of its own. */
   | 'processes'
-  /** Processors, and what others leave of them will do. */
-  | 'processor'
   /** A virtual machine at a time. */
   | 'machine'
   /** Three of them, and so everything. */
   | 'machines'
 
-/** A test that is no unit test: those stand beside the code, need nothing and are not listed. */
+/** `ImageKind` names one of the two images of a system (docs/image.md#two-images-of-one-system). */
+export type ImageKind = 'quick' | 'released'
+
+/** A test that is not a unit test: those stand beside the code, need nothing and are not listed. */
 export interface Listed {
   /** Its file, or the folder of several. */
   path: string
   needs: Needs
-  /** `quick`: each `npm test` runs it. `long`: `npm run test:full`. */
-  tier: 'quick' | 'long'
-  /** `seconds` is the test's time on an idle host with two cores and no KVM. */
+  /** `npm test` runs `quick`, `test:ci` runs `ci`, and `test:full` runs `ci` and `long`. */
+  tier: 'quick' | 'ci' | 'long'
+  /** An estimate for an idle host with two cores and no KVM. Measured times are in test/proofs.json. */
   seconds: number
+  /** The image that it needs. For a test of machines the default is the released one. */
+  image?: ImageKind
   /** `of` lists the folders whose code the test exercises, beside its own. */
   of: readonly string[]
 }

@@ -10,8 +10,10 @@ export interface Outcome {
   details: string[]
   /** The tests in it that hold no others, in the order in which they ended. */
   parts?: Part[]
-  /** It was stopped because the time of the whole run was over: what it had not come to is not counted. */
-  isCut?: boolean
+  /** Each skipped test, with its reason. */
+  skips?: string[]
+  /** It was killed at its time limit. */
+  hangs?: boolean
   /** Details of an earlier run that failed, of a test of machines that passed when it was run again. */
   unsteady?: string[]
 }
@@ -47,7 +49,7 @@ export function outcomeLine(outcome: Outcome): string {
   const counts = [`${outcome.passed} passed`]
   if (outcome.failed > 0) counts.push(`${outcome.failed} FAILED`)
   if (outcome.skipped > 0) counts.push(`${outcome.skipped} skipped`)
-  const mark = outcome.failed > 0 ? 'FAIL' : outcome.isCut ? 'cut ' : 'ok  '
+  const mark = outcome.failed > 0 ? 'FAIL' : outcome.skipped > 0 ? 'skip' : 'ok  '
   return `${mark} ${outcome.name}  ${counts.join(', ')}  ${outcome.seconds.toFixed(1)} s`
 }
 

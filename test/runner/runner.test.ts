@@ -1,27 +1,26 @@
 import { execFile } from 'node:child_process'
 import { readFile } from 'node:fs/promises'
-import { constants, getPriority } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import t from 'tap'
 import { patience } from '../lib/pace.ts'
-import { Budget } from './budget.ts'
+import { LOSSES } from '../lib/planted/plant.ts'
 import { runCheck } from './checks.ts'
-import { type Changes, fillersOf, fitting, imageFor, orderByNeed, sideBySide, widthFor } from './choose.ts'
-import { describe, findTests, selectTests } from './discover.ts'
+import { type Changes, fitting, imageFor, limitMsOf, orderByNeed, widthFor } from './choose.ts'
+import { describe, findTests, selectTests, tierOf } from './discover.ts'
 import { runFile } from './file.ts'
-import { fillGaps } from './gaps.ts'
 import { recentChanges } from './history.ts'
 import type { Listed, Needs } from './listed.ts'
 import { closingLine, failureText, type Outcome, outcomeLine, slowParts, totalsOf } from './outcome.ts'
+import { alteringSetting, oldestFirst, withOutcome } from './proofs.ts'
+import { summaryLines } from './report.ts'
 import { runJobs } from './schedule.ts'
-import { FILLERS, LISTED, lookUp } from './table.ts'
+import { LISTED, lookUp } from './table.ts'
 
 const fixtures = join(import.meta.dirname, '../fixtures/runner')
 
-function run(name: string, timeoutMs = 20_000, yields = false): Promise<Outcome> {
+function run(name: string, timeoutMs = 20_000): Promise<Outcome> {
   return runFile({
-    yields,
     name,
     command: [process.execPath, join(fixtures, name)],
     cwd: fixtures,
@@ -48,33 +47,62 @@ t.test('a file that passes: tests are counted, not assertions', async t => {
   t.ok(outcome.parts?.every(({ seconds }) => seconds >= 0.05 && seconds < outcome.seconds))
 })
 
-t.test('a file that is stopped with the whole run has not failed', async t => {
-  const outcome = await runFile({
-    name: 'hangs.ts',
-    command: [process.execPath, join(fixtures, 'hangs.ts')],
-    cwd: fixtures,
-    env: process.env,
-    timeoutMs: patience(20_000),
-    leftMs: patience(1500),
-  })
-  t.strictSame([outcome.isCut, outcome.failed, outcome.details], [true, 0, []])
-  t.match(outcomeLine(outcome), /^cut {2}hangs\.ts/)
+t.test('each skip is named with its reason, and is not a pass', async t => {
+  const [some, all] = [await run('skips.ts'), await run('skips-all.ts')]
+  t.strictSame(totalsOf([some, all]), { passed: 0, failed: 0, skipped: 4 })
+  t.match(outcomeLine(all), /^skip skips-all/)
+  t.equal(
+    summaryLines([some, all], []).join('\n'),
+    `
+4 skipped:
+  skips.ts: outer > by an option: needs jq
+  skips.ts: outer > by its plan: needs ruby
+  skips.ts: outer > by its only assertion > lean: needs TCG
+  skips-all.ts: the whole file: needs namespaces
+0 passed, 0 failed`,
+  )
 })
 
-t.test('a bounded run begins what fits, and keeps time for what has to run again', t => {
-  let now = 0
-  const budget = new Budget(10, () => now)
-  const file = seconds => ({ path: 'x', listed: { needs: 'machine', seconds } })
-  t.ok(budget.allows(file(500), 1))
-  t.notOk(budget.allows(file(500), 1.1))
-  t.notOk(budget.allows(file(520), 1))
-  t.ok(budget.allows(file(520), 1, true))
-  now = 540_000
-  t.notOk(budget.allows(file(1), 1), 'the last minute is kept')
-  t.ok(budget.allows(file(50), 1, true))
-  t.equal(budget.leftMs, 60_000)
-  t.ok(new Budget(undefined).allows(file(1e9), 12))
-  t.end()
+t.test('a test without an assertion fails, and so does a skip without a reason', async t => {
+  const outcome = await run('hollow.ts')
+  t.strictSame(totalsOf([outcome]), { passed: 1, failed: 2, skipped: 0 })
+  t.strictSame(outcome.details, [
+    '✗ outer > loops over nothing: has no assertion',
+    "✗ gives no reason: is skipped without a reason; write { skip: 'REASON' }",
+  ])
+})
+
+t.test('only a whole pass at the first try is recorded as one', async t => {
+  const [old, now] = ['2026-01-01T00:00Z', '2026-02-01T00:00Z'].map(at => ({
+    commit: at,
+    at,
+    seconds: 9,
+    pace: 1,
+  }))
+  const after = (outcome, proof = { passed: old }) =>
+    withOutcome({ a: proof }, { name: 'a', failed: 0, ...outcome }, now).a
+  const skipped = { passed: old, skipped: { ...now, reasons: ['why'] } }
+  t.strictSame(after({}), { passed: now })
+  t.strictSame(after({ failed: 1 }), { passed: old })
+  t.strictSame(after({ unsteady: [] }), { passed: old })
+  t.strictSame(after({ skips: ['why'] }), skipped)
+  t.strictSame(after({}, skipped), { passed: now })
+  t.strictSame(
+    oldestFirst(
+      ['a', 'b', 'c'].map(path => ({ path })),
+      { a: skipped, b: { passed: old } },
+    ).map(({ path }) => path),
+    ['c', 'b', 'a'],
+  )
+  t.equal(alteringSetting({ ORLOP_CACHE: '/x', TAP_TIMEOUT: '9', TAP_GREP: '' }), undefined)
+  for (const name of ['TAP_GREP', 'ORLOP_SIM_MINUTES']) t.equal(alteringSetting({ [name]: '1' }), name)
+})
+
+t.test('a recorded time replaces the estimate, and can only raise the time limit', async t => {
+  const path = 'test/vm/new.test.ts'
+  const recorded = seconds => describe(path, { [path]: { passed: { seconds, pace: 2 } } })
+  t.strictSame([describe(path).seconds, recorded(60).seconds], [100, 30])
+  t.strictSame([describe(path), recorded(60), recorded(400)].map(limitMsOf), [480_000, 480_000, 780_000])
 })
 
 t.test('the last commits say what they changed', async t => {
@@ -108,6 +136,7 @@ t.test('a test counts once, and one that holds others only if it fails by itself
 t.test('files that end in a wrong way have failed', async t => {
   const cases: [string, RegExp][] = [
     ['crashes.ts', /SIGKILL/],
+    ['empty.ts', /tested nothing/],
     ['silent.ts', /tested nothing/],
     ['truncated.ts', /does not add up|tests failed|plan/],
     ['throws.ts', /thrown outside of any test/],
@@ -123,7 +152,7 @@ t.test('files that end in a wrong way have failed', async t => {
 
 t.test('a file that hangs is ended with everything it started', async t => {
   const outcome = await run('hangs.ts', patience(1500))
-  t.match(outcome, { failed: 1 })
+  t.match(outcome, { failed: 1, hangs: true })
   const text = outcome.details.join('\n')
   t.match(text, /did not end within/)
   const helper = Number(/helper=(\d+)/.exec(text)?.[1])
@@ -144,12 +173,6 @@ t.test('a process left behind neither blocks the run nor stays', async t => {
   const outcome = await run('leaves.ts')
   t.match(outcome, { passed: 1, failed: 0 })
   t.ok(outcome.seconds < 15)
-})
-
-t.test('a file that yields has what others leave of the processors', async t => {
-  t.strictSame((await run('yields.ts', 60_000, true)).details, [])
-  if (getPriority() < constants.priority.PRIORITY_LOW)
-    t.not((await run('yields.ts')).failed, 0, 'and no other one')
 })
 
 t.test('a check counts as one test', async t => {
@@ -177,18 +200,11 @@ t.test('jobs run in order, within the width, and every outcome is told', async t
   t.equal(most, 2)
 })
 
-t.test('jobs fill the gaps beside other work, and those that find none are left', async t => {
-  const main = Promise.withResolvers()
-  const gaps = [false, true, false, false, true, false]
+t.test('a job that is not ready lets others go first, and then is next', async t => {
   const seen = []
-  const hasGap = async () => {
-    if (gaps.length === 0) await main.resolve()
-    seen.push('look')
-    return gaps.shift() ?? true
-  }
-  const left = await fillGaps(['a', 'b', 'c', 'd'], main.promise, async job => void seen.push(job), hasGap)
-  t.equal(seen.join(' '), 'look look a look look look b look look')
-  t.strictSame(left, ['c', 'd'])
+  const jobs = ['late', 'a', 'b', 'c'].map(name => async () => void seen.push(name))
+  await runJobs(jobs, 1, t.fail, job => job !== jobs[0] || seen.includes('b'))
+  t.strictSame(seen, ['a', 'b', 'late', 'c'])
 })
 
 t.test('what the report says', async t => {
@@ -213,12 +229,8 @@ t.test('every line of the table speaks of a test that is there', async t => {
       files.some(({ listed }) => listed === line),
       line.path,
     )
-  const quick = files.filter(({ listed }) => listed?.tier !== 'long')
-  t.strictSame(
-    fillersOf(quick).map(({ path }) => path),
-    FILLERS,
-  )
-  t.strictSame(fillersOf(quick.filter(({ listed }) => listed === undefined)), [], 'no machines, no gaps')
+  for (const { name, test } of LOSSES)
+    t.match(tierOf(describe(test)), /^(unit|quick)$/, `npm test runs the test that finds ${name}`)
   t.equal(describe('build/vm/machine/plan.test.ts').listed, undefined, 'a unit test')
   t.equal(describe('test/vm/new.test.ts').listed?.needs, 'machine')
   const chosen = [describe('build/a.test.ts'), describe('build/b.test.ts')]
@@ -242,24 +254,15 @@ t.test('what is nearest to the last changes comes first, the others take turns',
 t.test('what fits into a time is begun, in order', t => {
   const file = (path: string, seconds: number, needs: Needs = 'machine') => ({
     path,
-    listed: { ...listed([]), seconds, needs },
+    seconds,
+    listed: { ...listed([]), needs },
   })
-  const files = [file('a', 100), file('b', 300), file('c', 100, 'processes'), file('d', 60)]
-  const paths = (seconds: number, pace: number) => fitting(files, seconds, pace).map(({ path }) => path)
-  t.strictSame(paths(1000, 1), ['a', 'b', 'c', 'd'])
-  t.strictSame(paths(200, 1), ['a', 'c'], 'two processes share the cores')
-  t.strictSame(paths(200, 2), ['a'])
-  t.strictSame(paths(10, 1), [])
-  t.end()
-})
-
-t.test('tests of one machine go side by side, longest first, when there are enough of them', t => {
-  const needs: Needs[] = ['machine', 'machines', 'processor', 'machine', 'processes', 'machine']
-  const files = needs.map((needs, at) => ({ path: String(at), listed: { ...listed(), seconds: at, needs } }))
-  const paths = (lanes: number) => sideBySide(files, lanes).map(({ path }) => path)
-  t.strictSame(paths(2), ['5', '3', '2', '0'])
-  t.strictSame(paths(3), [])
-  t.strictSame(paths(1), [])
+  const files = [file('a', 100, 'machines'), file('b', 300), file('c', 100, 'processes'), file('d', 60)]
+  const paths = (seconds: number, lanes: number) => fitting(files, seconds, lanes).map(({ path }) => path)
+  t.strictSame(paths(330, 2), ['a', 'b', 'c', 'd'], 'single machines run side by side')
+  t.strictSame(paths(330, 1), ['a', 'c', 'd'])
+  t.strictSame(paths(290, 2), ['a', 'c', 'd'], 'a second lane does not shorten a file')
+  t.strictSame(paths(10, 2), [])
   t.end()
 })
 
@@ -275,6 +278,7 @@ t.test('quick tests get one lane more than there are cores', t => {
   const width = (...paths: string[]) =>
     widthFor(
       paths.map(path => ({ path, listed: lookUp(path) })),
+      2,
       2,
     )
   t.equal(width('build/together.test.ts', 'test/etcd/single.test.ts'), 3)

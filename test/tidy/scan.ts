@@ -9,6 +9,14 @@ const REGEX_MAY_FOLLOW = /(^|=>|[=(,:;!&|?{}[+\-*%<>~^]|\b(return|typeof|case|in
  * @throws SyntaxError when it is no TypeScript that Node can strip
  */
 export function programOf(text: string): string {
+  if (!programs.has(text)) programs.set(text, blankQuiet(text))
+  return programs.get(text)!
+}
+
+/** Several rules read each source. */
+const programs = new Map<string, string>()
+
+function blankQuiet(text: string): string {
   const code = stripTypeScriptTypes(text)
   let out = ''
   let at = 0

@@ -1,4 +1,5 @@
 // `orlop up` starts from a quick image until there is one to release: the same system, compressed in seconds.
+// start.test.ts boots it.
 
 import { mkdir, stat } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -10,8 +11,7 @@ import { verifyDisk } from '../../build/disk/host/verify.ts'
 import { buildImage } from '../../build/host/image.ts'
 import { shareDownloads } from '../cli/lib/checkout.ts'
 import { temporaryFolder } from '../cli/lib/folder.ts'
-import { checkHealthy } from './lib/checks.ts'
-import { FILE_TIMEOUT_MS, startMachine } from './lib/guest.ts'
+import { FILE_TIMEOUT_MS } from './lib/guest.ts'
 import { openLaboratory, ROOT, testImage } from './lib/image.ts'
 
 t.setTimeout(FILE_TIMEOUT_MS)
@@ -21,11 +21,11 @@ const released = await testImage()
 const folder = await temporaryFolder(t, tmpdir(), 'orlop-quick-')
 const options = { root: ROOT, out: join(folder, 'out'), progress: silent, quick: true }
 
-t.test('without a released image a larger one is made, and it boots', async t => {
+t.test('without a released image a larger one is made', async t => {
   const cacheFolder = join(folder, 'cache')
   await mkdir(cacheFolder)
   await shareDownloads(laboratory.cache.root, cacheFolder)
-  const { images, twins, sizes, version } = await buildImage({
+  const { images, twins, sizes } = await buildImage({
     ...options,
     cache: await Cache.open(cacheFolder),
   })
@@ -34,10 +34,6 @@ t.test('without a released image a larger one is made, and it boots', async t =>
   t.ok(sizes.root > released.sizes.root)
   for (const { name, problem } of await verifyDisk(images.raw, laboratory.tools))
     t.equal(problem, undefined, name)
-
-  const machine = await startMachine(t, laboratory, { disk: { base: images.raw, format: 'raw' } })
-  t.match(await machine.waitBoot(), { slot: 'a', tries: 2, rooted: true, version })
-  await checkHealthy(t, machine)
 })
 
 t.test('when the released one is built it is taken, and both are known for the same system', async t => {

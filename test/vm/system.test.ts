@@ -3,7 +3,7 @@
 
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import t, { type Test } from 'tap'
+import t from 'tap'
 import { prepareDisk } from '../../build/vm/machine/host/disk.ts'
 import { Machine } from '../../build/vm/machine/host/machine.ts'
 import { ensureKey, Ssh } from '../../build/vm/machine/host/ssh.ts'
@@ -11,6 +11,7 @@ import type { MachineOptions } from '../../build/vm/machine/plan.ts'
 import { offsetInSlotA } from './lib/extent.ts'
 import { FILE_TIMEOUT_MS, machineFolder, SLOW_COMMAND_MS, said } from './lib/guest.ts'
 import { openLaboratory, ROOT, testImage } from './lib/image.ts'
+import { checkPorts, SOCKETS } from './lib/ports.ts'
 
 t.setTimeout(FILE_TIMEOUT_MS)
 
@@ -20,34 +21,6 @@ const UNREAD = '/usr/bin/ctr'
 const WRONG_LOGINS = 8
 const ADDRESS = '10.0.2.15'
 const METADATA = JSON.stringify({ private_ipv4: ADDRESS, public_ipv4: ADDRESS })
-
-/** Ports by who opens them, of the table in the documentation. */
-function documentedPorts(by: RegExp): string[] {
-  const page = readFileSync(join(ROOT, 'docs/security.md'), 'utf8')
-  const rows = [...page.matchAll(/^\| ([^|]*\d+\/(?:tcp|udp)[^|]*) \| ([^|]*) \|/gm)]
-  return rows.filter(([, , opener]) => by.test(opener!)).flatMap(([, ports]) => ports!.split(', '))
-}
-
-/** Ports that others can reach, such as `22/tcp`. */
-async function openPorts(machine: Machine): Promise<string[]> {
-  const sockets = await said(machine, "ss -Hltun | awk '{print $1, $5}'")
-  const ports = sockets
-    .split('\n')
-    .filter(line => !/ (127\.\d+\.\d+\.\d+|\[::1\])(%\w+)?:\d+$/.test(line))
-    .map(line => line.replace(/^(\w+) .*:(\d+)$/, '$2/$1'))
-  return [...new Set(ports)].sort()
-}
-
-async function checkPorts(t: Test, machine: Machine, by: RegExp, expected: string[]): Promise<void> {
-  const open = await openPorts(machine)
-  const documented = documentedPorts(by)
-  t.strictSame(
-    open.filter(port => !documented.includes(port)),
-    [],
-    `open, and not in docs/security.md: ${open}`,
-  )
-  for (const port of expected) t.ok(open.includes(port), `${port} is open`)
-}
 
 t.test('a machine, and what it stands on', async t => {
   const laboratory = await openLaboratory()
@@ -160,7 +133,7 @@ t.test('a machine, and what it stands on', async t => {
 
   await t.test('opens what the documentation says, with the sample user-data', async t => {
     await said(machine, 'until systemctl is-active etcd fleet; do sleep 1; done')
-    await checkPorts(t, machine, /every machine|sample user-data/, [
+    checkPorts(t, await said(machine, SOCKETS), /every machine|sample user-data/, [
       '22/tcp',
       '2379/tcp',
       '2380/tcp',
