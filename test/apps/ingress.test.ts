@@ -7,9 +7,12 @@ import { createServer } from 'node:http'
 import { connect } from 'node:net'
 import { setTimeout as pause } from 'node:timers/promises'
 import t from 'tap'
+import { tryTool } from '#lib/host/run.ts'
 import { makeCertificate } from '#lib/tls/certificate.ts'
 import { freePort } from '../bench/etcd/host/stage.ts'
+import { findIngress } from '../compat/lib/ingress.ts'
 import { until } from '../fleet/lib/live.ts'
+import { expectedText } from '../lib/expected.ts'
 import { patience } from '../lib/pace.ts'
 import { testCertificate } from '../lib/tls/certificates.ts'
 import { Laptop } from './lib/client.ts'
@@ -255,4 +258,20 @@ test('after the last app no proxy runs, and no key is left', async t => {
     cluster.machines.filter(machine => proxies.runs(machine)),
     [],
   )
+})
+
+test('HAProxy accepts the texts that config.test.ts expects', async t => {
+  const folder = t.testdir({ list: '' })
+  for (const name of ['routes.cfg', 'ports.cfg']) {
+    const text = expectedText(`haproxy/${name}`)
+      .replaceAll(/\/run\/ingress\/\w+\.list/g, `'${folder}/list'`)
+      .replaceAll('192.0.2.53:53', first.proxy.nameServer)
+    await writeFile(`${folder}/${name}`, text)
+    const { status, stderr } = await tryTool(`${await findIngress()}/haproxy`, [
+      '-c',
+      '-f',
+      `${folder}/${name}`,
+    ])
+    t.equal(status, 0, name, { stderr })
+  }
 })

@@ -2,13 +2,14 @@
 
 import { once } from 'node:events'
 import { request } from 'node:http'
-import { createServer } from 'node:net'
+import { createServer, Server } from 'node:net'
 import { json, text } from 'node:stream/consumers'
 import t from 'tap'
 import { listen } from '#lib/http/host/listen.ts'
 import { open } from '../../daemons/apps/api/host/call.ts'
 import { machineRoutes } from '../../daemons/apps/api/host/machine.ts'
 import { ApiServer } from '../../daemons/apps/api/host/server.ts'
+import { runDashboard } from '../../daemons/fleetctl/dashboard/host/run.ts'
 import { Dashboard, STREAMS_MAX } from '../../daemons/fleetctl/dashboard/host/server.ts'
 import { Watch } from '../../daemons/fleetctl/dashboard/host/watch.ts'
 import { overviewOf } from '../../daemons/fleetctl/dashboard/overview.ts'
@@ -167,4 +168,16 @@ t.test("appd tells a machine's facts and the lock's holders, while another machi
   await t.rejects(ask('/v1/machines/a/journal/a%20b?lines=1'), { status: 400 })
   socket.destroy()
   t.match(await other, /^appd on core-02 does not answer/)
+})
+
+t.test('the command asks for a port on loopback only', async t => {
+  const calls = t.capture(Server.prototype, 'listen', () => {
+    throw Object.assign(new Error('held'), { code: 'EADDRINUSE' })
+  })
+  const settings = { driver: 'API', connect: { tunnel: '', endpoints: [''] } }
+  await t.rejects(runDashboard({ flags: { number: () => 8123 }, words: [], settings }), /port 8123 is in use/)
+  t.strictSame(
+    calls().map(({ args }) => args[0]),
+    [{ host: '127.0.0.1', port: 8123 }],
+  )
 })

@@ -18,6 +18,7 @@ import {
 } from '../../daemons/mesh/kernel/host/kernel.ts'
 import { plan, planFlannel } from '../../daemons/mesh/kernel/plan.ts'
 import { temporaryFolder } from '../cli/lib/folder.ts'
+import { expectedText } from '../lib/expected.ts'
 import { MockKernel } from '../lib/mesh-kernel.ts'
 import { factsOf, NO_CONTAINERS, peerAt } from '../lib/mesh-views.ts'
 import { patience } from '../lib/pace.ts'
@@ -120,7 +121,7 @@ async function build(t) {
 
 t.test(
   'the firewall',
-  { skip: canUnshare ? false : 'the system gives nobody a network of his own' },
+  { skip: canUnshare ? false : 'this user cannot create network namespaces' },
   async t => {
     const { machine, wire, peer, containers, tool, keyFile, kernel } = await build(t)
     const closed = plan(factsOf(PEERS, MORE))
@@ -131,6 +132,13 @@ t.test(
       await wire.do('reach', from, SELF, port, DROPPED_MS)
       return Number(/packets (\d+)/.exec((await tool('nft', ['list', 'table', 'ip', 'count'])).stdout)[1])
     }
+
+    await t.test('nft accepts the texts that other tests expect', async t => {
+      for (const name of ['boot', 'member', 'flannel']) {
+        const { status, stderr } = await tool('nft', ['--check', '-f', '-'], expectedText(`nft/${name}.nft`))
+        t.strictSame([status, stderr], [0, ''], name)
+      }
+    })
 
     await t.test('the guard alone, as at boot', async t => {
       const load = () => loadTable(guardTable(DEFAULTS, { closed: true, allowed: [], members: [] }), tool)

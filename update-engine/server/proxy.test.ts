@@ -3,7 +3,9 @@ import { text } from 'node:stream/consumers'
 import t from 'tap'
 import { blocksOf, TestMachine } from '../../test/lib/update/machine.ts'
 import { askApi, askAsMachine, requestOf, setUpServer } from '../../test/lib/update/server.ts'
+import { identify } from './host/access.ts'
 import { removeToken } from './host/tokens.ts'
+import { readSecret } from './host/update-path.ts'
 
 const TARGET = { body: { action: 'target', version: '1.1.0' } }
 
@@ -136,4 +138,24 @@ t.test('a real agent updates by a server without --release, from a --url with a 
   await api('groups/stable/rollout', TARGET)
   await (await machine.engine()).check({ isOnDemand: true })
   t.strictSame((await api('groups/stable')).body.states, { installed: 1 })
+})
+
+t.test('without tokens, only a caller on loopback that names loopback may look', async t => {
+  for (const [address, host, role] of [
+    ['127.0.0.1', 'localhost', 'viewer'],
+    ['127.0.0.1', 'example.test', 'none'],
+    ['192.0.2.7', 'localhost', 'none'],
+    ['::ffff:192.0.2.7', 'localhost', 'none'],
+    ['2001:db8::1', 'localhost', 'none'],
+    [undefined, 'localhost', 'none'],
+  ]) {
+    const request = { peer: { address }, header: name => ({ host })[name] }
+    t.equal((await identify(request, { isOpen: true })).role, role, `${address} for ${host}`)
+  }
+})
+
+t.test('an empty or missing secret file is refused', async t => {
+  const folder = t.testdir({ empty: '' })
+  await t.rejects(readSecret(`${folder}/empty`), /must be a secret/)
+  await t.rejects(readSecret(`${folder}/missing`), /no such file/)
 })

@@ -86,3 +86,7 @@ t.test('a server that misbehaves, for trying clients', async t => {
   t.equal(refused.status, 500)
   await bad.close()
 })
+
+t.test('the default address is loopback', async t => {
+  t.equal(new URL(server.url).hostname, '127.0.0.1')
+})

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import t from 'tap'
+import { expectedText } from '../../../test/lib/expected.ts'
 import { MockKernel } from '../../../test/lib/mesh-kernel.ts'
 import { factsOf, NO_CONTAINERS, peerAt } from '../../../test/lib/mesh-views.ts'
 import { Random } from '../../../test/lib/random.ts'
@@ -213,4 +214,30 @@ t.test('the key is made once, for its owner alone', async t => {
   await writeFile(file, 'torn')
   await t.rejects(ownKey(file, tool), { message: `${file}: invalid key` })
   t.equal(await readFile(file, 'utf8'), 'torn')
+})
+
+// test/mesh/firewall.test.ts gives these files to the real nft.
+t.test("nft's whole input", async t => {
+  const containers = {
+    range: ['10.184.8.0/21', TWO.block],
+    block: '10.184.8.0/21',
+    pairs: [['10.184.16.0/24', '10.184.8.0/24']],
+    trusted: ['10.184.8.3'],
+    bridges: ['shop'],
+  }
+  const self = peerAt(1, { addresses: ['192.0.2.1', '198.51.100.1'] })
+  const plans = {
+    member: plan(factsOf([TWO, GUEST], { self, containers, allowed: ['203.0.113.0/24'] })),
+    flannel: planFlannel({
+      port: 8285,
+      mtu: 1420,
+      block: containers.block,
+      peers: [TWO],
+      containers: { ...containers, masquerade: '10.184.0.0/13' },
+    }),
+  }
+  for (const [name, wanted] of Object.entries(plans)) {
+    const text = `${(await applied(wanted)).first[0].replace('nft -f -\n', '')}\n`
+    t.equal(text, expectedText(`nft/${name}.nft`, text), name)
+  }
 })

@@ -120,6 +120,7 @@ t.test('a real client', async t => {
   t.strictSame(logged, [
     'ignored the containers and units of core-5: invalid instances: must be a list of at most 2048',
   ])
+  t.equal(server.address().address, '127.0.0.1')
   await t.rejects(serveNames(new Directory(), port), {
     message: `cannot listen on 127.0.0.1:${port}/udp (EADDRINUSE)`,
   })

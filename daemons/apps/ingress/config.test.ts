@@ -1,0 +1,52 @@
+import t from 'tap'
+import { expectedText } from '../../../test/lib/expected.ts'
+import { configOf, listenersOf } from './config.ts'
+
+const LAYOUT = {
+  folder: '/run/ingress',
+  nameServer: '192.0.2.53:53',
+  addresses: ['0.0.0.0', '::'],
+  webOffset: 0,
+}
+const WEB = { app: 'shop', service: 'web', target: 8000 }
+const ROUTE = { ...WEB, host: 'shop.test', path: '', isPlain: false }
+
+function configFor({ ports = [], routes = [], certificates = new Map(), thumbprint = '' }) {
+  return configOf(
+    { routes, certificates, thumbprint, listeners: listenersOf({ ports, routes }, LAYOUT) },
+    LAYOUT,
+  )
+}
+
+// test/apps/ingress.test.ts gives these files to the real HAProxy.
+t.test('the whole text for routes', async t => {
+  const { text, files } = configFor({
+    routes: [
+      ROUTE,
+      { ...ROUTE, path: '/api/v2/', service: 'next', successor: { service: 'next', target: 9000 } },
+      { ...ROUTE, path: '/api', service: 'api' },
+      { ...ROUTE, host: 'plain.test', isPlain: true },
+    ],
+    certificates: new Map([['shop.test', 'chain and key']]),
+    thumbprint: 'THUMBPRINT',
+  })
+  t.equal(text, expectedText('haproxy/routes.cfg', text))
+  const [pem] = files.keys()
+  t.strictSame([...files.values()], ['chain and key', `/run/ingress/${pem} shop.test\n`])
+})
+
+t.test('the whole text for ports: host_ip is kept, and 80 and 443 stay closed', async t => {
+  const { text } = configFor({
+    ports: [
+      { ...WEB, address: '', published: 8080 },
+      { ...WEB, address: '127.0.0.1', published: 5432, service: 'db', target: 5432 },
+    ],
+  })
+  t.equal(text, expectedText('haproxy/ports.cfg', text))
+})
+
+t.test('a name cannot add a word or a line', async t => {
+  for (const field of ['host', 'path', 'app', 'service'])
+    for (const value of ['a b', 'a\nb', 'a#'])
+      t.throws(() => configFor({ routes: [{ ...ROUTE, [field]: value }] }), /not allowed/, field)
+})
