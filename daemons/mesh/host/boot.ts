@@ -37,11 +37,13 @@ export async function readFacts({ root, tool, hostName, log }: World): Promise<F
       'set coreos.mesh.addresses',
     )
   const file = new StateFile(root)
+  const key = await ownKey(root + KEY_FILE, tool)
+  const saved = await file.open(log)
   const boot: Boot = {
-    settings,
+    settings: await file.guarded(settings),
     addresses,
-    key: await ownKey(root + KEY_FILE, tool),
-    saved: await file.open(log),
+    key,
+    saved,
     name: hostName,
     machine: (await readIfThere(`${root}/etc/machine-id`))?.toString().trim() ?? '',
     handshakes: cards.some(({ name }) => name === LINK) ? await readHandshakes(tool) : new Map(),

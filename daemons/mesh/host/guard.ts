@@ -17,8 +17,10 @@ export async function loadGuard({ root, tool, log }: World): Promise<void> {
       return fallback
     }
   const settings = await readSettings(root).catch(instead('closes its default ports', DEFAULTS))
-  // The broken file may have said that the cluster is closed.
-  const saved = await new StateFile(root).read().catch(instead('closes, and knows no member', null))
-  const guard = saved === null ? guardOf({ ...settings, guard: 'now' }, undefined) : guardOf(settings, saved)
+  const file = new StateFile(root)
+  const stored = async () => guardOf(await file.guarded(settings), await file.read())
+  // A broken file may have said that the cluster is closed.
+  const closed = guardOf({ ...settings, guard: 'now' }, undefined)
+  const guard = await stored().catch(instead('closes, and knows no member', closed))
   await loadTable(guardTable(settings, guard), tool)
 }
