@@ -117,3 +117,13 @@ t.test('the target slot is closed when the running one cannot be opened', async 
   const links = readdirSync('/proc/self/fd').map(fd => readlink(`/proc/self/fd/${fd}`).catch(() => 'closed'))
   t.notMatch((await Promise.all(links)).join('\n'), /root-b/)
 })
+
+t.test('a damaged stored root does not bring back the keys that it revoked', async t => {
+  const { machine, update, path } = await setUp(t)
+  for (const text of ['', '{"payload']) {
+    await machine.write('var/lib/update_engine/root.json', text)
+    t.match(await update(), { hasFailed: true, reason: /update_engine\/root.json is damaged/ })
+  }
+  await rm(path('var/lib/update_engine/root.json'))
+  t.notOk((await update()).hasFailed)
+})

@@ -3,6 +3,7 @@ import { mkdtemp, readFile, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { DatabaseSync } from 'node:sqlite'
 import t from 'tap'
 import { setUpServer as setUp } from '../../test/lib/update/server.ts'
 import { eventOf } from '../omaha/events.ts'
@@ -564,4 +565,19 @@ t.test('databases that cannot be used are refused in one line', async t => {
     await writeFile(file, damage)
     await t.rejects(UpdateServer.start(other), { name: 'UserError', message: /updates\.db is damaged/ })
   }
+})
+
+t.test('a new database is not created over other data', async t => {
+  const log = { 'updates.db-wal': 'changes' }
+  const folder = t.testdir({ missing: log, empty: { ...log, 'updates.db': '' }, foreign: {} })
+  for (const name of ['missing', 'empty']) {
+    t.throws(() => openDatabase(join(folder, name)).close(), /is missing or empty, but its write-ahead log/)
+    t.equal(await readFile(join(folder, name, 'updates.db-wal'), 'utf8').catch(String), 'changes')
+  }
+  const file = join(folder, 'foreign/updates.db')
+  using foreign = new DatabaseSync(file)
+  foreign.exec('CREATE TABLE notes (text)')
+  const before = await readFile(file)
+  t.throws(() => openDatabase(join(folder, 'foreign')).close(), /database of another program/)
+  t.ok(before.equals(await readFile(file)))
 })

@@ -25,6 +25,8 @@ export interface Cancellation {
 }
 
 const IMAGE_ROOT = 'usr/share/orlop/root.json'
+/** Versions of root documents begin at 1. */
+const DAMAGED = 0
 
 /** `Store` manages the agent's files: trusted documents and persistent state on disk, current status in /run. */
 export class Store implements Trust {
@@ -46,6 +48,12 @@ export class Store implements Trust {
     const own = await readIfThere(this.#machine.path(IMAGE_ROOT))
     const stored = await readIfThere(this.#path('root.json'))
     const [a, b] = [versionOf(own), versionOf(stored)]
+    // The image's root may trust keys that the stored one has revoked.
+    if (b === DAMAGED)
+      throw new UserError(
+        `${this.#path('root.json')} is damaged`,
+        "copy it from another machine, or delete it to trust the image's keys again",
+      )
     const newest = b > a ? stored : own
     if (newest === undefined)
       throw new UserError(
@@ -187,6 +195,6 @@ function versionOf(envelope: Buffer | undefined): number {
   try {
     return firstRoot(envelope, 'root').version
   } catch {
-    return 0 // The error is reported when the root is used.
+    return DAMAGED // The error is reported when the root is used.
   }
 }

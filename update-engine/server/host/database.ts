@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync } from 'node:fs'
+import { existsSync, mkdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { DatabaseSync } from 'node:sqlite'
 import { describeFailure, UserError } from '#lib/errors.ts'
@@ -45,6 +45,12 @@ export function needDatabase(folder: string): void {
 export function openDatabase(folder: string): DatabaseSync {
   const file = databaseFile(folder)
   makeFolder(folder)
+  // SQLite would delete the log, which holds the latest changes.
+  if (hasBytes(`${file}-wal`) && !hasBytes(file))
+    throw new UserError(
+      `${file} is missing or empty, but its write-ahead log is there`,
+      `restore it, or move ${file}-wal away to start empty`,
+    )
   return withWords(file, () => {
     const database = new DatabaseSync(file, { timeout: BUSY_MS })
     try {
@@ -67,6 +73,10 @@ export function connect(folder: string): DatabaseSync {
   })
 }
 
+function hasBytes(file: string): boolean {
+  return existsSync(file) && statSync(file).size > 0
+}
+
 function makeFolder(folder: string): void {
   // The folder is private because it holds machine names.
   mkdirSync(folder, { recursive: true, mode: 0o700 })
@@ -79,7 +89,8 @@ function prepare(database: DatabaseSync, file: string): void {
       `${file} was written by a newer server (format ${format}, this one knows ${FORMAT})`,
       'run that version, or choose another folder with --data',
     )
-  if (format > 0 && numberOf(database, 'application_id') !== APPLICATION)
+  const hasTables = database.prepare('SELECT 1 FROM sqlite_schema').get() !== undefined
+  if ((format > 0 || hasTables) && numberOf(database, 'application_id') !== APPLICATION)
     throw new UserError(`${file} is the database of another program`, 'choose another folder with --data')
   const problem = database.prepare('PRAGMA quick_check(1)').get()?.quick_check
   if (problem !== 'ok') throw damaged(file, String(problem).replaceAll(/\s+/g, ' '))
