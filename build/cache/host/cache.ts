@@ -95,8 +95,8 @@ export class Cache {
   async #sweep(): Promise<void> {
     const folder = join(this.root, 'partial')
     for (const name of await readdir(folder)) {
-      const pid = Number(name.split('-', 1)[0])
-      if (Number.isInteger(pid) && existsSync(`/proc/${pid}`)) continue
+      const pid = /^(\d+)-/.exec(name)?.[1]
+      if (pid === undefined || existsSync(`/proc/${pid}`)) continue
       await rm(join(folder, name), { recursive: true, force: true })
     }
   }

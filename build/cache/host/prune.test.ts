@@ -114,3 +114,10 @@ t.test('the bound', async t => {
   ])
   for (const text of ['5', 'lots', '-1G']) t.throws(() => parseBound(text), /ORLOP_CACHE_MAX must be a size/)
 })
+
+t.test('opening removes only the partial work of a process that has ended', async t => {
+  const own = `${process.pid}-0123456789ab`
+  const root = t.testdir({ partial: { [own]: '', '99999999-0123456789ab': '', notes: '' } })
+  await Cache.open(root)
+  t.strictSame((await readdir(join(root, 'partial'))).sort(), [own, 'notes'])
+})

@@ -160,3 +160,24 @@ t.test('a command that adds to the cache keeps its bound', async t => {
   t.equal(await keep('0'), 'b')
   t.match(notes.join('\n'), /^The cache was not pruned: ORLOP_CACHE_MAX must be .*\nThe cache was above 0 B/)
 })
+
+t.test('destroy keeps other machines, and the secret while one of them may need it', async t => {
+  const machine = { 'disk.qcow2': 'data', 'machine.json': 'damaged' }
+  const home = useHome(t, {
+    config: '',
+    cluster: { 'secrets.json': '{}' },
+    machines: { one: machine, two: { ...machine } },
+  })
+  const list = async folder => (await readdir(join(home, folder))).sort()
+  await t.rejects(orlop('destroy', '..'), /there is no machine/)
+  await orlop('destroy', 'one')
+  t.strictSame(await list('machines'), ['two'])
+  t.strictSame(await list('machines/two'), Object.keys(machine))
+  t.ok((await list('cluster')).includes('secrets.json'))
+  await orlop('destroy')
+  t.strictSame(await list('.'), ['config', 'machines'])
+})
+
+t.test('pxe listens on loopback by default', async t => {
+  t.equal(COMMANDS.find(({ name }) => name === 'pxe').flags.listen.default, '127.0.0.1:8080')
+})

@@ -13,8 +13,9 @@ import { checkChannelName } from '../../release/host/folder.ts'
 import { type Publisher, publishChannels, publishRelease } from '../../release/host/publish.ts'
 import { makeRelease, planRelease } from '../../release/host/release.ts'
 import { Survey } from '../../release/host/survey.ts'
+import { unusedTrials } from '../../release/host/trials.ts'
 import { NOTES_BYTES_MAX } from '../../release/notes.ts'
-import { oldTrials, trialBase, trialVersion } from '../../release/trial.ts'
+import { trialBase, trialVersion } from '../../release/trial.ts'
 import { parseStrict } from '../../rootfs/strict.ts'
 import { readVariant } from '../../variants/host/read.ts'
 import { takesExtensions } from '../../variants/variant.ts'
@@ -24,8 +25,6 @@ import { OWNER_FLAGS, ownerOf, VARIANT_FLAG } from './build.ts'
 import { OFFER_FLAGS, offerOf, showChannel } from './channel.ts'
 import { KEY_FLAGS, keyFolders, OUT_FLAG, openPublisher, PUBLISH_FLAGS } from './operator.ts'
 
-/** The number of trial releases to keep. Each is as large as an image. */
-const TRIALS_KEPT = 3
 const INDEX_MAX = 1_000_000
 
 export const releaseCommand: Command = {
@@ -155,17 +154,6 @@ async function offerRelease(
   if (destination !== undefined) return
   if (keyring.root.isForDevelopment) context.print('  npm run orlop -- push core-01')
   else context.print(`To publish it: npm run orlop -- channel ${name} --publish HOST:FOLDER`)
-}
-
-/** Returns the old trial releases of the local folder that no other channel offers. */
-async function unusedTrials(publisher: Publisher, name: string, newest: string): Promise<string[]> {
-  const survey = await Survey.take(publisher)
-  const others = survey.names.filter(other => other !== name)
-  const elsewhere = others.flatMap(other => survey.stateOf(other, Date.now()).releases)
-  const versions = survey.local.releases.map(({ release }) => release.version)
-  return oldTrials(versions, TRIALS_KEPT).filter(
-    old => old !== newest && !elsewhere.some(({ version }) => version === old),
-  )
 }
 
 async function notesOf(parsed: Arguments, { progress }: CliContext): Promise<string | undefined> {

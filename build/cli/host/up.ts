@@ -1,4 +1,3 @@
-import { rm } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { UserError } from '#lib/errors.ts'
 import { INSTANCES_MAX } from '../../vm/cluster/config.ts'
@@ -10,7 +9,7 @@ import type { Member } from '../../vm/cluster/members.ts'
 import { hasMesh, refusedPorts } from '../../vm/cluster/mesh.ts'
 import { DISK_BUSES, FIRMWARES, NETWORK_CARDS } from '../../vm/machine/arguments.ts'
 import { unlessAborted } from '../../vm/machine/host/deadline.ts'
-import { beganFrom, hasDisk } from '../../vm/machine/host/disk.ts'
+import { beganFrom, hasDisk, startOrDiscard } from '../../vm/machine/host/disk.ts'
 import { accelerationFor, Machine } from '../../vm/machine/host/machine.ts'
 import type { MachineOptions } from '../../vm/machine/plan.ts'
 import type { MachineRecord } from '../../vm/machine/record.ts'
@@ -276,13 +275,8 @@ class Start {
       this.#context.progress.note(
         `${name} keeps its disk, which was created from another image; destroy it to use this image`,
       )
-    const isNew = before === undefined && !hasDisk(folder)
-    await using machine = await Machine.start({ ...options, name, folder, ...shape }, host).catch(
-      async (error: unknown) => {
-        // A machine that never started is removed, or `status` would list it forever.
-        if (isNew) await rm(folder, { recursive: true, force: true })
-        throw error
-      },
+    await using machine = await startOrDiscard(folder, () =>
+      Machine.start({ ...options, name, folder, ...shape }, host),
     )
     const boot = await watchBoot(machine, beside, this.#context)
     if (this.#parsed.text('image') !== undefined && (await ignoresMesh(machine.ssh, options.firmwareFiles)))

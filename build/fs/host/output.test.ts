@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs'
 import { type FileHandle, open, readdir, readFile, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
-import { writeOutput } from './output.ts'
+import { sweep, writeOutput } from './output.ts'
 
 t.test('an output is synced before it gets its name, and its folder afterwards', async t => {
   const folder = t.testdir()
@@ -33,4 +33,11 @@ t.test('a write that fails keeps the old output, and leaves nothing else', async
   await t.rejects(writeOutput(path, fail), { message: 'the tool failed' })
   t.strictSame(await readdir(folder), ['disk.raw'])
   t.equal(await readFile(path, 'utf8'), 'old')
+})
+
+t.test('only the work of a process that has ended is swept', async t => {
+  const kept = [`.work-${process.ppid}`, '.work-notes', 'other-99999999']
+  const folder = t.testdir(Object.fromEntries([...kept, '.work-99999999'].map(name => [name, ''])))
+  await sweep(folder, '.work-')
+  t.strictSame((await readdir(folder)).sort(), kept)
 })

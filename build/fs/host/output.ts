@@ -43,7 +43,7 @@ export async function withFolderBeside<T>(path: string, use: (folder: string) =>
 /** Removes the entries `PREFIX` + process id that killed runs have left in a folder. */
 export async function sweep(folder: string, prefix: string): Promise<void> {
   for (const name of await readdir(folder)) {
-    if (!name.startsWith(prefix)) continue
+    if (!name.startsWith(prefix) || !/^\d+$/.test(name.slice(prefix.length))) continue
     const pid = Number(name.slice(prefix.length))
     if (pid !== process.pid && existsSync(`/proc/${pid}`)) continue
     await rm(join(folder, name), { recursive: true, force: true })

@@ -163,3 +163,9 @@ t.test('a person types passphrases', async t => {
   t.equal((await after.signers(after.root.roles.channel, 'x', other)).length, 1)
   await t.rejects(after.signers(after.root.roles.release, 'x', other), { message: /does not open/ })
 })
+
+t.test('private keys without their roots do not lead to development keys', async t => {
+  const place = t.testdir({ private: { 'release-1.key': 'key' } })
+  await t.rejects(openKeys(place), { name: 'UserError', message: /has private keys but no root document/ })
+  t.strictSame(await readdir(place), ['private'])
+})

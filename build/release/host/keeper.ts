@@ -4,6 +4,7 @@ import { rename, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { errorCode, UserError } from '#lib/errors.ts'
 import { replaceFile, syncDirectory } from '#lib/host/durable.ts'
+import { namesIn } from '#lib/host/files.ts'
 import {
   countSigners,
   decodeEnvelope,
@@ -22,7 +23,7 @@ import { encodeKeyFile } from '../keyfile.ts'
 import { changeRoot, firstRootText } from '../roots.ts'
 import { documentBytes, type Signer, signEnvelope } from '../signing.ts'
 import { DAY_MS, timeText } from '../time.ts'
-import { DRAFT, FOLDERS, Keyring, makePrivateFolder, readDraft } from './keyring.ts'
+import { DRAFT, FOLDERS, KEY_ENDING, Keyring, makePrivateFolder, readDraft } from './keyring.ts'
 import { generateKeys, newSeals, writeKeys } from './newkeys.ts'
 import type { Passphrases } from './passphrase.ts'
 
@@ -68,6 +69,12 @@ export async function beginKeys(
 export async function openKeys(folder: string, others: readonly string[] = []): Promise<Keyring> {
   const own = await Keyring.read(folder, others)
   if (own !== undefined) return own
+  // The owner of these keys would get images that trust keys without a passphrase.
+  if ((await namesIn(join(folder, FOLDERS.private))).some(name => name.endsWith(KEY_ENDING)))
+    throw new UserError(
+      `${folder} has private keys but no root document`,
+      `restore ${join(folder, FOLDERS.root)}, or name another folder in ORLOP_KEYS`,
+    )
   const development = join(folder, FOLDERS.development)
   const before = await Keyring.read(development)
   if (before !== undefined) return before

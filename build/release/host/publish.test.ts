@@ -8,11 +8,12 @@ import { madeUpSlot } from '../../../test/lib/release.ts'
 import { decodeHead, decodePage } from '../../../update-engine/release/pages.ts'
 import { DAY_MS } from '../time.ts'
 import { readChannel, readReleases } from './folder.ts'
-import { beginKeys, changeKeys } from './keeper.ts'
+import { beginKeys, changeKeys, openKeys } from './keeper.ts'
 import { Keyring } from './keyring.ts'
 import { Passphrases } from './passphrase.ts'
 import { type Publisher, publishChannel } from './publish.ts'
 import { makeRelease, planRelease, type ReleaseWish } from './release.ts'
+import { unusedTrials } from './trials.ts'
 
 const folder = await mkdtemp(join(tmpdir(), 'orlop release '))
 t.teardown(() => rm(folder, { recursive: true, force: true }))
@@ -228,4 +229,20 @@ t.test('a release has patches from the last three whose images are still there',
   t.strictSame(sources(last), [4])
   const bytes = await readFile(join(own.out, 'release/amd64/1.5.0', last.patches[0].name))
   t.equal(createHash('sha256').update(bytes).digest('hex'), last.patches[0].sha256)
+})
+
+t.test('only old trials that no other channel offers are unused', async t => {
+  const place = t.testdir()
+  const by = { out: join(place, 'out'), keyring: await openKeys(join(place, 'keys')), passphrases }
+  const trials = [1, 2, 3, 4, 5].map(time => `1.0.1-dev.260101.${time}`)
+  for (const version of ['1.0.0', ...trials]) await release({ version }, [1, 2, 3], by)
+  await publishChannel(by, 'stable', { days, add: [trials[0]] })
+  t.strictSame(await unusedTrials(by, 'beta', trials.at(-1)), [trials[1]])
+})
+
+t.test('a release that lost its document is not overwritten', async t => {
+  const place = t.testdir({ out: { release: { amd64: { '1.0.0': { 'root.img': 'data' } } } } })
+  const by = { out: join(place, 'out'), keyring: await openKeys(join(place, 'keys')), passphrases }
+  await t.rejects(release({ version: '1.0.0' }, [1, 2, 3], by), /exists but has no release.json/)
+  t.equal(await readFile(join(by.out, 'release/amd64/1.0.0/root.img'), 'utf8'), 'data')
 })

@@ -9,6 +9,8 @@ import {
 } from './arguments.ts'
 import type { ProcessIdentity } from './host/identity.ts'
 
+export const RECORD = 'machine.json'
+
 /** The machine state that persists between commands, in `machine.json` in its folder. */
 export interface MachineRecord {
   version: 1

@@ -3,8 +3,10 @@ import { constants, existsSync } from 'node:fs'
 import { copyFile, link, rename, rm, stat, utimes } from 'node:fs/promises'
 import { join } from 'node:path'
 import { errorCode, UserError } from '#lib/errors.ts'
+import { isThere, namesIn } from '#lib/host/files.ts'
 import { comma, type QemuPlan } from '../arguments.ts'
 import { DISK_BYTES, type DiskOptions } from '../plan.ts'
+import { RECORD } from '../record.ts'
 import type { Programs } from './programs.ts'
 
 const OVERLAY = 'disk.qcow2'
@@ -19,11 +21,29 @@ export async function prepareDisk(
 ): Promise<QemuPlan['disk']> {
   if ('blockdevs' in disk) return disk
   if ('file' in disk) return disk
-  if (!existsSync(join(folder, OVERLAY))) {
+  if (!(await isThere(join(folder, OVERLAY)))) {
+    // The record is written after the disk. A disk that was moved away still needs its base.
+    if ((await isThere(join(folder, BASE))) && (await isThere(join(folder, RECORD))))
+      throw new UserError(
+        `${join(folder, OVERLAY)} is missing`,
+        'put it back, or destroy the machine to start with an empty disk',
+      )
     await keepImage(disk.base, join(folder, BASE))
     await makeOverlay(folder, disk, programs)
   }
   return { file: OVERLAY, format: 'qcow2' }
+}
+
+/** `startOrDiscard` removes a new machine whose first start fails, or `status` would list it forever. */
+export async function startOrDiscard<T>(folder: string, start: () => Promise<T>): Promise<T> {
+  const names = await namesIn(folder)
+  const isNew = !names.includes(OVERLAY) && !names.includes(RECORD)
+  try {
+    return await start()
+  } catch (error) {
+    if (isNew) await rm(folder, { recursive: true, force: true })
+    throw error
+  }
 }
 
 /** `beganFrom` tells whether the machine's disk was begun from this image, as it is now. */

@@ -7,7 +7,7 @@ import { holdFor } from '../../../cache/host/users.ts'
 import { QmpClient } from '../../qmp/host/client.ts'
 import { FILES } from '../arguments.ts'
 import { type DiskOptions, type MachineOptions, parseForwards } from '../plan.ts'
-import { formatRecord, type MachineRecord, parseRecord } from '../record.ts'
+import { formatRecord, type MachineRecord, parseRecord, RECORD } from '../record.ts'
 import type { Boot } from '../transcript.ts'
 import { type Acceleration, type Accelerator, chooseAcceleration } from './accelerator.ts'
 import { Console } from './console.ts'
@@ -27,7 +27,6 @@ const RETRY_PAUSE_MS = 50
 const QUIT_TIMEOUT_MS = 15_000
 export const POWERDOWN_TIMEOUT_MS = 90_000
 const SSH_READY_TIMEOUT_MS = 60_000
-const RECORD = 'machine.json'
 /** QEMU's arguments from the last start. Saved memory can only be restored into an identical machine. */
 export const ARGUMENTS = 'arguments.json'
 const SSH_PORT = 22

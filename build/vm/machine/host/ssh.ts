@@ -5,6 +5,8 @@ import { join } from 'node:path'
 import { Duplex, Readable, type Writable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { UserError } from '#lib/errors.ts'
+import { replaceFile } from '#lib/host/durable.ts'
+import { readIfThere } from '#lib/host/files.ts'
 import { isClosedPipe } from '../../../tools/host/process.ts'
 import { shellQuote } from '../arguments.ts'
 import { SSH_FILES, type SshTarget, sshArguments } from '../ssh-arguments.ts'
@@ -40,12 +42,21 @@ export interface ExecOptions {
 /** Makes the machine's key pair unless it has one, and gives the public key's line. */
 export async function ensureKey(folder: string, programs: Programs): Promise<string> {
   const publicKey = join(folder, SSH_FILES.publicKey)
-  if (!existsSync(publicKey)) {
-    await rm(join(folder, SSH_FILES.key), { force: true }) // a half-made pair
+  const key = join(folder, SSH_FILES.key)
+  if (existsSync(publicKey)) return (await readFile(publicKey, 'utf8')).trim()
+  if ((await readIfThere(key))?.length) {
+    // An installed system may accept only this key.
+    const words = ['-y', '-P', '', '-f', SSH_FILES.key]
+    const { code, stdout } = await runProgram(programs.command('ssh-keygen', words), folder, {})
+    if (code !== 0)
+      throw new UserError(`${key} is not a usable SSH key`, 'restore it, or delete it for a new one')
+    await replaceFile(publicKey, stdout)
+  } else {
+    await rm(key, { force: true }) // An interrupted ssh-keygen leaves an empty file.
     const words = ['-q', '-t', 'ed25519', '-N', '', '-C', 'orlop', '-f', SSH_FILES.key]
     const { code, stderr } = await runProgram(programs.command('ssh-keygen', words), folder, {})
     if (code !== 0) throw new UserError(`cannot make an SSH key in ${folder}: ${stderr.trim()}`)
-    await chmod(join(folder, SSH_FILES.key), 0o600)
+    await chmod(key, 0o600)
   }
   return (await readFile(publicKey, 'utf8')).trim()
 }
