@@ -42,6 +42,8 @@ interface Account {
 export class Certificates {
   readonly folder: KeyFolder<Order | Account>
   readonly #options: CertificatesOptions
+  /** The index of the invalid account key that was logged last. */
+  #loggedIndex: number | undefined
 
   constructor(options: CertificatesOptions) {
     this.#options = options
@@ -59,6 +61,16 @@ export class Certificates {
   /** Makes the account key if there is none. Of several machines that try, one succeeds. */
   async makeAccount(): Promise<void> {
     if (this.account !== undefined) return
+    const index = this.folder.indexes.get(ACCOUNT)
+    // A CAA record or a raised rate limit may depend on the account, so only its owner replaces the key.
+    if (index !== undefined) {
+      if (index !== this.#loggedIndex)
+        this.#options.log(
+          `${ACME_KEY}/${ACCOUNT} in etcd is invalid, so no certificate is ordered; restore it, or delete it for a new account`,
+        )
+      this.#loggedIndex = index
+      return
+    }
     const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' })
     await this.#write(ACCOUNT, `${privateKey.export({ type: 'pkcs8', format: 'pem' })}`)
   }
@@ -108,7 +120,7 @@ export class Certificates {
   }
 }
 
-/** A value that cannot be read counts as absent, and so is replaced. */
+/** An order that cannot be read is replaced, since its host has no HTTPS until then. */
 function decode(text: string, name: string): Order | Account | undefined {
   try {
     if (name === ACCOUNT) return { key: text, thumbprint: thumbprintOf(text) }

@@ -2,6 +2,7 @@ import t from 'tap'
 import { lifeOf } from '#lib/apps/ingress/pem.ts'
 import { NO_ORDER } from '#lib/apps/ingress/records.ts'
 import { testCertificate } from '../../../test/lib/tls/certificates.ts'
+import { Certificates } from './certificates.ts'
 import { answered, claimed, isDue, isWornOut } from './renewal.ts'
 
 const [MINUTE_MS, DAY_MS] = [60_000, 86_400_000]
@@ -41,4 +42,23 @@ t.test('a certificate is checked daily, and replaced in its last third', async t
     expiresAt + DAY_MS,
     'a clock far ahead orders once a day',
   )
+})
+
+t.test('an account key is written only where etcd has none', async t => {
+  const [conditions, lines] = [[], []]
+  const set = async (_key, _text, options) => ({ node: { modifiedIndex: conditions.push(options) } })
+  const clock = { now: () => 0, sleep: () => new Promise(() => {}) }
+  const certificates = new Certificates({ keys: { set }, clock, log: line => lines.push(line) })
+  await certificates.makeAccount()
+  // A key that cannot be read has an index and no value.
+  certificates.folder.indexes.set('account_key', 7)
+  await certificates.makeAccount()
+  await certificates.makeAccount()
+  t.strictSame(conditions, [{ ttlSeconds: 0, prevExist: false }])
+  t.match(lines.join('\n'), /^\/_orlop\/acme\/account_key in etcd is invalid.*$/)
+})
+
+t.test('a renewal that fails or is not due keeps the certificate', async t => {
+  const order = claimed(answered(claimed(NO_ORDER, URL, startsAt), { pem }, startsAt), URL, startsAt)
+  for (const answer of [{ why: 'refused' }, {}]) t.equal(answered(order, answer, startsAt).pem, pem)
 })

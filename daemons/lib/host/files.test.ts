@@ -1,7 +1,10 @@
-import { chmod, open, readFile, symlink, writeFile } from 'node:fs/promises'
+import { chmod, mkdtemp, open, readFile, rm, symlink, writeFile } from 'node:fs/promises'
+import { createServer } from 'node:net'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
 import { useEnvironment } from '../../../test/lib/environment.ts'
+import { listen } from '../http/host/listen.ts'
 import { isThere, namesIn, readFully, readIfThere, readUpTo, writeFully } from './files.ts'
 import { lockFile, withLock } from './flock.ts'
 import { runTool, tryTool } from './run.ts'
@@ -79,4 +82,13 @@ t.test('each way in which a tool ends is told apart', async t => {
   await t.rejects(sh('echo long', { outputMax: 2 }), { message: 'sh printed more than 2 bytes' })
   await t.rejects(runTool('/no/such/tool', []), { message: '/no/such/tool is missing in this system' })
   await t.rejects(runTool(t.testdir(), []), /cannot start .* \(EACCES\)/)
+})
+
+t.test('a file at the path of a socket is not taken for a stale socket', async t => {
+  const folder = await mkdtemp(join(tmpdir(), 'orlop-'))
+  t.teardown(() => rm(folder, { recursive: true }))
+  const path = join(folder, 'file')
+  await writeFile(path, 'data')
+  await t.rejects(listen(createServer().unref(), { path }), { code: 'EADDRINUSE' })
+  t.equal(await readFile(path, 'utf8'), 'data')
 })

@@ -1,4 +1,4 @@
-import { unlink } from 'node:fs/promises'
+import { lstat, unlink } from 'node:fs/promises'
 import { connect, type Server } from 'node:net'
 import { errorCode } from '../../errors.ts'
 
@@ -15,6 +15,8 @@ export async function listen(server: Server, address: Address): Promise<Address>
   } catch (error) {
     if (errorCode(error) !== 'EADDRINUSE' || !('path' in address) || (await isAlive(address.path)))
       throw error
+    // An ordinary file refuses connections just as a stale socket does.
+    if (!(await lstat(address.path)).isSocket()) throw error
     await unlink(address.path)
     return bind(server, address)
   }
