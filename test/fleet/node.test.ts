@@ -206,6 +206,17 @@ t.test('a registry that was wiped stops nothing', async t => {
   t.equal(f.whereRuns('v.service').length, 1)
 })
 
+t.test('a unit whose entry becomes unreadable keeps running', async t => {
+  const f = new TestFleet()
+  t.teardown(() => f.close())
+  f.add('a')
+  await f.put('u.service', UNIT, 'launched')
+  t.ok(await f.untilRuns({ 'u.service': 1 }))
+  await f.pass(f.client.keys.set(f.keys.jobKey('u.service', 'object'), '{'))
+  await f.clock.advance(120_000)
+  t.equal(f.whereRuns('u.service').length, 1)
+})
+
 t.test('a daemon that is killed and comes back touches nothing', async t => {
   const f = new TestFleet()
   t.teardown(() => f.close())

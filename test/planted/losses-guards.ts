@@ -1,4 +1,56 @@
-import type { Mistake } from '../lib/planted/bug.ts'
+import { edits, type Mistake } from '../lib/planted/bug.ts'
 
 /** Mistakes in the code that guards ports, and deletes files of updates and of the host. */
-export const GUARDS_LOSSES: readonly Mistake[] = []
+export const GUARDS_LOSSES: readonly Mistake[] = [
+  {
+    name: 'shortestPathWins',
+    edits: edits('daemons/apps/ingress/config.ts', [
+      'b.path.length - a.path.length',
+      'a.path.length - b.path.length',
+    ]),
+    test: 'daemons/apps/ingress/config.test.ts',
+    grep: '/for routes/',
+  },
+  {
+    name: 'noRedirectToHttps',
+    edits: edits('daemons/apps/ingress/config.ts', ['[...redirect, ', '[']),
+    test: 'daemons/apps/ingress/config.test.ts',
+    grep: '/for routes/',
+  },
+  {
+    name: 'postIsRetried',
+    edits: edits('daemons/apps/ingress/config.ts', ["'http-request disable-l7-retry unless METH_GET',", '']),
+    test: 'daemons/apps/ingress/config.test.ts',
+    grep: '/for routes/',
+  },
+  {
+    name: 'everyContainerIsTrusted',
+    edits: edits('daemons/mesh/kernel/firewall.ts', [' ip saddr @trusted return', ' return']),
+    test: 'daemons/mesh/kernel/kernel.test.ts',
+    grep: '/whole input/',
+  },
+  {
+    name: 'inputSkipsGuard',
+    edits: edits('daemons/mesh/kernel/firewall.ts', ["'tcp dport @ports jump guard',", '']),
+    test: 'daemons/mesh/kernel/kernel.test.ts',
+    grep: '/whole input/',
+  },
+  {
+    name: 'lostStateOpensMesh',
+    edits: edits('daemons/mesh/host/boot.ts', ['await file.guarded(settings)', 'settings']),
+    test: 'daemons/mesh/host/guard.test.ts',
+    grep: '/missing state/',
+  },
+  {
+    name: 'lostDiskIsRecreated',
+    edits: edits('build/vm/machine/host/disk.ts', ['(await isThere(join(folder, RECORD)))', 'false']),
+    test: 'build/vm/machine/host/disk.test.ts',
+    grep: '/not recreated/',
+  },
+  {
+    name: 'damagedRootIsIgnored',
+    edits: edits('update-engine/agent/host/store.ts', ['b === DAMAGED', 'false']),
+    test: 'update-engine/agent/install.test.ts',
+    grep: '/damaged stored root/',
+  },
+]
