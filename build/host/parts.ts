@@ -16,6 +16,9 @@ import { Tools } from '../tools/host/tools.ts'
 import { type Firmware, prepareFirmware } from './firmware.ts'
 import type { Inputs } from './inputs.ts'
 
+/** No part depends on the accounts. */
+type PartInputs = Omit<Inputs, 'accounts'> & Partial<Pick<Inputs, 'accounts'>>
+
 export interface BuildContext {
   cache: Cache
   mirrors: () => Promise<Servers>
@@ -38,7 +41,7 @@ export interface Parts {
 
 /** Fetches, unpacks and packs whatever the cache lacks of the parts. */
 export async function prepareParts(
-  request: { root: string; lock: Lock; inputs: Inputs; isOutline?: boolean },
+  request: { root: string; lock: Lock; inputs: PartInputs; isOutline?: boolean },
   without: Omit<BuildContext, 'tools'>,
 ): Promise<Parts & { context: BuildContext }> {
   const { root, lock, inputs } = request
@@ -75,7 +78,7 @@ export async function prepareParts(
 
 async function prepareKernel(
   contents: PackageContents[],
-  inputs: Inputs,
+  inputs: PartInputs,
   context: BuildContext,
 ): Promise<Pick<Parts, 'kernel' | 'modules'>> {
   const found = contents.find(item => item.entries.some(entry => entry.path.startsWith('boot/vmlinuz-')))

@@ -75,7 +75,7 @@ export function buildConfig(flags: Flags): Config {
 }
 
 function check(config: Config, flags: Flags): void {
-  const { listenPeerUrls, listenClientUrls, listenClientHttpUrls, listenMetricsUrls } = config
+  const { listenPeerUrls, listenClientUrls, listenClientHttpUrls = [], listenMetricsUrls } = config
   for (const url of [...listenPeerUrls, ...listenClientUrls, ...listenClientHttpUrls, ...listenMetricsUrls])
     checkBindable(url)
   const shared = listenClientHttpUrls.find(url => hasUrl(listenClientUrls, url))
@@ -111,7 +111,7 @@ function checkTls({
   clientTls,
   peerTls,
   listenClientUrls,
-  listenClientHttpUrls,
+  listenClientHttpUrls = [],
   listenPeerUrls,
 }: Config): void {
   for (const [tls, prefix] of [

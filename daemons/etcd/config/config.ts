@@ -32,13 +32,13 @@ export interface Config {
   /** A folder for the log apart from the data directory, or ''. */
   walDir: string
   snapshotCount: number
-  snapshotCatchUp: number
+  snapshotCatchUp?: number
   heartbeatMs: number
   electionMs: number
   listenPeerUrls: readonly string[]
   listenClientUrls: readonly string[]
   /** If there are any, they serve HTTP, and `listenClientUrls` only gRPC. */
-  listenClientHttpUrls: readonly string[]
+  listenClientHttpUrls?: readonly string[]
   initialAdvertisePeerUrls: readonly string[]
   advertiseClientUrls: readonly string[]
   /** `name=url,name=url`; '' with discovery. */
@@ -71,8 +71,9 @@ export interface Config {
   rejoin: boolean
   /** The cipher suites for TLS before 1.3, in OpenSSL's notation; '' for Node's defaults. */
   ciphers: string
-  tlsVersions: TlsVersions
-  v3: V3Settings
+  tlsVersions?: TlsVersions
+  /** `v3Of` supplies the defaults. */
+  v3?: V3Settings
   listenMetricsUrls: readonly string[]
   metrics: 'basic' | 'extensive'
   bcryptCost: number

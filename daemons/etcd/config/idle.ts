@@ -45,16 +45,12 @@ export function idleNotices(flags: Flags): Notice[] {
 
 /** `riskNotices` warns, in the original's words, about certificates for URLs without TLS, and about risky flags. */
 export function riskNotices(config: Config): Notice[] {
+  const { listenClientHttpUrls = [] } = config
   const notices: Notice[] = []
   const warn = (from: string, text: string) => notices.push({ level: 'warn', from, text })
   for (const [kind, urls, tls, flag] of [
     ['peer', config.listenPeerUrls, config.peerTls, '--peer-client-cert-auth'],
-    [
-      'client',
-      [...config.listenClientUrls, ...config.listenClientHttpUrls],
-      config.clientTls,
-      '--client-cert-auth',
-    ],
+    ['client', [...config.listenClientUrls, ...listenClientHttpUrls], config.clientTls, '--client-cert-auth'],
   ] as const) {
     for (const url of urls) {
       if (isEncrypted(url)) continue
@@ -70,7 +66,7 @@ export function riskNotices(config: Config): Notice[] {
     if (urls.some(isEncrypted) && !tls.clientCertAuth)
       for (const text of authorityNotices(kind, tls)) warn('embed', text)
   }
-  if (config.listenClientHttpUrls.length > 0)
+  if (listenClientHttpUrls.length > 0)
     warn(
       'embed',
       '--listen-client-urls serve only gRPC: clients of v2, such as fleet, need --listen-client-http-urls',

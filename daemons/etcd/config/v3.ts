@@ -1,8 +1,9 @@
 import { parseDuration } from '#lib/cli/duration.ts'
-import type { Flags } from '#lib/cli/flags.ts'
+import { type Flags, parseFlags } from '#lib/cli/flags.ts'
 import { UserError } from '#lib/errors.ts'
 import { parseAuthToken, type TokenSettings } from '../users/token-settings.ts'
-import type { Notice } from './config.ts'
+import type { Config, Notice } from './config.ts'
+import { FLAGS } from './flags.ts'
 
 const GIB = 1024 ** 3
 const QUOTA_BYTES = 2 * GIB
@@ -40,6 +41,8 @@ export interface V3Settings {
   corruptCheckMs: number
   learnersMax: number
   token: TokenSettings
+  /** Why `--auth-token` is invalid. `token` is then a JWT without keys. */
+  tokenProblem?: string
   tokenTtlMs: number
 }
 
@@ -67,9 +70,14 @@ export function readV3Settings(flags: Flags): V3Settings {
     initialCorruptCheck: gatesOf(flags).get(CORRUPT_CHECK_GATE) ?? flags.on('initial-corrupt-check'),
     corruptCheckMs: waitMs('corrupt-check-time'),
     learnersMax: Math.max(0, flags.number('max-learners')),
-    token: parseAuthToken(flags.text('auth-token')),
+    ...tokenOf(flags),
     tokenTtlMs: (flags.number('auth-token-ttl') || TOKEN_TTL_SECONDS) * 1000,
   }
+}
+
+/** `v3Of` returns the settings of v3, or the flags' defaults for a `Config` without them. */
+export function v3Of(config: Config): V3Settings {
+  return config.v3 ?? readV3Settings(parseFlags(FLAGS, []).flags)
 }
 
 /** `v3Notices` warns about values that are taken, but do not do what they seem to. */
@@ -79,7 +87,7 @@ export function v3Notices(flags: Flags): Notice[] {
     texts.push('--quota-backend-bytes exceeds the recommended 8 GiB: restarts and snapshots will be slow')
   const compaction = autoCompactionOf(flags)
   if (typeof compaction === 'string') texts.push(compaction)
-  const token = parseAuthToken(flags.text('auth-token'))
+  const { token } = tokenOf(flags)
   if (token.type === 'jwt' && token.unknown.length > 0)
     texts.push(`--auth-token has unknown options: ${token.unknown.join(', ')}`)
   const idle = [...gatesOf(flags).keys()].filter(name => name !== CORRUPT_CHECK_GATE)
@@ -103,6 +111,16 @@ function autoCompactionOf(flags: Flags): V3Settings['autoCompaction'] | string {
   if (mode === 'revision' && count !== undefined) return { mode, revisions: count }
   const wanted = mode === 'periodic' ? 'a time such as 30m, or a number of hours' : 'a number of revisions'
   return `--auto-compaction-retention ${text} has no effect: give ${wanted}; nothing is compacted`
+}
+
+function tokenOf(flags: Flags): Pick<V3Settings, 'token' | 'tokenProblem'> {
+  try {
+    return { token: parseAuthToken(flags.text('auth-token')) }
+  } catch (error) {
+    if (!(error instanceof UserError)) throw error
+    const keyless = { method: '', publicKeyFile: '', privateKeyFile: '', ttlMs: 0, unknown: [] }
+    return { token: { type: 'jwt', ...keyless }, tokenProblem: error.message }
+  }
 }
 
 function gatesOf(flags: Flags): Map<string, boolean> {

@@ -90,6 +90,8 @@ export type FullOptions = Required<Omit<MemberOptions, 'probe' | 'warn' | 'autoC
   probe: Probe | undefined
 }
 
+export const SNAPSHOT_CATCH_UP = 5000
+
 /** `withDefaults` fills in the original's defaults. */
 export function withDefaults(options: MemberOptions): FullOptions {
   return {
@@ -98,7 +100,7 @@ export function withDefaults(options: MemberOptions): FullOptions {
     electionTicks: 10,
     heartbeatTicks: 1,
     snapshotCount: 100_000,
-    snapshotCatchUp: 5000,
+    snapshotCatchUp: SNAPSHOT_CATCH_UP,
     snapshotBytes: 64 * 1024 * 1024,
     snapshotCatchUpBytes: 16 * 1024 * 1024,
     snapshotsRetained: 5,

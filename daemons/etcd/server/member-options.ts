@@ -1,9 +1,10 @@
 import type { Config } from '../config/config.ts'
-import type { MemberOptions } from '../member/options.ts'
+import { v3Of } from '../config/v3.ts'
+import { type MemberOptions, SNAPSHOT_CATCH_UP } from '../member/options.ts'
 
 /** `settingsOf` returns the options of a member that come from its flags. */
 export function settingsOf(config: Config) {
-  const { v3 } = config
+  const v3 = v3Of(config)
   return {
     name: config.name,
     clientUrls: config.advertiseClientUrls,
@@ -11,7 +12,7 @@ export function settingsOf(config: Config) {
     electionTicks: Math.round(config.electionMs / config.heartbeatMs),
     heartbeatTicks: 1,
     snapshotCount: config.snapshotCount,
-    snapshotCatchUp: config.snapshotCatchUp,
+    snapshotCatchUp: config.snapshotCatchUp ?? SNAPSHOT_CATCH_UP,
     snapshotsRetained: config.maxSnapshots,
     forceNewCluster: config.forceNewCluster,
     strictReconfig: config.strictReconfig,

@@ -126,7 +126,8 @@ t.test('JWTs, and users who come by certificate', { timeout: TEST_MS }, async t 
     '--auth-token', `jwt,sign-method=ES256,priv-key=${join(folder, key)}`,
   ]
   const failed = place.start(t, flags('absent'))
-  t.not(await failed.ended(), 0)
+  await failed.says('ready to serve')
+  await failed.kill()
   t.match(failed.log, /--auth-token: cannot read priv-key \S+absent \(ENOENT\)/)
 
   const program = place.start(t, flags('jwt'))

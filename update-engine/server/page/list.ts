@@ -8,7 +8,7 @@ export interface Filter {
   reason: ReasonCode | ''
   search: string
   /** `true` lists the retired machines. Otherwise only a search finds them. */
-  retired: string
+  retired?: string
   /** `name`, or `-name` for the other way round. */
   sort: string
 }
@@ -43,7 +43,7 @@ export function queryOf(filter: Filter, limit: number, after?: string): string {
   return new URLSearchParams(words.filter((word): word is [string, string] => !!word[1])).toString()
 }
 
-function retiredOf({ retired, search }: Filter): string {
+function retiredOf({ retired = '', search }: Filter): string {
   return retired === '' && search === '' ? 'false' : retired
 }
 

@@ -5,6 +5,7 @@ import type {
   Happening,
   MachineLife,
   MachineRow,
+  Release,
   RolloutCommand,
   Session,
 } from '../api.ts'
@@ -33,7 +34,7 @@ export interface Panel {
 export interface Model {
   role: Session['role'] | undefined
   /** The role comes from a token that was typed here. */
-  isSignedIn: boolean
+  isSignedIn?: boolean
   link: 'opening' | 'live' | 'lost'
   heardAt: number
   groups: readonly Group[]
@@ -52,9 +53,11 @@ export interface Model {
   hours: number
   versions: Lines | undefined
   states: Lines | undefined
-  channels: ChannelList | undefined
+  /** Kept for callers of older releases. The dialogs fetch their own lists. */
+  releases?: readonly Release[]
+  channels?: ChannelList | undefined
   question: Question | undefined
-  panel: Panel | undefined
+  panel?: Panel | undefined
   /** A user with read-only access is signing in for more rights. */
   isSigningIn: boolean
   signOutError?: string
@@ -82,6 +85,7 @@ export function newModel(filter: Filter, chosen: string | undefined, now: number
     hours: 24,
     versions: undefined,
     states: undefined,
+    releases: [],
     channels: undefined,
     question: undefined,
     panel: undefined,

@@ -2,6 +2,7 @@ import type { SecureContextOptions, TlsOptions } from 'node:tls'
 import { onlyGrpc } from '#lib/http/host/http2.ts'
 import type { ServerOptions } from '#lib/http/host/server.ts'
 import type { Config } from '../../config/config.ts'
+import { v3Of } from '../../config/v3.ts'
 import { bodyBytesMax } from '../sizes.ts'
 import { httpServer, Listeners } from './listeners.ts'
 
@@ -11,8 +12,9 @@ export class ClientListeners {
   readonly #ports: Listeners[]
 
   constructor(config: Config, tls: TlsOptions | undefined, options: Omit<ServerOptions, 'tls' | 'plainToo'>) {
-    const { listenClientUrls: urls, listenClientHttpUrls: httpUrls } = config
-    const both = { ...options, bodyBytesMax: ({ path }: { path: string }) => bodyBytesMax(path, config.v3) }
+    const { listenClientUrls: urls, listenClientHttpUrls: httpUrls = [] } = config
+    const v3 = v3Of(config)
+    const both = { ...options, bodyBytesMax: ({ path }: { path: string }) => bodyBytesMax(path, v3) }
     const { http2: _, ...httpOnly } = both
     this.urls = [...urls, ...httpUrls]
     this.#ports = [

@@ -12,6 +12,7 @@ import type { Config } from '../../config/config.ts'
 import { VERSION } from '../../config/help.ts'
 import { parseLevel } from '../../config/levels.ts'
 import { hasUrl, isEncrypted, parseTarget, readInitialCluster } from '../../config/urls.ts'
+import { v3Of } from '../../config/v3.ts'
 import type { Env } from '../../env.ts'
 import { nodeDisk } from '../../host/disk.ts'
 import { nodeEnv } from '../../member/host/env.ts'
@@ -117,12 +118,15 @@ export class MemberServer {
   /**
    * Listens and starts the member; resolves when it runs, which may be long before it is ready.
    *
-   * @throws UserError for a port, a key or a log that cannot be used
+   * @throws UserError for a port or a log that cannot be used
    */
   async start(): Promise<void> {
     const { config, log } = this.#options
-    const { token } = config.v3
-    if (token.type === 'jwt') this.#jwt = await (await import('../../users/host/jwt-keys.ts')).loadJwt(token)
+    const { token, tokenProblem } = v3Of(config)
+    if (token.type === 'jwt') {
+      const { loadJwtOrRefuse } = await import('../../users/host/jwt-keys.ts')
+      this.#jwt = await loadJwtOrRefuse(token, tokenProblem, line => log('warn', 'auth', line))
+    }
     await this.#peerPort.listen()
     for (const url of config.listenPeerUrls) log('info', 'embed', `listening for peers on ${url}`)
     await this.#clientPort.listen()
@@ -178,7 +182,7 @@ export class MemberServer {
     return new Api({
       service: member,
       v3: member.v3,
-      gateway: config.v3.hasGateway ? this.#v3.gateway : undefined,
+      gateway: v3Of(config).hasGateway ? this.#v3.gateway : undefined,
       version: VERSION,
       cors: config.cors,
       hostWhitelist: config.hostWhitelist,

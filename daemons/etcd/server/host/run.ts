@@ -94,8 +94,7 @@ class Run {
     const log = this.#log
     const fixtures = `${this.#data.path}/fixtures`
     const peerPaths = await findCertificate(config.peerTls, config.listenPeerUrls, `${fixtures}/peer`)
-    const clientUrls = [config.listenClientUrls, config.listenClientHttpUrls, config.listenMetricsUrls].flat()
-    const clientPaths = await findCertificate(config.clientTls, clientUrls, `${fixtures}/client`)
+    const clientPaths = await findCertificate(config.clientTls, clientUrlsOf(config), `${fixtures}/client`)
     let peer = readMaterial(peerPaths, config.peerTls)
     let client = readMaterial(clientPaths, config.clientTls)
     const peerTls = peerTlsOf(peer, config)
@@ -205,4 +204,8 @@ class Run {
     // A signal does not terminate the first process of a container.
     this.#end(0)
   }
+}
+
+function clientUrlsOf({ listenClientUrls, listenClientHttpUrls = [], listenMetricsUrls }: Config): string[] {
+  return [...listenClientUrls, ...listenClientHttpUrls, ...listenMetricsUrls]
 }

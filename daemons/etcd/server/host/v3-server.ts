@@ -8,6 +8,7 @@ import { Accounts } from '../../auth/accounts.ts'
 import { Passwords } from '../../auth/passwords.ts'
 import type { Config } from '../../config/config.ts'
 import { VERSION } from '../../config/help.ts'
+import { v3Of } from '../../config/v3.ts'
 import type { Env } from '../../env.ts'
 import { Gateway } from '../../gateway/gateway.ts'
 import type { Member } from '../../member/member.ts'
@@ -35,7 +36,7 @@ export class V3Server {
   #open: { services: Services; gateway: Gateway } | undefined
 
   constructor(config: Config, log: Log) {
-    const { v3 } = config
+    const v3 = v3Of(config)
     this.#config = config
     this.grpc = new GrpcServer({
       limits: {
@@ -53,7 +54,8 @@ export class V3Server {
 
   /** `open` makes the services, and passes them the calls that wait. */
   open({ member, env, metrics, jwt }: V3Needs): void {
-    const { v3: settings, electionMs, bcryptCost, clientTls } = this.#config
+    const settings = v3Of(this.#config)
+    const { electionMs, bcryptCost, clientTls } = this.#config
     const { txnOpsMax, requestBytesMax, progressIntervalMs, tokenTtlMs } = settings
     const { clientCertAuth } = clientTls
     const { v3 } = member

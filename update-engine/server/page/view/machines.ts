@@ -31,7 +31,7 @@ export function Machines(view: View): ComponentChild {
 
 /** The totals double as filter buttons: clicking "12 failed" lists those machines. */
 function StateFilter({ app, model }: View): ComponentChild {
-  const { group, state, retired } = model.filter
+  const { group, state, retired = '' } = model.filter
   const groups = model.groups.filter(({ id }) => group === '' || id === group)
   const sums = sumStates(groups)
   const retirees = groups.reduce((sum, one) => sum + (one.retired ?? 0), 0)
