@@ -130,14 +130,15 @@ class Recovery {
     )
   }
 
-  #openAfter(before: number): void {
+  /** @param unmarked the newest snapshot that the log has no record of */
+  #openAfter(before: number, unmarked?: StoredSnapshot): void {
     const { walFolder, logOptions } = this.#options
     this.#snapshots.newest(
       before,
       this.#ok(stored => {
         openLog(this.#disk, walFolder, stored?.meta ?? NO_MARK, logOptions, (error, opened) => {
           if (error?.code === 'EMARK' && stored !== undefined) {
-            this.#openAfter(stored.meta.index)
+            this.#openAfter(stored.meta.index, unmarked ?? stored)
             return
           }
           if (error !== undefined) {
@@ -151,11 +152,16 @@ class Recovery {
             if (stored === undefined && entries.length === 0 && hardState.term === 0) this.#found(log)
             else this.#load(stored, log, hardState, entries)
           }
-          if (before === NEWEST) {
+          if (unmarked === undefined) {
             next()
             return
           }
           const index = stored?.meta.index ?? 0
+          if (isLogOutdated(log.identity.member, index + entries.length, unmarked.meta)) {
+            const line = `the log in ${walFolder} is older than ${unmarked.path}: put the current log there, or restore a backup`
+            log.close(() => this.#done(problem('ESTALE', line), undefined as never))
+            return
+          }
           this.#options.note(
             `removing snapshots after index ${index}: a crash came before the log recorded them`,
           )
@@ -235,6 +241,18 @@ class Recovery {
       else this.#done(error, undefined as never)
     }
   }
+}
+
+/**
+ * `isLogOutdated` tells an old copy of the log from a crash. Only a leader's snapshot can be ahead of the log, and a sole
+ * voter receives none. Nor could it get the data back from another member.
+ */
+function isLogOutdated(
+  id: MemberId,
+  lastIndex: number,
+  { index, configuration: { voters } }: SnapshotMeta,
+): boolean {
+  return index > lastIndex && voters.length === 1 && voters[0] === id
 }
 
 /** `configurationOf` returns the membership after the last entry of the log, committed or not. */

@@ -5,6 +5,7 @@ import type { DiskError } from '../member/env.ts'
  *
  *   ECORRUPT   stored data is damaged; starting could make the cluster lose what it acknowledged
  *   EMARK      the log does not reach back to the snapshot that was named, or knows nothing of it
+ *   ESTALE     the log is an older copy than the snapshots
  *   EVERSION   a later version of this program wrote the log
  *   EAGAIN     too many appends are pending: append again after an answer
  *   EFBIG      one append is larger than any may be

@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { UserError } from '#lib/errors.ts'
 import { namesIn } from '#lib/host/files.ts'
 import { nodeDisk } from '../../host/disk.ts'
+import { stampsIn } from '../../host/stamps.ts'
 import type { DiskError } from '../../member/env.ts'
 import { nodeEnv } from '../../member/host/env.ts'
 import { type DataFolders, type MemberState, readState, SEGMENTS_UNREADABLE, writeState } from '../state.ts'
@@ -38,13 +39,16 @@ export interface BackupReport {
  */
 export async function backUpData(plan: BackupPlan, note: (line: string) => void): Promise<BackupReport> {
   const source = join(plan.dataDir, 'member')
-  const state = await readAll({ wal: plan.walDir || join(source, 'wal'), snap: join(source, 'snap') }, note)
+  const wal = plan.walDir || join(source, 'wal')
+  await refuseForeignLog(source, wal)
+  const state = await readAll({ wal, snap: join(source, 'snap') }, note)
   const identity = { member: randomId(), cluster: randomId() }
   const target = {
     dataDir: plan.backupDir,
     walDir: plan.backupWalDir,
     what: 'the backup',
     flag: '--backup-dir',
+    walFlag: '--backup-wal-dir',
   }
   try {
     const env = nodeEnv(nodeDisk())
@@ -55,6 +59,19 @@ export async function backUpData(plan: BackupPlan, note: (line: string) => void)
     state.machine.v3.store.close(() => {})
   }
   return { index: state.last.index, member: identity.member, cluster: identity.cluster }
+}
+
+/** A backup of another log would look whole. `readAll` reports folders that are missing or unreadable. */
+async function refuseForeignLog(member: string, wal: string): Promise<void> {
+  const [ofData, ofLog] = await Promise.all(
+    [member, wal].map(folder => stampsIn(folder).catch(() => undefined)),
+  )
+  const stamp = ofData?.[0]
+  if (stamp === undefined || ofLog === undefined || ofLog.includes(stamp) || (await lacksLog(wal))) return
+  throw new UserError(
+    `the log in ${wal} does not belong to the data in ${member} (it lacks the file ${stamp})`,
+    'correct --wal-dir',
+  )
 }
 
 async function readAll(folders: DataFolders, note: (line: string) => void): Promise<MemberState> {

@@ -1,4 +1,4 @@
-import { readdir } from 'node:fs/promises'
+import { readdir, readlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { Status } from '#lib/grpc/status.ts'
@@ -105,7 +105,7 @@ t.test('a restore raises the revision and marks it compacted', async t => {
 t.test('a restore of v2 alone stores nothing of v3', async t => {
   const plan = planOf(t)
   await restoreSnapshot({ name: 'v2.db', bytes: [withoutV3] }, plan)
-  t.strictSame((await readdir(join(plan.dataDir, 'member'))).sort(), ['snap', 'wal'])
+  t.match((await readdir(join(plan.dataDir, 'member'))).sort().join(), /^pair-\w+,snap,wal$/)
   t.equal((await stateOf(t, plan.dataDir)).machine.v3.isUsed, false)
 })
 
@@ -128,4 +128,24 @@ t.test('damage gets one line, and leaves nothing', async t => {
     })
     t.strictSame(await readdir(plan.dataDir), [])
   }
+})
+
+t.test('a separate log is written into its folder, and never over another log', async t => {
+  const plan = planOf(t)
+  const top = t.testdir({
+    disk: { 'lost+found': {}, 'wal.partial': { left: '' } },
+    link: t.fixture('symlink', 'disk'),
+  })
+  const walDir = join(top, 'link')
+  const listed = async () => (await readdir(join(top, 'disk'))).sort().join()
+  await t.rejects(restoreSnapshot({ name: 'empty', bytes: [] }, { ...plan, walDir }), /empty/)
+  t.equal(await listed(), 'lost+found')
+  await restoreSnapshot(source, { ...plan, walDir })
+  const files = await listed()
+  t.match(files, /^[\d-]+\.wal,.*lost\+found,pair-\w+$/)
+  await t.rejects(
+    restoreSnapshot(source, { ...plan, dataDir: join(top, 'other'), walDir }),
+    /link is not empty/,
+  )
+  t.strictSame([await readlink(walDir), await listed()], ['disk', files])
 })

@@ -1,11 +1,14 @@
-import { mkdir, readdir, rename, rm } from 'node:fs/promises'
+import { mkdir, readdir, rename, rm, rmdir } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { errorCode, UserError } from '#lib/errors.ts'
 import { syncDirectory } from '#lib/host/durable.ts'
 import type { Answer } from '../../env.ts'
+import { stampPair } from '../../host/stamps.ts'
 import type { DataFolders } from '../state.ts'
 
 const FOLDER_MODE = 0o700
+/** A separate log is written below its own folder, which may be a mount point or a link to another disk. */
+const PARTIAL_LOG = 'wal.partial'
 
 /** A `Target` is a data directory that is to be made. */
 export interface Target {
@@ -15,6 +18,8 @@ export interface Target {
   /** For messages: the thing that is written, and the flag that names `dataDir`. */
   what: string
   flag: string
+  /** The flag that names `walDir`; `--wal-dir` by default. */
+  walFlag?: string
 }
 
 /**
@@ -28,22 +33,38 @@ export async function writeTarget<T>(
 ): Promise<T> {
   const member = resolve(target.dataDir, 'member')
   const partial = `${member}.partial`
-  const walApart = target.walDir === '' ? undefined : resolve(target.walDir)
-  await refuseExisting(target, member)
-  if (walApart !== undefined) await refuseExisting(target, walApart)
-  const wal = walApart === undefined ? join(partial, 'wal') : `${walApart}.partial`
+  const walFolder = resolve(target.walDir || join(member, 'wal'))
+  const isApart = walFolder !== join(member, 'wal')
+  if ((await namesAt(target, member)).length > 0)
+    throw new UserError(`${member} already exists: give another ${target.flag}`)
+  if (
+    isApart &&
+    (await namesAt(target, walFolder)).some(name => name !== PARTIAL_LOG && name !== 'lost+found')
+  )
+    throw new UserError(
+      `${walFolder} is not empty: move its files away, or give another ${target.walFlag ?? '--wal-dir'}`,
+    )
+  const wal = isApart ? join(walFolder, PARTIAL_LOG) : join(partial, 'wal')
+  const written = [partial, wal]
   try {
     await mkdir(dirname(member), { recursive: true, mode: FOLDER_MODE })
-    for (const left of [partial, wal]) await rm(left, { recursive: true, force: true })
+    for (const left of written) await rm(left, { recursive: true, force: true })
     await mkdir(partial, { mode: FOLDER_MODE })
     const result = await write({ wal, snap: join(partial, 'snap') })
+    await stampPair(partial, wal)
     // The renames come last, so that a folder with its final name is always complete.
-    if (walApart !== undefined) await moveTo(wal, walApart)
+    if (isApart) {
+      for (const name of await readdir(wal)) {
+        written.push(join(walFolder, name))
+        await moveTo(join(wal, name), join(walFolder, name))
+      }
+      await rmdir(wal)
+    }
     await moveTo(partial, member)
     return result
   } catch (error) {
     // A failed cleanup must not hide the error.
-    for (const left of [partial, wal]) await rm(left, { recursive: true, force: true }).catch(() => undefined)
+    for (const left of written) await rm(left, { recursive: true, force: true }).catch(() => undefined)
     throw errorCode(error) === undefined ? error : cannotWrite(target, target.dataDir, error)
   }
 }
@@ -55,13 +76,12 @@ export function answerOf<T>(call: (done: Answer<T>) => void): Promise<T> {
   )
 }
 
-async function refuseExisting(target: Target, folder: string): Promise<void> {
+async function namesAt(target: Target, folder: string): Promise<string[]> {
   try {
-    if ((await readdir(folder)).length === 0) await rm(folder, { recursive: true })
-    else throw new UserError(`${folder} already exists: give another ${target.flag}`)
+    return await readdir(folder)
   } catch (error) {
-    if (errorCode(error) === 'ENOENT') return
-    throw error instanceof UserError ? error : cannotWrite(target, folder, error)
+    if (errorCode(error) === 'ENOENT') return []
+    throw cannotWrite(target, folder, error)
   }
 }
 

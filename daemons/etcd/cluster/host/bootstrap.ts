@@ -19,6 +19,7 @@ import { clusterOfToken, parseTokenUrl, registrationOf } from '../token.ts'
 import type { DataFolder } from './data.ts'
 import { discoverCluster, readToken } from './discovery.ts'
 import { discoverBySrv, type Resolver, sameResolvedUrls } from './names.ts'
+import { checkPair } from './pairing.ts'
 import { rejoin } from './rejoin.ts'
 
 /** The timeout for asking a peer when a cluster is founded. The peer may not be up yet. */
@@ -48,6 +49,7 @@ export interface BootstrapOptions {
 export async function bootstrap(options: BootstrapOptions): Promise<Role> {
   const { config, data, log } = options
   const state = await data.state()
+  if (state !== 'both') await checkPair(data)
   const step = firstStep(state, config)
   if (step === 'restart') {
     if (config.proxy !== 'off' || config.discovery !== '' || config.rejoin)

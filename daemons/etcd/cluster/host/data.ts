@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { errorCode, UserError } from '#lib/errors.ts'
 import { replaceFile, syncDirectory } from '#lib/host/durable.ts'
 import { namesIn, readIfThere } from '#lib/host/files.ts'
+import { FIRST_START_FILE, stampPair } from '../../host/stamps.ts'
 import { decodeOrigin, decodeProxyCluster, encodeOrigin, encodeProxyCluster, ORIGIN_FILE } from '../origin.ts'
 import type { DataState, Origin } from '../plan.ts'
 
@@ -92,8 +93,18 @@ export class DataFolder {
 
   /** Durable when it resolves: from then on the directory is a member's. */
   async writeOrigin(origin: Origin): Promise<void> {
+    await this.#write('member', FIRST_START_FILE, '')
     await this.#write('member', ORIGIN_FILE, encodeOrigin(origin))
     await this.unmarkDiscovery()
+  }
+
+  /** `markPaired` ties the data to its open log. On a full disk the member must still serve, so a later start does it. */
+  async markPaired(): Promise<void> {
+    try {
+      await stampPair(join(this.path, 'member'), this.walFolder)
+    } catch (error) {
+      if (errorCode(error) !== 'ENOSPC' && errorCode(error) !== 'EDQUOT') throw error
+    }
   }
 
   /** The peer URLs that a proxy asks; undefined when there is no such file. */

@@ -3,6 +3,7 @@ import { UserError } from '#lib/errors.ts'
 import type { Status } from '#lib/grpc/status.ts'
 import { answerOf } from '../../backup/host/target.ts'
 import { DataFolder } from '../../cluster/host/data.ts'
+import { checkPair } from '../../cluster/host/pairing.ts'
 import type { DiskError } from '../../env.ts'
 import { nodeDisk } from '../../host/disk.ts'
 import { acquireLock } from '../../host/lock.ts'
@@ -40,6 +41,7 @@ export async function defragmentData(
   if (!isMember) throw refusal(`there is no log of a member in ${data.walFolder}`)
   const lock = acquireLock(data.lockPath)
   try {
+    await checkPair(data)
     const { promise: failure, reject } = Promise.withResolvers<never>()
     const member = await startOffline(data, why => reject(refusal(why)))
     const { store } = member.v3

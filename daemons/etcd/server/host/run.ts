@@ -142,6 +142,7 @@ class Run {
     const server = new MemberServer({ ...options, onExit: status => this.#fail(status) })
     this.#service = server
     await server.start()
+    await this.#data.markPaired()
     // No client is served yet, so no member can be added before the mark is on disk.
     if (config.forceNewCluster) await this.#data.markForceSpent()
     this.#watch(clientPaths, 'client', client, material => {

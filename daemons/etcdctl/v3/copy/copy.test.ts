@@ -1,5 +1,6 @@
 import t from 'tap'
 import { type History, inPairs, judge } from './compare.ts'
+import { Copy } from './copy.ts'
 import { type Api, type Entry, inBatches, shown } from './entry.ts'
 import { HiddenNames } from './hidden.ts'
 import { fateOf, Inspector, type Plan, scopeOf } from './plan.ts'
@@ -153,4 +154,10 @@ t.test('stamps in any order become runs', async t => {
 t.test('names are quoted for a line and for a shell', async t => {
   t.equal(shown('a\nb'), '"a\\nb"')
   t.equal(commandLine(['del', '', "it's"]), `del '' 'it'\\''s'`)
+})
+
+t.test('a destination with keys is refused before anything is written', async t => {
+  const side = { open: () => 1, read: () => [{ name: '/k', ...value('v') }] }
+  for (const to of [2, 3] as const)
+    await t.rejects(new Copy(planOf(3, to), { source: side, destination: side }).run(), /has keys already/)
 })
