@@ -6,7 +6,7 @@ import t from 'tap'
 import { releasedIsMissing } from '../lib/released.ts'
 import { listSources, ROOT } from './sources.ts'
 
-const RELEASES = ['6acda97']
+const RELEASES = ['6acda97', '7c77519a']
 const DECLARED = /^export (?:async )?(?:abstract )?(?:function\*?|class) (\w+)/
 
 /** `lost` takes the lines `path:export …` of a release, and returns what the sources do not export any more. */
