@@ -31,8 +31,20 @@ t.test('a health check decides, and ready may begin before the start', async t =
   })
   await m.ready(UNIT)
   t.strictSame([m.mesh, m.world.now], [[`undrain ${NAME}`], 2000])
+})
+
+t.test('an unhealthy container is awaited for hours, with the output of its check', async t => {
+  const m = await created(t, CHECKED)
+  m.start()
   m.fake.setHealth(NAME, 'unhealthy', 'no\n\x1b[2Jdatabase\n')
-  await t.rejects(m.ready(UNIT), { message: 'the container is unhealthy: no [2Jdatabase' })
+  m.play(
+    () => (m.world.now += 5 * 3_600_000),
+    () => t.strictSame(m.mesh, []),
+    () => m.fake.setHealth(NAME, 'healthy'),
+  )
+  await m.ready(UNIT)
+  t.strictSame([m.lines, m.mesh], [['the container is not healthy yet: no [2Jdatabase'], [`undrain ${NAME}`]])
+  t.match(revisionOf({ web: CHECKED }).services[0].unit, /^TimeoutStartSec=infinity$/m)
 })
 
 t.test('without a check a container must still run 5 s after it got its names', async t => {

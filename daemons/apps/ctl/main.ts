@@ -13,6 +13,8 @@ usage: appctl create UNIT   checks its data, gets its image, and creates its con
 /** appd or meshd may restart, and etcd may be away for a while. */
 const TRIES_MAX = 30
 const RETRY_MS = 2_000
+/** appd has been answering if a call lasts this long. Its restarts during a long recovery must not add up. */
+const LONG_WAIT_MS = 5 * 60_000
 
 /** `main` runs appctl, and returns the status of the process. */
 export async function main(args: string[], socketPath = APPD_SOCKET): Promise<number> {
@@ -24,6 +26,7 @@ export async function main(args: string[], socketPath = APPD_SOCKET): Promise<nu
   }
   const say = (line: string): void => void process.stderr.write(`${printable(line)}\n`)
   for (let tries = 1; ; tries++) {
+    const askedAt = performance.now()
     try {
       await call(
         { name: 'this machine', socketPath },
@@ -34,6 +37,7 @@ export async function main(args: string[], socketPath = APPD_SOCKET): Promise<nu
       return 0
     } catch (error) {
       if (!(error instanceof SiteAway || error instanceof UserError)) throw error
+      if (verb === 'ready' && performance.now() - askedAt > LONG_WAIT_MS) tries = 1
       const isLast = error instanceof UserError || tries >= TRIES_MAX
       if (isLast || tries === 1) say(error.message)
       if (isLast) return 1

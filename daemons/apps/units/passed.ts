@@ -1,4 +1,5 @@
 import { reasonOf } from '#lib/apps/images/image.ts'
+import { UNHEALTHY } from '#lib/apps/status/lines.ts'
 import type { ContainerState } from '../docker/shapes.ts'
 
 /** `Verdict` is `runs` for a container without a health check, which has yet to show more. */
@@ -14,10 +15,14 @@ export function verdictOf(state: ContainerState | undefined): Verdict {
     if (ExitCode === 0) return 'ended'
     return { failure: `the container ended with status ${ExitCode}${OOMKilled ? ', out of memory' : ''}` }
   }
-  if (Health?.Status === 'unhealthy')
-    return {
-      failure: `the container is unhealthy: ${reasonOf(Health.Log?.at(-1)?.Output ?? '') || 'its check failed'}`,
-    }
+  // A failure would make the unit stop the container, and a recovery that outlasts its check would never end.
+  if (Health?.Status === 'unhealthy') return 'waits'
   if (Health?.Status === 'healthy') return 'healthy'
   return Health?.Status === 'starting' ? 'waits' : 'runs'
+}
+
+/** `healthLine` returns the check's last output for the unit's journal, if the container is unhealthy. */
+export function healthLine({ Health }: ContainerState): string | undefined {
+  if (Health?.Status !== 'unhealthy') return undefined
+  return `${UNHEALTHY}: ${reasonOf(Health.Log?.at(-1)?.Output ?? '') || 'its check failed'}`
 }

@@ -13,7 +13,7 @@ import type { Docker } from '../../docker/host/docker.ts'
 import type { Images } from '../../docker/host/images.ts'
 import type { ContainerDetails, ContainerRequest } from '../../docker/shapes.ts'
 import type { AppStore } from '../../store/store.ts'
-import { verdictOf } from '../passed.ts'
+import { healthLine, verdictOf } from '../passed.ts'
 import { Copies, type Copy } from './copies.ts'
 import type { Mesh } from './mesh.ts'
 
@@ -22,6 +22,8 @@ const STORE_MS_MAX = 5_000
 const LOOK_MS = 1_000
 /** After this many looks at closed ports, the unit's journal says so. */
 const MISSES_TOLD = 10
+/** The output of a failing check is repeated after this many looks, to keep it among the unit's last lines. */
+const HEALTH_LOOKS = 30
 const CONNECT_MS_MAX = 2_000
 /** A container without a health check must still run this long after it has got its names. */
 const STEADY_MS = 5_000
@@ -99,8 +101,9 @@ export class Units {
   }
 
   /**
-   * Returns when the unit's container has passed, and has its names. The wait for a port ends only with the container:
-   * a roll-out has its own deadline, and a database that recovers for an hour must not be restarted meanwhile.
+   * Returns when the unit's container has passed, and has its names. The wait for a port or for health ends only
+   * with the container: a roll-out has its own deadline, and a database that recovers for an hour must not
+   * be restarted meanwhile.
    */
   async ready(unit: string, progress: Progress, signal: AbortSignal): Promise<void> {
     const { docker, mesh } = this.#options
@@ -108,12 +111,14 @@ export class Units {
     const name = containerName(instance)
     const { readyPorts } = ((await this.#copies.read(instance)) ?? (await this.#copyOf(instance))).service
     const begunAt = this.#clock.now()
-    for (let isUndrained = false, misses = 0; ; ) {
+    for (let isUndrained = false, misses = 0, unhealthy = 0; ; ) {
       signal.throwIfAborted()
       const details = await docker.inspectContainer(name)
       const verdict = verdictOf(details?.State)
       if (typeof verdict === 'object') throw new UserError(verdict.failure)
       if (verdict === 'ended' || isUndrained) return
+      const complaint = healthLine(details!.State)
+      if (complaint !== undefined && unhealthy++ % HEALTH_LOOKS === 0) progress(complaint)
       if (details?.State.Status === 'created' && this.#clock.now() - begunAt > START_MS_MAX)
         throw new UserError('Docker has not started the container')
       isUndrained = verdict === 'healthy' || (verdict === 'runs' && (await answers(details!, readyPorts)))
@@ -143,11 +148,16 @@ export class Units {
       const networks = isRunning ? await docker.listNetworks() : []
       const owners = networks.flatMap(({ Labels }) => Labels?.[APP_LABEL] ?? [])
       for (const name of new Set([...(await this.#copies.apps()), ...owners])) {
+        // etcd may be empty or restored to an older state, while containers still have their files mounted.
+        const containers = isRunning ? await docker.listContainers(`${APP_LABEL}=${name}`) : []
+        const inUse = containers
+          .filter(({ State }) => isLive(State))
+          .flatMap(({ Names }) => instanceNamed(Names) ?? [])
         const apps = store.apps()
         if (apps === undefined || store.unreadable().has(name)) continue
         const app = apps.get(name)
-        await this.#copies.keepOnly(name, app === undefined ? [] : versionsOf(app))
-        if (app !== undefined && app.head.phase !== 'removed') continue
+        await this.#copies.keepOnly(name, [...inUse, ...(app === undefined ? [] : versionsOf(app))])
+        if (inUse.length > 0 || (app !== undefined && app.head.phase !== 'removed')) continue
         if (isRunning) await this.removeContainers(name)
         for (const { Id, Labels } of networks)
           if (Labels?.[APP_LABEL] === name) await docker.removeNetwork(Id)
@@ -159,7 +169,7 @@ export class Units {
   async removeContainers(app: string): Promise<void> {
     const { docker } = this.#options
     for (const { Id, State } of await docker.listContainers(`${APP_LABEL}=${app}`))
-      if (State !== 'running') await docker.removeContainer(Id)
+      if (!isLive(State)) await docker.removeContainer(Id)
   }
 
   /**
@@ -169,7 +179,7 @@ export class Units {
   async #clear(instance: Instance, { stopsFirst }: Service): Promise<void> {
     const { docker } = this.#options
     for (const { Id, Names, State } of await docker.listContainers(`${APP_LABEL}=${instance.app}`)) {
-      const other = instanceOf(`${Names[0]?.slice(1).replace(/\.(\d+)$/, '@$1')}.service`)
+      const other = instanceNamed(Names)
       if (other?.service !== instance.service) continue
       const isInTheWay =
         other.since === instance.since
@@ -222,6 +232,14 @@ function parse(unit: string): Instance {
   if (instance === undefined)
     throw new UserError('this is no unit of an app', 'name it APP.SERVICE.rN@I.service')
   return instance
+}
+
+function instanceNamed([name]: readonly string[]): Instance | undefined {
+  return instanceOf(`${name?.slice(1).replace(/\.(\d+)$/, '@$1')}.service`)
+}
+
+function isLive(state: string): boolean {
+  return state === 'running' || state === 'paused'
 }
 
 function versionsOf({ name: app, revisions }: AppState): Omit<Instance, 'index'>[] {

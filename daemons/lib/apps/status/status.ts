@@ -14,6 +14,7 @@ import {
   unitsByService,
 } from '../rollout/view.ts'
 import type { AppBody, InstanceBody, ServiceBody } from '../shapes.ts'
+import { UNHEALTHY } from './lines.ts'
 
 /** `LastLine` returns the last line of an instance that is in trouble, or `''` if it is not known. */
 export type LastLine = (unit: string, machineId: string) => string
@@ -119,7 +120,8 @@ function whyShort(
   const reason = view.states.get(unit)?.find(({ machineID }) => machineID === machine.id)?.reason
   // A unit that restarts for ever is starting for most of the time. In a roll-out that is no trouble yet.
   const isTrouble = state !== 'starting' || phase === 'running' || phase === 'failed'
-  const line = reason || (isTrouble ? lastLine(unit, machine.id) : '')
+  const last = reason || lastLine(unit, machine.id)
+  const line = reason || isTrouble || last.startsWith(UNHEALTHY) ? last : ''
   const verb = state === 'failed' ? 'failed' : state === 'restarting' ? 'restarts' : 'starts'
   return `${verb} on ${machine.name}${line && `: ${line}`}`
 }
