@@ -1,5 +1,6 @@
 // The commands for apps against a scripted appd on a socket. A shell script stands for Compose.
 
+import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
 import type { InstanceBody } from '#lib/apps/shapes.ts'
@@ -68,6 +69,8 @@ t.test('wrong usage asks nobody', async t => {
   lines.push(
     'deploy -y --home a --restore a --empty',
     'deploy -y --home a --restore=',
+    'deploy -y --send=',
+    'deploy -y --data a --empty-data ./a',
     'rollback shop 0',
     'apps a b',
   )
@@ -231,4 +234,21 @@ t.test('short names of the commands for units keep their meaning', async t => {
     dep: 'deploy',
   }))
     t.match((await fleetctl(`help ${short}`)).out, `fleetctl ${name} - `)
+})
+
+t.test('the flags about data reach appd, and unused files are always named', async t => {
+  const { bodies, out } = await fleetctl(
+    'deploy -y --abandon a --send /b --empty-data /c',
+    plan({ changes: [], reminders: ['unused'] }),
+  )
+  t.strictSame([bodies[0].abandon, bodies[0].send, bodies[0].emptyData], [['a'], ['/b'], ['/c']])
+  t.equal(out, 'shop: nothing to do\nnote: unused\n')
+  t.strictSame((await fleetctl('rollback --abandon a shop', app('running'))).bodies, [{ abandon: ['a'] }])
+})
+
+t.test('a broken export leaves the earlier one', async t => {
+  const file = join(script.folder, 'shop.tar')
+  await writeFile(file, 'earlier')
+  const { status } = await fleetctl(['export', 'shop', file], {})
+  t.strictSame([status, await readFile(file, 'utf8')], [1, 'earlier'])
 })

@@ -10,6 +10,9 @@ import { packSeeds } from '#lib/apps/archive/host/pack.ts'
 import { matchArchive } from '#lib/apps/archive/manifest.ts'
 import { checkArchive, readManifest } from '#lib/apps/archive/read.ts'
 import { UserError } from '#lib/errors.ts'
+import { mountPointOf } from '../../daemons/apps/data/host/disk.ts'
+import { place } from '../../daemons/apps/data/host/unpack.ts'
+import { bind, revisionOf } from '../lib/apps/revisions.ts'
 import { Random } from '../lib/random.ts'
 import { machineFor, revisionWith } from './data-lib.ts'
 
@@ -60,7 +63,7 @@ t.test('data is made once, and never anew', async t => {
     /is on two, not on one/,
   )
   await t.rejects(data.checkData('shop', { home, made: [] }, made), /has not been made yet/)
-  const missing = { message: 'volume shop_db is missing on one', hint: 'it is not made anew' }
+  const missing = { message: 'volume shop_db is missing on one', hint: 'put it back, or restore a backup' }
   await volumes.removeVolume('shop_db')
   t.strictSame(await data.makeData(SHOP, made, undefined), made)
   await t.rejects(data.checkData('shop', { home, made }, made), missing)
@@ -182,4 +185,63 @@ t.test('deleting leaves what was not made for the app', async t => {
   t.strictSame(fs.readdirSync(`${root}/srv`), ['old'])
   t.notOk(fs.existsSync(`${root}/var/lib/apps/shop`))
   t.equal(lines.length, 2)
+})
+
+t.test("deleting needs proof that the data is this app's alone", async t => {
+  for (const isLedgerLost of [false, true]) {
+    const { data, volumes, root } = await machineFor(t, 'one')
+    const named = (name, isExternal = false) => ({ kind: 'volume', name, isExternal })
+    const shared = { kind: 'folder', path: '/srv/shared', source: '/srv/shared' }
+    for (const Name of ['external', 'found']) await volumes.createVolume({ Name })
+    await volumes.createVolume({ Name: 'foreign', Labels: { 'orlop.app': 'other' } })
+    const all = [named('external', true), named('found'), named('foreign'), named('lent'), shared]
+    const made = await data.makeData(revisionWith('shop', ...all), [], undefined)
+    await data.makeData(
+      revisionWith('blog', shared, named('lent', true), { ...shared, path: `${PROJECT}/media` }),
+      [],
+      undefined,
+    )
+    if (isLedgerLost) fs.rmSync(`${root}/var/lib/apps/.ledgers/shop.json`)
+    await data.deleteData('shop', made)
+    t.strictSame([...volumes.all.keys()], ['external', 'found', 'foreign', 'lent', 'blog_db'])
+    t.strictSame([fs.readdirSync(`${root}/srv`), fs.readdirSync(root + PROJECT)], [['shared'], ['media']])
+    t.strictSame([await data.hasData('shop'), await data.hasData('blog')], [false, true])
+    fs.writeFileSync(`${root}/var/lib/apps/.ledgers/blog.json`, '')
+    await t.rejects(data.deleteData('blog', ['volume blog_db']), /blog.json is damaged/)
+  }
+})
+
+t.test('the empty mount point of a disk is not taken for the data', async t => {
+  const { data, root, home } = await machineFor(t, 'one')
+  const revision = revisionOf({ db: { volumes: [bind('/mnt/disk', '/data')] } })
+  const made = await data.makeData(revision, [], undefined)
+  const file = `${root}/var/lib/apps/.ledgers/shop.json`
+  const ledger = JSON.parse(fs.readFileSync(file))
+  t.strictSame(ledger.disks, { '/mnt/disk': await mountPointOf(root) })
+  t.equal(await mountPointOf('/proc/self/absent'), '/proc')
+  fs.writeFileSync(file, JSON.stringify({ ...ledger, disks: { '/mnt/disk': `${root}/mnt/disk` } }))
+  await t.rejects(data.checkData('shop', { home, made }, made), /is not mounted on one/)
+  await t.rejects(data.exportData('shop', made), /is not mounted on one/)
+  await t.rejects(data.makeData(revision, [], undefined), /is not mounted on one/)
+  fs.writeFileSync(`${root}/mnt/disk/rows`, 'moved here by hand')
+  await data.checkData('shop', { home, made }, made)
+  t.strictSame(JSON.parse(fs.readFileSync(file)), ledger)
+  const reader = revisionOf({ db: { volumes: [{ ...bind('/mnt/films', '/films'), read_only: true }] } })
+  await t.rejects(data.makeData(reader, made, undefined), /films is missing on one, and no service writes it/)
+  t.strictSame(fs.readdirSync(`${root}/mnt`), ['disk'])
+})
+
+t.test('unpacked data replaces no content, and is missed if it is gone', async t => {
+  const { root } = await machineFor(t, 'one')
+  await t.rejects(place(`${root}/rows`), /was unpacked, and is missing/)
+  for (const name of ['rows', 'rows.orlop-new']) fs.writeFileSync(`${root}/${name}`, name)
+  await t.rejects(place(`${root}/rows`), /has got content/)
+})
+
+t.test('the sweep removes only uploads that are a day old', async t => {
+  const { data, archive, root } = await filled(t)
+  const [old, fresh] = [await data.saveUpload(bytesOf(archive)), await data.saveUpload(bytesOf(archive))]
+  fs.utimesSync(`${root}/var/lib/apps/.uploads/${old}`, 1, 1)
+  await data.sweepUploads()
+  t.strictSame(fs.readdirSync(`${root}/var/lib/apps/.uploads`), [fresh])
 })

@@ -68,3 +68,16 @@ t.test('an unreadable key hides no other app, and a lost etcd is noticed', async
   link.isCut = false
   t.ok(await world.clock.until(() => store.apps()?.has('shop') === true, 100_000))
 })
+
+t.test('an app that vanishes was not undeployed', async t => {
+  const { world, open, deploy } = setUp(t)
+  const { store } = open('one')
+  await deploy(store, 'lost')
+  await world.pass(world.client.keys.delete('/_orlop/apps/lost/head'))
+  await world.pass(store.read('lost'))
+  const app = await deploy(store, 'shop')
+  await world.pass(store.remove({ ...app, head: { ...app.head, phase: 'removing' } }))
+  t.strictSame([store.wasUndeployed('lost'), store.wasUndeployed('shop')], [false, true])
+  await deploy(store, 'shop')
+  t.equal(store.wasUndeployed('shop'), false)
+})

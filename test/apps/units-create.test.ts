@@ -1,6 +1,7 @@
 import { existsSync, readdirSync, readFileSync, readlinkSync, statSync } from 'node:fs'
 import t from 'tap'
 import type { Source } from '#lib/apps/project.ts'
+import { SentImages } from '../../daemons/apps/docker/host/sent.ts'
 import { afterJob, bind, FOLDER, fileSource, revisionOf, volume } from '../lib/apps/revisions.ts'
 import { openMachine } from './units-machine.ts'
 
@@ -159,4 +160,45 @@ t.test('the sweep removes old copies, and all of an app that has gone', async t 
   t.strictSame([...m.fake.containers.keys(), ...m.fake.networks.keys()], ['other.web.r1.1', 'mine', 'other'])
   await m.fake.close()
   await t.resolves(m.units.sweep(), 'a Docker that is off is not asked')
+})
+
+t.test('an etcd that has lost an app takes nothing from its running container', async t => {
+  const m = await openMachine(t)
+  m.deploy([withFile('one')])
+  await m.create('shop.web.r1@1')
+  m.fake.start('shop.web.r1.1')
+  m.apps.clear()
+  await m.units.sweep()
+  await m.units.removeContainers('shop')
+  t.strictSame(readdirSync(`${m.root}/run/apps/shop/files`), ['web.r1', 'web.r1.json'])
+  t.strictSame([...m.fake.containers.keys(), ...m.fake.networks.keys()], ['shop.web.r1.1', 'shop'])
+})
+
+t.test('a sent image goes only when its app has let go of it', async t => {
+  const reference = 'localhost/shop/web:0123456789ab'
+  const app = (last, ...services) =>
+    new Map([['shop', { head: { last }, revisions: new Map([[last, { number: last, services }]]) }]])
+  const using = app(2, { image: { isSent: true, reference } })
+  for (const [name, goes, apps, more] of [
+    ['a revision names it', false, using],
+    ['etcd is unreachable', false, undefined],
+    ['etcd is empty', false, new Map()],
+    ['etcd is older', false, app(1)],
+    ['the app is unreadable', false, app(9), { unreadable: () => new Map([['shop', '']]) }],
+    ['its revision is pruned', true, app(9)],
+    ['the app is undeployed', true, new Map(), { wasUndeployed: () => true }],
+  ]) {
+    const removed = []
+    const sent = new SentImages({
+      isRunning: async () => true,
+      listImages: async () => [
+        { Id: 'sha256:0123456789abcd', RepoTags: [reference, 'localhost/shop/mine:ffffffffffff'] },
+      ],
+      removeImage: async tag => removed.push(tag),
+    })
+    const store = { unreadable: () => new Map(), wasUndeployed: () => false }
+    await sent.sweep({ ...store, apps: () => using })
+    await sent.sweep({ ...store, apps: () => apps, ...more })
+    t.strictSame(removed, goes ? [reference] : [], name)
+  }
 })

@@ -1,4 +1,59 @@
-import type { Mistake } from '../lib/planted/bug.ts'
+import { edits, type Mistake } from '../lib/planted/bug.ts'
 
 /** Mistakes in the code that decides about apps' data. */
-export const APPS_LOSSES: readonly Mistake[] = []
+export const APPS_LOSSES: readonly Mistake[] = [
+  {
+    name: 'apps: every undeploy deletes the data',
+    edits: edits('daemons/apps/api/host/apps.ts', ["exchange.query.get('data') === 'delete'", 'true']),
+    test: 'test/apps/daemon.test.ts',
+    grep: '/data goes only/',
+  },
+  {
+    name: 'apps: lost data of an app is recreated empty',
+    edits: edits('daemons/apps/leader/leader.ts', ['head.newHome === undefined ? head.made : []', '[]']),
+    test: 'test/apps/daemon.test.ts',
+    grep: '/data goes only/',
+  },
+  {
+    name: "apps: the old version's stop-first is ignored",
+    edits: edits('daemons/lib/apps/rollout/move.ts', [' || stopsFirst(app, unit)', '']),
+    test: 'daemons/lib/apps/rollout/next.test.ts',
+    grep: '/either of its versions/',
+  },
+  {
+    name: 'apps: a renamed volume starts empty',
+    edits: edits('daemons/lib/apps/plan/plan.ts', ['...(data?.refusals ?? []),', '']),
+    test: 'daemons/lib/apps/plan/plan.test.ts',
+    grep: '/only by --abandon/',
+  },
+  {
+    name: 'apps: a recovering container is stopped',
+    edits: edits('daemons/apps/units/passed.ts', [
+      "=== 'unhealthy') return 'waits'",
+      "=== 'unhealthy') return { failure: 'unhealthy' }",
+    ]),
+    test: 'test/apps/units-ready.test.ts',
+    grep: '/awaited for hours/',
+  },
+  {
+    name: 'apps: a volume without a label is deleted',
+    edits: edits('daemons/apps/data/deletion.ts', [
+      'undefined ? created.includes(key) : label',
+      'undefined ? true : label',
+    ]),
+    test: 'test/apps/data.test.ts',
+    grep: '/needs proof/',
+  },
+  {
+    name: 'apps: a service starts on an empty mount point',
+    edits: edits('daemons/apps/data/host/data.ts', ['await this.#requireDisks(app, keys)', '']),
+    test: 'test/apps/data.test.ts',
+    grep: '/empty mount point/',
+  },
+  {
+    name: 'apps: an empty etcd deletes sent images',
+    edits: edits('daemons/apps/docker/host/sent.ts', ['store.wasUndeployed?.(app)', 'true']),
+    test: 'test/apps/units-create.test.ts',
+    grep: '/a sent image goes/',
+  },
+]

@@ -21,22 +21,38 @@ export interface Planning {
   /** Returns when two machines, or the only one, have a sent image. */
   secure(reference: string): Promise<void>
   proxies(): Promise<Proxies>
+  /** Names the machines that have a ledger of an app. */
+  holders?(app: string): Promise<string[]>
 }
 
 /** `readDeploy` checks the outer shape of a request. `translate` checks the project. @throws Refusal */
 export function readDeploy(name: string, value: unknown): DeployBody {
-  const { project, home, start, seed, images = {} } = (value ?? {}) as Partial<DeployBody>
+  const {
+    project,
+    home,
+    start,
+    seed,
+    images = {},
+    abandon,
+    send,
+    emptyData,
+  } = (value ?? {}) as Partial<DeployBody>
   const isFacts = (facts: ImageFacts | null): boolean =>
     typeof facts?.reference === 'string' &&
     Number.isFinite(facts.startPeriodMs) &&
     Array.isArray(facts.volumes) &&
     facts.volumes.every(path => typeof path === 'string')
+  const isTexts = (list: unknown = []): boolean =>
+    Array.isArray(list) && list.every(item => typeof item === 'string')
   const fields = {
     project: project?.name === name && typeof project.sources === 'object' && project.sources !== null,
     home: home === undefined || typeof home === 'string',
     start: [undefined, 'restore', 'empty'].includes(start),
     seed: seed === undefined || [seed?.machineId, seed?.upload].every(word => /^\w+$/.test(word ?? '')),
     images: images !== null && Object.values(images).every(isFacts),
+    abandon: isTexts(abandon),
+    send: isTexts(send),
+    emptyData: isTexts(emptyData),
   }
   const [invalid] = Object.entries(fields).find(([, isValid]) => !isValid) ?? []
   if (invalid !== undefined) throw new Refusal(400, `the request has an invalid ${invalid}`)
@@ -75,16 +91,27 @@ export async function plan(request: DeployBody, planning: Planning): Promise<Pla
       else refusals.push(line)
     }
   }
-  const { body } = planOf(
-    request,
-    { ...(await clusterOf(request, planning)), proxies },
-    Object.fromEntries(images),
-  )
+  const cluster = { ...(await clusterOf(request, planning)), proxies }
+  const body = await planWithHolders(request, cluster, Object.fromEntries(images), planning)
   return {
     ...body,
     refusals: [...refusals, ...unsent.values(), ...body.refusals],
     unsent: Object.fromEntries(unsent),
   }
+}
+
+/** `planWithHolders` asks the machines for old data, but only if fleet is about to choose among them. */
+async function planWithHolders(
+  request: DeployBody,
+  cluster: Cluster,
+  images: Record<string, ImageFacts>,
+  planning: Planning,
+): Promise<PlanBody> {
+  const { body, revision, home = cluster.app?.head.home } = planOf(request, cluster, images)
+  if (revision?.homeMetadata === undefined || home !== undefined || cluster.view.machines.size < 2)
+    return body
+  const holders = (await planning.holders?.(revision.app)) ?? []
+  return planOf(request, { ...cluster, holders }, images).body
 }
 
 /** `deploy` writes the revision of a plan, if the app is still as the plan found it. */

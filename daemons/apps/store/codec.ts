@@ -44,6 +44,9 @@ export function decodeHead(text: string): { head: Head; kept: string[] } {
     PHASES.includes(head.phase) &&
     [head.target, head.good, head.before, head.last].every(Number.isSafeInteger) &&
     [head.touched, head.jobsDone, head.made, head.dataPaths, kept].every(texts) &&
+    (head.mounts === undefined ||
+      (Array.isArray(head.mounts) &&
+        head.mounts.every(one => texts([one?.service, one?.target, one?.key])))) &&
     kept.every(id => ID.test(id)) &&
     [head.home, head.newHome].every(home => home === undefined || /^\w+$/.test(home?.id))
   if (!isValid) throw damaged('head')

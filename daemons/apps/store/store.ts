@@ -36,6 +36,7 @@ export class AppStore {
   readonly #heard = new Map<string, number>()
   readonly #ids = new WeakMap<Revision, string>()
   readonly #listeners = new Set<() => void>()
+  readonly #undeployed = new Set<string>()
   #isFresh = false
 
   constructor(options: StoreOptions) {
@@ -50,6 +51,11 @@ export class AppStore {
   /** By app, why its keys cannot be read. Nobody touches the units of such an app. */
   unreadable(): ReadonlyMap<string, string> {
     return this.#unreadable
+  }
+
+  /** Tells whether an app was being undeployed when it was last seen. Its absence alone may be a loss of etcd's. */
+  wasUndeployed(app: string): boolean {
+    return this.#undeployed.has(app)
   }
 
   onChange(listener: () => void): () => void {
@@ -204,6 +210,8 @@ export class AppStore {
     this.#unreadable.delete(app)
     if (typeof state === 'string') this.#unreadable.set(app, state)
     else if (state !== undefined) this.#apps.set(app, state)
+    if (typeof state === 'object' && state.head.phase === 'removing') this.#undeployed.add(app)
+    else if (state !== undefined) this.#undeployed.delete(app)
     if (state === undefined && !wasKnown) return
     this.#heard.set(app, index)
     this.#tell()

@@ -14,6 +14,11 @@ const list = (names: FlagSpec['names'], placeholder: string, usage: string): Fla
 
 const YES: FlagSpec = { names: ['yes', 'y'], type: 'bool', usage: 'do not ask; needed without a terminal' }
 const NO_BLOCK = flag('no-block', 'do not wait for the end')
+const ABANDON = list(
+  ['abandon'],
+  'DATA',
+  'a volume or path that services may start without; it is not deleted',
+)
 const JSON_FLAG = flag('json', 'print JSON')
 
 const DESCRIBED: readonly Omit<Command, 'run'>[] = [
@@ -41,6 +46,9 @@ fleetctl deploy --home core-03 --restore shop.tar     # data of fleetctl export`
       list(['env-file'], 'FILE', 'variables for Compose, in place of .env'),
       list(['scale'], 'SERVICE=N', 'instances of a service; remembered until SERVICE='),
       list(['data'], 'PATH', 'a mounted path that is data and starts as a copy; remembered'),
+      list(['empty-data'], 'PATH', 'a mounted path that becomes data without its content here'),
+      list(['send'], 'PATH', 'a mounted path that was data, and is sent read-only from now on'),
+      ABANDON,
       list(
         ['route'],
         'HOST=SERVICE',
@@ -89,7 +97,7 @@ fleetctl deploy --home core-03 --restore shop.tar     # data of fleetctl export`
 
 fleetctl rollback shop
 fleetctl rollback shop 3`,
-    flags: [NO_BLOCK],
+    flags: [ABANDON, NO_BLOCK],
   },
   {
     name: 'undeploy',

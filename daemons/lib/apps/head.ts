@@ -32,10 +32,20 @@ export interface Head {
   made: string[]
   /** Paths on the client that are data. */
   dataPaths: string[]
+  /** Where services had data before the last command. It outlasts their revisions; `lastMounts` reads it. */
+  mounts?: DataMount[]
   /** New data starts with the content of this archive. */
   seed?: Seed
   /** While `removing`: the data goes too. */
   deletesData?: boolean
+}
+
+export interface DataMount {
+  service: string
+  /** The path in the container. */
+  target: string
+  /** As `keyOf` writes it. */
+  key: string
 }
 
 export interface Home {

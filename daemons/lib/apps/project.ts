@@ -44,6 +44,11 @@ export interface TranslateInput {
   running?: Revision
   /** Of the head. */
   dataPaths: readonly string[]
+  /** The data that services had when they last ran, by `keyOf`. */
+  dataKeys?: readonly string[]
+  /** As in `DeployBody`. */
+  send?: readonly string[]
+  emptyData?: readonly string[]
   /** By service. `--print` has none. */
   images: Readonly<Record<string, ImageFacts>>
 }

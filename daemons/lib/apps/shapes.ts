@@ -38,6 +38,12 @@ export interface DeployBody {
   home?: string
   /** How a new home gets its data. */
   start?: 'restore' | 'empty'
+  /** Names of volumes, and paths on the home, that services may start without. */
+  abandon?: string[]
+  /** Paths on the client that are sent, although they were data. */
+  send?: string[]
+  /** Paths on the client that become data without their content. */
+  emptyData?: string[]
   /** With `restore`: the `Manifest` of the archive. */
   archive?: unknown
   /** For `deploy` only: it repeats the plan's, so that the app gets what was shown. */
@@ -56,6 +62,8 @@ export interface PlanBody {
   /** Empty if there is nothing to do. */
   changes: Change[]
   notes: string[]
+  /** Those of the notes that are shown even if there is nothing to do. */
+  reminders?: string[]
   refusals: string[]
   images: Record<string, ImageFacts>
   /** By service whose image the client must bring, its line in `refusals`. The client then plans again. */
@@ -86,6 +94,8 @@ export interface HeldBody {
 
 export interface RollbackBody {
   revision?: number
+  /** As in `DeployBody`. */
+  abandon?: string[]
 }
 
 export type UploadBody = Pick<Seed, 'machineId' | 'upload'>

@@ -100,7 +100,7 @@ async function move(t: Test, lab: Lab): Promise<void> {
   )
   await lab.orlop.said(home, 'docker volume rm reader_miniflux-db')
   await lab.said('start', '--no-block', 'reader.db.r1@1.service')
-  const missing = `volume reader_miniflux-db is missing on ${home}; it is not made anew`
+  const missing = `volume reader_miniflux-db is missing on ${home}; put it back, or restore a backup`
   await lab.until('reader', 'the reason', app => db(app).why.endsWith(missing))
   t.comment(await lab.said('apps', 'reader'))
   t.strictSame(

@@ -3,6 +3,7 @@
 import { json } from 'node:stream/consumers'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Head, Home } from '#lib/apps/head.ts'
+import { lastMounts } from '#lib/apps/mounted.ts'
 import { isAppName } from '#lib/apps/names.ts'
 import { machinesNamed } from '#lib/apps/plan/home.ts'
 import type { Proxies } from '#lib/apps/plan/ingress.ts'
@@ -30,6 +31,7 @@ const LOOK_MS = 250
 const LISTING_MS_MAX = 20_000
 /** The question may have to start the other machine's appd. */
 const PROXIES_MS_MAX = 45_000
+const LEDGER_MS_MAX = 90_000
 
 export interface Parts {
   machineId: string
@@ -52,6 +54,7 @@ export function appRoutes(parts: Parts): Route[] {
     pull: name => images.facts(name, progress, signal),
     secure: reference => courier.secure(reference, progress),
     proxies: () => proxiesOf(parts),
+    holders: app => holdersOf(parts, app),
   })
   const route = (
     method: string,
@@ -73,8 +76,9 @@ export function appRoutes(parts: Parts): Route[] {
       })
     }),
     route('POST', '/v1/apps/*/rollback', async (exchange, name) => {
-      const { revision } = ((await exchange.json()) ?? {}) as RollbackBody
-      exchange.send(await change(parts, name, (app, view) => headForRollback(app, revision, view)))
+      const { revision, abandon = [] } = ((await exchange.json()) ?? {}) as RollbackBody
+      if (!Array.isArray(abandon)) throw new Refusal(400, 'the request has an invalid abandon')
+      exchange.send(await change(parts, name, (app, view) => headForRollback(app, revision, view, abandon)))
     }),
     route('DELETE', '/v1/apps/*', async (exchange, name) => {
       const deletesData = exchange.query.get('data') === 'delete'
@@ -83,6 +87,9 @@ export function appRoutes(parts: Parts): Route[] {
     route('GET', '/v1/apps/*/export', (exchange, name) => exportData(parts, name, exchange)),
     route('GET', '/v1/site/ingress', async exchange =>
       exchange.send({ isInstalled: await ingress.proxy.haproxy.isInstalled() }),
+    ),
+    route('GET', '/v1/site/*/ledger', async (exchange, name) =>
+      exchange.send({ hasData: await parts.data.hasData(name) }),
     ),
     route('POST', '/v1/uploads', exchange => upload(parts, exchange)),
   ]
@@ -104,6 +111,27 @@ async function proxiesOf({ fleet, sites }: Parts): Promise<Proxies> {
   }
   await Promise.allSettled((await fleet.look()).machines.values().map(ask))
   return proxies
+}
+
+/** A machine that is up and does not answer may have the data, so the plan stops. */
+async function holdersOf({ fleet, sites }: Parts, app: string): Promise<string[]> {
+  const ask = async ({ id, name }: Home): Promise<string[]> => {
+    try {
+      const peer = { ...sites.peer(id), signal: AbortSignal.timeout(LEDGER_MS_MAX) }
+      const { hasData } = (await json(await open(peer, 'GET', `/v1/site/${app}/ledger`))) as {
+        hasData: boolean
+      }
+      return hasData ? [name] : []
+    } catch (error) {
+      // An older release lacks the route.
+      if (error instanceof Refusal && error.status === 404) return []
+      throw new UserError(
+        `cannot tell whether ${name} has data of ${app}: ${(error as Error).message}`,
+        'deploy again, or add --home MACHINE',
+      )
+    }
+  }
+  return (await Promise.all((await fleet.look()).machines.values().map(ask))).flat().sort()
 }
 
 async function existing({ store }: Parts, name: string): Promise<AppState> {
@@ -184,7 +212,14 @@ async function change(
 async function exportData(parts: Parts, name: string, exchange: Exchange): Promise<void> {
   const [app, view] = [await existing(parts, name), await parts.fleet.look()]
   const { home, made } = app.head
-  if (home === undefined || made.length === 0) throw new UserError(`${name} has no data`)
+  if (home === undefined || made.length === 0) {
+    const others = [...new Set(lastMounts(app).map(({ key }) => key))].join(', ')
+    if (others === '') throw new UserError(`${name} has no data`)
+    throw new UserError(
+      `${name} writes only to ${others}, which no export includes`,
+      `copy the files from ${home?.name ?? 'its machines'}`,
+    )
+  }
   if (!view.machines.has(home.id)) throw new UserError(`${home.name} has the data of ${name}, and is away`)
   const isLive = exchange.query.get('live') === '1'
   const isDown = (unit: string): boolean =>

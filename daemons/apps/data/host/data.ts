@@ -1,16 +1,20 @@
 import { mkdir, rm, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { packData } from '#lib/apps/archive/host/pack.ts'
-import { destinations, isWithin, volumeOf } from '#lib/apps/archive/manifest.ts'
+import { destinations, volumeOf } from '#lib/apps/archive/manifest.ts'
 import { readManifest } from '#lib/apps/archive/read.ts'
 import type { Head, Home, Seed } from '#lib/apps/head.ts'
+import { isOnlyRead, mountsOf } from '#lib/apps/mounted.ts'
 import { dataFolder, isAppName } from '#lib/apps/names.ts'
 import { type Datum, keyOf, type Revision } from '#lib/apps/revision.ts'
+import { isWithin } from '#lib/apps/translate/paths.ts'
 import { UserError } from '#lib/errors.ts'
 import { replaceFile } from '#lib/host/durable.ts'
-import { isThere, readIfThere } from '#lib/host/files.ts'
+import { isThere, namesIn, readIfThere } from '#lib/host/files.ts'
 import { runTool } from '#lib/host/run.ts'
+import { judgeDeletion } from '../deletion.ts'
 import { APP_LABEL, folderOf, type Volumes } from '../volumes.ts'
+import { mountPointOf } from './disk.ts'
 import { holdsAnything, place, stage } from './unpack.ts'
 import { Uploads } from './uploads.ts'
 
@@ -33,6 +37,8 @@ interface Ledger {
   created: string[]
   /** External volumes, which are never deleted. */
   external: string[]
+  /** By key, the mount point of the file system on which the data was last seen. */
+  disks?: Record<string, string>
   /** An archive that is unpacked whole, and the paths that it is for. */
   staged?: { upload: string; paths: string[] }
 }
@@ -66,6 +72,16 @@ export class AppData {
     const early = keys.find(key => !made.includes(key))
     if (early !== undefined) throw new UserError(`${early} has not been made yet on ${name}`)
     await this.#require(app, keys)
+    // Data of an older release has no record yet. A start waits for no other change, and a full disk does not stop it.
+    if (this.#turns.has(app)) return
+    await this.#inTurn(app, () => this.#recordDisks(app, keys)).catch((error: Error) =>
+      this.#options.log(`${app}: cannot update its ledger: ${error.message}`),
+    )
+  }
+
+  /** Tells whether this machine has been an app's home, and has not deleted its data since. */
+  async hasData(app: string): Promise<boolean> {
+    return keysOf(await this.#ledgerOf(app)).length > 0
   }
 
   /** Makes the data that is not in `made`. After a crash at any step, the same call finishes the work. */
@@ -73,6 +89,8 @@ export class AppData {
     return this.#inTurn(revision.app, async () => {
       const { root } = this.#options
       const fresh = revision.data.filter(datum => !made.includes(keyOf(datum)))
+      if (seed?.isRestore !== true) await this.#requireDisks(revision.app, fresh.map(keyOf))
+      if (seed === undefined) await this.#requireReadPaths(revision, fresh)
       const ledger = await this.#claim(revision.app, fresh)
       for (const datum of fresh) if (datum.kind === 'volume') await this.#makeVolume(revision.app, datum)
       if (seed !== undefined && fresh.length > 0) await this.#sow(revision, made, seed, ledger)
@@ -84,26 +102,32 @@ export class AppData {
       const paths = await Promise.all(fresh.map(datum => this.#pathOf(keyOf(datum))))
       const written = paths.filter(path => path !== undefined)
       if (written.length > 0) await runTool('sync', ['--file-system', '--', ...written])
+      await this.#recordDisks(revision.app, fresh.map(keyOf))
       return [...made, ...fresh.map(keyOf)]
     })
   }
 
-  /** Deletes an app's data, but no external volume, no volume of another app, and no path that was here before. */
+  /** Deletes an app's data, as far as `judgeDeletion` allows. */
   deleteData(app: string, made: readonly string[]): Promise<void> {
     return this.#inTurn(app, async () => {
       const { root, volumes, log } = this.#options
       const { created, external } = await this.#ledgerOf(app)
+      const others = await this.#keysOfOthers(app)
       for (const key of new Set([...made, ...created])) {
         const name = volumeOf(key)
         const volume = name === undefined ? undefined : await volumes.inspectVolume(name)
-        const isOwn = (volume?.Labels?.[APP_LABEL] ?? app) === app && !external.includes(key)
-        if (name !== undefined && isOwn) await volumes.removeVolume(name)
-        else if (name === undefined && created.includes(key))
-          await rm(root + key, { recursive: true, force: true })
-        else if (!isWithin(key, dataFolder(app)))
-          log(`${app}: ${key} is kept, because it was not made for this app`)
+        const verdict = judgeDeletion(app, key, {
+          label: volume?.Labels?.[APP_LABEL],
+          created,
+          external,
+          others,
+        })
+        if (verdict.kind === 'keep') log(`${app}: ${key} is kept, because ${verdict.why}`)
+        else if (name !== undefined) await volumes.removeVolume(name)
+        else await rm(root + key, { recursive: true, force: true })
       }
-      await rm(root + dataFolder(app), { recursive: true, force: true })
+      if (!others.some(key => isWithin(key, dataFolder(app))))
+        await rm(root + dataFolder(app), { recursive: true, force: true })
       await rm(this.#ledgerFile(app), { force: true })
     })
   }
@@ -129,10 +153,57 @@ export class AppData {
   }
 
   async #require(app: string, keys: readonly string[]): Promise<void> {
+    await this.#requireDisks(app, keys)
     const { created } = await this.#ledgerOf(app)
     for (const key of keys)
       if (!(await this.#exists(key, created.includes(key))))
-        throw new UserError(`${key} is missing on ${this.#options.machine.name}`, 'it is not made anew')
+        throw new UserError(
+          `${key} is missing on ${this.#options.machine.name}`,
+          'put it back, or restore a backup',
+        )
+  }
+
+  /** A disk that is not mounted leaves an empty folder. Data that was moved off its disk on purpose has content. */
+  async #requireDisks(app: string, keys: readonly string[]): Promise<void> {
+    const { disks = {} } = await this.#ledgerOf(app)
+    for (const key of keys) {
+      const [disk, path] = [disks[key], await this.#pathOf(key)]
+      if (disk === undefined || path === undefined) continue
+      if (isWithin(await mountPointOf(path), disk) || (await holdsAnything(path))) continue
+      throw new UserError(
+        `${key} was on the disk at ${disk}, which is not mounted on ${this.#options.machine.name}`,
+        'mount it, or restore a backup',
+      )
+    }
+  }
+
+  async #recordDisks(app: string, keys: readonly string[]): Promise<void> {
+    const ledger = await this.#ledgerOf(app)
+    const disks = { ...ledger.disks }
+    for (const key of keys) {
+      const path = await this.#pathOf(key)
+      if (path !== undefined) disks[key] = await mountPointOf(path)
+    }
+    if (keys.some(key => disks[key] !== ledger.disks?.[key])) await this.#save(app, { ...ledger, disks })
+  }
+
+  /** A path of the machine that services only read is meant to exist, and would stay empty if it were made. */
+  async #requireReadPaths(revision: Revision, fresh: readonly Datum[]): Promise<void> {
+    const mounts = mountsOf(revision)
+    for (const datum of fresh) {
+      if (datum.kind !== 'folder' || isWithin(datum.path, dataFolder(revision.app))) continue
+      if (isOnlyRead(mounts, datum.path) && !(await this.#exists(datum.path)))
+        throw new UserError(
+          `${datum.path} is missing on ${this.#options.machine.name}, and no service writes it`,
+          'create it, or mount its disk',
+        )
+    }
+  }
+
+  async #keysOfOthers(app: string): Promise<string[]> {
+    const names = (await namesIn(this.#options.root + LEDGERS)).map(file => file.replace(/\.json$/, ''))
+    const others = names.filter(name => name !== app && isAppName(name))
+    return (await Promise.all(others.map(name => this.#ledgerOf(name)))).flatMap(keysOf)
   }
 
   async #exists(key: string, wasCreated = false): Promise<boolean> {
@@ -261,4 +332,8 @@ export class AppData {
     turn.then(forget, forget)
     return turn
   }
+}
+
+function keysOf({ created, external, disks = {} }: Ledger): string[] {
+  return [...created, ...external, ...Object.keys(disks)]
 }

@@ -74,7 +74,10 @@ export async function stage(
 
 /** `place` gives staged data its name. It does nothing if that was done before. */
 export async function place(path: string): Promise<void> {
-  if ((await unlessAbsent(lstat(path + STAGED))) === undefined) return
+  if ((await unlessAbsent(lstat(path + STAGED))) === undefined) {
+    if ((await unlessAbsent(lstat(path))) !== undefined) return
+    throw new UserError(`${path} was unpacked, and is missing`, 'mount its disk, and deploy again')
+  }
   if (await holdsAnything(path)) throw new UserError(`${path} has got content meanwhile`, 'move it away')
   await rename(path + STAGED, path).catch(error => {
     if (errorCode(error) !== 'EBUSY') throw error

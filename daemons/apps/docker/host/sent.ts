@@ -13,6 +13,8 @@ export class SentImages {
   readonly #docker: Docker
   readonly #command: DockerCommand
   readonly #offeredAt = new Map<string, number>()
+  /** By reference, the highest revision that was seen to name it. */
+  readonly #namedBy = new Map<string, number>()
 
   constructor(docker: Docker, command: DockerCommand) {
     this.#docker = docker
@@ -51,20 +53,34 @@ export class SentImages {
     }
   }
 
-  /** Removes those that no kept revision names. */
-  async sweep(store: Pick<AppStore, 'apps' | 'unreadable'>): Promise<void> {
+  /** Removes those that their app has let go of. No registry has them, so an etcd that forgot them is no reason. */
+  async sweep(
+    store: Pick<AppStore, 'apps' | 'unreadable'> & Partial<Pick<AppStore, 'wasUndeployed'>>,
+  ): Promise<void> {
     if (!(await this.#docker.isRunning())) return
     const images = await this.#docker.listImages()
     const apps = store.apps()
     if (apps === undefined) return
-    const revisions = apps.values().flatMap(app => app.revisions.values())
+    const revisions = [...apps.values().flatMap(app => app.revisions.values())]
+    for (const { number, services } of revisions)
+      for (const {
+        image: { isSent, reference },
+      } of services)
+        if (isSent) this.#namedBy.set(reference, Math.max(number, this.#namedBy.get(reference) ?? 0))
     const named = new Set(revisions.flatMap(({ services }) => services.map(({ image }) => image.reference)))
     for (const [reference, at] of this.#offeredAt)
       if (named.has(reference) || performance.now() - at > GRACE_MS) this.#offeredAt.delete(reference)
     for (const { Id, RepoTags } of images)
       for (const tag of RepoTags ?? []) {
         if (!isGenuine(tag, Id) || store.unreadable().has(sentParts(tag)!.app)) continue
-        if (!named.has(tag) && !this.#offeredAt.has(tag)) await this.#docker.removeImage(tag)
+        if (named.has(tag) || this.#offeredAt.has(tag)) continue
+        const { app } = sentParts(tag)!
+        const last = apps.get(app)?.head.last
+        const isDropped =
+          last === undefined ? store.wasUndeployed?.(app) : last >= (this.#namedBy.get(tag) ?? 0)
+        if (!isDropped) continue
+        await this.#docker.removeImage(tag)
+        this.#namedBy.delete(tag)
       }
   }
 }

@@ -41,6 +41,8 @@ export async function deploy(context: Context, appd: Appd): Promise<number> {
     project,
     choices,
     pull: flags.on('pull'),
+    ...pathFlags(flags),
+    ...(flags.given('abandon') && { abandon: [...flags.all('abandon')] }),
     ...(home !== '' && { home }),
     ...(flags.on('empty') && { start: 'empty' }),
     ...(restore !== '' && { start: 'restore', archive: await readManifest(createReadStream(restore)) }),
@@ -52,7 +54,7 @@ export async function deploy(context: Context, appd: Appd): Promise<number> {
     return 1
   }
   if (plan.changes.length === 0) {
-    io.out(`${plan.app}: nothing to do\n`)
+    io.out(linesText([`${plan.app}: nothing to do`, ...(plan.reminders ?? []).map(note => `note: ${note}`)]))
     return 0
   }
   io.out(linesText([...planLines(plan), ...plan.notes.map(note => `note: ${note}`)]))
@@ -89,6 +91,12 @@ async function checkFlags(context: Context): Promise<ChoiceChanges> {
   // An unset variable in a script must not turn into another app, or into a deploy without its data.
   for (const name of ['project-name', 'home', 'restore'])
     if (flags.given(name) && flags.text(name) === '') throw new Failure(`--${name} has an empty value`, 2)
+  for (const name of ['send', 'empty-data', 'abandon'])
+    if (flags.all(name).includes('')) throw new Failure(`--${name} has an empty value`, 2)
+  const both = pathFlags(flags).emptyData?.find(path =>
+    flags.all('data').some(other => other !== '' && resolve(other) === path),
+  )
+  if (both !== undefined) throw new Failure(`--data and --empty-data both name ${both}; choose one`, 2)
   const starts = [flags.given('restore') && '--restore', flags.on('empty') && '--empty'].filter(Boolean)
   if (starts.length > 1) throw new Failure('--restore and --empty exclude each other', 2)
   if (starts.length > 0 && flags.text('home') === '')
@@ -117,6 +125,14 @@ async function checkFlags(context: Context): Promise<ChoiceChanges> {
   return choices
 }
 
+function pathFlags(flags: Context['flags']): Pick<DeployBody, 'send' | 'emptyData'> {
+  const paths = (name: string): string[] => flags.all(name).map(path => resolve(path))
+  return {
+    ...(flags.given('send') && { send: paths('send') }),
+    ...(flags.given('empty-data') && { emptyData: paths('empty-data') }),
+  }
+}
+
 async function readCertificateFile(host: string, file: string): Promise<string> {
   try {
     const text = await textOf(createReadStream(file, { end: PEM_BYTES_MAX }))
@@ -133,7 +149,9 @@ async function readCertificateFile(host: string, file: string): Promise<string> 
 
 function print(project: Project, changes: ChoiceChanges, { flags, io }: Context): number {
   const choices = applyChoices(NO_CHOICES, changes)
-  const printed = printOf(translate({ project, choices, number: 1, dataPaths: [], images: {} }))
+  const printed = printOf(
+    translate({ project, choices, number: 1, dataPaths: [], images: {}, ...pathFlags(flags) }),
+  )
   io.out(flags.on('json') ? jsonText(printed) : unitsText(printed))
   io.err(linesText([...printed.notes.map(note => `note: ${note}`), ...printed.refusals]))
   return printed.refusals.length === 0 ? 0 : 1

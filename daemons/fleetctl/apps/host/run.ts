@@ -44,7 +44,11 @@ async function rollback(context: Context, appd: Appd): Promise<number> {
   const [name, number] = operands(context, 1, 2, 'rollback APP [REVISION]')
   if (number !== undefined && !/^[1-9]\d{0,8}$/.test(number))
     throw new Failure('a revision is a number; fleetctl apps APP lists them', 2)
-  const body = number === undefined ? {} : { revision: Number(number) }
+  const abandon = context.flags.all('abandon')
+  const body = {
+    ...(number !== undefined && { revision: Number(number) }),
+    ...(abandon.length > 0 && { abandon }),
+  }
   const app = await existing(appd, name!)
   const send = () => appd.json<AppBody>('POST', `${appPath(app.name)}/rollback`, body)
   return await follow(appd, await begin(app.name, send, context.io), context)

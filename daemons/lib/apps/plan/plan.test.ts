@@ -10,6 +10,7 @@ import {
 } from '../../../../test/lib/apps/revisions.ts'
 import { parseUnit } from '../../fleet/unit/file.ts'
 import { keyOf } from '../revision.ts'
+import { headForDeploy, headForRollback, headForUndeploy } from '../rollout/begin.ts'
 import { namesOf } from '../rollout/view.ts'
 import { planOf } from './plan.ts'
 
@@ -24,13 +25,14 @@ function empty() {
   return { app: undefined, apps: [], view: { units: new Map(), states: new Map(), machines } }
 }
 
-function plan(cluster, services, { choices, images = {}, home, start, archive, ...options } = {}) {
+function plan(cluster, services, { choices, images = {}, home, start, archive, flags, ...options } = {}) {
   const request = {
     project: projectOf(services, options),
     choices: { ...NO_CHANGES, ...choices },
     home,
     start,
     archive,
+    ...flags,
   }
   return planOf(request, cluster, images)
 }
@@ -217,4 +219,113 @@ t.test('--data is uploaded once', async t => {
   ])
   t.strictSame(plan(running(services, options), services, options).body.seeds, [])
   t.strictSame(plan(empty(), services, { sources: options.sources }).body.seeds, [])
+})
+
+const db = (...volumes) => ({ db: { volumes } })
+const imagesWith = (...volumes) => ({
+  db: { reference: 'db:1', volumes },
+  pg: { reference: 'db:1', volumes },
+})
+
+function undeployed({ app, view }, more = {}) {
+  const head = { ...headForUndeploy(app, false, view), phase: 'removed', target: 0, good: 0, ...more }
+  return { ...empty(), app: { ...app, head, revisions: new Map() } }
+}
+
+t.test('a service starts without its data only by --abandon', async t => {
+  const [named, folder] = [volume('db', '/data'), bind('./db', '/data')]
+  const path = '/var/lib/apps/shop/project/db'
+  for (const [name, before, now, lost, images = imagesWith()] of [
+    ['another HOME', db(bind('/srv/one/d', '/data')), db(bind('/Users/two/d', '/data')), '/srv/one/d'],
+    ['a renamed volume', db(named), db(volume('new', '/data')), 'shop_db'],
+    ['a renamed folder', db(folder), db(bind('./new', '/data')), path],
+    ['a bind becomes a volume', db(folder), db(named), path],
+    ['a renamed service', db(), { pg: {} }, 'shop_db_data', imagesWith('/data')],
+    ['a mistyped target', db(named), db(volume('db', '/dta')), 'shop_db', imagesWith('/data')],
+    [
+      'other data that exists',
+      db(named, volume('b', '/b')),
+      db(volume('b', '/data'), volume('b', '/b')),
+      'shop_db',
+    ],
+    ['no mount', db(named), db(), 'shop_db'],
+    ['sent files', db(named), db(bind('./file', '/data')), 'shop_db'],
+    ['a volume hides a part', db(named), db(named, volume('new', '/data/part')), 'shop_db'],
+    ['a path of the system', db(bind('/etc/keys', '/data')), db(named), '/etc/keys'],
+    ['a renamed service with its volume', db(named), { pg: DB }],
+    ['one more volume', db(named), db(named, volume('new', '/more'))],
+    ['the folder above', db(bind('./db/a', '/data/a')), db(folder)],
+    ['a removed service', db(named), { web: {} }],
+  ]) {
+    const options = { images, home: 'core-1', sources: { [`${FOLDER}/file`]: fileSource('x') } }
+    const first = running(before, options)
+    for (const cluster of [first, undeployed(first)]) {
+      const words = flags =>
+        plan(cluster, now, { ...options, flags }).body.refusals.map(line => line.split('--abandon ')[1])
+      t.strictSame(
+        [words({ abandon: ['other'] }), words({ abandon: [lost] })],
+        [lost ? [lost] : [], []],
+        name,
+      )
+    }
+  }
+})
+
+t.test('data is remembered after its service, and also without a record of mounts', async t => {
+  const [cluster, renamed, images] = [running({ db: DB }), db(volume('new', '/data')), imagesWith()]
+  t.match(
+    refusals(plan(undeployed(cluster, { mounts: undefined }), renamed, { images })),
+    /--abandon shop_db$/,
+  )
+  t.match(plan({ ...cluster, app: undefined }, { db: DB }, { app: 'shop2' }).body.notes, [/add -p shop$/])
+  const { revision } = plan(cluster, { web: {} })
+  const head = { ...headForDeploy(cluster.app, revision, cluster.view), phase: 'running', good: 2 }
+  cluster.app = { ...cluster.app, head, revisions: new Map([[2, revision]]) }
+  t.match(refusals(plan(cluster, renamed)), /--abandon shop_db$/)
+  t.equal(
+    refusals(plan(running(db(), { images: imagesWith('/data') }), db())),
+    '',
+    'an image that is not built yet',
+  )
+})
+
+t.test('a rollback makes no data, and drops none unasked', async t => {
+  const { app, view } = running({ db: DB })
+  const back = (services, abandon) => {
+    app.revisions.set(7, { ...plan(empty(), services, { images: imagesWith() }).revision, number: 7 })
+    return headForRollback(app, 7, view, abandon).target
+  }
+  t.throws(() => back(db(volume('old', '/data'))), /a new, empty volume shop_old/)
+  t.throws(() => back(db()), /db has volume shop_db on \/data, but not in revision 7/)
+  t.equal(back(db(), ['shop_db']), 7)
+  app.head.made.push('volume shop_old')
+  t.equal(back(db(volume('old', '/data'))), 7)
+})
+
+t.test('a service that wrote to its machine gets that machine as its home', async t => {
+  const services = db(bind('/etc/keys', '/keys'))
+  const cluster = running(services)
+  for (const home of [undefined, 'core-2'])
+    t.match(refusals(plan(cluster, services, { home })), /add --home core-1;/)
+  t.equal(refusals(plan(cluster, services, { home: 'core-1' })), '')
+})
+
+t.test('--send and --empty-data change the kind of one path', async t => {
+  const [path, services] = [`${FOLDER}/conf`, db(bind('./conf', '/conf'))]
+  const sources = { [path]: fileSource('x') }
+  t.match(refusals(plan(running(services), services, { sources })), /is a file here.*--send \.\/conf/)
+  const copied = running(services, { sources, choices: { data: [path] } })
+  t.match(plan(copied, services, { sources }).body.reminders, [/conf is not used/])
+  for (const cluster of [running(services), copied])
+    t.strictSame(plan(cluster, services, { sources, flags: { send: [path] } }).revision.data, [])
+  const { body, revision } = plan(empty(), services, {
+    sources,
+    choices: { data: [FOLDER] },
+    flags: { emptyData: [path] },
+  })
+  t.strictSame([body.seeds, revision.data.length], [[], 1])
+  t.match(plan(empty(), services, { flags: { send: ['/a'], emptyData: ['/b'] } }).body.refusals, [
+    /^--send \/a/,
+    /^--empty-data \/b/,
+  ])
 })

@@ -2,6 +2,7 @@ import { parseUnit } from '../../fleet/unit/file.ts'
 import { matchesMetadata, readRequirements } from '../../fleet/unit/requirements.ts'
 import { isWithin } from '../archive/manifest.ts'
 import type { Home } from '../head.ts'
+import { lastMounts } from '../mounted.ts'
 import { APPS_UNIT, homeUnit, instanceOf, unitName } from '../names.ts'
 import type { Project, Translation } from '../project.ts'
 import type { ImageFacts, Revision } from '../revision.ts'
@@ -12,6 +13,7 @@ import type { DeployBody, PlanBody } from '../shapes.ts'
 import { applyChoices, NO_CHOICES } from '../translate/choices.ts'
 import { translate } from '../translate/translate.ts'
 import { changesBetween } from './changes.ts'
+import { planData, twinNotes } from './data.ts'
 import { planHome } from './home.ts'
 import { clashes, needsProxy, type Proxies, proxyRemarks } from './ingress.ts'
 
@@ -22,6 +24,8 @@ export interface Cluster {
   apps: readonly AppState[]
   view: FleetView
   proxies?: Proxies | undefined
+  /** The machines that have a ledger of the app, although etcd names no home. */
+  holders?: readonly string[]
 }
 
 export interface Plan {
@@ -58,7 +62,14 @@ export function planOf(request: DeployBody, cluster: Cluster, images: Images): P
   if (revision === undefined) return { body: { ...base, changes: [], notes, refusals, seeds: [] } }
   const touched = touchedBy(app, revision, view)
   const home = planHome(app, revision, touched, view, request)
-  const changes = [...changesBetween(app?.revisions.get(app.head.good), revision, touched), ...home.changes]
+  const data = app && planData(app, revision, view, home.home ?? app.head.home, request)
+  const made = home.isFresh ? [] : (app?.head.made ?? [])
+  const reminders = unusedSources(request.project, revision, made)
+  const changes = [
+    ...changesBetween(app?.revisions.get(app.head.good), revision, touched),
+    ...home.changes,
+    ...(data?.changes ?? []),
+  ]
   if (changes.length === 0 && app?.head.phase === 'failed')
     changes.push({ sign: '~', name: app.name, detail: 'is rolled out again' })
   // A user who has taken a wrong change back would else see its failure until the next change.
@@ -68,7 +79,14 @@ export function planOf(request: DeployBody, cluster: Cluster, images: Images): P
   const body = {
     ...base,
     changes,
-    notes: [...notes, ...proxy.notes, ...home.notes],
+    notes: [
+      ...notes,
+      ...proxy.notes,
+      ...home.notes,
+      ...reminders,
+      ...(app ? [] : twinNotes(revision, cluster.apps)),
+    ],
+    ...(reminders.length > 0 && { reminders }),
     refusals: [
       ...refusals,
       ...clashes(revision, cluster.apps),
@@ -76,23 +94,32 @@ export function planOf(request: DeployBody, cluster: Cluster, images: Images): P
       ...unmetConstraints(revision, view),
       ...takenNames(revision, app, view),
       ...home.refusals,
+      ...(data?.refusals ?? []),
+      ...forgottenHomes(revision, cluster),
     ],
-    seeds:
-      request.start === 'restore'
-        ? []
-        : seedsOf(request.project, revision, home.isFresh ? [] : app?.head.made),
+    seeds: request.start === 'restore' ? [] : seedsOf(request, revision, made),
   }
   return body.refusals.length > 0 ? { body } : { body, revision, ...(home.home && { home: home.home }) }
 }
 
 function translated(
-  { project, choices: changes }: DeployBody,
+  { project, choices: changes, send = [], emptyData = [] }: DeployBody,
   app: AppState | undefined,
   images: Images,
 ): Translation {
   const running = runningOf(app)
-  const choices = applyChoices(running?.choices ?? NO_CHOICES, changes)
-  const known = { number: (app?.head.last ?? 0) + 1, dataPaths: app?.head.dataPaths ?? [] }
+  const old = running?.choices ?? NO_CHOICES
+  const choices = applyChoices({ ...old, data: old.data.filter(path => !send.includes(path)) }, changes)
+  const dataKeys = lastMounts(app)
+    .map(({ key }) => key)
+    .filter(key => app?.head.made.includes(key))
+  const known = {
+    number: (app?.head.last ?? 0) + 1,
+    dataPaths: app?.head.dataPaths ?? [],
+    dataKeys,
+    send,
+    emptyData,
+  }
   const translation = translate({ project, choices, ...known, ...(running && { running }), images })
   const busy = busyReason(app)
   return { ...translation, refusals: [...(busy === undefined ? [] : [busy]), ...translation.refusals] }
@@ -123,14 +150,33 @@ function unmetConstraints({ app, number, services }: Revision, { machines }: Fle
   })
 }
 
+/** An etcd that is new, or restored to an older state, is no proof of a first deploy. */
+function forgottenHomes({ app }: Revision, { holders = [] }: Cluster): string[] {
+  return holders.map(
+    name =>
+      `--home: ${name} has data of ${app}, of which etcd has no record. Add --home ${name} to use it, or name another machine to start empty`,
+  )
+}
+
+function unusedSources({ sources }: Project, { data }: Revision, made: readonly string[]): string[] {
+  return data.flatMap(datum =>
+    datum.kind !== 'volume' &&
+    sources[datum.source]?.isEmpty === false &&
+    made.some(key => isWithin(datum.path, key))
+      ? `your ${datum.source} is not used, because it is data on the home. To mount yours read-only, name it by --send`
+      : [],
+  )
+}
+
 function seedsOf(
-  { sources }: Project,
+  { project: { sources }, emptyData = [] }: DeployBody,
   { data, choices }: Revision,
-  made: readonly string[] = [],
+  made: readonly string[],
 ): PlanBody['seeds'] {
   return data.flatMap(datum => {
     if (datum.kind === 'volume' || made.some(key => isWithin(datum.path, key))) return []
     const { source, path } = datum
+    if (emptyData.includes(source)) return []
     const found = sources[source]
     const hasContent = found !== undefined && found.kind !== 'missing' && !found.isEmpty
     return hasContent && choices.data.some(named => isWithin(source, named)) ? [{ source, path }] : []

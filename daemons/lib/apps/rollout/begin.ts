@@ -2,7 +2,9 @@
 
 import { UserError } from '../../errors.ts'
 import type { Head, Home, Seed } from '../head.ts'
-import type { Revision } from '../revision.ts'
+import { lastMounts } from '../mounted.ts'
+import { keyOf, type Revision } from '../revision.ts'
+import { checkRollback } from './data.ts'
 import { type AppState, type FleetView, namesOf, stateOf, unitsByService } from './view.ts'
 
 const NO_HEAD: Head = {
@@ -60,8 +62,11 @@ export function headForDeploy(
   const reason = busyReason(app)
   if (reason !== undefined) throw new UserError(reason)
   const { failure: _, ...head } = settled(app?.head ?? NO_HEAD)
+  const isSent = (path: string): boolean =>
+    revision.services.some(({ files }) => files?.some(({ source }) => source === path))
   return {
-    ...head,
+    ...withMounts(head, app),
+    dataPaths: head.dataPaths.filter(path => !isSent(path)),
     phase: 'preparing',
     target: revision.number,
     last: Math.max(head.last, revision.number),
@@ -73,7 +78,12 @@ export function headForDeploy(
 }
 
 /** `headForRollback` turns a roll-out back, or else begins that of an earlier revision. @throws UserError */
-export function headForRollback(app: AppState, number: number | undefined, view: FleetView): Head {
+export function headForRollback(
+  app: AppState,
+  number: number | undefined,
+  view: FleetView,
+  abandon: readonly string[] = [],
+): Head {
   const { name, head, revisions } = app
   if (isAdvancing(head) && head.good !== 0 && (number ?? head.good) === head.good)
     return { ...settled(head), phase: 'returning', target: head.good }
@@ -85,6 +95,14 @@ export function headForRollback(app: AppState, number: number | undefined, view:
     const lack = number === undefined ? 'no revision that ran before' : `no revision ${number}`
     throw new UserError(`${name} has ${lack}`, `its revisions are: ${kept}`)
   }
+  // A rollback shows no plan and uploads nothing, so it must not make data.
+  const lacking = revision.data.map(keyOf).find(key => !head.made.includes(key))
+  if (lacking !== undefined)
+    throw new UserError(
+      `revision ${revision.number} would start with a new, empty ${lacking}`,
+      'deploy its Compose file instead',
+    )
+  checkRollback(app, revision, abandon)
   const begun = headForDeploy(app, revision, view)
   if (revision.services.some(service => service.isAtHome && begun.touched.includes(service.name)))
     requireHome(app, view, 'roll back when it is up')
@@ -95,12 +113,17 @@ export function headForRollback(app: AppState, number: number | undefined, view:
 export function headForUndeploy(app: AppState, deletesData: boolean, view: FleetView): Head {
   if (deletesData) requireHome(app, view, 'delete the data when it is up, or leave out --delete-data')
   const { failure: _, ...head } = settled(app.head)
-  return { ...head, phase: 'removing', ...(deletesData && { deletesData }) }
+  return { ...withMounts(head, app), phase: 'removing', ...(deletesData && { deletesData }) }
 }
 
 /** `settled` drops the fields that belong to one command. */
 export function settled({ newHome: _home, seed: _seed, deletesData: _deletes, ...head }: Head): Head {
   return head
+}
+
+function withMounts({ mounts: _, ...head }: Head, app: AppState | undefined): Head {
+  const mounts = lastMounts(app)
+  return { ...head, ...(mounts.length > 0 && { mounts }) }
 }
 
 function isAdvancing({ phase }: Head): boolean {

@@ -195,3 +195,27 @@ t.test('undeploy removes dependents first, and keeps the head while there is dat
   scene.app.head = headForUndeploy(scene.app, true, scene.view)
   t.equal(scene.settle(), 'gone')
 })
+
+t.test('a service stops first if either of its versions says so', async t => {
+  for (const [old, fresh] of [
+    ['it has data', ''],
+    ['', 'it has data'],
+  ]) {
+    const scene = new Scene()
+    scene.deploy(revision(1, { db: { stopsFirst: old } }))
+    t.equal(
+      scene.deploy(revision(2, { db: { stopsFirst: fresh } })),
+      'rolling -db.r1@1 +db.r2@1 watching running',
+    )
+  }
+})
+
+t.test('undeploy remembers the home of a path of the system', async t => {
+  const scene = new Scene()
+  scene.result = { made: [] }
+  const web = { isAtHome: true, container: { HostConfig: { Binds: ['/etc/keys:/keys:rw'] } } }
+  scene.deploy({ ...revision(1, { web }), data: [] })
+  scene.app.head = headForUndeploy(scene.app, false, scene.view)
+  scene.settle()
+  t.strictSame([scene.app?.head.phase, scene.app?.head.home.name], ['removed', 'core'])
+})

@@ -1,5 +1,6 @@
 // The roll-out as a state machine: docs/protocols/apps-rollout.md, "Phases".
 
+import { hasDataAtHome } from '../mounted.ts'
 import { homeUnit } from '../names.ts'
 import { keyOf, type Revision } from '../revision.ts'
 import { settled } from './begin.ts'
@@ -171,7 +172,7 @@ function remove({ app, view, timers, units }: Scene): Decision {
     touched: [],
     jobsDone: [],
   }
-  if (head.home === undefined || head.made.length === 0) return becoming(null)
+  if (head.home === undefined || !hasDataAtHome(head)) return becoming(null)
   if (!head.deletesData) return becoming(removed)
   const { task } = timers
   const isLate = timers.now - timers.progressAt >= (task === 'running' ? TASK_MS_MAX : STALL_MS_MAX)

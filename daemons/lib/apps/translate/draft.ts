@@ -16,6 +16,12 @@ export interface Context {
   sentBytes: Map<string, number>
   /** All services but global ones live at home. */
   isAllAtHome: boolean
+  /** The paths on the client that are mounted as data. */
+  bound?: string[]
+  /** New data whose source the client lacks. `home` is its path on the home. */
+  missing?: { field: Field; shown: string; home: string }[]
+  /** The mounts of paths that `holdsState`, but for those of global services. */
+  systemPaths?: { service: string; path: string; isWritable: boolean }[]
 }
 
 export interface PublishedPort {

@@ -75,7 +75,9 @@ t.test('data stays data, and sent files do not become data by going missing', as
   t.equal(isData(copy, web(bind('/srv/ci/db', '/db'))), true, 'also from another copy of the project')
   const running = revisionOf(services, { sources })
   t.match(translationOf(services, { running }).refusals, [/\.\/db is missing or empty.*--data \.\/db/])
-  t.match(translationOf(services, { sources }).notes, [/read-only; --data.*\(\.\/db\)/])
+  t.match(translationOf(services, { sources }).notes, [
+    /^web cannot write to \.\/db.*--data \.\/db.*--empty-data \.\/db/,
+  ])
 })
 
 t.test('a sent folder gets the mount points that lie in it', async t => {
@@ -173,4 +175,33 @@ t.test('a list of files that could write outside its folder is refused', async t
     [link('.'), file('l/x')],
   ])
     t.match(refusalsOf(entries), [/its files is invalid/], JSON.stringify(entries))
+})
+
+t.test('a missing source that nobody writes is refused', async t => {
+  const reader = web({ ...bind('./conf/app', '/c'), read_only: true })
+  t.strictSame(
+    translationOf(reader).refusals.map(line => line.split(': ')[1]),
+    [
+      './conf/app is missing, and no service writes it. Create it, or add --empty-data ./conf/app for an empty folder',
+    ],
+  )
+  t.strictSame(translationOf({ ...reader, job: { volumes: [bind('./conf', '/c')] } }).refusals, [])
+  t.match(translationOf(web(bind('./app.conf', '/c'))).notes, [/becomes an empty folder/])
+})
+
+t.test('the writers and readers of a path of the system live at home', async t => {
+  const reads = path => ({ volumes: [{ ...bind(path, '/x'), read_only: true }] })
+  const writes = path => ({ volumes: [bind(path, '/x')] })
+  const { revision, notes } = translationOf({
+    a: reads('/etc/keys/live'),
+    b: writes('/etc/keys'),
+    c: writes('/var/log/c'),
+    d: reads('/etc/ssl'),
+    e: writes('/etc/localtime'),
+  })
+  t.strictSame(
+    revision.services.filter(one => one.isAtHome).map(one => `${one.name} ${one.stopsFirst}`),
+    ['a ', 'b it has data', 'c it has data'],
+  )
+  t.match(notes, [/^b lives at the app's home.*not exported/])
 })

@@ -1,9 +1,10 @@
+import type { Source } from '../project.ts'
 import { type Datum, keyOf, type Volume } from '../revision.ts'
 import { type Draft, keepAllAtHome } from './draft.ts'
 import { type Field, type Keys, own, skip } from './field.ts'
 import { DOCKER_NAME } from './networks.ts'
-import { cleanPath, homePathOf, isDockerSocket, isMachinePath, isWithin } from './paths.ts'
-import { claimTarget, send, shownPath } from './sent.ts'
+import { cleanPath, holdsState, homePathOf, isDockerSocket, isMachinePath, isWithin } from './paths.ts'
+import { claimTarget, dataChoices, send, shownPath } from './sent.ts'
 import { sourceAt } from './source.ts'
 
 /** The content of these volumes is not on the machine's disk. */
@@ -142,7 +143,7 @@ function addDatum(draft: Draft, datum: Datum): void {
 
 function readBind(mount: Field, draft: Draft): void {
   const { context } = draft
-  const { project, running, dataPaths, choices } = context.input
+  const { project, running, emptyData = [] } = context.input
   // The machines have no SELinux, and a missing source is decided below.
   mount.get('bind').allow('propagation', 'selinux', 'create_host_path')
   const path = cleanPath(mount.get('source').text())
@@ -159,30 +160,33 @@ function readBind(mount: Field, draft: Draft): void {
   const shown = shownPath(context, path)
   const target = cleanPath(targetOf(mount)) ?? '/'
   const home = homePathOf(path, context.app, project.folder)
-  // The path on the home also finds data that was deployed from another copy of the project.
-  const known = running?.data.filter(datum => datum.kind !== 'volume' && isWithin(home, datum.path)) ?? []
-  const isData = known.length > 0 || [...dataPaths, ...choices.data].some(each => isWithin(path, each))
-  if (!isData && !source.isEmpty) {
+  const past = pastOf(draft, path, home, target)
+  if (past !== 'data' && !source.isEmpty) {
     send(mount, draft, target, path, source)
-    if (!mount.get('read_only').flag())
-      context.report.noteFor(
-        shown,
-        'sent files are mounted read-only; --data PATH makes them data, which can be written',
-      )
+    if (!mount.get('read_only').flag()) noteReadOnly(draft, shown, source)
     return
   }
-  const wasSent = running?.services.some(({ name, files }) =>
-    files.some(
-      file => file.source === path || (name === draft.name && file.target === target && file.source !== ''),
-    ),
-  )
-  if (!isData && wasSent)
+  if (past === 'sent')
     mount.refuse(
       `${shown} is missing or empty, and the running revision has files there`,
       `Bring them back, or make it data by --data ${shown}`,
     )
-  const isFile = (known.find(datum => keyOf(datum) === home) ?? source).kind === 'file'
-  if (draft.isGlobal && (isFile || !source.isEmpty))
+  // A path that stays itself may exist on the home, which checks that.
+  if (past === 'new' && source.kind === 'missing' && home !== path) {
+    context.missing?.push({ field: mount, shown, home })
+    if (MACHINE_FILE.test(path) && !mount.get('read_only').flag())
+      context.report.note(
+        `${shown} is missing, and becomes an empty folder. If it is a file, create it first`,
+      )
+  }
+  const isFile = (running?.data.find(datum => keyOf(datum) === home) ?? source).kind === 'file'
+  if (!isFile && source.kind === 'file')
+    mount.refuse(
+      `${shown} is a file here, and a folder of data on the home`,
+      `Add --send ${shown} to mount your file read-only, or give it another name`,
+    )
+  context.bound?.push(path)
+  if (draft.isGlobal && (isFile || !(source.isEmpty || emptyData.includes(path))))
     mount.refuse(
       `${shown} cannot be data of a global service, which starts with empty folders`,
       'Use a named volume',
@@ -191,10 +195,56 @@ function readBind(mount: Field, draft: Draft): void {
   bind(mount, draft, home, isFile, draft.isGlobal)
 }
 
+/** `pastOf` says what the command line, or else an earlier deploy, has made of a source. */
+function pastOf(draft: Draft, path: string, home: string, target: string): 'data' | 'sent' | 'new' {
+  const {
+    running,
+    dataPaths,
+    choices,
+    dataKeys = [],
+    send: toSend = [],
+    emptyData = [],
+  } = draft.context.input
+  if (emptyData.includes(path) || choices.data.some(each => isWithin(path, each))) return 'data'
+  if (toSend.includes(path)) return 'new'
+  // The path on the home also finds data that was deployed from another copy of the project.
+  const used = running?.data.map(keyOf) ?? []
+  if (used.includes(home)) return 'data'
+  const wasSent = running?.services.some(({ name, files }) =>
+    files.some(
+      file => file.source === path || (name === draft.name && file.target === target && file.source !== ''),
+    ),
+  )
+  if (wasSent) return 'sent'
+  const wasData =
+    [...used, ...dataKeys].some(key => isWithin(home, key)) || dataPaths.some(each => isWithin(path, each))
+  return wasData ? 'data' : 'new'
+}
+
+/** A folder gets a line of its own, because it may be a database that a trial on the client has left. */
+function noteReadOnly({ name, context: { report } }: Draft, shown: string, { kind }: Source): void {
+  if (kind === 'folder')
+    report.note(
+      `${name} cannot write to ${shown}, which is sent read-only. If it is data, ${dataChoices(shown)}`,
+    )
+  else
+    report.noteFor(
+      shown,
+      'sent files are mounted read-only; --data PATH makes them data, which can be written',
+    )
+}
+
 function bindMachinePath(mount: Field, draft: Draft, path: string): void {
   if (isDockerSocket(path) && !draft.isGlobal)
     keepAllAtHome(draft, "has Docker's socket, which shows one machine")
-  if (!USUAL_MACHINE_PATH.test(path))
+  const isWritable = !mount.get('read_only').flag()
+  const isState = holdsState(path) && !draft.isGlobal
+  if (isState) draft.context.systemPaths?.push({ service: draft.name, path, isWritable })
+  if (isState && isWritable)
+    mount.report.note(
+      `${draft.name} lives at the app's home, because it can write to that machine's ${path}. The path is not sent, and not exported: use a volume to have it exported, or add :ro`,
+    )
+  else if (!USUAL_MACHINE_PATH.test(path))
     mount.report.noteFor(path, "paths of the system are the machine's own, and are not sent")
   bind(mount, draft, path, MACHINE_FILE.test(path), true)
 }

@@ -9,6 +9,12 @@ const MACHINE_FOLDERS = [
 /** Data below these keeps its path, since a disk may be mounted there. */
 const KEPT_FOLDERS = ['/var', '/srv', '/opt', '/mnt', '/media', '/home']
 
+/** Services keep files below these. The machine's other folders are read-only, or last only until it restarts. */
+const STATE_FOLDERS = ['/etc', '/var/log']
+/** These describe the machine, and are only read, although many files mount them without `:ro`. */
+const MACHINE_FACTS =
+  /^\/etc\/(localtime|timezone|machine-id|hostname|hosts|passwd|group|resolv\.conf|os-release)$/
+
 /** `cleanPath` removes `.`, `..` and a last `/`. It returns undefined unless the path is absolute. */
 export function cleanPath(path: string): string | undefined {
   const isGood = path.startsWith('/') && path.length <= PATH_CHARACTERS_MAX && !path.includes('\0')
@@ -18,6 +24,16 @@ export function cleanPath(path: string): string | undefined {
 /** `isWithin` tells whether a clean path is a folder or lies below it. */
 export function isWithin(path: string, folder: string): boolean {
   return path === folder || folder === '/' || path.startsWith(`${folder}/`)
+}
+
+/** `overlaps` tells whether one of two clean paths is within the other. */
+export function overlaps(a: string, b: string): boolean {
+  return isWithin(a, b) || isWithin(b, a)
+}
+
+/** `holdsState` tells whether a service may keep its own files at a path of the system. */
+export function holdsState(path: string): boolean {
+  return STATE_FOLDERS.some(folder => isWithin(path, folder)) && !MACHINE_FACTS.test(path)
 }
 
 /** `isDockerSocket` knows both paths of the socket. */

@@ -26,11 +26,19 @@ export function shownPath({ input }: Context, path: string): string {
   return isWithin(path, folder) ? `./${posix.relative(folder, path)}` : path
 }
 
+/** `dataChoices` names the two ways in which a path with content becomes data. */
+export function dataChoices(shown: string): string {
+  return `add --data ${shown} to start with a copy, or --empty-data ${shown} to start empty`
+}
+
 /** `send` mounts a file or folder of the client. */
 export function send(field: Field, draft: Draft, target: string, path: string, source: Source): void {
   const shown = shownPath(draft.context, path)
   if (source.problem !== undefined)
-    field.refuse(`${shown} cannot be sent: ${source.problem}`, 'Change that, or build it into the image')
+    field.refuse(
+      `${shown} cannot be sent: ${source.problem}`,
+      `Change that, or build it into the image${field.get('type').text() === 'bind' ? `. If it is data, ${dataChoices(shown)}` : ''}`,
+    )
   draft.context.sentBytes.set(path === '' ? `${draft.name}: ${target}` : shown, source.bytes)
   draft.files.push({
     target: claimTarget(field, draft, target, 'sent', source.kind === 'file'),
@@ -130,6 +138,6 @@ export function checkSentSize({ sentBytes, report }: Context): void {
   report.refuse(
     'volumes',
     `the size of the files to send is over ${formatMemory(SENT_BYTES_MAX)}; the largest are ${largest.join(', ')}`,
-    'Build them into the image, or make them data by --data PATH',
+    'Build them into the image, or make them data by --data PATH or --empty-data PATH',
   )
 }

@@ -1,5 +1,6 @@
 import { sentParts } from '../images/image.ts'
 import type { Image, Route, Service } from '../revision.ts'
+import { usesWrittenPath } from './binds.ts'
 import type { Draft } from './draft.ts'
 import { isMapping, own } from './field.ts'
 import { unitTextOf } from './unit-text.ts'
@@ -13,7 +14,7 @@ export function serviceOf(
 ): Service {
   const { input, isAllAtHome } = draft.context
   const image = imageOf(draft)
-  const isAtHome = !draft.isGlobal && (isAllAtHome || draft.data.size > 0)
+  const isAtHome = !draft.isGlobal && (isAllAtHome || draft.data.size > 0 || usesWrittenPath(draft))
   const routed = routes.filter(route => route.service === draft.name).map(route => route.target)
   const service: Service = {
     name: draft.name,
@@ -68,7 +69,9 @@ function containerOf(
 }
 
 function stopsFirst(draft: Draft): string {
-  if (draft.data.size + draft.localData.size > 0 && draft.order !== 'start-first') return 'it has data'
+  const writes = draft.context.systemPaths?.some(one => one.service === draft.name && one.isWritable)
+  if ((writes || draft.data.size + draft.localData.size > 0) && draft.order !== 'start-first')
+    return 'it has data'
   if (draft.bindings.size > 0) return 'Docker publishes its ports'
   if (draft.networkMode === 'host') return "it has the host's network"
   return draft.order === 'stop-first' ? 'its update_config says so' : ''

@@ -1,6 +1,7 @@
 import { isAppName, isServiceName, NAME_BYTES_MAX, SERVICE_BYTES_MAX } from '../names.ts'
 import type { TranslateInput, Translation } from '../project.ts'
 import { keyOf, type Revision } from '../revision.ts'
+import { checkBinds } from './binds.ts'
 import { type Context, type Draft, newDraft } from './draft.ts'
 import { Field, isMapping, own } from './field.ts'
 import { linkServices } from './links.ts'
@@ -56,6 +57,9 @@ function revisionOf(input: TranslateInput, report: Report): Revision | undefined
     data: new Map(),
     sentBytes: new Map(),
     isAllAtHome: false,
+    bound: [],
+    missing: [],
+    systemPaths: [],
   }
 
   const drafts = draftsOf(file.get('services'), context)
@@ -77,7 +81,9 @@ function revisionOf(input: TranslateInput, report: Report): Revision | undefined
   const atHome = services.filter(service => service.isAtHome).map(service => drafts.get(service.name)!)
   for (const service of services) if (!service.isAtHome) metadataOf([drafts.get(service.name)!])
   const home = atHome.length > 0 && { homeMetadata: metadataOf(atHome) }
-  return { app, number, choices, services, data, ports, routes, ...home }
+  const revision = { app, number, choices, services, data, ports, routes, ...home }
+  checkBinds(context, revision)
+  return revision
 }
 
 function isFolder(path: unknown): boolean {
