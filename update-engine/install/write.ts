@@ -1,4 +1,5 @@
 import { UserError } from '#lib/errors.ts'
+import { decodeTable, type Entry, encodeTable } from './gpt.ts'
 import { type InstallList, PIECE_BYTES, pieceSize } from './pieces.ts'
 import { stubSector } from './stub.ts'
 import { isZeros, sha256 } from './unpack.ts'
@@ -21,21 +22,28 @@ export interface Job {
   /** Bytes of a piece that does not hold zeros alone. */
   read(index: number): Promise<Buffer>
   progress(phase: 'write' | 'check', done: number, total: number): void
+  /** Partitions behind the image that stay, with their numbers in the new table. */
+  kept?: { entries: readonly Entry[]; sectorSize: number } | undefined
 }
 
 /**
  * Writes a disk so that after an interruption at any point it either boots the complete system or says why it cannot.
  * The partition tables at both ends are erased first. The pieces are then verified, written and read back. The piece
- * with the backup table follows, and the primary table comes last.
+ * with the backup table follows, and the primary table comes last. Kept partitions are in a valid table at every moment,
+ * so the installation after a power cut finds them.
  *
  * @throws UserError when a piece does not match its hash, or the disk does not hold what was written
  */
-export async function writeDisk(target: Target, { list, read, progress }: Job): Promise<void> {
+export async function writeDisk(target: Target, { list, read, progress, kept }: Job): Promise<void> {
   const head = Buffer.alloc(HEAD_BYTES)
   head.set(stubSector(CUT_TEXT))
-  await target.write(0, head)
-  await target.write(target.size - HEAD_BYTES, ZEROS.subarray(0, HEAD_BYTES))
-  await target.flush()
+  const tables = kept && tablesOf(kept, target.size, await readPiece(list, read, 0), head)
+  if (tables) await writeTable(target, tables.during)
+  else {
+    await target.write(0, head)
+    await target.write(target.size - HEAD_BYTES, ZEROS.subarray(0, HEAD_BYTES))
+    await target.flush()
+  }
 
   const last = list.pieces.length - 1
   const pieceOf = async (index: number) => await readPiece(list, read, index)
@@ -58,10 +66,41 @@ export async function writeDisk(target: Target, { list, read, progress }: Job): 
   await target.write(last * PIECE_BYTES, await pieceOf(last))
   await target.flush()
   check(list, last, await target.read(last * PIECE_BYTES, pieceSize(list, last)))
-  await target.write(0, head)
-  await target.flush()
-  check(list, 0, await target.read(0, PIECE_BYTES))
+  if (tables) await writeTable(target, tables.after)
+  else {
+    await target.write(0, head)
+    await target.flush()
+    check(list, 0, await target.read(0, PIECE_BYTES))
+  }
   progress('check', list.size, list.size)
+}
+
+/** `tablesOf` returns a table of the kept partitions alone, and one that also has those of the image. */
+function tablesOf(
+  { entries, sectorSize }: NonNullable<Job['kept']>,
+  size: number,
+  first: Buffer,
+  stub: Buffer,
+) {
+  const disk = { size, sectorSize }
+  const image = first.subarray(0, HEAD_BYTES)
+  const system = decodeTable(image, 'primary', disk)
+  if (typeof system === 'string') throw new Error('the image has no valid GPT')
+  return {
+    during: encodeTable(entries, disk, image, stub),
+    after: encodeTable([...system, ...entries], disk, image, image),
+  }
+}
+
+/** `writeTable` finishes one copy before it touches the other. */
+async function writeTable(target: Target, { head, tail }: ReturnType<typeof encodeTable>): Promise<void> {
+  for (const bytes of [tail, head]) {
+    const at = bytes === head ? 0 : target.size - tail.length
+    await target.write(at, bytes)
+    await target.flush()
+    if (!bytes.equals(await target.read(at, bytes.length)))
+      throw new UserError('the disk does not hold the partition table that was written', 'it is failing')
+  }
 }
 
 async function readPiece(list: Job['list'], read: Job['read'], index: number): Promise<Buffer> {

@@ -6,6 +6,7 @@ import { namesIn } from '#lib/host/files.ts'
 import { tryTool } from '#lib/host/run.ts'
 import { withoutSecrets } from '#lib/http/download.ts'
 import type { KernelArguments } from '#lib/kernel-arguments.ts'
+import type { Named } from '../keep.ts'
 import { fetchFile, isAddress } from './fetch.ts'
 import type { StateFile } from './state.ts'
 
@@ -37,10 +38,18 @@ export async function readConfig(from: string, warn: (line: string) => void): Pr
   return { path: USER_DATA, bytes, mode: 0o600 }
 }
 
+/** The devices of a step of `coreos-cloudinit --dry-run --json`. */
+export interface StorageStep {
+  device?: string
+  devices?: string[]
+  partitions?: (Named & { present: boolean })[]
+}
+
 /** The parts of a configuration that the installer carries out itself. */
 export interface Wishes {
   encrypts: boolean
   kernelArguments: KernelArguments | undefined
+  storage?: StorageStep[] | 'unknown'
 }
 
 /** `readWishes` looks into the plan of a valid configuration. @throws UserError when it cannot tell about encryption */
@@ -54,11 +63,12 @@ export async function readWishes({ bytes }: StateFile): Promise<Wishes> {
       `cannot tell whether the configuration encrypts STATE: ${stderr.split('\n').at(-1)}`,
       'nothing was written; try it with coreos-cloudinit --dry-run',
     )
-  const steps = JSON.parse(stdout.toString() || '[]') as ({ kind: string } & KernelArguments)[]
+  const steps = JSON.parse(stdout.toString() || '[]') as ({ kind: string } & KernelArguments & StorageStep)[]
   const step = steps.find(({ kind }) => kind === 'kernel-arguments')
   return {
     encrypts: steps.some(({ kind }) => kind === 'encrypted-state'),
     kernelArguments: step && { add: step.add, remove: step.remove },
+    storage: stdout.length === 0 ? 'unknown' : steps.filter(one => one.device ?? one.devices),
   }
 }
 

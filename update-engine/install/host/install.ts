@@ -14,8 +14,9 @@ import { readConfig, readNetworkFiles, readWishes } from './config.ts'
 import { encryptState } from './encrypt.ts'
 import { post } from './fetch.ts'
 import { findPieces, readOwnList } from './files.ts'
+import { findKept } from './keep.ts'
 import { addToState, type StateFile } from './state.ts'
-import { findDisk, readFully, withTarget } from './target.ts'
+import { findDisk, needBlank, readFully, withTarget } from './target.ts'
 
 /** The root in memory, as the initrd leaves it. */
 const ROOT = '/run/orlop/dev/root'
@@ -49,10 +50,12 @@ export async function install(
     )
   const need = { size: own.size, overwrites: settings.overwrites, isUefi: existsSync(UEFI) }
   const disk = await findDisk(settings.disk, need)
+  if (!settings.overwrites) await needBlank(disk)
   const place = await findPieces(own, settings)
   const files: StateFile[] = []
   if (settings.config !== undefined) files.push(await readConfig(settings.config, output.warn))
   const wishes = files[0] && (await readWishes(files[0]))
+  const entries = await findKept(disk, wishes?.storage ?? [], own.size)
   if (settings.copiesNetwork) files.push(...(await readNetworkFiles()))
   const pieces = unpackPieces(own, await place.read())
   const how = { isUnattended: settings.restarts, program: memory.encrypter }
@@ -66,6 +69,10 @@ export async function install(
   const { list, piece } = isLarge ? withLargeSectors(image) : image
 
   output.tell(`disk           ${describeDisk(disk)}`)
+  for (const { number, label, size } of entries)
+    output.tell(
+      `keeps          ${label || 'a partition'}, ${Math.floor(size / 2 ** 20)} MiB, as partition ${number}`,
+    )
   if (isLarge) output.tell(`sectors        ${LARGE_SECTOR} bytes: it will start by UEFI only`)
   output.tell(`system         version ${own.version}: ${describeParts(own)} from ${place.name}`)
   output.tell(`configuration  ${settings.config ?? 'none: nobody can log in without one'}`)
@@ -82,7 +89,8 @@ export async function install(
     if (originOf(list, index) !== 'root') throw new Error(`piece ${index} has no source`)
     return await readFully(root, index * PIECE_BYTES - list.root.offset, pieceSize(list, index))
   }
-  await withTarget(disk, target => writeDisk(target, { list, read, progress: output.progress }))
+  const kept = entries.length > 0 ? { entries, sectorSize: disk.sectorSize } : undefined
+  await withTarget(disk, target => writeDisk(target, { list, read, kept, progress: output.progress }))
   if (encrypted) {
     output.tell('recovery key   shown only now: keep it outside this machine')
     output.tell(`  ${encrypted.recoveryKey}`)

@@ -1,10 +1,13 @@
 import { constants, type FileHandle, open, realpath } from 'node:fs/promises'
 import { errorCode, UserError } from '#lib/errors.ts'
 import { readUpTo, unlessAbsent, writeFully } from '#lib/host/files.ts'
-import { runTool } from '#lib/host/run.ts'
+import { runTool, tryTool } from '#lib/host/run.ts'
 import { COLUMNS, type Disk, type Need, parseDisks, takeDisk, takeSmallest } from '../disks.ts'
 import { SMALLEST } from '../install-flags.ts'
 import type { Target } from '../write.ts'
+
+/** The exit status of blkid(8) for a device on which it recognizes nothing. */
+const NOTHING_FOUND = 2
 
 /** Finds the disk that was asked for, when it can be taken. @throws UserError that says why not */
 export async function findDisk(wanted: string, need: Need): Promise<Disk> {
@@ -14,6 +17,16 @@ export async function findDisk(wanted: string, need: Need): Promise<Disk> {
   // Names such as /dev/disk/by-id/… are links.
   const path = (await unlessAbsent(realpath(wanted))) ?? wanted
   return takeDisk(disks, path, need)
+}
+
+/** `needBlank` probes the disk itself. lsblk asks udev, and shows a disk as empty until udev has examined it. */
+export async function needBlank({ path }: Disk): Promise<void> {
+  const { status, stdout, stderr } = await tryTool('blkid', ['--probe', '--output', 'export', path])
+  if (status === NOTHING_FOUND && stderr === '') return
+  const type = /^(?:PT)?TYPE=(.*)$/m.exec(stdout.toString())?.[1]
+  if (status === 0 && type === undefined) return
+  const why = type === undefined ? `may hold data: blkid exited with ${status}` : `is not empty: ${type}`
+  throw new UserError(`${path} ${why}`, 'use --overwrite to erase it')
 }
 
 /**
