@@ -34,6 +34,8 @@ t.test('only an empty STATE is encrypted', async t => {
   t.equal(decide(asked, 'ls() { echo lost+found; }'), 'unlock --format')
   t.equal(decide({ 0: REQUEST, 131072: 'SKUL sha256' }), 'unlock --format', 'again after a power cut')
   t.equal(decide(asked, 'mount() { false; }'), 'closed')
+  const failing = 'dd() { [ $3 != skip=2 ] && command dd "$@"; }; mount() { false; }'
+  t.equal(decide(asked, failing), 'closed', 'an unreadable superblock is not a zeroed one')
   t.match(decide(asked), /^STATE has files already, and stays unencrypted[^\n]*$/)
   t.equal(readFileSync(device, 'latin1').replaceAll('\0', ''), 'ext4', 'and the request is gone for good')
 })

@@ -22,7 +22,8 @@ open_state() {
 
 # Formatting zeroes the superblock first, so a STATE without one was found empty before a power cut.
 encrypt_if_empty() {
-  if [ -n "$(text_at 2 1)" ]; then
+  # A sector that cannot be read is not one of zeros.
+  if [ "$(dd if="$device" bs=512 skip=2 count=1 2> /dev/null | tr -cd '\000' | wc -c)" != 512 ]; then
     if ! mount -t ext4 -o ro "$device" /mnt; then
       echo "$device is damaged, and is not encrypted; write the image again" > /run/orlop/state-lost
       return 1

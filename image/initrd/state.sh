@@ -85,6 +85,16 @@ reset_if_asked() {
   [ -e $S/install/reset ] && run_in_root /usr/lib/orlop/reset-state
 }
 
+# The first start fills var before etc.upper, so a STATE with only the second has lost its var, as to e2fsck. A new one
+# would start etcd empty, and its record of wipes would let the configuration wipe the data disks again.
+need_var() {
+  [ ! -d $S/var ] && [ -d $S/etc.upper ] || return 0
+  echo "$device has lost its folder var; restore it from lost+found there, or boot with orlop.reset=1" > /run/orlop/state-lost
+  umount $S
+  lose_state
+  [ "$device" != /dev/mapper/orlop-state ] || run_in_root /usr/lib/orlop/encryption/access restore
+}
+
 # A disk that starts in a virtual machine with another UUID is a clone. On real hardware a new UUID is a new mainboard,
 # and EC2 on Xen changes it at each start.
 notice_clone() {

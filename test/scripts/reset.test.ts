@@ -164,3 +164,13 @@ t.test('the keys of data disks outlast a reset, but are in no template', async t
   t.match(ask(template, '--template').said, 'warning: the keys of encrypted data disks are removed')
   t.strictSame(afterReset(template), FRESH)
 })
+
+t.test('a STATE that has lost its var does not get the record of a new machine', async t => {
+  const machine = new FolderMachine(t, {
+    'state/etc.upper/f': '',
+    'state/install/reset': '',
+    'usr/share/factory/var/factory': 'new',
+    'usr/share/factory/var/lib/orlop/wiped/filesystems.json': 'complete',
+  })
+  t.strictSame(afterReset(machine), { 'var/factory': 'new', 'etc.upper/machine-id': 'random' })
+})

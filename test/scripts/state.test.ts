@@ -1,0 +1,79 @@
+// Runs the initrd's steps on STATE, from its check to the detection of a clone, and the change of its key.
+import { spawnSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
+import t, { type Test } from 'tap'
+import { FolderMachine } from './machine.ts'
+
+const read = (name: string) => readFileSync(new URL(`../../image/initrd/${name}`, import.meta.url), 'utf8')
+const STEPS = /^ {2}mount_state$.*?(?=^else)/ms.exec(read('init'))[0]
+const USED = { 'var/f': '', 'etc.upper/f': '', 'reserve/0': '' }
+const STUBS = `for name in part guard unguard note say sync mount umount open_state arg; do eval "$name() { :; }"; done
+exec 3>&1
+e2fsck() { echo e2fsck $1 >&3; }
+stat() { echo 99999 4096 99999; }
+run_in_root() { echo "\${1##*/}"; }
+mount_memory_state() { echo memory; }`
+
+function machineWith(t: Test, state: Record<string, string>) {
+  const files = Object.entries(state).map(([path, text]) => [`sysroot/state/${path}`, text])
+  const machine = new FolderMachine(t, { ...Object.fromEntries(files), 'run/orlop/fsck.log': '' })
+  const script = read('state.sh').replaceAll(/\/(sysroot|run|sys|proc)\//g, '.$&')
+  const boot = (programs = '') =>
+    spawnSync('sh', ['-c', [script, STUBS, programs, STEPS].join('\n')], {
+      cwd: machine.root,
+      encoding: 'utf8',
+    })
+      .stdout.trim()
+      .replaceAll('\n', ', ')
+  return { machine, boot, state: () => machine.files('sysroot/state') }
+}
+
+t.test('a STATE in doubt is left as it is', async t => {
+  for (const [files, programs, steps] of [
+    [USED, '', 'e2fsck -p'],
+    [{ 'install/var/f': '' }, '', 'e2fsck -p'],
+    [{ 'etc.upper/f': '' }, '', 'e2fsck -p, memory'],
+    [USED, 'mount() { false; }', 'e2fsck -p, memory'],
+    [USED, 'open_state() { false; }', 'memory, access'],
+  ] as const) {
+    const { boot, state } = machineWith(t, files)
+    t.strictSame([boot(programs), state()], [steps, files])
+  }
+})
+
+t.test('a full STATE loses only its reserve', async t => {
+  const { boot, state } = machineWith(t, USED)
+  boot('stat() { echo 0 4096 0; }')
+  t.strictSame(state(), { 'var/f': '', 'etc.upper/f': '' })
+})
+
+t.test('orlop.reset=1 acts once', async t => {
+  const { boot } = machineWith(t, USED)
+  const asked = 'arg() { echo 1; }; rm -f $S/install/reset'
+  t.strictSame([boot(asked), boot(asked)], ['e2fsck -p, reset-state', 'e2fsck -p'])
+})
+
+t.test('only a virtual machine whose UUID has changed is a clone', async t => {
+  const { machine, boot } = machineWith(t, USED)
+  const isClone = (uuid: string, flags = 'hypervisor') => {
+    machine.write({ 'sys/class/dmi/id/product_uuid': uuid, 'proc/cpuinfo': flags })
+    return boot().includes('change-identity')
+  }
+  t.strictSame(
+    [isClone('a\n'), isClone('a\n'), isClone(''), isClone('b\n', 'fpu'), isClone('b\n')],
+    [false, false, false, false, true],
+  )
+})
+
+t.test('a recovery key is revoked only after the new one is printed', async t => {
+  const [newKey] = /^new_key\(\).*?^\}/ms.exec(read('../overlay/usr/bin/orlop-encryption'))
+  const run = (enrol: string, output = '') => {
+    const stubs = `exec 3>&1; tpm_opens() { :; }; rm() { :; }; fail() { exit; }
+      cryptenroll() { case $# in 0) printf '1 recovery\\n2 tpm2' ;; 1) echo $1 >&3 ;; 2) ${enrol} ;; esac; }`
+    return spawnSync('bash', ['-c', `${stubs}\n${newKey}\nnew_key ${output}`], { encoding: 'utf8' }).stdout
+  }
+  t.strictSame(
+    [run('echo key'), run('false'), run('echo key', '> /dev/full')],
+    ['key\n--wipe-slot=1\n', '', ''],
+  )
+})
