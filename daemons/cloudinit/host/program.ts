@@ -148,6 +148,7 @@ class Program {
       line => this.#warn([line]),
     )
     const applied: Part[] = []
+    let pending: Step[] = []
     let isNamed = false
     let given = metadata
     let later = search.waitsFor !== undefined
@@ -161,6 +162,7 @@ class Program {
       if (part === undefined) continue
       this.#report(part)
       const isDone = part.once && !isFirst && state.once.includes(part.digest)
+      if (!isDone) pending = pending.concat(part.plan.steps)
       // The parts that are still to be fetched may name the machine; if not, the network stage sets the platform's name.
       const mayName = isDone ? state.once.includes(hostnameMark(part.digest)) : part.references.length > 0
       if (part.once && !hasErrors(part.findings) && (mayName || writesHostname(part.plan))) isNamed = true
@@ -187,7 +189,11 @@ class Program {
     const due = boot === 'network' ? await withoutRepeats(whole) : whole
     const plans = [platform, ...due.map(({ plan }) => plan), cloudKeysPlan(cloud?.keys, whole)]
     const startEnabled = whole.some(({ format }) => STARTED.has(format))
-    const outcome = await applyPlan(mergePlans(plans), { startEnabled, workspace, stage: boot }, target)
+    const outcome = await applyPlan(
+      mergePlans(plans),
+      { startEnabled, workspace, stage: boot, pending },
+      target,
+    )
     this.#warn(await unmatchedNetworkFiles())
     this.#sum(whole, outcome)
     // The next boot applies the rest, so the configuration must not count as applied.

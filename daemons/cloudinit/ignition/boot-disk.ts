@@ -2,7 +2,15 @@
 
 import { whyNoArgument, whyNoArguments } from '#lib/kernel-arguments.ts'
 import type { View } from '../cloudconfig/view.ts'
-import { BOOT_DISK, isRootEntry, partitionNames, volumeNames, whyNotOnBootDisk } from '../plan/devices.ts'
+import {
+  BOOT_DISK,
+  devicesBelow,
+  isRootEntry,
+  partitionNames,
+  volumeNames,
+  whyNotOnBootDisk,
+} from '../plan/devices.ts'
+import { disksOf } from '../plan/mounts.ts'
 import type { Origin, Step } from '../plan/plan.ts'
 import { type Finding, findingOf } from '../plan/report.ts'
 
@@ -47,7 +55,7 @@ export function withoutSystemVolumes(steps: readonly Step[], findings: Finding[]
   const ofRoot = new Set(
     steps.flatMap(step => (step.kind === 'luks' && ROOT_DEVICE.test(step.device) ? volumeNames(step) : [])),
   )
-  return steps.flatMap((step): Step[] => {
+  const kept = steps.flatMap((step): Step[] => {
     if (step.kind === 'unit') return step.name === 'var.mount' && ofVar.size > 0 ? [] : [step]
     if (step.kind === 'filesystem') {
       if (ofVar.has(step.device)) return ignore('the file system for /var', step)
@@ -72,7 +80,28 @@ export function withoutSystemVolumes(steps: readonly Step[], findings: Finding[]
       if (why !== undefined) findings.push({ ...findingOf('warning', why, step.origin), isInvalid: true })
     }
     // A disk that was meant for /var alone is not wiped either.
-    return partitions.length === 0 && step.partitions.length > 0 ? [] : [{ ...step, partitions }]
+    if (partitions.length === 0 && step.partitions.length > 0) return []
+    const index = step.partitions.findIndex(one => !partitions.includes(one))
+    if (index === -1 || step.device === BOOT_DISK) return [{ ...step, partitions }]
+    const { format } = steps.filter(one => one.kind === 'filesystem').find(one => ofVar.has(one.device))!
+    return [{ ...step, partitions, forVar: { index, entry: step.partitions[index]!, format } }]
+  })
+  findings.push(...movedRoots(kept))
+  return kept
+}
+
+/** `movedRoots` reports file systems that nothing mounts here, and that other systems take for their root by the label. */
+function movedRoots(steps: Step[]): Finding[] {
+  const isRoot = (step: Step) => step.kind === 'filesystem' && /^(root|ROOT)$/.test(step.label ?? '')
+  if (!steps.some(isRoot)) return []
+  return disksOf({ steps }).flatMap(({ step, points }): Finding[] => {
+    if (!isRoot(step) || points.length > 0) return []
+    const why = devicesBelow(step.device, steps).some(name => /^\/dev\/(md|disk\/by-id\/md-)/.test(name))
+      ? 'the boot disk cannot be mirrored; keep data on an array of storage.raid'
+      : 'the root stays on the boot disk; give a data disk a path or another label'
+    const message = `not supported: a root file system on ${step.device}: ${why}`
+    // A machine that already runs with such a file must go on applying it.
+    return [{ ...findingOf('warning', message, step.origin), isInvalid: true }]
   })
 }
 

@@ -1,3 +1,4 @@
+import { declaredPartitions, partitionNames } from '../plan/devices.ts'
 import type { Content, EncryptedStateStep, FilesystemStep, PartitionEntry, VolumeStep } from '../plan/plan.ts'
 
 export type Json = Record<string, unknown>
@@ -14,8 +15,15 @@ export function emitStorage(steps: readonly StorageStep[], resource: (content: C
     disks: list('partitions'),
     raid: list('raid'),
     luks: list('encrypted-state', 'luks'),
-    filesystems: list('filesystem'),
+    filesystems: ifAny([...(list('filesystem') ?? []), ...steps.flatMap(varOf)]),
   }
+}
+
+/** `varOf` marks the partition for /var as such, so that the converted file lays out the disk in the same way. */
+function varOf(step: StorageStep): Json[] {
+  if (step.kind !== 'partitions' || step.forVar === undefined) return []
+  const { entry, format } = step.forVar
+  return [{ device: partitionNames(step.device, entry)[0], format, path: '/var' }]
 }
 
 /** `compact` leaves out the fields that are undefined. */
@@ -37,7 +45,7 @@ function entryOf(step: StorageStep, resource: (content: Content) => Json): Json 
   const { device } = step
   const wipe = step.wipe || undefined
   if (step.kind === 'partitions')
-    return { device, wipeTable: wipe, partitions: ifAny(step.partitions.map(partitionOf)) }
+    return { device, wipeTable: wipe, partitions: ifAny(declaredPartitions(step).map(partitionOf)) }
   const { label, uuid } = step
   const options = ifAny(step.options)
   if (step.kind === 'filesystem') {

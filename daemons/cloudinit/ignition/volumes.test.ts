@@ -116,3 +116,23 @@ t.test('merged configurations, and the older languages', async t => {
   const yaml = `storage: ${JSON.stringify(disks({ label: 'a', size: '1.5GiB', type_guid: 'raid_partition' }))}`
   t.strictSame(sizes(compileIgnition(yaml, 'container-linux')), [1536])
 })
+
+t.test('the place of /var on a data disk survives a conversion', async t => {
+  const { plan } = butane(`storage:
+  disks: [{device: /dev/vdb, partitions: [{label: var, size_mib: 9}, {label: data}]}]
+  filesystems: [{device: /dev/disk/by-partlabel/var, format: xfs, path: /var}]`)
+  t.strictSame(plain(compileIgnition(emitPlan(plan, 'ignition').text, 'ignition').plan), plain(plan))
+})
+
+t.test('a root on another device is invalid, unless it is mounted as data', async t => {
+  const said = (entry: string) =>
+    butane(`storage:
+  raid: [{name: r, level: raid1, devices: [/dev/vdb, /dev/vdc]}]
+  luks: [{name: l, device: /dev/md/r}]
+  filesystems: [{format: xfs, ${entry}}]`)
+      .findings.map(one => `${one.isInvalid} ${one.message}`)
+      .join()
+  t.match(said('device: /dev/mapper/l, label: root'), /^true .*the boot disk cannot be mirrored/)
+  t.match(said('device: /dev/vdd, label: ROOT'), /^true .*the root stays on the boot disk/)
+  t.equal(said('device: /dev/mapper/l, label: root, path: /mnt/old'), '')
+})

@@ -53,3 +53,18 @@ export function volumeNames({ kind, name }: RaidStep | LuksStep): [string, strin
     ? [`/dev/md/${name}`, `/dev/disk/by-id/md-name-any:${name}`]
     : [`/dev/mapper/${name}`, `/dev/disk/by-id/dm-name-${name}`]
 }
+
+/** `declaredPartitions` returns the entries as the configuration lists them, with the one for /var. */
+export function declaredPartitions({ partitions, forVar }: PartitionsStep): PartitionEntry[] {
+  return forVar === undefined ? partitions : partitions.toSpliced(forVar.index, 0, forVar.entry)
+}
+
+/** `devicesBelow` returns a device's name, and those of the devices that its volume and array are made of. */
+export function devicesBelow(name: string, steps: readonly Step[]): string[] {
+  const names = new Set([name])
+  for (const one of names)
+    for (const step of steps)
+      if ((step.kind === 'luks' || step.kind === 'raid') && volumeNames(step).includes(one))
+        for (const below of step.kind === 'luks' ? [step.device] : step.devices) names.add(below)
+  return [...names]
+}

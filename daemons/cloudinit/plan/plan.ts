@@ -154,6 +154,8 @@ export interface PartitionsStep extends Common {
   device: string
   wipe: boolean
   partitions: PartitionEntry[]
+  /** The entry for /var, which stood at `index` of `partitions`. Nothing uses it, but it decides where the others start. */
+  forVar?: { index: number; entry: PartitionEntry; format: FilesystemStep['format'] }
 }
 
 /** An array /dev/md/NAME. Its last devices are the spares. */

@@ -18,7 +18,7 @@ import {
 import { concernsOf } from '../early.ts'
 import { editSettings } from '../env-file.ts'
 import { unitFolder } from '../unitpaths.ts'
-import { applyKernelArguments, checkEncryptedState, growState } from './boot.ts'
+import { applyKernelArguments, checkEncryptedState, growState, reserveRoom } from './boot.ts'
 import { Disks } from './disks.ts'
 import { Early, type Stage } from './early.ts'
 import { applyDirectory, applyFile, applyLink, makeParents } from './files.ts'
@@ -47,6 +47,8 @@ export interface ApplyOptions {
   workspace: string
   /** The stage of the boot. Absent when the plan is applied by hand. */
   stage?: Stage
+  /** The steps of all configurations that are not applied yet, including those that wait for a download. */
+  pending?: readonly Step[]
 }
 
 /** A script is the user data, with its secrets. */
@@ -91,6 +93,7 @@ class Application {
   }
 
   async run(): Promise<Outcome> {
+    await this.#attempt('', () => reserveRoom(this.#options.pending ?? this.#plan.steps, this.#target))
     for (const kinds of PHASES) {
       if (this.#outcome.isRestarting) break
       if (this.#isUnguarded && (kinds[0] === 'unit' || kinds[0] === 'command')) {

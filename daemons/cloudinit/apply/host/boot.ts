@@ -1,9 +1,16 @@
+import { realpath } from 'node:fs/promises'
 import { UserError } from '#lib/errors.ts'
 import { replaceFile } from '#lib/host/durable.ts'
+import { unlessAbsent } from '#lib/host/files.ts'
 import { KERNEL_ARGUMENTS_FILE, signedWords } from '#lib/kernel-arguments.ts'
-import type { KernelArgumentsStep } from '../../plan/plan.ts'
+import { BOOT_DISK, isRootEntry, partitionNames } from '../../plan/devices.ts'
+import type { KernelArgumentsStep, Step } from '../../plan/plan.ts'
 import { lstatIfThere, makeParents } from './files.ts'
 import { complaint, locate, readText, type Target } from './machine.ts'
+import { systemRole } from './system-disk.ts'
+
+/** grow-state leaves the free space alone until each device in this file exists. */
+const AWAITED_FILE = '/run/orlop/awaited-partitions'
 
 /**
  * `applyKernelArguments` hands the arguments to slotctl, and restarts a machine that is booting without them.
@@ -60,4 +67,21 @@ export async function checkEncryptedState(target: Target): Promise<void> {
 export async function growState(target: Target): Promise<void> {
   if ((await lstatIfThere(locate(target, '/run/orlop/dev/state'))) !== undefined)
     await target.run('/usr/lib/orlop/grow-state', [])
+}
+
+/** `reserveRoom` keeps STATE from growing over partitions that the boot disk is still to get. STATE cannot shrink. */
+export async function reserveRoom(steps: readonly Step[], target: Target): Promise<void> {
+  const lines: string[] = []
+  for (const step of steps) {
+    // The boot disk is never wiped, so such a step was meant for another disk.
+    if (step.kind !== 'partitions' || step.wipe) continue
+    const node = (await unlessAbsent(realpath(locate(target, step.device)))) ?? step.device
+    if (step.device !== BOOT_DISK && (await systemRole(node, target)) !== 'the boot disk') continue
+    for (const one of step.partitions)
+      if (one.present && !isRootEntry(one))
+        lines.push(...partitionNames(step.device, one).map(name => `${name}\n`))
+  }
+  if (lines.length === 0) return
+  await makeParents(AWAITED_FILE, target)
+  await replaceFile(locate(target, AWAITED_FILE), lines.join(''))
 }

@@ -16,6 +16,7 @@ import {
 } from '../wipes.ts'
 import { lstatIfThere, makeParents } from './files.ts'
 import { complaint, locate, STATE_LOST, type Target } from './machine.ts'
+import { needReadable } from './readable.ts'
 import { needDataDevice } from './system-disk.ts'
 
 /** `NOTHING_FOUND` is the exit status of blkid(8) when it recognizes nothing on a device, or cannot open it. */
@@ -172,12 +173,16 @@ async function make(step: FilesystemStep, node: string, target: Target): Promise
 /** `probe` reads what a device holds, or the part of it that `range` gives in options of blkid. */
 export async function probe(device: string, target: Target, range: readonly string[] = []): Promise<Held> {
   const ran = await target.run('blkid', ['--probe', '--output', 'export', ...range, device])
-  if (ran.status === NOTHING_FOUND && ran.stderr === '') return {}
-  if (ran.status !== 0) throw new UserError(`${device}: ${complaint(ran)}`)
+  const isSilent = ran.status === NOTHING_FOUND && ran.stderr === ''
+  if (ran.status !== 0 && !isSilent) throw new UserError(`${device}: ${complaint(ran)}`)
   const values = new Map(ran.stdout.split('\n').map(line => line.split(/=(.*)/s, 2) as [string, string]))
   const [type, label, uuid] = ['TYPE', 'LABEL', 'UUID'].map(name => values.get(name))
   // A partition table also counts as data that would be lost.
   const held = type ?? (values.has('PTTYPE') ? 'partitions' : undefined)
+  if (isSilent || held === undefined) {
+    await needReadable(device, target)
+    return {}
+  }
   return { type: held, label: label && unescaped(label), uuid }
 }
 

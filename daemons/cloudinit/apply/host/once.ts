@@ -18,6 +18,8 @@ export class Once {
   readonly #target: Target
   #paths: Map<string, string[]> | undefined
   #isChanged = false
+  /** A damaged record is not taken for an empty one, and is not replaced by one. */
+  #isDamaged = false
 
   constructor(target: Target) {
     this.#target = target
@@ -27,7 +29,12 @@ export class Once {
   async hasActed(step: NodeStep): Promise<boolean> {
     if ((await lstatIfThere(locate(this.#target, step.path))) === undefined) return false
     if ((await lstatIfThere(locate(this.#target, STATE_LOST))) !== undefined) return true
-    return (await this.#read()).get(realPlace(step.path))?.includes(digestOf(step)) === true
+    const paths = await this.#read()
+    if (!this.#isDamaged) return paths.get(realPlace(step.path))?.includes(digestOf(step)) === true
+    this.#target.warn?.(
+      `${step.path} is left as it is: ${WRITTEN_FILE} is damaged; remove that file to write again`,
+    )
+    return true
   }
 
   /** `freshParts` returns the parts to append that the path's last entry did not have, such as a setting's old value. */
@@ -49,24 +56,27 @@ export class Once {
 
   /** Writes the record, if it has changed. */
   async save(): Promise<void> {
-    if (!this.#isChanged) return
+    if (!this.#isChanged || this.#isDamaged) return
     const text = JSON.stringify({ version: 1, paths: Object.fromEntries(await this.#read()) })
     await makeParents(WRITTEN_FILE, this.#target)
     await replaceFile(locate(this.#target, WRITTEN_FILE), `${text}\n`, { mode: 0o600 })
   }
 
   async #read(): Promise<Map<string, string[]>> {
-    this.#paths ??= parsePaths(await readText(locate(this.#target, WRITTEN_FILE)))
+    if (this.#paths !== undefined) return this.#paths
+    const paths = parsePaths(await readText(locate(this.#target, WRITTEN_FILE)))
+    this.#isDamaged = paths === undefined
+    this.#paths = paths ?? new Map()
     return this.#paths
   }
 }
 
-function parsePaths(text = '{}'): Map<string, string[]> {
+function parsePaths(text = '{}'): Map<string, string[]> | undefined {
   try {
     const { paths = {} } = JSON.parse(text) as { paths?: Record<string, string[]> }
     return new Map(Object.entries(paths).filter(([, digests]) => Array.isArray(digests)))
   } catch {
-    return new Map()
+    return undefined
   }
 }
 

@@ -10,12 +10,12 @@ export function keyPath({ name }: Pick<LuksStep, 'name'>): string {
 }
 
 /**
- * `isFormatted` decides whether a device gets a new volume.
+ * `needsFormat` decides whether a device gets a new volume.
  *
  * @param spared says why a wipe does not act
  * @throws UserError when it holds something else, which is kept
  */
-export function isFormatted(step: LuksStep, held: Held, spared: string | undefined): boolean {
+export function needsFormat(step: LuksStep, held: Held, spared: string | undefined): boolean {
   if (held.type === undefined || spared === undefined) return true
   const { label = held.label, uuid = held.uuid } = step
   if (held.type === LUKS && label === held.label && uuid === held.uuid) return false
@@ -23,6 +23,20 @@ export function isFormatted(step: LuksStep, held: Held, spared: string | undefin
     `${step.device} holds ${describeHeld(held)}, and ${spared}`,
     'check the entry, or erase the device with wipefs --all',
   )
+}
+
+/** `isFormatted` is the former name of `needsFormat`. */
+export function isFormatted(step: LuksStep, held: Held, spared: string | undefined): boolean {
+  return needsFormat(step, held, spared)
+}
+
+/** `whyKeyIsLost` says why the next boot could not open a new volume; else undefined. */
+export function whyKeyIsLost(step: LuksStep, state: 'disk' | 'memory' | 'lost'): string | undefined {
+  if (step.tpm || step.key !== undefined || state === 'disk') return undefined
+  if (state === 'lost') return 'STATE is lost, so its key could not be kept'
+  // Such a machine wipes the volume at every boot, as scratch space.
+  if (step.wipe) return undefined
+  return 'this machine runs from memory, so its key could not be kept; set keyFile or clevis.tpm2'
 }
 
 /** `formatWords` returns the arguments of cryptsetup. Argon2 adds nothing to a random key, and may take 1 GiB. */

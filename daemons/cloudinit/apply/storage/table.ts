@@ -27,11 +27,13 @@ export interface Table {
 interface Printed {
   firstlba: number
   'table-length'?: string
-  partitions?: { node: string; start: number; size: number; type: string; uuid: string; name?: string }[]
+  partitions?: { node: string; start: number; size: number; type: string; uuid?: string; name?: string }[]
 }
 
 const ENTRY_BYTES = 128
 const ENTRIES = 128
+/** The types of an MBR's partitions that only contain others. */
+const EXTENDED = ['5', 'f', '85']
 const LINUX_DATA = '0fc63daf-8483-4772-8e79-3d69d8477de4'
 
 /** `emptyTable` describes a new GPT, whose backup takes the end of the disk. */
@@ -50,11 +52,26 @@ export function parseTable(json: string, geometry: Geometry): Table {
     start: start * sectorBytes,
     size: size * sectorBytes,
     label: name,
-    guid: uuid.toLowerCase(),
+    guid: uuid?.toLowerCase(),
     typeGuid: type.toLowerCase(),
     isLast: (start + size) * sectorBytes > Math.floor(end / MIB) * MIB,
   }))
   return { first: printed.firstlba * sectorBytes, end, partitions }
+}
+
+/** `parseMbr` reads `sfdisk --json` of an MBR, and returns its partitions within the bounds of a new GPT. */
+export function parseMbr(json: string, geometry: Geometry): Table {
+  const table = emptyTable(geometry)
+  const partitions = parseTable(json, geometry)
+    .partitions.filter(({ typeGuid }) => !EXTENDED.includes(typeGuid!))
+    .map(({ number, start, size, isLast }) => ({
+      number,
+      start,
+      size,
+      label: '',
+      isLast: isLast === true && start + size <= table.end,
+    }))
+  return { ...table, partitions }
 }
 
 /** `partitionLine` returns the input of `sfdisk -N` for a partition. Without its number a new one would get the first free one. */

@@ -3,7 +3,7 @@ import { replaceFile } from '#lib/host/durable.ts'
 import { escapePath } from '../../../ignition/steps.ts'
 import { volumeNames } from '../../../plan/devices.ts'
 import type { LuksStep } from '../../../plan/plan.ts'
-import { formatWords, isFormatted, keyPath, openWords, withVolume } from '../../storage/luks.ts'
+import { formatWords, keyPath, needsFormat, openWords, whyKeyIsLost, withVolume } from '../../storage/luks.ts'
 import { describeHeld } from '../../wipes.ts'
 import { lstatIfThere } from '../files.ts'
 import { probe } from '../filesystems.ts'
@@ -15,6 +15,7 @@ import type { Marks } from './marks.ts'
 import { must, needTool } from './tools.ts'
 
 const CRYPTTAB = '/etc/crypttab'
+const STATE = '/run/orlop/dev/state'
 const TPM = '/dev/tpmrm0'
 const HEADER_BYTES = 16 * 1024 ** 2
 
@@ -35,7 +36,7 @@ export async function examineLuks(step: LuksStep, devices: Devices, marks: Marks
     const text = withVolume(old, step, uuid)
     if (text !== old) await replaceFile(locate(target, CRYPTTAB), text, { mode: 0o600 })
   }
-  const isNew = held === undefined ? spared === undefined : isFormatted(step, held, spared)
+  const isNew = held === undefined ? spared === undefined : needsFormat(step, held, spared)
   return { ...(isNew ? await volume.examineNew() : await volume.examineOld()), record }
 }
 
@@ -63,8 +64,9 @@ class Volume {
     needIdle(step.device, block)
     if (step.tpm && !(await this.#has(TPM)))
       throw new UserError('this machine has no TPM 2.0', 'enable it in the firmware, or use a key file')
-    if (!step.tpm && step.key === undefined && (await this.#has(STATE_LOST)))
-      throw new UserError(`${step.device} is not encrypted: STATE is lost, so its key could not be kept`)
+    const place = (await this.#has(STATE)) ? 'disk' : 'memory'
+    const why = whyKeyIsLost(step, (await this.#has(STATE_LOST)) ? 'lost' : place)
+    if (why !== undefined) throw new UserError(`${step.device} is not encrypted: ${why}`)
     if (bytes !== undefined && bytes <= HEADER_BYTES)
       throw new UserError(`${step.device} is too small: the header of LUKS takes 16 MiB`)
     if (!this.#devices.givenUp.has(node)) await this.#needName()

@@ -1,20 +1,14 @@
 import { UserError } from '#lib/errors.ts'
-import {
-  BOOT_DISK,
-  isRootEntry,
-  partitionNames,
-  partitionNode,
-  whyNotOnBootDisk,
-} from '../../../plan/devices.ts'
+import { BOOT_DISK, isRootEntry, partitionNames, partitionNode } from '../../../plan/devices.ts'
 import type { PartitionEntry, PartitionsStep } from '../../../plan/plan.ts'
-import { type Layout, layOut } from '../../storage/layout.ts'
+import { type DiskFacts, judgeTable, type TableChange } from '../../storage/partitions.ts'
 import {
   describePartition,
   emptyTable,
   type Partition,
+  parseMbr,
   parseTable,
   partitionLine,
-  type Table,
 } from '../../storage/table.ts'
 import { describeHeld, type Held } from '../../wipes.ts'
 import { probe } from '../filesystems.ts'
@@ -23,26 +17,25 @@ import { type Block, type Decision, type Devices, needIdle } from './devices.ts'
 import type { Marks } from './marks.ts'
 import { must, needTool } from './tools.ts'
 
-interface Work extends Layout {
+interface Work extends TableChange {
   step: PartitionsStep
   disk: Block
-  /** The disk holds something else than a GPT, or is to hold nothing. */
-  isErased: boolean
-  hasTable: boolean
-  /** Partitions that leave the table. One that is not lost comes back under another entry. */
-  deleted: Partition[]
-  /** New and grown partitions. */
-  written: Partition[]
 }
 
 /** The kernel cannot reread the table of a disk that is in use, so partx tells it of each partition. */
 const SFDISK = ['--quiet', '--lock', '--no-reread', '--no-tell-kernel', '--wipe', 'never']
 
-/** `examinePartitions` decides what happens to a disk, and changes nothing. @throws UserError */
+/**
+ * `examinePartitions` reads a disk and has it judged. It changes nothing.
+ *
+ * @param reused names the devices whose file systems the configuration keeps
+ * @throws UserError
+ */
 export async function examinePartitions(
   step: PartitionsStep,
   devices: Devices,
   marks: Marks,
+  reused: readonly string[] = [],
 ): Promise<Decision> {
   const { target } = devices
   await needTool('sfdisk', target)
@@ -50,43 +43,31 @@ export async function examinePartitions(
   const { block: disk, held = {} } = device
   if (disk === undefined || disk.type === 'part') throw new UserError(`${step.device} is not a whole disk`)
   const isBootDisk = (await systemRole(disk.kname, target)) === 'the boot disk'
-  const refusal = isBootDisk ? whyNotOnBootDisk(step) : undefined
-  if (refusal !== undefined) throw new UserError(refusal)
   if (!isBootDisk) await needDataDevice(step.device, disk.kname, target)
   const isEmptied = !step.partitions.some(one => one.present)
   if (!isEmptied) devices.claim(step.device, device, step.origin)
   const namesOf = ({ serial, ptuuid }: Block) => [step.device, serial, ptuuid]
-  const spared = step.wipe ? marks.whySpared('table', namesOf(disk)) : 'wipeTable is not set'
-  const wipe = spared === undefined
-  const old = await readTable(disk, held, devices)
-  if (old === undefined && held.type !== undefined && !wipe && !isEmptied)
-    throw new UserError(
-      `${step.device} holds ${describeHeld(held)} and no GPT, and ${spared}`,
-      'check the name of the device, or erase it with wipefs --all',
-    )
-  const table = old ?? emptyTable({ bytes: disk.size, sectorBytes: disk['log-sec'] })
-  const partitions = step.partitions.map(one => ({
-    ...one,
-    wipe: one.wipe && marks.whySpared(wipeOf(one), namesOf(disk)) === undefined,
-  }))
-  const layout = layOut(table, { device: step.device, partitions, wipe, isBootDisk })
-  const stays = (one: Partition) => layout.after.some(other => isSameEntry(one, other))
-  const work: Work = {
-    ...layout,
-    step,
-    disk,
-    isErased: wipe && held.type !== undefined && (old === undefined || isEmptied),
-    hasTable: old !== undefined,
-    deleted: table.partitions.filter(one => !stays(one)),
-    written: layout.after.filter(one => !table.partitions.includes(one)),
-  }
-  const isChanged = work.isErased || work.deleted.length + work.written.length > 0
-  if (work.isErased || (isChanged && disk.ro)) needIdle(step.device, disk)
+  const spared = marks.whySpared('table', namesOf(disk))
+  const verdict = judgeTable(step, {
+    ...(await readTable(disk, held, devices)),
+    held,
+    isBootDisk,
+    spared,
+    isSpared: one => marks.whySpared(wipeOf(one), namesOf(disk)) !== undefined,
+    isReused: one =>
+      [partitionNode(disk.kname, one.number), ...partitionNames(step.device, one)].some(name =>
+        reused.includes(name),
+      ),
+  })
+  if (verdict.action === 'refuse') throw verdict.error
+  const work: Work = { ...verdict, step, disk }
+  const isChanged = work.action !== 'keep'
+  if (isReplaced(work) || (isChanged && disk.ro)) needIdle(step.device, disk)
   for (const one of work.deleted) needIdle(`${describePartition(one)} of ${step.device}`, blockOf(disk, one))
   await promise(work, devices)
   return {
     effect:
-      (await effectsOf(work, held, devices)).join('; ') || `kept${step.wipe && !wipe ? `: ${spared}` : ''}`,
+      (await effectsOf(work, held, devices)).join('; ') || `kept${step.wipe && spared ? `: ${spared}` : ''}`,
     write: isChanged ? () => write(work, devices) : undefined,
     record: async () => {
       if (isBootDisk && step.device !== BOOT_DISK && step.partitions.some(isRootEntry))
@@ -98,11 +79,18 @@ export async function examinePartitions(
   }
 }
 
-async function readTable(disk: Block, held: Held, { target }: Devices): Promise<Table | undefined> {
-  if (held.type !== 'partitions') return undefined
-  const { stdout } = await must(target, `${disk.kname} cannot be read`, 'sfdisk', ['--json', disk.kname])
+async function readTable(
+  disk: Block,
+  held: Held,
+  { target }: Devices,
+): Promise<Pick<DiskFacts, 'scheme' | 'table'>> {
   const geometry = { bytes: disk.size, sectorBytes: disk['log-sec'] }
-  return /"label": *"gpt"/.test(stdout) ? parseTable(stdout, geometry) : undefined
+  if (held.type === 'partitions') {
+    const { stdout } = await must(target, `${disk.kname} cannot be read`, 'sfdisk', ['--json', disk.kname])
+    if (/"label": *"gpt"/.test(stdout)) return { scheme: 'gpt', table: parseTable(stdout, geometry) }
+    if (/"label": *"dos"/.test(stdout)) return { scheme: 'mbr', table: parseMbr(stdout, geometry) }
+  }
+  return { scheme: 'none', table: emptyTable(geometry) }
 }
 
 /** `promise` tells the later steps which partitions they will find, and what these hold. */
@@ -110,10 +98,10 @@ async function promise(work: Work, devices: Devices): Promise<void> {
   const { step, disk } = work
   const nodeOf = ({ number }: Partition) => partitionNode(disk.kname, number)
   devices.promise(
-    work.isErased ? (disk.children ?? []).map(one => one.kname) : work.deleted.map(nodeOf),
+    isReplaced(work) ? (disk.children ?? []).map(one => one.kname) : work.deleted.map(nodeOf),
     'deleted',
   )
-  if (work.isErased) devices.promise([disk.kname], { node: disk.kname, held: {}, bytes: disk.size })
+  if (work.action === 'erase') devices.promise([disk.kname], { node: disk.kname, held: {}, bytes: disk.size })
   for (const one of work.givenUp) devices.givenUp.add(nodeOf(one))
   for (const one of work.written) {
     const held = isBlank(one, work) ? {} : await heldBy(one, disk, devices)
@@ -126,7 +114,8 @@ async function promise(work: Work, devices: Devices): Promise<void> {
 }
 
 async function effectsOf(work: Work, held: Held, devices: Devices): Promise<string[]> {
-  const effects = work.isErased && !work.hasTable ? [`DESTROYS the ${describeHeld(held)} on it`] : []
+  const effects =
+    work.action === 'erase' && work.lost.length === 0 ? [`DESTROYS the ${describeHeld(held)} on it`] : []
   for (const one of work.lost) {
     const inside = await heldBy(one, work.disk, devices)
     effects.push(
@@ -142,15 +131,23 @@ async function write(work: Work, devices: Devices): Promise<void> {
   const { target } = devices
   const sfdisk = (words: string[], input?: string) =>
     must(target, `${step.device} cannot be partitioned`, 'sfdisk', [...SFDISK, ...words], input)
-  const deleted = work.isErased ? [] : work.deleted
-  if (work.isErased) await devices.erase(disk)
+  const deleted = work.action === 'erase' ? [] : work.deleted
+  if (work.action === 'erase') await devices.erase(disk)
   for (const one of deleted) {
     const block = blockOf(disk, one)
     if (block !== undefined) await (work.lost.includes(one) ? devices.erase(block) : devices.release(block))
   }
-  if (deleted.length > 0) await sfdisk(['--delete', disk.kname, ...deleted.map(({ number }) => `${number}`)])
-  if (!work.hasTable && work.written.length > 0) await sfdisk([disk.kname], 'label: gpt\n')
-  for (const one of work.written) {
+  if (work.action === 'edit' && deleted.length > 0)
+    await sfdisk(['--delete', disk.kname, ...deleted.map(({ number }) => `${number}`)])
+  // The partitions that keep their data go from the MBR to the GPT in one write.
+  const carried = isReplaced(work)
+    ? work.written.filter(one => deleted.some(old => old.start === one.start) && !isBlank(one, work))
+    : []
+  if (isReplaced(work) && work.written.length > 0) {
+    const lines = carried.map(one => partitionLine(one, disk['log-sec']))
+    await sfdisk(['--wipe-partitions', 'never', disk.kname], `label: gpt\n${lines.join('')}`)
+  }
+  for (const one of work.written.filter(one => !carried.includes(one))) {
     const wiping = ['--wipe-partitions', isBlank(one, work) ? 'always' : 'never']
     await sfdisk([...wiping, '-N', `${one.number}`, disk.kname], partitionLine(one, disk['log-sec']))
   }
@@ -177,17 +174,12 @@ async function write(work: Work, devices: Devices): Promise<void> {
 }
 
 /** `isBlank` tells whether a partition lies over destroyed data, whose remains must not be taken for a file system. */
-function isBlank(one: Partition, { isErased, lost }: Work): boolean {
-  return isErased || lost.some(({ start, size }) => start <= one.start && one.start < start + size)
+function isBlank(one: Partition, { action, lost }: Work): boolean {
+  return action === 'erase' || lost.some(({ start, size }) => start <= one.start && one.start < start + size)
 }
 
-function isSameEntry(old: Partition, other: Partition): boolean {
-  return (
-    old.number === other.number &&
-    old.guid === other.guid &&
-    old.start === other.start &&
-    old.size <= other.size
-  )
+function isReplaced({ action }: Work): boolean {
+  return action === 'create' || action === 'erase'
 }
 
 function heldBy({ start, size }: Partition, disk: Block, { target }: Devices): Promise<Held> {

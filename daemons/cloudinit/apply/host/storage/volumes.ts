@@ -1,5 +1,5 @@
 import { describeFailure, UserError } from '#lib/errors.ts'
-import { isVolume } from '../../../plan/devices.ts'
+import { devicesBelow, isVolume } from '../../../plan/devices.ts'
 import { mountProblems } from '../../../plan/mounts.ts'
 import type { FilesystemStep, Plan, Step, VolumeStep } from '../../../plan/plan.ts'
 import { MIB } from '../../storage/table.ts'
@@ -145,9 +145,12 @@ export class Volumes {
 
   #examine(step: VolumeStep, devices: Devices): Promise<Decision> {
     if (step.kind === 'raid') return examineRaid(step, devices)
-    return step.kind === 'luks'
-      ? examineLuks(step, devices, this.#marks!)
-      : examinePartitions(step, devices, this.#marks!)
+    if (step.kind === 'luks') return examineLuks(step, devices, this.#marks!)
+    const unwiped = this.steps.filter(one => one.kind === 'raid' || !one.wipe)
+    const reused = this.#filesystems.flatMap(({ device, wipe }) =>
+      wipe ? [] : devicesBelow(device, unwiped),
+    )
+    return examinePartitions(step, devices, this.#marks!, reused)
   }
 
   async #checkFilesystem(step: FilesystemStep, devices: Devices): Promise<Checked> {
