@@ -3,7 +3,7 @@ import { declaredPartitions, whyNotOnBootDisk } from '../../plan/devices.ts'
 import type { PartitionEntry, PartitionsStep } from '../../plan/plan.ts'
 import { describeHeld, type Held } from '../wipes.ts'
 import { type Layout, layOut, type Request } from './layout.ts'
-import { describePartition, type Partition, type Table } from './table.ts'
+import { describePartition, MIB, type Partition, type Table } from './table.ts'
 
 export interface DiskFacts {
   held: Held
@@ -53,10 +53,8 @@ export function judgeTable(step: PartitionsStep, facts: DiskFacts): TableVerdict
   if (layout instanceof UserError) return { action: 'refuse', error: layout }
   const { after, lost } = layout
   // An MBR lets a partition reach the last sector, where a GPT has its backup.
-  const cut = lost.find(
-    old =>
-      old.start + old.size > table.end && after.some(one => one.start === old.start && facts.isReused(one)),
-  )
+  const last = after.find(one => one.start + one.size > table.end - MIB && facts.isReused(one))
+  const cut = lost.find(old => old.start === last?.start && old.start + old.size > table.end)
   if (cut !== undefined)
     return refuse(
       `${describePartition(cut)} of ${device} reaches the end of the disk, which a GPT would overwrite`,

@@ -130,6 +130,7 @@ t.test('what happens to a table', async t => {
     ['mbr :1+50 :51+9', 'wipe a+0', 'create a:1+98 loses 2'],
     ['mbr :1+99', 'wipe a+0', 'refuse'],
     ['mbr :1+99', 'wipe a+0', 'create a:1+98 loses 1', { isReused: () => false }],
+    ['mbr :1+99', 'wipe a+9', 'create a:1+9 loses 1'],
     ['blank', both, 'create var:1+20 a:21+78'],
     ['gpt var:1+20 a:21+78', both, 'keep'],
     ['gpt var:1+20 a:21+78', 'var+30 a+0', 'keep'],
