@@ -236,7 +236,7 @@ t.test('a service starts without its data only by --abandon', async t => {
   const [named, folder] = [volume('db', '/data'), bind('./db', '/data')]
   const path = '/var/lib/apps/shop/project/db'
   for (const [name, before, now, lost, images = imagesWith()] of [
-    ['another HOME', db(bind('/srv/one/d', '/data')), db(bind('/Users/two/d', '/data')), '/srv/one/d'],
+    ['another HOME', db(bind('/srv/one/d', '/data')), db(bind('/people/two/d', '/data')), '/srv/one/d'],
     ['a renamed volume', db(named), db(volume('new', '/data')), 'shop_db'],
     ['a renamed folder', db(folder), db(bind('./new', '/data')), path],
     ['a bind becomes a volume', db(folder), db(named), path],
