@@ -63,7 +63,7 @@ export const ENGINE_MISTAKES: readonly Mistake[] = [
   {
     // After a power cut, the old partition table may lead into new data.
     name: 'erasureNotFlushed',
-    edits: edits(`${INSTALL}/write.ts`, ['HEAD_BYTES))\n  await target.flush()', 'HEAD_BYTES))']),
+    edits: edits(`${INSTALL}/write.ts`, ['HEAD_BYTES))\n    await target.flush()', 'HEAD_BYTES))']),
     test: `${INSTALL}/write.test.ts`,
   },
   {
