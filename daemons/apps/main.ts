@@ -1,4 +1,5 @@
 import { describeFailure } from '#lib/errors.ts'
+import { printable } from '#lib/printable.ts'
 import { passedSockets } from '../fleet/client.ts'
 import { runDaemon } from './host/daemon.ts'
 
@@ -15,6 +16,8 @@ export async function main(args: string[]): Promise<number> {
   const descriptors = passedSockets(process.env, process.pid)
   const wantsHelp = args.some(word => /^--?h(elp)?$/.test(word))
   if (args.length > 0 || descriptors.length === 0) {
+    if (!wantsHelp && args.length > 0)
+      process.stderr.write(`appd: invalid arguments: ${printable(args.join(' '))}\n`)
     process[wantsHelp ? 'stdout' : 'stderr'].write(HELP)
     return wantsHelp ? 0 : 2
   }

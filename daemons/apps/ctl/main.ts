@@ -21,6 +21,8 @@ export async function main(args: string[], socketPath = APPD_SOCKET): Promise<nu
   const [verb = '', unit] = args
   const wantsHelp = args.some(word => /^--?h(elp)?$/.test(word))
   if (wantsHelp || !['create', 'ready'].includes(verb) || unit === undefined || args.length > 2) {
+    if (!wantsHelp && args.length > 0)
+      process.stderr.write(`appctl: invalid arguments: ${printable(args.join(' '))}\n`)
     process[wantsHelp ? 'stdout' : 'stderr'].write(HELP)
     return wantsHelp ? 0 : 2
   }
