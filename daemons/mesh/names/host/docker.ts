@@ -1,3 +1,4 @@
+import { connect, type Socket } from 'node:net'
 import { UserError } from '#lib/errors.ts'
 import { readIfThere } from '#lib/host/files.ts'
 import { ClientAgent, ClientError, type LineResponse, openLines, request } from '#lib/http/host/client.ts'
@@ -30,6 +31,11 @@ export class DockerApi {
     this.#tool = tool
     this.#signal = signal
     this.#socketPath = `${root}/run/docker.sock`
+    // The pool replaces a connection that has just closed by itself, so a check before the request would miss that.
+    this.#agent.plain.createConnection = (_options, done) => {
+      this.#connect().then(socket => done?.(null, socket), done as (error: Error) => void)
+      return undefined
+    }
     signal.addEventListener('abort', () => this.#agent.close())
   }
 
@@ -55,10 +61,6 @@ export class DockerApi {
 
   /** Returns the JSON at a path, or undefined for 404. The caller waits for one answer before it asks again. */
   async get(path: string): Promise<unknown> {
-    const isConnected = Object.values(this.#agent.plain.freeSockets).some(free =>
-      free?.some(one => one.writable),
-    )
-    if (!isConnected && (await this.#state()) === 'off') throw new UserError('Docker is not running')
     const { status, body } = await request({
       url: API + path,
       socketPath: this.#socketPath,
@@ -69,6 +71,12 @@ export class DockerApi {
     if (status === 200) return JSON.parse(body.toString())
     if (status === 404) return undefined
     throw new UserError(`Docker answered ${status}: ${printable(String(fieldsIn(body.toString()).message))}`)
+  }
+
+  async #connect(): Promise<Socket> {
+    if ((await this.#state()) === 'off') throw new UserError('Docker is not running')
+    this.#signal.throwIfAborted()
+    return connect(this.#socketPath)
   }
 
   /** A Docker that is `off` takes no connection. */
