@@ -1,4 +1,4 @@
-// What the image and the programs listen on by default. docs/security.md lists the ports: change it with this file.
+// The default ports of the image and its programs. docs/security.md lists the ports: change it with this file.
 
 import { globSync, readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
