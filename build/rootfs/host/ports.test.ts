@@ -3,7 +3,7 @@
 import { globSync, readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import t from 'tap'
-import { DEFAULTS } from '../../../daemons/mesh/core/settings.ts'
+import { DEFAULTS, SETTINGS_FILE } from '../../../daemons/mesh/core/settings.ts'
 import { expectedText } from '../../../test/lib/expected.ts'
 import { SERVE_FLAGS } from '../../../update-engine/server/options.ts'
 import { root } from '../../place.ts'
@@ -29,7 +29,15 @@ t.test('units with guarded ports start after the guard, and not without it', asy
     'mesh.service',
   ])
     for (const key of ['Requires', 'After']) t.ok(valuesOf(unit, key).includes(GUARD), `${unit}: ${key}`)
-  t.strictSame(valuesOf('appd.socket', 'ConditionPathExists'), valuesOf(GUARD, 'ConditionPathExists'))
+  t.strictSame(valuesOf('appd.socket', 'ConditionPathExists'), [SETTINGS_FILE])
+})
+
+t.test('the guard runs on a machine that has settings, or the state of a member', async t => {
+  // With the bar, one of the files is enough.
+  t.strictSame(
+    valuesOf(GUARD, 'ConditionPathExists'),
+    [SETTINGS_FILE, '/var/lib/mesh/state.json', '/var/lib/mesh/closed'].map(file => `|${file}`),
+  )
 })
 
 t.test('the guard covers every port of a socket unit', async t => {

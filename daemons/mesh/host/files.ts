@@ -20,7 +20,11 @@ export const SOCKET_FILE = '/run/mesh.sock'
 export async function readSettings(root: string): Promise<Settings> {
   const path = root + SETTINGS_FILE
   const text = await unlessAbsent(readText(path))
-  if (text === undefined) throw new UserError(`${path} is missing`, 'set coreos.mesh.secret in the user-data')
+  if (text === undefined)
+    throw new UserError(
+      `${path} is missing`,
+      'set coreos.mesh.secret in the user-data, or remove /var/lib/mesh and restart to leave the mesh',
+    )
   return parseSettings(text, path)
 }
 
