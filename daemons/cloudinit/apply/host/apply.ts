@@ -27,6 +27,7 @@ import { raiseGuard } from './mesh.ts'
 import { MountUnits } from './mount-units.ts'
 import { type NodeStep, Once } from './once.ts'
 import { People } from './people.ts'
+import { witnessRecords } from './records.ts'
 import { Volumes } from './storage/volumes.ts'
 import { Units } from './units.ts'
 
@@ -150,6 +151,7 @@ class Application {
 
   async #afterFiles(): Promise<void> {
     await this.#attempt('', () => this.#once.save())
+    await witnessRecords(this.#target)
     for (const release of this.#disks.release()) await this.#attempt('', release)
   }
 

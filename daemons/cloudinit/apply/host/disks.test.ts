@@ -4,6 +4,7 @@ import {
   readdirSync,
   readFileSync,
   renameSync,
+  rmSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs'
@@ -197,10 +198,16 @@ t.test('an entry on a data disk acts again only when it changes', async t => {
   await machine.apply(butane(`filesystems: [${DATA}], files: [{path: /mnt/data/new}]`))
   await machine.apply(config('one'))
   t.strictSame(texts(), ['two', 'one'], 'not when the record is damaged')
+  // An earlier release wrote no witness, so any run adds it.
+  rmSync(machine.at('/etc/orlop/recorded'), { recursive: true })
+  await machine.apply(butane('files: []'))
+  rmSync(machine.at('/var/lib/orlop/wiped/written.json'))
+  await machine.apply(config('four'))
+  t.strictSame(texts(), ['two', 'four'], 'or missing')
   machine.put('/var/lib/orlop/wiped/written.json', record)
   machine.put('/run/orlop/state-lost', '')
   await machine.apply(config('three'))
-  t.strictSame(texts(), ['two', 'three'], 'and never when the record is lost')
+  t.strictSame(texts(), ['two', 'three'], 'and never when STATE is lost')
 })
 
 t.test('a part is appended once', async t => {

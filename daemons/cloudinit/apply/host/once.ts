@@ -1,14 +1,14 @@
 import { createHash } from 'node:crypto'
-import { replaceFile } from '#lib/host/durable.ts'
 import { realPlace } from '../../plan/places.ts'
 import type { Content, DirectoryStep, FileStep, LinkStep } from '../../plan/plan.ts'
-import { bytesOf, lstatIfThere, makeParents } from './files.ts'
-import { locate, readText, STATE_LOST, type Target } from './machine.ts'
+import { recordPath } from '../records.ts'
+import { bytesOf, lstatIfThere } from './files.ts'
+import { locate, type Target } from './machine.ts'
+import { readRecord, writeRecord } from './records.ts'
 
 export type NodeStep = DirectoryStep | FileStep | LinkStep
 
-/** It lies beside the record of wipes, because it too is about disks that `orlop-reset` keeps. */
-const WRITTEN_FILE = '/var/lib/orlop/wiped/written.json'
+const RECORD = 'written.json'
 
 /**
  * `Once` keeps a changed configuration from replacing data on a data disk again. It records digests by path: that of an
@@ -18,8 +18,8 @@ export class Once {
   readonly #target: Target
   #paths: Map<string, string[]> | undefined
   #isChanged = false
-  /** A damaged record is not taken for an empty one, and is not replaced by one. */
-  #isDamaged = false
+  /** A damaged or lost record is not taken for an empty one, and is not replaced by one. */
+  #whyUnknown: string | undefined
 
   constructor(target: Target) {
     this.#target = target
@@ -28,12 +28,10 @@ export class Once {
   /** `hasActed` tells whether an entry on a data disk was carried out, so that its path now holds the user's data. */
   async hasActed(step: NodeStep): Promise<boolean> {
     if ((await lstatIfThere(locate(this.#target, step.path))) === undefined) return false
-    if ((await lstatIfThere(locate(this.#target, STATE_LOST))) !== undefined) return true
     const paths = await this.#read()
-    if (!this.#isDamaged) return paths.get(realPlace(step.path))?.includes(digestOf(step)) === true
-    this.#target.warn?.(
-      `${step.path} is left as it is: ${WRITTEN_FILE} is damaged; remove that file to write again`,
-    )
+    if (this.#whyUnknown === undefined)
+      return paths.get(realPlace(step.path))?.includes(digestOf(step)) === true
+    this.#target.warn?.(`${step.path} is left as it is: ${this.#whyUnknown}`)
     return true
   }
 
@@ -56,22 +54,24 @@ export class Once {
 
   /** Writes the record, if it has changed. */
   async save(): Promise<void> {
-    if (!this.#isChanged || this.#isDamaged) return
-    const text = JSON.stringify({ version: 1, paths: Object.fromEntries(await this.#read()) })
-    await makeParents(WRITTEN_FILE, this.#target)
-    await replaceFile(locate(this.#target, WRITTEN_FILE), `${text}\n`, { mode: 0o600 })
+    if (!this.#isChanged || this.#whyUnknown !== undefined) return
+    const content = { version: 1, paths: Object.fromEntries(await this.#read()) }
+    await writeRecord(RECORD, content, this.#target, 0o600)
   }
 
   async #read(): Promise<Map<string, string[]>> {
     if (this.#paths !== undefined) return this.#paths
-    const paths = parsePaths(await readText(locate(this.#target, WRITTEN_FILE)))
-    this.#isDamaged = paths === undefined
+    const reading = await readRecord(RECORD, this.#target)
+    const paths = reading.kind === 'found' ? parsePaths(reading.text) : new Map()
+    if (reading.kind === 'unknown') this.#whyUnknown = reading.why
+    if (paths === undefined)
+      this.#whyUnknown = `${recordPath(RECORD)} is damaged; restore it, or write {} into it to start a new record`
     this.#paths = paths ?? new Map()
     return this.#paths
   }
 }
 
-function parsePaths(text = '{}'): Map<string, string[]> | undefined {
+function parsePaths(text: string): Map<string, string[]> | undefined {
   try {
     const { paths = {} } = JSON.parse(text) as { paths?: Record<string, string[]> }
     return new Map(Object.entries(paths).filter(([, digests]) => Array.isArray(digests)))

@@ -16,7 +16,11 @@ t.test('a wipe acts once under any name, and never without its record', async t 
   t.equal(later.whySpared('table', ['/dev/vdc', 'serial']), 'it was already wiped once')
   t.equal(later.whySpared('table', ['/dev/vdc', null]), undefined)
   t.equal(later.whySpared('volume', ['/dev/vdb']), undefined)
-  await writeFile(join(root, 'var/lib/orlop/wiped/volumes.json'), '{"version":1,"mar')
+  const record = join(root, 'var/lib/orlop/wiped/volumes.json')
+  await rm(record)
+  await (await open()).add('table', ['/dev/vdd'])
+  t.match((await open()).whySpared('table', ['/dev/vdb']), /is lost/, 'a lost record is not begun again')
+  await writeFile(record, '{"version":1,"mar')
   await (await open()).add('table', ['/dev/vdd'])
   t.match(
     (await open()).whySpared('table', ['/dev/vde']),

@@ -1,12 +1,9 @@
 import { createHash } from 'node:crypto'
-import { readFile } from 'node:fs/promises'
-import { errorCode } from '#lib/errors.ts'
-import { replaceFile } from '#lib/host/durable.ts'
-import { lstatIfThere, makeParents } from '../files.ts'
-import { locate, STATE_LOST, type Target } from '../machine.ts'
+import { recordPath } from '../../records.ts'
+import type { Target } from '../machine.ts'
+import { readRecord, writeRecord } from '../records.ts'
 
-/** It lies beside the record of wiped file systems, which `orlop-reset` keeps. */
-const FILE = '/var/lib/orlop/wiped/volumes.json'
+const RECORD = 'volumes.json'
 
 type Names = readonly (string | null | undefined)[]
 
@@ -24,15 +21,10 @@ export class Marks {
   }
 
   static async open(target: Target): Promise<Marks> {
-    if ((await lstatIfThere(locate(target, STATE_LOST))) !== undefined)
-      return new Marks(target, 'STATE is lost, and with it the record of earlier wipes')
-    try {
-      const { version, marks } = JSON.parse(await readFile(locate(target, FILE), 'utf8'))
-      if (version === 1 && Array.isArray(marks)) return new Marks(target, new Set(marks))
-    } catch (error) {
-      if (errorCode(error) === 'ENOENT') return new Marks(target, new Set())
-    }
-    return new Marks(target, `${FILE} cannot be read`)
+    const reading = await readRecord(RECORD, target)
+    if (reading.kind === 'unknown') return new Marks(target, reading.why)
+    if (reading.kind === 'new') return new Marks(target, new Set())
+    return new Marks(target, parseMarks(reading.text) ?? `${recordPath(RECORD)} cannot be read`)
   }
 
   /** `whySpared` says why a wipe must not act; else undefined. */
@@ -51,11 +43,16 @@ export class Marks {
   /** `save` also runs before the first write, so that a full STATE stops a wipe that could not be recorded. */
   async save(): Promise<void> {
     if (typeof this.#before === 'string') return
-    await makeParents(FILE, this.#target)
-    await replaceFile(
-      locate(this.#target, FILE),
-      `${JSON.stringify({ version: 1, marks: [...this.#all] })}\n`,
-    )
+    await writeRecord(RECORD, { version: 1, marks: [...this.#all] }, this.#target)
+  }
+}
+
+function parseMarks(text: string): Set<string> | undefined {
+  try {
+    const { version, marks } = JSON.parse(text)
+    return version === 1 && Array.isArray(marks) ? new Set(marks) : undefined
+  } catch {
+    return undefined
   }
 }
 

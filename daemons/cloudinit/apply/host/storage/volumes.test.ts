@@ -106,11 +106,13 @@ function machineWith(disks: Record<string, Disk>) {
     },
   }
   /** Each application is a new boot. */
-  const apply = async (storage: string) => {
-    const { plan } = compileIgnition(`variant: fcos\nversion: 1.5.0\nstorage: {${storage}}`, 'butane')
+  const apply = async (storage: string, waiting?: string) => {
+    const planOf = text => compileIgnition(`variant: fcos\nversion: 1.5.0\nstorage: {${text}}`, 'butane').plan
+    const plan = planOf(storage)
+    const pending = waiting && { pending: planOf(waiting).steps }
     if (plan.steps.length === 0) throw new Error(`invalid configuration: ${storage}`)
     opened.clear()
-    const { failures } = await applyPlan(plan, { startEnabled: true, workspace: '/w' }, target)
+    const { failures } = await applyPlan(plan, { startEnabled: true, workspace: '/w', ...pending }, target)
     return [
       ...writes.splice(0),
       ...failures.slice(0, 1).map(line => line.replace(/^line \d+: \S+ |;.*/g, '')),
@@ -252,4 +254,10 @@ t.test('a failed check reserves the room of partitions on the boot disk', async 
   await apply(`${table('{label: root}, {label: a, size_mib: 5}', false, 'vda')}, ${ext4('vdz')}`)
   await apply(table('{label: elsewhere}', false))
   t.equal(readFileSync(`${root}/run/orlop/awaited-partitions`, 'utf8'), '/dev/disk/by-partlabel/a\n')
+})
+
+t.test('a configuration that waits for a download reserves its room too', async t => {
+  const { root, apply } = machineWith({ vda: used() })
+  await apply('directories: [{path: /etc/a}]', table('{label: root}, {label: b, size_mib: 5}', false, 'vda'))
+  t.equal(readFileSync(`${root}/run/orlop/awaited-partitions`, 'utf8'), '/dev/disk/by-partlabel/b\n')
 })
