@@ -124,9 +124,23 @@ fill() {
   sync
 }
 
+# The first start makes etc.work last, and a reset removes it. A folder that is missing beside it was therefore lost, as
+# to e2fsck. Nothing is deleted by filling it, and only a machine that starts lets a person in to look for the files.
+report_lost_folders() {
+  [ -d $S/etc.work ] || return 0
+  for name in home root etc.upper; do
+    [ ! -d $S/$name ] || continue
+    problem="STATE has lost the files of /${name%.upper}, which starts as in the image; look for them in /state/lost+found"
+    say "$problem"
+    mkdir -p /run/issue.d
+    printf '%s\n\n' "$problem" >> /run/issue.d/30-lost-folders.issue
+  done
+}
+
 # /etc: what an administrator changes lies over the image's files. index=off lets the lower layer be another image
 # after an update; redirects and metacopy stay off so that the upper layer is plain files whoever mounts it.
 mount_overlays() {
+  report_lost_folders
   fill var /sysroot/usr/share/factory/var 0755
   fill home /sysroot/home 0755
   fill root /sysroot/root 0700

@@ -41,6 +41,16 @@ t.test('a STATE in doubt is left as it is', async t => {
   }
 })
 
+t.test('a folder that STATE has lost is reported, but not at a first start or after a reset', async t => {
+  const reported = (...folders: string[]) => {
+    const { boot } = machineWith(t, Object.fromEntries(folders.map(name => [`${name}/f`, ''])))
+    return boot('say() { echo "$1"; }; (fill() { exit; }; mount_overlays); exit').match(/(?<=of )\/\w+/g)
+  }
+  t.equal(reported('var', 'home', 'root', 'etc.upper', 'etc.work'), null)
+  t.equal(reported('var'), null)
+  t.strictSame(reported('var', 'root', 'etc.work'), ['/home', '/etc'])
+})
+
 t.test('a full STATE loses only its reserve', async t => {
   const { boot, state } = machineWith(t, USED)
   boot('stat() { echo 0 4096 0; }')
