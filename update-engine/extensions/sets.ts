@@ -48,6 +48,14 @@ export function decodeSets(bytes: Uint8Array, what: string): Sets {
   }
 }
 
+/**
+ * `judgeMissingList` explains a folder without its list, by the names in it. The list is written before the first
+ * extension's file, so such a file proves that it was lost. An empty list would have all those files deleted.
+ */
+export function judgeMissingList(names: readonly string[]): 'new' | 'lost' {
+  return names.some(name => /^[0-9a-f]{64}\.ext$/.test(name)) ? 'lost' : 'new'
+}
+
 /** The text of the file that remembers the sets. */
 export function encodeSets({ systems, leftOut, chosen }: Sets): string {
   const form = {

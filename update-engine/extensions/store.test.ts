@@ -1,5 +1,5 @@
 import { generateKeyPairSync, sign } from 'node:crypto'
-import { readdirSync, readFileSync, truncateSync, writeFileSync } from 'node:fs'
+import { readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import t from 'tap'
 import { encodeEnvelope, keyIdOf, type Role, signedBytes } from '../release/envelope.ts'
@@ -73,7 +73,20 @@ t.test('a damaged file never gets into the store', async t => {
   bytes[VERITY_BLOCK] ^= 1
   writeFileSync(path, bytes)
   await t.rejects(store.add(path, extension), { name: 'UserError', message: /it is damaged/ })
-  t.strictSame(readdirSync(store.folder), [])
+  t.strictSame(readdirSync(store.folder), ['sets.json'])
+})
+
+t.test('a lost list is not taken for an empty one', async t => {
+  const folder = t.testdir({ store: { [`${'0'.repeat(64)}.ext.partial`]: 'of an earlier release' } })
+  const [one, two] = [make(folder, 'one', 1), make(folder, 'two', 2)]
+  const store = new ExtensionStore(join(folder, 'store'))
+  await store.add(one.path, one.extension)
+  t.strictSame(await store.read(), NO_SETS, 'a power cut may come before the list names the file')
+  rmSync(join(store.folder, 'sets.json'))
+  const before = readdirSync(store.folder)
+  await t.rejects(store.read(), /sets.json is missing, but the files of extensions are there/)
+  await t.rejects(store.add(two.path, two.extension), /sets.json is missing/)
+  t.strictSame(readdirSync(store.folder), before)
 })
 
 t.test('what no set uses is swept away, and a damaged copy is replaced', async t => {

@@ -3,9 +3,9 @@ import { mkdir, readdir, readFile, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { errorCode, UserError } from '#lib/errors.ts'
 import { replaceFile } from '#lib/host/durable.ts'
-import { readIfThere } from '#lib/host/files.ts'
+import { isThere, namesIn, readIfThere } from '#lib/host/files.ts'
 import type { Extension } from '../document.ts'
-import { decodeSets, encodeSets, hashesOf, NO_SETS, type Sets } from '../sets.ts'
+import { decodeSets, encodeSets, hashesOf, judgeMissingList, NO_SETS, type Sets } from '../sets.ts'
 import { faultOf } from './open.ts'
 
 /** The folder of a machine's extensions, and the lock that is held while they change. */
@@ -15,29 +15,38 @@ export const EXTENSIONS_LOCK = 'run/orlop/extensions.lock'
 /** The files of extensions on a machine. `sets.json` says which of them count, and is replaced as a whole. */
 export class ExtensionStore {
   readonly folder: string
+  readonly #list: string
 
   constructor(folder: string) {
     this.folder = folder
+    this.#list = join(folder, 'sets.json')
   }
 
+  /** @throws UserError if the list is damaged or lost */
   async read(): Promise<Sets> {
-    const path = join(this.folder, 'sets.json')
-    const bytes = await readIfThere(path)
-    return bytes === undefined ? NO_SETS : decodeSets(bytes, path)
+    const bytes = await readIfThere(this.#list)
+    if (bytes !== undefined) return decodeSets(bytes, this.#list)
+    if (judgeMissingList(await namesIn(this.folder)) === 'new') return NO_SETS
+    throw new UserError(
+      `${this.#list} is missing, but the files of extensions are there`,
+      `restore it, or delete ${this.folder}/*.ext and install the extensions again`,
+    )
   }
 
   /** Replaces the sets atomically, so that a power cut leaves either the old or the new ones. */
   async write(sets: Sets): Promise<void> {
     try {
-      await replaceFile(join(this.folder, 'sets.json'), encodeSets(sets))
+      await replaceFile(this.#list, encodeSets(sets))
     } catch (error) {
       if (errorCode(error) !== 'ENOSPC') throw error
       throw new UserError('no room for the list of extensions', 'free some space in /var', { cause: error })
     }
   }
 
+  /** Makes the folder and an empty list, unless they exist. It must precede the first file. */
   async prepare(): Promise<void> {
     await mkdir(this.folder, { recursive: true, mode: 0o755 })
+    if (!(await isThere(this.#list))) await this.write(await this.read())
   }
 
   pathOf({ verity }: Extension): string {
