@@ -68,7 +68,12 @@ t.test(
       await cluster.ask('DELETE', `/v1/apps/shop${query}`)
       await until(async () => (await phase()) !== 'removing')
     }
+    cluster.down = ['core-03']
+    t.match(await refusalsOf(shop()), [/cannot tell whether shop has data on core-03/])
+    t.strictSame(await refusalsOf(small('stateless'), { images: { web: images.db } }), [])
     await cluster.deploy(shop(), { images, home: 'core-02' })
+    t.strictSame(await refusalsOf(shop()), [], 'an app with a home waits for no other machine')
+    cluster.down = []
     const db = two.docker.volumes.get('shop_db')
     const rows = () => readFile(`${db.Mountpoint}/rows`, 'utf8')
     await writeFile(`${db.Mountpoint}/rows`, 'three rows')

@@ -23,6 +23,8 @@ export interface Planning {
   proxies(): Promise<Proxies>
   /** Names the machines that have a ledger of an app. */
   holders?(app: string): Promise<string[]>
+  /** Names the machines that are down, and so cannot be asked for a ledger. */
+  unreachable?(): Promise<string[]>
 }
 
 /** `readDeploy` checks the outer shape of a request. `translate` checks the project. @throws Refusal */
@@ -100,7 +102,7 @@ export async function plan(request: DeployBody, planning: Planning): Promise<Pla
   }
 }
 
-/** `planWithHolders` asks the machines for old data, but only if fleet is about to choose among them. */
+/** `planWithHolders` asks the machines for old data, but only if fleet is about to choose a home. */
 async function planWithHolders(
   request: DeployBody,
   cluster: Cluster,
@@ -108,10 +110,11 @@ async function planWithHolders(
   planning: Planning,
 ): Promise<PlanBody> {
   const { body, revision, home = cluster.app?.head.home } = planOf(request, cluster, images)
-  if (revision?.homeMetadata === undefined || home !== undefined || cluster.view.machines.size < 2)
-    return body
-  const holders = (await planning.holders?.(revision.app)) ?? []
-  return planOf(request, { ...cluster, holders }, images).body
+  if (revision?.homeMetadata === undefined || home !== undefined) return body
+  // The only machine becomes the home, and so finds the data that it has.
+  const holders = cluster.view.machines.size < 2 ? [] : ((await planning.holders?.(revision.app)) ?? [])
+  const unreachable = (await planning.unreachable?.()) ?? []
+  return planOf(request, { ...cluster, holders, unreachable }, images).body
 }
 
 /** `deploy` writes the revision of a plan, if the app is still as the plan found it. */

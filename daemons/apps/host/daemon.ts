@@ -76,7 +76,7 @@ export async function runDaemon(
   })
   const server = new ApiServer(
     [
-      ...appRoutes({ machineId, store, fleet, images, data, sites, courier, ingress }),
+      ...appRoutes({ machineId, store, fleet, images, data, sites, courier, ingress, mesh }),
       ...imageRoutes(sent, courier),
       journalRoute(machineId, id => sites.peer(id), around.journal),
       ...machineRoutes({ root, machineId, keys, fleet, sites, journal: around.journal }),

@@ -42,10 +42,13 @@ export class AppCluster {
   readonly fleet: LiveFleet
   /** The lines of all daemons. */
   log = ''
+  /** The names of further members of the mesh, which are down. */
+  down: string[] = []
   readonly #mesh = createServer((request, response) => {
     const machines = Object.fromEntries(this.machines.map(({ fleet, name }) => [fleet.id, name]))
+    const status = { lines: this.down.map(name => ({ name, state: 'down' })) }
     // The list of instances never changes, so a request for it waits.
-    if (request.method === 'POST') response.end(JSON.stringify({ machines, instances: [] }))
+    if (request.method === 'POST') response.end(JSON.stringify({ machines, status, instances: [] }))
   })
 
   private constructor(fleet: LiveFleet) {

@@ -17,6 +17,7 @@ import type { Images } from '../../docker/host/images.ts'
 import type { LocalFleet } from '../../fleet/host/fleet.ts'
 import type { Ingress } from '../../ingress/host/ingress.ts'
 import { type AppStore, HeadChanged, StoreAway } from '../../store/store.ts'
+import type { Mesh } from '../../units/host/mesh.ts'
 import { deploy, type Planning, plan, readDeploy } from '../deploy.ts'
 import { Refusal } from '../refusal.ts'
 import { open } from './call.ts'
@@ -42,6 +43,7 @@ export interface Parts {
   sites: Sites
   courier: Courier
   ingress: Ingress
+  mesh?: Pick<Mesh, 'unreachable'>
 }
 
 /** `appRoutes` returns the API for clients. */
@@ -55,6 +57,7 @@ export function appRoutes(parts: Parts): Route[] {
     secure: reference => courier.secure(reference, progress),
     proxies: () => proxiesOf(parts),
     holders: app => holdersOf(parts, app),
+    unreachable: async () => (await parts.mesh?.unreachable()) ?? [],
   })
   const route = (
     method: string,

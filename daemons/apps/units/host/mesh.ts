@@ -18,6 +18,15 @@ export class Mesh {
     await this.#ask('/v1/commands', { method: 'POST', body: JSON.stringify({ kind, container }) })
   }
 
+  /** Names the members that are down. Fleet forgets such a machine, but the mesh keeps it until it is removed. */
+  async unreachable(): Promise<string[]> {
+    const { status } = await this.#ask<{ status: { lines: { name: string | null; state: string }[] } }>(
+      '/v1/commands',
+      { method: 'POST', body: JSON.stringify({ kind: 'status' }) },
+    )
+    return status.lines.flatMap(({ name, state }) => (state === 'down' ? (name ?? []) : []))
+  }
+
   /** Waits a while for a listing other than `after`. */
   instances(after: string, signal: AbortSignal): Promise<Listing> {
     return this.#ask(`/v1/instances${after === '' ? '' : `?after=${encodeURIComponent(after)}`}`, { signal })

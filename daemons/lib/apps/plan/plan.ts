@@ -26,6 +26,8 @@ export interface Cluster {
   proxies?: Proxies | undefined
   /** The machines that have a ledger of the app, although etcd names no home. */
   holders?: readonly string[]
+  /** The machines that could not be asked for such a ledger. */
+  unreachable?: readonly string[]
 }
 
 export interface Plan {
@@ -151,7 +153,11 @@ function unmetConstraints({ app, number, services }: Revision, { machines }: Fle
 }
 
 /** An etcd that is new, or restored to an older state, is no proof of a first deploy. */
-function forgottenHomes({ app }: Revision, { holders = [] }: Cluster): string[] {
+function forgottenHomes({ app }: Revision, { holders = [], unreachable = [] }: Cluster): string[] {
+  if (holders.length === 0 && unreachable.length > 0)
+    return [
+      `--home: cannot tell whether ${app} has data on ${unreachable.join(', ')} (unreachable). Deploy when all machines are up, or add --home MACHINE to start empty there`,
+    ]
   return holders.map(
     name =>
       `--home: ${name} has data of ${app}, of which etcd has no record. Add --home ${name} to use it, or name another machine to start empty`,
