@@ -43,13 +43,13 @@ export const GUARDS_LOSSES: readonly Mistake[] = [
   },
   {
     name: 'lostDiskIsRecreated',
-    edits: edits('build/vm/machine/host/disk.ts', ['(await isThere(join(folder, RECORD)))', 'false']),
+    edits: edits('build/vm/machine/first-start.ts', ['hasBase && hasRecord', 'false']),
     test: 'build/vm/machine/host/disk.test.ts',
     grep: '/not recreated/',
   },
   {
     name: 'damagedRootIsIgnored',
-    edits: edits('update-engine/agent/host/store.ts', ['b === DAMAGED', 'false']),
+    edits: edits('update-engine/agent/roots.ts', ['versionOf(stored) === DAMAGED', 'false']),
     test: 'update-engine/agent/install.test.ts',
     grep: '/damaged stored root/',
   },

@@ -3,10 +3,10 @@ import { join } from 'node:path'
 import { UserError } from '#lib/errors.ts'
 import { replaceFile, syncDirectory } from '#lib/host/durable.ts'
 import { isThere, readIfThere } from '#lib/host/files.ts'
-import { firstRoot } from '../../release/root.ts'
 import type { Trust } from '../lookup.ts'
 import { decodeMemory, encodeMemory, type Memory, NO_MEMORY } from '../memory.ts'
 import { decodeRevoked, encodeRevoked } from '../revoked.ts'
+import { judgeRoots } from '../roots.ts'
 import { FIRST_STATUS, type Status } from '../status.ts'
 import type { Machine } from './machine.ts'
 
@@ -25,8 +25,6 @@ export interface Cancellation {
 }
 
 const IMAGE_ROOT = 'usr/share/orlop/root.json'
-/** Versions of root documents begin at 1. */
-const DAMAGED = 0
 
 /** `Store` manages the agent's files: trusted documents and persistent state on disk, current status in /run. */
 export class Store implements Trust {
@@ -43,24 +41,20 @@ export class Store implements Trust {
     await mkdir(this.#machine.runFolder, { recursive: true, mode: 0o755 })
   }
 
-  /** The newer of the image's root document and the stored one: an image may bring a newer one along. */
   async readRoot(): Promise<Uint8Array> {
     const own = await readIfThere(this.#machine.path(IMAGE_ROOT))
     const stored = await readIfThere(this.#path('root.json'))
-    const [a, b] = [versionOf(own), versionOf(stored)]
-    // The image's root may trust keys that the stored one has revoked.
-    if (b === DAMAGED)
+    const verdict = judgeRoots(own, stored)
+    if (verdict.kind === 'trust') return verdict.envelope
+    if (verdict.kind === 'damaged')
       throw new UserError(
         `${this.#path('root.json')} is damaged`,
         "copy it from another machine, or delete it to trust the image's keys again",
       )
-    const newest = b > a ? stored : own
-    if (newest === undefined)
-      throw new UserError(
-        `/${IMAGE_ROOT} is missing`,
-        'this image was made without keys, so no release can be verified',
-      )
-    return newest
+    throw new UserError(
+      `/${IMAGE_ROOT} is missing`,
+      'this image was made without keys, so no release can be verified',
+    )
   }
 
   async saveRoot(envelope: Uint8Array): Promise<void> {
@@ -187,14 +181,5 @@ export class Store implements Trust {
 
   #path(name: string): string {
     return join(this.#machine.stateFolder, name)
-  }
-}
-
-function versionOf(envelope: Buffer | undefined): number {
-  if (envelope === undefined) return -1
-  try {
-    return firstRoot(envelope, 'root').version
-  } catch {
-    return DAMAGED // The error is reported when the root is used.
   }
 }

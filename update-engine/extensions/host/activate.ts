@@ -80,15 +80,19 @@ export async function activate({ added, gone, wanted, isBooting }: Change, warn:
   if (fresh.length > 0) await attempt(warn, 'systemctl', 'start', '--no-block', '--', ...fresh)
 }
 
-/** Removes the links in /etc that lead into these extensions, so that another one can supply the same file. */
-export async function unlinkEtc(gone: readonly Extension[]): Promise<void> {
+/**
+ * Removes the links in /etc that lead into these extensions, so that another one can supply the same file.
+ *
+ * @param root is the prefix of the machine's paths
+ */
+export async function unlinkEtc(gone: readonly Extension[], root = '/'): Promise<void> {
   for (const extension of gone) {
     const etc = etcFolder(extension.name)
-    const folder = join(folderOf(extension), etc)
+    const folder = join(root, folderOf(extension), etc)
     // Errors are ignored: the extension may be damaged, and a path in /etc may be absent or not a link.
     for (const entry of await readdir(folder, { recursive: true, withFileTypes: true }).catch(() => [])) {
       const path = relative(folder, join(entry.parentPath, entry.name))
-      const link = join('/etc', path)
+      const link = join(root, 'etc', path)
       if ((await readlink(link).catch(() => '')) === join('/', etc, path)) await rm(link)
     }
   }

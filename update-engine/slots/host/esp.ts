@@ -65,11 +65,14 @@ export async function repairEsp(): Promise<void> {
   const device = await findDevice()
   // Status 1: there was something to repair.
   await withLock(LOCK, () => runTool('fsck.fat', ['-a', device], [1]))
-  await withEsp('rw', async ({ folder }) => {
-    const found = (await readdir(folder)).filter(name => /^fsck\d{4}\.rec$/i.test(name))
-    for (const name of found) await unlink(join(folder, name))
-    if (found.length > 0) await syncDirectory(folder)
-  })
+  await withEsp('rw', removeRecovered)
+}
+
+/** `removeRecovered` deletes the files that fsck.fat has made of lost clusters. */
+export async function removeRecovered({ folder }: Pick<Esp, 'folder'>): Promise<void> {
+  const found = (await readdir(folder)).filter(name => /^fsck\d{4}\.rec$/i.test(name))
+  for (const name of found) await unlink(join(folder, name))
+  if (found.length > 0) await syncDirectory(folder)
 }
 
 async function findDevice(): Promise<string> {

@@ -3,8 +3,9 @@ import { constants, existsSync } from 'node:fs'
 import { copyFile, link, rename, rm, stat, utimes } from 'node:fs/promises'
 import { join } from 'node:path'
 import { errorCode, UserError } from '#lib/errors.ts'
-import { isThere, namesIn } from '#lib/host/files.ts'
+import { namesIn } from '#lib/host/files.ts'
 import { comma, type QemuPlan } from '../arguments.ts'
+import { hasNeverStarted, judgeDisk, type MachineFiles } from '../first-start.ts'
 import { DISK_BYTES, type DiskOptions } from '../plan.ts'
 import { RECORD } from '../record.ts'
 import type { Programs } from './programs.ts'
@@ -21,13 +22,13 @@ export async function prepareDisk(
 ): Promise<QemuPlan['disk']> {
   if ('blockdevs' in disk) return disk
   if ('file' in disk) return disk
-  if (!(await isThere(join(folder, OVERLAY)))) {
-    // The record is written after the disk. A disk that was moved away still needs its base.
-    if ((await isThere(join(folder, BASE))) && (await isThere(join(folder, RECORD))))
-      throw new UserError(
-        `${join(folder, OVERLAY)} is missing`,
-        'put it back, or destroy the machine to start with an empty disk',
-      )
+  const verdict = judgeDisk(await filesIn(folder))
+  if (verdict === 'lost')
+    throw new UserError(
+      `${join(folder, OVERLAY)} is missing`,
+      'put it back, or destroy the machine to start with an empty disk',
+    )
+  if (verdict === 'create') {
     await keepImage(disk.base, join(folder, BASE))
     await makeOverlay(folder, disk, programs)
   }
@@ -36,13 +37,21 @@ export async function prepareDisk(
 
 /** `startOrDiscard` removes a new machine whose first start fails, or `status` would list it forever. */
 export async function startOrDiscard<T>(folder: string, start: () => Promise<T>): Promise<T> {
-  const names = await namesIn(folder)
-  const isNew = !names.includes(OVERLAY) && !names.includes(RECORD)
+  const isNew = hasNeverStarted(await filesIn(folder))
   try {
     return await start()
   } catch (error) {
     if (isNew) await rm(folder, { recursive: true, force: true })
     throw error
+  }
+}
+
+async function filesIn(folder: string): Promise<MachineFiles> {
+  const names = await namesIn(folder)
+  return {
+    hasBase: names.includes(BASE),
+    hasOverlay: names.includes(OVERLAY),
+    hasRecord: names.includes(RECORD),
   }
 }
 

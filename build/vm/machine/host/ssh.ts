@@ -9,6 +9,7 @@ import { replaceFile } from '#lib/host/durable.ts'
 import { readIfThere } from '#lib/host/files.ts'
 import { isClosedPipe } from '../../../tools/host/process.ts'
 import { shellQuote } from '../arguments.ts'
+import { judgeKey } from '../first-start.ts'
 import { SSH_FILES, type SshTarget, sshArguments } from '../ssh-arguments.ts'
 import { TimeoutError } from './deadline.ts'
 import { forgetReplacedHostKey } from './host-key.ts'
@@ -43,16 +44,15 @@ export interface ExecOptions {
 export async function ensureKey(folder: string, programs: Programs): Promise<string> {
   const publicKey = join(folder, SSH_FILES.publicKey)
   const key = join(folder, SSH_FILES.key)
-  if (existsSync(publicKey)) return (await readFile(publicKey, 'utf8')).trim()
-  if ((await readIfThere(key))?.length) {
-    // An installed system may accept only this key.
+  const verdict = judgeKey(existsSync(publicKey), (await readIfThere(key))?.length ?? 0)
+  if (verdict === 'derive') {
     const words = ['-y', '-P', '', '-f', SSH_FILES.key]
     const { code, stdout } = await runProgram(programs.command('ssh-keygen', words), folder, {})
     if (code !== 0)
       throw new UserError(`${key} is not a usable SSH key`, 'restore it, or delete it for a new one')
     await replaceFile(publicKey, stdout)
-  } else {
-    await rm(key, { force: true }) // An interrupted ssh-keygen leaves an empty file.
+  } else if (verdict === 'create') {
+    await rm(key, { force: true })
     const words = ['-q', '-t', 'ed25519', '-N', '', '-C', 'orlop', '-f', SSH_FILES.key]
     const { code, stderr } = await runProgram(programs.command('ssh-keygen', words), folder, {})
     if (code !== 0) throw new UserError(`cannot make an SSH key in ${folder}: ${stderr.trim()}`)
