@@ -56,6 +56,7 @@ t.test(
   async t => {
     const cases: [string, Answer, boolean, boolean][] = [
       ['no leader', fail(ERRORS.noLeader), true, true],
+      ['a dropped proposal', fail(new Status(CODE.unknown, 'raft proposal dropped')), true, true],
       ['a learner', fail(ERRORS.notForLearner), true, true],
       ['a refused stream', stream => stream.close(7), true, true],
       ['a timeout', fail(ERRORS.timeout), false, true],

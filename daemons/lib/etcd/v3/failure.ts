@@ -25,6 +25,9 @@ export class CallError extends Error {
   }
 }
 
+/** The original passes on this error of its Raft when it loses or hands over the lead. Nothing was proposed. */
+export const PROPOSAL_DROPPED = new Status(CODE.unknown, 'raft proposal dropped')
+
 /** `isError` tells whether a thrown value is one of `ERRORS`. */
 export function isError(error: unknown, status: Status): boolean {
   return error instanceof CallError && error.code === status.code && error.message === status.message
@@ -32,8 +35,11 @@ export function isError(error: unknown, status: Status): boolean {
 
 /** `isUnavailable` tells whether another member, or a later try, may do better. */
 export function isUnavailable(error: unknown): error is CallError {
+  if (!(error instanceof CallError)) return false
   return (
-    error instanceof CallError && (error.code === CODE.unavailable || isError(error, ERRORS.notForLearner))
+    error.code === CODE.unavailable ||
+    isError(error, ERRORS.notForLearner) ||
+    isError(error, PROPOSAL_DROPPED)
   )
 }
 
@@ -48,7 +54,7 @@ export function isStaleToken(error: unknown): boolean {
 export function mayRepeat(error: CallError, isRepeatable: boolean): boolean {
   if (!isUnavailable(error)) return false
   if (isRepeatable || error.reach !== 'sent') return true
-  return isError(error, ERRORS.noLeader) || isError(error, ERRORS.notForLearner)
+  return [ERRORS.noLeader, ERRORS.notForLearner, PROPOSAL_DROPPED].some(status => isError(error, status))
 }
 
 /** Methods that may be executed twice. */

@@ -2,7 +2,7 @@ import { CODE, type Status } from '../../../grpc/status.ts'
 import { ClusterError, EndpointError, ErrorCode, EtcdError, WrongApiError } from '../../errors.ts'
 import { hideLogins } from '../../login.ts'
 import { ERRORS } from '../errors.ts'
-import { type CallError, isError, isStaleToken } from '../failure.ts'
+import { type CallError, isError, isStaleToken, PROPOSAL_DROPPED } from '../failure.ts'
 
 const SUMMARIES = {
   keyNotFound: 'Key not found',
@@ -27,7 +27,7 @@ const REFUSING: readonly number[] = [
   CODE.unauthenticated,
 ]
 /** A member answers these before it proposes anything. */
-const UNPROPOSED = [ERRORS.noLeader, ERRORS.notForLearner, ERRORS.tooManyRequests]
+const UNPROPOSED = [ERRORS.noLeader, ERRORS.notForLearner, ERRORS.tooManyRequests, PROPOSAL_DROPPED]
 
 /** `refuse` returns the error that v2 has for a case. */
 export function refuse(kind: keyof typeof SUMMARIES, about: string, index = 0): EtcdError {
@@ -71,7 +71,7 @@ export function isInDoubt(error: CallError): boolean {
 
 /** `isElection` tells whether the member is likely to serve in a moment. */
 export function isElection(error: CallError): boolean {
-  return isError(error, ERRORS.noLeader) || isError(error, ERRORS.leaderChanged)
+  return [ERRORS.noLeader, ERRORS.leaderChanged, PROPOSAL_DROPPED].some(status => isError(error, status))
 }
 
 /** `endpointError` describes the failure of one member, in the words of the v2 client where it has some. */
