@@ -15,6 +15,8 @@ const CASES = process.env.ORLOP_COMPOSE_CASES
 const FLEETCTL = join(import.meta.dirname, '../../daemons/fleetctl/main.ts')
 /** Compose 2.26 refuses the `include` of this one. ORLOP_COMPOSE names the folder of a newer docker-compose. */
 const NEEDS_NEWER = 'wger-project/docker'
+/** These projects mount a folder that they lack and only read, which Compose makes empty. The refusal names this flag. */
+const FLAGS = { 'getsentry/self-hosted': ['--empty-data', './certificates'] }
 
 function standIn(path, { kind, bytes, files = 1 }) {
   if (fs.existsSync(path)) return
@@ -40,7 +42,16 @@ t.test(
       fs.cpSync(join(CASES, top), join(own, `${at}`, top), { recursive: true })
       const cwd = join(own, `${at}`, one.folder)
       for (const [path, what] of Object.entries(one.present ?? {})) standIn(resolve(cwd, path), what)
-      const words = [FLEETCTL, 'deploy', '--print', '--json', '-p', 'app', ...one.files]
+      const words = [
+        FLEETCTL,
+        'deploy',
+        '--print',
+        '--json',
+        '-p',
+        'app',
+        ...(FLAGS[one.repository] ?? []),
+        ...one.files,
+      ]
       const options = { cwd, env: { PATH, HOME: '/home/user', ...one.vars }, maxBuffer: 1 << 26 }
       const { status, out, err } = await new Promise(done =>
         execFile(process.execPath, words, options, (error, out, err) =>
