@@ -7,6 +7,7 @@ import t from 'tap'
 import { backUpData } from '../../daemons/etcd/backup/host/copy.ts'
 import { bootstrap } from '../../daemons/etcd/cluster/host/bootstrap.ts'
 import { DataFolder } from '../../daemons/etcd/cluster/host/data.ts'
+import { mayForce } from '../../daemons/etcd/cluster/host/force.ts'
 import { riskNotices } from '../../daemons/etcd/config/idle.ts'
 import { readStart } from '../../daemons/etcd/config/read.ts'
 import { defragmentData } from '../../daemons/etcd/offline/host/defragment.ts'
@@ -142,4 +143,16 @@ t.test('--force-new-cluster that is left in a unit removes no member', async t =
   await alone.start(t, forced).says('ready to serve')
   const { members } = await must(alone, 'cluster/member/list', {}, await logIn(alone, 'root'))
   t.equal(members.length, 2)
+})
+
+t.test('--force-new-cluster that was refused does not act when the others fall silent', async t => {
+  const places = ['left', 'right'].map(name => new Place(name, top))
+  const cluster = ['--initial-cluster', places.map(({ entry }) => entry).join()]
+  const [left, right] = places.map(place => place.start(t, cluster))
+  await Promise.all([left.says('ready to serve'), right.says('ready to serve')])
+  await left.kill()
+  const forcing = () => mayForce(new DataFolder(places[0].folder, ''), undefined, line => t.comment(line))
+  await t.rejects(forcing(), /refused while other members answer: right/)
+  await right.kill()
+  t.equal(await forcing(), false)
 })

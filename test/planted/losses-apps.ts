@@ -56,4 +56,10 @@ export const APPS_LOSSES: readonly Mistake[] = [
     test: 'test/apps/units-create.test.ts',
     grep: '/a sent image goes/',
   },
+  {
+    name: 'apps: a home is chosen while a machine is down',
+    test: 'test/apps/daemon.test.ts',
+    grep: '/data goes only/',
+    edits: edits('daemons/apps/host/daemon.ts', ['ingress, mesh }', 'ingress }']),
+  },
 ]

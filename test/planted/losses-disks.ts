@@ -63,7 +63,7 @@ export const DISKS_LOSSES: readonly Mistake[] = [
     name: 'a damaged record lets files on a data disk be overwritten',
     test: 'daemons/cloudinit/apply/host/disks.test.ts',
     grep: '/acts again/',
-    edits: edits('daemons/cloudinit/apply/host/once.ts', ['this.#isDamaged = paths === undefined', '']),
+    edits: edits('daemons/cloudinit/apply/host/once.ts', ['if (paths === undefined)', 'if (false)']),
   },
   {
     name: 'the installer drops a data partition',
@@ -76,5 +76,20 @@ export const DISKS_LOSSES: readonly Mistake[] = [
     test: 'update-engine/install/host/install.test.ts',
     grep: '/udev/',
     edits: edits('update-engine/install/host/install.ts', ['if (!settings.overwrites)', 'if (false)']),
+  },
+  {
+    name: 'a lost record of wipes is begun again',
+    test: 'daemons/cloudinit/apply/host/storage/marks.test.ts',
+    grep: '/acts once/',
+    edits: edits('daemons/cloudinit/apply/host/records.ts', [
+      '  await witnessRecord(name, target)\n}\n\n/**',
+      '}\n\n/**',
+    ]),
+  },
+  {
+    name: 'STATE grows over a partition that waits for a download',
+    test: 'daemons/cloudinit/apply/host/storage/volumes.test.ts',
+    grep: '/waits for a download/',
+    edits: edits('daemons/cloudinit/apply/host/apply.ts', ['this.#options.pending ?? ', '']),
   },
 ]

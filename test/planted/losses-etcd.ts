@@ -23,4 +23,10 @@ export const ETCD_LOSSES: readonly Mistake[] = [
     grep: '/separate log/',
     edits: edits('daemons/etcd/backup/host/target.ts', ['name !== PARTIAL_LOG', 'name === PARTIAL_LOG']),
   },
+  {
+    name: 'a refused --force-new-cluster acts at a later start',
+    test: 'test/etcd/losses.test.ts',
+    grep: '/was refused/',
+    edits: edits('daemons/etcd/cluster/host/force.ts', ['if (step.spends) await data.markForceSpent()', '']),
+  },
 ]

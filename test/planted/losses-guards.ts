@@ -53,4 +53,25 @@ export const GUARDS_LOSSES: readonly Mistake[] = [
     test: 'update-engine/agent/install.test.ts',
     grep: '/damaged stored root/',
   },
+  {
+    name: 'revokedTokenWorksAgain',
+    test: 'update-engine/server/server.test.ts',
+    grep: '/who may look/',
+    edits: edits('update-engine/server/host/tokens.ts', [
+      'this.#known.get(digest) === mark',
+      'this.#known.has(digest)',
+    ]),
+  },
+  {
+    name: 'lostListOfExtensionsIsEmpty',
+    test: 'update-engine/extensions/store.test.ts',
+    grep: '/lost list/',
+    edits: edits('update-engine/extensions/sets.ts', ["? 'lost' : 'new'", "? 'new' : 'new'"]),
+  },
+  {
+    name: 'removedExtensionDeletesOtherLinks',
+    test: 'update-engine/extensions/host/activate.test.ts',
+    grep: '/links/',
+    edits: edits('update-engine/extensions/host/activate.ts', ["=== join('/', etc, path)", "!== ''"]),
+  },
 ]
