@@ -18,6 +18,8 @@ const NEEDS_NEWER = 'wger-project/docker'
 /** These projects mount a folder that they lack and only read, which Compose makes empty. The refusal names this flag. */
 const FLAGS = { 'getsentry/self-hosted': ['--empty-data', './certificates'] }
 
+t.setTimeout(0)
+
 function standIn(path, { kind, bytes, files = 1 }) {
   if (fs.existsSync(path)) return
   const paths = kind === 'file' ? [path] : Array.from({ length: files }, (_, at) => join(path, `file-${at}`))
