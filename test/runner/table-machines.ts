@@ -298,6 +298,22 @@ export const ON_MACHINES: readonly Listed[] = [
     image: 'quick',
     of: APPS,
   },
+  {
+    path: 'test/vm/apps/losses.test.ts',
+    needs: 'machines',
+    tier: 'long',
+    seconds: 400,
+    image: 'quick',
+    of: APPS,
+  },
+  {
+    path: 'test/vm/reinstall.test.ts',
+    needs: 'machine',
+    tier: 'long',
+    seconds: 300,
+    image: 'quick',
+    of: CONFIGURATION,
+  },
   { path: 'test/vm/apps/', needs: 'machines', tier: 'long', seconds: 1000, image: 'quick', of: APPS },
   {
     path: 'test/vm/move.test.ts',
