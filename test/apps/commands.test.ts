@@ -127,6 +127,15 @@ t.test('a unit without a machine is told only with a reason', async t => {
   t.equal(out, `${PLANNED}web: no machine has disk=ssd\nshop runs revision 2\n`)
 })
 
+t.test('a roll-out that waits for a health check shows its output once', async t => {
+  const why = 'starts on core-01: the container is not healthy yet: recovering'
+  const waiting = app('rolling', { services: [web([instance(1, 'starting')])] })
+  const read = { ...waiting, services: [web([instance(1, 'starting')], { why })] }
+  const { status, out, asked } = await rolling(waiting, waiting, read, waiting, read, app('running'))
+  t.strictSame([status, out.split('\n').filter(line => line.includes('healthy'))], [0, [`web: ${why}`]])
+  t.equal(asked.filter(line => line === 'GET /v1/apps/shop').length, 2)
+})
+
 t.test('a lost connection is retried within a bound, but a change is not sent twice', async t => {
   t.match(await rolling(LOST, 503, LOST, app('running')), {
     status: 0,

@@ -3,6 +3,7 @@
 import type { RolloutFailure } from '#lib/apps/head.ts'
 import { urlOf } from '#lib/apps/ingress/wants.ts'
 import type { AppBody, AppsBody, CertificateBody, PlanBody, ServiceBody } from '#lib/apps/shapes.ts'
+import { UNHEALTHY } from '#lib/apps/status/lines.ts'
 
 /** These characters end a line, steer a terminal, or turn the direction of the text. A tab does no harm. */
 const CONTROLS = /(?!\t)[\p{Cc}\u2028-\u202e\u2066-\u2069]/gu
@@ -84,6 +85,11 @@ export function startLines({ phase, services, touched }: AppBody): string[] {
           return state === 'starting' ? `${name}: starting on ${machine.name}` : []
         }),
     )
+}
+
+/** `checkLines` gives the output of the health checks for which a roll-out waits. */
+export function checkLines(app: AppBody | undefined): string[] {
+  return (app?.services ?? []).flatMap(({ name, why }) => (why.includes(UNHEALTHY) ? `${name}: ${why}` : []))
 }
 
 /** `appsLines` lists all apps. */

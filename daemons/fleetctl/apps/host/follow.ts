@@ -2,7 +2,7 @@ import { createInterface } from 'node:readline/promises'
 import type { AppBody } from '#lib/apps/shapes.ts'
 import type { Context } from '../../command.ts'
 import { Failure, type Io } from '../../io.ts'
-import { entranceLines, failureLines, linesText, progressLines, startLines } from '../text.ts'
+import { checkLines, entranceLines, failureLines, linesText, progressLines, startLines } from '../text.ts'
 import { type Appd, AppdError, isPassing } from './appd.ts'
 import { beforeEnding } from './ending.ts'
 
@@ -25,8 +25,17 @@ export async function confirm({ flags }: Context, question: string): Promise<voi
   if (!/^y(es)?$/i.test(answer.trim())) throw new Failure('Nothing was changed.')
 }
 
-/** `changesOf` yields an app at each change, and undefined once it is gone. It outlasts a lost connection. */
-export async function* changesOf(appd: Appd, first: AppBody, io: Io): AsyncGenerator<AppBody | undefined> {
+/**
+ * `changesOf` yields an app at each change, and undefined once it is gone. It outlasts a lost connection.
+ *
+ * @param onQuiet is called when appd has waited in vain for a change
+ */
+export async function* changesOf(
+  appd: Appd,
+  first: AppBody,
+  io: Io,
+  onQuiet?: (app: AppBody) => Promise<void>,
+): AsyncGenerator<AppBody | undefined> {
   let awaySince: number | undefined
   yield first
   for (let { tag } = first; ; ) {
@@ -35,6 +44,7 @@ export async function* changesOf(appd: Appd, first: AppBody, io: Io): AsyncGener
       if (awaySince !== undefined) io.err('appd answers again\n')
       awaySince = undefined
       if (app?.tag !== tag) yield app
+      else await onQuiet?.(app)
       if (app === undefined) return
       tag = app.tag
     } catch (error) {
@@ -74,7 +84,12 @@ export async function follow(appd: Appd, begun: AppBody, { flags, io }: Context)
     if (!told.has(key)) say(...lines)
     told.add(key)
   }
-  for await (const app of changesOf(appd, begun, io)) {
+  // A failing health check changes no state, and appd reads the journals only for a caller that does not wait.
+  const tellChecks = async ({ services }: AppBody): Promise<void> => {
+    if (!services.some(({ instances }) => instances.some(({ state }) => state === 'starting'))) return
+    for (const line of checkLines(await appd.app(name))) once(line, line)
+  }
+  for await (const app of changesOf(appd, begun, io, tellChecks)) {
     if (app?.failure !== undefined && app.failure.reason !== begun.failure?.reason)
       once('failure', ...failureLines(app.failure))
     if (app === undefined || app.phase === 'removed') {
