@@ -33,7 +33,10 @@ export const ENGINE_MISTAKES: readonly Mistake[] = [
   {
     // Keys that a newer image has revoked stay trusted.
     name: 'storedRootAlwaysWins',
-    edits: edits(`${AGENT}/store.ts`, ['b > a ? stored : own', 'stored ?? own']),
+    edits: edits('update-engine/agent/roots.ts', [
+      'versionOf(stored) > versionOf(own) ? stored : own',
+      'stored ?? own',
+    ]),
     test: AGENT_TEST,
   },
   {
