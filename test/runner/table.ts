@@ -1,7 +1,28 @@
 import { APPS, DOWNLOADS, FLEET, HOST, IMAGE, KEYS, KITS, type Listed, MESH, STORE, V3 } from './listed.ts'
 import { ON_MACHINES } from './table-machines.ts'
 
+/** These take some seconds each, and their code neither deletes data nor opens a port. So `npm test` leaves them to CI. */
+const SLOW: Readonly<Record<string, readonly string[]>> = {
+  'build/bundle/host/apart': ['build/bundle'],
+  'build/cli/host/health': HOST,
+  'build/deb/host/fallback': ['build/deb'],
+  'build/vm/switch/host/start': HOST,
+  'test/etcd/which-api': V3,
+  'test/fleet/driver': FLEET,
+  'test/fleet/fleetctl': FLEET,
+  'test/fleet/global': FLEET,
+  'test/fleet/templates': FLEET,
+  'test/locksmith/etcd': ['daemons/locksmith'],
+  'test/release/waiting': ['update-engine'],
+  'test/runner/runner': ['test/runner'],
+  'update-engine/server/agent': ['update-engine'],
+  'update-engine/server/rollout/simulation': ['update-engine'],
+}
+
 export const LISTED: readonly Listed[] = [
+  ...Object.entries(SLOW).map(
+    ([name, of]): Listed => ({ path: `${name}.test.ts`, needs: 'processes', tier: 'ci', seconds: 8, of }),
+  ),
   { path: 'test/vm/start.test.ts', needs: 'machine', tier: 'quick', seconds: 120, image: 'quick', of: HOST },
   { path: 'test/sim/sim.test.ts', needs: 'processes', tier: 'ci', seconds: 35, of: STORE },
   { path: 'daemons/etcd/raft/soak.test.ts', needs: 'processes', tier: 'ci', seconds: 8, of: STORE },
@@ -55,7 +76,6 @@ export const LISTED: readonly Listed[] = [
   { path: 'test/etcd/v3/quick.test.ts', needs: 'processes', tier: 'quick', seconds: 3, of: V3 },
   { path: 'test/etcd/v3-users/beside-v2.test.ts', needs: 'processes', tier: 'quick', seconds: 4, of: V3 },
   { path: 'test/etcd/grpc/bad-input.test.ts', needs: 'processes', tier: 'quick', seconds: 4, of: V3 },
-  { path: 'test/etcd/which-api.test.ts', needs: 'processes', tier: 'quick', seconds: 5, of: V3 },
   { path: 'test/locksmith/', needs: 'processes', tier: 'quick', seconds: 20, of: ['daemons/locksmith'] },
   {
     path: 'test/release/update.test.ts',
@@ -70,13 +90,6 @@ export const LISTED: readonly Listed[] = [
     tier: 'quick',
     seconds: 5,
     of: ['build/release'],
-  },
-  {
-    path: 'test/release/waiting.test.ts',
-    needs: 'processes',
-    tier: 'quick',
-    seconds: 5,
-    of: ['update-engine'],
   },
   { path: 'test/release/mirrors.test.ts', needs: 'processes', tier: 'ci', seconds: 12, of: DOWNLOADS },
   {
