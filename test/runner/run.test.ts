@@ -13,7 +13,7 @@ t.teardown(() => rmSync(root, { recursive: true }))
 
 for (const path of ['package.json', 'test/run.ts', 'test/runner'])
   cpSync(join(ROOT, path), join(root, path), { recursive: true, filter: name => !name.endsWith('.test.ts') })
-for (const path of ['node_modules', 'build/cache', 'build/deb', 'daemons/lib', 'test/lib']) {
+for (const path of ['node_modules', 'build/cache', 'build/deb/host/fallback.ts', 'daemons/lib', 'test/lib']) {
   mkdirSync(dirname(join(root, path)), { recursive: true })
   symlinkSync(join(ROOT, path), join(root, path))
 }
