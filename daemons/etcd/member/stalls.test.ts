@@ -109,6 +109,29 @@ t.test('the leader stays when no majority of other disks works, and nobody is he
   t.equal(leader.member!.term, term)
 })
 
+t.test('a member that had to wait for a quorum is healthy as soon as it is ready', async t => {
+  const { world, leader } = founded(['a1', 'b2'])
+  const other = leader.id === 'a1' ? 'b2' : 'a1'
+  world.kill(other)
+  // The entry reaches the log, and cannot be committed.
+  leader.member!.write(set('a', '1'), () => {})
+  world.run(300)
+  world.kill(leader.id)
+  const restarted = world.start(leader.id, [])
+  world.run(3000)
+  const { member } = restarted
+  let answer: boolean | undefined
+  member!.whenPublished(() =>
+    member!.checkHealth(1000, value => {
+      answer = value
+    }),
+  )
+  world.start(other, [])
+  world.until('an answer', () => answer !== undefined)
+  t.equal(answer, true)
+  t.equal(member!.store.state.tree.find('/1/a')?.value, '1')
+})
+
 t.test('equally slow disks move nothing, and can still elect a leader', async t => {
   const { world, leader, others } = founded()
   const { term } = leader.member!

@@ -68,7 +68,7 @@ export class Stalls {
     return this.#saving.ticks >= this.#electionTicks || this.#hangsInBackground
   }
 
-  /** This member's disk hangs, or an entry has waited for an election timeout, for whatever reason. */
+  /** This member's disk hangs, or an entry has waited under a leader for an election timeout, for whatever reason. */
   get isStalled(): boolean {
     return this.hangs || this.#applying.ticks >= this.#electionTicks
   }
@@ -113,12 +113,13 @@ export class Stalls {
    * @param callTicks the wait of the oldest call to the disk
    */
   tick(callTicks: number): boolean {
-    const { role, lastIndex, stableIndex, committedIndex, appliedIndex } = this.#raft
+    const { role, leader, lastIndex, stableIndex, committedIndex, appliedIndex } = this.#raft
     this.#tick += 1
     this.#callTicks = callTicks
     this.#saving.tick(this.durable, this.given)
     this.#committing.tick(committedIndex, lastIndex)
-    this.#applying.tick(appliedIndex, lastIndex)
+    // The wait for a leader is no stall: the member would be unhealthy just after it has said that it is ready.
+    this.#applying.tick(appliedIndex, leader === '' ? appliedIndex : lastIndex)
     this.#trailing.tick(stableIndex, committedIndex)
     const fadedTicks = this.#commitTicks * (this.#trailing.ticks > 0 ? 1 : FADING)
     const mostTicks = (PATIENCE_TIMEOUTS_MAX * this.#electionTicks) / SLOWER_TIMES
