@@ -63,6 +63,8 @@ onEach(
     t.strictSame((await expired).map(({ node }) => node.key).sort(), ['/l/a', '/l/b', '/l/owner'])
     t.strictSame(linesOf((await keys.get('/l', ALL)).node), ['own=x'])
     t.equal(await codeOf(keys.set('/l/a', '', options)), 100, 'the lease that was known is gone')
+    // Its expiry would add a revision while a later test counts them.
+    await keys.delete('/l/own')
   },
 )
 
