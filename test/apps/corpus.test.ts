@@ -1,6 +1,6 @@
 // Real projects, which are other people's files and so not in this repository. ORLOP_COMPOSE_CASES names their folder.
 
-import { execFile } from 'node:child_process'
+import { execFile, execFileSync } from 'node:child_process'
 import fs from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import t from 'tap'
@@ -42,6 +42,8 @@ t.test(
       }
       const [top] = one.folder.split('/')
       fs.cpSync(join(CASES, top), join(own, `${at}`, top), { recursive: true })
+      // The copy keeps the modes of the cases, which may be read-only.
+      execFileSync('chmod', ['-R', 'u+w', join(own, `${at}`)])
       const cwd = join(own, `${at}`, one.folder)
       for (const [path, what] of Object.entries(one.present ?? {})) standIn(resolve(cwd, path), what)
       const words = [
