@@ -56,7 +56,9 @@ t.test(
         ...(FLAGS[one.repository] ?? []),
         ...one.files,
       ]
-      const options = { cwd, env: { PATH, HOME: '/home/user', ...one.vars }, maxBuffer: 1 << 26 }
+      // The .env of n8n puts DATA_FOLDER below /root, where an ordinary user cannot tell what exists.
+      const env = { PATH, HOME: '/home/user', DATA_FOLDER: join(own, 'absent'), ...one.vars }
+      const options = { cwd, env, maxBuffer: 1 << 26 }
       const { status, out, err } = await new Promise(done =>
         execFile(process.execPath, words, options, (error, out, err) =>
           done({ status: error?.code ?? 0, out, err }),
