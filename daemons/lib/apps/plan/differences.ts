@@ -1,10 +1,11 @@
 // The notes on how containers behave otherwise than under Compose: docs/apps-compose.md, "Differences".
 
+import type { HealthCheck } from '../images/image.ts'
 import { mountsOf } from '../mounted.ts'
 import type { Revision, Service } from '../revision.ts'
 import { isReplaceable } from '../rollout/healing.ts'
 import { hidesVisitors } from '../translate/ports.ts'
-import { requestOf } from '../translate/request.ts'
+import { requestOf, START_INTERVAL } from '../translate/request.ts'
 import { isPrivate } from '../translate/source.ts'
 
 const NAMES_SHOWN = 8
@@ -19,6 +20,10 @@ const DIFFERENCES: readonly (readonly [string, Applies])[] = [
   [
     'an instance that stays unhealthy is replaced',
     (service, revision) => hasCheck(service) && isReplaceable(revision, service),
+  ],
+  [
+    'a health check is first tried after 5 s, and not after its interval',
+    service => hasCheck(service) && !isCheckedEarly(service.container.Healthcheck as HealthCheck | undefined),
   ],
   [
     "the host name is the service's name",
@@ -58,6 +63,10 @@ export function differenceNotes(running: Revision | undefined, target: Revision)
 function hasCheck({ container, image }: Service): boolean {
   const [kind] = (container.Healthcheck as { Test?: string[] } | undefined)?.Test ?? []
   return kind === undefined ? image.facts?.hasHealthCheck === true : kind !== 'NONE'
+}
+
+function isCheckedEarly({ Interval, StartInterval }: HealthCheck = {}): boolean {
+  return Boolean(StartInterval) || (Interval || Number.POSITIVE_INFINITY) <= START_INTERVAL
 }
 
 function writesToPath(service: Service, revision: Revision): boolean {

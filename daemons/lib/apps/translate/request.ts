@@ -7,7 +7,7 @@ import type { RunBody } from '../shapes.ts'
 const NAME_SERVERS = ['169.254.53.54', '169.254.53.53']
 /** Docker's default, in nanoseconds. */
 const INTERVAL = 30e9
-const START_INTERVAL = 5e9
+export const START_INTERVAL = 5e9
 const RESERVATION_BYTES_MIN = 6 << 20
 
 type Request = Record<string, unknown>

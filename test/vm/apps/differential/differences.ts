@@ -17,6 +17,11 @@ export const DIFFERENCES: readonly Difference[] = [
     manual: 'one without data [is replaced]',
   },
   {
+    observations: ['image: a rare check is healthy soon'],
+    plan: 'a health check is first tried after 5 s',
+    manual: 'it is first tried after 5 s',
+  },
+  {
     observations: ['files: root: host name'],
     plan: "the host name is the service's name",
     manual: "has the service's name",
