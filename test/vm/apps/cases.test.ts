@@ -119,7 +119,9 @@ async function starts(t, lab) {
     /^0 .*waiting until port 9229.*listens on no port.* runs revision/s,
   )
   await remove(lab, 'closed-port')
-  t.match(await deploy(lab, 'rare-check', '--home', 'core-01'), DONE)
+  // The tests' busybox is Debian's, whose nc lacks -z.
+  await lab.write({ 'nc.yaml': 'services: {web: {healthcheck: {test: nc 127.0.0.1 8080 </dev/null}}}' })
+  t.match(await deploy(lab, 'rare-check', 'nc.yaml', '--home', 'core-01'), DONE)
   const format =
     '{{.State.StartedAt}} {{(index .State.Health.Log 0).Start.UTC.Format "2006-01-02T15:04:05Z"}}'
   const [started, checked] = (

@@ -19,7 +19,7 @@ const PASSWORD_IN_URL = /:\/\/[^/:@\s]*:([^@\s]+)@/
 
 /**
  * `shownLines` makes a unit's last lines fit for a head or an answer. It leaves out the echoes of the commands that
- * remove the container, and writes `$NAME` for a variable's value that may be a secret.
+ * remove the container and all but the last complaint of its check, and writes `$NAME` for a value that may be a secret.
  */
 export function shownLines(
   lines: readonly string[],
@@ -31,7 +31,9 @@ export function shownLines(
     .sort((a, b) => b.secret.length - a.secret.length)
   const masked = (line: string): string =>
     secrets.reduce((text, { name, secret }) => text.replaceAll(secret, () => `$${name}`), line)
+  const lastCheck = lines.findLastIndex(line => line.startsWith(UNHEALTHY))
   return lines
+    .filter((line, at) => at === lastCheck || !line.startsWith(UNHEALTHY))
     .filter(line => line.trim() !== '' && !isEcho(line, instance))
     .map(line => printable(masked(line)))
     .map(line => (line.length > LINE_CHARACTERS_MAX ? `${line.slice(0, LINE_CHARACTERS_MAX)}…` : line))

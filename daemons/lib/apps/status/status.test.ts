@@ -2,7 +2,7 @@ import t from 'tap'
 import { afterJob, revisionOf, volume } from '../../../../test/lib/apps/revisions.ts'
 import { parseUnit } from '../../fleet/unit/file.ts'
 import { namesOf } from '../rollout/view.ts'
-import { shownLines } from './lines.ts'
+import { shownLines, UNHEALTHY } from './lines.ts'
 import { statusOf } from './status.ts'
 
 const WEB = 'shop.web.r1@2.service'
@@ -102,6 +102,19 @@ t.test('a roll-out', async t => {
   t.strictSame(rows().slice(2), ['job 0/1 waits for its turn', 'web 1/2 starts on core-2'])
   head.jobsDone = ['job']
   t.equal(rows()[2], 'job 1/1')
+})
+
+t.test("a failing check's repeated lines do not push out the container's own", async t => {
+  const checks = ['no answer', 'no answer', 'refused'].map(output => `${UNHEALTHY}: ${output}`)
+  t.strictSame(
+    shownLines(['cannot reach db', ...checks, 'retrying'], {
+      app: 'shop',
+      service: 'web',
+      since: 1,
+      index: 1,
+    }),
+    ['cannot reach db', checks[2], 'retrying'],
+  )
 })
 
 t.test('last lines lose secrets, echoes and control characters', async t => {
