@@ -154,6 +154,18 @@ t.test('a lost connection is retried within a bound, but a change is not sent tw
   t.match(unsure, { status: 1, err: /whether the change has begun/, asked: { length: 2 } })
 })
 
+t.test('a plan waits a minute for a cluster that is electing a leader', async t => {
+  t.match(await fleetctl('deploy -y', 503, 503, plan(), BEGUN, app('running')), {
+    status: 0,
+    err: /^error 503; trying again\n$/,
+  })
+  const { status, ms, err, asked } = await fleetctl('deploy -y', 503)
+  t.strictSame(
+    [status, Math.round(ms / 60_000), err, [...new Set(asked)]],
+    [1, 1, 'error 503; trying again\nerror 503. Nothing was changed.\n', ['POST /v1/apps/shop/plan']],
+  )
+})
+
 t.test('seeds go up after the plan', async t => {
   const upload = { machineId: 'id3', upload: 'u' }
   const seeds = [{ source: join(script.folder, 'compose.yaml'), path: '/srv/b' }]

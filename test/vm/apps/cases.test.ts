@@ -155,7 +155,7 @@ async function files(t, lab) {
   await remove(lab, 'forgotten', 'tried-here')
 }
 
-/** These two change the environment of fleetctl, and so run alone. */
+/** These two change the environment of fleetctl, and so come last. */
 async function colleagueAndBuild(t, lab) {
   Object.assign(lab.env, { HOME: '/home/one', ORLOP_CACHE: (await Cache.open()).root })
   t.match(await deploy(lab, 'colleague', '--home', 'core-02'), DONE)
@@ -182,10 +182,10 @@ await t.test(
       const curl = "curl -sf --unix-socket /run/fleet.sock -X PATCH -H 'Content-Type: application/json'"
       t.equal(await lab.script(name, `${curl} -d '${patch}' fleet/fleet/v1/machines; echo $?`), '0\n')
     }
-    // Much of their time is waiting. With more at once, emulated machines lose etcd's leader.
+    // The recovery mostly waits. With more at once, emulated machines lose etcd's leader.
     t.jobs = 2
-    for (const step of [storeAndProbe, recovery, starts, files, twoApps, nginx])
-      t.test(step.name, { timeout: 0, buffered: true }, t => step(t, lab))
-    await t.test('colleagueAndBuild', { timeout: 0, buffered: false }, t => colleagueAndBuild(t, lab))
+    for (const step of [recovery, files]) t.test(step.name, { timeout: 0, buffered: true }, t => step(t, lab))
+    for (const step of [storeAndProbe, starts, twoApps, nginx, colleagueAndBuild])
+      await t.test(step.name, { timeout: 0, buffered: false }, t => step(t, lab))
   },
 )

@@ -14,7 +14,7 @@ import { Failure } from '../../io.ts'
 import { jsonText, linesText, planLines } from '../text.ts'
 import { type Appd, appPath } from './appd.ts'
 import { readChoices, requireKnownChoices } from './choices.ts'
-import { begin, confirm, follow, requireTerminal } from './follow.ts'
+import { begin, confirm, follow, requireTerminal, whenAvailable } from './follow.ts'
 import { type Gathered, OwnImages } from './images.ts'
 import { readProject } from './project.ts'
 
@@ -47,7 +47,9 @@ export async function deploy(context: Context, appd: Appd): Promise<number> {
     ...(restore !== '' && { start: 'restore', archive: await readManifest(createReadStream(restore)) }),
   }
   await using own = new OwnImages(io)
-  const plan = await planWithImages(body, appd, ({ unsent, wanted }) => own.gather(read, unsent, wanted))
+  const ask = (request: DeployBody) =>
+    whenAvailable(() => appd.lines<PlanBody>(`${appPath(project.name)}/plan`, request), io)
+  const plan = await planWithImages(body, ask, ({ unsent, wanted }) => own.gather(read, unsent, wanted))
   requireKnownChoices(choices, plan)
   if (plan.refusals.length > 0) {
     io.err(linesText([...plan.refusals, 'Nothing was changed.']))
@@ -71,10 +73,9 @@ export async function deploy(context: Context, appd: Appd): Promise<number> {
 /** `planWithImages` builds nothing while the cluster has another reason to refuse. */
 async function planWithImages(
   body: DeployBody,
-  appd: Appd,
+  ask: (request: DeployBody) => Promise<PlanBody>,
   gather: (first: PlanBody) => Promise<Gathered>,
 ): Promise<PlanBody> {
-  const ask = (request: DeployBody) => appd.lines<PlanBody>(`${appPath(body.project.name)}/plan`, request)
   const first = await ask(body)
   // A machine that is not updated yet asks for none.
   const asked = Object.values(first.unsent ?? {})

@@ -8,6 +8,8 @@ import { beforeEnding } from './ending.ts'
 
 /** A machine may restart meanwhile. */
 const AWAY_MS_MAX = 5 * 60_000
+/** etcd may be electing a leader. */
+const UNAVAILABLE_MS_MAX = 60_000
 const RETRY_MS = 2_000
 
 /** `requireTerminal` refuses a command that would have to ask, before it does any work. */
@@ -57,6 +59,19 @@ export async function* changesOf(
       await io.sleep(RETRY_MS)
     }
   }
+}
+
+/** `whenAvailable` repeats a question that changes nothing, while appd answers that asking again may help. */
+export async function whenAvailable<T>(ask: () => Promise<T>, io: Io): Promise<T> {
+  for (let since: number | undefined; ; await io.sleep(RETRY_MS))
+    try {
+      return await ask()
+    } catch (error) {
+      if (!(error instanceof AppdError && error.code === 503)) throw error
+      if (since === undefined) io.err(`${error.message}; trying again\n`)
+      since ??= io.now()
+      if (io.now() - since > UNAVAILABLE_MS_MAX) throw new Failure(`${error.message}. Nothing was changed.`)
+    }
 }
 
 /** `begin` sends a change. It is not sent again, since a lost answer does not tell whether it was carried out. */
