@@ -115,7 +115,8 @@ async function killDaemon(t: Test, lab: Lab): Promise<void> {
   await lab.said(1, `touch /run/talk; ${within('shop1', `bash -c '${talk}'`)} > /run/talk 2>&1 &`)
   const lines = async () => Number(await lab.said(1, 'wc -l < /run/talk'))
   await lab.orlop.until('the first line', async () => (await lines()) > 0)
-  const kill = 'systemctl kill -s KILL mesh; systemctl stop mesh; pgrep -c meshd'
+  // systemctl may warn that a reload is due, which says nothing about meshd.
+  const kill = '{ systemctl kill -s KILL mesh; systemctl stop mesh; } 2>/dev/null; pgrep -c meshd'
   t.strictSame(await Promise.all([1, 2].map(machine => lab.asked(machine, kill))), ['0', '0'])
   const before = await lines()
   t.equal(await lab.said(1, within('web1', get(at.web2!, PATIENT))), at.web1, 'a new connection is made')
