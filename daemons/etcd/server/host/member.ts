@@ -1,3 +1,4 @@
+import { setTimeout as pause } from 'node:timers/promises'
 import type { TlsOptions } from 'node:tls'
 import { UserError } from '#lib/errors.ts'
 import { clientsMax, descriptorsMax } from '#lib/host/descriptors.ts'
@@ -35,6 +36,8 @@ import { V3Loader } from './v3-loader.ts'
 
 /** `CLOSE_GRACE_MS` limits how long responses and streams in progress may take at shutdown. */
 const CLOSE_GRACE_MS = 500
+/** Requests that have begun may still be answered while leadership is handed over. */
+const HANDOVER_MS_MAX = 10_000
 /** Placeholder ids for a member with a complete log, which holds the real ones. */
 const UNKNOWN: Pick<Origin, 'id' | 'clusterId'> = { id: '0', clusterId: '0' }
 
@@ -220,14 +223,18 @@ export class MemberServer {
   /** Hands leadership over, answers pending requests, and closes everything. */
   async stop(): Promise<void> {
     this.#isStopping = true
+    // Go's client logs in again after a stream has ended, and gives up for good if this member refuses that. So clients
+    // learn first that their connection is going.
+    const clients = this.#clientPort.close(HANDOVER_MS_MAX + CLOSE_GRACE_MS)
     this.#v3.close()
     const member = this.#member
     if (member !== undefined) await new Promise<void>(done => member.stop(done))
     this.#api?.close()
     this.#transport?.close()
-    await Promise.all(
-      [this.#clientPort, this.#metricsPort, this.#peerPort].map(port => port.close(CLOSE_GRACE_MS)),
-    )
+    await Promise.all([
+      Promise.race([clients, pause(CLOSE_GRACE_MS, undefined, { ref: false })]),
+      ...[this.#metricsPort, this.#peerPort].map(port => port.close(CLOSE_GRACE_MS)),
+    ])
   }
 
   #withProfiles(answer: Handler): Handler {
