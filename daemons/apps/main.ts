@@ -10,6 +10,7 @@ usage: systemctl start appd
 appd.socket starts it, and it exits after an idle minute if no app is deployed. It has no settings of its own:
 it reaches etcd as fleet does. People use it through fleetctl deploy, and units through appctl.
 `
+const EXIT_MS = 200
 
 /** `main` runs appd, and returns the status of the process. */
 export async function main(args: string[]): Promise<number> {
@@ -35,6 +36,8 @@ export async function main(args: string[]): Promise<number> {
     return 1
   } finally {
     ending.abort()
+    // The image's binary waits for all connections, and those to fleet and etcd may stay open for a minute.
+    setTimeout(() => process.exit(), EXIT_MS).unref()
   }
 }
 
