@@ -1,3 +1,4 @@
+import { isDrained } from '#lib/fleet/drain.ts'
 import { placingProblem, type ScheduleUnit } from '#lib/fleet/placing/able.ts'
 import type { Board } from '#lib/fleet/placing/board.ts'
 import type { Station } from '#lib/fleet/placing/station.ts'
@@ -43,6 +44,7 @@ function findMove(
         order,
         place =>
           from.count - place.count >= DIFFERENCE_MIN &&
+          !isDrained(place.machine) &&
           countOn(place) <= countOn(from) &&
           placingProblem(unit, place) === undefined &&
           place.replacementOf(unit) === undefined &&

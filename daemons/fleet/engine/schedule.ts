@@ -1,13 +1,17 @@
+import { instanceOf } from '#lib/apps/names.ts'
+import { isDrained } from '#lib/fleet/drain.ts'
 import type { Machine } from '#lib/fleet/model.ts'
 import {
   conflictProblem,
+  countedNames,
+  fits,
   globalsOf,
   placingProblem,
   type ScheduleUnit,
-  stationProblem,
 } from '#lib/fleet/placing/able.ts'
 import { Board } from '#lib/fleet/placing/board.ts'
 import type { Candidate } from '#lib/fleet/placing/crowd.ts'
+import { evacuate } from '#lib/fleet/placing/evacuate.ts'
 import { machineProblem, type Station } from '#lib/fleet/placing/station.ts'
 import { explain } from './reasons.ts'
 import { rebalance } from './rebalance.ts'
@@ -43,9 +47,10 @@ export interface Plan {
  *
  * 1. Placed units that may stay are put on the board; the others are taken from their machines.
  * 2. Units that a `Replaces` drives away move, if another machine can have them.
- * 3. Units without a machine get the least loaded one that can run them; those that ask for one another, together.
- *    `Spread=` comes before the load.
- * 4. If wanted and nothing else is to be done, some units move from the fullest machines to the emptiest.
+ * 3. So do the units of a drained machine.
+ * 4. Units without a machine get the least loaded one that can run them; those that ask for one another, together.
+ *    `Spread=` comes before the load. A drained machine gets a unit only if no other can run it.
+ * 5. If wanted and nothing else is to be done, some units move from the fullest machines to the emptiest.
  *
  * Global units are never placed: they join and give way by themselves, on the board as on each machine (`Station`).
  */
@@ -53,11 +58,12 @@ export function schedule(cluster: Cluster): Plan {
   const settled = cluster.units.filter(unit => unit.target === undefined || !cluster.awaited.has(unit.target))
   const units = new Map(settled.map(unit => [unit.name, unit]))
   const names = [...units.keys()].sort()
-  const board = new Board(cluster.machines, globalsOf(settled), names)
+  const board = new Board(cluster.machines, globalsOf(settled), countedNames(settled))
   const plan: Plan = { decisions: [], problems: new Map(), board }
   keepPlaced(plan, units, names)
   dropLonely(plan, units, names)
   replace(plan, units, names)
+  drain(plan)
   placeAll(plan, units, names)
   if (cluster.rebalanceMax > 0 && plan.decisions.length === 0 && plan.problems.size === 0)
     rebalance(plan, units, cluster.rebalanceMax)
@@ -121,6 +127,7 @@ function driveAway({ decisions, board }: Plan, units: Units, unit: Candidate, st
     if (driven === undefined || board.placeOf(other.name) !== station) continue
     const isFree = (place: Station): boolean =>
       place !== station &&
+      !isDrained(place.machine) &&
       placingProblem(driven, place) === undefined &&
       place.replacementOf(driven) === undefined
     const free = board.spread.best([driven], board.order, isFree)
@@ -140,6 +147,16 @@ function driveAway({ decisions, board }: Plan, units: Units, unit: Candidate, st
     board.place(driven, free)
     decisions.push({ type: 'schedule', unit: other.name, machine: free.machine.id })
   }
+}
+
+function drain({ decisions, board }: Plan): void {
+  for (const from of board.order.filter(({ machine }) => isDrained(machine)))
+    for (const move of evacuate(board, from, unit => instanceOf(unit) !== undefined)) {
+      if (!('to' in move)) continue
+      const { unit, to } = move
+      decisions.push({ type: 'unschedule', unit, machine: from.machine.id, reason: 'the machine is drained' })
+      decisions.push({ type: 'schedule', unit, machine: to.machine.id })
+    }
 }
 
 function placeAll(plan: Plan, units: Units, names: readonly string[]): void {
@@ -176,9 +193,12 @@ function placeGroup(plan: Plan, group: readonly ScheduleUnit[], units: Units): b
   const candidates = candidatesFor(group, board)
   const isCalm = (place: Station): boolean =>
     !group.some(unit => place.drivesAway(unit) || place.givesWay(unit))
+  const best = (isWanted: (place: Station) => boolean): Station | undefined =>
+    board.spread.best(group, candidates, place => isWanted(place) && fits(group, place))
   const station =
-    board.spread.best(group, candidates, place => isCalm(place) && fits(group, place)) ??
-    board.spread.best(group, candidates, place => fits(group, place))
+    best(place => !isDrained(place.machine) && isCalm(place)) ??
+    best(place => !isDrained(place.machine)) ??
+    best(place => isDrained(place.machine))
   if (station === undefined) return false
   for (const unit of group) {
     board.place(unit, station)
@@ -197,26 +217,4 @@ function candidatesFor(group: readonly ScheduleUnit[], board: Board): readonly S
     }
   }
   return board.order
-}
-
-/** `fits` checks whether a machine can run the whole group. It adds the units one by one, then removes them. */
-function fits(group: readonly ScheduleUnit[], station: Station): boolean {
-  if (group.length === 1) return placingProblem(group[0]!, station) === undefined
-  const added: ScheduleUnit[] = []
-  let isFit = true
-  for (const unit of group) {
-    if (
-      machineProblem(unit, station.machine) ??
-      conflictProblem(unit, station) ??
-      station.shortageFor(unit)
-    ) {
-      isFit = false
-      break
-    }
-    station.add(unit)
-    added.push(unit)
-  }
-  isFit &&= group.every(unit => stationProblem(unit, station) === undefined)
-  for (const unit of added) station.remove(unit.name)
-  return isFit
 }

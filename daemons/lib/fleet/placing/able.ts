@@ -1,3 +1,4 @@
+import { isDrained } from '../drain.ts'
 import type { TargetState } from '../model.ts'
 import type { Candidate } from './crowd.ts'
 import { machineProblem, type Station } from './station.ts'
@@ -28,7 +29,35 @@ export function stationProblem(unit: Candidate, station: Station): string | unde
 
 /** As `stationProblem`, for a unit that is not there yet: its reservation must be free as well. */
 export function placingProblem(unit: Candidate, station: Station): string | undefined {
+  if (unit.requirements.isTemporary && isDrained(station.machine)) return 'is drained'
   return stationProblem(unit, station) ?? station.shortageFor(unit)
+}
+
+/** `fits` checks whether a machine can run the whole group. It adds the units one by one, then removes them. */
+export function fits(group: readonly Candidate[], station: Station): boolean {
+  if (group.length === 1) return placingProblem(group[0]!, station) === undefined
+  const added: Candidate[] = []
+  let isFit = true
+  for (const unit of group) {
+    if (
+      machineProblem(unit, station.machine) ??
+      conflictProblem(unit, station) ??
+      station.shortageFor(unit)
+    ) {
+      isFit = false
+      break
+    }
+    station.add(unit)
+    added.push(unit)
+  }
+  isFit &&= group.every(unit => stationProblem(unit, station) === undefined)
+  for (const unit of added) station.remove(unit.name)
+  return isFit
+}
+
+/** `countedNames` returns the names of the units that `Spread=` can count, sorted. */
+export function countedNames(units: readonly Candidate[]): string[] {
+  return units.flatMap(({ name, requirements }) => (requirements.isTemporary ? [] : name)).sort()
 }
 
 /** `conflictProblem` describes the conflict that placing a unit on a machine would cause, if any. */

@@ -1,5 +1,5 @@
 import type { Machine } from '../model.ts'
-import { globalProblem, globalsOf, placingProblem, type ScheduleUnit } from './able.ts'
+import { countedNames, globalProblem, globalsOf, placingProblem, type ScheduleUnit } from './able.ts'
 import { Board } from './board.ts'
 
 /** A machine, and what keeps a unit from running there; `''` for nothing. */
@@ -8,6 +8,17 @@ export interface MachineProblem {
   problem: string
   /** For a unit with `Spread=`: the other units there that it names. */
   spread?: number
+}
+
+/** `boardOf` returns a board on which each unit stands where it is placed now. */
+export function boardOf(units: readonly ScheduleUnit[], machines: readonly Machine[]): Board {
+  const board = new Board(machines, globalsOf(units), countedNames(units))
+  for (const unit of units) {
+    if (unit.target === undefined || unit.requirements.isGlobal || unit.desired === 'inactive') continue
+    const station = board.station(unit.target)
+    if (station !== undefined) board.place(unit, station)
+  }
+  return board
 }
 
 /** `problemsByMachine` checks one unit against each machine, by the engine's rules and the current placement. */
@@ -19,16 +30,7 @@ export function problemsByMachine(
   const others = units.filter(({ name }) => name !== unit.name)
   const { isGlobal } = unit.requirements
   // A global unit is ranked among the other global units, so that later ones yield to it.
-  const board = new Board(
-    machines,
-    globalsOf(isGlobal ? [...others, { ...unit, desired: 'launched' }] : others),
-    others.map(({ name }) => name).sort(),
-  )
-  for (const other of others) {
-    if (other.target === undefined || other.requirements.isGlobal || other.desired === 'inactive') continue
-    const station = board.station(other.target)
-    if (station !== undefined) board.place(other, station)
-  }
+  const board = boardOf(isGlobal ? [...others, { ...unit, desired: 'launched' }] : others, machines)
   const countOn = board.spread.counter(unit)
   const isSpread = !isGlobal && unit.requirements.spread !== undefined
   return machines.map(({ id }) => {

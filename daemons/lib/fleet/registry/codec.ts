@@ -1,4 +1,5 @@
 import { goJson } from '../../cli/quote.ts'
+import { RESTARTING_KEY } from '../drain.ts'
 import type { Machine, UnitOption, UnitState } from '../model.ts'
 import { serializeUnit } from '../unit/file.ts'
 
@@ -111,6 +112,7 @@ export function decodeMachine(
     if (entry === '') delete metadata[key]
     else metadata[key] = entry
   }
+  if (metadata[RESTARTING_KEY] !== text(fields.Boot).split('/')[0]) delete metadata[RESTARTING_KEY]
   return {
     id,
     ip: text(fields.PublicIP),

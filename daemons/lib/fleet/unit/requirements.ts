@@ -20,6 +20,8 @@ export interface Requirements {
   stays: boolean
   /** Machines with the fewest units of these names come first. Absent without `Spread=`. */
   spread?: readonly Glob[]
+  /** Temporary=true: it stands in for another unit, so no `Spread=` counts it, and no drained machine gets it. */
+  isTemporary?: true
 }
 
 export const FLEET_SECTION = 'X-Fleet'
@@ -36,6 +38,7 @@ const FORMS: Readonly<Record<string, readonly string[]>> = {
   CPUReservation: ['CPUReservation'],
   Rebalance: ['Rebalance'],
   Spread: ['Spread'],
+  Temporary: ['Temporary'],
 }
 const KNOWN = new Set(Object.values(FORMS).flat())
 const TRUTHY = new Set(['true', 'yes', '1', 'on', 't'])
@@ -95,6 +98,7 @@ export function readRequirements(name: string, options: readonly UnitOption[]): 
     },
     stays: fleet.all('Rebalance').length > 0 && !isTruthy(fleet.all('Rebalance').at(-1)),
     ...(spread.length === 0 ? {} : { spread }),
+    ...(isTruthy(fleet.all('Temporary').at(-1)) ? { isTemporary: true } : {}),
   }
 }
 

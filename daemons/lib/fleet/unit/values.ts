@@ -36,6 +36,7 @@ const CHECKS: Readonly<Record<string, Check>> = {
   Replaces: ({ sample }) => (/[\s,"']/.test(sample) ? 'write a line for each name' : undefined),
   Global: checkTruth,
   Rebalance: checkTruth,
+  Temporary: checkTruth,
   MemoryReservation: ({ sample }) =>
     parseMemory(sample) === undefined ? 'write an amount such as 512M' : undefined,
   CPUReservation: ({ sample }) =>
