@@ -15,6 +15,8 @@ export interface Fleet {
   destroy(name: string): Promise<void>
   /** Restarts the unit on one machine. Without this, unhealthy instances stay. */
   restart?(name: string, machineId: string): Promise<void>
+  /** Sets an entry of a machine's metadata; undefined removes it. */
+  setMetadata?(machineId: string, key: string, value: string | undefined): Promise<void>
   lastLines(name: string, machineId: string, count: number): Promise<string[]>
 }
 

@@ -36,6 +36,8 @@ export interface Client {
   /** States of all units, or of one. */
   states(name?: string): Promise<UnitStateBody[]>
   machines(): Promise<MachineBody[]>
+  /** Sets an entry of a machine's metadata; undefined removes it. */
+  setMetadata?(machineId: string, key: string, value: string | undefined): Promise<void>
   /** Creates a unit, replaces its text, or sets its desired state. */
   put(unit: UnitBody): Promise<void>
   /**

@@ -7,6 +7,9 @@ import { decodeSemaphore } from './core/semaphore.ts'
 
 export { FOLDER as LOCK_FOLDER } from './core/places.ts'
 
+/** It holds the last line of locksmithd, while that runs. */
+export const STATUS_FILE = '/run/update-engine/locksmithd.status'
+
 /** Says why locksmithd would refuse these variables, for the program that sets them. Undefined if it takes them. */
 export function refusalOf(env: Environment): string | undefined {
   try {

@@ -309,3 +309,7 @@ t.test('forwarding headers are believed only from the proxies that the app trust
     },
   )
 })
+
+t.test('a request that has waited in vain is told when to come again', async t => {
+  t.match(await get('http://down.test/'), { status: 503, headers: { 'retry-after': '30' } })
+})

@@ -2,13 +2,17 @@
 
 import { writeFile } from 'node:fs/promises'
 import t from 'tap'
+import { RebootLock } from '../../daemons/locksmith/core/lock.ts'
+import { Places } from '../../daemons/locksmith/core/places.ts'
+import { MachineHealth } from '../../daemons/locksmith/host/health.ts'
+import { connectStore } from '../../daemons/locksmith/host/store.ts'
 import { ownFolder, Place, Program, until } from '../etcd/lib/program.ts'
 import { KEY, restartTwo, setUpMachine } from './machines.ts'
 
 /** An etcd, and a way to call `locksmithctl` with it. */
-async function startEtcd(t) {
+async function startEtcd(t, flags = []) {
   const place = new Place('n1', await ownFolder(t))
-  const etcd = place.start(t, [])
+  const etcd = place.start(t, flags)
   await etcd.says('published')
   const call = async (...words) => {
     const program = new Program(t, 'daemons/locksmith/main.ts', words, {
@@ -19,6 +23,49 @@ async function startEtcd(t) {
   }
   return { place, etcd, call }
 }
+
+async function clientOf(t, { clientUrl }) {
+  const client = await connectStore({
+    endpoints: [clientUrl],
+    caFile: '',
+    certFile: '',
+    keyFile: '',
+    username: '',
+    password: '',
+    group: '',
+  })
+  t.teardown(() => client.close())
+  return client
+}
+
+t.test("the alarm of etcd's quota does not keep the lock", async t => {
+  const { place, call } = await startEtcd(t, ['--quota-backend-bytes', '1000000'])
+  const body = JSON.stringify({ key: btoa('k'), value: btoa('x'.repeat(500_000)) })
+  await until('the alarm', async () => {
+    await place.ask('POST', '/v3/kv/put', body)
+    return (await place.ask('GET', '/health')).body.includes('ALARM NOSPACE')
+  })
+  const units = ['active', 'inactive'].map(state => ({ state, hasJob: false }))
+  const health = new MachineHealth({}, { bootComplete: '/', etcd: [] }, async () => ({
+    isStarting: false,
+    units,
+  }))
+  t.equal(await health.trouble('m1', await clientOf(t, place)), undefined)
+  t.match([await call('lock', 'a'), await call('unlock', 'a')], [{ status: 0 }, { status: 0 }])
+})
+
+t.test(
+  'a failure that may have had another cause gives way to a certain one, but not the other way',
+  async t => {
+    const { place, call } = await startEtcd(t)
+    const lock = new RebootLock((await clientOf(t, place)).keys, new Places(''))
+    await lock.fail('1.5.0', { machine: 'm', at: 'then', reason: 'no link', willRetry: true })
+    t.match((await call('status')).out, /\(it tries again\) no link\n$/)
+    await lock.fail('1.5.0', { machine: 'm', at: 'later', reason: 'no driver' })
+    await lock.fail('1.5.0', { machine: 'n', at: 'now', reason: 'no link', willRetry: true })
+    t.match((await call('status')).out, /m +later +no driver\n$/)
+  },
+)
 
 t.test('locksmithctl', async t => {
   const { place, etcd, call } = await startEtcd(t)

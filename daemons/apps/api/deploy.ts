@@ -24,6 +24,8 @@ export interface Planning extends ImageSources {
   holders?(app: string): Promise<string[]>
   /** Names the machines that are down, and so cannot be asked for a ledger. */
   unreachable?(): Promise<string[]>
+  /** Names the machines of a cluster that restart for updates without the reboot lock. */
+  unlocked?(): Promise<string[]>
 }
 
 /** `readDeploy` checks the outer shape of a request. `translate` checks the project. @throws Refusal */
@@ -71,14 +73,23 @@ export async function plan(request: DeployBody, planning: Planning): Promise<Pla
   const cluster = { ...(await clusterOf(request, planning)), proxies }
   const body = await planWithHolders(request, cluster, images, planning)
   const reminders = [...said.reminders, ...(body.reminders ?? [])]
+  const unlocked = (await planning.unlocked?.()) ?? []
   return {
     ...body,
-    notes: [...said.notes, ...said.reminders, ...body.notes],
+    notes: [...said.notes, ...said.reminders, ...body.notes, ...lockNotes(unlocked)],
     ...(reminders.length > 0 && { reminders }),
     refusals: [...said.refusals, ...body.refusals],
     unsent,
     wanted,
   }
+}
+
+function lockNotes(machines: readonly string[]): string[] {
+  if (machines.length === 0) return []
+  const verb = machines.length === 1 ? 'restarts' : 'restart'
+  return [
+    `${machines.join(', ')} ${verb} for updates without the reboot lock, so several machines may be down at once. Set coreos.update.reboot-strategy to etcd-lock in the user-data`,
+  ]
 }
 
 /** `planWithHolders` asks the machines for old data, but only if fleet is about to choose a home. */

@@ -5,6 +5,7 @@ import { readIfThere } from '#lib/host/files.ts'
 import type { Address } from '#lib/http/host/listen.ts'
 import { systemClock as clock } from '#lib/time/host/clock.ts'
 import { appRoutes } from '../api/host/apps.ts'
+import { drainRoutes } from '../api/host/drain.ts'
 import { journalRoute } from '../api/host/journal.ts'
 import { logRoutes } from '../api/host/logs.ts'
 import { machineRoutes } from '../api/host/machine.ts'
@@ -18,6 +19,7 @@ import { LocalFleet } from '../fleet/host/fleet.ts'
 import { hostNamesFrom } from '../fleet/host/names.ts'
 import { Ingress } from '../ingress/host/ingress.ts'
 import { Leader } from '../leader/leader.ts'
+import { PlannedRestart } from '../restart/restart.ts'
 import { AppStore } from '../store/store.ts'
 import { Mesh } from '../units/host/mesh.ts'
 import { Monitor, type MonitorOptions } from '../units/host/monitor.ts'
@@ -59,21 +61,11 @@ export async function runDaemon(
   const imageParts = await openImageParts({ machineId, docker, keys, store, fleet, sites }, around, signal)
   const { images, courier, fetch } = imageParts
   const units = new Units({ root, docker, images: { fetch }, mesh, store, data, monitor, users })
-  const lookMs = around.roundMs / LOOKS_PER_ROUND
-  const ingress = new Ingress({
-    root,
-    machineId,
-    store,
-    keys,
-    fleet,
-    clock,
-    place: around.proxy,
-    lookMs,
-    log,
-  })
+  const { ingress, restart } = await servingParts({ machineId, keys, store, fleet }, around)
   const server = new ApiServer(
     [
       ...appRoutes({ machineId, store, fleet, images, data, sites, courier, ingress, mesh }),
+      ...drainRoutes({ store, fleet, ingress, restart }),
       ...imageParts.routes,
       journalRoute(machineId, id => sites.peer(id), around.journal),
       ...machineRoutes({ root, machineId, keys, fleet, sites, journal: around.journal }),
@@ -86,6 +78,7 @@ export async function runDaemon(
   void store.run(signal)
   void new Leader({ store, keys, fleet, siteOf: id => sites.of(id), clock, machineId, log }).run(signal)
   void ingress.run(signal)
+  void restart.run(signal)
   void monitor.run(signal)
   void followForNginx({ mesh, docker, machineId, log }, signal)
   for (const address of addresses) await server.listen(address)
@@ -119,6 +112,22 @@ function clusterParts(
     log,
   })
   return { sites, monitor, fleet }
+}
+
+/** `servingParts` returns the proxy, and the part that stops it for a restart. */
+async function servingParts(
+  own: Pick<MonitorOptions, 'machineId' | 'keys'> & { store: AppStore; fleet: LocalFleet },
+  { root, roundMs, proxy: place, log }: Surroundings,
+) {
+  const ingress = new Ingress({ ...own, root, clock, place, lookMs: roundMs / LOOKS_PER_ROUND, log })
+  const boot = `${(await readIfThere(`${root}/proc/sys/kernel/random/boot_id`)) ?? ''}`.trim()
+  const restart = new PlannedRestart({
+    ...{ ...own, boot, clock, log },
+    absences: ingress.absences,
+    proxy: ingress,
+    timeFactor: place.timeFactor,
+  })
+  return { ingress, restart }
 }
 
 interface Running {

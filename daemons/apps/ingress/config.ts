@@ -41,6 +41,8 @@ export interface ProxyInput {
   certificates: ReadonlyMap<string, string>
   /** `''` while the cluster has no account key. */
   thumbprint: string
+  /** The health path then fails, so that load balancers use the other machines. */
+  isDrained?: boolean
 }
 
 export interface ProxyConfig {

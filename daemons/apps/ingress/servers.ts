@@ -4,9 +4,11 @@ import type { Destination } from '#lib/apps/ingress/wants.ts'
 import { word } from './words.ts'
 
 /** A service has at most 20 instances and one new one, but a global one has as many as there are machines. */
-const SERVERS_MAX = 32
+export const SERVERS_MAX = 32
 /** A successor needs a resolver of its own, because each gives an address to only one server of a backend. */
 export const RESOLVERS = ['mesh', 'successor']
+/** Such servers follow their name, but get no request. */
+export const HELD = ' weight 0'
 const PROTOCOLS = {
   http: '',
   h2c: ' proto h2',
@@ -18,7 +20,7 @@ const PROTOCOLS = {
 export function serversOf(to: Destination): string[] {
   const templates = waysOf(to).map(({ service, target, protocol }, at) => {
     const name = word(`${service}.${to.app}.cluster.internal:${target}`.toLowerCase())
-    return `server-template ${RESOLVERS[at]} ${SERVERS_MAX} ${name} resolvers ${RESOLVERS[at]} init-addr none resolve-prefer ipv4${PROTOCOLS[protocol ?? 'http']}`
+    return `server-template ${RESOLVERS[at]} ${SERVERS_MAX} ${name} resolvers ${RESOLVERS[at]} init-addr none resolve-prefer ipv4${PROTOCOLS[protocol ?? 'http']}${to.isHeld ? HELD : ''}`
   })
   return [...templates, 'server wait 127.0.0.1:1 backup']
 }

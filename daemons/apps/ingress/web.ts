@@ -3,15 +3,19 @@
 import type { Wants } from '#lib/apps/ingress/wants.ts'
 import { DIRECT_VISITOR, FORWARDING_HEADERS, trustRules } from './forwarded.ts'
 import { routeLog, UNKNOWN_LOG } from './log.ts'
-import { serversName, serversOf } from './servers.ts'
+import { HELD, serversName, serversOf } from './servers.ts'
 import { type Keep, word } from './words.ts'
 
 type Route = Wants['routes'][number]
 
+/** Load balancers ask for this path, with any host. The extension's script `stop` looks for it. */
+const HEALTH_PATH = '/.well-known/orlop/health'
+const RETRY_AFTER_SECONDS = 30
+
 /** `webSections` returns the frontend, which begins with `settings`, and its backends. @throws UserError */
 export function webSections(
   settings: readonly string[],
-  { routes, thumbprint }: { routes: readonly Route[]; thumbprint: string },
+  { routes, thumbprint, isDrained }: { routes: readonly Route[]; thumbprint: string; isDrained?: boolean },
   keep: Keep,
 ): string[][] {
   const rules = routes
@@ -28,6 +32,7 @@ export function webSections(
       ...settings,
       // Otherwise a reload closes idle connections, perhaps just as a client sends a request.
       'option idle-close-on-response',
+      ...healthRules(),
       ...(thumbprint === '' ? [] : [challenge]),
       ...DIRECT_VISITOR,
       'http-request set-var(txn.host) req.hdr(host),host_only,lower,rtrim(.)',
@@ -36,12 +41,27 @@ export function webSections(
       ...rules,
       'default_backend unknown',
     ],
+    // No request goes here. A weight is the one switch that a running proxy takes without its experimental mode.
+    ['backend health', `server open 127.0.0.1:1${isDrained ? HELD : ''}`],
     [
       'backend unknown',
       ...UNKNOWN_LOG,
       "http-request deny status 404 content-type text/plain string 'No app has this address.'",
     ],
     ...new Map(routes.map(route => [backendName(route), backendOf(route, keep)])).values(),
+  ]
+}
+
+/** The script `stop` sets `proc.stopping` some seconds before it ends the proxy. */
+function healthRules(): string[] {
+  const asked = `if { path ${HEALTH_PATH} }`
+  const answer = (status: number, text: string): string =>
+    `http-request return status ${status} content-type text/plain string ${text} hdr Cache-Control no-store ${asked}`
+  return [
+    `http-request set-log-level silent ${asked}`,
+    `${answer(503, 'stopping')} { var(proc.stopping) -m found }`,
+    `${answer(503, 'drained')} { nbsrv(health) eq 0 }`,
+    answer(200, 'ok'),
   ]
 }
 
@@ -59,6 +79,7 @@ function backendOf(route: Route, keep: Keep): string[] {
       ? []
       : ['http-request redirect scheme https code 308 if { var(txn.scheme) -m str http }']),
     ...FORWARDING_HEADERS,
+    `http-error status 503 content-type text/plain string 'This service is not available just now.' hdr Retry-After ${RETRY_AFTER_SECONDS} hdr Cache-Control no-store`,
     // A request fails if the service closes an idle connection just as it is sent. Some do so after 2 s, so we are first.
     'default-server pool-purge-delay 200ms',
     ...serversOf(route),

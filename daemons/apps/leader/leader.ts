@@ -2,6 +2,7 @@ import type { Head } from '#lib/apps/head.ts'
 import { APPS_UNIT } from '#lib/apps/names.ts'
 import { APPS_TEXT, hasAppsUnit } from '#lib/apps/rollout/fixtures.ts'
 import { next } from '#lib/apps/rollout/next.ts'
+import type { Fetch } from '#lib/apps/rollout/relocate.ts'
 import type { Decision, Task } from '#lib/apps/rollout/steps.ts'
 import { Timers } from '#lib/apps/rollout/timers.ts'
 import type { AppState } from '#lib/apps/rollout/view.ts'
@@ -14,7 +15,7 @@ import { type AppStore, HeadChanged } from '../store/store.ts'
 import { type Fleet, type Site, SiteAway } from '../world.ts'
 import { Lease } from './lease.ts'
 
-/** Timers are looked at this often during a roll-out, and while a container is unhealthy. */
+/** Timers are looked at this often during a roll-out or a move, and while a container is unhealthy. */
 const TICK_MS = 1_000
 const IDLE_MS = 60_000
 const RETRY_MS = 3_000
@@ -69,7 +70,9 @@ export class Leader {
     while (!signal.aborted) {
       this.#observe()
       this.#look(signal)
-      const isTicking = this.#timers.values().some(({ vigil }) => vigil?.isWaiting ?? true)
+      const isTicking = this.#timers
+        .values()
+        .some(({ vigil, moves }) => (vigil?.isWaiting ?? true) || moves.isWaiting)
       await this.#wakeup.wait(clock, isTicking ? TICK_MS : IDLE_MS, signal)
     }
     await tending
@@ -118,6 +121,7 @@ export class Leader {
         const decision = decide(app, view, timers)
         if (decision.task !== undefined && timers.task === undefined)
           void this.#work(app, decision.task, timers, signal)
+        for (const fetch of decision.fetches ?? []) void this.#getImage(app, fetch, timers)
         if (decision.head !== undefined || decision.steps.length > 0 || decision.restarts !== undefined)
           this.#begin(app.name, signal, () => this.#carryOut(app, decision, timers))
       } catch (error) {
@@ -183,6 +187,19 @@ export class Leader {
       ...head,
       failure: { ...head.failure, lines: lines.map(line => printable(line.slice(0, LINE_LENGTH_MAX))) },
     }
+  }
+
+  async #getImage({ name, head, revisions }: AppState, fetch: Fetch, { moves }: Timers): Promise<void> {
+    const { siteOf, log } = this.#options
+    moves.note(fetch, 'asked')
+    try {
+      await siteOf(fetch.machineId).fetchImages(revisions.get(head.good)!, [fetch.service])
+      moves.note(fetch, 'done')
+    } catch (error) {
+      moves.note(fetch, 'failed')
+      log(`${name}: ${fetch.service} is not moved yet: ${describeFailure(error) ?? error}`)
+    }
+    this.#wakeup.request()
   }
 
   async #work(

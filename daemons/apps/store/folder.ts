@@ -54,6 +54,16 @@ export class KeyFolder<T> {
     }
   }
 
+  /** The copy changes a moment later. */
+  async remove(name: string): Promise<void> {
+    const { keys, clock } = this.#options
+    await within(clock, REQUEST_MS_MAX, late => keys.delete(`${this.#key}/${name}`, {}, late)).catch(
+      error => {
+        if (!hasCode(error, ErrorCode.keyNotFound)) throw error
+      },
+    )
+  }
+
   async #list(signal: AbortSignal): Promise<number> {
     const { keys, clock, onChange } = this.#options
     const list = (late: AbortSignal) => keys.get(this.#key, { quorum: true }, late)

@@ -216,7 +216,8 @@ function machinesOf({ instances }: ServiceBody): string {
   return [...new Set(instances.flatMap(({ machine }) => machine?.name ?? []))].sort().join(',')
 }
 
-function columns(rows: readonly (readonly string[])[]): string[] {
+/** `columns` aligns the cells of rows. */
+export function columns(rows: readonly (readonly string[])[]): string[] {
   const widths = rows[0]!.map((_, at) => Math.max(...rows.map(row => row[at]!.length)))
   return rows.map(row => row.map((cell, at) => cell.padEnd(widths[at]!)).join('  '))
 }

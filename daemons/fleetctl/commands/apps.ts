@@ -1,6 +1,7 @@
 import type { FlagSpec } from '#lib/cli/flags.ts'
 import type { Command, Context } from '../command.ts'
 import { Failure } from '../io.ts'
+import { DRAIN_COMMANDS } from './apps-drain.ts'
 import { flag, list } from './apps-flags.ts'
 import { LOGIN_COMMANDS } from './apps-logins.ts'
 import { LOGS_COMMAND } from './apps-logs.ts'
@@ -99,6 +100,7 @@ fleetctl rollback shop 3`,
   },
   LOGS_COMMAND,
   ...LOGIN_COMMANDS,
+  ...DRAIN_COMMANDS,
   {
     name: 'exec',
     summary: "Run a command in a service's container",

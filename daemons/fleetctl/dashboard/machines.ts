@@ -1,8 +1,10 @@
 // The rows and troubles of machines.
 
 import type { MachineFacts, Usage } from '#lib/apps/machines.ts'
+import { DRAINED_KEY } from '#lib/fleet/drain.ts'
 import { helpersOf, nameOf, type Seen } from './seen.ts'
 import type { MachineRow, Trouble } from './shapes.ts'
+import { updateNote } from './update.ts'
 import { byLevel, byName } from './words.ts'
 
 const DISK_PERCENT_MAX = 90
@@ -11,7 +13,7 @@ const MEMORY_PERCENT_MAX = 95
 /** `machinesOf` lists the machines that are up, those that were, and the homes of apps, each with its troubles. */
 export function machinesOf(seen: Seen): { row: MachineRow; troubles: Trouble[] }[] {
   const apps = seen.apps?.apps ?? []
-  const known = new Map<string, { primaryIP?: string; since?: number }>([
+  const known = new Map<string, { primaryIP?: string; since?: number; metadata?: Record<string, string> }>([
     ...apps.flatMap(({ home, phase }) => (home && phase !== 'removed' ? [[home.id, {}] as const] : [])),
     ...[...seen.gone, ...seen.machines].map(machine => [machine.id, machine] as const),
   ])
@@ -21,7 +23,7 @@ export function machinesOf(seen: Seen): { row: MachineRow; troubles: Trouble[] }
     ({ machineID }) => machineID,
   )
   return [...known]
-    .map(([id, { primaryIP: address = '', since }]) => {
+    .map(([id, { primaryIP: address = '', since, metadata }]) => {
       const name = nameOf(seen, id)
       const isUp = seen.machines.some(machine => machine.id === id)
       const homeOf = apps.filter(({ home }) => home?.id === id).map(app => app.name)
@@ -29,7 +31,7 @@ export function machinesOf(seen: Seen): { row: MachineRow; troubles: Trouble[] }
       const { facts = {}, away } = (isUp && seen.apps && seen.facts.get(id)) || {}
       const troubles = isUp ? factTroubles(name, facts) : [absence(name, homeOf, hasLock, since)]
       if (away) troubles.push({ level: 'warn', what: `${name} does not answer`, ...away })
-      const { version = '', memory, disk, update } = facts
+      const { version = '', memory, disk } = facts
       const row: MachineRow = {
         ...{ id, name, address, isUp, homeOf, version },
         level: troubles.toSorted(byLevel)[0]?.level ?? 'good',
@@ -37,8 +39,9 @@ export function machinesOf(seen: Seen): { row: MachineRow; troubles: Trouble[] }
         ...(memory && { memory }),
         ...(disk && { disk }),
         notes: [
-          !isUp ? 'away' : away ? 'does not answer' : updateNote(update),
-          hasLock ? 'holds the reboot lock' : '',
+          !isUp ? 'away' : away ? 'does not answer' : updateNote(facts),
+          isUp && metadata?.[DRAINED_KEY] !== undefined ? 'drained' : '',
+          hasLock && !facts.restart?.includes('reboot lock') ? 'holds the reboot lock' : '',
         ].filter(Boolean),
       }
       return { row, troubles }
@@ -66,19 +69,13 @@ function factTroubles(name: string, { disk, memory, fellBack, version }: Machine
   if (memory && percentOf(memory) >= MEMORY_PERCENT_MAX)
     warn('is short of memory', `${percentOf(memory)} % is in use`)
   if (fellBack && fellBack.version !== version)
-    warn(`fell back from version ${fellBack.version}`, fellBack.reason)
+    warn(
+      `fell back from version ${fellBack.version}${fellBack.willRetry ? ', and tries it again' : ''}`,
+      fellBack.reason,
+    )
   return troubles
 }
 
 function percentOf({ usedBytes, totalBytes }: Usage): number {
   return Math.round((100 * usedBytes) / totalBytes)
-}
-
-function updateNote(update: MachineFacts['update']): string {
-  if (update === undefined) return ''
-  const { operation, newVersion, progress, reason, hasFailed } = update
-  if (operation === 'UPDATED_NEED_REBOOT') return `${newVersion} waits for a reboot`
-  if (operation === 'DOWNLOADING') return `downloads ${newVersion}, ${Math.floor(100 * progress)} %`
-  if (['UPDATE_AVAILABLE', 'VERIFYING', 'FINALIZING'].includes(operation)) return `installs ${newVersion}`
-  return hasFailed ? `cannot update: ${reason}` : ''
 }

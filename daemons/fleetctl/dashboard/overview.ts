@@ -2,8 +2,9 @@ import { APPS_UNIT } from '#lib/apps/names.ts'
 import { appRow, appTroubles, moveOf } from './apps.ts'
 import { machinesOf } from './machines.ts'
 import type { Seen } from './seen.ts'
-import type { Overview, Trouble, UnitRow } from './shapes.ts'
+import type { Overview, Trouble, UnitRow, UpdateRow } from './shapes.ts'
 import { unitRows, unitTroubles } from './units.ts'
+import { updateOf } from './update.ts'
 import { byLevel, counted } from './words.ts'
 
 const ONLY_FLEET =
@@ -13,6 +14,7 @@ const ONLY_FLEET =
 export function overviewOf(seen: Seen, now: number): Overview {
   const { place, away, appdAway } = seen
   const [machines, units] = [machinesOf(seen), unitRows(seen)]
+  const update = updateOf(seen)
   const apps = seen.apps?.apps.map(app => ({ app, troubles: appTroubles(app, now) }))
   // Only a cluster with apps needs appd.
   const needsAppd = seen.units.some(({ name }) => name === APPS_UNIT)
@@ -30,17 +32,23 @@ export function overviewOf(seen: Seen, now: number): Overview {
   const troubles: Trouble[] = away ? [{ level: 'bad', ...away }] : known
   return {
     place,
-    verdict: verdictOf(seen, troubles, units),
+    verdict: verdictOf(seen, troubles, units, update),
     isStale: away !== undefined,
     troubles,
     ...(apps && { apps: apps.map(({ app, troubles }) => appRow(app, troubles)) }),
     units,
     machines: machines.map(({ row }) => row),
+    ...(update && { update }),
     ...(appdAway && !needsAppd && { note: `${ONLY_FLEET} (${appdAway.why}).` }),
   }
 }
 
-function verdictOf(seen: Seen, troubles: readonly Trouble[], units: readonly UnitRow[]): Overview['verdict'] {
+function verdictOf(
+  seen: Seen,
+  troubles: readonly Trouble[],
+  units: readonly UnitRow[],
+  update: UpdateRow | undefined,
+): Overview['verdict'] {
   const [worst, ...others] = troubles
   if (worst !== undefined) {
     const more = others.length === 0 ? '' : `, and ${counted(others.length, 'more trouble')}`
@@ -54,6 +62,8 @@ function verdictOf(seen: Seen, troubles: readonly Trouble[], units: readonly Uni
   const [move] = [
     ...apps.flatMap(app => (moveOf(app) === undefined ? [] : `${app.name} is ${moveOf(app)}`)),
     ...units.flatMap(({ name, level, state }) => (level === 'moving' ? `${name} is ${state}` : [])),
+    // An update may wait for days for its window, so only a machine's turn counts.
+    ...(update?.turn.map(name => `${name} restarts into ${update.version}`) ?? []),
   ]
   return { level: move === undefined ? 'good' : 'moving', text: `${size}: ${move ?? 'all is well'}` }
 }

@@ -22,7 +22,7 @@ export interface Seen {
   units: UnitBody[]
   states: UnitStateBody[]
   /** fleet forgets a machine that dies. These were up while the dashboard ran. */
-  gone: (MachineBody & { since: number })[]
+  gone: (MachineBody & { since: number; facts?: MachineFacts | undefined })[]
   /** Absent before appd's first answer, and while it is away. */
   apps?: AppsBody | undefined
   appdAway?: Away | undefined
@@ -38,7 +38,10 @@ export function nothingSeen(place: string): Seen {
 
 /** `goneAfter` returns the machines that are gone once fleet lists these. */
 export function goneAfter(seen: Seen, machines: readonly MachineBody[], now: number): Seen['gone'] {
-  return [...seen.gone, ...seen.machines.map(machine => ({ ...machine, since: now }))]
+  return [
+    ...seen.gone,
+    ...seen.machines.map(machine => ({ ...machine, since: now, facts: seen.facts.get(machine.id)?.facts })),
+  ]
     .filter(old => !machines.some(({ id }) => id === old.id))
     .slice(-GONE_MAX)
 }

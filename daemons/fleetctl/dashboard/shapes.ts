@@ -27,6 +27,8 @@ export interface Overview {
   apps?: AppRow[]
   units: UnitRow[]
   machines: MachineRow[]
+  /** Absent while no machine takes a new version. */
+  update?: UpdateRow
   /** It says what the page lacks in a cluster without appd. */
   note?: string
 }
@@ -98,6 +100,15 @@ export interface MachineRow {
   disk?: Usage
   /** The state of its update, or the reason why its facts are missing. */
   notes: string[]
+}
+
+export interface UpdateRow {
+  version: string
+  /** The machines that run it, and have given the reboot lock back. */
+  done: number
+  total: number
+  /** The names of those that hold the lock. */
+  turn: string[]
 }
 
 export interface UnitDetails {

@@ -60,6 +60,11 @@ export class ApiClient implements Client {
     return await this.#list('machines', page => page.machines)
   }
 
+  async setMetadata(machineId: string, key: string, value: string | undefined): Promise<void> {
+    const change = value === undefined ? { op: 'remove' } : { op: 'add', value: { value } }
+    check(await this.#send('PATCH', 'machines', [{ ...change, path: `/${machineId}/metadata/${key}` }]))
+  }
+
   async unit(name: string): Promise<UnitBody | undefined> {
     const unit = await this.#find<UnitBody>(`units/${encodeURIComponent(name)}`)
     return unit === undefined ? undefined : wholeUnit(unit)

@@ -49,6 +49,10 @@ export class RegistryClient implements Client {
     })
   }
 
+  async setMetadata(machineId: string, key: string, value: string | undefined): Promise<void> {
+    await tell(() => this.#store.keys.set(this.#keys.metadata(machineId, key), value ?? ''))
+  }
+
   async unit(name: string): Promise<UnitBody | undefined> {
     return await tell(async () => {
       const job = await this.#reader.job(name)

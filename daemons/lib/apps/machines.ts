@@ -30,5 +30,9 @@ export interface MachineFacts {
   /** From the update agent's status. `progress` goes from 0 to 1. */
   update?: { operation: string; newVersion: string; progress: number; reason: string; hasFailed: boolean }
   /** The last update did not get healthy, and the machine went back. */
-  fellBack?: { version: string; reason: string }
+  fellBack?: { version: string; reason: string; willRetry?: boolean }
+  /** `REBOOT_STRATEGY`, or its default. */
+  rebootStrategy?: string
+  /** The last line of locksmithd, while it runs. */
+  restart?: string
 }

@@ -1,10 +1,12 @@
 import { describeFailure } from '#lib/errors.ts'
 import { storeSentence } from '#lib/etcd/errors.ts'
+import { attempt, DRAIN_LOOK_MS, Drain, isEmpty, notServing, readServed } from './apps.ts'
 import {
   backoff,
   decide,
   type Facts,
   GRACE_MS,
+  type Health,
   type LockLook,
   RETRY_MS_MAX,
   type Step,
@@ -26,6 +28,10 @@ export interface DaemonSettings {
 
 /** The time that systemd gets to stop everything. If the machine still runs then, the restart has failed. */
 const REBOOT_MS_MAX = 10 * 60_000
+/** All must have served for this long, so that load balancers use this machine again before the next one goes. */
+const STEADY_MS = 20_000
+/** These steps lead to a restart. Any other ends the drain. */
+const ONWARD: readonly Step['do'][] = ['look', 'claim', 'drain', 'confirm', 'reboot']
 
 /** `Daemon` carries out the steps that `decide` returns, one at a time. */
 export class Daemon {
@@ -41,6 +47,11 @@ export class Daemon {
   #isNoted = false
   /** The update agent has checked the restart, and the daemon has not waited since. */
   #isConfirmed = false
+  /** Set from the first call that appd may have heard, until the restart is called off. */
+  #drain: Drain | undefined
+  #isDrained = false
+  /** Since when all that served before the restart serves again. */
+  #servesSinceMs: number | undefined
   /** The last line logged, the subject of the last wait, and how often that wait was repeated. */
   #said = ''
   #subject = ''
@@ -64,6 +75,7 @@ export class Daemon {
         const facts = await this.#gatherFacts()
         await this.#announce(facts)
         const step = this.#decide(facts)
+        if (!ONWARD.includes(step.do)) await this.#undrain()
         if (step.do === 'end') return this.#say(`${step.why}: nothing to do`)
         await this.#act(step)
       } catch (error) {
@@ -85,8 +97,11 @@ export class Daemon {
   async #letGo(): Promise<void> {
     const { machine } = this.#world
     const holding = await machine.holding()
-    if (holding === undefined || holding.isByHand || holding.boot !== (await machine.boot())) return
+    const isOwn = holding !== undefined && !holding.isByHand && holding.boot === (await machine.boot())
+    if (!isOwn && this.#drain === undefined) return
     if (this.#isRestarting || (await this.#world.isGoingDown())) return
+    await this.#undrain()
+    if (!isOwn) return
     try {
       this.#seen = holding
       await this.#alone(() => this.#free(holding))
@@ -118,12 +133,32 @@ export class Daemon {
       warnedAtMs: this.#warnedAtMs,
       refusedUntilMs: this.#refusedUntilMs,
       lock: this.#lock,
-      health: isFromBefore
-        ? { ...(await this.#world.health(holding.store ?? store)), outcome: await machine.outcome() }
-        : undefined,
+      health: isFromBefore ? await this.#health(holding) : undefined,
       isNoted: this.#isNoted,
       isUnconfirmed: this.#world.confirm !== undefined && !this.#isConfirmed,
+      isUndrained: need !== undefined && !this.#isDrained && (await this.#world.apps?.areDeployed()) === true,
     }
+  }
+
+  async #health({ store = this.#settings.store, served }: Holding): Promise<Health> {
+    const { machine, apps } = this.#world
+    const health = { ...(await this.#world.health(store)), outcome: await machine.outcome() }
+    if (apps === undefined || health.trouble !== undefined || (served !== undefined && isEmpty(served)))
+      return health
+    let missed: string[] = []
+    const silence = await attempt(async () => {
+      const serving = await apps.serving()
+      if (serving !== undefined) missed = notServing(served, serving)
+      // Where nothing serves, nothing has to be steady.
+      if (Object.keys(serving?.services ?? {}).length === 0) this.#servesSinceMs = Number.NEGATIVE_INFINITY
+    })
+    const now = this.#world.now()
+    const what = silence === undefined ? missed.join(', ') : `the apps (${silence})`
+    this.#servesSinceMs = what === '' ? (this.#servesSinceMs ?? now) : undefined
+    if (what !== '') return { ...health, missed: what }
+    return now - this.#servesSinceMs! < STEADY_MS
+      ? { ...health, missed: 'the apps to serve steadily' }
+      : health
   }
 
   async #announce({ need, strategy }: Facts): Promise<void> {
@@ -150,13 +185,16 @@ export class Daemon {
           this.#say(`the reboot lock is free: ${step.why}`)
         })
       case 'note':
-        await this.#note(step.holding, step.version, step.reason)
+        await this.#note(step)
         this.#isNoted = true
         return
       case 'warn':
         await this.#world.warn(`System reboot in ${GRACE_MS / 60_000} minutes!`)
         this.#warnedAtMs = this.#world.now()
         return
+      case 'drain':
+        this.#lock = undefined
+        return await this.#drainSome()
       case 'confirm':
         this.#lock = undefined
         return await this.#confirm()
@@ -164,6 +202,23 @@ export class Daemon {
         this.#isConfirmed = false
         return await this.#reboot(step.need)
     }
+  }
+
+  async #drainSome(): Promise<void> {
+    this.#drain ??= new Drain(this.#world.apps!, () => this.#world.now())
+    const { isOver, line } = await this.#drain.look()
+    this.#say(line)
+    this.#isDrained = isOver
+    this.#isConfirmed = false
+    if (!isOver) await this.#world.pause(DRAIN_LOOK_MS, this.#stopping.signal)
+  }
+
+  /** If appd does not hear this, it ends the drain by itself after a while. */
+  async #undrain(): Promise<void> {
+    if (this.#drain === undefined) return
+    this.#drain = undefined
+    this.#isDrained = false
+    await attempt(() => this.#world.apps!.stay())
   }
 
   /** An agent that does not answer must not hold up the restart, which may be what mends it. */
@@ -184,6 +239,7 @@ export class Daemon {
     if (this.#subject !== subject) this.#say(why)
     this.#subject = subject
     this.#isConfirmed = false
+    this.#isDrained = false
     await this.#world.pause(isTrying ? backoff(this.#tries, ms) : ms, this.#stopping.signal)
     this.#lock = undefined
   }
@@ -196,10 +252,11 @@ export class Daemon {
   async #lookAtLock({ version }: Need): Promise<LockLook> {
     const lock = await this.#world.lock(this.#settings.store)
     const state = await lock.read()
+    const [id, failure] = [await this.#world.machine.id(), await lock.failure(version)]
     return {
       available: state.semaphore,
-      isHolder: isHolder(state, await this.#world.machine.id()),
-      failure: await lock.failure(version),
+      isHolder: isHolder(state, id),
+      failure: failure?.willRetry && failure.machine === id ? undefined : failure,
     }
   }
 
@@ -218,7 +275,16 @@ export class Daemon {
     const id = await this.#world.machine.id()
     const at = this.#world.date().toISOString()
     const outcomeBefore = (await machine.outcome())?.at ?? ''
-    await machine.setHolding({ boot: await machine.boot(), at, isByHand: false, need, outcomeBefore, store })
+    const served = await readServed(this.#world.apps)
+    await machine.setHolding({
+      boot: await machine.boot(),
+      at,
+      isByHand: false,
+      need,
+      outcomeBefore,
+      store,
+      served,
+    })
     const lock = await this.#world.lock(store)
     try {
       await lock.lock(id, at)
@@ -231,6 +297,9 @@ export class Daemon {
 
   async #free({ store }: Holding): Promise<void> {
     const lock = await this.#world.lock(store ?? this.#settings.store)
+    const outcome = await this.#world.machine.outcome()
+    // A version that has come up at a further try is good for the others too.
+    if (outcome?.isGood && (await lock.failure(outcome.version))?.willRetry) await lock.retry(outcome.version)
     try {
       await lock.unlock(await this.#world.machine.id())
     } catch (error) {
@@ -239,14 +308,29 @@ export class Daemon {
     await this.#world.machine.setHolding(undefined)
   }
 
-  async #note({ store }: Holding, version: string, reason: string): Promise<void> {
-    const lock = await this.#world.lock(store ?? this.#settings.store)
+  async #note({ holding, version, reason, willRetry }: Extract<Step, { do: 'note' }>): Promise<void> {
+    const lock = await this.#world.lock(holding.store ?? this.#settings.store)
     const at = this.#world.date().toISOString()
-    await lock.fail(version, { machine: await this.#world.machine.id(), at, reason })
-    this.#say(`version ${version} fell back here and is not tried elsewhere: ${reason}`)
+    await lock.fail(version, {
+      machine: await this.#world.machine.id(),
+      at,
+      reason,
+      ...(willRetry && { willRetry }),
+    })
+    const fate = willRetry ? 'is tried here again before any other machine' : 'is not tried elsewhere'
+    this.#say(`version ${version} fell back here and ${fate}: ${reason}`)
   }
 
   async #reboot({ version }: Need): Promise<void> {
+    const { apps } = this.#world
+    if (await apps?.areDeployed()) {
+      this.#drain ??= new Drain(apps!, () => this.#world.now())
+      this.#say('stopping the proxy')
+      const failure = await attempt(() => apps!.leave())
+      if (failure !== undefined) this.#say(`${failure}; the restart does not wait for it`)
+      // A daemon that was stopped meanwhile has been told not to restart the machine.
+      if (this.#stopping.signal.aborted) return
+    }
     this.#say(`restarting into version ${version}`)
     await this.#world.tell('rebooting')
     this.#state = 'rebooting'

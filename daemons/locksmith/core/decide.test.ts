@@ -49,6 +49,27 @@ function next(facts) {
   })
 }
 
+t.test('apps hold the lock and the restart up, within bounds', t => {
+  const afterMs = uptimeMs => next({ holding: BEFORE, health: { ...WELL, uptimeMs, missed: 'shop.db' } })
+  t.match(afterMs(60_000), { do: 'wait', why: 'the reboot lock is kept: waiting for shop.db' })
+  t.match(afterMs(HOUR), { do: 'free', why: 'the other machines wait no longer for shop.db' })
+  const asked = facts => next({ isUndrained: true, isUnconfirmed: true, ...facts }).do
+  t.strictSame(
+    [
+      asked({ lock: FREE }),
+      asked({ holding: HELD, lock: MINE }),
+      asked({ strategy: 'reboot', window: OPEN }),
+    ],
+    ['claim', 'drain', 'drain'],
+  )
+  t.equal(
+    asked({ strategy: 'reboot', window: { ...OPEN, leftMs: 60_000 } }),
+    'confirm',
+    'the restart stays in its window',
+  )
+  t.end()
+})
+
 t.test('the update agent is asked last of all', t => {
   const asked = facts => next({ isUnconfirmed: true, ...facts }).do
   t.equal(asked({ holding: HELD, lock: MINE }), 'confirm')

@@ -12,6 +12,8 @@ import type { WindowLook } from './window.ts'
  * 3. A snapshot of the lock is valid for one decision. After taking the lock, the daemon reads everything again: the
  *    window may have closed, and the previous holder may have recorded that the version is bad.
  * 4. The update agent checks once more just before the restart, since the update may have been revoked or halted.
+ * 5. The machine is drained before that check, and the lock is kept until what served before serves again. Both waits
+ *    have a bound, so that a broken app holds up no update.
  *
  * The caller must run one step, discard the snapshot if that step took time or changed the lock, and call again.
  */
@@ -35,6 +37,8 @@ export interface Health {
   /** The time since boot. */
   uptimeMs: number
   outcome: Outcome | undefined
+  /** What served before the restart, and does not serve steadily yet. */
+  missed?: string | undefined
 }
 
 export interface Facts {
@@ -65,6 +69,8 @@ export interface Facts {
   isNoted: boolean
   /** The update agent has yet to check this restart. */
   isUnconfirmed?: boolean
+  /** The machine has apps, and their drain is not over. */
+  isUndrained?: boolean
 }
 
 /** `Wait` pauses until the time has passed or the pending update changes. */
@@ -82,8 +88,9 @@ export type Step =
   | { do: 'look'; need: Need }
   | { do: 'claim'; need: Need }
   | { do: 'free'; holding: Holding; why: string }
-  | { do: 'note'; holding: Holding; version: string; reason: string }
+  | { do: 'note'; holding: Holding; version: string; reason: string; willRetry?: boolean }
   | { do: 'warn' }
+  | { do: 'drain' }
   | { do: 'confirm' }
   | { do: 'reboot'; need: Need }
 
@@ -94,6 +101,12 @@ const RETRY_MS = 5_000
 export const RETRY_MS_MAX = 5 * 60_000
 /** The longest pause between health checks. It is short, because other machines wait for this one. */
 const HEALTH_MS_MAX = 30_000
+/** The longest pause while another machine has the lock. It delays each turn of an update. */
+const TURN_MS_MAX = 60_000
+/** After this uptime the lock is released, although a service has not come back. */
+const SERVING_MS_MAX = 20 * 60_000
+/** A drain ends this long before the window does, so that the restart still falls into it. */
+const WINDOW_RESERVE_MS = 2 * 60_000
 /** The time that the update agent gets to report a fallback. No report by then means that there was none. */
 const OUTCOME_MS_MAX = 10 * 60_000
 /** After this time, `locksmithctl reboot` has finished or was killed. */
@@ -127,14 +140,16 @@ export function decide(facts: Facts): Step {
   if (strategy === 'reboot') return withPeople(facts, need)
   if (lock === undefined) return { do: 'look', need }
   if (lock.failure !== undefined) {
-    const { version, machine, reason } = lock.failure
-    const cure = `"locksmithctl retry ${version}" lets it be tried again`
+    const { version, machine, reason, willRetry } = lock.failure
+    const cure = willRetry
+      ? 'that machine tries it again first'
+      : `"locksmithctl retry ${version}" lets it be tried again`
     return rest(RETRY_MS_MAX, `version ${version} fell back on ${machine}: ${reason}; ${cure}`)
   }
   const isTaken = lock.isHolder && holding?.need?.version === need.version && holding.need.slot === need.slot
   if (isTaken) return withPeople(facts, need)
   if (lock.isHolder || lock.available > 0) return { do: 'claim', need }
-  return tryAgain('other machines have the reboot lock')
+  return tryAgain('other machines have the reboot lock', TURN_MS_MAX)
 }
 
 function wait(ms: number, why: string): Wait {
@@ -153,8 +168,10 @@ function afterRestart({ health, isNoted }: Facts, holding: Holding): Step {
   if (health.trouble !== undefined) return keep(health.trouble)
   const verdict = judge(health, holding)
   if (verdict === 'open') return keep('the update agent has not said yet whether the new version fell back')
-  if (verdict === 'good' || isNoted) return { do: 'free', holding, why: 'the machine is healthy again' }
-  return { do: 'note', holding, ...verdict }
+  if (verdict !== 'good' && !isNoted) return { do: 'note', holding, ...verdict }
+  if (health.missed === undefined) return { do: 'free', holding, why: 'the machine is healthy again' }
+  if (health.uptimeMs < SERVING_MS_MAX) return keep(`waiting for ${health.missed}`)
+  return { do: 'free', holding, why: `the other machines wait no longer for ${health.missed}` }
 }
 
 /**
@@ -165,10 +182,11 @@ function afterRestart({ health, isNoted }: Facts, holding: Holding): Step {
 function judge(
   { outcome, slot, uptimeMs }: Health,
   { need, outcomeBefore }: Holding,
-): 'good' | 'open' | { version: string; reason: string } {
+): 'good' | 'open' | { version: string; reason: string; willRetry?: boolean } {
   if (outcome !== undefined && outcome.at !== outcomeBefore) {
     if (outcome.isGood || outcome.version === '') return 'good'
-    return { version: outcome.version, reason: outcome.reason || 'no reason is known' }
+    const { version, reason, willRetry } = outcome
+    return { version, reason: reason || 'no reason is known', ...(willRetry && { willRetry }) }
   }
   const isThere = need === undefined || need.slot === '' || need.slot === slot
   return isThere || uptimeMs > OUTCOME_MS_MAX ? 'good' : 'open'
@@ -187,8 +205,13 @@ function restOfWindow({ window, logins, warnedAtMs }: Facts): number | undefined
   return leftMs < neededMs ? opensInMs : undefined
 }
 
-function withPeople({ logins, warnedAtMs, nowMs, isUnconfirmed }: Facts, need: Need): Step {
-  const restart: Step = isUnconfirmed ? { do: 'confirm' } : { do: 'reboot', need }
+function withPeople(
+  { logins, warnedAtMs, nowMs, window, isUndrained, isUnconfirmed }: Facts,
+  need: Need,
+): Step {
+  const hasTime = window === undefined || (window.leftMs ?? 0) > WINDOW_RESERVE_MS
+  const last: Step = isUnconfirmed ? { do: 'confirm' } : { do: 'reboot', need }
+  const restart: Step = isUndrained && hasTime ? { do: 'drain' } : last
   if (warnedAtMs === undefined) return logins === 0 ? restart : { do: 'warn' }
   const leftMs = warnedAtMs + GRACE_MS - nowMs
   return leftMs > 0 ? wait(leftMs, 'waiting five minutes for logged-in users') : restart

@@ -5,12 +5,20 @@ export interface Failure {
   /** ISO time. */
   at: string
   reason: string
+  /** The cause may have been trouble around the machine. It tries again, and the others wait for that. */
+  willRetry?: boolean
 }
 
 /** `parseFailure` reads a version's failure record. A value in another format counts too: its text is the reason. */
 export function parseFailure(version: string, text: string): Failure {
-  const { machine, at, reason } = fieldsOf(text)
-  return { version, machine: textOf(machine), at: textOf(at), reason: textOf(reason) || text }
+  const { machine, at, reason, willRetry } = fieldsOf(text)
+  return {
+    version,
+    machine: textOf(machine),
+    at: textOf(at),
+    reason: textOf(reason) || text,
+    ...(willRetry === true && { willRetry }),
+  }
 }
 
 /** The fields of a JSON object; none for any other text. */

@@ -1,3 +1,4 @@
+import { parseServed, type Served } from './apps.ts'
 import { fieldsOf, textOf } from './failure.ts'
 import type { StoreSettings } from './locksmith-flags.ts'
 
@@ -19,6 +20,8 @@ export interface Outcome {
   reason: string
   /** ISO time; tells one outcome from the next. */
   at: string
+  /** The machine may have fallen back for trouble around it, and tries the version again. */
+  willRetry?: boolean
 }
 
 /**
@@ -38,6 +41,8 @@ export interface Holding {
   outcomeBefore: string
   /** The location of the lock. Undefined if unreadable; the current settings then apply. */
   store: StoreSettings | undefined
+  /** Absent if appd could not tell, or an older release wrote the record. */
+  served?: Served | undefined
 }
 
 /** `parseNeed` reads the pending update. A file without valid contents still requests a restart. */
@@ -48,9 +53,15 @@ export function parseNeed(text: string): Need {
 
 /** `parseOutcome` returns undefined if the text is not a valid outcome. */
 export function parseOutcome(text: string): Outcome | undefined {
-  const { outcome, version, reason, at } = fieldsOf(text)
+  const { outcome, version, reason, at, willRetry } = fieldsOf(text)
   if (outcome !== 'good' && outcome !== 'fell-back') return undefined
-  return { isGood: outcome === 'good', version: textOf(version), reason: textOf(reason), at: textOf(at) }
+  return {
+    isGood: outcome === 'good',
+    version: textOf(version),
+    reason: textOf(reason),
+    at: textOf(at),
+    ...(willRetry === true && { willRetry }),
+  }
 }
 
 /** `encodeHolding` serializes the record for its file. */
@@ -60,7 +71,8 @@ export function encodeHolding(holding: Holding): string {
 
 /** `parseHolding` reads the record. A damaged one still means that there may be a lock to release. */
 export function parseHolding(text: string): Holding {
-  const { boot, at, isByHand, need, outcomeBefore, store } = fieldsOf(text)
+  const { boot, at, isByHand, need, outcomeBefore, store, served: before } = fieldsOf(text)
+  const served = parseServed(before)
   return {
     boot: textOf(boot),
     at: textOf(at),
@@ -68,6 +80,7 @@ export function parseHolding(text: string): Holding {
     need: typeof need === 'object' && need !== null ? parseNeed(JSON.stringify(need)) : undefined,
     outcomeBefore: textOf(outcomeBefore),
     store: isStore(store) ? store : undefined,
+    ...(served && { served }),
   }
 }
 

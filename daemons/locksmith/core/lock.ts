@@ -13,6 +13,9 @@ import {
   unlock,
 } from './semaphore.ts'
 
+/** If a machine has not tried a version again within a day, another may. */
+const RETRY_SECONDS_MAX = 24 * 3600
+
 /** `LockStore` is the part of `KeyStore` that the lock uses. */
 export type LockStore = Pick<KeyStore, 'get' | 'set' | 'create' | 'delete'>
 
@@ -71,13 +74,16 @@ export class RebootLock {
     return nodes.map(({ key, value }) => ({ machine: nameOf(key), at: value }))
   }
 
-  /** Notes that a version fell back, unless that is known. */
-  async fail(version: string, { machine, at, reason }: Omit<Failure, 'version'>): Promise<void> {
-    const value = JSON.stringify({ machine, at, reason })
+  /** Notes that a version fell back, unless that is known for sure. */
+  async fail(version: string, { machine, at, reason, willRetry }: Omit<Failure, 'version'>): Promise<void> {
+    const [key, value] = [this.#places.failure(version), JSON.stringify({ machine, at, reason, willRetry })]
+    const options = willRetry ? { ttlSeconds: RETRY_SECONDS_MAX } : {}
     try {
-      await this.#store.create(this.#places.failure(version), value, {}, this.#deadline())
+      await this.#store.create(key, value, options, this.#deadline())
     } catch (error) {
       if (!hasCode(error, ErrorCode.alreadyExists)) throw error
+      if ((await this.failure(version))?.willRetry)
+        await this.#store.set(key, value, options, this.#deadline())
     }
   }
 

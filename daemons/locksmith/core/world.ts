@@ -1,3 +1,4 @@
+import type { Apps } from './apps.ts'
 import type { Holding, Need, Outcome } from './holding.ts'
 import type { RebootLock } from './lock.ts'
 import type { StoreSettings } from './locksmith-flags.ts'
@@ -5,6 +6,8 @@ import type { StoreSettings } from './locksmith-flags.ts'
 /** `World` provides the daemon's access to a real or simulated machine. */
 export interface World {
   machine: RestartingMachine
+  /** Without it, a restart knows nothing of apps. */
+  apps?: Apps
   /** Milliseconds of a monotonic clock. */
   now(): number
   date(): Date

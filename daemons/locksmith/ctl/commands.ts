@@ -1,14 +1,16 @@
+import type { FlagSpec, Flags } from '#lib/cli/flags.ts'
 import { describeFailure, UserError } from '#lib/errors.ts'
 import { storeSentence } from '#lib/etcd/errors.ts'
-import type { Need } from '../core/holding.ts'
 import type { RebootLock } from '../core/lock.ts'
-import { isSameStore, type StoreSettings } from '../core/locksmith-flags.ts'
-import { isHolder, LockError } from '../core/semaphore.ts'
+import type { StoreSettings } from '../core/locksmith-flags.ts'
 import type { Connection, Io } from './io.ts'
+import { lockAndReboot } from './reboot.ts'
 import { describeStatus } from './status.ts'
 
 export interface Call {
   operands: readonly string[]
+  /** The command's own. */
+  flags?: Flags
   settings: StoreSettings
   io: Io
   connect(): Promise<Connection>
@@ -20,6 +22,7 @@ export interface Command {
   summary: string
   operands: string
   description: readonly string[]
+  flags?: readonly FlagSpec[]
   /** @returns the status of the program @throws UserError */
   run(call: Call): Promise<number>
 }
@@ -36,8 +39,12 @@ export const COMMANDS: readonly Command[] = [
   {
     name: 'reboot',
     summary: 'Restart this machine as soon as it has the reboot lock.',
-    operands: '',
-    description: ['locksmithd releases the lock when the machine is healthy again.'],
+    operands: '[-no-drain]',
+    description: [
+      'Instances of apps move to other machines first, unless you give -no-drain.',
+      'locksmithd releases the lock when the machine is healthy, and its apps serve again.',
+    ],
+    flags: [{ names: ['no-drain'], type: 'bool', usage: 'do not wait for instances to move' }],
     run: reboot,
   },
   {
@@ -146,42 +153,12 @@ async function reboot(call: Call): Promise<number> {
   return await using(call, 'locking', async lock => {
     const need = await machine.need()
     const failure = need === undefined ? undefined : await lock.failure(need.version)
-    if (failure !== undefined)
+    if (failure !== undefined && !(failure.willRetry && failure.machine === id))
       throw new UserError(
         `version ${failure.version}, which waits for the restart, fell back on ${failure.machine}: ${failure.reason}`,
         `"locksmithctl retry ${failure.version}" lets it be tried again`,
       )
-    await machine.alone(() => lockAndReboot(call, { lock, id, need }))
+    const drains = call.flags?.on('no-drain') !== true
+    await machine.alone(() => lockAndReboot(io, { lock, settings: call.settings, id, need, drains }))
   })
-}
-
-async function lockAndReboot(
-  { io, settings }: Call,
-  { lock, id, need }: { lock: RebootLock; id: string; need: Need | undefined },
-): Promise<void> {
-  const { machine } = io
-  const [before, boot, at] = [await machine.holding(), await machine.boot(), io.now()]
-  if (before?.store !== undefined && !isSameStore(before.store, settings))
-    throw new UserError('this machine still has another reboot lock', 'locksmithd is about to free it')
-  // An earlier restart whose outcome is still unknown must be judged after this one.
-  const isOpen = before !== undefined && before.boot !== boot && need === undefined
-  const judged = isOpen ? before : { need, outcomeBefore: (await machine.outcome())?.at ?? '' }
-  const { outcomeBefore } = judged
-  // Read first: a record that names a wrong endpoint could never be cleared, and would block every later restart.
-  const isHeld = isHolder(await lock.read(), id)
-  await machine.setHolding({ boot, at, isByHand: true, need: judged.need, outcomeBefore, store: settings })
-  try {
-    if (!isHeld) await lock.lock(id, at)
-  } catch (error) {
-    // After any other error the write may have succeeded unconfirmed, so the record must stay.
-    if (error instanceof LockError) await machine.setHolding(before)
-    throw error
-  }
-  try {
-    await machine.reboot()
-  } catch (error) {
-    await lock.unlock(id)
-    await machine.setHolding(undefined)
-    throw error
-  }
 }

@@ -1,3 +1,5 @@
+import type { Clock } from '#lib/time/clock.ts'
+import type { Apps } from '../core/apps.ts'
 import type { RebootLock } from '../core/lock.ts'
 import type { StoreSettings } from '../core/locksmith-flags.ts'
 import type { RestartingMachine } from '../core/world.ts'
@@ -18,6 +20,8 @@ export interface Io {
   /** @param trace called for each request */
   connect(settings: StoreSettings, trace?: (line: string) => void): Promise<Connection>
   machine: RestartingMachine
+  /** Without it, a restart knows nothing of apps. */
+  draining?: { apps: Apps; clock: Clock }
   /** Signals to the update agent's listeners that an update waits for a restart. */
   sendNeedReboot(): Promise<void>
 }

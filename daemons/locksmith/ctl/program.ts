@@ -30,25 +30,33 @@ export async function runProgram(words: readonly string[], io: Io): Promise<numb
     io.out(`${NAME}: unknown subcommand: ${JSON.stringify(name)}\nRun '${NAME} help' for usage.\n`)
     return USAGE_STATUS
   }
-  const own = parse([], operands, io)
+  const own = parse(command.flags ?? [], operands, io)
   if (typeof own === 'number') return own
   const given = words.slice(0, words.length - rest.length)
-  return await run(command, { flags, given, operands: own.rest, io })
+  return await run(command, { flags, given, own: own.flags, operands: own.rest, io })
 }
 
 interface Parsed {
   flags: Flags
   /** The words of the flags. */
   given: readonly string[]
+  /** The flags after the command. */
+  own: Flags
   operands: readonly string[]
   io: Io
 }
 
-async function run(command: Command, { flags, given, operands, io }: Parsed): Promise<number> {
+async function run(command: Command, { flags, given, own, operands, io }: Parsed): Promise<number> {
   try {
     const settings = readStore(flags, given, io.env, 'LOCKSMITHCTL')
     const trace = flags.on('debug') ? (line: string) => io.err(`${line}\n`) : undefined
-    return await command.run({ operands, settings, io, connect: () => io.connect(settings, trace) })
+    return await command.run({
+      operands,
+      flags: own,
+      settings,
+      io,
+      connect: () => io.connect(settings, trace),
+    })
   } catch (error) {
     const line = describeFailure(error)
     if (line === undefined) throw error

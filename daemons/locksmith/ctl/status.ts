@@ -12,7 +12,12 @@ export async function describeStatus(lock: RebootLock): Promise<string> {
   }
   const failures = await lock.failures()
   if (failures.length > 0) {
-    const rows = failures.map(({ version, machine, at, reason }) => [version, machine, at, oneLine(reason)])
+    const rows = failures.map(({ version, machine, at, reason, willRetry }) => [
+      version,
+      machine,
+      at,
+      `${willRetry ? '(it tries again) ' : ''}${oneLine(reason)}`,
+    ])
     lines.push('', ...table([['FAILED VERSION', 'ON MACHINE', 'AT', 'REASON'], ...rows]))
   }
   return `${lines.join('\n')}\n`

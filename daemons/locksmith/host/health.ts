@@ -106,9 +106,13 @@ async function isEtcdWell(
   const known = [...client.endpoints, ...members.flatMap(({ clientURLs }) => clientURLs)].filter(isLocal)
   for (const endpoint of new Set([...known, ...standard])) {
     try {
-      const signal = AbortSignal.timeout(ASK_TIMEOUT_MS)
-      const { body } = await client.performAt(endpoint, jsonRequest('GET', '/health'), signal)
-      const { health } = fieldsOf(body)
+      const ask = async (path: string) => {
+        const request = { ...jsonRequest('GET', '/health'), path }
+        return fieldsOf((await client.performAt(endpoint, request, AbortSignal.timeout(ASK_TIMEOUT_MS))).body)
+      }
+      const first = await ask('/health')
+      // The quota's alarm is the whole cluster's, and no restart causes or ends it. A full disk gives no such reason.
+      const { health } = first.reason === 'ALARM NOSPACE' ? await ask('/health?exclude=NOSPACE') : first
       // The field is a string since etcd 2.1, and was a boolean before.
       if (health === 'true' || health === true) return true
     } catch {

@@ -1,5 +1,7 @@
 import { errorCode } from '#lib/errors.ts'
+import { systemClock } from '#lib/time/host/clock.ts'
 import type { Io } from '../ctl/io.ts'
+import { LocalApps } from './apps.ts'
 import { sendNeedReboot } from './bus.ts'
 import { LocalMachine } from './machine.ts'
 import { connectLock } from './store.ts'
@@ -17,6 +19,7 @@ export function processIo(): Io {
     isRoot: () => process.geteuid?.() === 0,
     connect: connectLock,
     machine,
+    draining: { apps: new LocalApps(), clock: systemClock },
     sendNeedReboot: () => sendNeedReboot(process.env),
   }
 }

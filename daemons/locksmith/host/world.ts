@@ -1,9 +1,13 @@
-import { type FSWatcher, watch } from 'node:fs'
+import { type FSWatcher, rmSync, watch, writeFileSync } from 'node:fs'
 import { basename, dirname } from 'node:path'
+import { errorCode } from '#lib/errors.ts'
 import type { KeyConnection } from '#lib/etcd/host/open.ts'
+import { STATUS_FILE } from '../client.ts'
+import type { Apps } from '../core/apps.ts'
 import type { RebootLock } from '../core/lock.ts'
 import type { StoreSettings } from '../core/locksmith-flags.ts'
 import type { CoordinatorState, World } from '../core/world.ts'
+import { LocalApps } from './apps.ts'
 import { confirmUpdate, isGoingDown } from './bus.ts'
 import type { Coordinator } from './coordinator.ts'
 import { MachineHealth } from './health.ts'
@@ -17,11 +21,13 @@ export interface LocalWorldOptions {
   /** In place of the real ones, for tests. */
   machine?: LocalMachine
   health?: MachineHealth
+  apps?: Apps
 }
 
 /** This machine, as the daemon sees it. */
 export class LocalWorld implements World {
   readonly machine: LocalMachine
+  readonly apps: Apps
   readonly #env: NodeJS.ProcessEnv
   readonly #coordinator: Coordinator
   readonly #health: MachineHealth
@@ -32,6 +38,7 @@ export class LocalWorld implements World {
     this.#env = env
     this.#coordinator = coordinator
     this.machine = options.machine ?? new LocalMachine(env)
+    this.apps = options.apps ?? new LocalApps()
     this.#health = options.health ?? new MachineHealth(env)
   }
 
@@ -81,9 +88,11 @@ export class LocalWorld implements World {
 
   log(line: string): void {
     process.stderr.write(`locksmithd: ${line}\n`)
+    showStatus(() => writeFileSync(STATUS_FILE, `${line}\n`))
   }
 
   close(): void {
+    showStatus(() => rmSync(STATUS_FILE, { force: true }))
     for (const client of this.#clients.values()) client.close()
   }
 
@@ -95,6 +104,15 @@ export class LocalWorld implements World {
     client.followTlsFiles(line => this.log(line))
     this.#clients.set(key, client)
     return client
+  }
+}
+
+/** The status is only for the dashboard, so a file that cannot be changed stops nothing. */
+function showStatus(change: () => void): void {
+  try {
+    change()
+  } catch (error) {
+    if (errorCode(error) === undefined) throw error
   }
 }
 

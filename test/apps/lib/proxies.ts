@@ -10,12 +10,15 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import type { TLSSocket } from 'node:tls'
 import { isThere } from '#lib/host/files.ts'
+import { runTool } from '#lib/host/run.ts'
 import { tryPort } from '../../../daemons/apps/ingress/host/haproxy.ts'
 import { findIngress, serveNames } from '../../compat/lib/ingress.ts'
 import { until } from '../../fleet/lib/live.ts'
 import type { AppCluster, AppMachine } from './cluster.ts'
 
 const HOOK = join(import.meta.dirname, '../../../image/extensions/ingress/usr/lib/ingress/hook')
+const STOP = join(HOOK, '../stop')
+const NOTICE_SECONDS = 2
 /** With it, appd looks at ports and certificates four times a second. */
 export const ROUND_MS = 3_000
 
@@ -154,8 +157,10 @@ export class Proxies {
     const child = this.#children.get(machine)
     this.#children.delete(machine)
     if (child?.exitCode !== null || child.signalCode !== null) return
+    // A master that is running its program anew loses the signal.
+    const again = setInterval(() => child.kill(), 1_000)
     child.kill()
-    await once(child, 'close')
+    await once(child, 'close').finally(() => clearInterval(again))
     await rm(`${machine.root}/run/master.sock`, { force: true })
   }
 
@@ -167,11 +172,29 @@ export class Proxies {
   }
 
   async #control(machine: AppMachine, isRestart: boolean): Promise<void> {
-    await this.kill(machine)
-    if (!isRestart) return
     const run = `${machine.root}/run`
+    const MAINPID = `${this.#children.get(machine)?.pid ?? ''}`
+    const times = { NOTICE_SECONDS: `${NOTICE_SECONDS}`, FINISH_SECONDS: '30' }
+    await runTool(STOP, [`${run}/ingress/haproxy.cfg`], {
+      env: { PATH: process.env.PATH, MAINPID, RUNTIME_DIRECTORY: `${run}/haproxy`, ...times },
+    })
+    await this.kill(machine)
+    for (const name of ['haproxy', 'master.sock'])
+      await rm(`${run}/${name}`, { recursive: true, force: true })
+    if (!isRestart) return
+    await mkdir(`${run}/haproxy`)
     const pidFile = `${run}/haproxy.${++this.starts}.pid`
-    const words = ['-W', '-f', `${run}/ingress/haproxy.cfg`, '-S', `${run}/master.sock`, '-p', pidFile]
+    const words = [
+      '-W',
+      '-f',
+      `${run}/ingress/haproxy.cfg`,
+      '-f',
+      `${run}/haproxy`,
+      '-S',
+      `${run}/master.sock`,
+      '-p',
+      pidFile,
+    ]
     // At a reload HAProxy runs its own name again, so that must be found in PATH.
     const env = { PATH: join(machine.proxy!.haproxy, '..') }
     const child = spawn(machine.proxy!.haproxy, words, {

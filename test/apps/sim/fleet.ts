@@ -54,6 +54,12 @@ export class NodeFleet implements Fleet {
     await this.#write(`destroy ${name}`, () => this.#backend.destroyUnit(name))
   }
 
+  async setMetadata(machineId: string, key: string, value: string | undefined): Promise<void> {
+    await this.#write(`set ${key}=${value} on ${machineId}`, () =>
+      this.#backend.setMetadata(machineId, key, value),
+    )
+  }
+
   async lastLines(name: string): Promise<string[]> {
     return [`${name} has ended`]
   }

@@ -108,6 +108,7 @@ export class Judge {
   stops(unit: string): void {
     const { head } = this
     const name = instanceOf(unit)!.service
+    if (head?.phase === 'running' && this.#isWell(this.#world.now)) this.#judgeMove(unit)
     if (head === undefined || head.phase === 'removing' || !this.#isWell(this.#rollout.beganAt)) return
     const versions = [head.good, head.target, head.last, head.before].map(number => this.#named(number, name))
     const known = [this.#serviceOf(unit), ...versions].filter(service => service !== undefined)
@@ -117,6 +118,33 @@ export class Judge {
     const floor = Math.min(this.#rollout.passed.get(name) ?? 0, ...known.map(({ count }) => count))
     const left = this.#passedNow().get(name) ?? 0
     if (left < floor) this.find('start-first', `${unit} stops, and leaves ${left} of ${floor} instances`)
+  }
+
+  /** A planned restart takes its machine down. */
+  restarts(host: Host, beganAt: number): void {
+    const { hosts, drained, drainsChangedAt } = this.#world
+    const others = [...hosts.values()].filter(other => other !== host)
+    // A person who changes the drains meanwhile, or begins a roll-out at the last moment, is on their own.
+    const isDisturbed =
+      drainsChangedAt >= beganAt || !this.#isWell(beganAt) || this.#world.now - this.#rollout.beganAt < 10_000
+    if (isDisturbed || others.every(({ machine }) => drained.has(machine.id))) return
+    if (this.head === undefined || ['failed', 'removing', 'removed'].includes(this.head.phase)) return
+    const elsewhere = others
+      .flatMap(({ machine }) => machine.systemd.running)
+      .map(unit => instanceOf(unit)?.service)
+    for (const unit of host.machine.systemd.running) {
+      const service = this.#serviceOf(unit)
+      if (
+        service !== undefined &&
+        isMovable(service) &&
+        service.stopsFirst === '' &&
+        !elsewhere.includes(service.name)
+      )
+        this.find(
+          'drained',
+          `${host.machine.id} restarts with ${unit}, and no other machine runs ${service.name}`,
+        )
+    }
   }
 
   makes(host: Host, key: string): void {
@@ -163,6 +191,17 @@ export class Judge {
     const failed = this.#revisions.get(failure.revision)
     if (failed !== undefined && brokenIn(failed) === undefined)
       this.find('sound-failed', `revision ${failure.revision} failed: ${failure.service}: ${failure.reason}`)
+  }
+
+  /** An app at rest loses no instance to a move. */
+  #judgeMove(unit: string): void {
+    const service = this.#named(this.head!.good, instanceOf(unit)!.service)
+    if (service === undefined || !isMovable(service) || service.since !== instanceOf(unit)!.since) return
+    const [left, floor] = [
+      this.#passedNow().get(service.name) ?? 0,
+      service.count - (service.stopsFirst === '' ? 0 : 1),
+    ]
+    if (left < floor) this.find('start-first', `${unit} moves, and leaves ${left} of ${floor} instances`)
   }
 
   #judgeVersions(unit: string, service: Service): void {
@@ -215,6 +254,11 @@ export class Judge {
     const instance = instanceOf(unit)
     return instance && this.#versions.get(`${instance.service} ${instance.since}`)
   }
+}
+
+/** `isMovable` tells whether a drain must move the instances of a service. */
+export function isMovable(service: Service): boolean {
+  return service.kind === 'service' && !service.isAtHome && flawOf(service) === 'sound'
 }
 
 /** `unitsOf` names the units of a service. */

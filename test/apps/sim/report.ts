@@ -12,6 +12,9 @@ export const FAULTS = [
   'link-cut',
   'answers-lost',
   'store-away',
+  'machine-drained',
+  'machine-restarted',
+  'restart-cancelled',
 ] as const
 export type Fault = (typeof FAULTS)[number]
 

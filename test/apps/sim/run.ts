@@ -5,7 +5,8 @@ import { hashText, Random } from '../../sim/world/random.ts'
 import { APP, Clients, type Command } from './clients.ts'
 import { Judge } from './judge.ts'
 import { Nemesis } from './nemesis.ts'
-import { mistakesAtRest } from './oracle.ts'
+import { Operator } from './operator.ts'
+import { misplacedAtRest, mistakesAtRest } from './oracle.ts'
 import { ACTS_DEFAULT, type Outcome } from './report.ts'
 import { type Watcher, World } from './world.ts'
 
@@ -15,7 +16,9 @@ const STORM_MS = 60_000
 /** Two deadlines of ten minutes, there and back, and time for faults. */
 const END_MS_MAX = 25 * 60_000
 /** At rest and without faults, fleet and the leader have so long to put each unit in its place. */
-const SETTLE_MS_MAX = 150_000
+const SETTLE_MS_MAX = 400_000
+/** An app at rest gets faults for this long, after some of its roll-outs. */
+const REST_MS = 60_000
 const TRACE_LINES_MAX = 80
 const COMMANDS: readonly Command[] = [...Array<Command>(8).fill('deploy'), 'rollback', 'undeploy']
 const FOLDER = `${APPS_KEY}/${APP}`
@@ -40,6 +43,7 @@ class Run {
   readonly #world: World
   readonly #judge: Judge
   readonly #nemesis: Nemesis
+  readonly #operator: Operator
   readonly #clients: Clients
   readonly #beganAt: number
   readonly #trace: string[] = []
@@ -56,6 +60,7 @@ class Run {
     this.#beganAt = world.now
     this.#judge = new Judge(world)
     this.#nemesis = new Nemesis(world, random.stream('nemesis'))
+    this.#operator = new Operator(world, this.#judge, random.stream('operator'))
     this.#clients = new Clients(world, random.stream('clients'), revision => this.#judge.accepted(revision))
     world.fleet.etcd.observer = {
       asked: (client, wanted) => {
@@ -108,16 +113,20 @@ class Run {
     if (random.chance(0.2) && !(await this.#until(isOver, random.between(1_000, 20_000))))
       clients.give(random.pick(['rollback', 'rollback', 'undeploy', 'deploy']))
     await this.#until(isOver, STORM_MS)
+    if (random.chance(0.25)) await this.#until(() => false, REST_MS)
     this.#nemesis.isOn = false
     if (!(await this.#until(isOver, END_MS_MAX)))
       judge.find('ends', `the phase is still ${judge.head?.phase}`)
   }
 
   async #settle(): Promise<void> {
-    await this.#until(() => this.#nemesis.isOver, END_MS_MAX)
+    await this.#until(() => this.#nemesis.isOver && this.#operator.isOver, END_MS_MAX)
     const mistakes = (): string[] => mistakesAtRest(this.#world, this.#judge)
     if (!(await this.#until(() => mistakes().length === 0, SETTLE_MS_MAX)))
       this.#judge.find('one-revision', mistakes().join('; '))
+    const misplaced = (): string[] => misplacedAtRest(this.#world, this.#judge)
+    if (!(await this.#until(() => misplaced().length + mistakes().length === 0, SETTLE_MS_MAX)))
+      this.#judge.find('placed', [...misplaced(), ...mistakes()].join('; '))
   }
 
   /** Lets time pass until the condition holds. Returns false after `maxMs`, or after a finding. */
@@ -127,6 +136,7 @@ class Run {
       if (world.now >= end || this.#judge.finding !== undefined) return false
       await world.fleet.clock.advance(SECOND_MS)
       await this.#nemesis.tick()
+      await this.#operator.tick(this.#nemesis.isOn)
       if (world.failure !== undefined) this.#judge.find('exception', `${(world.failure as Error).stack}`)
     }
     return true

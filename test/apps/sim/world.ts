@@ -2,6 +2,8 @@ import type { Revision } from '#lib/apps/revision.ts'
 import { keyOf } from '#lib/apps/revision.ts'
 import { UserError } from '#lib/errors.ts'
 import { Leader } from '../../../daemons/apps/leader/leader.ts'
+import { openAbsences } from '../../../daemons/apps/restart/absences.ts'
+import { PlannedRestart } from '../../../daemons/apps/restart/restart.ts'
 import { AppStore } from '../../../daemons/apps/store/store.ts'
 import { type Site, SiteAway } from '../../../daemons/apps/world.ts'
 import type { Link } from '../../fleet/lib/etcd.ts'
@@ -15,7 +17,7 @@ import { AppSystemd, type Witness } from './systemd.ts'
 /** `Host` is a machine with its `appd` and its disk. */
 export interface Host {
   machine: TestMachine
-  appd: { ending: AbortController; link: Link; fleet: NodeFleet } | undefined
+  appd: { ending: AbortController; link: Link; fleet: NodeFleet; restart: PlannedRestart } | undefined
   /** The data on its disk, by `keyOf`. */
   data: Set<string>
   /** When its last fault ended; infinite while it lasts. */
@@ -33,7 +35,7 @@ export interface Watcher {
 
 const WORK_MS_MAX = 2_000
 
-/** `World` is a fleet whose machines also run the store and the leader of `appd`. */
+/** `World` is a fleet whose machines also run the store, the leader and the planned restart of `appd`. */
 export class World {
   readonly fleet: TestFleet
   readonly hosts = new Map<string, Host>()
@@ -41,6 +43,9 @@ export class World {
   readonly log: (line: string) => void
   /** When the last outage of the store ended; infinite while it lasts. */
   storeIllUntil = Number.NEGATIVE_INFINITY
+  /** The machines that are drained by hand, and when that last changed. */
+  readonly drained = new Set<string>()
+  drainsChangedAt = Number.NEGATIVE_INFINITY
   /** The first error that ended a loop of `appd`. */
   failure: unknown
   readonly #random: Random
@@ -84,11 +89,22 @@ export class World {
       this.log(`${machineId} does: ${act}`)
     }
     const fleet = new NodeFleet(node, machineId, clock, onAct)
-    host.appd = { ending, link, fleet }
     const parts = { keys: client.keys, clock, log: (line: string) => this.log(`${machineId}: ${line}`) }
     const store = new AppStore(parts)
     const siteOf = (id: string): Site => this.#siteOf(host, this.hosts.get(id)!, onAct)
-    for (const part of [store, new Leader({ ...parts, store, fleet, siteOf, machineId })])
+    const absences = openAbsences(client.keys, clock, () => {})
+    const proxy = { stop: async () => {}, resume: () => {} }
+    const restart = new PlannedRestart({
+      ...parts,
+      machineId,
+      boot: host.machine.boot,
+      store,
+      fleet,
+      absences,
+      proxy,
+    })
+    host.appd = { ending, link, fleet, restart }
+    for (const part of [store, absences, restart, new Leader({ ...parts, store, fleet, siteOf, machineId })])
       part.run(ending.signal).catch((error: unknown) => {
         this.failure ??= error
       })

@@ -42,7 +42,7 @@ export function revision(number: number, services: Record<string, object>): Revi
   } as unknown as Revision
 }
 
-/** A fleet of one machine that does each step at once, and a log of the steps and phases. */
+/** A fleet, of one machine at first, that does each step at once, and a log of the steps and phases. */
 export class Scene {
   readonly #containers = new Map<string, ContainerReport>()
   view = {
@@ -55,6 +55,10 @@ export class Scene {
   now = 0
   /** The state in which a unit is reported after its launch. */
   fate = (_name: string): keyof typeof REPORTS => 'passed'
+  /** The machine that a unit gets at its launch. */
+  place = (_name: string): string => 'm'
+  /** How a machine answers when it is asked for an image. */
+  fetched: 'asked' | 'done' | 'failed' = 'done'
   result: Timers['task'] = { made: ['volume shop_db'] }
   #timers: Timers | undefined
 
@@ -71,7 +75,14 @@ export class Scene {
 
   report(name: string, state: keyof typeof REPORTS): void {
     const [systemdActiveState, systemdSubState] = REPORTS[state]
-    this.view.states.set(name, [{ name, machineID: 'm', systemdActiveState, systemdSubState }])
+    this.view.states.set(name, [
+      { name, machineID: this.view.units.get(name)?.machineID ?? 'm', systemdActiveState, systemdSubState },
+    ])
+  }
+
+  /** Adds a machine, or gives it other metadata. */
+  setMachine(id: string, metadata = {}): void {
+    this.view.machines.set(id, { id, name: id, ip: '', metadata })
   }
 
   /** Gives a unit a new container. With an output it is unhealthy. */
@@ -89,7 +100,7 @@ export class Scene {
     for (const end = this.now + ms; this.app !== undefined && this.now <= end; ) {
       if (this.#timers?.key !== Timers.keyOf(this.app)) this.#timers = new Timers(this.app, this.now)
       this.#timers.observe(this.app, this.view, this.now)
-      const { head, steps, task, restarts = [] } = next(this.app, this.view, this.#timers)
+      const { head, steps, task, restarts = [], fetches = [] } = next(this.app, this.view, this.#timers)
       if (task !== undefined) this.#timers.task = this.result
       if (head !== undefined && head?.phase !== this.app.head.phase) log.push(head?.phase ?? 'gone')
       if (head !== undefined) this.app = head === null ? undefined : { ...this.app, head }
@@ -98,6 +109,10 @@ export class Scene {
         this.#timers.vigil?.note(restart)
         this.setHealth(restart.unit, undefined)
         log.push(`~${restart.unit}`)
+      }
+      for (const fetch of fetches) {
+        this.#timers.moves.note(fetch, this.fetched)
+        log.push(`?${fetch.service} ${fetch.machineId}`)
       }
       if (head === undefined && steps.length === 0) this.now += 1_000
     }
@@ -114,7 +129,7 @@ export class Scene {
       name,
       options: parseUnit(step.text),
       desiredState: 'launched',
-      machineID: 'm',
+      machineID: this.place(name),
     })
     this.report(name, this.fate(name))
     return `+${name}`

@@ -86,6 +86,67 @@ export const APPS_BUGS: readonly AppsBug[] = [
     ]),
   },
   {
+    name: 'spareNotAwaited',
+    checkers: ['start-first'],
+    seed: 1,
+    edits: edits(`${ROLLOUT}/relocate.ts`, ['isHealthy(view, spare) && isElsewhere', 'isElsewhere']),
+  },
+  {
+    name: 'allMovedAtOnce',
+    checkers: ['start-first'],
+    seed: 1,
+    edits: edits(`${ROLLOUT}/relocate.ts`, [' || !units.every(isSettled)', '']),
+  },
+  {
+    name: 'neverMovedApart',
+    checkers: ['placed'],
+    seed: 1,
+    edits: edits(`${ROLLOUT}/relocate.ts`, ['moves.mayPart(service.name)', 'false']),
+  },
+  {
+    // A roll-out that begins during a move destroys the spare as one beyond the count.
+    name: 'spareLostToRollOut',
+    checkers: ['start-first'],
+    seed: 1,
+    edits: edits(`${ROLLOUT}/move.ts`, [
+      'launches.length > 0 ? launches : destroying(beyond)',
+      '[...launches, ...destroying(beyond)]',
+    ]),
+  },
+  {
+    name: 'rollOutNotAwaited',
+    checkers: ['drained'],
+    seed: 1,
+    edits: edits('daemons/lib/apps/drain/plan.ts', [
+      'const rollout = isRolling &&',
+      'const rollout = false &&',
+    ]),
+  },
+  {
+    name: 'drainNotAwaited',
+    checkers: ['drained'],
+    seed: 1,
+    edits: edits('daemons/apps/restart/restart.ts', ['watch.pending(apps.values(), view)', '[]']),
+  },
+  {
+    name: 'cancelledDrainStays',
+    checkers: ['placed'],
+    seed: 1,
+    edits: edits('daemons/apps/restart/restart.ts', [
+      'if (isRestarting(machine)) return await',
+      'if (false) return await',
+    ]),
+  },
+  {
+    name: 'drainedMachinesTakeUnits',
+    checkers: ['placed', 'one-revision', 'drained'],
+    seed: 1,
+    edits: edits('daemons/fleet/engine/schedule.ts', [
+      '!isDrained(place.machine) && isCalm(place)',
+      'isCalm(place)',
+    ]),
+  },
+  {
     // Of two clients, the later one overwrites the head of the other.
     name: 'headWrittenBlindly',
     checkers: ['revision-kept'],

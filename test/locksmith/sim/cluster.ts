@@ -25,10 +25,11 @@ const LET_GO_MS_MAX = 15 * MINUTE
 /**
  * Some machines and their lock, for as long as two updates take: the first one is bad. Rules:
  *
- * 1. No more machines restart at once than the lock allows. A restart lasts until the machine is healthy.
+ * 1. No more machines restart at once than the lock allows. A restart lasts until the machine's apps serve.
  * 2. A machine that waits for its window does not hold the lock.
  * 3. The bad version costs as many restarts as the lock has places.
- * 4. When all is well again every machine gets the good version, and nobody has the lock.
+ * 4. A machine is drained, and its proxy has stopped, when it restarts.
+ * 5. When all is well again every machine gets the good version, and nobody has the lock.
  */
 export class SimCluster {
   readonly clock = new VirtualClock()

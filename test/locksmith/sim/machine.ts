@@ -7,6 +7,7 @@ import type { RebootWindow } from '../../../daemons/locksmith/core/window.ts'
 import type { RestartingMachine, World } from '../../../daemons/locksmith/core/world.ts'
 import { runProgram } from '../../../daemons/locksmith/ctl/program.ts'
 import type { Random } from '../../sim/world/random.ts'
+import { SimApps } from './apps.ts'
 import type { SimCluster } from './cluster.ts'
 import { Life } from './life.ts'
 
@@ -51,12 +52,14 @@ export class SimMachine {
   #needChanged = new AbortController()
   readonly #cluster: SimCluster
   readonly #random: Random
+  readonly #apps: SimApps
 
   constructor(id: string, cluster: SimCluster, window: RebootWindow | undefined) {
     this.id = id
     this.window = window
     this.#cluster = cluster
     this.#random = cluster.random.stream(id)
+    this.#apps = new SimApps(cluster, cluster.random.stream(`${id} apps`))
   }
 
   /** The agent has an update ready, or takes it back. */
@@ -78,7 +81,7 @@ export class SimMachine {
   /** Somebody calls `locksmithctl reboot`, and may be cut off in the middle of it. */
   restartByHand(): void {
     if (!this.isUp) return
-    const life = new Life(this.#random.between(1, 40) / 2, () => undefined)
+    const life = new Life(this.#random.between(1, 300) / 2, () => undefined)
     this.#lives.push(life)
     const world = this.#world(life)
     const say = (text: string): void => this.#cluster.log(this.id, `locksmithctl: ${text.trim()}`)
@@ -89,6 +92,10 @@ export class SimMachine {
       now: () => world.date().toISOString(),
       isRoot: () => true,
       machine: world.machine,
+      draining: {
+        apps: world.apps!,
+        clock: { now: world.now, sleep: ms => world.pause(ms, new AbortController().signal) },
+      },
       connect: async () => ({ lock: await world.lock(STORE), close: () => undefined }),
       sendNeedReboot: async () => undefined,
     })
@@ -104,7 +111,7 @@ export class SimMachine {
     if (!this.isUp || this.#life?.isOver === false) return
     if (this.need === undefined && this.holding === undefined) return
     const isSpared = cluster.isCalm || this.#random.chance(0.3)
-    const calls = isSpared ? Number.POSITIVE_INFINITY : this.#random.between(1, 120) / 2
+    const calls = isSpared ? Number.POSITIVE_INFINITY : this.#random.between(1, 600) / 2
     const life = new Life(calls, () => void this.#startLater())
     this.#life = life
     const settings: DaemonSettings = { strategy: 'etcd-lock', store: STORE, window: this.window }
@@ -151,7 +158,9 @@ export class SimMachine {
     this.#up()
     if (!(await pass(10, 300))) return
     this.isGood = true
-    this.#cluster.isBack(this)
+    void this.#cluster.clock
+      .sleep(this.#apps.start())
+      .then(() => turn === this.#restarts && this.#cluster.isBack(this))
     // The agent may report late.
     if (!(await pass(0, 240)) || this.#unsaid === undefined) return
     const at = new Date(this.#cluster.clock.now()).toISOString()
@@ -162,6 +171,7 @@ export class SimMachine {
   #down(): void {
     this.#life?.end()
     for (const life of this.#lives.splice(0)) life.end()
+    this.#apps.down()
     this.isUp = false
     this.isGood = false
     this.#isGoingDown = false
@@ -180,6 +190,7 @@ export class SimMachine {
     const keys = life.store(this.#cluster.client(this.id).keys)
     return {
       machine: this.#machine(life),
+      apps: this.#apps.of(life),
       now: () => clock.now(),
       date: () => new Date(clock.now()),
       pause: (ms, signal) =>
@@ -216,6 +227,7 @@ export class SimMachine {
         life.pass(() => {
           if (life === this.#life && this.#cluster.clock.now() - this.#confirmedAt > CONFIRMED_MS_MAX)
             this.#cluster.fail(`${this.id} restarts without a fresh check of its update`)
+          if (life === this.#life && !this.#isGoingDown) this.#judgeLeaving()
           this.#orderRestart()
         }),
       alone: async work => {
@@ -238,6 +250,13 @@ export class SimMachine {
     if (this.#cluster.isCalm) return
     if (this.#random.chance(0.1)) throw new UserError('the update agent does not answer')
     if (this.#random.chance(0.1)) this.setNeed(undefined)
+  }
+
+  /** The end of a window cuts a drain short. */
+  #judgeLeaving(): void {
+    if (!this.#apps.hasLeft) this.#cluster.fail(`${this.id} restarts while its proxy serves`)
+    if (!this.#apps.isDrained && this.window === undefined)
+      this.#cluster.fail(`${this.id} restarts before its instances have moved`)
   }
 
   #orderRestart(): void {

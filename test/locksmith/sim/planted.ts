@@ -9,6 +9,9 @@ export const PLANTED: Readonly<Record<string, () => typeof decide>> = {
     return decide(facts)
   },
   'restarts without asking the update agent': () => facts => decide({ ...facts, isUnconfirmed: false }),
+  'restarts without a drain': () => facts => decide({ ...facts, isUndrained: false }),
+  'frees the lock before the apps serve': () => facts =>
+    decide({ ...facts, health: facts.health && { ...facts.health, missed: undefined } }),
   'takes the lock before it looks at the window': () => facts => {
     const step = decide({ ...facts, window: undefined })
     const isClosed = facts.window !== undefined && facts.window.leftMs === undefined

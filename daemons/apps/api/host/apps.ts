@@ -28,6 +28,7 @@ import { Refusal } from '../refusal.ts'
 import { open } from './call.ts'
 import type { Exchange } from './exchange.ts'
 import type { Courier } from './images.ts'
+import { unlockedMachines } from './machine.ts'
 import { proxiesOf } from './proxies.ts'
 import type { Route } from './server.ts'
 import type { Sites } from './sites.ts'
@@ -64,6 +65,7 @@ export function appRoutes(parts: Parts): Route[] {
     secure: reference => courier.secure(reference, progress),
     proxies: () => proxiesOf(parts),
     holders: name => holdersOf(parts, name),
+    unlocked: () => unlockedMachines(parts),
     unreachable: async () => (await parts.mesh?.unreachable()) ?? [],
   })
   const route = (
@@ -99,9 +101,7 @@ export function appRoutes(parts: Parts): Route[] {
       exchange.send(await change(parts, name, (app, view) => headForUndeploy(app, deletesData, view)))
     }),
     route('GET', '/v1/apps/*/export', (exchange, name) => exportData(parts, name, exchange)),
-    route('GET', '/v1/site/ingress', async exchange =>
-      exchange.send({ isInstalled: await ingress.proxy.haproxy.isInstalled() }),
-    ),
+    route('GET', '/v1/site/ingress', async exchange => exchange.send(await ingress.state())),
     route('GET', '/v1/site/*/ledger', async (exchange, name) =>
       exchange.send({ hasData: await parts.data.hasData(name) }),
     ),
@@ -140,7 +140,8 @@ async function existing({ store }: Parts, name: string): Promise<AppState> {
   return app
 }
 
-async function allApps(store: AppStore): Promise<AppState[]> {
+/** `allApps` returns the apps by name. @throws StoreAway */
+export async function allApps(store: AppStore): Promise<AppState[]> {
   // A daemon that its socket has just started has not listed the apps yet.
   for (let waitedMs = 0; store.apps() === undefined; waitedMs += LOOK_MS) {
     if (waitedMs > LISTING_MS_MAX) throw new StoreAway('etcd does not answer')

@@ -6,7 +6,9 @@ import { namespacesOf } from '#lib/apps/logs/namespaces.ts'
 import { FACTS_MS_MAX, type MachineFacts, type MachinesBody } from '#lib/apps/machines.ts'
 import { ErrorCode, hasCode } from '#lib/etcd/errors.ts'
 import type { KeyStore } from '#lib/etcd/store.ts'
-import { holdersIn, LOCK_FOLDER } from '../../../locksmith/client.ts'
+import { loadConf } from '#lib/update-conf/host/file.ts'
+import { readConf } from '#lib/update-conf/read.ts'
+import { holdersIn, LOCK_FOLDER, STATUS_FILE } from '../../../locksmith/client.ts'
 import type { LogJournal } from '../../logs/journal.ts'
 import { type FleetView, SiteAway } from '../../world.ts'
 import { Refusal } from '../refusal.ts'
@@ -16,6 +18,7 @@ import type { Route } from './server.ts'
 
 /** Each may be on a disk of its own. */
 const DATA_FOLDERS = ['/var', '/var/lib/docker', '/var/lib/apps']
+const UPDATE_CONFS = ['/etc/coreos/update.conf', '/usr/share/coreos/update.conf']
 const UNIT_NAME = /^[\w:.@\\-]{1,255}$/
 /** This ID names the machine that is asked, so that no request goes round in a circle. */
 export const SELF = 'self'
@@ -85,6 +88,19 @@ async function listing({ fleet, keys }: MachineParts): Promise<MachinesBody> {
   }
 }
 
+/** `unlockedMachines` names the machines that restart without the lock. One that does not answer is left out. */
+export async function unlockedMachines({
+  fleet,
+  sites,
+}: Pick<MachineParts, 'fleet' | 'sites'>): Promise<string[]> {
+  const { machines } = await fleet.look()
+  if (machines.size < 2) return []
+  const ask = async ({ id, name }: { id: string; name: string }): Promise<string[]> =>
+    ((await askFacts(sites.peer(id))) as MachineFacts).rebootStrategy === 'reboot' ? [name] : []
+  const answers = await Promise.all(machines.values().map(machine => ask(machine).catch(() => [])))
+  return answers.flat().sort()
+}
+
 async function askFacts(peer: Peer): Promise<unknown> {
   const signal = AbortSignal.timeout(FACTS_MS_MAX)
   try {
@@ -120,7 +136,7 @@ async function readFacts(root: string): Promise<MachineFacts> {
     readFile(root + path, 'utf8')
       .then(parse)
       .catch(() => undefined)
-  const [version, memory, disk, update, fellBack] = await Promise.all([
+  const [version, memory, disk, update, fellBack, rebootStrategy, restart] = await Promise.all([
     read('/usr/lib/os-release', text => /^VERSION_ID="?([^"\n]+)/m.exec(text)?.[1]),
     read('/proc/meminfo', memoryOf),
     fullestDisk(root),
@@ -130,9 +146,12 @@ async function readFacts(root: string): Promise<MachineFacts> {
       return { ...texts, progress: Number(progress) || 0, hasFailed: hasFailed === true }
     }),
     read('/var/lib/update_engine/outcome.json', text => {
-      const { outcome, version, reason = '' } = JSON.parse(text)
-      return outcome === 'fell-back' ? { version: `${version}`, reason: `${reason}` } : undefined
+      const { outcome, version, reason = '', willRetry } = JSON.parse(text)
+      const more = willRetry === true ? { willRetry } : {}
+      return outcome === 'fell-back' ? { version: `${version}`, reason: `${reason}`, ...more } : undefined
     }),
+    strategyOf(root).catch(() => undefined),
+    read(STATUS_FILE, text => text.trim()),
   ])
   return {
     ...(version && { version }),
@@ -140,7 +159,17 @@ async function readFacts(root: string): Promise<MachineFacts> {
     ...(disk && { disk }),
     ...(update && { update }),
     ...(fellBack && { fellBack }),
+    ...(rebootStrategy && { rebootStrategy }),
+    ...(restart && { restart }),
   }
+}
+
+async function strategyOf(root: string): Promise<string | undefined> {
+  const files = (await Promise.all(UPDATE_CONFS.map(path => loadConf(root + path)))).filter(
+    one => one !== undefined,
+  )
+  if (files.length === 0) return undefined
+  return readConf(files).entries.get('REBOOT_STRATEGY')?.value.trim().toLowerCase() || 'reboot'
 }
 
 function memoryOf(meminfo: string): MachineFacts['memory'] {

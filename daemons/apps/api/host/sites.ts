@@ -113,9 +113,13 @@ export function siteRoutes({ store, units, data, journal }: Local): Route[] {
       exchange.lines(async progress => (await run(unit!, progress, exchange.signal)) ?? {}),
   })
   return [
-    work('images', async (app, { number, services }) =>
-      units.fetchImages(await revisionOf(app, number), services),
-    ),
+    work('images', async (app, { number, services }) => {
+      const { revisions } = await wanted(
+        app,
+        ({ good, target }) => number > 0 && [good, target].includes(number),
+      )
+      return await units.fetchImages(revisions.get(number)!, services)
+    }),
     work('make', async (app, { number, made, seed }) =>
       data.makeData(await revisionOf(app, number), made, seed),
     ),

@@ -100,6 +100,13 @@ export class LocalFleet implements Fleet {
     await this.#api.ask('PUT', `/units/${encodeURIComponent(name)}/restart`, { machines: [machineId] })
   }
 
+  async setMetadata(machineId: string, key: string, value: string | undefined): Promise<void> {
+    const change = value === undefined ? { op: 'remove' } : { op: 'add', value }
+    await this.#api.ask('PATCH', '/machines', [{ ...change, path: `/${machineId}/metadata/${key}` }])
+    this.#stale ??= 'machines'
+    await this.#catchUp()
+  }
+
   /** Tells the listeners that the reports about containers have changed. */
   changed(): void {
     if (this.#view !== undefined) this.#tell()

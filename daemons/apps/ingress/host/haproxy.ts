@@ -9,6 +9,7 @@ import { isThere, namesIn, readIfThere } from '#lib/host/files.ts'
 import { tryTool } from '#lib/host/run.ts'
 import { printable } from '#lib/printable.ts'
 import type { Layout, ProxyConfig } from '../config.ts'
+import { commandsBetween, needsReload } from '../live.ts'
 
 const ANSWER_MS_MAX = 60_000
 const DEAF_MS_MAX = 30_000
@@ -67,7 +68,7 @@ export class HAProxy {
     await this.#provide(files)
     await this.#write(NAME, text)
     if (before === undefined) await this.#place.control('restart')
-    else {
+    else if (!(await this.#tell(commandsBetween(before, text))) || needsReload(before, text)) {
       const answer = (await this.#ask('reload')) ?? ''
       if (!answer.startsWith('Success=1')) {
         await this.#write(NAME, before)
@@ -80,8 +81,28 @@ export class HAProxy {
   /** Stops the proxy, and deletes its keys. */
   async remove(): Promise<void> {
     if ((await namesIn(this.#place.folder)).length === 0) return
-    if (await this.isInstalled()) await this.#place.control('stop')
+    // Without its configuration the proxy gives load balancers no notice, which would hold up the next route.
+    await rm(`${this.#place.folder}/${NAME}`, { force: true })
+    await this.stop()
     await this.#keepOnly([])
+  }
+
+  /** Returns when the proxy has failed its health path for a while, and has finished its requests. */
+  async stop(): Promise<void> {
+    if (await this.isInstalled()) await this.#place.control('stop')
+  }
+
+  /** Sends commands to all workers, since requests also wait in earlier ones. Tells whether the newest took them. */
+  async #tell(batches: readonly string[][]): Promise<boolean> {
+    if (batches.length === 0) return true
+    const listing = (await this.#ask('show proc').catch(() => '')) ?? ''
+    const answers: (string | undefined)[] = []
+    // The newest comes first.
+    for (const [, pid] of listing.matchAll(/^(\d+) +worker /gm)) {
+      const lines = batches.map(commands => commands.map(command => `@!${pid} ${command}`).join('; '))
+      for (const line of lines) answers.push(await this.#ask(line).catch(() => undefined))
+    }
+    return batches.every((_, at) => answers[at]?.trim() === '')
   }
 
   async #provide(files: ProxyConfig['files']): Promise<void> {
@@ -102,7 +123,7 @@ export class HAProxy {
    * Returns undefined if the master is gone. After a start and after each reload it runs its program anew, and refuses
    * connections meanwhile. It must not be taken for dead then, since its own ports would look held by another program.
    */
-  async #ask(command: 'show version' | 'reload'): Promise<string | undefined> {
+  async #ask(command: string): Promise<string | undefined> {
     for (const endAt = performance.now() + DEAF_MS_MAX; ; await pause(LOOK_MS)) {
       const socket = connect({ path: this.#place.master, timeout: ANSWER_MS_MAX })
       socket.on('timeout', () => socket.destroy(new Error('it is silent'))).end(`${command}\n`)

@@ -1,3 +1,5 @@
+import { type Absence, heldServices, withHolds } from '#lib/apps/drain/holds.ts'
+import type { ProxyBody } from '#lib/apps/drain/shapes.ts'
 import {
   decodeRecord,
   encodeRecord,
@@ -10,8 +12,10 @@ import type { AppState } from '#lib/apps/rollout/view.ts'
 import { describeFailure } from '#lib/errors.ts'
 import { storeSentence } from '#lib/etcd/errors.ts'
 import type { KeyStore } from '#lib/etcd/store.ts'
+import { isDrained } from '#lib/fleet/drain.ts'
 import type { Clock } from '#lib/time/clock.ts'
 import { Wakeup } from '#lib/time/wakeup.ts'
+import { openAbsences } from '../../restart/absences.ts'
 import { KeyFolder } from '../../store/folder.ts'
 import type { AppStore } from '../../store/store.ts'
 import type { Fleet } from '../../world.ts'
@@ -32,7 +36,7 @@ export interface IngressOptions {
   machineId: string
   store: Pick<AppStore, 'apps' | 'unreadable' | 'onChange'>
   keys: KeyStore
-  fleet: Pick<Fleet, 'view'>
+  fleet: Pick<Fleet, 'view'> & Partial<Pick<Fleet, 'onChange'>>
   clock: Clock
   place: ProxyPlace
   /** How often held ports, the proxy and the certificates' times are looked at. */
@@ -43,6 +47,7 @@ export interface IngressOptions {
 /** `Ingress` keeps this machine's proxy in line with the apps. While etcd is away, the proxy stays as it is. */
 export class Ingress {
   readonly proxy: LocalProxy
+  readonly absences: KeyFolder<Absence>
   readonly #options: IngressOptions
   readonly #reports: KeyFolder<ProxyReport>
   readonly #certificates: Certificates
@@ -53,6 +58,12 @@ export class Ingress {
   #report = NO_PROXY
   #reportedAt = Number.NEGATIVE_INFINITY
   #waitsSince: number | undefined
+  #state: Omit<ProxyBody, 'isInstalled'> = { state: 'unknown' }
+  /** As fleet last showed it. A restart often costs etcd its leader, and holds must outlast that. */
+  #around = { held: [] as string[], isDrained: false }
+  /** The machine is about to restart, so the proxy must not be started again. */
+  #isStopped = false
+  #serving: Promise<unknown> = Promise.resolve()
 
   constructor(options: IngressOptions) {
     const { keys, clock, log, place, root } = options
@@ -68,12 +79,30 @@ export class Ingress {
       onChange,
       decode: text => decodeRecord(text, NO_PROXY),
     })
+    this.absences = openAbsences(keys, clock, () => this.#lookAround())
     const ask = (request: Request) => askAuthority(request, `${root}/run/acme`, place)
     this.#certificates = new Certificates({ keys, clock, log, onChange, ask, now: Date.now })
   }
 
   view(): IngressView {
     return { reports: this.#reports.values, orders: this.#certificates.orders }
+  }
+
+  /** Says whether this machine's proxy serves all that the apps want. */
+  async state(): Promise<ProxyBody> {
+    return { isInstalled: await this.proxy.haproxy.isInstalled(), ...this.#state }
+  }
+
+  /** Stops the proxy until `resume`. It returns when the requests are finished. */
+  async stop(): Promise<void> {
+    this.#isStopped = true
+    await this.#serving.catch(() => {})
+    await this.proxy.haproxy.stop()
+  }
+
+  resume(): void {
+    this.#isStopped = false
+    this.#wakeups[0].request()
   }
 
   /** Returns a function that ends the subscription. */
@@ -85,14 +114,34 @@ export class Ingress {
   async run(signal: AbortSignal): Promise<void> {
     const [serving, renewing] = this.#wakeups
     const end = this.#options.store.onChange(() => serving.request())
+    const leave = this.#options.fleet.onChange?.(() => this.#lookAround())
     await Promise.all([
+      this.absences.run(signal),
       this.#reports.run(signal),
       this.#certificates.folder.run(signal),
-      this.#repeat(serving, () => this.#serve(), signal),
+      this.#repeat(serving, () => (this.#serving = this.#serve()), signal),
       // An order may take minutes, and must not hold up a new route.
       this.#repeat(renewing, () => this.#renew(signal), signal),
     ])
     end()
+    leave?.()
+  }
+
+  #lookAround(): void {
+    const { machineId, store, fleet } = this.#options
+    const [apps, view] = [store.apps(), fleet.view()]
+    if (apps === undefined || view === undefined) return
+    const [own, ...others] = [view.machines.get(machineId), ...view.machines.values()]
+    const around = {
+      held: heldServices(this.absences.values, [...apps.values()], view),
+      // A load balancer must be left with a machine to use.
+      isDrained:
+        own !== undefined &&
+        isDrained(own) &&
+        others.some(one => !isDrained(one) && this.#reports.values.get(one.id)?.isInstalled),
+    }
+    if (JSON.stringify(around) !== JSON.stringify(this.#around)) this.#wakeups[0].request()
+    this.#around = around
   }
 
   async #repeat(wakeup: Wakeup, work: () => Promise<void>, signal: AbortSignal): Promise<void> {
@@ -118,7 +167,8 @@ export class Ingress {
   async #serve(): Promise<void> {
     const { machineId, clock, log } = this.#options
     const wants = this.#wants()
-    if (wants === undefined) return
+    if (wants === undefined || this.#isStopped) return
+    this.#lookAround()
     const { orders, account } = this.#certificates
     const pems = [...wants.hosts].flatMap(([host, source]) => {
       const pem = 'pem' in source ? source.pem : orders.get(host)?.pem
@@ -126,7 +176,10 @@ export class Ingress {
     })
     // Without a need of its own the proxy leaves challenges to the apps.
     const hasAuthority = wants.hosts.values().some(source => 'url' in source)
-    const report = await this.proxy.serve(wants, new Map(pems), (hasAuthority && account?.thumbprint) || '')
+    const thumbprint = (hasAuthority && account?.thumbprint) || ''
+    const { held, isDrained } = this.#around
+    const report = await this.proxy.serve(withHolds(wants, held), new Map(pems), thumbprint, isDrained)
+    this.#state = stateOf(wants, report)
     if (report.failure !== '' && report.failure !== this.#report.failure) log(`ingress: ${report.failure}`)
     this.#report = report
     if (wants.ports.length + wants.routes.length === 0) return
@@ -151,4 +204,14 @@ export class Ingress {
     if (this.#waitsSince !== undefined && clock.now() - this.#waitsSince < PROXIES_MS_MAX) return
     await this.#certificates.renew(() => this.#wants()?.hosts ?? new Map(), signal)
   }
+}
+
+function stateOf(
+  { ports, routes }: Wants,
+  { isInstalled, failure, refused }: ProxyReport,
+): Omit<ProxyBody, 'isInstalled'> {
+  if (ports.length + routes.length === 0) return { state: 'unneeded' }
+  const refusal = refused[0] && `HAProxy refuses ${refused[0].app}: ${refused[0].why}`
+  const why = isInstalled ? failure || refusal : 'the extension ingress is not active'
+  return why ? { state: 'fails', why } : { state: 'serves' }
 }

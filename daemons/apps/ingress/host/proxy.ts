@@ -34,6 +34,7 @@ export class LocalProxy {
     wants: Wants,
     certificates: ReadonlyMap<string, string>,
     thumbprint: string,
+    isDrained = false,
   ): Promise<ProxyReport> {
     const isInstalled = await this.haproxy.isInstalled()
     const report: ProxyReport = { ...NO_PROXY, isInstalled, unbound: [], knowsChoices: true }
@@ -41,7 +42,7 @@ export class LocalProxy {
       const wanted = report.isInstalled ? listenersOf(wants, this.#place) : []
       const running = wanted.length === 0 ? undefined : await this.haproxy.running()
       const listeners = await this.#free(wanted, running ?? '', report)
-      const all = { routes: wants.routes, listeners, certificates, thumbprint }
+      const all = { routes: wants.routes, listeners, certificates, thumbprint, isDrained }
       const { config, refused } = await this.#choose(all)
       report.refused = refused
       if (config === undefined) await this.haproxy.remove()

@@ -4,6 +4,7 @@ import { Failure } from '../../io.ts'
 import { appLines, appsLines, jsonText, linesText } from '../text.ts'
 import { Appd, appPath } from './appd.ts'
 import { control } from './control.ts'
+import { drain, undrain } from './drain.ts'
 import { exec, runOnce } from './exec.ts'
 import { begin, confirm, follow, requireTerminal } from './follow.ts'
 import { login, logout } from './login.ts'
@@ -26,6 +27,8 @@ const RUNS: Readonly<Record<string, Run>> = {
   export: exportApp,
   login,
   logout,
+  drain,
+  undrain,
 }
 
 /** `runApps` runs one of the commands for apps. */

@@ -16,7 +16,7 @@ export function Page(): ComponentChild {
   const verdict = lost ? { level: lost.level, text: lost.what } : overview?.verdict
   const isStale = lost !== undefined || overview?.isStale === true
   const troubles = lost ? [lost] : (overview?.troubles ?? [])
-  const { apps, units = [], machines = [], note, place } = overview ?? {}
+  const { apps, units = [], machines = [], update, note, place } = overview ?? {}
   useEffect(() => {
     document.title = verdict ? `${TITLE_MARKS[verdict.level]} ${verdict.text} – Cluster` : 'Cluster'
   }, [verdict?.level, verdict?.text])
@@ -49,7 +49,7 @@ export function Page(): ComponentChild {
         { class: isStale ? 'stale' : undefined },
         apps && h(Apps, { apps, open }),
         units.length > 0 && h(Units, { units, title: apps?.length ? 'Other units' : 'Units', open }),
-        machines.length > 0 && h(Machines, { machines }),
+        machines.length > 0 && h(Machines, { machines, update }),
       ),
       note && h('p', { class: 'hint' }, note),
     ),

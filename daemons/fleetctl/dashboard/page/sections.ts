@@ -1,7 +1,7 @@
 import { type ComponentChild, h } from 'preact'
 import { useState } from 'preact/hooks'
 import type { Usage } from '#lib/apps/machines.ts'
-import type { AppRow, MachineRow, Trouble, UnitRow } from '../shapes.ts'
+import type { AppRow, MachineRow, Trouble, UnitRow, UpdateRow } from '../shapes.ts'
 import { Dots, Mark, type Open, Section, timeOf, useFirst } from './parts.ts'
 
 /** The machines must stay within reach, however much is above them. */
@@ -123,7 +123,13 @@ export function Units({
 }
 
 /** The table of machines. It has no column that is empty, as most are without appd. */
-export function Machines({ machines }: { machines: MachineRow[] }): ComponentChild {
+export function Machines({
+  machines,
+  update,
+}: {
+  machines: MachineRow[]
+  update: UpdateRow | undefined
+}): ComponentChild {
   const all: [string, (machine: MachineRow) => ComponentChild][] = [
     ['Address', ({ address }) => address],
     ['Memory', ({ memory }) => memory && meter('Memory', memory)],
@@ -149,8 +155,17 @@ export function Machines({ machines }: { machines: MachineRow[] }): ComponentChi
   const heads = ['Name', ...columns.map(([name]) => name)].map(name => h('th', { scope: 'col' }, name))
   return h(
     Section,
-    { id: 'machines', title: 'Machines' },
+    { id: 'machines', title: 'Machines', tools: update && progressOf(update) },
     h('table', null, h('thead', null, h('tr', null, heads)), h('tbody', null, machines.map(row))),
+  )
+}
+
+function progressOf({ version, done, total }: UpdateRow): ComponentChild {
+  return h(
+    'span',
+    { class: 'update' },
+    `Update to ${version}: ${done} of ${total} done`,
+    h('progress', { value: done, max: total, 'aria-label': `Machines that run ${version}` }),
   )
 }
 

@@ -15,6 +15,8 @@ export interface Destination extends Way, ProxyChoices {
   app: string
   /** Where the instances listen that are replacing those of `service`, if that is elsewhere. */
   successor?: Way
+  /** Requests wait, because the app's home restarts. */
+  isHeld?: boolean
 }
 
 type Source = { pem: string } | { url: string; deploys?: Deploys }

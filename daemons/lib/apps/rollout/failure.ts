@@ -1,5 +1,6 @@
 // docs/protocols/apps-rollout.md, "Failure"
 
+import { isRestarting } from '../../fleet/drain.ts'
 import { exitText } from '../reports.ts'
 import type { Revision } from '../revision.ts'
 import { settled } from './begin.ts'
@@ -18,11 +19,11 @@ export interface Fault {
   machineId?: string | undefined
 }
 
-/** `faultOf` finds a new unit that has failed or keeps ending. A machine's death is neither. */
+/** `faultOf` finds a new unit that has failed or keeps ending. A machine's death or restart is neither. */
 export function faultOf(app: AppState, target: Revision, view: FleetView, timers: Timers): Fault | undefined {
   for (const { service, unit } of newUnits(app, target, view))
     for (const report of reportsOf(view, unit)) {
-      if (report === undefined) continue
+      if (report === undefined || isRestarting(view.machines.get(report.machineID ?? '')!)) continue
       const where = { service, unit, machineId: report.machineID }
       const exit = containerOf(view, unit, report.machineID)?.lastExit
       const cause = exit?.cause === 'memory' ? `: it ${exitText(exit)}` : ''

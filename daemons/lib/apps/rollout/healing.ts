@@ -30,8 +30,12 @@ export class Vigil {
   }
 
   observe(good: Revision, view: FleetView, now: number): void {
+    // While the home restarts, the checks of the other services fail for want of their database.
+    const awaitsHome = good.services
+      .flatMap(service => (service.isAtHome && service.kind === 'service' ? namesOf(good.app, service) : []))
+      .some(unit => view.units.has(unit) && ['waiting', 'starting'].includes(stateOf(view, unit)))
     const sick = good.services
-      .filter(service => isReplaceable(good, service))
+      .filter(service => !awaitsHome && isReplaceable(good, service))
       .flatMap(service => sickIn(service, [...namesOf(good.app, service), spareOf(good.app, service)], view))
     const keys = [...sick.map(({ container }) => container), ...endedUnits(good, view)]
     this.#since = new Map(keys.map(key => [key, this.#since.get(key) ?? now]))

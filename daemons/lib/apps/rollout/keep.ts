@@ -2,31 +2,78 @@ import { homeUnit } from '../names.ts'
 import type { Revision, Service } from '../revision.ts'
 import { heal, spareOf, Vigil } from './healing.ts'
 import { doneWith, endedUnits } from './once.ts'
-import { becoming, type Decision, destroying, type Restart } from './steps.ts'
-import { type AppState, type FleetView, namesOf, unitsByService } from './view.ts'
+import { isSpareMisplaced, Moves, relocate } from './relocate.ts'
+import { becoming, type Decision, destroying, joined, type Step } from './steps.ts'
+import { type AppState, type FleetView, namesOf, type Unit, unitsByService } from './view.ts'
+
+/** `Memory` is what the leader remembers about the services that it keeps running. */
+interface Memory {
+  vigil: Vigil
+  moves: Moves
+}
 
 /** `keep` mends a running app. A unit that a person has stopped exists, and so stays stopped. */
-export function keep(app: AppState, good: Revision, view: FleetView, vigil = new Vigil()): Decision {
+export function keep(
+  app: AppState,
+  good: Revision,
+  view: FleetView,
+  vigil = new Vigil(),
+  moves = new Moves(),
+): Decision {
   const { done = [] } = app.head
   const ended = endedUnits(good, view).filter(unit => vigil.isDone(unit) && !done.includes(unit))
   if (ended.length > 0) return becoming({ ...app.head, ...doneWith(good, [...done, ...ended]) })
 
-  const wanted = new Map<string, Service>()
-  const restarts: Restart[] = []
-  for (const service of good.services.filter(({ kind }) => kind !== 'job')) {
-    for (const unit of namesOf(app.name, service)) if (!done.includes(unit)) wanted.set(unit, service)
-    const { needsSpare, restart } = heal(good, service, view, vigil)
-    if (needsSpare) wanted.set(spareOf(app.name, service), service)
-    if (restart !== undefined) restarts.push(restart)
-  }
-  const strays = [...unitsByService(view, app.name).values()].flat().filter(({ name }) => !wanted.has(name))
+  const units = unitsByService(view, app.name)
+  const services = good.services.filter(({ kind }) => kind !== 'job')
+  const unwanted = [...units.values()]
+    .flat()
+    .filter(unit => !services.some(({ name }) => name === unit.service))
+  const steps = destroying(unwanted)
+  const kept = services.map(one => tend(app, good, one, units.get(one.name) ?? [], view, { vigil, moves }))
   const home = homeUnit(app.name)
-  const steps = destroying(strays)
-  if (good.homeMetadata === undefined && strays.length === 0 && view.units.has(home))
+  // Units that have `MachineOf` must be gone first.
+  const hasOld =
+    unwanted.length > 0 || services.some(one => units.get(one.name)?.some(unit => unit.since !== one.since))
+  if (good.homeMetadata === undefined && !hasOld && view.units.has(home))
     steps.push({ kind: 'destroy', unit: home })
-  for (const [unit, service] of wanted) {
-    const isBlocked = strays.some(stray => stray.service === service.name)
-    if (!view.units.has(unit) && !isBlocked) steps.push({ kind: 'launch', unit, text: service.unit })
-  }
-  return { steps, ...(restarts.length > 0 && { restarts }), waiting: '' }
+  return joined({ steps, waiting: '' }, kept)
+}
+
+/** `keepUntouched` looks after the services that a roll-out leaves alone, so that no drain waits for its end. */
+export function keepUntouched(app: AppState, view: FleetView, memory: Memory): Decision[] {
+  const good = app.revisions.get(app.head.good)
+  const units = unitsByService(view, app.name)
+  return (good?.services ?? [])
+    .filter(({ name, kind, isAtHome }) => kind === 'service' && !isAtHome && !app.head.touched.includes(name))
+    .map(service => tend(app, good!, service, units.get(service.name) ?? [], view, memory))
+}
+
+/** `tend` gives one service its instances, replaces unhealthy ones, and moves those that are misplaced. */
+function tend(
+  app: AppState,
+  good: Revision,
+  service: Service,
+  units: readonly Unit[],
+  view: FleetView,
+  { vigil, moves }: Memory,
+): Decision {
+  const names = namesOf(app.name, service).filter(unit => !app.head.done?.includes(unit))
+  const spare = spareOf(app.name, service)
+  const healing = heal(good, service, view, vigil)
+  const { needsSpare, leaving, fetches = [] } = relocate(good, service, names, view, moves)
+  const hasSpare = (healing.needsSpare || needsSpare) && !isSpareMisplaced(spare, names, view)
+  const wanted = hasSpare ? [...names, spare] : names
+  const strays = units.filter(({ name }) => !wanted.includes(name))
+  const steps: Step[] = destroying(strays)
+  // The old machine's report of a unit that still stops could be taken for that of the new one.
+  const missing = strays.length > 0 ? [] : wanted.filter(unit => !units.some(({ name }) => name === unit))
+  for (const unit of missing)
+    steps.push({
+      kind: 'launch',
+      unit,
+      text: unit === spare ? `${service.unit}Temporary=true\n` : service.unit,
+    })
+  if (leaving !== undefined && steps.length === 0) steps.push({ kind: 'destroy', unit: leaving })
+  return { steps, restarts: healing.restart === undefined ? [] : [healing.restart], fetches, waiting: '' }
 }

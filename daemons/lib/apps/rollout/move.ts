@@ -45,6 +45,7 @@ export function move(
   const worst = old.find(({ name }) => isUnhealthy(view, name)) ?? old.at(-1)
   if (worst !== undefined)
     return old.length + made.length > names.length ? destroying([worst]) : launches.slice(0, 1)
-  const steps = [...launches, ...destroying(beyond)]
+  // One beyond the count may be the spare, which serves until the missing ones have passed.
+  const steps = launches.length > 0 ? launches : destroying(beyond)
   return steps.length > 0 ? steps : undefined
 }

@@ -6,10 +6,11 @@ import { keyOf, type Revision, type Service } from '../revision.ts'
 import { settled } from './begin.ts'
 import { failing, faultOf, STALL_MS_MAX, stallOf } from './failure.ts'
 import { settlingHome } from './fixtures.ts'
-import { keep } from './keep.ts'
+import { Vigil } from './healing.ts'
+import { keep, keepUntouched } from './keep.ts'
 import { move, stopsFirst } from './move.ts'
 import { doneWith, endedUnits } from './once.ts'
-import { becoming, type Decision, destroying, type Step } from './steps.ts'
+import { becoming, type Decision, destroying, joined, type Step } from './steps.ts'
 import { Timers } from './timers.ts'
 import {
   type AppState,
@@ -42,10 +43,13 @@ export function next(app: AppState, view: FleetView, timers: Timers): Decision {
   if (head.phase === 'removed') return { steps: destroying([...scene.units.values()].flat()), waiting: '' }
   const target = app.revisions.get(head.target)
   if (head.phase === 'failed' || target === undefined) return NOTHING
-  if (head.phase === 'preparing') return prepare(scene, target)
+  const { vigil = new Vigil(), moves } = timers
+  const withUntouched = (decision: Decision): Decision =>
+    decision.head === undefined ? joined(decision, keepUntouched(app, view, { vigil, moves })) : decision
+  if (head.phase === 'preparing') return withUntouched(prepare(scene, target))
   const home = target.homeMetadata && head.home ? settlingHome(app.name, head.home, view) : []
   if (home.length > 0) return { steps: home, waiting: '' }
-  return head.phase === 'running' ? keep(app, target, view, timers.vigil) : roll(scene, target)
+  return head.phase === 'running' ? keep(app, target, view, vigil, moves) : withUntouched(roll(scene, target))
 }
 
 /** `waitingFor` names the thing that an app's phase waits for. Any machine can tell, not only the leader. */

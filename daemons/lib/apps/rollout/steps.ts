@@ -1,4 +1,5 @@
 import type { Head, Home } from '../head.ts'
+import type { Fetch } from './relocate.ts'
 
 export type Step = { kind: 'launch'; unit: string; text: string } | { kind: 'destroy'; unit: string }
 
@@ -24,6 +25,7 @@ export interface Decision {
   blamed?: { unit: string; machineId: string }
   steps: Step[]
   restarts?: Restart[]
+  fetches?: Fetch[]
   task?: Task
   waiting: string
 }
@@ -31,6 +33,18 @@ export interface Decision {
 /** `destroying` returns the steps that destroy those of the units that still exist. */
 export function destroying(units: readonly { name: string; exists: boolean }[]): Step[] {
   return units.filter(({ exists }) => exists).map(({ name }) => ({ kind: 'destroy', unit: name }))
+}
+
+/** `joined` adds the work of other decisions to one. None of them has a head. */
+export function joined(first: Decision, others: readonly Decision[]): Decision {
+  const all = [first, ...others]
+  const [restarts, fetches] = [all.flatMap(one => one.restarts ?? []), all.flatMap(one => one.fetches ?? [])]
+  return {
+    ...first,
+    steps: all.flatMap(({ steps }) => steps),
+    ...(restarts.length > 0 && { restarts }),
+    ...(fetches.length > 0 && { fetches }),
+  }
 }
 
 /** `becoming` returns the decision to write a head. */

@@ -1,4 +1,5 @@
 import { Vigil } from './healing.ts'
+import { Moves } from './relocate.ts'
 import { type AppState, type FleetView, isHealthy, namesOf, reportsOf, stateOf, stateOn } from './view.ts'
 
 /** `Timers` is all that a leader keeps in memory about one phase of an app. A new leader starts afresh. */
@@ -15,6 +16,7 @@ export class Timers {
   task: 'running' | { made: string[] } | { error: string } | undefined
   /** Only in the phase `running`. */
   vigil?: Vigil
+  readonly moves = new Moves()
   readonly #passed = new Set<string>()
   readonly #hasEnded = new Set<string>()
   #restarting = new Set<string>()
@@ -43,6 +45,7 @@ export class Timers {
       this.vigil ??= new Vigil()
       this.vigil.observe(revisions.get(head.target)!, view, now)
     }
+    if (revisions.has(head.good)) this.moves.observe(revisions.get(head.good)!, view, now)
     const services =
       revisions.get(head.target)?.services.filter(({ name }) => head.touched.includes(name)) ?? []
     const units = services.flatMap(service =>

@@ -1,0 +1,122 @@
+// What a drain does with the instances on a machine, and what it still waits for.
+
+import { isDrained } from '../../fleet/drain.ts'
+import type { Revision, Service } from '../revision.ts'
+import { ENDINGS_MAX } from '../rollout/failure.ts'
+import { spareOf } from '../rollout/healing.ts'
+import { anchorOf, isAtWork, machineOf, placesFor } from '../rollout/relocate.ts'
+import {
+  type AppState,
+  containerOf,
+  type FleetView,
+  isHealthy,
+  namesOf,
+  stateOf,
+  unitsByService,
+} from '../rollout/view.ts'
+import type { DrainedInstance } from './shapes.ts'
+
+const ROLLING = ['preparing', 'rolling', 'watching', 'returning']
+
+/** `drainPlan` lists the instances on a machine, each with how it moves or why it stays. */
+export function drainPlan(machineId: string, apps: Iterable<AppState>, view: FleetView): DrainedInstance[] {
+  return [...apps].flatMap(app => {
+    const revision = app.revisions.get(app.head.good || app.head.target)
+    return [...unitsByService(view, app.name).values()]
+      .flat()
+      .filter(({ name }) => machineOf(view, name) === machineId)
+      .map(({ name: unit, service: name, index }) => {
+        const service = revision?.services.find(one => one.name === name)
+        const instance = { unit, app: app.name, service: name, index }
+        if (service === undefined) return { ...instance, stays: 'its roll-out has not ended' }
+        const stays = whyItStays(machineId, app, revision!, service, view) || idleness(view, unit)
+        if (stays !== '') return { ...instance, stays }
+        return service.stopsFirst === '' ? instance : { ...instance, stopsFirst: service.stopsFirst }
+      })
+  })
+}
+
+function idleness(view: FleetView, unit: string): string {
+  return isAtWork(view, unit) ? '' : 'it does not run'
+}
+
+function whyItStays(
+  machineId: string,
+  { name: app, head }: AppState,
+  revision: Revision,
+  service: Service,
+  view: FleetView,
+): string {
+  const anchor = anchorOf(revision, service)
+  if (anchor !== '') return anchor
+  if (head.phase === 'failed') return 'its roll-out has failed'
+  if (placesFor(app, service, view).every(id => id === machineId)) {
+    const hasOthers = view.machines.values().some(one => one.id !== machineId && !isDrained(one))
+    return hasOthers
+      ? 'no other machine meets its constraints, or has its ports free'
+      : 'no other machine takes units'
+  }
+  const spare = spareOf(app, service)
+  const { reason = '', machineID } = view.units.get(spare) ?? {}
+  if (reason !== '') return `its replacement has no machine: ${reason}`
+  const restarts = containerOf(view, spare, machineID)?.restarts ?? 0
+  const isFailing = stateOf(view, spare) === 'failed' || (restarts >= ENDINGS_MAX && !isHealthy(view, spare))
+  return isFailing ? `its replacement fails on ${view.machines.get(machineID ?? '')?.name}` : ''
+}
+
+/** `DrainWatch` follows one drain. It remembers which services were healthy, since only those are worth a wait. */
+export class DrainWatch {
+  readonly #machineId: string
+  /** The services, as `APP.SERVICE`, that had an instance here while all were healthy. */
+  readonly #healthy = new Set<string>()
+
+  constructor(machineId: string) {
+    this.#machineId = machineId
+  }
+
+  /** Names what the drain waits for, such as `shop.web`. It is over when there is nothing. */
+  pending(apps: Iterable<AppState>, view: FleetView): string[] {
+    return [...apps].flatMap(app => {
+      const { phase, good, touched } = app.head
+      const here = [...unitsByService(view, app.name).values()]
+        .flat()
+        .filter(({ name }) => this.#isHere(view, name))
+      const isRolling = ROLLING.includes(phase)
+      const rollout = isRolling && here.some(({ service }) => touched.includes(service))
+      const revision = isRolling || phase === 'running' ? app.revisions.get(good) : undefined
+      const moving = (revision?.services ?? []).filter(
+        service =>
+          !(isRolling && touched.includes(service.name)) && this.#isMoving(app, revision!, service, view),
+      )
+      return [
+        ...(rollout ? [`the roll-out of ${app.name}`] : []),
+        ...moving.map(({ name }) => `${app.name}.${name}`),
+      ]
+    })
+  }
+
+  #isMoving(app: AppState, good: Revision, service: Service, view: FleetView): boolean {
+    if (whyItStays(this.#machineId, app, good, service, view) !== '') return false
+    const key = `${app.name}.${service.name}`
+    const spare = spareOf(app.name, service)
+    const isIdle = (unit: string): boolean =>
+      app.head.done?.includes(unit) || (view.units.has(unit) && !isAtWork(view, unit))
+    const units = namesOf(app.name, service).filter(unit => !isIdle(unit))
+    const here = [...units, spare].filter(unit => this.#isHere(view, unit))
+    const areHealthy = units.every(unit => isHealthy(view, unit))
+    if (here.length > 0 && areHealthy) this.#healthy.add(key)
+    if (this.#healthy.has(key)) return here.length > 0 || !areHealthy
+    // A service in trouble is waited for only until it serves from elsewhere.
+    const serving = [...units, spare].filter(unit => isHealthy(view, unit))
+    return service.stopsFirst === '' && serving.length > 0 && serving.every(unit => here.includes(unit))
+  }
+
+  /** A destroyed unit is here until it has stopped. */
+  #isHere(view: FleetView, unit: string): boolean {
+    const id = this.#machineId
+    return (
+      machineOf(view, unit) === id ||
+      (!view.units.has(unit) && (view.states.get(unit) ?? []).some(one => one.machineID === id))
+    )
+  }
+}
