@@ -238,8 +238,8 @@ function choose(
 }
 
 /** A cancelled update never ran, so naming its folder or its version is enough to take it after all. */
-function isBarred({ left }: Failed, request: Request): boolean {
-  if (request.retries === true) return false
+function isBarred({ left, doubts }: Failed, request: Request): boolean {
+  if (request.retries === true || doubts !== undefined) return false
   return !(left === 'cancelled' && request.isOnDemand && wishOf(request) === 'version')
 }
 

@@ -14,6 +14,8 @@ export interface Installed {
   sha256?: string
   /** Undefined if the timer installed it. */
   wish?: Wish | undefined
+  /** As in `Failed`, from the tries before this one. */
+  doubts?: number | undefined
 }
 
 /** `Wish` says what a person asked for: an update `now`, or this very `version`, whatever the server says. */

@@ -5,6 +5,8 @@ import type { Installed } from './judgement.ts'
 
 /** The agent remembers this many failed versions, since they may be offered again. */
 const FAILED_MAX = 32
+/** A version that has fallen back so often is at fault, whatever each time looked like. */
+export const DOUBTS_MAX = 3
 
 /** A version that is not taken again, and why: it fell back, or a person left it. */
 export interface Failed {
@@ -13,6 +15,8 @@ export interface Failed {
   reason: string
   /** Older agents ignore this field and take the version for failed, so they keep away from it too. */
   left?: 'cancelled' | 'went-back'
+  /** How often it fell back for what may have been trouble around the machine. With this field it is taken again. */
+  doubts?: number
 }
 
 /**
@@ -57,6 +61,7 @@ export function decodeMemory(text: string, what: string): Memory {
         at: one.time('at'),
         reason: one.text('reason', /^/, 'a text'),
         ...(one.has('left') ? { left: one.word('left', ['cancelled', 'went-back'] as const) } : {}),
+        ...(one.has('doubts') ? { doubts: one.integer('doubts', 1) } : {}),
       }
     }),
   }
@@ -72,6 +77,7 @@ function readInstalled(fields: Fields): Installed {
     ...optionalVersion(fields, 'previous'),
     ...(fields.has('sha256') ? { sha256: fields.text('sha256', SHA256, 'a hash') } : {}),
     ...(fields.has('wish') ? { wish: fields.word('wish', ['now', 'version'] as const) } : {}),
+    ...(fields.has('doubts') ? { doubts: fields.integer('doubts', 1) } : {}),
   }
 }
 

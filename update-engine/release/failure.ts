@@ -30,6 +30,7 @@ export const CODES = {
   clock: 1118,
   stateFull: 1119,
   bootFull: 1120,
+  surroundings: 1121,
 } as const
 
 export type CodeName = keyof typeof CODES
@@ -67,6 +68,7 @@ const CLASSES: Readonly<Record<CodeName, FailureClass>> = {
   clock: 'trouble',
   stateFull: 'trouble',
   bootFull: 'trouble',
+  surroundings: 'trouble',
 }
 
 /**

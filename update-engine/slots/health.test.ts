@@ -157,6 +157,28 @@ t.test('why a boot was given up outlives it', async t => {
   t.equal(vm.text(path), before, 'not where it would not last')
 })
 
+t.test('a slot that cannot do what the last one did is given up at once, and in order', async t => {
+  for (const [verdict, isUnsure] of [
+    ['certain', undefined],
+    ['unsure', true],
+  ]) {
+    const vm = machine(t)
+    spawnSync('mkdir', ['-p', 'run/orlop/extensions', 'var/lib/orlop/extensions'], { cwd: vm.folder })
+    vm.write('bin/slotctl', '#!/bin/sh\necho "$@" >> "$ORLOP_HEALTH_ROOT/systemctl"\n')
+    chmod(join(vm.folder, 'bin/slotctl'))
+    vm.write('run/orlop/trial', `${verdict}\n`)
+    vm.write('run/orlop/unhealthy', 'the mesh reaches no other machine\n')
+    vm.run('boot-failed')
+    t.equal(vm.text('systemctl'), 'mark-bad b\nreboot\n')
+    const line = JSON.parse(vm.text('var/lib/update_engine/boots.jsonl'))
+    t.strictSame([line.reason, line.isUnsure], ['the mesh reaches no other machine', isUnsure])
+    t.notOk(
+      existsSync(join(vm.folder, 'var/lib/orlop/extensions/suspect')),
+      'its next try keeps the extensions',
+    )
+  }
+})
+
 t.test('without a finding the given reason is told', async t => {
   const vm = machine(t, 'orlop.slot=a')
   vm.run('boot-failed', ['not found healthy within the deadline'])

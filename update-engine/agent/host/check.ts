@@ -1,3 +1,4 @@
+import { describeFailure } from '#lib/errors.ts'
 import type { Release } from '../../release/release.ts'
 import { compareVersions } from '../../release/version.ts'
 import { chooseSlot } from '../../slots/choice.ts'
@@ -271,6 +272,11 @@ export class Check {
         board.note({ operation, progress, fetched: source.fetched })
       },
       remember: async slot => {
+        await machine
+          .noteWorking()
+          .catch(error =>
+            log(`the next start gets only the basic checks: ${describeFailure(error) ?? error}`),
+          )
         installed = await this.#remember(running, step, slot)
       },
     })
@@ -294,6 +300,7 @@ export class Check {
   ): Promise<Installed> {
     const { store } = this.#agent
     const { version, rollbackIndex, root } = this.#release!
+    const memory = await store.readMemory()
     const installed: Installed = {
       version,
       slot,
@@ -303,8 +310,8 @@ export class Check {
       previous: running.version,
       sha256: offered.sha256,
       wish,
+      doubts: memory.failed.find(one => one.version === version)?.doubts,
     }
-    const memory = await store.readMemory()
     const failed = memory.failed.filter(one => one.version !== version)
     await store.saveMemory({ ...memory, failed, installed, takenBack: isBack ? running.version : undefined })
     return installed

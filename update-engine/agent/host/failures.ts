@@ -1,3 +1,4 @@
+import type { Installed } from '../judgement.ts'
 import { shortenReason } from '../reason.ts'
 import type { Machine } from './machine.ts'
 
@@ -13,6 +14,8 @@ interface BootFailure {
   reason: string
   /** The last lines of the unit that failed. */
   log?: string
+  /** The cause may have been around the machine. */
+  isUnsure?: boolean
 }
 
 /**
@@ -20,11 +23,21 @@ interface BootFailure {
  * to record a reason.
  */
 export async function readBootFailure(machine: Machine, version: string): Promise<string | undefined> {
-  const lines = ((await machine.read(FAILURES)) ?? '').split('\n')
-  const failure = lines.flatMap(readLine).findLast(one => one.version === version)
+  const failure = await lastFailure(machine, version)
   if (failure === undefined) return undefined
   const log = (failure.log ?? '').trim()
   return shortenReason(`${failure.reason}${log === '' ? '' : `\n${log}`}`, REASON_CHARS_MAX)
+}
+
+/** `isFailureUnsure` tells whether a version's latest boot may have failed for trouble around the machine. */
+export async function isFailureUnsure(machine: Machine, { version, slot }: Installed): Promise<boolean> {
+  const failure = await lastFailure(machine, version)
+  return failure?.isUnsure === true && failure.slot === slot
+}
+
+async function lastFailure(machine: Machine, version: string): Promise<BootFailure | undefined> {
+  const lines = ((await machine.read(FAILURES)) ?? '').split('\n')
+  return lines.flatMap(readLine).findLast(one => one.version === version)
 }
 
 /** `readLine` skips a line that was torn by a power cut. */

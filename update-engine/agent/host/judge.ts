@@ -7,8 +7,8 @@ import { decodeSlotConfig } from '../../slots/slotcfg.ts'
 import type { SlotName } from '../../slots/state.ts'
 import { type Installed, judge, type Verdict } from '../judgement.ts'
 import { noteLeft, type Slots, withLeft } from '../leaving.ts'
-import { type Memory, withFailed } from '../memory.ts'
-import { readBootFailure } from './failures.ts'
+import { DOUBTS_MAX, type Memory, withFailed } from '../memory.ts'
+import { isFailureUnsure, readBootFailure } from './failures.ts'
 import type { Machine } from './machine.ts'
 import type { Store } from './store.ts'
 
@@ -77,9 +77,13 @@ async function conclude(
     await store.saveMemory({ ...memory, rollbackIndex, installed: undefined, previous })
   } else if (verdict === 'fell-back') {
     const reason = (await readBootFailure(machine, version)) ?? 'it did not reach userspace'
-    log(`version ${version} failed to boot, and is not installed again: ${reason}`)
-    await store.saveOutcome({ outcome: 'fell-back', version, reason, at })
-    await store.saveMemory(withFailed(memory, { version, at, reason }))
+    const doubts = (installed.doubts ?? 0) + 1
+    const willRetry = doubts < DOUBTS_MAX && (await isFailureUnsure(machine, installed))
+    log(
+      `version ${version} failed to boot, and is ${willRetry ? 'tried again later' : 'not installed again'}: ${reason}`,
+    )
+    await store.saveOutcome({ outcome: 'fell-back', version, reason, at, ...(willRetry && { willRetry }) })
+    await store.saveMemory(withFailed(memory, { version, at, reason, ...(willRetry && { doubts }) }))
   } else if (verdict === 'unfinished') {
     await store.setNeedReboot(undefined)
     log(`the installation of version ${version} was interrupted`)

@@ -2,6 +2,7 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { UserError } from '#lib/errors.ts'
 import { readIfThere } from '#lib/host/files.ts'
+import { runTool } from '#lib/host/run.ts'
 import { parseKernelCommandLine } from '../../slots/boot.ts'
 import { type Esp, repairEsp, withEsp, withEspFolder } from '../../slots/host/esp.ts'
 import type { SlotName } from '../../slots/state.ts'
@@ -52,6 +53,11 @@ export class Machine {
 
   async repairEsp(): Promise<void> {
     if (this.#espFolder === undefined) await repairEsp()
+  }
+
+  /** Records what works now, which the next slot must do too. @throws UserError */
+  async noteWorking(): Promise<void> {
+    if (this.#espFolder === undefined) await runTool('systemctl', ['restart', 'orlop-working.service'])
   }
 
   /** @throws UserError when this machine runs from no slot */

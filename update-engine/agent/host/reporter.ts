@@ -203,10 +203,16 @@ function cancelEvent({ version, why }: Cancellation): OmahaEvent {
   })
 }
 
-function outcomeEvent({ outcome, version, reason = '', previous = NO_VERSION }: Outcome): OmahaEvent {
+function outcomeEvent({
+  outcome,
+  version,
+  reason = '',
+  previous = NO_VERSION,
+  willRetry,
+}: Outcome): OmahaEvent {
   if (outcome === 'good') return eventOf('good', { previousVersion: previous })
   return eventOf('failed', {
-    errorCode: CODES.fellBack,
+    errorCode: willRetry ? CODES.surroundings : CODES.fellBack,
     nextVersion: version,
     reason: shortenReason(reason, REASON_MAX),
   })

@@ -17,6 +17,8 @@ export interface Outcome {
   reason?: string
   /** The version before it. */
   previous?: string | undefined
+  /** The cause may have been around the machine, so it takes the version again. */
+  willRetry?: boolean
 }
 
 export interface Cancellation {

@@ -1,11 +1,14 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { parseArgs } from 'node:util'
 import { describeFailure, UserError } from '#lib/errors.ts'
+import { systemClock } from '#lib/time/host/clock.ts'
 import { type Boot, parseKernelCommandLine } from '../boot.ts'
 import { chooseSlot } from '../choice.ts'
 import { decodeEnvironment, encodeState, readOrRepair, readState } from '../grubenv.ts'
 import { markBad, markGood, prefer, type SlotName, type SlotState } from '../state.ts'
 import { type Esp, readPublishedEnvironment, withEsp, withEspFolder } from './esp.ts'
+import { LocalProbes } from './probes.ts'
+import { checkWorking, noteWorking, type TrialOptions } from './trial.ts'
 import { settleWanted } from './wanted-arguments.ts'
 
 const HELP = `slotctl: shows and sets which of the two system slots boots
@@ -15,11 +18,14 @@ usage: slotctl status [--json]       the state of each slot, and which boots nex
        slotctl mark-bad a|b          do not boot this slot again while there is another
        slotctl set-active a|b        boot this slot next, with all its tries
        slotctl kernel-arguments      apply /etc/orlop/kernel-arguments, whose lines are +WORD or -WORD
+       slotctl note-working          record what works, before an update (done by orlop-working.service)
+       slotctl check-working         on a new slot, wait until that works again (done by orlop-trial.service)
 
 options:
   --esp FOLDER      where the EFI system partition is mounted (default: mounted for the time needed)
   --cmdline FILE    kernel command line to read (default /proc/cmdline)
   --retry           try kernel arguments again that were undone
+  --stopping        with note-working: the machine shuts down, so only drop what it no longer has
   --json            print JSON
   --help            this text
 
@@ -55,6 +61,9 @@ export async function main(args: string[]): Promise<number> {
   if (verb === 'mark-good' && operand === undefined) return await markThisGood(boot, options)
   if (verb === 'kernel-arguments' && operand === undefined)
     return await kernelArguments(boot, options, values.retry === true)
+  if (verb === 'note-working' && operand === undefined)
+    return await note(boot, options, values.stopping === true)
+  if (verb === 'check-working' && operand === undefined) return await check(boot, options)
   if (verb === 'mark-bad') return await change(operand, boot, options, markBad)
   if (verb === 'set-active') return await change(operand, boot, options, prefer)
   throw new UserError(`unknown command '${positionals.join(' ')}'`, 'see slotctl --help')
@@ -71,6 +80,7 @@ function parseWords(args: string[]) {
         cmdline: { type: 'string' },
         json: { type: 'boolean' },
         retry: { type: 'boolean' },
+        stopping: { type: 'boolean' },
         help: { type: 'boolean', short: 'h' },
       },
     })
@@ -132,6 +142,24 @@ async function markThisGood(boot: Boot, options: Options): Promise<number> {
   }
   if (options.esp === undefined) await announce(boot)
   return 0
+}
+
+function trialOf(slot: SlotName): TrialOptions {
+  return { root: '', slot, probes: new LocalProbes(), clock: systemClock, log: line => console.error(line) }
+}
+
+async function note({ slot }: Boot, options: Options, isStopping: boolean): Promise<number> {
+  needRoot(options)
+  if (slot !== undefined) await noteWorking(trialOf(slot), isStopping)
+  return 0
+}
+
+/** A slot that was good once is never given up for this: the cause is then around the machine, or in its settings. */
+async function check({ slot, lastResort }: Boot, options: Options): Promise<number> {
+  if (slot === undefined || lastResort) return 0
+  const { state } = readOrRepair(await readEnvironment(options), slot)
+  if (state[slot].good) return 0
+  return (await checkWorking(trialOf(slot))) === undefined ? 0 : 1
 }
 
 /** `proveArguments` keeps the kernel arguments of a good boot. The boot stays good if that fails. */
