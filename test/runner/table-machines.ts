@@ -13,6 +13,8 @@ import {
   STORE,
 } from './listed.ts'
 
+const RESTARTS = [...APPS, ...SLOTS, 'daemons/locksmith']
+
 /** `ON_MACHINES` is the end of the table: the long tests in `test/vm` that boot machines. */
 export const ON_MACHINES: readonly Listed[] = [
   { path: 'test/vm/machine.test.ts', needs: 'machine', tier: 'long', seconds: 30, of: HOST },
@@ -332,6 +334,15 @@ export const ON_MACHINES: readonly Listed[] = [
     image: 'quick',
     of: CONFIGURATION,
   },
+  {
+    path: 'test/vm/updates/single.test.ts',
+    needs: 'machine',
+    tier: 'long',
+    seconds: 1500,
+    image: 'quick',
+    of: RESTARTS,
+  },
+  { path: 'test/vm/updates/', needs: 'machines', tier: 'long', seconds: 2400, image: 'quick', of: RESTARTS },
   { path: 'test/vm/apps/', needs: 'machines', tier: 'long', seconds: 1000, image: 'quick', of: APPS },
   {
     path: 'test/vm/move.test.ts',

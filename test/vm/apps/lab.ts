@@ -43,16 +43,21 @@ export class Lab {
   }
 
   /** Installs the extension, and waits until fleet knows all machines. */
-  async installIngress(): Promise<void> {
+  async installIngress(machines: readonly string[] = MACHINES): Promise<void> {
     await this.orlop.shown(
       'extension',
       'install',
       'ingress',
-      ...MACHINES.flatMap(name => ['--machine', name]),
+      ...machines.flatMap(name => ['--machine', name]),
     )
+    await this.untilListed(machines)
+  }
+
+  /** Waits until fleet knows these machines. */
+  async untilListed(machines: readonly string[] = MACHINES): Promise<void> {
     await this.orlop.until('the fleet', async () => {
       const { out } = await this.run('list-machines', '--no-legend')
-      return out.trim().split('\n').length === MACHINES.length
+      return out.trim().split('\n').length === machines.length
     })
   }
 
