@@ -124,9 +124,8 @@ export class Judge {
   restarts(host: Host, beganAt: number): void {
     const { hosts, drained, drainsChangedAt } = this.#world
     const others = [...hosts.values()].filter(other => other !== host)
-    // A person who changes the drains meanwhile, or begins a roll-out at the last moment, is on their own.
-    const isDisturbed =
-      drainsChangedAt >= beganAt || !this.#isWell(beganAt) || this.#world.now - this.#rollout.beganAt < 10_000
+    // A person who changes the drains meanwhile is on their own.
+    const isDisturbed = drainsChangedAt >= beganAt || !this.#isWell(beganAt)
     if (isDisturbed || others.every(({ machine }) => drained.has(machine.id))) return
     if (this.head === undefined || ['failed', 'removing', 'removed'].includes(this.head.phase)) return
     const elsewhere = others

@@ -28,7 +28,7 @@ export class Operator {
     this.#world = world
     this.#judge = judge
     this.#random = random
-    this.#isActive = random.chance(0.6)
+    this.#isActive = random.chance(0.4)
   }
 
   /** A drain by hand may outlast this, so that an app is also judged at rest beside a drained machine. */
@@ -42,18 +42,25 @@ export class Operator {
     const due = this.#due.filter(({ at }) => at <= world.now)
     this.#due = this.#due.filter(({ at }) => at > world.now)
     for (const { work } of due) await work()
-    if (!isOn || !this.#isActive) return
+    if (!isOn) return
     for (const [id, endAt] of this.#drained) if (endAt <= world.now) this.#mark(id, undefined)
+    if (!this.#isActive) return
+    if (random.chance(DRAIN_CHANCE)) this.begin('drain')
+    if (random.chance(RESTART_CHANCE)) this.begin('restart')
+  }
+
+  /** Drains or restarts any machine now. */
+  begin(work: 'drain' | 'restart'): void {
+    const [world, random] = [this.#world, this.#random]
     const host = random.pick([...world.hosts.values()])
-    if (random.chance(DRAIN_CHANCE)) this.#mark(host.machine.id, random.between(5_000, DRAINED_MS_MAX))
-    if (random.chance(RESTART_CHANCE) && !this.#isRestarting && host.appd !== undefined) {
-      this.#isRestarting = true
-      this.#restart(host)
-        .catch(error => {
-          world.failure ??= error
-        })
-        .finally(() => (this.#isRestarting = false))
-    }
+    if (work === 'drain') this.#mark(host.machine.id, random.between(5_000, DRAINED_MS_MAX))
+    if (work === 'drain' || this.#isRestarting || host.appd === undefined) return
+    this.#isRestarting = true
+    this.#restart(host)
+      .catch(error => {
+        world.failure ??= error
+      })
+      .finally(() => (this.#isRestarting = false))
   }
 
   #mark(id: string, forMs: number | undefined): void {

@@ -19,6 +19,8 @@ const END_MS_MAX = 25 * 60_000
 const SETTLE_MS_MAX = 400_000
 /** An app at rest gets faults for this long, after some of its roll-outs. */
 const REST_MS = 60_000
+/** After this time, earlier faults excuse nothing. */
+const CALM_MS = 50_000
 const TRACE_LINES_MAX = 80
 const COMMANDS: readonly Command[] = [...Array<Command>(8).fill('deploy'), 'rollback', 'undeploy']
 const FOLDER = `${APPS_KEY}/${APP}`
@@ -87,7 +89,7 @@ class Run {
     const judge = this.#judge
     await this.#until(() => false, 2 * SECOND_MS)
     for (let left = acts; left > 0 && judge.finding === undefined; left--) {
-      await this.#rollOut()
+      await (judge.head?.good && this.#random.chance(0.25) ? this.#rollOutBesideDrain() : this.#rollOut())
       // The next command may also meet the faults of this one.
       if (left === 1 || this.#nemesis.isOver || this.#random.chance(0.6)) await this.#settle()
     }
@@ -117,6 +119,23 @@ class Run {
     this.#nemesis.isOn = false
     if (!(await this.#until(isOver, END_MS_MAX)))
       judge.find('ends', `the phase is still ${judge.head?.phase}`)
+  }
+
+  /** Other faults excuse much, so here a deploy and a drain or restart meet in a cluster that has been calm. */
+  async #rollOutBesideDrain(): Promise<void> {
+    const [random, operator] = [this.#random, this.#operator]
+    await this.#until(() => this.#nemesis.isOver && operator.isOver, END_MS_MAX)
+    await this.#until(() => false, CALM_MS)
+    const steps = [
+      () => this.#clients.give('deploy'),
+      () => operator.begin(random.pick(['drain', 'restart', 'restart'])),
+    ]
+    for (const step of random.chance(0.5) ? steps : steps.toReversed()) {
+      step()
+      await this.#until(() => false, random.below(10_000))
+    }
+    if (!(await this.#until(() => this.#clients.pending === 0 && this.#judge.isAtRest, END_MS_MAX)))
+      this.#judge.find('ends', `the phase is still ${this.#judge.head?.phase}`)
   }
 
   async #settle(): Promise<void> {

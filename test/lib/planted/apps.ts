@@ -59,7 +59,7 @@ export const APPS_BUGS: readonly AppsBug[] = [
   },
   {
     name: 'straysKept',
-    checkers: ['one-revision'],
+    checkers: ['one-revision', 'placed'],
     seed: 2,
     edits: edits(`${ROLLOUT}/keep.ts`, ['destroying(strays)', '[]']),
   },
@@ -82,13 +82,13 @@ export const APPS_BUGS: readonly AppsBug[] = [
     seed: 2,
     edits: edits(`${ROLLOUT}/failure.ts`, [
       'for (const report of reportsOf(view, unit)) {',
-      "for (const report of view.units.get(unit).reason ? [{ reason: 'gone' }] : reportsOf(view, unit)) {",
+      "for (const report of view.units.get(unit).reason ? [{ reason: 'gone', machineID: [...view.machines.keys()][0] }] : reportsOf(view, unit)) {",
     ]),
   },
   {
     name: 'spareNotAwaited',
     checkers: ['start-first'],
-    seed: 1,
+    seed: 2,
     edits: edits(`${ROLLOUT}/relocate.ts`, ['isHealthy(view, spare) && isElsewhere', 'isElsewhere']),
   },
   {
@@ -100,14 +100,14 @@ export const APPS_BUGS: readonly AppsBug[] = [
   {
     name: 'neverMovedApart',
     checkers: ['placed'],
-    seed: 1,
+    seed: 2,
     edits: edits(`${ROLLOUT}/relocate.ts`, ['moves.mayPart(service.name)', 'false']),
   },
   {
     // A roll-out that begins during a move destroys the spare as one beyond the count.
     name: 'spareLostToRollOut',
     checkers: ['start-first'],
-    seed: 1,
+    seed: 40,
     edits: edits(`${ROLLOUT}/move.ts`, [
       'launches.length > 0 ? launches : destroying(beyond)',
       '[...launches, ...destroying(beyond)]',
@@ -116,7 +116,7 @@ export const APPS_BUGS: readonly AppsBug[] = [
   {
     name: 'rollOutNotAwaited',
     checkers: ['drained'],
-    seed: 1,
+    seed: 2,
     edits: edits('daemons/lib/apps/drain/plan.ts', [
       'const rollout = isRolling &&',
       'const rollout = false &&',
@@ -125,7 +125,7 @@ export const APPS_BUGS: readonly AppsBug[] = [
   {
     name: 'drainNotAwaited',
     checkers: ['drained'],
-    seed: 1,
+    seed: 2,
     edits: edits('daemons/apps/restart/restart.ts', ['watch.pending(apps.values(), view)', '[]']),
   },
   {

@@ -64,7 +64,7 @@ await t.test('on one machine', { timeout: 0 }, async t => {
       MACHINE,
       `cat > /etc/systemd/system/switch-off.service <<'END'\n${SWITCH_OFF}END
       systemctl enable switch-off
-      ip -o address show to "$(fleetctl list-machines --no-legend --fields=ip)" | cut -d' ' -f2 > /var/lib/switch-is-off`,
+      ip -o address show to "$(fleetctl list-machines --no-legend --fields=ip)" | cut -d' ' -f2 | grep -v mesh0 > /var/lib/switch-is-off`,
     )
     await site.install(MACHINE, '0.3.0')
     t.match(await site.untilBack(MACHINE, 4), { version: '0.2.0', boots: 4 })

@@ -1,7 +1,7 @@
 import t from 'tap'
-import { idOf, seenOf } from '../../../test/dashboard/seen.ts'
-import { overviewOf } from './overview.ts'
-import { goneAfter } from './seen.ts'
+import { overviewOf } from '../../daemons/fleetctl/dashboard/overview.ts'
+import { goneAfter } from '../../daemons/fleetctl/dashboard/seen.ts'
+import { idOf, seenOf } from './seen.ts'
 
 const WAITING = { version: '0.1.0', update: { operation: 'UPDATED_NEED_REBOOT', newVersion: '0.2.0' } }
 
