@@ -81,12 +81,11 @@ export async function until(what: string, holds: () => Promise<boolean>): Promis
 
 async function startCluster(source: string): Promise<void> {
   const sample = await readFile(join(ROOT, 'image/examples/user-data'), 'utf8')
-  const update = `coreos:\n  update:\n    reboot-strategy: etcd-lock\n    ${source}\n`
   // etcd listens on the port that this host reaches, too.
   const open = sample
     .replace(/listen-client-urls: .*/, 'listen-client-urls: http://0.0.0.0:2379')
     .replace('# allow:', 'allow:')
-  await writeFile(join(home, 'user-data'), open.replace('coreos:\n', update))
+  await writeFile(join(home, 'user-data'), open.replace('  update:\n', `  update:\n    ${source}\n`))
   await writeFile(
     join(home, 'config'),
     `user_data: user-data\nforwarded_ports:\n  8080: ${WEB_PORT}\n  2379: ${ETCD_PORT}\n`,

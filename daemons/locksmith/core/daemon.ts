@@ -295,11 +295,12 @@ export class Daemon {
     }
   }
 
-  async #free({ store }: Holding): Promise<void> {
+  async #free({ store, need }: Holding): Promise<void> {
     const lock = await this.#world.lock(store ?? this.#settings.store)
     const outcome = await this.#world.machine.outcome()
     // A version that has come up at a further try is good for the others too.
-    if (outcome?.isGood && (await lock.failure(outcome.version))?.willRetry) await lock.retry(outcome.version)
+    const isGood = outcome?.isGood === true && outcome.version === need?.version
+    if (isGood && (await lock.failure(outcome.version))?.willRetry) await lock.retry(outcome.version)
     try {
       await lock.unlock(await this.#world.machine.id())
     } catch (error) {

@@ -62,7 +62,7 @@ listen secure
 ${servers(443, name => `track plain/${name}`)}
 `,
     )
-    const child = spawn(join(await findIngress(), 'haproxy'), ['-db', '-q', '-f', file], {
+    const child = spawn(join(await findIngress(), 'haproxy'), ['-db', '-f', file], {
       stdio: ['ignore', 'pipe', 'inherit'],
     })
     const balancer = new Balancer(child, ports)

@@ -36,7 +36,7 @@ await t.test('on three machines', { timeout: 0 }, async t => {
   await t.test('a release goes through all of them', { timeout: 0 }, async t => {
     // All have the update before the first restarts, so only the lock keeps them apart.
     await lab.script('core-01', 'locksmithctl lock test')
-    for (const machine of MACHINES) await site.install(machine, '0.2.0')
+    await Promise.all(MACHINES.map(machine => site.install(machine, '0.2.0')))
     await using balancer = await Balancer.start(cluster)
     const reads = new Traffic(balancer, { url: HELLO, eachMs: 1_000 })
     const writes = new Traffic(balancer, {

@@ -76,7 +76,8 @@ export class DrainWatch {
 
   /** Names what the drain waits for, such as `shop.web`. It is over when there is nothing. */
   pending(apps: Iterable<AppState>, view: FleetView): string[] {
-    return [...apps].flatMap(app => {
+    const sorted = [...apps].sort((a, b) => (a.name < b.name ? -1 : 1))
+    return sorted.flatMap(app => {
       const { phase, good, touched } = app.head
       const here = [...unitsByService(view, app.name).values()]
         .flat()
