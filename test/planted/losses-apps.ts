@@ -28,7 +28,7 @@ export const APPS_LOSSES: readonly Mistake[] = [
   },
   {
     name: 'apps: what has run once runs again',
-    edits: edits('daemons/lib/apps/rollout/keep.ts', ['if (!done.includes(unit)) ', '']),
+    edits: edits('daemons/lib/apps/rollout/keep.ts', ['.filter(unit => !app.head.done?.includes(unit))', '']),
     test: 'daemons/lib/apps/rollout/keep.test.ts',
     grep: '/one-off/',
   },
