@@ -89,7 +89,7 @@ t.test('a cluster of an earlier release stays open, and so does a machine that j
   await addMachine(home, 'core-01', '172.17.8.101')
   t.equal((await up('--instances', '2')).match(/^the cluster is open/gm)?.length, 1)
   for (const name of ['core-01', 'core-02'])
-    t.strictSame(Object.keys(await given(name)), ['etcd2', 'fleet', 'units'])
+    t.strictSame(Object.keys(await given(name)), ['update', 'etcd2', 'fleet', 'units'])
 })
 
 t.test('the boot server takes a new secret by the command of the manual', async t => {

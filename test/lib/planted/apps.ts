@@ -123,7 +123,7 @@ export const APPS_BUGS: readonly AppsBug[] = [
     ]),
   },
   {
-    name: 'drainNotAwaited',
+    name: 'restartBeforeDrain',
     checkers: ['drained'],
     seed: 2,
     edits: edits('daemons/apps/restart/restart.ts', ['watch.pending(apps.values(), view)', '[]']),

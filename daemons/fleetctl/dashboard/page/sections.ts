@@ -128,7 +128,7 @@ export function Machines({
   update,
 }: {
   machines: MachineRow[]
-  update: UpdateRow | undefined
+  update?: UpdateRow | undefined
 }): ComponentChild {
   const all: [string, (machine: MachineRow) => ComponentChild][] = [
     ['Address', ({ address }) => address],
