@@ -1,4 +1,4 @@
-// What a running proxy takes without a reload. After a reload, the requests that wait and the idle connections stay with
+// A running proxy takes holds without a reload. After a reload, the requests that wait and the idle connections stay with
 // the old process, which no longer looks names up. It would not find the instances that a drain moves.
 
 import { HELD, SERVERS_MAX } from './servers.ts'

@@ -37,7 +37,7 @@ export interface Health {
   /** The time since boot. */
   uptimeMs: number
   outcome: Outcome | undefined
-  /** What served before the restart, and does not serve steadily yet. */
+  /** The proxy or services that served before the restart, and do not serve steadily yet. */
   missed?: string | undefined
 }
 

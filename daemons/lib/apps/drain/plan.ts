@@ -1,4 +1,4 @@
-// What a drain does with the instances on a machine, and what it still waits for.
+// The plan of a drain for the instances on a machine, and the wait for its end.
 
 import { isDrained } from '../../fleet/drain.ts'
 import type { Revision, Service } from '../revision.ts'

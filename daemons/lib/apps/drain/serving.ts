@@ -1,4 +1,4 @@
-// What serves before a restart, and whether it serves again.
+// The counts of instances that locksmith compares before and after a restart.
 
 import type { AppState, FleetView } from '../rollout/view.ts'
 import { statusOf } from '../status/status.ts'

@@ -27,7 +27,7 @@ export interface DrainBody {
 }
 
 export interface RestartBody {
-  /** What the drain still waits for; `''` when the machine may go. */
+  /** The services and roll-outs that the drain still waits for; `''` when the machine may go. */
   waiting: string
 }
 
