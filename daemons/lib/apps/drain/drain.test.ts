@@ -149,3 +149,10 @@ t.test('requests wait from the restart of the home until its services have passe
   for (const text of ['', '{"format":2,"services":[]}', '{"format":1,"services":[1]}'])
     t.equal(decodeAbsence(text), undefined)
 })
+
+t.test('an unhealthy instance is restarted in place when no machine takes a spare', async t => {
+  const { scene } = drained({ web: {} })
+  scene.setMachine('n', DRAINED)
+  scene.setHealth(WEB, 'stuck')
+  t.equal(scene.settle(60_000), '~web.r1@1')
+})

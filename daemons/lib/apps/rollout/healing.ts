@@ -78,18 +78,24 @@ export function spareOf(app: string, { name, since, count }: Service): string {
   return unitName({ app, service: name, since, index: count + 1 })
 }
 
-/** `heal` says whether a service needs its spare, and which container to restart. It restarts one at a time. */
+/**
+ * `heal` says whether a service needs its spare, and which container to restart. It restarts one at a time.
+ *
+ * @param hasPlace whether a machine has the spare, or could take it
+ */
 export function heal(
   good: Revision,
   service: Service,
   view: FleetView,
   vigil: Vigil,
+  hasPlace = (): boolean => true,
 ): { needsSpare: boolean; restart?: Restart | undefined } {
   if (!isReplaceable(good, service)) return { needsSpare: false }
   const [units, spare] = [namesOf(good.app, service), spareOf(good.app, service)]
   const dueIn = (names: string[]) => sickIn(service, names, view).find(one => vigil.isDue(one))
   const due = dueIn(units)
-  if (service.kind === 'global' || service.stopsFirst !== '') return { needsSpare: false, restart: due }
+  if (service.kind === 'global' || service.stopsFirst !== '' || (due !== undefined && !hasPlace()))
+    return { needsSpare: false, restart: due }
   const isMissed = (unit: string): boolean => stateOf(view, unit) !== 'stopped' && !isHealthy(view, unit)
   if (!view.units.has(spare)) return { needsSpare: due !== undefined }
   if (!units.some(isMissed)) return { needsSpare: false }

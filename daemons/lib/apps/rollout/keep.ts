@@ -2,7 +2,7 @@ import { homeUnit } from '../names.ts'
 import type { Revision, Service } from '../revision.ts'
 import { heal, spareOf, Vigil } from './healing.ts'
 import { doneWith, endedUnits } from './once.ts'
-import { isSpareMisplaced, Moves, relocate } from './relocate.ts'
+import { isSpareMisplaced, Moves, machineOf, placesFor, relocate } from './relocate.ts'
 import { becoming, type Decision, destroying, joined, type Step } from './steps.ts'
 import { type AppState, type FleetView, namesOf, type Unit, unitsByService } from './view.ts'
 
@@ -60,7 +60,9 @@ function tend(
 ): Decision {
   const names = namesOf(app.name, service).filter(unit => !app.head.done?.includes(unit))
   const spare = spareOf(app.name, service)
-  const healing = heal(good, service, view, vigil)
+  const hasPlace = (): boolean =>
+    machineOf(view, spare) !== '' || placesFor(app.name, service, view).length > 0
+  const healing = heal(good, service, view, vigil, hasPlace)
   const { needsSpare, leaving, fetches = [] } = relocate(good, service, names, view, moves)
   const hasSpare = (healing.needsSpare || needsSpare) && !isSpareMisplaced(spare, names, view)
   const wanted = hasSpare ? [...names, spare] : names
