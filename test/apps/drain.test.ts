@@ -106,6 +106,11 @@ test('fleetctl drain moves what can move, and undrain ends it', async t => {
   stays  tied.service  MachineID ties it to this machine
 `,
   )
+  t.match(JSON.parse((await laptop.fleetctl('drain --dry-run --json core-02')).slice(2)), {
+    machine: { id: home.fleet.id, name: 'core-02' },
+    instances: { length: 3 },
+    units: [{ unit: 'free.service' }, { unit: 'tied.service', stays: 'MachineID ties it to this machine' }],
+  })
   t.match(
     await laptop.fleetctl('drain core-02'),
     /^0 waiting for shop\.web\n.*core-02 still has:\n {2}shop db\.1: its data is here\n {2}tied\.service/s,

@@ -54,6 +54,12 @@ try {
     'run/update_engine/status.json',
     '{"operation":"UPDATED_NEED_REBOOT","newVersion":"0.2.0"}',
   )
+  await put(
+    third,
+    'run/update_engine/status.json',
+    '{"operation":"DOWNLOADING","newVersion":"0.2.0","progress":0.42}',
+  )
+  await shoot('updating', 'downloads 0.2.0')
   await cluster.killAppd(second)
   await second.fleet.node.kill()
   await shoot('troubled', 'waits for core-02')

@@ -13,7 +13,7 @@ const NOWHERE = 'http://nowhere:1'
 const NOW = '2026-05-01T12:00:00.000Z'
 
 /** A cluster store, and a machine that `locksmithctl` is called on. */
-function setUp(t) {
+function setUp(t, apps = undefined) {
   const clock = new VirtualClock()
   const etcd = new FakeEtcd(clock, () => 0.5)
   t.teardown(() => etcd.close())
@@ -47,6 +47,7 @@ function setUp(t) {
       now: () => NOW,
       isRoot: () => state.isRoot,
       machine,
+      draining: apps && { apps, clock },
       sendNeedReboot: async () => {
         state.signals += 1
       },
@@ -153,6 +154,33 @@ t.test('reboot takes the lock, and leaves a note by which it is given back', asy
     holding: { boot: 'boot', isByHand: true, store: { endpoints: ['http://h:1'] } },
   })
   t.equal(etcd.peek(KEY), '{"semaphore":0,"max":1,"holders":["own"]}')
+})
+
+t.test('reboot waits for the drain unless -no-drain, and stops the proxy either way', async t => {
+  const calls = []
+  const waits = ['shop.web', 'shop.web', '']
+  const note =
+    (name, answer = () => undefined) =>
+    async () =>
+      calls.push(name) && answer()
+  const { run, state } = setUp(t, {
+    areDeployed: async () => true,
+    serving: async () => ({ services: { 'shop.web': { ready: 2, wanted: 2 } }, proxy: { state: 'serves' } }),
+    drain: note('drain', () => waits.shift()),
+    leave: note('leave'),
+    stay: note('stay'),
+  })
+  t.match(await run('reboot'), {
+    status: 0,
+    err: 'draining: waiting for shop.web\nthe machine is drained\nstopping the proxy\n',
+  })
+  t.strictSame(calls.splice(0), ['drain', 'drain', 'drain', 'leave'])
+  t.strictSame(state.holding.served, { services: { 'shop.web': 2 }, hasProxy: true })
+  t.match(await run('reboot', '-no-drain'), { status: 0 })
+  t.strictSame([calls.splice(0), state.reboots], [['leave'], 2])
+  state.refuses = true
+  t.match(await run('reboot', '-no-drain'), { status: 1 })
+  t.strictSame(calls, ['leave', 'stay'], 'after a refused restart the proxy serves again')
 })
 
 t.test('a reboot that reaches no etcd leaves no note, which nobody could ever clear', async t => {
