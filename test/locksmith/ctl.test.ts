@@ -113,13 +113,13 @@ t.test('groups, and a store that has something else', async t => {
 
 t.test('versions that fell back', async t => {
   const { run, etcd, state } = setUp(t)
-  const note = { machine: 'm1', at: NOW, reason: 'etcd did not\ncome up' }
+  const note = { machine: 'm1', at: NOW, reason: 'etcd failed\nno space' }
   etcd.write('/coreos.com/updateengine/rebootlock/failed/1.5.0', JSON.stringify(note))
   etcd.write('/coreos.com/updateengine/rebootlock/failed/1.6.0', 'by hand')
   const { out } = await run('status')
   t.match(
     out,
-    /\n\nFAILED VERSION {2}ON MACHINE {2}AT +REASON\n1\.5\.0 +m1 +\S+Z {2}etcd did not come up\n1\.6\.0 +by hand\n$/,
+    /\n\nFAILED VERSION {2}ON MACHINE {2}AT +REASON\n1\.5\.0 +m1 +\S+Z {2}etcd failed \| no space\n1\.6\.0 +by hand\n$/,
   )
   state.need = { version: '1.5.0', slot: 'b' }
   t.match(await run('reboot'), {

@@ -144,7 +144,7 @@ export function decide(facts: Facts): Step {
     const cure = willRetry
       ? 'that machine tries it again first'
       : `"locksmithctl retry ${version}" lets it be tried again`
-    return rest(RETRY_MS_MAX, `version ${version} fell back on ${machine}: ${reason}; ${cure}`)
+    return rest(RETRY_MS_MAX, `version ${version} fell back on ${machine}: ${reason.split('\n')[0]}; ${cure}`)
   }
   const isTaken = lock.isHolder && holding?.need?.version === need.version && holding.need.slot === need.slot
   if (isTaken) return withPeople(facts, need)

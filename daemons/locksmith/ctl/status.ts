@@ -34,6 +34,7 @@ function table(rows: readonly (readonly string[])[]): string[] {
   )
 }
 
+/** Log lines follow the first line of a reason. */
 function oneLine(text: string): string {
-  return text.replaceAll(/\s+/g, ' ').trim()
+  return text.trim().replaceAll(/\s+/g, gap => (gap.includes('\n') ? ' | ' : ' '))
 }
