@@ -17,7 +17,8 @@ export const READER = 'https://reader.test'
 export const READER_TOKEN = 'only-for-the-test'
 /** One machine's turn: its drain, its restart, perhaps a fall back, and the return of its apps. */
 const TURN_MS_MAX = 30 * 60_000
-const LOOK_MS = 10_000
+/** A look costs an emulated machine several seconds of its only processor. */
+const LOOK_MS = 20_000
 
 /** `MachineState` is what a test wants to know of a machine between two restarts. */
 export interface MachineState {
