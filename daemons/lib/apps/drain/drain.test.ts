@@ -95,6 +95,15 @@ t.test('an instance that fleet puts back is not moved again and again', async t 
   )
 })
 
+t.test('the next instance stops only when one that fleet has put back serves again', async t => {
+  const { scene } = drained({ web: { count: 2 } })
+  scene.place = name => (name.includes('@3') ? 'n' : 'm')
+  scene.fate = name => (name === WEB ? 'starting' : 'passed')
+  t.equal(scene.settle(), '+web.r1@3 -web.r1@1 +web.r1@1')
+  scene.report(WEB, 'passed')
+  t.equal(scene.settle(), '-web.r1@2 +web.r1@2')
+})
+
 t.test(
   'a drain that ends takes its spare along, and a roll-out of another service holds no move up',
   async t => {

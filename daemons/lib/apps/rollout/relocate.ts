@@ -158,7 +158,7 @@ export function relocate(
   const idle = movable.find(unit => stateOf(view, unit) !== 'passed')
   if (idle !== undefined) return { needsSpare: needsSpare && due.length > 1, leaving: idle }
   const isSettled = (unit: string): boolean =>
-    due.includes(unit) || isHealthy(view, unit) || (view.units.has(unit) && !isAtWork(view, unit))
+    movable.includes(unit) || isHealthy(view, unit) || (view.units.has(unit) && !isAtWork(view, unit))
   const [leaving] = movable
   if (leaving === undefined || !units.every(isSettled)) return { needsSpare }
   if (needsSpare) {
