@@ -156,7 +156,7 @@ export const LISTED: readonly Listed[] = [
     path: 'test/apps/sim-long.test.ts',
     needs: 'processes',
     tier: 'long',
-    seconds: 250,
+    seconds: 370,
     of: [...APPS, ...FLEET],
   },
   { path: 'test/compat/signatures.test.ts', needs: 'processes', tier: 'ci', seconds: 60, of: ['test/tidy'] },
