@@ -15,7 +15,7 @@ import { asRoot, BOOT_MS, once, reboot } from './lib/shell.ts'
 
 const [OLD, NEW] = ['0.1.0', '0.2.0']
 const HEALTHY = once('test -e /run/orlop/boot-complete')
-const INTACT = `systemctl is-system-running --wait; ${once('etcdctl get /message')}`
+const INTACT = `systemctl is-system-running --wait; ${once('ETCDCTL_API=2 etcdctl get /message')}`
 /** Has the machine's own timer elapse now. */
 const TIMER = `mkdir -p /run/systemd/system/update-engine.timer.d
   printf '[Timer]\\nOnActiveSec=1\\nRandomizedDelaySec=0\\n' > /run/systemd/system/update-engine.timer.d/now.conf
