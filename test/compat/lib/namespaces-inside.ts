@@ -14,6 +14,7 @@ import type { ToolCommand } from '../../../build/tools/host/tools.ts'
 import { lastLines } from '../../../daemons/apps/host/journal.ts'
 import { LogReader } from '../../../daemons/apps/logs/reader.ts'
 import { until } from '../../fleet/lib/live.ts'
+import { patience } from '../../lib/pace.ts'
 
 export type Programs = Record<'journald' | 'journalctl' | 'tmpfiles', ToolCommand>
 
@@ -22,6 +23,9 @@ const DROP_IN = `${OVERLAY}/usr/lib/systemd/system/systemd-journald@.service.d/5
 const FOLDER = `/var/log/journal/${(await readFile('/etc/machine-id', 'utf8')).trim()}`
 /** About 100 MiB, in few lines, and hard to compress. */
 const FLOOD = { lines: 3_400, randomBytes: 30_000 }
+const ACCEPT_MS = 15_000
+/** The follower ends before the test's timeout, which would not say where it waited. */
+const FOLLOW_MS = 60_000
 
 const programs: Programs = JSON.parse(process.argv[2]!)
 const run = ({ file, args, env }: ToolCommand, ...more: string[]): string =>
@@ -40,9 +44,11 @@ async function start(app: string, namespace = `app-${app}`) {
   const { file, args, env } = programs.journald
   daemons.push(spawn(file, [...args, ...(namespace === '' ? [] : [namespace])], { env, stdio: 'ignore' }))
   await until(() => existsSync(`${folder}/stdout`) && existsSync(`${folder}/io.systemd.journal`))
-  // journald closes its own direction at once.
-  const stream = connect({ path: `${folder}/stdout`, allowHalfOpen: true }).unref()
-  stream.write(encodeStreamHeader({ identifier: 'docker', unit: `${app}.web.r1@1.service` }))
+  const stream = connect({ path: `${folder}/stdout`, allowHalfOpen: true }).resume()
+  // journald believes the unit only from root. Without systemd's socket and its PassCredentials=, a header that is sent
+  // just after the accept has no sender. journald closes its own direction once it has asked for senders.
+  await once(stream, 'end', { signal: AbortSignal.timeout(patience(ACCEPT_MS)) })
+  stream.unref().write(encodeStreamHeader({ identifier: 'docker', unit: `${app}.web.r1@1.service` }))
   return (line: string) => new Promise(resolve => stream.write(`${line}\n`, resolve))
 }
 
@@ -81,9 +87,10 @@ await old('in the system')
 await quiet('before the flood')
 // This follower takes one line, and no other until the flood is over.
 const query = { source: 'app', follow: true } as const
-const follower = new LogReader(new Journal(), 'loud', query, new AbortController().signal).records()
+const deadline = AbortSignal.timeout(patience(FOLLOW_MS))
+const follower = new LogReader(new Journal(), 'loud', query, deadline).records()
 await loud('the beginning')
-await follower.next()
+if ((await follower.next()).done) throw new Error("the follower has not seen the app's first line")
 
 for (let at = 0; at < FLOOD.lines; at++)
   await loud(`${at} ${randomBytes(FLOOD.randomBytes).toString('base64')}`)
