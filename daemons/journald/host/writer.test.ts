@@ -17,10 +17,11 @@ class FakeJournald {
   isReading = true
 
   constructor() {
-    this.#server = createServer(socket => {
+    this.#server = createServer({ allowHalfOpen: true }, socket => {
       const stream = { socket, bytes: Buffer.alloc(0) }
       this.streams.push(stream)
-      socket.on('error', () => {})
+      // journald closes its own direction at once.
+      socket.on('error', () => {}).end()
       if (!this.isReading) return
       socket.on('data', piece => {
         stream.bytes = Buffer.concat([stream.bytes, piece])
@@ -98,6 +99,34 @@ t.test('messages byte by byte, also over a journald that restarts', async t => {
   t.equal(writer.dropped, 0)
   await second.close()
 })
+
+t.test(
+  'a busy writer keeps one stream, and loses nothing when journald ends between two messages',
+  async t => {
+    const path = join(folder, 'busy')
+    const server = new FakeJournald()
+    await server.listen(path)
+    const writer = new JournalWriter({ identifier: 'prog', path })
+    let expected = HEADER
+    for (let n = 0; n < 500; n++) {
+      writer.write(`message ${n}`)
+      expected += `<6>message ${n}\n`
+      await new Promise(setImmediate)
+    }
+    await until(() => server.streams.at(-1)?.bytes.includes('message 499') === true)
+    t.strictSame(
+      server.streams.map(({ bytes }) => bytes.toString()),
+      [expected],
+    )
+    server.streams[0]!.socket.destroy()
+    writer.write('one')
+    writer.write('two')
+    await writer.close()
+    await until(() => server.streams[1]?.bytes.includes('two') === true)
+    t.equal(server.streams[1]!.bytes.toString(), `${HEADER}<6>one\n<6>two\n`)
+    await server.close()
+  },
+)
 
 t.test('a journald that does not read: memory stays bounded, and it is told what was lost', async t => {
   const path = join(folder, 'slow')

@@ -26,6 +26,9 @@ export class JournalWriter {
   #socket: Socket | undefined
   #isConnected = false
   #queue: Buffer[] = []
+  /** The socket has these and has not yet written them. They are queued again if it fails. */
+  #writing: Buffer[] = []
+  /** Bytes in both lists. */
   #queued = 0
   #dropped = 0
   #untold = 0
@@ -64,14 +67,13 @@ export class JournalWriter {
   async close(): Promise<void> {
     if (this.#isClosed) return
     this.#isClosed = true
-    if (this.#queued > 0 || (this.#socket?.writableLength ?? 0) > 0) {
+    if (this.#queued > 0) {
       await new Promise<void>(resolve => {
         const timer = setTimeout(resolve, CLOSE_MS)
         this.#onIdle = () => {
           clearTimeout(timer)
           resolve()
         }
-        this.#whenIdle()
       })
     }
     clearTimeout(this.#retry)
@@ -86,7 +88,8 @@ export class JournalWriter {
 
   #connect(): void {
     if (this.#socket !== undefined || this.#retry !== undefined) return
-    const socket = connect(this.#path)
+    // journald closes its own direction at once, so only a write that fails shows that it has gone.
+    const socket = connect({ path: this.#path, allowHalfOpen: true })
     this.#socket = socket
     socket.unref()
     socket.on('error', () => {}) // 'close' follows.
@@ -98,18 +101,15 @@ export class JournalWriter {
     })
     socket.on('drain', () => this.#flush())
     socket.on('close', () => this.#lost(socket))
-    // journald sends nothing, but reading is needed to notice that it has closed the socket.
-    socket.resume()
   }
 
   #lost(socket: Socket): void {
     if (this.#socket !== socket) return
     this.#socket = undefined
     this.#isConnected = false
-    if (this.#isClosed && this.#queued === 0) {
-      this.#onIdle?.()
-      return
-    }
+    this.#queue = this.#writing.concat(this.#queue)
+    this.#writing = []
+    if (this.#isClosed && this.#queued === 0) return
     this.#retry = setTimeout(() => {
       this.#retry = undefined
       if (this.#queued > 0) this.#connect()
@@ -124,18 +124,24 @@ export class JournalWriter {
     if (socket === undefined || !this.#isConnected) return
     while (this.#queue.length > 0 && !socket.writableNeedDrain) {
       const bytes = this.#queue.shift()!
-      this.#queued -= bytes.length
-      socket.write(bytes, () => this.#whenIdle())
-    }
-    if (this.#untold > 0 && this.#queued === 0) {
-      socket.write(
-        encodeMessage(`${this.#untold} messages were lost: journald was unavailable or slow`, 'warning'),
-      )
-      this.#untold = 0
+      this.#writing.push(bytes)
+      socket.write(bytes, error => {
+        if (!error && !socket.destroyed) this.#written()
+      })
     }
   }
 
-  #whenIdle(): void {
-    if (this.#queued === 0 && (this.#socket?.writableLength ?? 0) === 0) this.#onIdle?.()
+  #written(): void {
+    this.#queued -= this.#writing.shift()!.length
+    if (this.#queued > 0) return
+    if (this.#untold === 0) {
+      this.#onIdle?.()
+      return
+    }
+    this.#push(
+      encodeMessage(`${this.#untold} messages were lost: journald was unavailable or slow`, 'warning'),
+    )
+    this.#untold = 0
+    this.#flush()
   }
 }
