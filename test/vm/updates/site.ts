@@ -112,6 +112,16 @@ export class Site {
     this.note(`${machine} has installed ${version}`)
   }
 
+  /** Takes or frees the reboot lock for a holder `test`. A slow disk of the host may cost etcd a request. */
+  async setLock(command: 'lock' | 'unlock'): Promise<void> {
+    await this.until(`locksmithctl ${command}`, async () => {
+      const script = `locksmithctl ${command} test; locksmithctl status`
+      const said = await this.lab.script(this.cluster.alive[0]!, script)
+      this.note(`${script}\n${said}`)
+      return /^Max: /m.test(said) && /^test\b/m.test(said) === (command === 'lock')
+    })
+  }
+
   /** Returns undefined while the machine does not answer. */
   async stateOf(machine: string): Promise<MachineState | undefined> {
     const files = '/run/orlop/boot-complete /var/lib/locksmith/holding.json /run/update_engine/need-reboot'

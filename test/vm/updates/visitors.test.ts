@@ -35,7 +35,7 @@ await t.test('on three machines', { timeout: 0 }, async t => {
 
   await t.test('a release goes through all of them', { timeout: 0 }, async t => {
     // All have the update before the first restarts, so only the lock keeps them apart.
-    await lab.script('core-01', 'locksmithctl lock test')
+    await site.setLock('lock')
     await Promise.all(MACHINES.map(machine => site.install(machine, '0.2.0')))
     await using balancer = await Balancer.start(cluster)
     const reads = new Traffic(balancer, { url: HELLO, eachMs: 1_000 })
@@ -46,7 +46,7 @@ await t.test('on three machines', { timeout: 0 }, async t => {
       headers: { 'x-auth-token': READER_TOKEN },
       bodyOf: number => JSON.stringify({ title: `row ${number}` }),
     })
-    await lab.script('core-01', 'locksmithctl unlock test')
+    await site.setLock('unlock')
     // Asking a machine costs it more than the balancer's checks do.
     for (const turn of [1, 2, 3])
       await site.until(
