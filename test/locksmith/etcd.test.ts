@@ -7,7 +7,7 @@ import { Places } from '../../daemons/locksmith/core/places.ts'
 import { MachineHealth } from '../../daemons/locksmith/host/health.ts'
 import { connectStore } from '../../daemons/locksmith/host/store.ts'
 import { ownFolder, Place, Program, until } from '../etcd/lib/program.ts'
-import { KEY, restartTwo, setUpMachine } from './machines.ts'
+import { KEY, restartTwo, setUpMachine, storeOf } from './machines.ts'
 
 /** An etcd, and a way to call `locksmithctl` with it. */
 async function startEtcd(t, flags = []) {
@@ -25,15 +25,7 @@ async function startEtcd(t, flags = []) {
 }
 
 async function clientOf(t, { clientUrl }) {
-  const client = await connectStore({
-    endpoints: [clientUrl],
-    caFile: '',
-    certFile: '',
-    keyFile: '',
-    username: '',
-    password: '',
-    group: '',
-  })
+  const client = await connectStore(storeOf({ endpoints: [clientUrl] }))
   t.teardown(() => client.close())
   return client
 }

@@ -20,6 +20,7 @@ import { withUpdateConf } from '../../daemons/locksmith/host/update-conf.ts'
 import { pauseBeside } from '../../daemons/locksmith/host/world.ts'
 import { ownAddress, ownFolder } from '../etcd/lib/program.ts'
 import { FakeBus, machineIn } from './lib.ts'
+import { storeOf } from './machines.ts'
 
 t.test('the bus', async t => {
   const bus = await FakeBus.open(t, await ownFolder(t))
@@ -113,15 +114,7 @@ t.test('files', async t => {
   t.strictSame(await machine.need(), { version: '', slot: '' }, 'it waits all the same')
   await writeFile(machine.files.outcome, '{"outcome":"fell-back","version":"1.5.0","reason":"r","at":"t"}')
   t.strictSame(await machine.outcome(), { isGood: false, version: '1.5.0', reason: 'r', at: 't' })
-  const store = {
-    endpoints: ['http://e'],
-    caFile: '',
-    certFile: '',
-    keyFile: '',
-    username: 'u',
-    password: 'p',
-    group: '',
-  }
+  const store = storeOf({ endpoints: ['http://e'], username: 'u', password: 'p' })
   const holding = { boot: 'first', at: 't', isByHand: true, need: undefined, outcomeBefore: 't', store }
   await machine.setHolding(holding)
   t.strictSame(await machine.holding(), holding)
@@ -177,15 +170,7 @@ t.test('a machine is good when all is back that others count on', async t => {
   const health = new MachineHealth({}, places, look)
   health.uptimeMs = () => 60_000
   const endpoints = [`http://${address}:2379`]
-  const client = await connectStore({
-    endpoints,
-    caFile: '',
-    certFile: '',
-    keyFile: '',
-    username: '',
-    password: '',
-    group: '',
-  })
+  const client = await connectStore(storeOf({ endpoints }))
   t.teardown(() => client.close())
   const trouble = () => health.trouble('m1', client)
 

@@ -24,6 +24,11 @@ interface Etcd {
   semaphore(): Promise<string | undefined>
 }
 
+/** Fills in the settings of an etcd that has neither TLS nor users. */
+export function storeOf(settings: Settings): StoreSettings {
+  return { caFile: '', certFile: '', keyFile: '', username: '', password: '', group: '', ...settings }
+}
+
 /** A machine with a folder and a bus of its own, and the real daemon. */
 export async function setUpMachine(t: Test, id: string, settings: Settings) {
   const folder = await ownFolder(t)
@@ -38,15 +43,7 @@ export async function setUpMachine(t: Test, id: string, settings: Settings) {
   const [bootComplete, commandLine] = [join(folder, 'complete'), join(folder, 'cmdline')]
   await writeFile(commandLine, 'orlop.slot=a')
   const places = { bootComplete, commandLine, fleetSocket: join(folder, 'none'), etcd: [] }
-  const store = {
-    caFile: '',
-    certFile: '',
-    keyFile: '',
-    username: '',
-    password: '',
-    group: '',
-    ...settings,
-  }
+  const store = storeOf(settings)
   const start = async () => {
     const coordinator = await Coordinator.open('etcd-lock', join(folder, 'coordinator.conf'))
     const health = new MachineHealth(bus.env, places)
