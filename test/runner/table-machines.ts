@@ -342,7 +342,15 @@ export const ON_MACHINES: readonly Listed[] = [
     image: 'quick',
     of: RESTARTS,
   },
-  { path: 'test/vm/updates/', needs: 'machines', tier: 'long', seconds: 3000, image: 'quick', of: RESTARTS },
+  {
+    path: 'test/vm/updates/full-disk.test.ts',
+    needs: 'machine',
+    tier: 'long',
+    seconds: 1000,
+    image: 'quick',
+    of: RESTARTS,
+  },
+  { path: 'test/vm/updates/', needs: 'machines', tier: 'long', seconds: 3600, image: 'quick', of: RESTARTS },
   { path: 'test/vm/apps/', needs: 'machines', tier: 'long', seconds: 1000, image: 'quick', of: APPS },
   {
     path: 'test/vm/move.test.ts',
