@@ -112,7 +112,7 @@ export class Site {
     this.note(`${machine} has installed ${version}`)
   }
 
-  /** Takes or frees the reboot lock for a holder `test`. A slow disk of the host may cost etcd a request. */
+  /** Takes or frees the reboot lock for a holder `test`. An overloaded emulated machine may time out. */
   async setLock(command: 'lock' | 'unlock'): Promise<void> {
     await this.until(`locksmithctl ${command}`, async () => {
       const script = `locksmithctl ${command} test; locksmithctl status`
