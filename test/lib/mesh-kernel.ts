@@ -35,6 +35,8 @@ export class MockKernel {
   held: Held = { link: null, peers: {}, routes: {}, rules: [], sets: {}, chains: {} }
   /** The commands that changed something, each with its input. */
   readonly changes: string[] = []
+  /** The values of the firewall's counters. */
+  dropped: Record<string, number> = {}
   readonly #address: string
 
   constructor(address = '192.0.2.1') {
@@ -100,6 +102,10 @@ export class MockKernel {
       case 'nft -j list set inet mesh strangers':
         return JSON.stringify({
           nftables: [{ set: { elem: sets.strangers?.map(val => ({ elem: { val } })) } }],
+        })
+      case 'nft -j list counters table inet mesh':
+        return JSON.stringify({
+          nftables: Object.entries(this.dropped).map(([name, packets]) => ({ counter: { name, packets } })),
         })
       default:
         return undefined
@@ -192,7 +198,7 @@ export class MockKernel {
     else if (kind === 'rule') list().push(rest)
     else if (kind === 'element')
       sets[name] = [...new Set([...list(), ...rest.slice(2, -2).split(', ')])].sort()
-    else if (kind !== 'table') all[name] ??= []
+    else if (kind !== 'table' && kind !== 'counter') all[name] ??= []
   }
 }
 
@@ -213,10 +219,9 @@ function routeOf([place, prefsrc]: [string, string]): object {
 
 function ruleOf(rule: string): object {
   const names: Record<string, string> = { pref: 'priority', lookup: 'table' }
-  const pairs = [...rule.matchAll(/([a-z]+) ?(\d*)/g)].map(([, name = '', value]) => [
-    names[name] ?? name,
-    name === 'lookup' || name === 'ipproto' ? value : Number(value),
-  ])
+  const pairs = [...rule.replace('/', ' fwmask ').matchAll(/([a-z]+) ?(\S*)/g)].map(
+    ([, name = '', value]) => [names[name] ?? name, /^(pref|goto|.port)$/.test(name) ? Number(value) : value],
+  )
   return { src: 'all', ...Object.fromEntries(pairs) }
 }
 

@@ -220,7 +220,7 @@ t.test('an open cluster with etcd', async t => {
     t.match((await one.ctl('close')).out, /^heard by 3 of 3\n/)
     t.strictSame(
       machines.map(machine => machine.kernel.chains.shut),
-      [['drop'], ['drop'], ['drop']],
+      Array(3).fill(['counter name "guarded" drop']),
     )
   })
 

@@ -1,10 +1,5 @@
-// The image's `ip` and `nft` on the host's kernel, in four namespaces. A pair of virtual cards stands in for the tunnel.
-//
-//     wire ── eth0 ─┬─ machine ─┬─ mesh0 ── peer
-//                   └─ docker0 ── containers
+// Who passes the firewall. lib/wired.ts draws the namespaces.
 
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import t from 'tap'
 import { DEFAULTS } from '../../daemons/mesh/core/settings.ts'
 import { defaultSource, tunnelMtu } from '../../daemons/mesh/kernel/cards.ts'
@@ -17,121 +12,38 @@ import {
   readStrangers,
 } from '../../daemons/mesh/kernel/host/kernel.ts'
 import { plan, planFlannel } from '../../daemons/mesh/kernel/plan.ts'
-import { temporaryFolder } from '../cli/lib/folder.ts'
 import { expectedText } from '../lib/expected.ts'
-import { MockKernel } from '../lib/mesh-kernel.ts'
 import { factsOf, NO_CONTAINERS, peerAt } from '../lib/mesh-views.ts'
 import { patience } from '../lib/pace.ts'
-import { canUnshare, Namespace, openNetworkTools } from './lib/namespace.ts'
-
-const [SELF, PUBLIC, PEER, GUEST] = ['192.0.2.1', '198.51.100.1', '192.0.2.2', '10.183.0.1']
-const [STRANGER, ALLOWED] = ['192.0.2.50', '192.0.2.60']
-/** The rule on the metadata services gets these addresses in place of the real ones. */
-const STAND_INS = {
-  '169.254.169.254': '192.0.2.254',
-  '169.254.42.42': '192.0.2.253',
-  '168.63.129.16': '192.0.2.252',
-}
-const METADATA = Object.values(STAND_INS)
-const [ORDINARY, TRUSTED, SAME_NETWORK, OTHER_NETWORK] = [
-  '10.184.8.2',
-  '10.184.8.3',
-  '10.184.16.2',
-  '10.184.17.2',
-]
-const PORTS = [...DEFAULTS.ports, 22, 80, 2382, 2383]
-const DROPPED = 'dropped'
-const DROPPED_MS = 500
-
-const CONTAINERS = {
-  range: ['10.184.8.0/21', '10.184.16.0/21', '10.184.24.0/21'],
-  block: '10.184.8.0/21',
-  pairs: [['10.184.16.0/24', '10.184.8.0/24']],
-  trusted: [TRUSTED],
-  bridges: ['shop'],
-  masquerade: undefined,
-}
-const PEERS = [
-  peerAt(2, { block: '10.184.16.0/21' }),
-  peerAt(9, { addresses: [GUEST], state: 'guest', endpoint: null }),
-]
-const MORE = {
-  self: peerAt(1, { addresses: [SELF, PUBLIC] }),
-  allowed: [`${ALLOWED}/32`],
-  containers: CONTAINERS,
-}
-/** What Docker does for its bridge, for `-p 4001:80`, `-p 8080:80` and `-p 53:53/udp`. */
-const DOCKER = `table ip nat {
-  chain in { type nat hook prerouting priority -100;
-    fib daddr type local tcp dport { 4001, 8080 } dnat to ${ORDINARY}:80; fib daddr type local udp dport 53 dnat to ${ORDINARY}; }
-  chain out { type nat hook postrouting priority 100; ip saddr 10.184.8.0/24 oifname != "docker0" masquerade; }
-}`
+import { canUnshare } from './lib/namespace.ts'
+import {
+  ALLOWED,
+  build,
+  CONTAINERS,
+  DROPPED,
+  expect,
+  GUEST,
+  METADATA,
+  MORE,
+  ORDINARY,
+  OTHER_NETWORK,
+  PEER,
+  PEERS,
+  PUBLIC,
+  SAME_NETWORK,
+  SELF,
+  STRANGER,
+  TRUSTED,
+} from './lib/wired.ts'
 
 t.setTimeout(patience(300_000))
-
-/** Each row is a namespace, a source, a destination, and the source that the server sees there. */
-async function expect(t, rows, action = 'reach') {
-  const seen = await Promise.all(
-    rows.map(([namespace, from, to, wanted]) => {
-      const [, host, port] = /(.*):(\d+)/.exec(to)
-      return namespace.do(action, from, host, Number(port), wanted === DROPPED ? DROPPED_MS : patience(5_000))
-    }),
-  )
-  for (const [at, [, from, to, wanted]] of rows.entries())
-    t.equal(seen[at], wanted, `${from} to ${to}: ${wanted}`)
-}
-
-async function build(t) {
-  const tools = await openNetworkTools()
-  const machine = await Namespace.open(t, tools)
-  const [wire, peer, containers] = await Promise.all([1, 2, 3].map(() => Namespace.open(t, tools, machine)))
-  const outside = [STRANGER, ALLOWED, PEER, ...METADATA].map(address => `${address}/24`)
-  await machine.link('eth0', wire, [...outside, '10.184.16.9/32', 'fd00::50/64'])
-  await machine.link(
-    'mesh0',
-    peer,
-    [PEER, GUEST, SAME_NETWORK, OTHER_NETWORK].map(address => `${address}/32`),
-  )
-  await machine.link('docker0', containers, [`${ORDINARY}/24`, `${TRUSTED}/24`, '172.18.0.2/32'])
-  await machine.ip(
-    `address add ${SELF}/24 dev eth0`,
-    'address add fd00::1/64 dev eth0 nodad',
-    'address add 10.184.8.1/24 dev docker0',
-  )
-  await machine.ip(`route add default via ${STRANGER}`, 'route add 172.18.0.2 dev docker0')
-  await machine.do('sysctl', 'ipv4/ip_forward', '1')
-  // Otherwise the kernel itself would drop forged packets, and no rule would be proved.
-  for (const card of ['all', 'eth0', 'mesh0', 'docker0'])
-    await machine.do('sysctl', `ipv4/conf/${card}/rp_filter`, '0')
-  await machine.nft(DOCKER)
-  for (const namespace of [wire, peer]) await namespace.ip(`route add default via ${SELF} dev eth0 onlink`)
-  await containers.ip('route add default via 10.184.8.1')
-  for (const namespace of [machine, wire, peer, containers]) await namespace.do('listen', PORTS)
-  const wireGuard = new MockKernel()
-  await wireGuard.tool('ip', ['-batch', '-'], 'link add mesh0 type wireguard')
-  const tool = (program, args, input) =>
-    (program === 'wg' ? wireGuard : machine).tool(
-      program,
-      args,
-      input?.replaceAll(/[\d.]{13,}/g, one => STAND_INS[one] ?? one),
-    )
-  const keyFile = join(await temporaryFolder(t, tmpdir(), 'orlop-mesh-'), 'key')
-  return { machine, wire, peer, containers, tool, keyFile, kernel: new Kernel({ keyFile, tool }) }
-}
 
 t.test(
   'the firewall',
   { skip: canUnshare ? false : 'this user cannot create network namespaces' },
   async t => {
-    const { machine, wire, peer, containers, tool, keyFile, kernel } = await build(t)
+    const { machine, wire, peer, containers, arrivals, tool, keyFile, kernel } = await build(t)
     const closed = plan(factsOf(PEERS, MORE))
-    /** Counts the packets of one connection that reach the machine's own servers, since a forger gets no answer. */
-    const arrivals = async (from, port) => {
-      const count = `chain c { type filter hook input priority 100; iifname "eth0" ip saddr ${from} tcp dport ${port} counter; }`
-      await machine.nft(`table ip count {}\ndelete table ip count\ntable ip count { ${count}; }`)
-      await wire.do('reach', from, SELF, port, DROPPED_MS)
-      return Number(/packets (\d+)/.exec((await tool('nft', ['list', 'table', 'ip', 'count'])).stdout)[1])
-    }
 
     await t.test('nft accepts the texts that other tests expect', async t => {
       for (const name of ['boot', 'member', 'flannel']) {
@@ -167,9 +79,9 @@ t.test(
         [wire, STRANGER, `${SELF}:2383`, DROPPED],
       ])
       t.strictSame(await readStrangers(tool), [ORDINARY, STRANGER])
-      t.ok((await arrivals(PEER, 80)) > 0, "a member's address counts on the wire")
+      t.ok((await arrivals(PEER, 2379)) > 0, "a member's address counts on the wire")
       await kernel.apply(closed)
-      t.strictSame(await readStrangers(tool), [ORDINARY, STRANGER], 'a change keeps them')
+      t.strictSame(await readStrangers(tool), [ORDINARY, PEER, STRANGER], 'a change keeps them')
     })
 
     await t.test('strangers', async t => {
@@ -181,7 +93,7 @@ t.test(
         [machine, SELF, `${STRANGER}:2380`, DROPPED],
         [machine, SELF, `${STRANGER}:80`, SELF],
       ])
-      t.equal(await arrivals(PEER, 80), 0, "a member's address does not count on the wire")
+      t.equal(await arrivals(PEER, 2379), 0, "a member's address does not count on the wire")
       t.equal(await arrivals('10.184.16.9', 80), 0, "nor does a container's")
     })
 

@@ -153,10 +153,10 @@ t.test(
   'a range that overlaps a route is refused, and a block that has left the range is replaced',
   async t => {
     const m = await machineOf(t, 1)
-    m.tools.routes.push({ dst: '10.190.0.0/16', dev: 'eth0' })
+    m.tools.routes.push({ dst: '10.0.0.0/8', dev: 'eth0' })
     await m.start()
     await t.rejects(m.lease(), {
-      message: 'the range 10.184.0.0/13 overlaps the route 10.190.0.0/16 of eth0',
+      message: 'the range 10.184.0.0/13 overlaps the route 10.0.0.0/8 of eth0',
     })
     m.tools.routes.pop()
     await m.lease()
@@ -179,6 +179,27 @@ t.test(
     })
   },
 )
+
+t.test("the default range makes room for the machine's networks, and a lease stays", async t => {
+  const m = await machineOf(t, 1)
+  const through = dst => ({ dst, gateway: '10.0.0.1', dev: 'eth0' })
+  m.tools.routes.push(through('10.0.0.0/8'), through('10.184.0.0/20'))
+  await m.start()
+  t.strictSame([await m.lease(), m.network.warnings()], ['10.184.16.0/21', []])
+  m.tools.routes.push(through('10.184.0.0/16'))
+  t.equal(await m.lease(), '10.184.16.0/21')
+  t.strictSame(m.network.warnings(), [
+    'the block 10.184.16.0/21 overlaps the route 10.184.0.0/16 of eth0: set another coreos.mesh.range on all machines',
+  ])
+
+  const other = await machineOf(t, 2)
+  other.range = '10.64.0.0/13'
+  other.tools.routes.push(through('10.0.0.0/8'), through('10.66.0.0/20'))
+  await other.start()
+  await t.rejects(other.lease(), {
+    message: 'the range 10.64.0.0/13 overlaps the route 10.66.0.0/20 of eth0',
+  })
+})
 
 t.test('names follow containers and units', async t => {
   const m = await withDocker(t)
@@ -351,7 +372,7 @@ t.test('resolved is set up once, and again when it has lost the domain', async t
   t.strictSame(await mend('lan'), commands)
   t.equal(
     await m.read('/run/systemd/resolved.conf.d/mesh.conf'),
-    '[Resolve]\nDNSStubListenerExtra=169.254.53.53:2385\n',
+    '[Resolve]\nDNSStubListenerExtra=169.254.53.53:2385\nResolveUnicastSingleLabel=yes\n',
   )
   t.strictSame(await mend('lan cluster.internal'), [])
   t.strictSame(await mend('.'), commands)

@@ -291,6 +291,14 @@ export const ON_MACHINES: readonly Listed[] = [
     image: 'quick',
     of: MESH,
   },
+  {
+    path: 'test/vm/mesh/rented.test.ts',
+    needs: 'machines',
+    tier: 'long',
+    seconds: 500,
+    image: 'quick',
+    of: MESH,
+  },
   { path: 'test/vm/mesh/closing.test.ts', needs: 'machines', tier: 'long', seconds: 900, of: MESH },
   {
     path: 'test/vm/apps/ingress.test.ts',

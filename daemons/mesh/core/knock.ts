@@ -30,6 +30,7 @@ const KNOCK_PAUSE_MAX_MS = 60_000
 /** One knock each for the other secret, the own serial and the door's serial. */
 const RETRIES_MAX = 3
 const NO_ANSWER = 'no answer at'
+export const NO_TUNNEL = 'the door answers, the tunnel does not; open 2382/udp'
 
 /** `setSeeds` replaces the seeds besides `join`. */
 export function setSeeds(state: State, hosts: readonly string[], outside: readonly string[] = []): void {
@@ -156,7 +157,7 @@ function onMet(state: State, call: KnockCall, peer: Peer, address: string): void
   const { key, name } = peer.member
   if ('key' in call.target) call.target.key = key
   if (call.target !== peer) note(call.knocking, 'failed', `${name} answers at ${call.endpoint}`)
-  note(peer.knocking, 'welcome', 'the door answers, the tunnel does not; open 2382/udp')
+  note(peer.knocking, 'welcome', NO_TUNNEL)
   const endpoint = `${address}:${splitEndpoint(call.endpoint).port}`
   if (isMemberAddress(address) && endpoint !== state.endpoints.get(key)) {
     state.endpoints.set(key, endpoint)

@@ -2,10 +2,13 @@
 
 import { splitEndpoint } from './address.ts'
 import type { Status, StatusLine } from './commands.ts'
-import { hasDoor, openSeeds } from './knock.ts'
+import { hasDoor, NO_TUNNEL, openSeeds } from './knock.ts'
 import type { State } from './state.ts'
 import { isUp } from './types.ts'
 import { guardOf, placesOf } from './view.ts'
+
+const FILTERED =
+  'the tunnel works, but a firewall on one of the two machines drops its packets; accept mesh0 there'
 
 /** `statusOf` lists the members, and the seeds that lead to none. */
 export function statusOf(state: State): Status {
@@ -33,4 +36,16 @@ export function statusOf(state: State): Status {
     })
   const { closed } = guardOf(state.settings, { key: own.key, roster })
   return { closed, epoch: roster.epoch, lines: [...members, ...seeds] }
+}
+
+/**
+ * `withHandshakes` corrects the advice for machines that are down although WireGuard reaches them.
+ *
+ * @param reached the addresses of the peers that have a session
+ */
+export function withHandshakes(status: Status, reached: readonly string[]): Status {
+  const lines = status.lines.map(line =>
+    line.reason === NO_TUNNEL && reached.includes(line.address) ? { ...line, reason: FILTERED } : line,
+  )
+  return { ...status, lines }
 }

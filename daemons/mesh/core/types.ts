@@ -114,6 +114,8 @@ export interface Guard {
   readonly allowed: readonly string[]
   /** The addresses of all other machines and guests. */
   readonly members: readonly string[]
+  /** This machine's addresses in the roster. */
+  readonly own?: readonly string[]
 }
 
 /** `View` is a snapshot that never changes, and has no secret. */

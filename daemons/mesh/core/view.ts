@@ -57,6 +57,7 @@ export function guardOf(
     closed: settings.guard === 'now' || saved?.roster.closed === true,
     allowed: [...new Set([...settings.allow, ...(saved?.roster.allowed.list ?? [])])],
     members,
+    own: places.find(place => place.key === saved?.key)?.addresses ?? [],
   }
 }
 

@@ -44,9 +44,9 @@ export const COMMANDS: readonly Command[] = [
 The exit status is 1 if a machine or a seed is down.`,
     async run({ flags, io }) {
       const answer = await io.ask({ kind: 'status' })
-      const { status, strangers, warnings } = answer
+      const { status, strangers, dropped, warnings } = answer
       const { closed, epoch, lines: members } = status
-      if (flags.on('json')) printJson(io, { closed, epoch, members, strangers, warnings })
+      if (flags.on('json')) printJson(io, { closed, epoch, members, strangers, dropped, warnings })
       else print(io.out, statusLines(answer))
       return members.some(({ state }) => state === 'down') ? 1 : 0
     },

@@ -30,6 +30,7 @@ t.test('status', async t => {
   const answer = {
     status: { closed: true, epoch: 0, lines },
     strangers: ['172.17.8.50'],
+    dropped: { guarded: 12, outgoing: 0, forged: 3, foreign: 0, isolated: 0 },
     warnings: ['restart Docker'],
   }
   const { status, out } = await run('status', answer)
@@ -41,15 +42,17 @@ NAME     ADDRESS       BLOCK          STATE
 core-01  172.17.8.101  10.184.8.0/21  this machine
 core-03  172.17.8.103  -              down: another secret
 refused in the last 10 minutes: 172.17.8.50
+packets dropped since the boot: 12 to guarded ports; 3 with a member's address outside the tunnel
 restart Docker
 `,
   )
-  const { strangers, warnings } = answer
+  const { strangers, dropped, warnings } = answer
   t.strictSame(JSON.parse((await run('status --json', answer)).out), {
     closed: true,
     epoch: 0,
     members: lines,
     strangers,
+    dropped,
     warnings,
   })
 })

@@ -1,10 +1,11 @@
 import type { Heard } from '../core/commands.ts'
+import { DROPS, type Drop } from '../kernel/drops.ts'
 import type { Answers } from './protocol.ts'
 
 type Row = readonly string[]
 
 /** `statusLines` returns the output of `meshctl status`. */
-export function statusLines({ status, strangers, warnings }: Answers['status']): string[] {
+export function statusLines({ status, strangers, dropped, warnings }: Answers['status']): string[] {
   const rows = status.lines.map(({ name, address, block, state, reason }) => [
     name ?? '-',
     address,
@@ -12,10 +13,14 @@ export function statusLines({ status, strangers, warnings }: Answers['status']):
     reason === null ? state : `${state}: ${reason}`,
   ])
   const verb = status.closed ? 'refused' : 'would have refused'
+  const drops = Object.entries(dropped ?? {})
+    .filter(([, packets]) => packets > 0)
+    .map(([reason, packets]) => `${packets} ${DROPS[reason as Drop]}`)
   return [
     `${status.closed ? 'closed' : 'open'}, epoch ${status.epoch}`,
     ...table(['NAME', 'ADDRESS', 'BLOCK', 'STATE'], rows),
     ...(strangers.length === 0 ? [] : [`${verb} in the last 10 minutes: ${strangers.join(', ')}`]),
+    ...(drops.length === 0 ? [] : [`packets dropped since the boot: ${drops.join('; ')}`]),
     ...warnings,
   ]
 }

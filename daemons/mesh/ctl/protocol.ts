@@ -2,6 +2,7 @@
 
 import { UserError } from '#lib/errors.ts'
 import type { Command, Result } from '../core/commands.ts'
+import type { Dropped } from '../kernel/drops.ts'
 import type { ListedInstance } from '../names/machines.ts'
 
 export const COMMANDS_PATH = '/v1/commands'
@@ -20,7 +21,7 @@ export type Request =
 type Of<Kind> = Extract<Result, { kind: Kind }>
 
 export interface Answers {
-  status: Of<'status'> & { strangers: readonly string[]; warnings: readonly string[] }
+  status: Of<'status'> & { strangers: readonly string[]; dropped?: Dropped; warnings: readonly string[] }
   secret: Of<'secret'>
   'new-secret': Of<'changed'>
   remove: Of<'changed'> & {

@@ -4,9 +4,10 @@ import { hash } from 'node:crypto'
 import { describeFailure, UserError } from '#lib/errors.ts'
 import { HttpServer } from '#lib/http/host/server.ts'
 import type { Response } from '#lib/http/response.ts'
+import { withHandshakes } from '../core/status.ts'
 import type { View } from '../core/types.ts'
 import { type Answers, COMMANDS_PATH, decodeRequest, type Request } from '../ctl/protocol.ts'
-import { readStrangers } from '../kernel/host/kernel.ts'
+import { readDevice, readDropped, readStrangers } from '../kernel/host/kernel.ts'
 import { clusterAddresses, etcdMembersAt } from '../units/host/cluster.ts'
 import { afterOf, LIMITS, reply, replyJson } from './http.ts'
 import type { Member } from './member.ts'
@@ -18,6 +19,8 @@ const DRAIN_MS_MAX = 10_000
 const LEASE_MS_MAX = 60_000
 /** Other machines should route a new block before its first container starts, but Docker must not wait long for them. */
 const BLOCK_HEARD_MS_MAX = 2_000
+/** WireGuard gives a session up at this age. */
+const SESSION_MS = 180_000
 /** All watchers share the text of one view. */
 const LISTS = new WeakMap<View, { rev: string; body: string }>()
 
@@ -88,16 +91,8 @@ async function run(
   }
   member.expectReady()
   switch (request.kind) {
-    case 'status': {
-      const result = await member.command<'status'>(request)
-      const warnings = [...network.warnings()]
-      const seen = (await orWarn(readStrangers(world.tool), 'cannot read the firewall', warnings)) ?? []
-      return {
-        ...result,
-        strangers: seen.filter(address => !member.view.members.includes(address)),
-        warnings,
-      }
-    }
+    case 'status':
+      return await status(world, member)
     case 'names': {
       const { self, peers } = member.view
       const machines = Object.fromEntries([self, ...peers].map(({ machine, name }) => [machine, name]))
@@ -123,6 +118,27 @@ async function run(
     }
     default:
       return await member.command<'secret' | 'changed' | 'allowed' | 'guest' | 'heard'>(request)
+  }
+}
+
+async function status({ tool }: World, member: Member): Promise<Answers['status']> {
+  const result = await member.command<'status'>({ kind: 'status' })
+  const warnings = [...member.network.warnings()]
+  const firewall = Promise.all([readStrangers(tool), readDropped(tool)])
+  const [read, { tunnels }] = await Promise.all([
+    orWarn(firewall, 'cannot read the firewall', warnings),
+    readDevice(tool),
+  ])
+  const [seen = [], dropped] = read ?? []
+  const sessions = tunnels.filter(({ handshakeAt }) => Date.now() - 1000 * handshakeAt < SESSION_MS)
+  const { members, peers } = member.view
+  const reached = peers.filter(peer => sessions.some(({ key }) => key === peer.key)).map(peer => peer.address)
+  return {
+    ...result,
+    status: withHandshakes(result.status, reached),
+    strangers: seen.filter(address => !members.includes(address)),
+    ...(dropped && { dropped }),
+    warnings,
   }
 }
 

@@ -1,6 +1,8 @@
 // The rules of the firewall (docs/protocols/mesh.md).
 
-import { DOOR_PORT, type Guard, POLL_PORT, type Settings } from '../core/types.ts'
+import { type Guard, POLL_PORT, type Settings } from '../core/types.ts'
+import { DROPS, type Drop, drop } from './drops.ts'
+import { WIRE_CHAINS } from './paths.ts'
 import { LINK, type NftSet, setOf, type Table } from './table.ts'
 
 /** What the firewall needs to know about containers. */
@@ -36,7 +38,7 @@ const TO_CARD = 'dnat ip to ip daddr map @public'
 /** The metadata service of clouds gives out the user-data, and so the secret. Azure's also serves DNS, which stays open. */
 const METADATA = [
   'ip daddr { 169.254.169.254, 169.254.42.42, 168.63.129.16 } tcp dport { 80, 32526 }',
-  'ip6 daddr { fd00:ec2::254, fd00:42::42 } tcp dport 80',
+  'ip6 daddr { fd00:ec2::254, fd00:42::42, fd00:a9fe:a9fe::1 } tcp dport 80',
 ]
 
 /** Every packet of a tunnel passes the chains twice, so they let it go before they look into a set. */
@@ -48,20 +50,12 @@ const GUARD_CHAINS: Table['chains'] = {
     rules: [
       'iif lo return',
       `iifname "${LINK}" ip saddr @members return`,
+      // Even if it is allowed: any container of that member could have sent this, to a floating address.
+      'ip saddr @members jump forged',
       'iifname @inside ip saddr @trusted return',
       'ip saddr @allowed return',
       'update @strangers { ip saddr }',
       'jump shut',
-    ],
-  },
-  // A packet with a member's address that did not come through the tunnel is forged.
-  wire: {
-    hook: 'filter hook prerouting priority -150',
-    rules: [
-      `udp dport ${DOOR_PORT} accept`,
-      'iifname @inside accept',
-      'meta l4proto { tcp, udp } ct original proto-dst @plain accept',
-      'ip saddr @members jump shut',
     ],
   },
   public: {
@@ -74,9 +68,9 @@ const GUARD_CHAINS: Table['chains'] = {
     hook: 'filter hook input priority -10',
     rules: [
       NOT_TCP,
-      `tcp dport ${POLL_PORT} iifname != "${LINK}" drop`,
+      `tcp dport ${POLL_PORT} iifname != "${LINK}" ${drop('guarded')}`,
       // Containers of other machines come through the tunnel too, and could use up the poll's connections.
-      `tcp dport ${POLL_PORT} ip saddr != @members drop`,
+      `tcp dport ${POLL_PORT} ip saddr != @members ${drop('guarded')}`,
       'tcp dport @ports jump guard',
     ],
   },
@@ -85,7 +79,7 @@ const GUARD_CHAINS: Table['chains'] = {
     hook: 'filter hook forward priority -10',
     rules: [
       'ct direction reply accept',
-      `tcp dport ${POLL_PORT} ip daddr @members drop`,
+      `tcp dport ${POLL_PORT} ip daddr @members ${drop('guarded')}`,
       'tcp dport @ports ip daddr @members jump guard',
       ...METADATA.map(service => `${service} jump guard`),
       'ct status dnat meta l4proto tcp ct original proto-dst @ports jump guard',
@@ -99,33 +93,38 @@ const GUARD_CHAINS: Table['chains'] = {
       'oifname @inside accept',
       // A packet that `public_out` has turned back still shows its former card here.
       'ct status dnat ct original ip daddr @outer accept',
-      `ip daddr @members tcp dport ${POLL_PORT} drop`,
+      `ip daddr @members tcp dport ${POLL_PORT} ${drop('outgoing')}`,
       'ip daddr @allowed accept',
-      'tcp sport @ports jump shut',
-      'ct direction original tcp dport @ports jump shut',
+      'tcp sport @ports jump shut_out',
+      'ct direction original tcp dport @ports jump shut_out',
     ],
   },
 }
+
+const ISOLATE = drop('isolated')
 
 const CONTAINER_CHAINS: Table['chains'] = {
   net_in: {
     hook: 'filter hook prerouting priority -150',
     rules: [
       'iifname @inside accept',
-      'ip saddr @range drop',
-      'ip daddr @range drop',
-      `ip daddr ${DNS_ADDRESSES} drop`,
+      `ip saddr @range ${ISOLATE}`,
+      `ip daddr @range ${ISOLATE}`,
+      `ip daddr ${DNS_ADDRESSES} ${ISOLATE}`,
     ],
   },
   net_forward: {
     hook: 'filter hook forward priority -5',
     rules: [
       'ct state established,related accept',
-      `oifname "${LINK}" ip daddr @range ip saddr != @block drop`,
-      `iifname "${LINK}" ip saddr @range ct status ! dnat ip saddr . ip daddr != @pairs drop`,
+      `oifname "${LINK}" ip daddr @range ip saddr != @block ${ISOLATE}`,
+      `iifname "${LINK}" ip saddr @range ct status ! dnat ip saddr . ip daddr != @pairs ${ISOLATE}`,
     ],
   },
-  net_out: { hook: 'filter hook postrouting priority 0', rules: ['oifname != @inside ip daddr @range drop'] },
+  net_out: {
+    hook: 'filter hook postrouting priority 0',
+    rules: [`oifname != @inside ip daddr @range ${ISOLATE}`],
+  },
 }
 
 /** Their priority is ahead of Docker's, which would give these packets to a container that publishes port 53. */
@@ -154,19 +153,28 @@ export function guardTable(
   nat?: { outer: readonly string[]; address: string },
 ): Table {
   const translations = nat?.outer.map(other => `${other} : ${nat.address}`)
+  const shut = (reason: Drop) => ({ hook: undefined, rules: guard.closed ? [drop(reason)] : [] })
   return {
+    counters: Object.keys(DROPS),
     sets: {
       ports: setOf(PORTS, ports),
       plain: setOf(PORTS, plain),
       inside: { ...insideSet([]), isInitial: true },
       members: setOf(ADDRESSES, guard.members),
+      own: setOf(ADDRESSES, guard.own),
       trusted: setOf(ADDRESSES, undefined),
       allowed: setOf(NETWORKS, guard.allowed),
       strangers: setOf(`${ADDRESSES} flags dynamic; timeout 10m; size 256;`, undefined),
       outer: setOf(ADDRESSES, nat?.outer),
       public: { ...setOf('type ipv4_addr : ipv4_addr;', translations), kind: 'map' },
     },
-    chains: { shut: { hook: undefined, rules: guard.closed ? ['drop'] : [] }, ...GUARD_CHAINS },
+    chains: {
+      shut: shut('guarded'),
+      shut_out: shut('outgoing'),
+      forged: shut('forged'),
+      ...WIRE_CHAINS,
+      ...GUARD_CHAINS,
+    },
   }
 }
 
@@ -176,6 +184,7 @@ export function containerTable({ range, block, pairs, trusted, bridges, masquera
   const source = [`oifname "${LINK}" ip saddr @block ip daddr @range snat ip to ip saddr`]
   if (masquerade !== undefined) source.push(`ip saddr @block ip daddr != ${masquerade} masquerade`)
   return {
+    counters: Object.keys(DROPS),
     sets: {
       inside: insideSet(bridges),
       trusted: setOf(ADDRESSES, trusted),

@@ -73,6 +73,7 @@ t.test('the first apply guards, then links, then routes', async t => {
       'rule add pref 2383 nop protocol kernel',
       'rule add pref 2382 lookup 2382 protocol kernel',
       'rule add pref 2380 lookup 2383 protocol kernel',
+      'rule add pref 2380 fwmark 0/0x10 ipproto 6 dport 22 lookup 2381 protocol kernel',
     ],
   )
 })

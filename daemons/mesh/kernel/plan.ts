@@ -1,6 +1,7 @@
 // What the kernel should have. Every value has been validated by the core, or by the reader of flannel's leases.
 
-import { DOOR_PORT, type PeerView, type Settings, type View } from '../core/types.ts'
+import { splitEndpoint } from '../core/address.ts'
+import { DOOR_PORT, isUp, type PeerView, type Settings, type View } from '../core/types.ts'
 import {
   END_RULE,
   MACHINES_RULE,
@@ -8,11 +9,16 @@ import {
   type Plan,
   plainRule,
   type Route,
+  SSH_PORT,
+  SSH_RULE,
+  SSH_TABLE,
   TUNNEL_RULE,
   TUNNEL_TABLE,
   type Tunnel,
+  WIRE_RULE,
 } from './config.ts'
 import { type Containers, containerTable, DNS_ADDRESS, guardTable, NAMES_CHAINS } from './firewall.ts'
+import { SOURCE_TABLE } from './paths.ts'
 
 export type { Containers }
 
@@ -41,7 +47,7 @@ export function plan({ settings, view, mtu, local, containers }: MeshFacts): Pla
   const { address, addresses } = view.self
   // A provider's NAT turns the public address into the private one, but not within the tunnel.
   const outer = addresses.filter(other => other !== address && !local.includes(other))
-  const guard = guardTable(settings, view, { outer, address })
+  const guard = guardTable(settings, { ...view, own: addresses }, { outer, address })
   // Towards a block that is routed but not in the range, Docker would masquerade a container as this machine, and
   // that block's gateway would let it use the guarded ports.
   const range = [...containers.range, ...view.peers.flatMap(({ block }) => block ?? [])]
@@ -49,7 +55,8 @@ export function plan({ settings, view, mtu, local, containers }: MeshFacts): Pla
   const bypasses = settings.plain.flatMap(port =>
     (['tcp', 'udp'] as const).flatMap(protocol => [
       plainRule(protocol, 'dport', port),
-      plainRule(protocol, 'sport', port),
+      // SSH comes by either way, and the mark of its connection tells which.
+      ...(protocol === 'tcp' && port === SSH_PORT ? [] : [plainRule(protocol, 'sport', port)]),
     ]),
   )
   return {
@@ -57,10 +64,11 @@ export function plan({ settings, view, mtu, local, containers }: MeshFacts): Pla
     tunnels: view.peers.map(tunnelTo),
     routes: view.peers.flatMap(peer => routesTo(peer, address)),
     // In this order, SSH never goes into a tunnel for a moment.
-    rules: [END_RULE, ...bypasses, MACHINES_RULE, TUNNEL_RULE],
+    rules: [END_RULE, WIRE_RULE, ...bypasses, MACHINES_RULE, TUNNEL_RULE, SSH_RULE],
     table: {
-      sets: { ...guard.sets, ...network.sets },
-      chains: { ...guard.chains, ...network.chains, ...NAMES_CHAINS },
+      counters: guard.counters,
+      sets: { ...guard.sets, ...network.sets, ...SOURCE_TABLE.sets },
+      chains: { ...guard.chains, ...network.chains, ...SOURCE_TABLE.chains, ...NAMES_CHAINS },
     },
   }
 }
@@ -91,8 +99,11 @@ function tunnelTo({ key, addresses, block, endpoint, state }: PeerView): Tunnel 
   }
 }
 
-function routesTo({ addresses, block, routed, state }: PeerView, source: string): Route[] {
+function routesTo({ address, addresses, block, endpoint, routed, state }: PeerView, source: string): Route[] {
   const table = state === 'guest' ? TUNNEL_TABLE : MACHINES_TABLE
   const routes = routed ? addresses.map(address => ({ to: `${address}/32`, table, source })) : []
+  // A machine at another site has an address to which no route leads. Only a knock at the address shows that one does.
+  const isNear = endpoint !== null && splitEndpoint(endpoint).host === address
+  if (isUp(state) && !isNear) routes.push({ to: `${address}/32`, table: SSH_TABLE, source })
   return block === null ? routes : [...routes, { to: block, table: TUNNEL_TABLE, source }]
 }

@@ -34,7 +34,17 @@ const ROUTES = JSON.stringify([
 const RULES = JSON.stringify([
   { priority: 2380, src: 'all', table: '2383' },
   { priority: 2380, src: '10.0.0.0', srclen: 8, table: '2383' },
-  { priority: 2381, src: 'all', ipproto: 'ipproto-17', sport: 22, sport_mask: '0xffff', goto: 2383 },
+  { priority: 2381, src: 'all', fwmark: '0x10', fwmask: '0x10', goto: 2383 },
+  { priority: 2381, src: 'all', fwmark: '0x1', fwmask: '0x1', goto: 2383 },
+  {
+    priority: 2381,
+    src: 'all',
+    iif: 'lo',
+    ipproto: 'ipproto-17',
+    sport: 22,
+    sport_mask: '0xffff',
+    goto: 2383,
+  },
   { priority: 2381, src: 'all', ipproto: 'tcp', dport: 22, goto: 2383 },
   { priority: 100, src: 'all', ipproto: 'tcp', dport: 22, goto: 2383 },
   { priority: 2383, src: 'all', nop: null },
@@ -72,7 +82,8 @@ t.test("routes and rules of others are not the mesh's", async t => {
   t.strictSame(parseRoutes(ROUTES).mesh, [{ to: '192.0.2.2/32', table: 2382, source: '192.0.2.1' }])
   t.strictSame(parseRules(RULES), [
     'pref 2380 lookup 2383',
-    'pref 2381 ipproto 17 sport 22 goto 2383',
+    'pref 2381 fwmark 0x10/0x10 goto 2383',
+    'pref 2381 iif lo ipproto 17 sport 22 goto 2383',
     'pref 2381 ipproto 6 dport 22 goto 2383',
     'pref 2383 nop',
   ])

@@ -9,10 +9,14 @@ import {
   MACHINES_TABLE,
   plainRule,
   type Route,
+  SSH_RULE,
+  SSH_TABLE,
   TUNNEL_RULE,
   TUNNEL_TABLE,
   type Tunnel,
+  WIRE_RULE,
 } from './config.ts'
+import { DROPS, type Dropped } from './drops.ts'
 import { LINK } from './table.ts'
 
 /** A network interface. */
@@ -30,6 +34,7 @@ export interface MainRoute {
   to: string
   card: string
   source: string | undefined
+  hasGateway?: boolean
 }
 
 export interface Device {
@@ -62,13 +67,14 @@ export function parseCards(text: string): Card[] {
 export function parseRoutes(text: string): { mesh: Route[]; main: MainRoute[] } {
   const mesh: Route[] = []
   const main: MainRoute[] = []
-  for (const { dst, dev, prefsrc, table: written } of objectsIn(parse(text, 'ip route'))) {
+  for (const { dst, dev, prefsrc, table: written, ...more } of objectsIn(parse(text, 'ip route'))) {
     const to = dst === 'default' ? DEFAULT_ROUTE : networkOf(dst)
     if (to === undefined) continue
     const source = isAddress(prefsrc) ? prefsrc : undefined
     const table = Number(written ?? MAIN_TABLE)
-    if (table === MAIN_TABLE) main.push({ to, card: typeof dev === 'string' ? dev : '', source })
-    else if (dev === LINK && (table === MACHINES_TABLE || table === TUNNEL_TABLE))
+    const hasGateway = 'gateway' in more || 'via' in more || 'nexthops' in more
+    if (table === MAIN_TABLE) main.push({ to, card: typeof dev === 'string' ? dev : '', source, hasGateway })
+    else if (dev === LINK && [MACHINES_TABLE, TUNNEL_TABLE, SSH_TABLE].includes(table))
       mesh.push({ to, table, source: source ?? '' })
   }
   return { mesh, main }
@@ -77,17 +83,19 @@ export function parseRoutes(text: string): { mesh: Route[]; main: MainRoute[] } 
 /** `parseRules` reads `ip -j -N -4 rule`, and returns the rules that the mesh may have made. */
 export function parseRules(text: string): string[] {
   return objectsIn(parse(text, 'ip rule')).flatMap(rule => {
-    const pref = `pref ${rule.priority}`
     if (rule.src !== 'all' || 'not' in rule) return []
-    if ('goto' in rule) {
-      const side = 'sport' in rule ? 'sport' : 'dport'
-      const protocol = /^(ipproto-)?6$|^tcp$/.test(String(rule.ipproto)) ? 'tcp' : 'udp'
-      const plain = plainRule(protocol, side, Number(rule[side]))
-      const isOurs = plain.startsWith(`${pref} `) && plain.endsWith(` goto ${rule.goto}`)
-      return isOurs && Number.isInteger(rule[side]) ? [plain] : []
-    }
-    const words = 'nop' in rule ? `${pref} nop` : `${pref} lookup ${rule.table}`
-    return [TUNNEL_RULE, MACHINES_RULE, END_RULE].includes(words) ? [words] : []
+    const side = 'sport' in rule ? 'sport' : 'dport'
+    const protocol = /^(ipproto-)?6$|^tcp$/.test(String(rule.ipproto)) ? 'tcp' : 'udp'
+    const words = [
+      `pref ${rule.priority}`,
+      'fwmark' in rule && `fwmark ${rule.fwmark}/${rule.fwmask}`,
+      'iif' in rule && `iif ${rule.iif}`,
+      'ipproto' in rule && `ipproto ${protocol === 'tcp' ? 6 : 17} ${side} ${rule[side]}`,
+      'goto' in rule ? `goto ${rule.goto}` : 'nop' in rule ? 'nop' : `lookup ${rule.table}`,
+    ]
+    const text = words.filter(Boolean).join(' ')
+    const plain = Number.isInteger(rule[side]) && plainRule(protocol, side, Number(rule[side]))
+    return [plain, TUNNEL_RULE, SSH_RULE, WIRE_RULE, MACHINES_RULE, END_RULE].includes(text) ? [text] : []
   })
 }
 
@@ -123,6 +131,13 @@ export function parseAddressSet(text: string): string[] {
     .map(element => fieldsOf(fieldsOf(element).elem).val ?? element)
     .filter(isAddress)
     .sort()
+}
+
+/** `parseDropped` reads `nft -j list counters`. */
+export function parseDropped(text: string): Dropped {
+  const counters = nftObjects(text).map(({ counter }) => fieldsOf(counter))
+  const packetsOf = (name: string): number => Number(counters.find(one => one.name === name)?.packets ?? 0)
+  return Object.fromEntries(Object.keys(DROPS).map(name => [name, packetsOf(name)])) as Dropped
 }
 
 function nftObjects(text: string): Fields[] {

@@ -21,6 +21,8 @@ export interface NftChain {
 
 /** Sets and chains by name. One that is not named is left as it is, so `meshd --guard` disturbs no container. */
 export interface Table {
+  /** They keep their values while the table exists. */
+  counters?: readonly string[] | undefined
   sets: Readonly<Record<string, NftSet>>
   chains: Readonly<Record<string, NftChain>>
 }
@@ -36,6 +38,7 @@ export function tableScript(before: Table, after: Table): string {
   const chains = changed(before.chains, after.chains)
   if (sets.length + chains.length === 0) return ''
   const lines = [`add table ${TABLE}`]
+  if (chains.length > 0) for (const name of after.counters ?? []) lines.push(`add counter ${TABLE} ${name}`)
   for (const [name, { kind, type, elements }] of sets) {
     lines.push(`add ${kind} ${TABLE} ${name} { ${type} }`)
     if (elements === undefined) continue

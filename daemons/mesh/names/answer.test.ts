@@ -115,6 +115,9 @@ t.test('a real client', async t => {
   t.strictSame((await ask('node', 'SRV')).map(({ port }) => port).sort(), [81, 82])
   t.equal(await ask('web.shop', 'AAAA'), 'ENODATA')
   t.match(await resolver.resolve4('node.cluster.internal', { ttl: true }), [{ ttl: 1 }])
+  t.strictSame((await resolver.resolve4('node')).sort(), (await ask('node')).sort(), 'a name without a dot')
+  await t.rejects(resolver.resolve4('unknown'), { code: 'ENOTFOUND' })
+  await t.rejects(resolver.resolveSoa('org'), { code: 'EREFUSED' })
   for (const name of ['example.org', 'xcluster.internal'])
     await t.rejects(resolver.resolve4(name), { code: 'EREFUSED' })
   t.strictSame(logged, [

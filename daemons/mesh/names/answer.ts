@@ -41,7 +41,12 @@ type Found = Entry | keyof typeof Code
  * @param random gives [0, 1)
  */
 export function answerQuery(query: Buffer, directory: Directory, random: () => number): Buffer | undefined {
-  return answerBy(query, ({ name }) => inDomain(name, own => directory.find(own)), random)
+  // musl tries no search domain in a network of the user's, and waits 5 s after a refusal.
+  const lookUp = (question: Question): Found =>
+    isShortName(question)
+      ? (directory.find(question.name) ?? 'nxDomain')
+      : inDomain(question.name, own => directory.find(own))
+  return answerBy(query, lookUp, random)
 }
 
 /**
@@ -56,7 +61,8 @@ export function answerContainer(
 ): Buffer | undefined {
   const first = (find: (network: string) => Entry | undefined): Entry | undefined =>
     networks.values().map(find).find(Boolean)
-  const lookUp = ({ name, type }: Question): Found => {
+  const lookUp = (question: Question): Found => {
+    const { name } = question
     const whole = inDomain(
       name,
       own => first(network => directory.findIn(network, own)) ?? directory.find(own),
@@ -68,11 +74,15 @@ export function answerContainer(
       own ?? first(network => directory.findShortIn(network, name) ?? directory.findIn(network, name))
     if (near !== undefined || !isOfApp) return near ?? 'refused'
     // nginx and musl use no search domain. The first of these finds a service that has the host's network.
-    const isHostName = !name.includes('.') && name !== 'localhost' && (type === Type.A || type === Type.AAAA)
-    if (!isHostName) return 'refused'
+    if (!isShortName(question)) return 'refused'
     return directory.find(`${name}.${networks[0]}`) ?? directory.find(name) ?? 'nxDomain'
   }
   return answerBy(query, lookUp, random)
+}
+
+/** `isShortName` is true of a question for the address of a host name without a dot. */
+function isShortName({ name, type }: Question): boolean {
+  return /^[^.]+$/.test(name) && name !== 'localhost' && (type === Type.A || type === Type.AAAA)
 }
 
 function inDomain(name: string, find: (own: string) => Entry | undefined): Found {

@@ -26,6 +26,8 @@ export interface Lease {
 export interface Claim extends Owner {
   /** The block that it had last. */
   readonly saved: string | undefined
+  /** Networks that a new block must not overlap. A block that the machine has stays. */
+  readonly avoided?: readonly string[]
   /** The others in the roster. Without a secret there are none. */
   readonly peers: readonly Pick<MemberView, 'key' | 'address' | 'addresses' | 'claimed'>[]
 }
@@ -87,7 +89,7 @@ export function chooseBlock(
   claim: Claim,
   skip: number,
 ): string | undefined {
-  const { saved, peers } = claim
+  const { saved, peers, avoided = [] } = claim
   const own = leases.filter(lease => isOwn(lease, claim))
   const leased = leases.filter(lease => !isOwn(lease, claim)).map(({ block }) => block)
   const isFree = (block: string, taken: readonly string[]): boolean =>
@@ -97,7 +99,7 @@ export function chooseBlock(
   const taken = [...leased, ...claimed, ...peers.flatMap(({ addresses }) => addresses)]
   const kept = own.filter(({ block }) => isFree(block, taken))
   const lease = kept.find(({ key }) => key === claim.key) ?? kept[0]
-  return lease?.block ?? [...freeBlocks(pool, taken).take(skip + 1)].at(-1)
+  return lease?.block ?? [...freeBlocks(pool, [...taken, ...avoided]).take(skip + 1)].at(-1)
 }
 
 /** `collide` says whether two valid networks or addresses share an address. */

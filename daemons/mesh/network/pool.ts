@@ -12,6 +12,7 @@ import {
   spanOf,
 } from '../core/address.ts'
 import type { Fields } from '../core/fields.ts'
+import { DEFAULTS } from '../core/settings.ts'
 import type { Card, MainRoute } from '../kernel/read.ts'
 import { fieldsOf, isFields, jsonIn } from '../names/json.ts'
 import { isPort } from '../names/report.ts'
@@ -117,23 +118,49 @@ export interface LocalNetworks {
  *
  * @throws UserError that names both
  */
-export function checkOverlap(pool: Pool, { cards, routes, held }: LocalNetworks): void {
+export function checkOverlap(pool: Pool, local: LocalNetworks): void {
+  const [use] = usesOf(pool, local)
+  if (use !== undefined)
+    throw new UserError(`the range ${pool.network} overlaps ${use.words}`, adviceFor(pool, 'another'))
+}
+
+/**
+ * `networksToAvoid` returns the networks of this machine that a new block must not overlap. Nobody chose the default
+ * range, so it makes room for them. Another range is refused, since its owner knows a better one.
+ *
+ * @throws UserError that names both, if the range is refused or has no block left
+ */
+export function networksToAvoid(pool: Pool, local: LocalNetworks): Use[] {
+  const uses = usesOf(pool, local)
+  const isDefault = pool.flannelPort === null && pool.network === DEFAULTS.range
+  const networks = uses.map(({ network }) => network)
+  if (!isDefault || freeBlocks(pool, networks).next().done) checkOverlap(pool, local)
+  return uses
+}
+
+interface Use {
+  readonly network: string
+  /** Such as `the address 10.0.0.5/8 of eth1`. */
+  readonly words: string
+}
+
+function usesOf(pool: Pool, { cards, routes, held }: LocalNetworks): Use[] {
+  // A route to a gateway for all of 10.0.0.0/8 says no more about the range than the default route does.
+  const isSummary = ({ to, hasGateway }: MainRoute): boolean =>
+    hasGateway === true && to !== pool.network && contains(to, pool.network)
   const uses = [
     ...cards.flatMap(({ name, addresses }) => addresses.map(cidr => ({ kind: 'address', cidr, card: name }))),
     // A VPN replaces the default route by its two halves.
     ...routes
-      .filter(({ to }) => !/\/[01]$/.test(to))
+      .filter(route => !/\/[01]$/.test(route.to) && !isSummary(route))
       .map(({ to, card }) => ({ kind: 'route', cidr: to, card })),
   ]
-  const use = uses.find(({ cidr, card }) => {
-    const isOwn = OWN_CARD.test(card) || (held !== undefined && contains(held, masked(cidr)))
-    return !isOwn && overlap(pool.span, spanOf(masked(cidr)))
+  return uses.flatMap(({ kind, cidr, card }) => {
+    const network = masked(cidr)
+    const isHeld = held !== undefined && contains(held, network)
+    if (OWN_CARD.test(card) || isHeld || !overlap(pool.span, spanOf(network))) return []
+    return [{ network, words: `the ${kind} ${cidr}${card && ` of ${card}`}` }]
   })
-  if (use === undefined) return
-  throw new UserError(
-    `the range ${pool.network} overlaps the ${use.kind} ${use.cidr}${use.card && ` of ${use.card}`}`,
-    adviceFor(pool, 'another'),
-  )
 }
 
 /** `adviceFor` says where the user sets a pool's range. */

@@ -34,8 +34,8 @@ export const ACTIONS = {
   },
 
   /** Returns the source address that the server saw, or `dropped`. */
-  async reach(from: string, host: string, port: number, timeoutMs: number): Promise<string> {
-    const socket = connect({ host, port, localAddress: from })
+  async reach(from: string, host: string, port: number, timeoutMs: number, localPort = 0): Promise<string> {
+    const socket = connect({ host, port, localAddress: from, localPort })
     try {
       return String(await once(socket, 'data', { signal: AbortSignal.timeout(timeoutMs) }))
     } catch (error) {
@@ -45,9 +45,15 @@ export const ACTIONS = {
     }
   },
 
-  async reachUdp(from: string, host: string, port: number, timeoutMs: number): Promise<string> {
+  async reachUdp(
+    from: string,
+    host: string,
+    port: number,
+    timeoutMs: number,
+    localPort = 0,
+  ): Promise<string> {
     await using socket = createSocket('udp4')
-    await once(socket.bind(0, from), 'listening')
+    await once(socket.bind(localPort, from), 'listening')
     socket.connect(port, host, () => socket.send('?'))
     const answer = once(socket, 'message', { signal: AbortSignal.timeout(timeoutMs) })
     return await answer.then(

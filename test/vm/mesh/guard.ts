@@ -33,6 +33,7 @@ END`
 export const STEPS: readonly Step[] = [
   ['a machine with a wrong secret gets nowhere', wrongSecret],
   ['a stranger reaches no guarded port, also while a member boots', stranger],
+  ["nor does a stranger who uses a member's source address", forger],
   ['the switch carries no value of etcd', capture],
   ["a guest's file works with wg-quick", guest],
   ['a clock that is set back heals', clock],
@@ -76,6 +77,40 @@ async function stranger(t: Test, lab: Lab): Promise<void> {
     t.equal(await lab.said(OUTSIDER, version), 'dropped', `the guard outlasts a ${verb} of nftables.service`)
   }
   await lab.said(2, 'systemctl start mesh')
+}
+
+async function forger(t: Test, lab: Lab): Promise<void> {
+  const [member, own, floating] = [addressOf(3), addressOf(2), '203.0.113.100']
+  // The answers go to the true member, so core-02 counts what passes its firewall.
+  const passed = `type filter hook input priority 100; iifname != { lo, mesh0 } ip saddr ${member}`
+  await lab.said(
+    2,
+    `ip address add ${floating}/32 dev lo; nft -f - <<'END'
+table ip probe {
+  chain guarded { ${passed} tcp dport { ${GUARDED} } counter; }
+  chain ssh { ${passed} tcp dport 22 counter; }
+}
+END`,
+  )
+  const dropped = async () => JSON.parse(await lab.said(2, 'meshctl status --json')).dropped.forged
+  const before = await dropped()
+  // It claims the address in no ARP packet, or it would only cut the member off.
+  await lab.said(
+    OUTSIDER,
+    `sysctl -qw net.ipv4.conf.all.arp_ignore=1 net.ipv4.conf.all.arp_announce=2
+    ip address add ${member}/32 dev lo; ip route add ${floating} via ${own}
+    curl -s -Z --parallel-immediate -m 5 --interface ${member} 'http://{${own},${floating}}:{22,${GUARDED}}' > /dev/null 2>&1 || true
+    ip address del ${member}/32 dev lo`,
+  )
+  const table = await lab.said(
+    2,
+    `nft list table ip probe; nft delete table ip probe; ip address del ${floating}/32 dev lo`,
+  )
+  const [guarded, ssh] = [...table.matchAll(/packets (\d+)/g)].map(([, count]) => Number(count))
+  t.ok(ssh! > 0, `${ssh} of its packets reached SSH`)
+  t.equal(guarded, 0, "none reached a guarded port, at the machine's own address or at a floating one")
+  const counted = (await dropped()) - before
+  t.ok(counted >= 14, `the status counts ${counted} as forged`)
 }
 
 async function capture(t: Test, lab: Lab): Promise<void> {

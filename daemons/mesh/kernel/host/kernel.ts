@@ -1,6 +1,7 @@
 import assert from 'node:assert'
 import { type Command, changes, tableChanges } from '../changes.ts'
 import { type KernelConfig, NOTHING, type Plan } from '../config.ts'
+import type { Dropped } from '../drops.ts'
 import {
   type Card,
   countRules,
@@ -9,6 +10,7 @@ import {
   parseAddressSet,
   parseCards,
   parseDevice,
+  parseDropped,
   parseRoutes,
   parseRules,
 } from '../read.ts'
@@ -137,6 +139,11 @@ export async function readRoutes(tool: Tool): Promise<MainRoute[]> {
 /** `readStrangers` returns the addresses that came to a guarded port without a right to it, in the last 10 minutes. */
 export async function readStrangers(tool: Tool): Promise<string[]> {
   return parseAddressSet(await outputOf(tool, 'nft', ['-j', 'list', 'set', ...TABLE.split(' '), 'strangers']))
+}
+
+/** `readDropped` returns the numbers of packets that the firewall has dropped. */
+export async function readDropped(tool: Tool): Promise<Dropped> {
+  return parseDropped(await outputOf(tool, 'nft', ['-j', 'list', 'counters', 'table', ...TABLE.split(' ')]))
 }
 
 async function run(tool: Tool, commands: readonly Command[]): Promise<void> {

@@ -28,7 +28,8 @@ export class Resolved {
   }
 
   async #mend(dnsPort: number): Promise<void> {
-    const dropIn = `[Resolve]\nDNSStubListenerExtra=${DNS_ADDRESS}:${DNS_PORT}\n`
+    // Without the last line, resolved refuses a name that has no dot, and asks no server.
+    const dropIn = `[Resolve]\nDNSStubListenerExtra=${DNS_ADDRESS}:${DNS_PORT}\nResolveUnicastSingleLabel=yes\n`
     if (await putFile(`${this.#root}/run/systemd/resolved.conf.d/mesh.conf`, dropIn)) this.#isReloadDue = true
     const search = /^search (.*)/m.exec(await textIn(`${this.#root}/run/systemd/resolve/resolv.conf`))?.[1]
     const hasDomain = search?.split(' ').includes(DOMAIN) === true

@@ -8,9 +8,9 @@ import { Turns } from '../../names/host/turns.ts'
 import { reasonOf, type Troubles } from '../../names/troubles.ts'
 import type { FlannelSettings } from '../flannel.ts'
 import { decodeHolding, encodeHolding, type Holding } from '../holding.ts'
-import { type Claim, type Owner, rivalOf } from '../lease.ts'
+import { type Claim, collide, type Owner, rivalOf } from '../lease.ts'
 import { Leases } from '../leases.ts'
-import { checkOverlap, hasBlock, MESH_PREFIX, meshPool, type Pool } from '../pool.ts'
+import { adviceFor, hasBlock, MESH_PREFIX, meshPool, networksToAvoid, type Pool } from '../pool.ts'
 
 export type Connect = () => Promise<{ keys: KeyStore; close(): void }>
 
@@ -37,6 +37,7 @@ const ATTEMPT_MS_MAX = 20_000
 const RETRY_MS = 1_000
 const RETRY_MS_MAX = 5_000
 const LEASE = 'lease'
+const OVERLAP = 'overlap'
 
 /** `BlockKeeper` leases this machine's block, saves it, and keeps its key in etcd. */
 export class BlockKeeper {
@@ -138,8 +139,9 @@ export class BlockKeeper {
     return await this.#withLeases(deadlineMs, signal, async (leases, flannel) => {
       const pool = await this.#pool(leases, flannel, user)
       if (pool === undefined) return undefined
-      checkOverlap(pool, { cards, routes, held: this.holding?.block })
-      const block = await leases.acquire(pool, this.#claim(), Math.random)
+      const uses = networksToAvoid(pool, { cards, routes, held: this.holding?.block })
+      const avoided = uses.map(({ network }) => network)
+      const block = await leases.acquire(pool, { ...this.#claim(), avoided }, Math.random)
       const { prefix, network, flannelPort } = pool
       const holding = {
         block,
@@ -151,6 +153,11 @@ export class BlockKeeper {
       await putFile(this.#file, encodeHolding(holding))
       this.holding = holding
       troubles.set(LEASE, [])
+      const hidden = uses.filter(({ network }) => collide(network, block)).slice(0, 1)
+      troubles.set(
+        OVERLAP,
+        hidden.map(({ words }) => `the block ${block} overlaps ${words}: ${adviceFor(pool, 'another')}`),
+      )
       // This deletes the earlier lease. If it fails, the next check does.
       await leases.restore(prefix, block, this.#claim()).catch(() => undefined)
       return holding

@@ -1,0 +1,19 @@
+// The reasons for which the firewall drops packets. Each is the name of a counter in its table.
+
+/** The words follow a number of packets. */
+export const DROPS = {
+  guarded: 'to guarded ports',
+  outgoing: "from this machine to a stranger's guarded ports",
+  forged: "with a member's address outside the tunnel",
+  foreign: 'with a source that the tunnel does not carry',
+  isolated: "kept from containers' networks",
+} as const
+
+export type Drop = keyof typeof DROPS
+/** Packets since the table was made, which is at the boot. */
+export type Dropped = Readonly<Record<Drop, number>>
+
+/** `drop` returns the end of a rule that counts a packet and drops it. */
+export function drop(reason: Drop): string {
+  return `counter name "${reason}" drop`
+}
