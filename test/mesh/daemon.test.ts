@@ -108,7 +108,7 @@ core-3  192.0.2.3  -      up
     t.equal(await three.run('meshd', '--guard').ended(), 0)
     t.strictSame(
       [three.kernel.sets.members, three.kernel.chains.shut],
-      [[one.address, two.address], ['drop']],
+      [[one.address, two.address], ['counter name "guarded" drop']],
     )
     await three.start()
     t.match(await changing, {
@@ -299,7 +299,10 @@ t.test('an open cluster with etcd', async t => {
 t.test('with broken settings the guard closes, and the daemon says why it does not start', async t => {
   const machine = await (await openSite(t))(21).install([], { secret: '<secret>', guard: 'later' })
   const [guard, daemon] = [machine.run('meshd', '--guard'), machine.run('meshd')]
-  t.strictSame([await guard.ended(), await daemon.ended(), machine.kernel.chains.shut], [0, 1, ['drop']])
+  t.strictSame(
+    [await guard.ended(), await daemon.ended(), machine.kernel.chains.shut],
+    [0, 1, ['counter name "guarded" drop']],
+  )
   t.match(daemon.log, /^meshd: \S+mesh.json: invalid secret.*meshctl secret make\n$/)
   t.match((await machine.ctl('status')).err, /^meshctl: meshd does not run; /)
 })

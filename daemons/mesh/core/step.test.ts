@@ -285,6 +285,7 @@ t.test('the view settles addresses and blocks', async t => {
     closed: true,
     allowed: ['1.1.1.1/32', '10.0.0.0/8'],
     members: ['172.17.8.2'],
+    own: ['172.17.8.1'],
   })
-  t.strictSame(guardOf(later, undefined), { closed: false, allowed: ['1.1.1.1/32'], members: [] })
+  t.strictSame(guardOf(later, undefined), { closed: false, allowed: ['1.1.1.1/32'], members: [], own: [] })
 })

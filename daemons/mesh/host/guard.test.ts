@@ -17,7 +17,7 @@ function machineWith(t, settings = {}) {
   const world = { root, tool: kernel.tool, hostName: 'one', log: line => t.comment(line) }
   const guard = async () => {
     await loadGuard(world)
-    return kernel.held.chains.shut.includes('drop') ? 'closed' : 'open'
+    return kernel.held.chains.shut.some(rule => rule.endsWith(' drop')) ? 'closed' : 'open'
   }
   /** Starts the core and saves its roster, with a change that a command would make. */
   const daemon = async (change = {}) => {

@@ -37,8 +37,8 @@ const TO_RESOLVED = `ip daddr ${DNS_ADDRESSES} meta l4proto { tcp, udp } th dpor
 const TO_CARD = 'dnat ip to ip daddr map @public'
 /** The metadata service of clouds gives out the user-data, and so the secret. Azure's also serves DNS, which stays open. */
 const METADATA = [
-  'ip daddr { 169.254.169.254, 169.254.42.42, 168.63.129.16 } tcp dport { 80, 32526 }',
-  'ip6 daddr { fd00:ec2::254, fd00:42::42, fd00:a9fe:a9fe::1 } tcp dport 80',
+  'ip daddr { 169.254.169.254, 169.254.42.42, 168.63.129.16 } tcp dport { 80, 443, 32526 }',
+  'ip6 daddr { fd00:ec2::254, fd00:42::42, fd00:a9fe:a9fe::1, fd20:ce::254, fd00:c1::a9fe:a9fe } tcp dport { 80, 443 }',
 ]
 
 /** Every packet of a tunnel passes the chains twice, so they let it go before they look into a set. */
