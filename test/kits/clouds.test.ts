@@ -47,6 +47,13 @@ t.test('vhd is fixed, and has the exact size', async t => {
   t.ok(DISK.equals(await readFile(join(folder, 'back'))), 'qemu-img accepts the checksum')
 })
 
+t.test('qcow2 needs no feature that an old importer lacks, such as zstd', async t => {
+  const { folder, path, bytes } = await converted(t, 'qcow2')
+  t.equal(bytes.readBigUInt64BE(72), 0n, 'the incompatible features')
+  await toRaw(path, 'qcow2', join(folder, 'back'), tools)
+  t.ok(DISK.equals(await readFile(join(folder, 'back'))))
+})
+
 for (const [format, unpack] of Object.entries({ 'raw.xz': unxz, 'raw.gz': gunzipSync }))
   t.test(format, async t => {
     const { path, bytes } = await converted(t, format)

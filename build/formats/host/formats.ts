@@ -17,11 +17,12 @@ export const KITS = ['ova', 'vagrant', 'pxe', 'iso'] as const
 export type Kit = (typeof KITS)[number]
 
 /**
- * The qemu-img options for each format. VMDK uses the form that VirtualBox and VMware import, compressed and written
- * once. Azure takes only a fixed VHD of whole MiB, so its size must not be rounded to a geometry.
+ * The qemu-img options for each format. qcow2 uses zlib, since not every importer reads zstd. VMDK uses the form that
+ * VirtualBox and VMware import, compressed and written once. Azure takes only a fixed VHD of whole MiB, so its size must
+ * not be rounded to a geometry.
  */
 const OPTIONS = {
-  qcow2: ['-O', 'qcow2', '-c', '-o', 'compression_type=zstd,compat=1.1'],
+  qcow2: ['-O', 'qcow2', '-c', '-o', 'compression_type=zlib,compat=1.1'],
   vmdk: ['-O', 'vmdk', '-o', 'subformat=streamOptimized,adapter_type=lsilogic'],
   vhd: ['-O', 'vpc', '-o', 'subformat=fixed,force_size=on'],
 }
