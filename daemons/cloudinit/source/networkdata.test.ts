@@ -154,3 +154,53 @@ t.test('what is wrong is told by its place, and the rest counts', t => {
   t.strictSame(convertNetworkData('null'), { files: [], problems: [] })
   t.end()
 })
+
+t.test('numbers for names, numbers as text, and empty for missing', async t => {
+  const mac = 'a0:36:9f:00:00:09'
+  const bond = { id: 'b', type: 'bond', bond_mode: 4, bond_xmit_hash_policy: '1', bond_miimon: '100' }
+  const data = {
+    links: [
+      { ...bond, bond_lacp_rate: 1, bond_updelay: 200, bond_downdelay: null, mtu: '9000' },
+      {
+        id: 'v',
+        type: 'vlan',
+        vlan_id: '7',
+        vlan_link: 'b',
+        ethernet_mac_address: '',
+        vlan_mac_address: mac,
+      },
+    ],
+    networks: [
+      {
+        type: 'ipv4',
+        link: 'v',
+        ip_address: '10.1.0.2',
+        netmask: 24,
+        gateway: '0.0.0.0',
+        routes: [
+          { network: '10.8.0.0/16', gateway: '10.1.0.1' },
+          { network: '10.9.0.0', netmask: 16, gateway: '0.0.0.0' },
+        ],
+      },
+    ],
+  }
+  t.strictSame(convert(data), {
+    files: {
+      '00-bond0.netdev':
+        '[NetDev]\nName=bond0\nKind=bond\n\n[Bond]\nMode=802.3ad\nMIIMonitorSec=100ms\nUpDelaySec=200ms\nLACPTransmitRate=fast\nTransmitHashPolicy=layer3+4\n',
+      '00-bond0.network': '[Match]\nName=bond0\n\n[Link]\nMTUBytes=9000\n\n[Network]\nVLAN=vlan7\n',
+      '00-vlan7.netdev': `[NetDev]\nName=vlan7\nKind=vlan\nMACAddress=${mac}\n\n[VLAN]\nId=7\n`,
+      '00-vlan7.network':
+        '[Match]\nName=vlan7\n\n[Network]\nAddress=10.1.0.2/24\n\n[Route]\nDestination=10.8.0.0/16\nGateway=10.1.0.1\n\n[Route]\nDestination=10.9.0.0/16\n',
+    },
+    problems: [],
+  })
+})
+
+t.test('an unknown setting of a bond costs only itself', async t => {
+  const warnings: string[] = []
+  const links = [{ id: 'b', type: 'bond', bond_mode: 'active-backup', bond_xmit_hash_policy: 'other' }]
+  const { files, problems } = convertNetworkData(JSON.stringify({ links }), line => warnings.push(line))
+  t.strictSame([files[0].content.split('[Bond]\n')[1], problems], ['Mode=active-backup\n', []])
+  t.strictSame(warnings, ["links[0]: bond_xmit_hash_policy 'other' is not supported and is ignored"])
+})

@@ -1,6 +1,16 @@
 import { UserError } from '#lib/errors.ts'
 import { parsePlatformJson, type Warn } from '../metadata/json.ts'
-import { addressFamily, hardwareAddress, maskBits, prefixBits } from './address.ts'
+import { addressFamily, maskBits, prefixBits } from './address.ts'
+import {
+  BOND_OPTIONS,
+  bondLine,
+  gatewayOf,
+  given,
+  hostOf,
+  macOf,
+  maskOf,
+  wholeNumber,
+} from './clouds/spellings.ts'
 import type { Converted } from './netconf.ts'
 import { type Interface, makeInterface, networkFiles, tellCards } from './networkd.ts'
 import { shown } from './shown.ts'
@@ -9,7 +19,6 @@ import { shown } from './shown.ts'
 const ITEMS_MAX = 256
 const FILE = 'network_data.json'
 const VLAN_MAX = 4094
-const WORD = /^[a-z0-9+.]{1,20}$/i
 
 type Fields = Record<string, unknown>
 
@@ -19,7 +28,7 @@ type Fields = Record<string, unknown>
  */
 export function convertNetworkData(text: string, warn: Warn = () => undefined): Converted {
   try {
-    return new Reading(parsePlatformJson(text, FILE, warn)).take()
+    return new Reading(parsePlatformJson(text, FILE, warn), warn).take()
   } catch (error) {
     // The caller puts the file's path before each problem.
     if (error instanceof UserError) return { files: [], problems: [error.message.replace(`${FILE}: `, '')] }
@@ -29,11 +38,13 @@ export function convertNetworkData(text: string, warn: Warn = () => undefined): 
 
 class Reading {
   readonly #document: Fields
+  readonly #warn: Warn
   readonly #problems: string[] = []
   readonly #links = new Map<string, Interface>()
   readonly #names = new Set<string>()
 
-  constructor(document: unknown) {
+  constructor(document: unknown, warn: Warn) {
+    this.#warn = warn
     this.#document = fieldsOf(document)
   }
 
@@ -53,16 +64,16 @@ class Reading {
   #link(link: Fields, place: string): void {
     const id = textOf(link.id)
     const type = textOf(link.type)
-    const mac = hardwareAddress(textOf(link.ethernet_mac_address ?? link.vlan_mac_address))
+    const mac = macOf(link.ethernet_mac_address) ?? macOf(link.vlan_mac_address)
     if (id === '') {
       this.#problem(place, 'has no id')
       return
     }
     let made: Interface
-    if (type === 'bond') made = this.#device('bond', 'bond', mac, bondLines(link))
+    if (type === 'bond') made = this.#device('bond', 'bond', mac, this.#bondLines(link, place))
     else if (type === 'vlan') {
-      const number = Number(link.vlan_id)
-      if (!Number.isInteger(number) || number < 1 || number > VLAN_MAX) {
+      const number = wholeNumber(link.vlan_id)
+      if (number === undefined || number < 1 || number > VLAN_MAX) {
         this.#problem(place, `vlan_id must be a number up to ${VLAN_MAX}`)
         return
       }
@@ -71,9 +82,19 @@ class Reading {
       this.#problem(place, 'has no ethernet_mac_address')
       return
     } else made = makeInterface(id, { mac })
-    const mtu = Number(link.mtu)
-    if (Number.isInteger(mtu) && mtu > 0) made.mtu = mtu
+    const mtu = wholeNumber(link.mtu)
+    if (mtu !== undefined && mtu > 0) made.mtu = mtu
     this.#links.set(id, made)
+  }
+
+  #bondLines(link: Fields, place: string): string[] {
+    return [...BOND_OPTIONS.keys()].flatMap(option => {
+      const value = given(link[`bond_${option}`])
+      const line = bondLine(option, value)
+      if (value !== undefined && line === undefined)
+        this.#warn(`${place}: bond_${option} '${shown(value)}' is not supported and is ignored`)
+      return line ?? []
+    })
   }
 
   /** A device under a name that no other has. */
@@ -115,8 +136,8 @@ class Reading {
   }
 
   #static(made: Interface, network: Fields, family: 4 | 6, place: string): void {
-    const [host = '', ownBits] = textOf(network.ip_address).split('/')
-    const bits = maskBits(ownBits ?? textOf(network.netmask), family)
+    const host = hostOf(network.ip_address) ?? ''
+    const bits = maskBits(maskOf(network.ip_address, network.netmask) ?? '', family)
     if (addressFamily(host) !== family || bits === undefined) {
       this.#problem(
         place,
@@ -125,14 +146,14 @@ class Reading {
       return
     }
     made.addresses.push(`${host}/${bits}`)
-    const gateway = textOf(network.gateway)
+    const gateway = gatewayOf(network.gateway) ?? ''
     if (addressFamily(gateway) !== 0) made.gateways.push(gateway)
     for (const [route, at] of this.#list(network, 'routes', `${place}.`)) {
-      const to = `${textOf(route.network)}/${maskBits(textOf(route.netmask), family)}`
-      const by = textOf(route.gateway)
-      if (addressFamily(by) !== family || prefixBits(to) === undefined)
+      const to = `${hostOf(route.network)}/${maskBits(maskOf(route.network, route.netmask) ?? '', family)}`
+      const by = gatewayOf(route.gateway) ?? ''
+      if (addressFamily(hostOf(route.gateway) ?? '') !== family || prefixBits(to) === undefined)
         this.#problem(at, 'is not a valid route')
-      else if (!to.endsWith('/0')) made.routes.push({ destination: to, gateway: by })
+      else if (by === '' || !to.endsWith('/0')) made.routes.push({ destination: to, gateway: by })
       else if (!made.gateways.includes(by)) made.gateways.push(by)
     }
   }
@@ -159,17 +180,6 @@ function isOwn({ addresses, device, bond, vlans }: Interface): boolean {
   return addresses.length > 0 || device !== undefined || bond !== undefined || vlans.length > 0
 }
 
-function bondLines(link: Fields): string[] {
-  const mode = textOf(link.bond_mode)
-  const policy = textOf(link.bond_xmit_hash_policy)
-  const interval = Number(link.bond_miimon)
-  return [
-    ...(WORD.test(mode) ? [`Mode=${mode}`] : []),
-    ...(Number.isInteger(interval) && interval > 0 ? [`MIIMonitorSec=${interval}ms`] : []),
-    ...(WORD.test(policy) ? [`TransmitHashPolicy=${policy}`] : []),
-  ]
-}
-
 function fieldsOf(value: unknown): Fields {
   return typeof value === 'object' && value !== null && !Array.isArray(value) ? (value as Fields) : {}
 }
@@ -179,5 +189,5 @@ function arrayOf(value: unknown): unknown[] {
 }
 
 function textOf(value: unknown): string {
-  return typeof value === 'string' ? value.trim() : ''
+  return given(value) ?? ''
 }

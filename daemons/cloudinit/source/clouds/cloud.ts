@@ -9,6 +9,8 @@ export interface Question {
   path: string
   /** Set if 404 means that the machine has no such thing. Otherwise it means that the service is not ready. */
   isOptional?: boolean
+  /** Set if any final answer from 400 to 499 counts as 404. */
+  isLenient?: boolean
   /** Set for user data, which may be longer than metadata. */
   isLarge?: boolean
   /** Set if the service answers only root, whom it knows by a source port below 1024. */
@@ -28,6 +30,8 @@ export interface Message {
 export interface Session {
   /** The answer is empty if an optional thing is absent. */
   ask(question: Question): Promise<Uint8Array>
+  /** Waits for the IPv4 address of the card with this hardware address. */
+  leaseOf?(mac: string): Promise<string | undefined>
   warn: Warn
   cards: readonly Card[]
   nowMs: number

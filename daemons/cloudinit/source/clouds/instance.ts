@@ -5,6 +5,7 @@ import { addressFamily } from '../address.ts'
 import type { NetworkFile } from '../networkd.ts'
 import { shown } from '../shown.ts'
 import type { Cloud, Lookup, Session } from './cloud.ts'
+import { hostOf } from './spellings.ts'
 
 /** `Instance` holds a cloud's metadata after the checks. No value can break out of the file that it is written to. */
 export interface Instance {
@@ -86,7 +87,8 @@ async function addressesOf(lookups: readonly Lookup[], session: Session): Promis
   const addresses: string[] = []
   for (const lookup of lookups)
     for (const text of await lookup(session)) {
-      const address = text.replace(/\/\d+$/, '')
+      const address = hostOf(text)
+      if (address === undefined) continue
       if (addressFamily(address) !== 0) addresses.push(address)
       else session.warn(`invalid address '${shown(text)}' is ignored`)
     }

@@ -1,13 +1,19 @@
 // The lookups that take more than a path and a selector.
 
 import { UserError } from '#lib/errors.ts'
+import { keyProblem } from '../../cloudconfig/sshkey.ts'
 import type { Metadata } from '../../metadata/metadata.ts'
 import { askEc2 } from '../ec2.ts'
 import type { Message, Session } from './cloud.ts'
-import { askText, base64, data, optional } from './lookups.ts'
+import { askDocument, askText, base64, data, field, optional, select, selectTexts } from './lookups.ts'
+import { hostOf, isTrue, keyOfTag, macOf } from './spellings.ts'
 
 export const GCE_INSTANCE = 'computeMetadata/v1/instance'
 const GCE_PROJECT = 'computeMetadata/v1/project'
+export const AZURE_NETWORK = 'metadata/instance/network?api-version=2021-02-01'
+export const AZURE_PRIVATE = field(AZURE_NETWORK, 'interface.0.*.ipAddress.*.privateIpAddress')
+const AZURE_BALANCER = { ...optional('metadata/loadbalancer?api-version=2020-10-01'), isLenient: true }
+export const SCALEWAY = 'conf?format=json'
 const GOAL_STATE = 'machine/?comp=goalstate'
 
 /** Asks an EC2-style service for everything but the user data. */
@@ -42,7 +48,7 @@ export async function gceUserData(session: Session): Promise<Uint8Array> {
 export async function gceKeys(session: Session): Promise<string[]> {
   const attribute = (owner: string, name: string) => askText(session, optional(`${owner}/attributes/${name}`))
   const own = await attribute(GCE_INSTANCE, 'ssh-keys')
-  const isBlocked = /^(true|1|y|yes)$/i.test(await attribute(GCE_INSTANCE, 'block-project-ssh-keys'))
+  const isBlocked = isTrue(await attribute(GCE_INSTANCE, 'block-project-ssh-keys'))
   const lines = `${own}\n${isBlocked ? '' : await attribute(GCE_PROJECT, 'ssh-keys')}`.split('\n')
   return lines.flatMap(line => withExpiry(line.trim().replace(/^[^\s:]+:\s*/, ''), session.nowMs))
 }
@@ -54,6 +60,42 @@ function withExpiry(key: string, nowMs: number): string[] {
   const endMs = Date.parse(date)
   if (Number.isNaN(endMs) || endMs <= nowMs) return []
   return [`expiry-time="${new Date(endMs).toISOString().replace(/[-:T]|\.\d+/g, '')}" ${key}`]
+}
+
+/** Scaleway has the keys of the project, and those in the machine's tags. */
+export async function scalewayKeys(session: Session): Promise<string[]> {
+  const keys = await field(SCALEWAY, 'ssh_public_keys.*.key')(session)
+  const tags = await field(SCALEWAY, 'tags.*')(session)
+  for (const key of tags.flatMap(tag => keyOfTag(tag) ?? [])) {
+    // A tag is typed by a person, so a wrong one does not mean that the service has failed.
+    const problem = keyProblem(key)
+    if (problem === undefined) keys.push(key)
+    else session.warn(`a tag AUTHORIZED_KEY ${problem}; it is ignored`)
+  }
+  return keys
+}
+
+/** Scaleway names only the card of a private network. Its address comes by DHCP. */
+export async function scalewayLease(session: Session): Promise<string[]> {
+  const mac = macOf((await field(SCALEWAY, 'private_nics.0.mac_address')(session))[0])
+  if (mac === undefined) return []
+  const address = await session.leaseOf?.(mac)
+  if (address !== undefined) return [address]
+  session.warn(
+    `the private card ${mac} has no IPv4 address, so $private_ipv4 is the public one; turn on DHCP in its network`,
+  )
+  return []
+}
+
+/**
+ * Azure lists a public address of the Standard SKU as a load balancer's, even if there is none. Only those of the first
+ * card count. The addresses in its rules are shared with other machines.
+ */
+export async function azureStandardAddresses(session: Session): Promise<string[]> {
+  const own = await AZURE_PRIVATE(session)
+  return select(await askDocument(session, AZURE_BALANCER), 'loadbalancer.publicIpAddresses.*')
+    .filter(pair => own.includes(hostOf(selectTexts(pair, 'privateIpAddress')[0]) ?? ''))
+    .flatMap(pair => selectTexts(pair, 'frontendIpAddress'))
 }
 
 /** Azure's health report repeats three values of the goal state. The pattern admits nothing that XML must escape. */

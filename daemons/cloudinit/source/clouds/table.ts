@@ -3,8 +3,30 @@ import { EC2_TOKEN, EC2_TOKEN_HEADER, EC2_TOKEN_LIFE, EC2_USER_DATA } from '../e
 import { decodeCustomData } from '../waagent.ts'
 import type { Cloud } from './cloud.ts'
 import { base64, data, either, field, optional, text } from './lookups.ts'
-import { akamaiCards, cards, digitalOceanCards, networkConfig, networkData, vultrCards } from './networks.ts'
-import { azureHealth, ec2Hostname, ec2Keys, GCE_INSTANCE, gceKeys, gceUserData } from './quirks.ts'
+import {
+  akamaiCards,
+  akamaiVlanAddresses,
+  cards,
+  digitalOceanCards,
+  networkConfig,
+  networkData,
+  oracleCards,
+  vultrCards,
+} from './networks.ts'
+import {
+  AZURE_NETWORK,
+  AZURE_PRIVATE,
+  azureHealth,
+  azureStandardAddresses,
+  ec2Hostname,
+  ec2Keys,
+  GCE_INSTANCE,
+  gceKeys,
+  gceUserData,
+  SCALEWAY,
+  scalewayKeys,
+  scalewayLease,
+} from './quirks.ts'
 
 /** The address of most metadata services. */
 export const LINK_LOCAL = 'http://169.254.169.254/'
@@ -19,9 +41,8 @@ const HETZNER = 'hetzner/v1/metadata'
 const DROPLET = 'metadata/v1.json'
 const GCE_CARD = `${GCE_INSTANCE}/network-interfaces/0`
 const AZURE = 'metadata/instance/compute'
-const AZURE_NETWORK = 'metadata/instance/network?api-version=2021-02-01'
-const SCALEWAY = 'conf?format=json'
 const ORACLE = 'opc/v2/instance/'
+const VNICS = 'opc/v2/vnics/'
 const EC2_PUBLIC = text(optional('2009-04-04/meta-data/public-ipv4'))
 const EC2_PRIVATE = text(optional('2009-04-04/meta-data/local-ipv4'))
 const akamai = (name: string) => ({ path: `v1/${name}`, headers: { Accept: 'application/json' } })
@@ -76,8 +97,10 @@ export const CLOUDS: readonly Cloud[] = [
     discFile: 'CustomData.bin',
     hostname: text(`${AZURE}/name?api-version=2017-08-01&format=text`),
     keys: field(`${AZURE}/publicKeys?api-version=2021-02-01`, '*.keyData'),
-    public: [field(AZURE_NETWORK, 'interface.0.*.ipAddress.*.publicIpAddress')],
-    private: [field(AZURE_NETWORK, 'interface.0.*.ipAddress.*.privateIpAddress')],
+    public: [
+      either(field(AZURE_NETWORK, 'interface.0.*.ipAddress.*.publicIpAddress'), azureStandardAddresses),
+    ],
+    private: [AZURE_PRIVATE],
     // The kernel bonds an SR-IOV card to the synthetic one, which alone may have the address.
     networkFiles: [
       {
@@ -113,9 +136,9 @@ export const CLOUDS: readonly Cloud[] = [
     bases: ['http://169.254.42.42/', 'http://[fd00:42::42]/'],
     userData: data('user_data/cloud-init', { isPrivileged: true }),
     hostname: field(SCALEWAY, 'hostname'),
-    keys: field(SCALEWAY, 'ssh_public_keys.*.key'),
+    keys: scalewayKeys,
     public: [field(SCALEWAY, 'public_ip.address', 'public_ips.*.address')],
-    private: [field(SCALEWAY, 'private_ip')],
+    private: [either(field(SCALEWAY, 'private_ip'), scalewayLease)],
     ready: {
       message: async () => ({
         method: 'PATCH',
@@ -134,8 +157,9 @@ export const CLOUDS: readonly Cloud[] = [
     userData: base64(data(`${ORACLE}metadata/user_data`)),
     hostname: field(ORACLE, 'hostname'),
     keys: field(ORACLE, 'metadata.ssh_authorized_keys'),
-    public: [],
-    private: [field('opc/v2/vnics/', '0.privateIp')],
+    public: [field(VNICS, '0.ipv6Addresses.*')],
+    private: [field(VNICS, '0.privateIp')],
+    network: cards(VNICS, oracleCards),
   },
   {
     name: 'Akamai',
@@ -152,7 +176,7 @@ export const CLOUDS: readonly Cloud[] = [
     hostname: field(akamai('instance'), 'label'),
     keys: field(akamai('ssh-keys'), 'users.*.*'),
     public: [field(akamai('network'), 'ipv4.public.*', 'ipv6.slaac')],
-    private: [field(akamai('network'), 'ipv4.private.*')],
+    private: [field(akamai('network'), 'ipv4.private.*'), akamaiVlanAddresses(akamai('network'))],
     network: cards(akamai('network'), akamaiCards),
   },
   {

@@ -8,8 +8,11 @@ import type { Card } from '../cards.ts'
 import type { Endpoint, Lookup, Message, Question } from '../clouds/cloud.ts'
 import { FetchError, type FetchOptions, type FetchTiming, fetchUrl, TransientError } from './fetch.ts'
 import { METADATA_BYTES_MAX, USER_DATA_BYTES_MAX } from './files.ts'
+import { type LeaseOptions, waitForLease } from './lease.ts'
 
-export interface ServiceOptions extends Pick<FetchOptions, 'timing' | 'signal' | 'lookup' | 'log' | 'ca'> {
+export interface ServiceOptions
+  extends LeaseOptions,
+    Pick<FetchOptions, 'timing' | 'signal' | 'lookup' | 'log' | 'ca'> {
   /** Tests replace the address of a service with that of a mock. */
   reach?: ((base: string) => string) | undefined
   cards?: readonly Card[]
@@ -61,7 +64,14 @@ export class Service {
       const warnings = new Set<string>()
       try {
         const ask = (question: Question) => this.#ask(question)
-        const result = await lookup({ ask, warn: line => warnings.add(line), cards, nowMs: Date.now() })
+        const leaseOf = (mac: string) => waitForLease(mac, this.#options)
+        const result = await lookup({
+          ask,
+          leaseOf,
+          warn: line => warnings.add(line),
+          cards,
+          nowMs: Date.now(),
+        })
         for (const line of warnings) warn?.(line)
         return result
       } catch (error) {
@@ -107,7 +117,8 @@ export class Service {
   }
 
   async #get(question: Question, needsToken = this.#endpoint.token?.isRequired): Promise<Uint8Array> {
-    const { token, isLenient } = this.#endpoint
+    const { token } = this.#endpoint
+    const isLenient = question.isLenient ?? this.#endpoint.isLenient
     const headers = { ...this.#endpoint.headers, ...question.headers }
     if (token !== undefined && needsToken) this.#token ??= await this.#authorize(token)
     if (token !== undefined && this.#token !== undefined) headers[token.header] = this.#token
