@@ -70,7 +70,7 @@ iface bond0 inet dhcp
     bond-mode 4
     bond-miimon 100
     bond-lacp-rate fast
-    bond-xmit_hash_policy layer3+4
+    bond-xmit_hash_policy 1
     hwaddress ether 02:00:00:00:00:03
 iface bond0.100 inet static
     address 10.1.0.1/24

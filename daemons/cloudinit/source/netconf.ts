@@ -1,5 +1,6 @@
 import { addressFamily, hardwareAddress, netmaskBits, prefixBits } from './address.ts'
 import { type Card, matchNumbered } from './cards.ts'
+import { BOND_OPTIONS, bondLine } from './clouds/spellings.ts'
 import { type Option, parseInterfaces, type Stanza } from './interfaces.ts'
 import {
   filesWithNames,
@@ -18,27 +19,6 @@ export interface Converted {
   problems: string[]
 }
 
-/** Options of bonds, with their names in `[Bond]`; times are in milliseconds there as here. */
-const BOND_OPTIONS = new Map([
-  ['bond-mode', 'Mode'],
-  ['bond-miimon', 'MIIMonitorSec'],
-  ['bond-updelay', 'UpDelaySec'],
-  ['bond-downdelay', 'DownDelaySec'],
-  ['bond-lacp-rate', 'LACPTransmitRate'],
-  ['bond-xmit-hash-policy', 'TransmitHashPolicy'],
-])
-/** Modes of bonds by the numbers of the kernel. */
-const BOND_MODES = [
-  'balance-rr',
-  'active-backup',
-  'balance-xor',
-  'broadcast',
-  '802.3ad',
-  'balance-tlb',
-  'balance-alb',
-]
-const LACP_RATES = ['slow', 'fast']
-const HASH_POLICIES = ['layer2', 'layer2+3', 'layer3+4', 'encap2+3', 'encap3+4']
 /** `NEEDLESS` lists the options that systemd-networkd works out by itself. */
 const NEEDLESS = new Set(['broadcast', 'network', 'scope', 'auto'])
 const VLAN_MAX = 4094
@@ -160,11 +140,11 @@ class Reading {
     const device = this.#made.device ?? { kind: 'bond' as const, name, lines: [] }
     this.#made.device = device
     for (const option of options) {
-      const key = BOND_OPTIONS.get(option.name)
-      if (key === undefined) continue
-      const value = bondValue(option)
-      if (value === undefined) this.#problem(option.line, `${option.name} '${option.value}' is not supported`)
-      else device.lines.push(`${key}=${value}`)
+      const known = bondOptionOf(option.name)
+      if (known === undefined) continue
+      const line = bondLine(known, option.value)
+      if (line === undefined) this.#problem(option.line, `${option.name} '${option.value}' is not supported`)
+      else device.lines.push(line)
     }
   }
 
@@ -210,7 +190,9 @@ class Reading {
         // Deleting a route needs no command, because routes disappear with their interface.
         return /\broute\b.*\bdel\b/.test(value) ? undefined : `'${name} ${value}' is not supported`
       default:
-        return NEEDLESS.has(name) || BOND_OPTIONS.has(name) ? undefined : `'${name}' is not supported`
+        return NEEDLESS.has(name) || bondOptionOf(name) !== undefined
+          ? undefined
+          : `'${name}' is not supported`
     }
   }
 
@@ -258,12 +240,7 @@ function takeRoute(command: string, made: Interface): string | undefined {
   return undefined
 }
 
-function bondValue({ name, value }: Option): string | undefined {
-  const isNumber = /^\d{1,6}$/.test(value)
-  const among = (names: readonly string[]) =>
-    isNumber ? names[Number(value)] : names.includes(value) ? value : undefined
-  if (name === 'bond-mode') return among(BOND_MODES)
-  if (name === 'bond-lacp-rate') return among(LACP_RATES)
-  if (name === 'bond-xmit-hash-policy') return among(HASH_POLICIES)
-  return isNumber ? `${value}ms` : undefined
+/** `bondOptionOf` returns the kernel's name for an option such as `bond-lacp-rate`, if it is one that we know. */
+function bondOptionOf(name: string): string | undefined {
+  return [...BOND_OPTIONS.keys()].find(option => name === `bond-${option.replaceAll('_', '-')}`)
 }
