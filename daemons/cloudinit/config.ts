@@ -14,6 +14,8 @@ import { checkMounts } from './plan/mounts.ts'
 import { whyNowhere } from './plan/places.ts'
 import type { Plan } from './plan/plan.ts'
 import type { Finding, Format } from './plan/report.ts'
+import { checkSshdConfig } from './plan/sshd.ts'
+import { checkSysexts } from './plan/sysext.ts'
 import { inOneLine } from './source/shown.ts'
 
 export interface Compiled extends Pick<CompiledCloudConfig, 'keyHolders' | 'preservesHostname'> {
@@ -46,6 +48,8 @@ export function compileConfig(bytes: Uint8Array, options: CloudConfigOptions, be
   const all = [
     ...compiled.findings,
     ...placesOf(compiled.plan),
+    ...checkSshdConfig(compiled.plan),
+    ...checkSysexts(compiled.plan),
     ...checkMounts(compiled.plan, isOnMachine),
     ...checkMeshFiles(compiled.plan, !isOnMachine && ADDRESS.test(sniffed.text)),
   ]

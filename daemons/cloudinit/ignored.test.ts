@@ -100,3 +100,27 @@ t.test('sloppy metadata still counts, with a warning for each key', async t => {
     'meta_data.json: line 1: "hostname" is repeated; the last value is used',
   ])
 })
+
+t.test('a system extension that nothing merges is a warning', async t => {
+  const links = `${BUTANE}storage:
+  links:
+    - {path: /etc/extensions/tools.raw, target: /opt/tools.raw}
+    - {path: /etc/extensions/docker-flatcar.raw, target: /dev/null}
+`
+  const files = `#cloud-config
+write_files:
+  - {path: /var/lib/extensions/a/usr/bin/a}
+  - {path: /var/lib/extensions/a/usr/bin/b}
+`
+  const why = 'is not merged unless systemd-sysext.service is enabled, which checks no signature'
+  t.strictSame(read(links).findings, [`line 5:7: warning: /etc/extensions/tools.raw ${why}`])
+  t.strictSame(read(files).findings, [`line 3:6: warning: /var/lib/extensions/a ${why}`])
+  t.strictSame(read(`${links}systemd: {units: [{name: systemd-sysext.service, enabled: true}]}`).findings, [])
+  t.strictSame(read(`${files}coreos: {units: [{name: systemd-sysext.service, command: start}]}`).findings, [])
+})
+
+t.test('an sshd_config that does not read the configured keys is a warning', async t => {
+  const config = line => `#cloud-config\nwrite_files: [{path: /etc/ssh/sshd_config, content: "${line}"}]`
+  t.match(read(config('Port 2222')).findings, [/warning: \/etc\/ssh\/sshd_config lacks "AuthorizedKeysFile /])
+  t.strictSame(read(config('AuthorizedKeysFile .ssh/authorized_keys.d/*')).findings, [])
+})

@@ -1,8 +1,11 @@
+import { spawnSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
 import t from 'tap'
 import { FolderMachine } from './machine.ts'
 
 const policy = name => `{"Binds":null,"RestartPolicy":{"Name":"${name}","MaximumRetryCount":0}}`
 const container = (folder, name) => ({ [`${folder}/containers/c1/hostconfig.json`]: policy(name) })
+const hasJq = spawnSync('jq', ['-V']).status === 0
 const DROP_IN = 'etc/systemd/system/docker.service.d/10.conf'
 
 t.test('Docker starts at boot only when it has work', async t => {
@@ -49,3 +52,50 @@ t.test('a bond or bridge inherits its hardware address unless its file names one
   machine.write({ 'etc/systemd/network/bond.netdev': '[NetDev]\nKind=bond\nMACAddress=02:00:00:00:00:02\n' })
   t.strictSame(inheriting(), ['bridge'])
 })
+
+t.test(
+  'the logs of containers are bounded unless the user names a driver',
+  { skip: !hasJq && 'needs jq' },
+  async t => {
+    const image = readFileSync(new URL('../../image/overlay/etc/docker/daemon.json', import.meta.url), 'utf8')
+    const LOCAL = '--log-driver=local'
+    const COPY = '--config-file=/run/orlop/docker/daemon.json'
+    const cases = [
+      [image, '', ''],
+      [image, '--log-opt max-file=2', ''],
+      [image, '-D --log-driver journald', COPY, {}],
+      ['{"live-restore": true}', '', LOCAL],
+      ['', '', LOCAL],
+      [undefined, '', LOCAL],
+      ['{"log-opts": {}}', '', LOCAL],
+      ['{"log-driver": "json-file"}', '', ''],
+      ['{"debug": true}', '"--log-driver=journald"', ''],
+      ['{"log-opts": {"max-size": "1m"}}', '', ''],
+      [
+        '{"debug": true, "log-opts": {"labels": "a", "max-file": "2"}}',
+        '',
+        COPY,
+        { debug: true, 'log-opts': { labels: 'a', 'max-size': '20m', 'max-file': '2' } },
+      ],
+      ['{}', '--log-opt max-size=1m', ''],
+      ['{}', '--log-opt=tag=a', '--log-opt=max-size=20m --log-opt=max-file=5'],
+      ['{}', '--log-opt max-file=2', '--log-opt=max-size=20m'],
+      [image, '--config-file /etc/other.json', LOCAL],
+      ['{"log-driver": ', '', undefined],
+    ]
+    for (const [json, flags, options, copy] of cases) {
+      const machine = new FolderMachine(t, {
+        'run/orlop/docker/logs.env': 'of the last start',
+        'etc/other.json': '{}',
+        ...(json === undefined ? {} : { 'etc/docker/daemon.json': json }),
+      })
+      const ran = machine.run('usr/lib/orlop/docker-logs', [], { DOCKER_OPTS: flags })
+      const files = machine.files('run/orlop/docker')
+      t.strictSame(
+        [ran, files['logs.env'], copy && JSON.parse(files['daemon.json'])],
+        [{ status: 0, said: '' }, options === undefined ? undefined : `LOG_OPTS="${options}"\n`, copy],
+        `${json} with ${flags}`,
+      )
+    }
+  },
+)

@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { namesIn, readIfThere } from '#lib/host/files.ts'
 import { VERITY_BLOCK } from '../../slots/verity.ts'
 import type { Extension } from '../document.ts'
+import { refresh } from './refresh.ts'
 import { run, tryRun } from './run.ts'
 
 /** `MOUNTS` is where extensions are mounted, each by its root hash. */
@@ -71,7 +72,7 @@ export async function layOver(set: readonly Extension[]): Promise<void> {
     await symlink(folder, join(NAMES, `.${name}`))
     await rename(join(NAMES, `.${name}`), join(NAMES, name))
   }
-  await run('systemd-sysext', 'refresh', '--no-reload')
+  await refresh()
 }
 
 /** Detaches all that is not in the set. */

@@ -8,6 +8,7 @@ import {
   mkdir,
   readFile,
   readlink,
+  realpath,
   rename,
   rm,
   stat,
@@ -18,6 +19,7 @@ import { posix } from 'node:path'
 import { errorCode, UserError } from '#lib/errors.ts'
 import { replaceFile, syncDirectory } from '#lib/host/durable.ts'
 import { unlessAbsent } from '#lib/host/files.ts'
+import { isWithin } from '../../plan/places.ts'
 import type { Content, DirectoryStep, FileStep, LinkStep } from '../../plan/plan.ts'
 import { locate, type Target } from './machine.ts'
 
@@ -31,6 +33,10 @@ const DIRECTORY_MODE = 0o755
 const MODE_BITS = 0o7777
 /** The suffix of a new link until it is renamed into place. */
 const NEW = '.orlop-new'
+/** The upper layer of /etc, which holds all that was changed on this machine. */
+const ETC_UPPER = '/state/etc.upper'
+/** Files of the image that logins depend on. Other systems have them too, so their configurations say `overwrite`. */
+const LOGIN_FILES = /^\/(passwd|group|g?shadow|sudoers|nsswitch\.conf|ssh\/sshd_config|pam\.d\/.*)$/
 
 /** `lstatIfThere` returns the status of a path without following a link, or undefined if it does not exist. */
 export async function lstatIfThere(path: string): Promise<Stats | undefined> {
@@ -67,7 +73,8 @@ export async function applyFile(
   const bytes = Buffer.concat([base, ...added])
   if (old !== undefined && bytes.equals(old)) return await restore(path, there!, step.mode, owner, target)
   const mayReplace = step.overwrite || there === undefined || step.content === undefined
-  if (!mayReplace) throw new UserError(`${step.path} exists with different content, and overwrite is not set`)
+  if (!mayReplace && !(await isOfImage(path, target)))
+    throw new UserError(`${step.path} exists with different content, and overwrite is not set`)
   await makeParents(step.path, target)
   const mode = step.mode ?? (old === undefined ? FILE_MODE : there!.mode & MODE_BITS)
   const keeper = owner ?? (old === undefined ? undefined : { uid: there!.uid, gid: there!.gid })
@@ -82,6 +89,20 @@ export async function applyFile(
     { mode: 0o600 },
   )
   return true
+}
+
+/**
+ * `isOfImage` tells whether an existing path is a default in the image's /etc that nobody has changed. Replacing it loses
+ * nothing, and a configuration that was written for another system cannot know that it is there.
+ */
+async function isOfImage(path: string, target: Target): Promise<boolean> {
+  const [etc, upper] = [await realpath(locate(target, '/etc')).catch(() => ''), locate(target, ETC_UPPER)]
+  const folder = await realpath(posix.dirname(path))
+  if (etc === '' || !isWithin(folder, etc) || (await lstatIfThere(upper)) === undefined) return false
+  // The upper layer knows nothing of a disk that is mounted below /etc.
+  if ((await stat(folder)).dev !== (await stat(etc)).dev) return false
+  const name = `${folder.slice(etc.length)}/${posix.basename(path)}`
+  return !LOGIN_FILES.test(name) && (await lstatIfThere(upper + name)) === undefined
 }
 
 /** `contains` does not count a part that is commented out: `#a=1` does not contain `a=1`. */
@@ -129,7 +150,7 @@ export async function applyLink(step: LinkStep, owner: Owner | undefined, target
     if (there !== undefined && there.ino === same.ino && there.dev === same.dev) return false
   } else if (there?.isSymbolicLink() && (await readlink(path)) === step.target) return false
   if (there !== undefined) {
-    if (!step.overwrite)
+    if (!step.overwrite && !(await isOfImage(path, target)))
       throw new UserError(`${step.path} exists and is not this link, and overwrite is not set`)
     if (there.isDirectory())
       throw new UserError(`${step.path} is a directory and cannot be replaced by a link`)
