@@ -18,3 +18,14 @@ t.test('login and logout take no abbreviation from an older command', async t =>
     undefined,
   ])
 })
+
+t.test('an unknown word does not pass in silence', async t => {
+  let said = ''
+  const io = { env: {}, out: () => {}, err: text => (said += text) }
+  t.equal(await runProgram(['--help', 'nonsense'], io), 2)
+  t.equal(await runProgram(['version', 'nonsense'], io), 0)
+  t.match(
+    said,
+    /^unknown command "nonsense".*\nWARNING: version takes no arguments, and has ignored "nonsense"\n$/,
+  )
+})

@@ -87,7 +87,7 @@ async function runWords(words: readonly string[], io: Io): Promise<number> {
   const wantsHelp = before.some(isHelp)
   if (name === undefined || name === 'help' || wantsHelp) {
     if (name === undefined && !wantsHelp) checkGlobals(before)
-    return help(name === 'help' ? after[0] : undefined, io)
+    return help(name === 'help' ? after[0] : name, io)
   }
   const command = findCommand(name)
   if (after.some((word, at) => isHelp(word) && !isPassedOn(command, after, at)))
@@ -101,7 +101,13 @@ async function runWords(words: readonly string[], io: Io): Promise<number> {
     return client
   }
   try {
-    return await command.run({ flags, words: rest, settings, io, connect })
+    const status = await command.run({ flags, words: rest, settings, io, connect })
+    // The original ignores such words, so scripts may have them.
+    if (status === 0 && command.usage === '' && rest.length > 0)
+      io.err(
+        `WARNING: ${command.name} takes no arguments, and has ignored ${JSON.stringify(rest.join(' '))}\n`,
+      )
+    return status
   } finally {
     client?.close()
   }

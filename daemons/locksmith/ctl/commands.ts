@@ -21,6 +21,8 @@ export interface Command {
   /** One line for the help. */
   summary: string
   operands: string
+  /** Absent if the command checks its operands itself. */
+  operandsMax?: number
   description: readonly string[]
   flags?: readonly FlagSpec[]
   /** @returns the status of the program @throws UserError */
@@ -33,6 +35,7 @@ export const COMMANDS: readonly Command[] = [
     name: 'lock',
     summary: 'Take the reboot lock for this machine or another one.',
     operands: '[machine-id]',
+    operandsMax: 1,
     description: ['Keeps others from restarting. locksmithd takes and frees the lock by itself.'],
     run: call => holding(call, 'locking', (lock, id) => lock.lock(id, call.io.now())),
   },
@@ -40,6 +43,7 @@ export const COMMANDS: readonly Command[] = [
     name: 'reboot',
     summary: 'Restart this machine as soon as it has the reboot lock.',
     operands: '[-no-drain]',
+    operandsMax: 0,
     description: [
       'Instances of apps move to other machines first, unless you give -no-drain.',
       'locksmithd releases the lock when the machine is healthy, and its apps serve again.',
@@ -58,6 +62,7 @@ export const COMMANDS: readonly Command[] = [
     name: 'send-need-reboot',
     summary: "Send a 'need reboot' signal over D-Bus.",
     operands: '',
+    operandsMax: 0,
     description: ['For tests of programs that listen to the update agent.'],
     async run({ io }) {
       await io.sendNeedReboot()
@@ -75,6 +80,7 @@ export const COMMANDS: readonly Command[] = [
     name: 'status',
     summary: 'Show the reboot lock, who has it, and versions that fell back.',
     operands: '',
+    operandsMax: 0,
     description: ['How many may restart now, how many at once, and since when others are away.'],
     run: call => using(call, 'getting value', async lock => call.io.out(await describeStatus(lock))),
   },
@@ -82,6 +88,7 @@ export const COMMANDS: readonly Command[] = [
     name: 'unlock',
     summary: 'Release the reboot lock of this machine or another one.',
     operands: '[machine-id]',
+    operandsMax: 1,
     description: ['For a machine that will not come back. One that does frees it by itself.'],
     run: call => holding(call, 'unlocking', (lock, id) => lock.unlock(id)),
   },
