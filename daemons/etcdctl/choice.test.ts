@@ -1,5 +1,5 @@
 import t from 'tap'
-import { chooseApi, IN_BOTH, ONLY_V3 } from './choice.ts'
+import { chooseApi, IN_BOTH, ONLY_V3, spellOut } from './choice.ts'
 import type { Topic } from './command.ts'
 import { GLOBAL_FLAGS } from './etcdctl-flags.ts'
 import { VERSION_FLAG } from './help.ts'
@@ -9,6 +9,7 @@ import { ETCDCTL } from './v3/host/program.ts'
 const LINES = {
   v2: [
     ...['set a b', 'ls', 'import', 'nonsense', 'member nonsense', '--version', 'help set', '--no-sync'],
+    ...['--help nonsense', 'member --help nonsense', 'member -- nonsense'],
     ...[
       'get',
       'get --quorum a',
@@ -62,6 +63,16 @@ t.test('the words decide', t => {
         line,
       )
   t.end()
+})
+
+t.test('the beginning of a command of v3 is spelled out, unless v2 has a claim to it', async t => {
+  const spell = line => spellOut(line.split(' '), COMMANDS, GLOBAL_FLAGS).join(' ')
+  t.equal(spell('--endpoints g compact 5'), '--endpoints g compaction 5')
+  t.equal(spell('help mem l'), 'help member list')
+  t.equal(spell('user del l'), 'user delete l')
+  t.equal(spell('g g'), 'get g')
+  for (const line of ['role grant a', 'user rev a b', 's a b', 'mk a b', 'cluster', 'comp 5', 'member  x'])
+    t.equal(spell(line), line)
 })
 
 t.test('the lists of commands are those of the two APIs', t => {

@@ -1,5 +1,5 @@
 import type { FlagSpec } from '#lib/cli/flags.ts'
-import type { Command } from './command.ts'
+import { type Command, namesMeant } from './command.ts'
 
 /**
  * A `Choice` says which API a command line means. `either` is a command on members, users, roles or authentication
@@ -45,7 +45,7 @@ export function chooseApi(
   let isV2 = false
   for (; isFlag(words[at]); at++) {
     const [flag, value] = words[at]!.split('=')
-    if (HELP.includes(flag!)) return { api: 'help', path: [] }
+    if (HELP.includes(flag!)) return chooseApi(['help', ...words.slice(at + 1)], commands, globals)
     const spec = specOf(flag!, globals)
     if (spec === undefined) return isV2 || isSingleDashed(flag!) ? V2 : V3
     isV2 ||= !FLAGS_OF_BOTH.includes(flag!)
@@ -57,11 +57,51 @@ export function chooseApi(
   if (isV2 || command === undefined || !IN_BOTH.includes(path.join(' '))) return V2
   const dash = rest.indexOf('--')
   const flags = (dash < 0 ? rest : rest.slice(0, dash)).filter(isFlag).map(word => word.split('=')[0]!)
+  // A word behind a group's `--` or `--help` may be no command.
+  const isUnchecked = command.commands !== undefined && !rest.every(isFlag)
+  if (isUnchecked && flags.every(flag => HELP.includes(flag))) return V2
   if (wantsHelp || flags.some(flag => HELP.includes(flag))) return { api: 'help', path }
   if (flags.some(flag => specOf(flag, command.flags ?? []) !== undefined)) return V2
   if (flags.length > 0) return V3
   if (command.commands !== undefined) return { api: 'help', path }
   return chooseByOperands(path, dash === 0 ? rest.slice(1) : rest, words.slice(0, at))
+}
+
+/**
+ * `spellOut` replaces the beginning of a command of v3 by its name, so that both choose the same API. A word that is or
+ * begins another command of v2 stays.
+ *
+ * @param commands those of v2, and `globals` its global flags
+ */
+export function spellOut(
+  words: readonly string[],
+  commands: readonly Command[],
+  globals: readonly FlagSpec[],
+): string[] {
+  const spelled = [...words]
+  let [group, level] = ['', commands]
+  for (let at = 0; at < words.length; at++) {
+    const word = words[at]!
+    if (['help', 'h', ...HELP].includes(word)) continue
+    if (isFlag(word)) {
+      const spec = specOf(word.split('=')[0]!, globals)
+      // v3 reads such a line by itself.
+      if (spec === undefined) break
+      if (spec.type !== 'bool' && !word.includes('=')) at++
+      continue
+    }
+    const ofV3 = [...ONLY_V3, ...IN_BOTH]
+      .filter(path => path.startsWith(group) && !path.includes(' ', group.length))
+      .map(path => path.slice(group.length))
+    const [name, other] = namesMeant(word, [...ofV3, ...level.map(command => command.name)])
+    if (name === undefined || other !== undefined || !ofV3.includes(name)) break
+    spelled[at] = name
+    const below = level.find(command => command.name === name)?.commands
+    if (below === undefined) break
+    group = `${name} `
+    level = below
+  }
+  return spelled
 }
 
 function chooseByOperands(path: string[], operands: readonly string[], globals: string[]): Choice {

@@ -1,4 +1,5 @@
 import type { FlagSpec, Flags } from '#lib/cli/flags.ts'
+import { quote } from '#lib/cli/quote.ts'
 import type { Settings } from './etcdctl-flags.ts'
 import type { Io } from './io.ts'
 
@@ -28,6 +29,18 @@ export interface Command extends Topic {
   separates?: boolean
   /** Absent for a group. @returns the status of the program @throws Failure for any other end */
   run?: (call: Call) => Promise<number>
+}
+
+/** `namesMeant` returns the name that a word is, or else all names that begin with it. */
+export function namesMeant(word: string, names: readonly string[]): string[] {
+  if (names.includes(word)) return [word]
+  return word === '' ? [] : [...new Set(names.filter(name => name.startsWith(word)))]
+}
+
+/** `surplusWarnings` names the words that a command without operands was given. The original ignores them silently. */
+export function surplusWarnings(path: string, { operands }: Topic, words: readonly string[]): string[] {
+  if (operands !== undefined || words.length === 0) return []
+  return [`'${path}' takes no operands, and has ignored ${words.map(quote).join(' ')}`]
 }
 
 /** A flag that is on or off. */

@@ -1,10 +1,12 @@
-import { chooseApi } from '../choice.ts'
+import { chooseApi, spellOut } from '../choice.ts'
 import { GLOBAL_FLAGS } from '../etcdctl-flags.ts'
 import { ExitCode } from '../exit.ts'
 import { helpOfBoth, VERSION_FLAG } from '../help.ts'
 import type { FullIo } from '../io.ts'
 import { getFromBoth, servesV2, warnIfV3IsOpen, watchBoth } from './both.ts'
 import { COMMANDS, runProgram } from './program.ts'
+
+const V2_FLAGS = [...GLOBAL_FLAGS, VERSION_FLAG]
 
 /**
  * `runEtcdctl` runs a command line of either API. The code of v3 is loaded only when the line needs it.
@@ -21,7 +23,11 @@ export async function runEtcdctl(words: readonly string[], io: FullIo): Promise<
   // `copy` is told its APIs by flags.
   if (words[0] === 'copy') return await runV3(words, io)
   if (api) return await (api === '2' ? runProgram : runV3)(words, io)
-  const choice = chooseApi(words, COMMANDS, [...GLOBAL_FLAGS, VERSION_FLAG])
+  return await runChosen(spellOut(words, COMMANDS, V2_FLAGS), io)
+}
+
+async function runChosen(words: readonly string[], io: FullIo): Promise<number> {
+  const choice = chooseApi(words, COMMANDS, V2_FLAGS)
   switch (choice.api) {
     case 'v2':
       return await runProgram(words, io)

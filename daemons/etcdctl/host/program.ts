@@ -1,5 +1,5 @@
 import { FlagError, type FlagSpec, type Flags, flagsFirst, parseFlags } from '#lib/cli/flags.ts'
-import type { Command } from '../command.ts'
+import { type Command, surplusWarnings } from '../command.ts'
 import { GLOBAL_FLAGS, readSettings } from '../etcdctl-flags.ts'
 import { ExitCode, Failure } from '../exit.ts'
 import { commandHelp, HELP_FLAG, programHelp, VERSION_FLAG } from '../help.ts'
@@ -53,11 +53,11 @@ async function runGlobal(words: readonly string[], io: Io): Promise<number> {
     words,
     io,
   )
-  if (flags.on('help')) return show(help, io)
+  if (flags.on('help')) return helpOn(rest, COMMANDS, 'etcdctl', help, io)
   if (flags.on('version')) return show(`etcdctl version: ${VERSION}\nAPI version: 2\n`, io)
   const [name, ...others] = rest
   if (name === undefined) return show(help, io)
-  if (name === 'help' || name === 'h') return helpOn(others[0], COMMANDS, 'etcdctl', help, io)
+  if (name === 'help' || name === 'h') return helpOn(others, COMMANDS, 'etcdctl', help, io)
   return await runCommand(findCommand(COMMANDS, name), `etcdctl ${name}`, others, flags, io)
 }
 
@@ -72,8 +72,8 @@ async function runCommand(
   if (command.commands !== undefined) {
     const { flags, rest } = parseOr(help, 'Incorrect Usage. ', [HELP_FLAG], words, io)
     const [name, ...others] = rest
-    if (flags.on('help') || name === undefined) return show(help, io)
-    if (name === 'help' || name === 'h') return helpOn(others[0], command.commands, path, help, io)
+    if (flags.on('help') || name === undefined) return helpOn(rest, command.commands, path, help, io)
+    if (name === 'help' || name === 'h') return helpOn(others, command.commands, path, help, io)
     return await runCommand(findCommand(command.commands, name), `${path} ${name}`, others, globals, io)
   }
   const specs = [...(command.flags ?? []), HELP_FLAG]
@@ -81,7 +81,9 @@ async function runCommand(
   const { flags, rest } = parseOr(help, 'Incorrect Usage: ', specs, ordered, io)
   if (flags.on('help')) return show(help, io)
   if (command.run === undefined) throw new Error(`${path} does nothing`)
-  return await command.run({ flags, words: rest, settings: readSettings(globals, io.env), io })
+  const status = await command.run({ flags, words: rest, settings: readSettings(globals, io.env), io })
+  for (const line of surplusWarnings(path, command, rest)) io.err(`warning: ${line}\n`)
+  return status
 }
 
 /** Parses flags; a wrong one is named with the help on stdout and once more on stderr. */
@@ -110,14 +112,21 @@ function parseOr(
   }
 }
 
+/** `helpOn` shows the help of the command that the words name. */
 function helpOn(
-  name: string | undefined,
+  words: readonly string[],
   commands: readonly Command[],
   path: string,
   help: string,
   io: Io,
 ): number {
-  return show(name === undefined ? help : commandHelp(`${path} ${name}`, findCommand(commands, name)), io)
+  const [name, ...others] = words.filter(word => !['help', 'h', '--help', '-h'].includes(word))
+  if (name === undefined) return show(help, io)
+  const command = findCommand(commands, name)
+  const own = commandHelp(`${path} ${name}`, command)
+  return command.commands === undefined
+    ? show(own, io)
+    : helpOn(others, command.commands, `${path} ${name}`, own, io)
 }
 
 function findCommand(commands: readonly Command[], name: string): Command {

@@ -1,5 +1,5 @@
 import type { FlagSpec } from '#lib/cli/flags.ts'
-import type { Topic } from '../command.ts'
+import { namesMeant, type Topic } from '../command.ts'
 
 export interface Found<T> {
   /** The commands that were named, from the group to the last. */
@@ -8,9 +8,14 @@ export interface Found<T> {
   rest: string[]
   /** A word that stands where a command should, and is none. */
   unknown: string | undefined
+  /** The commands that begin with `unknown`. */
+  candidates?: string[]
 }
 
-/** `findCommand` follows the names in a line. Flags may stand before and between them. */
+/**
+ * `findCommand` follows the names in a line, or their unambiguous beginnings. Flags may stand before and between them.
+ * The word `help` in the place of a command becomes `--help`.
+ */
 export function findCommand<T extends Topic>(
   top: readonly T[],
   globals: readonly FlagSpec[],
@@ -20,8 +25,18 @@ export function findCommand<T extends Topic>(
   const rest = [...line]
   for (let level: readonly T[] | undefined = top; level !== undefined; ) {
     const at = firstOperand(rest, [...globals, ...level.flatMap(flagsBelow)])
-    const command: T | undefined = level.find(({ name }) => name === rest[at])
-    if (command === undefined) return { path, rest, unknown: rest[at] }
+    const word = rest[at]
+    if (word === undefined) break
+    if (word === 'help' || (level === top && namesMeant(word, ['help']).length > 0)) {
+      rest[at] = '--help'
+      continue
+    }
+    const candidates = namesMeant(
+      word,
+      level.map(({ name }) => name),
+    )
+    if (candidates.length !== 1) return { path, rest, unknown: word, candidates }
+    const command: T = level.find(({ name }) => name === candidates[0])!
     path.push(command)
     rest.splice(at, 1)
     level = command.commands

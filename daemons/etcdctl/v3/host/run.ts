@@ -3,6 +3,7 @@ import { parseGnuFlags } from '#lib/cli/gnu-flags.ts'
 import { quote } from '#lib/cli/quote.ts'
 import { ERRORS } from '#lib/etcd/v3/errors.ts'
 import { isError } from '#lib/etcd/v3/failure.ts'
+import { boolFlag, surplusWarnings } from '../../command.ts'
 import { Failure } from '../../exit.ts'
 import { commandHelp, HELP_FLAG } from '../../help.ts'
 import type { FullIo } from '../../io.ts'
@@ -79,22 +80,22 @@ export function completionCommand(programOf: () => Program): Command {
     commands: SHELLS.map(shell => ({
       name: shell,
       usage: `print the script for ${shell}`,
-      run: call => call.say(completionScript(shell, programOf()).trimEnd()),
+      flags: [boolFlag('no-descriptions', 'has no effect')],
+      run: async call => {
+        const program = programOf()
+        if (call.words.length > 0) throw unknownCommand(call.words[0]!, `${program.name} completion ${shell}`)
+        await call.say(completionScript(shell, program).trimEnd())
+      },
     })),
   }
 }
 
 async function runLine(program: Program, words: readonly string[], io: FullIo): Promise<number> {
   const { name } = program
-  const { path, rest, unknown } = findCommand(program.commands, program.globals, words)
+  const { path, rest, unknown, candidates } = findCommand(program.commands, program.globals, words)
   const command = path.at(-1)
-  if (command === undefined && unknown === 'help')
-    return await runLine(program, ['-h', ...rest.toSpliced(rest.indexOf('help'), 1)], io)
-  if (command === undefined && unknown !== undefined) {
-    const line = `Error: unknown command ${quote(unknown)} for "${name}"\n`
-    throw new Failure(EXIT.error, `${line}Run '${name} --help' for usage.\n${line}`)
-  }
   const title = [name, ...path.map(one => one.name)].join(' ')
+  if (unknown !== undefined) throw unknownCommand(unknown, title, candidates)
   const help = command === undefined ? program.help : commandHelp(title, command)
   let call: Call
   try {
@@ -105,11 +106,23 @@ async function runLine(program: Program, words: readonly string[], io: FullIo): 
     throw new Failure(EXIT.error, `Error: ${error.message}\n\nError: ${error.message}\n`)
   }
   try {
-    if (command?.run !== undefined && !call.flags.on('help')) return (await command.run(call)) ?? EXIT.success
-    if (unknown !== undefined) call.warn(`'${title}' has no command ${quote(unknown)}`)
+    if (command?.run !== undefined && !call.flags.on('help')) {
+      const status = (await command.run(call)) ?? EXIT.success
+      for (const line of surplusWarnings(title, command, call.words)) call.warn(line)
+      return status
+    }
+    // No command is looked for behind `--`.
+    if (command?.run === undefined && call.words.length > 0) throw unknownCommand(call.words[0]!, title)
     io.out(help)
     return EXIT.success
   } finally {
     call.close()
   }
+}
+
+/** `unknownCommand` makes the failure for a word that is no command. The original says it twice, too. */
+function unknownCommand(word: string, title: string, candidates: readonly string[] = []): Failure {
+  const line = `Error: unknown command ${quote(word)} for "${title}"\n`
+  const choice = candidates.length > 0 ? `It may be ${candidates.join(' or ')}.\n` : ''
+  return new Failure(EXIT.error, `${line}${choice}Run '${title} --help' for usage.\n${line}`)
 }
