@@ -21,8 +21,6 @@ export interface Command {
   /** One line for the help. */
   summary: string
   operands: string
-  /** Absent if the command checks its operands itself. */
-  operandsMax?: number
   description: readonly string[]
   flags?: readonly FlagSpec[]
   /** @returns the status of the program @throws UserError */
@@ -35,7 +33,6 @@ export const COMMANDS: readonly Command[] = [
     name: 'lock',
     summary: 'Take the reboot lock for this machine or another one.',
     operands: '[machine-id]',
-    operandsMax: 1,
     description: ['Keeps others from restarting. locksmithd takes and frees the lock by itself.'],
     run: call => holding(call, 'locking', (lock, id) => lock.lock(id, call.io.now())),
   },
@@ -43,7 +40,6 @@ export const COMMANDS: readonly Command[] = [
     name: 'reboot',
     summary: 'Restart this machine as soon as it has the reboot lock.',
     operands: '[-no-drain]',
-    operandsMax: 0,
     description: [
       'Instances of apps move to other machines first, unless you give -no-drain.',
       'locksmithd releases the lock when the machine is healthy, and its apps serve again.',
@@ -62,7 +58,6 @@ export const COMMANDS: readonly Command[] = [
     name: 'send-need-reboot',
     summary: "Send a 'need reboot' signal over D-Bus.",
     operands: '',
-    operandsMax: 0,
     description: ['For tests of programs that listen to the update agent.'],
     async run({ io }) {
       await io.sendNeedReboot()
@@ -80,7 +75,6 @@ export const COMMANDS: readonly Command[] = [
     name: 'status',
     summary: 'Show the reboot lock, who has it, and versions that fell back.',
     operands: '',
-    operandsMax: 0,
     description: ['How many may restart now, how many at once, and since when others are away.'],
     run: call => using(call, 'getting value', async lock => call.io.out(await describeStatus(lock))),
   },
@@ -88,7 +82,6 @@ export const COMMANDS: readonly Command[] = [
     name: 'unlock',
     summary: 'Release the reboot lock of this machine or another one.',
     operands: '[machine-id]',
-    operandsMax: 1,
     description: ['For a machine that will not come back. One that does frees it by itself.'],
     run: call => holding(call, 'unlocking', (lock, id) => lock.unlock(id)),
   },
@@ -154,6 +147,10 @@ async function retry(call: Call): Promise<number> {
 
 async function reboot(call: Call): Promise<number> {
   const { io } = call
+  // The original ignores operands, so `reboot core-02` would restart this machine. `now` is a habit from reboot(8).
+  const other = call.operands.find(word => word !== 'now')
+  if (other !== undefined)
+    throw new UserError(`unexpected argument ${JSON.stringify(other)}`, 'reboot restarts only this machine')
   if (!io.isRoot()) throw new UserError('Must be root to initiate reboot.')
   const { machine } = io
   const id = await machine.id()

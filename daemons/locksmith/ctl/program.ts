@@ -32,12 +32,6 @@ export async function runProgram(words: readonly string[], io: Io): Promise<numb
   }
   const own = parse(command.flags ?? [], operands, io)
   if (typeof own === 'number') return own
-  // The original ignores such a word, so `reboot core-02` would restart this machine.
-  const surplus = own.rest[command.operandsMax ?? own.rest.length]
-  if (surplus !== undefined) {
-    io.err(`${NAME}: unexpected argument ${JSON.stringify(surplus)}\nRun '${NAME} help ${name}' for usage.\n`)
-    return USAGE_STATUS
-  }
   const given = words.slice(0, words.length - rest.length)
   return await run(command, { flags, given, own: own.flags, operands: own.rest, io })
 }
