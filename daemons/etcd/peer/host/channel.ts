@@ -10,6 +10,7 @@ import { decodePong, encodePing, FrameError, Kind } from '../frame.ts'
 import { STREAM_PATH, STREAM_PROTOCOL } from '../handshake.ts'
 import { Latency, refineClock } from '../latency.ts'
 import { FrameReader } from '../reader.ts'
+import { Route } from '../route.ts'
 import { type Dialled, dial } from './dial.ts'
 import type { ConnectionOwner } from './owner.ts'
 
@@ -42,6 +43,7 @@ const CLOCK_DIFFERENCE_MS_MAX = 1000
  * 1. Nothing is kept for a peer that is not connected: Raft sends again what still matters.
  * 2. `unreachable` is called once when a connection is lost; once when the queue is full, until it was empty; and at
  *    the end of each try to connect, when something was to be sent since the last one.
+ * 3. A connection to a URL that is no longer listed stays, and each tick tries a listed one, until that answers.
  */
 export class Channel {
   readonly id: MemberId
@@ -61,15 +63,15 @@ export class Channel {
   readonly #batch = new Batch()
   readonly #latency = new Latency()
   readonly #onTick = () => this.#tick()
-  #urls: readonly string[]
-  #url = 0
+  readonly #route: Route
+  /** The problem that was last logged for each URL, since each try would repeat it. */
+  readonly #problems = new Map<string, string>()
   #socket: Socket | undefined = undefined
   #cancelDial: (() => void) | undefined = undefined
   #cancelTimer: (() => void) | undefined = undefined
   #isClosed = false
   #hasDropped = false
   #isFull = false
-  #lastProblem = ''
   #isClockOff = false
   // The time of the outstanding ping (NaN for none), and whether it follows an append message.
   #pingAt = Number.NaN
@@ -86,7 +88,7 @@ export class Channel {
 
   constructor(id: MemberId, urls: readonly string[], owner: ConnectionOwner) {
     this.id = id
-    this.#urls = urls
+    this.#route = new Route(urls)
     this.#owner = owner
     this.#backoff = new Backoff(() => owner.env.random())
     this.#dial()
@@ -102,17 +104,16 @@ export class Channel {
     return this.isActive && isAnswering ? this.#run : undefined
   }
 
-  /** The URL at which the peer was last reached, or is being dialled. */
+  /** The URL at which the peer is connected, or else is dialled. */
   get url(): string {
-    return this.#urls[this.#url % this.#urls.length] ?? ''
+    return this.isActive ? this.#route.reached : this.#route.next
   }
 
-  /** `setUrls` updates the peer's URLs, and closes a connection to any other URL. */
+  /** `setUrls` updates the peer's URLs. A connection to another URL stays until one of these answers. */
   setUrls(urls: readonly string[]): void {
-    const { url } = this
-    this.#urls = urls
-    this.#url = Math.max(0, urls.indexOf(url))
-    if (this.url !== url) this.#socket?.destroy()
+    this.#route.list(urls)
+    for (const url of this.#problems.keys()) if (!urls.includes(url)) this.#problems.delete(url)
+    this.#seekListed()
   }
 
   /** `wake` skips the backoff and dials now, because the peer has just connected to us. */
@@ -192,29 +193,43 @@ export class Channel {
   #dial(): void {
     this.#cancelTimer = undefined
     if (this.#isClosed) return
-    if (this.#urls.length === 0) {
-      this.#retry()
-      return
-    }
-    const { tls } = this.#owner
-    const greeting = this.#owner.greeting(this.id, STREAM_PROTOCOL)
-    const what = { url: this.url, path: STREAM_PATH, greeting, tls }
-    this.#cancelDial = dial(what, dialled => this.#dialled(dialled))
+    if (this.#route.next === '') this.#retry()
+    else this.#connect()
   }
 
-  #dialled(dialled: Dialled): void {
+  /** `#seekListed` dials a listed URL beside a connection to an outdated one. */
+  #seekListed(): void {
+    const { isOutdated, next } = this.#route
+    if (this.isActive && isOutdated && next !== '' && this.#cancelDial === undefined) this.#connect()
+  }
+
+  #connect(): void {
+    const url = this.#route.next
+    const { tls } = this.#owner
+    const greeting = this.#owner.greeting(this.id, STREAM_PROTOCOL)
+    const what = { url, path: STREAM_PATH, greeting, tls }
+    this.#cancelDial = dial(what, dialled => this.#dialled(url, dialled))
+  }
+
+  #dialled(url: string, dialled: Dialled): void {
     this.#cancelDial = undefined
     if ('socket' in dialled) {
+      this.#socket?.destroy()
+      this.#forgetSocket()
+      this.#route.answered(url)
+      this.#problems.delete(url)
       this.#run = dialled.run
       this.version = dialled.version
       this.#open(dialled.socket, dialled.rest)
       return
     }
     const { status, why } = dialled
-    if (status === 410) this.#owner.removed(`${this.#name()} says: ${why}`)
-    if (this.#lastProblem !== why) this.#owner.log(`cannot reach ${this.#name()}: ${why}`)
-    this.#lastProblem = why
-    this.#url = (this.#url + 1) % this.#urls.length
+    if (status === 410) this.#owner.removed(`${this.#name(url)} says: ${why}`)
+    const still = this.isActive ? `; staying connected at ${this.url}` : ''
+    if (this.#problems.get(url) !== why) this.#owner.log(`cannot reach ${this.#name(url)}: ${why}${still}`)
+    this.#problems.set(url, why)
+    this.#route.failed(url, this.isActive)
+    if (this.isActive) return
     this.#retry()
     this.#tellDropped()
   }
@@ -233,7 +248,6 @@ export class Channel {
   #open(socket: Socket, rest: Buffer): void {
     const { env } = this.#owner
     this.#socket = socket
-    this.#lastProblem = ''
     this.#isFull = false
     this.#pingAt = Number.NaN
     this.#takenBytes = 0
@@ -253,11 +267,17 @@ export class Channel {
 
   #lost(socket: Socket): void {
     if (this.#socket !== socket) return
+    this.#owner.log(`lost the connection to ${this.#name()}`)
+    // A dial that is under way retries by itself.
+    if (this.#cancelDial === undefined) this.#retry()
+    this.#forgetSocket()
+  }
+
+  #forgetSocket(): void {
+    if (this.#socket === undefined) return
     this.#socket = undefined
     this.#batch.take()
     this.#hasDropped = false // `unreachable` below covers the drops so far.
-    this.#owner.log(`lost the connection to ${this.#name()}`)
-    this.#retry()
     this.#owner.unreachable(this.id)
   }
 
@@ -300,7 +320,7 @@ export class Channel {
     this.#pingAt = Number.NaN
     this.#backoff.reset() // Only now: a greeting alone says little of a peer.
     if (this.#isSample) this.#latency.add(tripMs)
-    this.#owner.roundTrip(this.id, tripMs)
+    else this.#owner.roundTrip(this.id, tripMs)
     const knownMs = this.#clockAheadMs ?? env.wallClock() - env.now()
     this.#clockAheadMs = refineClock(knownMs, wallClockMs - stamp, tripMs)
     this.clockDifferenceMs = wallClockMs - (env.wallClock() - tripMs / 2)
@@ -331,6 +351,7 @@ export class Channel {
       this.#ping(now, false)
       this.flush()
     }
+    this.#seekListed()
     this.#cancelTimer?.()
     this.#cancelTimer = this.#owner.env.setTimer(PING_MS, this.#onTick)
   }
@@ -349,7 +370,7 @@ export class Channel {
     this.#hasDropped = true
   }
 
-  #name(): string {
-    return `member ${this.id} at ${this.url}`
+  #name(url = this.url): string {
+    return `member ${this.id} at ${url}`
   }
 }

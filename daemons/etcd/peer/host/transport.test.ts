@@ -236,6 +236,42 @@ t.test('a member is looked for at all its URLs, and found where it has moved', a
   await until('arrived', () => b.messages.length === 1)
 })
 
+t.test('a peer stays at its old URL until the new one answers, and no longer', async t => {
+  const [a, b] = [await member(t, 'a', { env: worldAt(5) }), await member(t, 'b')]
+  const [old, fresh] = [await new Way(b.url).listen(), await new Way(b.url).listen()]
+  t.teardown(() => [old, fresh].map(way => way.close()))
+  const count = (text: string) => a.log.filter(line => line.startsWith(text)).length
+  const passes = fresh.forward
+  let tries = 0
+  fresh.forward = (_bytes, _to, from) => {
+    tries++
+    from.destroy()
+  }
+  a.transport.setPeers(new Map([['b', [old.url]]]))
+  await until('connected', () => a.transport.activeCount === 1)
+  a.transport.setPeers(new Map([['b', [fresh.url]]]))
+  await until('tried twice', () => tries >= 2)
+  a.send('b', 1)
+  await until('arrived', () => b.messages.length === 1)
+  t.strictSame(a.unreachables, [])
+  old.cut()
+  await until('found again where it was', () => count(`connected to member b at ${old.url}`) === 2)
+  t.equal(count('cannot reach'), 1)
+  t.match(a.log.join('\n'), `; staying connected at ${old.url}`)
+  fresh.forward = passes
+  await until('moved', () => count(`connected to member b at ${fresh.url}`) === 1)
+  a.send('b', 2)
+  await until('arrived', () => b.messages.length === 2)
+  tries = 0
+  fresh.forward = (_bytes, _to, from) => {
+    tries++
+    from.destroy()
+  }
+  fresh.cut()
+  await until('tried twice', () => tries >= 2)
+  t.equal(count(`connected to member b at ${old.url}`), 2, 'the old URL is forgotten')
+})
+
 t.test('a peer that comes is looked for at once', async t => {
   const [a, b] = [await member(t, 'a'), new TestMember('b', { env: { ...REAL, setTimer: () => () => {} } })]
   t.teardown(() => b.close())

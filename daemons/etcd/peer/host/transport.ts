@@ -28,7 +28,7 @@ export interface TransportOptions {
   tls?: PeerTls | undefined
   /** One line for the operator. */
   log(line: string): void
-  /** Each measured round trip to a peer, in milliseconds; for `metrics`. */
+  /** The round trip of each second's ping to a peer, in milliseconds; for `metrics`. */
   onRoundTrip?: ((id: MemberId, ms: number) => void) | undefined
 }
 
