@@ -1,4 +1,3 @@
-import { ERRORS } from '#lib/etcd/v3/errors.ts'
 import { KV } from '#lib/etcd/v3/generated/kv_pb.js'
 import type { Call, Method } from '#lib/grpc/call.ts'
 import { Status } from '#lib/grpc/status.ts'
@@ -8,7 +7,7 @@ import { read, write } from './access.ts'
 import { decodeDelete, decodePut, decodeRange, decodeTxn } from './codec/requests.ts'
 import type { Responses } from './codec/responses.ts'
 import type { RpcContext } from './context.ts'
-import { headerOf, type MethodsOf, unary } from './method.ts'
+import { headerOf, learnerRefusal, type MethodsOf, unary } from './method.ts'
 import { clamp } from './requests.ts'
 
 /** `kvService` makes the methods of the KV service. */
@@ -30,7 +29,7 @@ export function kvService(
       const refusal = validate(request, txnOpsMax)
       if (refusal !== undefined) call.end(refusal)
       else if (request.type === 'range') {
-        if (v3.isLearner && !request.serializable) call.end(ERRORS.notForLearner)
+        if (v3.isLearner && !request.serializable) call.end(learnerRefusal(call))
         else read(context, call, request, reply)
       } else if (request.type === 'txn' && isReadOnly(request)) read(context, call, request, reply)
       else write(context, call, request, reply)

@@ -33,6 +33,12 @@ export function statusOf(failure: Failure | Status): Status {
   return failure instanceof Status ? failure : STATUS_OF[failure.kind]
 }
 
+/** `learnerRefusal` has the code that the caller's version of Go's client takes as a reason to try another endpoint. */
+export function learnerRefusal(call: Call): Status {
+  const [major = 0, minor = 0] = call.metadata('client-api-version')?.split('.', 2).map(Number) ?? []
+  return major > 3 || (major === 3 && minor >= 6) ? ERRORS.notForLearnerSince36 : ERRORS.notForLearner
+}
+
 /** `decode` reads a request. @throws Status for bytes that are not one */
 export function decode<D extends DescMessage>(schema: D, bytes: Uint8Array): MessageShape<D> {
   try {

@@ -58,6 +58,7 @@ t.test(
       ['no leader', fail(ERRORS.noLeader), true, true],
       ['a dropped proposal', fail(new Status(CODE.unknown, 'raft proposal dropped')), true, true],
       ['a learner', fail(ERRORS.notForLearner), true, true],
+      ['a learner of 3.6', fail(ERRORS.notForLearnerSince36), true, true],
       ['a refused stream', stream => stream.close(7), true, true],
       ['a timeout', fail(ERRORS.timeout), false, true],
       ['a lost connection', stream => stream.session?.destroy(), false, true],

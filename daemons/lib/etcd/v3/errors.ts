@@ -51,7 +51,8 @@ export const ERRORS = {
   authNotEnabled: status(CODE.failedPrecondition, 'authentication is not enabled'),
   notLeader: status(CODE.failedPrecondition, 'not leader'),
   notCapable: status(CODE.failedPrecondition, 'not capable'),
-  notForLearner: status(CODE.failedPrecondition, 'rpc not supported for learner'),
+  /** Version 3.6 has changed the code of `notForLearner`. */
+  notForLearnerSince36: status(CODE.failedPrecondition, 'rpc not supported for learner'),
   badTransferee: status(CODE.failedPrecondition, 'bad leader transferee'),
   clusterIdMismatch: status(CODE.failedPrecondition, 'cluster ID mismatch'),
   noClusterVersion: status(CODE.failedPrecondition, 'cluster version not found during downgrade'),
@@ -70,6 +71,7 @@ export const ERRORS = {
     CODE.unavailable,
     'request timed out, waiting for the applied index took too long',
   ),
+  notForLearner: status(CODE.unavailable, 'rpc not supported for learner'),
   unhealthy: status(CODE.unavailable, 'unhealthy cluster'),
   corrupt: status(CODE.dataLoss, 'corrupt cluster'),
   invalidToken: status(CODE.unauthenticated, 'invalid auth token'),

@@ -33,14 +33,15 @@ export function isError(error: unknown, status: Status): boolean {
   return error instanceof CallError && error.code === status.code && error.message === status.message
 }
 
+/** `isFromLearner` tells whether a learner of any version has refused a call. Nothing was proposed. */
+export function isFromLearner(error: unknown): boolean {
+  return isError(error, ERRORS.notForLearner) || isError(error, ERRORS.notForLearnerSince36)
+}
+
 /** `isUnavailable` tells whether another member, or a later try, may do better. */
 export function isUnavailable(error: unknown): error is CallError {
   if (!(error instanceof CallError)) return false
-  return (
-    error.code === CODE.unavailable ||
-    isError(error, ERRORS.notForLearner) ||
-    isError(error, PROPOSAL_DROPPED)
-  )
+  return error.code === CODE.unavailable || isFromLearner(error) || isError(error, PROPOSAL_DROPPED)
 }
 
 /** `isStaleToken` tells whether a client with a password should authenticate again. The call was not executed. */
@@ -54,7 +55,7 @@ export function isStaleToken(error: unknown): boolean {
 export function mayRepeat(error: CallError, isRepeatable: boolean): boolean {
   if (!isUnavailable(error)) return false
   if (isRepeatable || error.reach !== 'sent') return true
-  return [ERRORS.noLeader, ERRORS.notForLearner, PROPOSAL_DROPPED].some(status => isError(error, status))
+  return isFromLearner(error) || isError(error, ERRORS.noLeader) || isError(error, PROPOSAL_DROPPED)
 }
 
 /** Methods that may be executed twice. */

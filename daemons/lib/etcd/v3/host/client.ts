@@ -17,6 +17,7 @@ import {
   abortError,
   CallError,
   isError,
+  isFromLearner,
   isRepeatable,
   isStaleToken,
   isUnavailable,
@@ -235,7 +236,7 @@ export class V3Client {
         last = error
         const rounds = ++failures / this.#channels.size
         if (!Number.isInteger(rounds)) continue
-        if (this.#options.failsFast || isError(error, ERRORS.notForLearner)) throw error
+        if (this.#options.failsFast || isFromLearner(error)) throw error
         await pauseAfter(rounds, signal)
       }
     }

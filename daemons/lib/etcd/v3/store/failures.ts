@@ -2,7 +2,7 @@ import { CODE, type Status } from '../../../grpc/status.ts'
 import { ClusterError, EndpointError, ErrorCode, EtcdError, WrongApiError } from '../../errors.ts'
 import { hideLogins } from '../../login.ts'
 import { ERRORS } from '../errors.ts'
-import { type CallError, isError, isStaleToken, PROPOSAL_DROPPED } from '../failure.ts'
+import { type CallError, isError, isFromLearner, isStaleToken, PROPOSAL_DROPPED } from '../failure.ts'
 
 const SUMMARIES = {
   keyNotFound: 'Key not found',
@@ -27,7 +27,13 @@ const REFUSING: readonly number[] = [
   CODE.unauthenticated,
 ]
 /** A member answers these before it proposes anything. */
-const UNPROPOSED = [ERRORS.noLeader, ERRORS.notForLearner, ERRORS.tooManyRequests, PROPOSAL_DROPPED]
+const UNPROPOSED = [
+  ERRORS.noLeader,
+  ERRORS.notForLearner,
+  ERRORS.notForLearnerSince36,
+  ERRORS.tooManyRequests,
+  PROPOSAL_DROPPED,
+]
 
 /** `refuse` returns the error that v2 has for a case. */
 export function refuse(kind: keyof typeof SUMMARIES, about: string, index = 0): EtcdError {
@@ -60,7 +66,7 @@ export function isTooLarge(error: CallError): boolean {
 
 /** `isRefusal` tells whether the fault lies with the request, so that another member would not help. */
 export function isRefusal(error: CallError): boolean {
-  if (lacksApi(error) || isError(error, ERRORS.notForLearner)) return false
+  if (lacksApi(error) || isFromLearner(error)) return false
   return REFUSING.includes(error.code) || isTooLarge(error)
 }
 
