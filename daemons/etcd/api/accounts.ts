@@ -48,11 +48,13 @@ export class AccountsPart {
   readonly #passwords: Passwords
   readonly #guard: Guard
   readonly #head: string
+  readonly #log: ApiContext['log']
 
-  constructor({ service }: ApiContext, accounts: Accounts, passwords: Passwords, guard: Guard) {
+  constructor({ service, log }: ApiContext, accounts: Accounts, passwords: Passwords, guard: Guard) {
     this.#accounts = accounts
     this.#passwords = passwords
     this.#guard = guard
+    this.#log = log
     this.#head = clusterHeader(service)
   }
 
@@ -72,7 +74,10 @@ export class AccountsPart {
       if (!may) send(response, cors, INSUFFICIENT)
       else
         this.#reply(request, kind, name)
-          .then(reply => send(response, cors, reply, reply.status === 405 ? '' : this.#head))
+          .then(reply => {
+            if (method !== 'GET' && reply.status < 300) this.#log?.(`v2 auth: ${deedOf(method, kind, name)}`)
+            send(response, cors, reply, reply.status === 405 ? '' : this.#head)
+          })
           .catch(error => response.fail(error))
     }
     if (isFree) go(true)
@@ -204,6 +209,12 @@ export class AccountsPart {
   #hash(password: string): Promise<string | undefined> {
     return new Promise(done => this.#passwords.hash(password, done))
   }
+}
+
+/** `deedOf` describes a PUT or DELETE that has succeeded. */
+function deedOf(method: string, kind: string, name: string | undefined): string {
+  if (name === undefined) return `${method === 'PUT' ? 'enabled' : 'disabled'} authentication`
+  return `${method === 'PUT' ? 'added or changed' : 'deleted'} ${kind === 'users' ? 'user' : 'role'} ${quote(name)}`
 }
 
 function replyOf(outcome: Outcome): Reply {

@@ -14,6 +14,8 @@ export interface ApiContext {
   /** Milliseconds of a clock that never goes back. */
   clock(): number
   traffic: Traffic
+  /** One line for the operator. */
+  log?: ((line: string) => void) | undefined
 }
 
 /**

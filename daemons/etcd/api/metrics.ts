@@ -13,6 +13,8 @@ export interface ProcessFacts {
 
 /** Histogram buckets in seconds, as in the original: they start at 1 ms and double. */
 const DURATIONS = Array.from({ length: 14 }, (_, at) => 0.001 * 2 ** at)
+/** The buckets of round trips start at 0.1 ms. */
+const ROUND_TRIPS = Array.from({ length: 16 }, (_, at) => 0.0001 * 2 ** at)
 const MS = 1000
 
 /**
@@ -143,6 +145,12 @@ function ofPeers(metrics: Metrics, service: MemberService): void {
       .peers()
       .map(({ id, isActive }) => ({ labels: { Local: service.id, Remote: id }, value: isActive ? 1 : 0 })),
   )
+  const trips = metrics.histograms(
+    'etcd_network_peer_round_trip_time_seconds',
+    'How long pings to a peer took.',
+    ROUND_TRIPS,
+  )
+  service.counters.onRoundTrip = (peer, ms) => trips.of({ To: peer }).observe(ms / MS)
 }
 
 function ofProcess(metrics: Metrics, facts: () => ProcessFacts): void {

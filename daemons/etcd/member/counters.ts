@@ -1,3 +1,5 @@
+import type { MemberId } from '../raft/types.ts'
+
 /** `Counters` holds totals since the process started. */
 export interface Counters {
   leaderChanges: number
@@ -13,6 +15,7 @@ export interface Counters {
   /** Listeners (`metrics`) that receive durations in milliseconds. */
   onWalSync: ((ms: number) => void) | undefined
   onSnapshotSave: ((ms: number) => void) | undefined
+  onRoundTrip?: ((peer: MemberId, ms: number) => void) | undefined
   walBytesWritten: number
 }
 
@@ -30,6 +33,7 @@ export function freshCounters(): Counters {
     appendsReceived: 0,
     onWalSync: undefined,
     onSnapshotSave: undefined,
+    onRoundTrip: undefined,
     walBytesWritten: 0,
   }
 }

@@ -78,6 +78,8 @@ export class Effects {
   wantsRoom = false
   /** Lines for the operator's log. */
   lines: string[] = []
+  /** Lines about trouble that the operator must mend. */
+  warnings: string[] = []
   /** Answers to calls, in order. */
   answers: (() => void)[] = []
   end: End | undefined

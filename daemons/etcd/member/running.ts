@@ -352,7 +352,7 @@ export class RunningMember implements Member {
 
   #answer(): void {
     const { effects } = this.#core
-    const { lines, answers } = effects
+    const { lines, warnings, answers } = effects
     if (effects.wantsRoom) {
       effects.wantsRoom = false
       if (this.#journal.log.isLow) this.#v3Store.needRoom()
@@ -362,6 +362,11 @@ export class RunningMember implements Member {
     if (lines.length > 0) {
       effects.lines = []
       for (const line of lines) this.#options.log(line)
+    }
+    if (warnings.length > 0) {
+      const { log, warn = log } = this.#options
+      effects.warnings = []
+      for (const line of warnings) warn(line)
     }
     if (answers.length === 0) return
     // The list is replaced first, because a callback may make a new request at once.

@@ -14,6 +14,8 @@ export interface V3Service {
   /** Every member of the cluster knows v3. */
   readonly isCapable: boolean
   readonly isLearner: boolean
+  /** The member has no leader, but had one so recently that an election is probably under way. */
+  readonly isElecting?: boolean
   readonly store: StoreView
   /** It stays the same object when a snapshot replaces the state. */
   readonly users: UserTable

@@ -9,6 +9,8 @@ import type { Moment } from './effects.ts'
 import type { FullOptions } from './options.ts'
 import type { Proposer } from './proposer.ts'
 import { type Roster, selfRecord, versionRecord } from './roster.ts'
+import { rosterLines } from './roster-lines.ts'
+import type { ClusterMember } from './service.ts'
 import type { Stalls } from './stalls.ts'
 import type { Transfers } from './transfers.ts'
 import { versionToAgree } from './versions.ts'
@@ -66,6 +68,8 @@ export class Upkeep {
   /** Its own record and the version were agreed on, as far as applied here. */
   isPublished = false
   #waiting: (() => void)[] = []
+  /** The members as the log last had them. It starts at publication, so that a replay repeats no history. */
+  #reported: readonly ClusterMember[] | undefined
 
   constructor(needs: UpkeepNeeds) {
     this.#needs = needs
@@ -79,12 +83,21 @@ export class Upkeep {
   /** `checkPublished` runs when the cluster's records or the leader have changed. */
   checkPublished(): void {
     const { raft, roster } = this.#needs
+    this.#reportMembers()
     if (this.isPublished || raft.leader === '' || roster.version === undefined || !this.#isKnown()) return
     if (this.#needs.isChecked?.() === false || this.#awaitsVersion()) return
     this.isPublished = true
+    this.#reported = roster.members
     const waiting = this.#waiting
     this.#waiting = []
     for (const done of waiting) done()
+  }
+
+  #reportMembers(): void {
+    const { roster, log } = this.#needs
+    if (this.#reported === undefined || this.#reported === roster.members) return
+    for (const line of rosterLines(this.#reported, roster.members)) log(line)
+    this.#reported = roster.members
   }
 
   /** `onClock` logs a late tick on a leader, because it may lose its followers and they cannot know why. */

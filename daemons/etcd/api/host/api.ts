@@ -40,6 +40,8 @@ export interface ApiOptions {
   bcryptCost?: number
   /** A client's certificate names a user. */
   clientCertAuth?: boolean
+  /** One line for the operator. */
+  log?: (line: string) => void
   /** `setLogLevel` sets the lowest level that is logged. It returns false for an unknown level. */
   setLogLevel?: (level: string) => boolean
   /** Milliseconds since 1970. */
@@ -84,7 +86,7 @@ export class Api {
     const { clock = () => performance.now() } = options
     this.metrics = memberMetrics(service, version, processFacts)
     if (options.v3 !== undefined) addV3Metrics(this.metrics, options.v3)
-    this.#context = { service, version, now, clock, traffic: new Traffic(this.metrics) }
+    this.#context = { service, version, now, clock, traffic: new Traffic(this.metrics), log: options.log }
     this.#cors = new CrossOrigin(cors)
     const isOpen = hostWhitelist.length === 0 || hostWhitelist.includes('*')
     this.#hosts = isOpen ? undefined : new Set(hostWhitelist)

@@ -1,4 +1,5 @@
 import { failpoint } from '#lib/failpoint.ts'
+import type { Alarm } from '../../mvcc/types.ts'
 import type { Message } from '../../raft/message.ts'
 import type { MemberId } from '../../raft/types.ts'
 import { THE_MEMBER } from '../../users/types.ts'
@@ -12,10 +13,14 @@ import { Asks, type Serve } from './asks.ts'
 import { Compactor } from './auto-compaction.ts'
 import { Hashes, UNKNOWN_MEMBER } from './hashes.ts'
 import { Leases } from './leases.ts'
+import { alarmsBeyond, disarmedLine, raisedLine, usersLine } from './notices.ts'
 import { servePromotion } from './promotion.ts'
+import { Quota } from './quota.ts'
 import { Reign } from './reign.ts'
 import { Writes } from './writes.ts'
 
+/** A member that has had no leader for so many election timeouts is probably cut off. */
+const ELECTION_TIMEOUTS_MAX = 2
 const CURE = 'move the data directory of the member that differs away, and start it with --rejoin'
 
 export interface V3Needs {
@@ -36,6 +41,13 @@ export class V3Core {
   readonly #reign: Reign
   readonly #hashes: Hashes
   readonly #compactor: Compactor | undefined
+  readonly #quota: Quota
+  /** The entries up to this index were applied before this start, so they are neither logged nor judged again. */
+  readonly #replayIndex: number
+  /** The alarms that the log has reported as raised. */
+  #alarms: readonly Alarm[] = []
+  /** The last tick at which a leader was known. */
+  #ledMs = Number.NEGATIVE_INFINITY
   #awaiting: { index: number; startedMs: number; done: (failure: Failure | undefined) => void }[] = []
   /** The peers that were reported as too old. */
   #outdated: readonly MemberId[] = []
@@ -65,12 +77,25 @@ export class V3Core {
     })
     this.#hashes = new Hashes({ id, store, roster: machine.roster, asks: this.asks })
     this.#compactor = options.autoCompaction && new Compactor(options.autoCompaction, moment.nowMs)
+    this.#quota = new Quota(whole, options.quotaBytes, this.writes, this.leases)
+    this.#replayIndex = raft.committedIndex
     this.#comparedMs = moment.nowMs
     this.#initialCheck = options.initialCorruptCheck ? 'due' : 'passed'
     machine.v3.onApplied = change => {
       if (change.type === 'compact') failpoint('compaction.afterApply')
       this.leases.applied(change)
     }
+    machine.v3.onUsersChanged = (change, who, index) => {
+      const line = index > this.#replayIndex ? usersLine(change, who) : undefined
+      if (line !== undefined) effects.lines.push(line)
+    }
+  }
+
+  get isElecting(): boolean {
+    const { raft, moment, isDiskDown } = this.#whole
+    const { electionTicks, tickMs } = this.#options
+    const isRecent = moment.nowMs - this.#ledMs < ELECTION_TIMEOUTS_MAX * electionTicks * tickMs
+    return raft.leader === '' && isRecent && !isDiskDown
   }
 
   /** The member may serve clients, as far as `initialCorruptCheck` is concerned. */
@@ -105,9 +130,14 @@ export class V3Core {
 
   /** @param beforeMs requests that started before this time have timed out */
   tick(beforeMs: number): void {
-    const { raft, machine } = this.#whole
+    const { raft, machine, moment } = this.#whole
+    if (raft.leader !== '') this.#ledMs = moment.nowMs
     this.#expire(beforeMs, () => new Failure(raft.leader === '' ? 'noLeader' : 'timeout', raft.leader === ''))
     this.asks.retry()
+    if (raft.appliedIndex >= this.#replayIndex) {
+      this.#quota.tick()
+      this.#reportAlarms()
+    }
     if (!machine.v3.isUsed) return
     this.#reportOutdated()
     if (this.#initialCheck === 'due' && raft.leader !== '') this.#checkInitially()
@@ -146,6 +176,17 @@ export class V3Core {
     else if (topic === 'timeToLive') this.leases.timeToLive(values, reply)
     else if (topic === 'hash') this.#hashes.serve(values, reply)
     else servePromotion(this.#whole, this.#reign, this.#options.strictReconfig, values, reply)
+  }
+
+  /** The table is compared, because alarms also arrive with snapshots, and outlast a restart. */
+  #reportAlarms(): void {
+    const { machine, effects } = this.#whole
+    const { alarms, sizeBytes } = machine.v3.store
+    if (alarms === this.#alarms) return
+    const space = { sizeBytes, quotaBytes: this.#options.quotaBytes }
+    for (const alarm of alarmsBeyond(this.#alarms, alarms)) effects.lines.push(disarmedLine(alarm))
+    for (const alarm of alarmsBeyond(alarms, this.#alarms)) effects.warnings.push(raisedLine(alarm, space))
+    this.#alarms = alarms
   }
 
   #reportOutdated(): void {

@@ -58,6 +58,10 @@ export class RunningV3 implements V3Service {
     return this.#host.core.v3.writes.isCapable
   }
 
+  get isElecting(): boolean {
+    return this.#host.core.v3.isElecting
+  }
+
   get leaseCounts(): LeaseCounts {
     return this.#host.core.v3.leases.counts
   }
@@ -146,6 +150,24 @@ export class RunningV3 implements V3Service {
   }
 
   defragment(done: (failure: Status | undefined) => void): void {
+    const { store } = this
+    const { moment, effects } = this.#host.core
+    const beforeBytes = store.sizeBytes
+    let startedMs = 0
+    this.#host.input(() => {
+      startedMs = moment.nowMs
+      effects.lines.push(`defragmenting the v3 store: ${store.usedBytes} of ${beforeBytes} bytes are in use`)
+    })
+    this.#defragment(failure => {
+      const took = `${Math.round(moment.nowMs - startedMs)} ms`
+      const { log, warn = log } = this.#options
+      if (failure !== undefined) warn(`cannot defragment the v3 store: ${failure.message}`)
+      else log(`defragmented the v3 store from ${beforeBytes} to ${store.sizeBytes} bytes in ${took}`)
+      done(failure)
+    })
+  }
+
+  #defragment(done: (failure: Status | undefined) => void): void {
     this.store.defragment(failure => {
       // The old segments stay on the disk until a snapshot no longer names them.
       this.#host.input(({ snapshots, machine, effects, isOver }) => {

@@ -3,7 +3,7 @@ import { Status } from '#lib/grpc/status.ts'
 import type { Frozen, HostedStore } from '../../mvcc/hosted.ts'
 import type { AlarmType, Change, Result } from '../../mvcc/types.ts'
 import { UserTable } from '../../users/table.ts'
-import { THE_MEMBER, type UserResult } from '../../users/types.ts'
+import { THE_MEMBER, type UserChange, type UserResult, type Who } from '../../users/types.ts'
 import { needsRoom, type V3Command } from './codec.ts'
 import type { V3Part } from './part.ts'
 
@@ -24,6 +24,8 @@ export class V3State {
   isUsed = false
   /** `onApplied` runs after the store has accepted a change. */
   onApplied: (change: Change) => void = () => {}
+  /** `onUsersChanged` runs after the users' table has accepted the entry at `index`. */
+  onUsersChanged: (change: UserChange, who: Who, index: number) => void = () => {}
 
   constructor(store: HostedStore) {
     this.store = store
@@ -36,7 +38,7 @@ export class V3State {
    */
   apply({ change, who }: V3Command, index: number, isAwaited: boolean): V3Result {
     this.isUsed = true
-    if (change.type === 'users') return this.users.apply(change, who, index)
+    if (change.type === 'users') return this.#applyToUsers(change, who, index)
     const refusal =
       this.users.permit(change, who, this.store) ?? this.#refuseByAlarm(change, who.authRevision)
     if (refusal !== undefined) return refusal
@@ -70,6 +72,12 @@ export class V3State {
     this.isUsed = part !== undefined
     this.users.restore(part?.users)
     if (imported !== undefined) this.store.install(imported)
+  }
+
+  #applyToUsers(change: UserChange, who: Who, index: number): UserResult | Status {
+    const result = this.users.apply(change, who, index)
+    if (!(result instanceof Status)) this.onUsersChanged(change, who, index)
+    return result
   }
 
   #refuseByAlarm(change: Change, authRevision: number): Status | undefined {

@@ -96,6 +96,54 @@ t.test('the quota raises an alarm, and compaction, defragmentation and disarming
   t.match(world.change(follower!, put('key', 'small')), { type: 'put' })
 })
 
+t.test('a member raises the alarm for what it only applies, once for each growth', async t => {
+  const world = new V3World()
+  const leader = world.leader()
+  const { id } = world.followers()[0]!
+  const restart = () => world.published(world.restart(id, { quotaBytes: 20_000 }))
+  const alarms = () => {
+    world.run(500)
+    return leader.member!.v3.store.alarms.map(({ member }) => member)
+  }
+  const disarm = () => world.change(leader, { type: 'alarm', isRaised: false, member: id, alarm: 'nospace' })
+  restart()
+  world.change(leader, put('key', 'x'.repeat(10_000)))
+  t.strictSame(alarms(), [])
+  world.change(leader, put('key', 'x'.repeat(10_000)))
+  t.strictSame(alarms(), [id])
+  const { lines } = restart()
+  alarms()
+  t.match(lines.join('\n'), /alarm NOSPACE is raised .* a quota of 20000/, 'a start reports it again')
+  disarm()
+  t.strictSame(alarms(), [], 'not without a new write')
+  restart()
+  t.strictSame(alarms(), [], 'nor for the writes that a start replays')
+  world.grant(leader, 100)
+  t.strictSame(alarms(), [id])
+})
+
+t.test('a member that catches up raises no alarm for room that a compaction frees', async t => {
+  const world = new V3World()
+  const leader = world.leader()
+  const { id } = world.followers()[0]!
+  const tight = world.published(world.restart(id, { quotaBytes: 20_000 }))
+  world.change(leader, put('key', 'first'))
+  world.run(500)
+  // The old segments stay as long as the disk holds back their rewrite.
+  tight.disk.holds = call => call.startsWith('write data/member/v3')
+  world.loses = ({ to, type }) => to === id && type === 'append'
+  for (let at = 0; at < 25; at++)
+    world.change(leader, put(at % 3 === 0 ? `kept-${at}` : 'key', 'x'.repeat(900)))
+  world.change(leader, { type: 'compact', revision: leader.member!.v3.store.revision })
+  world.loses = () => false
+  world.settle()
+  world.run(300)
+  t.ok(tight.member!.v3.store.sizeBytes > 20_000)
+  tight.disk.holds = () => false
+  world.run(10_000)
+  t.strictSame(leader.member!.v3.store.alarms, [])
+})
+
 t.test('the deletes that a compaction keeps cannot hold the store at its quota', async t => {
   const world = new V3World(['a1'], { quotaBytes: 8000 })
   const node = world.leader()

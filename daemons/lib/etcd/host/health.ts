@@ -20,9 +20,10 @@ export async function checkMember(
       timeoutMs > 0 ? AbortSignal.any([interrupted, AbortSignal.timeout(timeoutMs)]) : interrupted
     try {
       const { body } = await client.performAt(url, jsonRequest('GET', '/health'), signal)
-      const well = isHealthy(body)
+      const { well, reason } = readHealth(body)
       const word = well ? 'healthy' : 'unhealthy'
-      return { well, lines: `${lines}member ${id} is ${word}: got ${word} result from ${url}\n` }
+      const why = well || reason === '' ? '' : ` (${reason})`
+      return { well, lines: `${lines}member ${id} is ${word}: got ${word} result from ${url}${why}\n` }
     } catch (error) {
       lines += `failed to check the health of member ${id} on ${url}: ${describe(url, error)}\n`
     }
@@ -34,10 +35,13 @@ export async function checkMember(
 }
 
 /** The answer is the string "true" since 2.1, and was the boolean before. */
-function isHealthy(body: string): boolean {
-  const answer: unknown = JSON.parse(body)
-  if (typeof answer !== 'object' || answer === null || !('health' in answer)) return false
-  return answer.health === 'true' || answer.health === true
+function readHealth(body: string): { well: boolean; reason: string } {
+  const { health, reason } = (JSON.parse(body) ?? {}) as { health?: unknown; reason?: unknown }
+  return {
+    well: health === 'true' || health === true,
+    // The reason goes to a terminal, and must stay on its line.
+    reason: typeof reason === 'string' ? reason.replaceAll(/[^\x20-\x7e]/g, '?') : '',
+  }
 }
 
 function describe(url: string, error: unknown): string {
