@@ -44,6 +44,30 @@ t.test('without a leader, only calls that require one are refused or ended', asy
   t.match(front.status(KV.method.range, { key }), { code: 14 }, 'a linearizable read is not answered')
 })
 
+t.test(
+  'a stream or login that requires a leader may begin during an election, but not much later',
+  async t => {
+    const [leader, front] = startFronts(['a', 'b', 'c']) as [Front, Front]
+    const { world } = leader
+    const watch = () => front.open(Watch.method.watch, { hasleader: 'true' }).ask(CREATE)
+    const cutOff = () => {
+      world.loses = ({ to, from }) => to === front.member.id || from === front.member.id
+      world.until('no leader', () => front.member.leader === '')
+    }
+    cutOff()
+    const early = watch()
+    world.loses = () => false
+    world.run(5000)
+    t.equal(early.status, undefined, 'a leader came')
+    cutOff()
+    const vain = [watch(), front.open(Auth.method.authenticate, { hasleader: 'true' }).ask({})]
+    const statuses = () => vain.map(({ status }) => status)
+    t.strictSame(statuses(), [undefined, undefined])
+    world.run(3100)
+    t.strictSame([...statuses(), watch().status], Array(3).fill(ERRORS.noLeader))
+  },
+)
+
 t.test('CORRUPT closes the data, and leaves the way out open', async t => {
   const [front] = startFronts()
   const alarm = { memberID: 10n, alarm: 2 }

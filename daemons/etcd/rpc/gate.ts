@@ -4,6 +4,7 @@ import { CODE, Status } from '#lib/grpc/status.ts'
 import type { Peer } from '#lib/http/request.ts'
 import type { Alarm } from '../mvcc/types.ts'
 import type { RpcContext } from './context.ts'
+import { learnerRefusal } from './method.ts'
 import type { Tallies, Tally } from './tallies.ts'
 
 /** A stream that requires a leader ends after so many election timeouts without one. */
@@ -14,6 +15,7 @@ const FOR_LEARNERS = /^\/etcdserverpb\.(KV\/Range|Maintenance\/(Status|Snapshot)
 const OF_DATA = /^\/(etcdserverpb\.(KV|Watch|Lease)|v3lockpb\.Lock|v3electionpb\.Election)\//
 /** These methods may run without end. The others end by the member's own timeouts. */
 const ENDLESS = /\/(Watch|LeaseKeepAlive|Snapshot|Lock|Campaign|Observe)$/
+const LOGIN = '/etcdserverpb.Auth/Authenticate'
 const NOT_ASCII = /[^\0-\x7f]/
 const DEAF: Receiver = { message() {}, ended() {} }
 
@@ -22,6 +24,11 @@ interface Rules {
   isForLearners: boolean
   isOfData: boolean
   isEndless: boolean
+  /**
+   * The call is taken during an election, even if it requires a leader. Go's client resumes a stream at once when its
+   * member stops, which is while a leader hands over. It gives up for good if that stream or its login gets `no leader`.
+   */
+  outlastsElection: boolean
   tally: Tally
 }
 
@@ -43,11 +50,13 @@ export class Gate {
 
   /** `guard` returns the method behind the gate. */
   guard(path: string, method: Method): Method {
+    const tally = this.#tallies.of(path, method)
     const rules: Rules = {
       isForLearners: FOR_LEARNERS.test(path),
       isOfData: OF_DATA.test(path),
       isEndless: ENDLESS.test(path),
-      tally: this.#tallies.of(path, method),
+      outlastsElection: tally.isStream || path === LOGIN,
+      tally,
     }
     if (method.takes === 'stream') {
       const open = (outer: Call): Receiver => {
@@ -81,7 +90,7 @@ export class Gate {
       outer,
       rules.tally,
       this.#context.env,
-      rules.isEndless ? this.#forget : undefined,
+      rules.isEndless || rules.outlastsElection ? this.#forget : undefined,
     )
     const needsLeader = outer.metadata('hasleader') === 'true'
     const refusal = this.#refusalOf(outer, rules, needsLeader)
@@ -90,9 +99,9 @@ export class Gate {
       return undefined
     }
     if (rules.isEndless) this.#endless.add(call)
-    if (needsLeader && rules.tally.isStream) {
+    if (needsLeader && rules.outlastsElection) {
       this.#needingLeader.add(call)
-      if (this.#stopTimer === undefined) this.#watchLeader(0)
+      if (this.#stopTimer === undefined) this.#watchLeader(this.#hasLeader() ? 0 : 1)
     }
     return call
   }
@@ -101,11 +110,12 @@ export class Gate {
     const { v3 } = this.#context
     if (this.#isClosed) return ERRORS.stopped
     if (!v3.isCapable) return ERRORS.notCapable
-    if (v3.isLearner && !rules.isForLearners) return ERRORS.notForLearner
+    if (v3.isLearner && !rules.isForLearners) return learnerRefusal(call)
     const version = call.metadata('client-api-version')
     if (version !== undefined && !isText(version)) return ERRORS.invalidApiVersion
     this.#tallies.countClient(version, rules.tally.isStream)
-    if (needsLeader && !this.#hasLeader()) return ERRORS.noLeader
+    if (needsLeader && !this.#hasLeader() && !(rules.outlastsElection && v3.isElecting === true))
+      return ERRORS.noLeader
     return rules.isOfData && v3.store.alarms.some(isCorrupt) ? ERRORS.corrupt : undefined
   }
 

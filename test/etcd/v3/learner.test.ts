@@ -10,7 +10,19 @@ import { clientOf, get, outcomeOf, put } from './lib.ts'
 
 const { memberAdd, memberList, memberPromote, memberRemove } = Cluster.method
 const { moveLeader, status } = Maintenance.method
-const NOT_FOR_LEARNER = '9 etcdserver: rpc not supported for learner'
+const NOT_FOR_LEARNER = '14 etcdserver: rpc not supported for learner'
+
+/** `codesFor` returns the codes of a read and of a write, for a client that names its version. */
+function codesFor(url: string, version: string): Promise<number[]> {
+  const headers = { 'Grpc-Metadata-Client-Api-Version': version }
+  const codeOf = async (method: string) =>
+    (
+      await (
+        await fetch(`${url}/v3/kv/${method}`, { method: 'POST', headers, body: '{"key":"aw=="}' })
+      ).json()
+    ).code
+  return Promise.all(['range', 'put'].map(codeOf))
+}
 
 t.test('a learner reads, is promoted, and leads', async t => {
   const folder = await ownFolder(t)
@@ -47,6 +59,15 @@ t.test('a learner reads, is promoted, and leads', async t => {
   t.equal(await outcomeOf(get(third, 'k')), NOT_FOR_LEARNER)
   t.equal(await outcomeOf(put(third, 'k')), NOT_FOR_LEARNER)
   t.equal(await outcomeOf((await third.stream(Watch.method.watch)).next()), NOT_FOR_LEARNER)
+  for (const [version, code] of Object.entries({
+    '3.4': 14,
+    '3.5.30': 14,
+    '3.6': 9,
+    '3.10': 9,
+    '4.0': 9,
+    odd: 14,
+  }))
+    t.strictSame(await codesFor(n3.clientUrl, version), [code, code], `a client of ${version}`)
   t.match(await n3.ask('GET', '/readyz'), { status: 503, body: '[-]non_learner failed' })
 
   await until('the promotion', () => first.call(memberPromote, { ID }))
@@ -65,4 +86,11 @@ t.test('a learner reads, is promoted, and leads', async t => {
   await until('the removal', () => third.call(memberRemove, { ID: gone }))
   const { members } = await second.call(memberList, { linearizable: true })
   t.strictSame(members.map(({ name }) => name).sort(), ['n2', 'n3'])
+
+  await founders[1].says('was removed')
+  t.strictSame(founders[1].log.match(/member \w+ was .*/g), [
+    `member ${ID.toString(16)} was added as a learner at ${n3.peerUrl}`,
+    `member ${ID.toString(16)} was promoted`,
+    `member ${gone.toString(16)} was removed`,
+  ])
 })
