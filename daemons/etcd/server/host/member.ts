@@ -191,6 +191,7 @@ export class MemberServer {
       hostWhitelist: config.hostWhitelist,
       bcryptCost: config.bcryptCost,
       clientCertAuth: config.clientTls.clientCertAuth,
+      log: line => this.#options.log('info', 'etcdserver', line),
       setLogLevel: word => {
         const level = parseLevel(word)
         if (level !== undefined) config.logLevel = level
@@ -283,6 +284,7 @@ export class MemberServer {
             env,
             tls: peerTls,
             log: line => log('info', 'rafthttp', line),
+            onRoundTrip: (peer, ms) => member.counters.onRoundTrip?.(peer, ms),
           })
           this.#transport = transport
           const forgotten = (line: string): void => {
