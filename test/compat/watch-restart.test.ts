@@ -1,37 +1,51 @@
-// The watch of Go's client, with users, while its member restarts as it does for every update.
+// The watch of Go's client, with users, while members restart as they do for every update.
 
-import { execFile, spawn } from 'node:child_process'
-import { promisify } from 'node:util'
 import t from 'tap'
-import { ownFolder, Place, until } from '../etcd/lib/program.ts'
+import { until } from '../etcd/lib/program.ts'
 import { patience } from '../lib/pace.ts'
-import { findOriginalsV3 } from './lib/programs.ts'
+import { eventually, found, must, OURS, startEtcdctl } from './lib/sides.ts'
 
-t.setTimeout(patience(120_000))
-const { etcdctl } = await findOriginalsV3()
+t.setTimeout(patience(400_000))
 
-t.test("the original's etcdctl watch outlives a clean stop", { timeout: patience(100_000) }, async t => {
-  const place = new Place('n1', await ownFolder(t))
-  const start = async () => {
-    const etcd = place.start(t, ['--bcrypt-cost=4'])
-    await etcd.says('ready to serve client requests')
-    return etcd
+const ROOT = '--user=root:pw'
+/** Each client picks its member by chance, so with this many nearly every stop ends some stream. */
+const WATCHES = 6
+/** More rounds, for a search: `ORLOP_TEST_ROUNDS=20`. */
+const ROUNDS = Number(process.env.ORLOP_TEST_ROUNDS ?? 2)
+
+/** `outlives` restarts each member in turn, and checks that every watch prints every put once and in order. */
+async function outlives(t, size: number): Promise<void> {
+  const members = await found(t, OURS, ...Array(size).fill([]))
+  await must(members, 'user', 'add', 'root:pw')
+  await must(members, 'auth', 'enable')
+  const watches = Array.from({ length: WATCHES }, () =>
+    startEtcdctl(t, members, ROOT, '--dial-timeout=60s', 'watch', '--rev=1', '--write-out=json', 'w'),
+  )
+  const heardBy = ({ out }) => [...out.matchAll(/"mod_revision":(\d+)/g)].map(([, text]) => Number(text))
+  const put = async through =>
+    JSON.parse(await eventually(through, ROOT, 'put', 'w', '', '--write-out=json')).header.revision
+  const allHear = async (when: string) => {
+    const last = await put(members)
+    await until('the event', () =>
+      watches.every(one => one.status !== undefined || heardBy(one).includes(last)),
+    )
+    const ended = watches.filter(({ status }) => status !== undefined).map(({ log }) => log)
+    const revisions = Array.from({ length: last - 1 }, (_, at) => at + 2)
+    return t.strictSame([ended, watches.map(heardBy)], [[], watches.map(() => revisions)], when)
   }
-  const flags = ['--endpoints', place.clientUrl, '--user', 'root:pw']
-  const run = (...words) => promisify(execFile)(etcdctl, words)
-  let etcd = await start()
-  await run(...flags.slice(0, 2), 'user', 'add', 'root:pw')
-  await run(...flags.slice(0, 2), 'auth', 'enable')
-  const watch = spawn(etcdctl, [...flags, 'watch', '--rev=1', 'w'])
-  t.teardown(() => watch.kill())
-  let heard = ''
-  for (const stream of [watch.stdout, watch.stderr]) stream.on('data', text => (heard += text))
-  for (const round of ['first', 'second', 'third']) {
-    await run(...flags, 'put', 'w', round)
-    await until('the event', () => heard.includes(round) || watch.exitCode !== null)
-    if (!t.match(heard, round)) return
-    etcd.signal('SIGTERM')
-    await etcd.ended()
-    etcd = await start()
-  }
-})
+
+  await allHear('before any restart')
+  for (let round = 1; round <= ROUNDS; round++)
+    for (const member of members) {
+      const others = members.filter(other => other !== member)
+      await Promise.all([member.stop(), size > 1 && put(others)])
+      await Promise.all([member.serve(), size > 1 && put(others)])
+      if (!(await allHear(`round ${round}, after the restart of ${member.name}`))) return
+    }
+}
+
+const timeout = patience(100_000 * ROUNDS)
+t.test("the original's etcdctl watch outlives a clean stop of its only member", { timeout }, t =>
+  outlives(t, 1),
+)
+t.test('and of each of three members in turn', { timeout }, t => outlives(t, 3))
