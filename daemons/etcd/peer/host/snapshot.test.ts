@@ -64,6 +64,7 @@ t.test('a snapshot from the disk is read no faster than the receiver stores it',
   const { a, b } = await pair(t, worldAt(1 / 10))
   // The way between them would buffer without a limit.
   a.transport.setPeers(new Map([['b', [b.url]]]))
+  await until('the direct connection', () => a.log.includes(`connected to member b at ${b.url}`))
   const count = 64
   const source = { read: 0, closed: 0 }
   const sink = new TestSink()
