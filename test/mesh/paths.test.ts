@@ -96,6 +96,11 @@ t.test('paths', { skip: canUnshare ? false : 'this user cannot create network na
     t.equal(await wire.do('reachUdp', PEER, FAR_AWAY, 123, WAIT_MS, 123), UPLINK, 'also with fixed ports')
   })
 
+  await t.test('a route by way of a member takes the card, not the tunnel', async t => {
+    await machine.ip(`route add 203.0.113.0/26 via ${PEER}`)
+    t.match(String((await tool('ip', ['route', 'get', '203.0.113.1'])).stdout), `via ${PEER} dev eth0`)
+  })
+
   await t.test('this machine forwards strangers to a member', async t => {
     await machine.nft(`table ip balancer {
       chain in { type nat hook prerouting priority -100; iifname "eth1" tcp dport { ${BY_TUNNEL}, ${BY_WIRE}, 2379 } dnat to ${PEER}; }

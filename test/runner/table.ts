@@ -195,6 +195,15 @@ export const LISTED: readonly Listed[] = [
   { path: 'test/cluster/v3-crashes.test.ts', needs: 'processes', tier: 'ci', seconds: 70, of: V3 },
   { path: 'test/cluster/v3-upgrade.test.ts', needs: 'processes', tier: 'ci', seconds: 60, of: V3 },
   { path: 'test/cluster/', needs: 'processes', tier: 'ci', seconds: 30, of: STORE },
+  ...['etcd-folders', 'etcd-members', 'etcd-space', 'watch-restart'].map(
+    (name): Listed => ({
+      path: `test/compat/${name}.test.ts`,
+      needs: 'processes',
+      tier: 'ci',
+      seconds: 25,
+      of: V3,
+    }),
+  ),
   { path: 'test/compat/key-store.test.ts', needs: 'processes', tier: 'ci', seconds: 15, of: KEYS },
   { path: 'test/compat/key-store-v3.test.ts', needs: 'processes', tier: 'ci', seconds: 20, of: KEYS },
   { path: 'test/compat/key-store-faults.test.ts', needs: 'processes', tier: 'ci', seconds: 40, of: KEYS },

@@ -71,7 +71,8 @@ function tunnelWords(before: Tunnel | undefined, after: Tunnel): string[] {
 
 function routingLines(before: KernelConfig, after: Plan): string[] {
   const place = ({ to, table }: Route): string => `${to} dev ${LINK} table ${table}`
-  const whole = (route: Route): string => `${place(route)} src ${route.source}`
+  // With the scope of a link, the kernel would send a user's route `via MEMBER` into the tunnel.
+  const whole = (route: Route): string => `${place(route)} src ${route.source} scope global`
   return [
     ...missing(after.routes.map(whole), before.routes.map(whole)).map(route => `route replace ${route}`),
     ...missing(before.routes.map(place), after.routes.map(place)).map(route => `route del ${route}`),

@@ -60,7 +60,7 @@ async function cramped(t: Test, lab: Lab): Promise<void> {
   t.equal(await lab.said(1, within('web1', 'ip -o link show eth0 | grep -o "mtu [0-9]*"')), 'mtu 1370')
   await lab.said(3, 'head -c 3000000 /dev/urandom > /var/www/large')
   await lab.until(1, within('web1', get(at.web3!)), at.web1!)
-  const fragments = "nstat -az IpFragCreates | awk '/Frag/ { print $2 }'"
+  const fragments = `awk '/^Ip: [0-9]/ { print $20 }' /proc/net/snmp`
   const cut = await lab.said(3, fragments)
   t.equal(
     await lab.said(1, `${within('web1', get(`${at.web3}/large`, PATIENT))} | sha256sum`),
