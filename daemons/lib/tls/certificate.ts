@@ -17,6 +17,8 @@ export interface CertificateRequest {
   notAfterMs: number
   /** `isAuthority` says whether the certificate may sign others. */
   isAuthority?: boolean
+  /** The one side of a connection that may present it; by default both may. */
+  only?: 'server' | 'client' | undefined
 }
 
 /** `Issuer` identifies the signer and holds its key. */
@@ -75,7 +77,10 @@ function extensionsOf(request: CertificateRequest, issuer: Issuer): Buffer[] {
     extension(AUTHORITY_KEY_ID, false, authorityKey(createPublicKey(issuer.key))),
   ]
   if (isAuthority) return extensions
-  const uses = sequence(identifier(SERVER_AUTHENTICATION), identifier(CLIENT_AUTHENTICATION))
+  const uses = sequence(
+    ...(request.only === 'client' ? [] : [identifier(SERVER_AUTHENTICATION)]),
+    ...(request.only === 'server' ? [] : [identifier(CLIENT_AUTHENTICATION)]),
+  )
   extensions.push(extension(EXTENDED_KEY_USAGE, false, uses))
   if (request.hosts.length > 0)
     extensions.push(extension(ALTERNATIVE_NAMES, false, sequence(...request.hosts.map(hostName))))

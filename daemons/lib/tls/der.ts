@@ -4,14 +4,14 @@
 
 /** Tags of X.690, section 8, and of the context. */
 const BOOLEAN = 0x01
-const INTEGER = 0x02
+export const INTEGER = 0x02
 const BIT_STRING = 0x03
 const OCTET_STRING = 0x04
 const OBJECT_IDENTIFIER = 0x06
 const UTF8_STRING = 0x0c
-const UTC_TIME = 0x17
-const GENERALIZED_TIME = 0x18
-const SEQUENCE = 0x30
+export const UTC_TIME = 0x17
+export const GENERALIZED_TIME = 0x18
+export const SEQUENCE = 0x30
 const SET = 0x31
 /** Times from this year on have a four-digit year (RFC 5280, 4.1.2.5). */
 const GENERALIZED_FROM_YEAR = 2050

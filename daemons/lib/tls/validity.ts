@@ -1,4 +1,5 @@
 import { X509Certificate } from 'node:crypto'
+import type { RevocationList } from './revoked.ts'
 
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[\s\S]*?-----END CERTIFICATE-----/g
 const DAY_MS = 86_400_000
@@ -24,6 +25,13 @@ export function validityProblem(pem: string, nowMs: number): string | undefined 
   const days = Math.ceil((untilMs - nowMs) / DAY_MS)
   if (days > WARNING_DAYS) return undefined
   return `expires in ${days} ${days === 1 ? 'day' : 'days'}, on ${dateOf(untilMs)}`
+}
+
+/** `overdueProblem` is like `validityProblem`, for revocation lists that are past their next update. */
+export function overdueProblem(lists: readonly RevocationList[], nowMs: number): string | undefined {
+  const dueMs = Math.min(...lists.flatMap(({ nextUpdateMs }) => nextUpdateMs ?? []))
+  if (dueMs > nowMs) return undefined
+  return `was due for an update on ${dateOf(dueMs)}: it still applies, but may lack later revocations`
 }
 
 function dateOf(ms: number): string {

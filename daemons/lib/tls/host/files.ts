@@ -3,16 +3,18 @@ import { readFileSync, statSync } from 'node:fs'
 import { createSecureContext, type SecureContextOptions } from 'node:tls'
 import { errorCode, UserError } from '../../errors.ts'
 import { decodeText } from '../../text/decode.ts'
+import { pem } from '../parts.ts'
+import { readRevocationLists } from '../revoked.ts'
 
 export const KINDS = ['cert', 'key', 'ca', 'crl'] as const
 
 /** The version of a pipe. */
 export const PIPE = 'pipe'
 
-/** `TlsPaths` names PEM files; '' or undefined for a file that is not given. */
+/** `TlsPaths` names PEM files, of which `crl` may be DER too; '' or undefined for a file that is not given. */
 export type TlsPaths = { readonly [Kind in (typeof KINDS)[number]]?: string | undefined }
 
-/** `TlsContents` holds the contents of the files; undefined for a file that is not given. */
+/** `TlsContents` holds the contents of the files, in PEM; undefined for a file that is not given. */
 export type TlsContents = Record<(typeof KINDS)[number], Buffer | undefined>
 
 /**
@@ -21,10 +23,12 @@ export type TlsContents = Record<(typeof KINDS)[number], Buffer | undefined>
  * @throws UserError that names the file
  */
 export function readTlsFiles(paths: TlsPaths): TlsContents {
-  const [cert, key, ca, crl] = KINDS.map(kind => (paths[kind] ? readNamed(paths[kind]) : undefined))
+  const [cert, key, ca] = [paths.cert, paths.key, paths.ca].map(path =>
+    path ? asUtf8(readNamed(path)) : undefined,
+  )
+  const crl = paths.crl ? readLists(paths.crl) : undefined
   // Without this check, an unusable CA file would silently reject every connection.
   if (ca !== undefined) check(() => new X509Certificate(ca), `${paths.ca} holds no certificate in PEM`)
-  if (crl !== undefined) checkContext({ crl }, `${paths.crl} holds no list of revoked certificates in PEM`)
   if (cert !== undefined) check(() => new X509Certificate(cert), `${paths.cert} holds no certificate in PEM`)
   if (key !== undefined)
     check(
@@ -57,12 +61,26 @@ function checkContext(options: SecureContextOptions, problem: string): void {
   }
 }
 
+function readLists(path: string): Buffer {
+  const bytes = readNamed(path)
+  const text = asUtf8(bytes)
+  const lists = text.includes('-----BEGIN ') ? text : Buffer.from(pem('X509 CRL', bytes))
+  // A list that is cut off must not go unnoticed behind a whole one.
+  const begun = lists.toString().split('-----BEGIN X509 CRL').length - 1
+  if (begun === 0 || readRevocationLists(lists).length !== begun)
+    throw new UserError(`${path} holds no list of revoked certificates in PEM or DER, or a damaged one`)
+  return lists
+}
+
+/** Windows editors add a byte order mark or save as UTF-16. Binary data is rejected later, when it is parsed. */
+function asUtf8(bytes: Buffer): Buffer {
+  const decoded = decodeText(bytes)
+  return 'text' in decoded ? Buffer.from(decoded.text) : bytes
+}
+
 function readNamed(path: string): Buffer {
   try {
-    const bytes = readFileSync(path)
-    const decoded = decodeText(bytes)
-    // Windows editors add a byte order mark or save as UTF-16. Binary data is rejected later, when it is parsed.
-    return 'text' in decoded ? Buffer.from(decoded.text) : bytes
+    return readFileSync(path)
   } catch (error) {
     const code = errorCode(error)
     if (code === 'ENOENT') throw new UserError(`open ${path}: no such file or directory`)
