@@ -1,15 +1,13 @@
 import type { Socket } from 'node:net'
 import { TLSSocket } from 'node:tls'
+import { namesOf } from '../../tls/names.ts'
 import type { ClientCertificate, Peer } from '../request.ts'
 
 /** `certificateOf` reads a client's verified certificate from the handshake. */
 export function certificateOf(socket: Socket): ClientCertificate | undefined {
   if (!(socket instanceof TLSSocket) || !socket.authorized) return undefined
   // Node returns null once the socket is destroyed.
-  const { subject, subjectaltname = '' } = socket.getPeerCertificate() ?? {}
-  const name: unknown = subject?.CN
-  const commonName = Array.isArray(name) ? String(name[0]) : String(name ?? '')
-  return { commonName, alternativeNames: subjectaltname }
+  return namesOf(socket.getPeerCertificate() ?? {})
 }
 
 /** `SocketPeer` describes the client of a socket. */

@@ -1,7 +1,8 @@
+import { constants } from 'node:crypto'
 import type { Socket } from 'node:net'
 import {
   createServer,
-  type SecureContextOptions,
+  type DetailedPeerCertificate,
   type TLSSocket,
   type TlsOptions,
   type Server as TlsServer,
@@ -19,6 +20,21 @@ const HANDSHAKE_TIMEOUT_MS = 10_000
 const STRANGER_MS_MAX = 3_000
 /** gRPC clients reconnect at once after a GOAWAY, so its delay keeps a rejected one from spinning. */
 const HTTP2_REFUSAL_DELAY_MS = 500
+
+/**
+ * `ClientCheck` says why a client is refused although its certificate has been verified, or gives undefined.
+ *
+ * @param address the client's; '' on a unix socket
+ */
+export type ClientCheck = (
+  certificate: DetailedPeerCertificate,
+  address: string,
+) => string | undefined | Promise<string | undefined>
+
+/** `ServerTls` adds a check of its own to the options of node:tls. It applies where certificates are required. */
+export interface ServerTls extends TlsOptions {
+  checkClient?: ClientCheck
+}
 
 export interface SecureEvents {
   /**
@@ -44,16 +60,18 @@ export class TlsAcceptor {
   readonly #events: SecureEvents
   /** Sockets in their handshake, by address, because Node does not link a TLS socket to its raw socket. */
   readonly #within = new Map<string, Socket>()
+  #checkClient: ClientCheck | undefined
 
-  constructor(options: TlsOptions, events: SecureEvents) {
+  constructor(options: ServerTls, events: SecureEvents) {
     this.#events = events
+    this.#checkClient = options.checkClient
     if (options.requestCert === true && options.ca === undefined) trustMachine()
     const isDemanding = options.requestCert === true && options.rejectUnauthorized !== false
     const server = createServer({
       minVersion: 'TLSv1.2',
       ALPNProtocols: ['http/1.1'],
       handshakeTimeout: HANDSHAKE_TIMEOUT_MS,
-      ...options,
+      ...this.#contextOf(options),
       rejectUnauthorized: false,
     })
     this.#server = server
@@ -61,13 +79,10 @@ export class TlsAcceptor {
       const from = addressOf(socket)
       const raw = from === '' ? undefined : this.#within.get(from)
       this.#within.delete(from)
-      const why = isDemanding ? refusalOf(socket) : undefined
-      if (why !== undefined) {
-        this.#turnAway(socket, why)
-        return
-      }
-      socket.allowHalfOpen = true
-      events.onSecure(socket, raw)
+      const why = isDemanding ? (refusalOf(socket) ?? this.#check(socket)) : undefined
+      if (!(why instanceof Promise)) return this.#settle(socket, raw, why)
+      socket.on('error', () => {}) // 'close' follows.
+      void why.catch(String).then(found => socket.destroyed || this.#settle(socket, raw, found))
     })
     server.on('tlsClientError', (error, socket) => {
       // Node has no address for a client that has hung up. The close listener in `accept` reports that case.
@@ -90,9 +105,29 @@ export class TlsAcceptor {
     this.#server.emit('connection', socket)
   }
 
-  /** Sets the certificates for future handshakes. */
-  setCertificates(options: SecureContextOptions): void {
-    this.#server.setSecureContext(options)
+  /** Sets the certificates for future handshakes. The check of clients stays unless another is given. */
+  setCertificates(options: ServerTls): void {
+    this.#checkClient = options.checkClient ?? this.#checkClient
+    this.#server.setSecureContext(this.#contextOf(options))
+  }
+
+  /** `#contextOf` turns resumption off for a check: a resumed session lacks the intermediates that it has to see. */
+  #contextOf(options: TlsOptions): TlsOptions {
+    if (this.#checkClient === undefined) return options
+    return { ...options, secureOptions: (options.secureOptions ?? 0) | constants.SSL_OP_NO_TICKET }
+  }
+
+  #check(socket: TLSSocket): ReturnType<ClientCheck> {
+    return this.#checkClient?.(socket.getPeerCertificate(true), socket.remoteAddress ?? '')
+  }
+
+  #settle(socket: TLSSocket, raw: Socket | undefined, refusal: string | undefined): void {
+    if (refusal !== undefined) {
+      this.#turnAway(socket, refusal)
+      return
+    }
+    socket.allowHalfOpen = true
+    this.#events.onSecure(socket, raw)
   }
 
   #turnAway(socket: TLSSocket, why: string): void {

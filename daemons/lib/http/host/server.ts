@@ -1,6 +1,5 @@
 import assert from 'node:assert'
 import { createServer as createNetServer, type Server as NetServer, type Socket } from 'node:net'
-import type { SecureContextOptions, TlsOptions } from 'node:tls'
 import { clientsMax, descriptorsMax } from '../../host/descriptors.ts'
 import { DateLine } from '../header.ts'
 import { DEFAULT_LIMITS, type Limits } from '../limits.ts'
@@ -12,7 +11,7 @@ import { Wheel } from '../wheel.ts'
 import { Connection, type ConnectionOwner } from './connection.ts'
 import type { Http2Service, Speaker } from './http2.ts'
 import { type Address, listen } from './listen.ts'
-import { TlsAcceptor } from './secure.ts'
+import { type ServerTls, TlsAcceptor } from './secure.ts'
 import { Visit } from './visit.ts'
 
 /** First byte of a TLS handshake; no method begins with it. */
@@ -37,7 +36,7 @@ export interface ServerOptions {
   /** `bodyBytesMax` says how long the body of this request may be, in bytes; asked before it is read. */
   bodyBytesMax?: (request: Request) => number
   /** Certificates, and with `requestCert` those of clients, as of node:tls; without `ca`, the machine's authorities count. */
-  tls?: TlsOptions
+  tls?: ServerTls
   /** With `tls`: answer plain HTTP on the same port as well. */
   plainToo?: boolean
   /** Builds the response to a client without the certificate that `tls` requires; by default 403 with the reason. */
@@ -138,7 +137,7 @@ export class HttpServer implements ConnectionOwner {
   }
 
   /** Sets the certificates for new connections. Does nothing on a server without TLS. */
-  setCertificates(options: SecureContextOptions): void {
+  setCertificates(options: ServerTls): void {
     this.#tls?.setCertificates(options)
   }
 
