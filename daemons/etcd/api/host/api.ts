@@ -13,6 +13,7 @@ import type { MemberService } from '../../member/service.ts'
 import type { V3Service } from '../../member/service-v3.ts'
 import { AccountsPart, AUTH } from '../accounts.ts'
 import { type ApiContext, JSON_TYPE, jsonReply, type Part, send, TEXT_TYPE } from '../context.ts'
+import { hostRefusal } from '../hosts.ts'
 import { KEYS, Keys } from '../keys.ts'
 import { MEMBERS, Members, renderMachines } from '../members.ts'
 import { memberMetrics } from '../metrics.ts'
@@ -55,7 +56,6 @@ const METRICS_HEAD = headerLine('Content-Type', METRICS_TYPE)
 const BCRYPT_COST = 10
 const PASSWORD_ENV: PasswordEnv = { randomBytes, later: callback => void setImmediate(callback) }
 const GATEWAY = /^\/v3(beta)?\//
-const PORT = /:\d+$/
 
 /**
  * `Api` answers everything that comes to the client port (docs/protocols/etcd.md, "Transport").
@@ -71,7 +71,7 @@ export class Api {
   readonly metrics: Metrics
   readonly #context: ApiContext
   readonly #cors: CrossOrigin
-  readonly #hosts: ReadonlySet<string> | undefined
+  readonly #hosts: readonly string[]
   readonly #watches: Watches
   readonly #keys: Keys
   readonly #writes: Writes
@@ -88,8 +88,7 @@ export class Api {
     if (options.v3 !== undefined) addV3Metrics(this.metrics, options.v3)
     this.#context = { service, version, now, clock, traffic: new Traffic(this.metrics), log: options.log }
     this.#cors = new CrossOrigin(cors)
-    const isOpen = hostWhitelist.length === 0 || hostWhitelist.includes('*')
-    this.#hosts = isOpen ? undefined : new Set(hostWhitelist)
+    this.#hosts = hostWhitelist
     this.#watches = new Watches(this.#context)
     const accounts = new Accounts(service)
     const passwords = new Passwords(PASSWORD_ENV, options.bcryptCost ?? BCRYPT_COST)
@@ -111,8 +110,9 @@ export class Api {
   /** Answers one request, now or later. */
   answer(request: Request, response: Response): void {
     const cors = this.#cors.headers(this.#cors.dependsOnOrigin ? request.header('origin') : undefined)
-    if (this.#hosts !== undefined && !this.#mayAsk(request, this.#hosts)) {
-      send(response, cors, textError(421, 'unmatched host header'))
+    const refusal = hostRefusal(this.#hosts, request)
+    if (refusal !== undefined) {
+      send(response, cors, refusal)
       return
     }
     if (request.method === 'OPTIONS') {
@@ -180,12 +180,6 @@ export class Api {
     if (typeof level !== 'string' || !this.#setLogLevel(level))
       send(response, cors, jsonMessage(400, `Invalid log level ${typeof level === 'string' ? level : ''}`))
     else response.end(204, cors)
-  }
-
-  /** `#mayAsk` skips the host check under TLS: by accepting the certificate, the client confirmed the host. */
-  #mayAsk(request: Request, hosts: ReadonlySet<string>): boolean {
-    if (request.peer?.isEncrypted === true) return true
-    return hosts.has((request.header('host') ?? '').replace(PORT, ''))
   }
 }
 
