@@ -1,14 +1,17 @@
 import type { Flags } from '#lib/cli/flags.ts'
 import { UserError } from '#lib/errors.ts'
 import { readCiphers } from './ciphers.ts'
-import type { Config, PeerTlsSettings, TlsSettings, TlsVersions } from './config.ts'
+import type { Config } from './config.ts'
 import { type LogLevel, readPackageLevels } from './levels.ts'
-import { checkBindable, hasUrl, isEncrypted, readInitialCluster, readUrls } from './urls.ts'
+import { checkTls, readTlsSettings, readTlsVersions } from './tls.ts'
+import { checkBindable, hasUrl, readInitialCluster, readUrls } from './urls.ts'
 import { readV3Settings } from './v3.ts'
+import { allowList, choice, list } from './values.ts'
 
 const ELECTION_MS_MAX = 50_000
 const ELECTION_PER_HEARTBEAT_MIN = 5
-const LOG_LEVELS: readonly LogLevel[] = ['debug', 'info', 'warn', 'error']
+const LOG_LEVELS = ['debug', 'info', 'warn', 'error', 'dpanic', 'panic', 'fatal'] as const
+const V2_STAGES = ['not-yet', 'write-only', 'write-only-drop-data', 'gone']
 
 /**
  * `buildConfig` builds the settings from the flags and rejects contradictory ones.
@@ -22,6 +25,7 @@ export function buildConfig(flags: Flags): Config {
   const proxy = choice(flags, 'proxy', ['off', 'on', 'readonly'])
   const urls = (flag: string) => wrap(flag, () => readUrls(flags.text(flag)))
   const peerUrls = urls('initial-advertise-peer-urls')
+  const suites = allowList(flags, 'cipher-suites')
   const config: Config = {
     name,
     dataDir: flags.text('data-dir') || `${name}.etcd`,
@@ -51,14 +55,15 @@ export function buildConfig(flags: Flags): Config {
     proxyReadTimeoutMs: flags.number('proxy-read-timeout'),
     maxSnapshots: flags.number('max-snapshots'),
     cors: list(flags, 'cors'),
-    hostWhitelist: list(flags, 'host-whitelist'),
+    hostWhitelist: allowList(flags, 'host-whitelist'),
+    servesV2: servesV2(flags),
     strictReconfig: flags.on('strict-reconfig-check'),
-    clientTls: tlsOf(flags, '', 'client-crl-file'),
-    peerTls: peerTlsOf(flags),
+    clientTls: readTlsSettings(flags, 'client'),
+    peerTls: readTlsSettings(flags, 'peer'),
     forceNewCluster: flags.on('force-new-cluster'),
     rejoin: flags.on('rejoin'),
-    ciphers: wrap('cipher-suites', () => readCiphers(list(flags, 'cipher-suites'))),
-    tlsVersions: tlsVersionsOf(flags),
+    ciphers: wrap('cipher-suites', () => readCiphers(suites)),
+    tlsVersions: readTlsVersions(flags),
     v3: readV3Settings(flags),
     listenMetricsUrls: flags.text('listen-metrics-urls') === '' ? [] : urls('listen-metrics-urls'),
     metrics: choice(flags, 'metrics', ['basic', 'extensive']),
@@ -107,35 +112,6 @@ function check(config: Config, flags: Flags): void {
   checkTls(config)
 }
 
-function checkTls({
-  clientTls,
-  peerTls,
-  listenClientUrls,
-  listenClientHttpUrls = [],
-  listenPeerUrls,
-}: Config): void {
-  for (const [tls, prefix] of [
-    [clientTls, ''],
-    [peerTls, 'peer-'],
-  ] as const) {
-    const { certFile, keyFile } = tls
-    if ((certFile === '') !== (keyFile === ''))
-      throw new UserError(`KeyFile and CertFile must both be present[key: ${keyFile}, cert: ${certFile}]`)
-    if (tls.clientCertAuth && tls.trustedCaFile === '' && !tls.autoTls)
-      throw new UserError(`--${prefix}client-cert-auth needs --${prefix}trusted-ca-file`)
-  }
-  for (const [urls, tls, prefix, kind] of [
-    [[...listenClientUrls, ...listenClientHttpUrls], clientTls, '', 'client'],
-    [listenPeerUrls, peerTls, 'peer-', 'peer'],
-  ] as const) {
-    const url = urls.find(isEncrypted)
-    if (url !== undefined && tls.certFile === '' && !tls.autoTls)
-      throw new UserError(
-        `TLS key/cert (--${prefix}cert-file, --${prefix}key-file) must be provided for ${kind} url ${url} with HTTPS scheme`,
-      )
-  }
-}
-
 function checkBootstrap(flags: Flags): void {
   const given = ['initial-cluster', 'discovery', 'discovery-srv'].filter(name => flags.text(name) !== '')
   if (given.length > 1)
@@ -152,51 +128,23 @@ function initialCluster(flags: Flags, name: string, peerUrls: readonly string[])
   return given
 }
 
-function tlsOf(flags: Flags, prefix: '' | 'peer-', crl: string): TlsSettings {
-  return {
-    certFile: flags.text(`${prefix}cert-file`),
-    keyFile: flags.text(`${prefix}key-file`),
-    clientCertAuth: flags.on(`${prefix}client-cert-auth`),
-    trustedCaFile: flags.text(`${prefix}trusted-ca-file`),
-    crlFile: flags.text(crl),
-    autoTls: flags.on(`${prefix}auto-tls`),
-  }
-}
-
-function peerTlsOf(flags: Flags): PeerTlsSettings {
-  return {
-    ...tlsOf(flags, 'peer-', 'peer-crl-file'),
-    allowedCommonName: flags.text('peer-cert-allowed-cn'),
-    allowedHostname: flags.text('peer-cert-allowed-hostname'),
-  }
-}
-
-function tlsVersionsOf(flags: Flags): TlsVersions {
-  const versions: TlsVersions = {}
-  for (const [bound, flag] of [
-    ['minVersion', 'tls-min-version'],
-    ['maxVersion', 'tls-max-version'],
-  ] as const) {
-    if (flags.given(flag) && flags.text(flag) !== '')
-      versions[bound] = choice(flags, flag, ['TLS1.2', 'TLS1.3']) === 'TLS1.2' ? 'TLSv1.2' : 'TLSv1.3'
-  }
-  if (versions.minVersion === 'TLSv1.3' && versions.maxVersion === 'TLSv1.2')
-    throw new UserError('min version (TLS1.3) is greater than max version (TLS1.2)')
-  return versions
-}
-
-function choice<T extends string>(flags: Flags, name: string, values: readonly T[]): T {
-  const text = flags.text(name)
-  if ((values as readonly string[]).includes(text)) return text as T
-  throw new UserError(
-    `invalid value ${JSON.stringify(text)} for flag -${name}: must be one of ${values.join(', ')}`,
-  )
+/** Every stage of `--v2-deprecation` after the first forbids keys of v2, so it turns that API off. */
+function servesV2(flags: Flags): boolean {
+  const stage = choice(flags, 'v2-deprecation', V2_STAGES)
+  if (stage === 'not-yet') return flags.on('enable-v2')
+  if (flags.given('enable-v2') && flags.on('enable-v2'))
+    throw new UserError(`--enable-v2 and --v2-deprecation=${stage} are mutually exclusive`)
+  return false
 }
 
 /** A level for all packages counts as --log-level does, unless that is given. */
 function logLevel(flags: Flags, packageLevels: ReadonlyMap<string, LogLevel>): LogLevel {
   if (flags.on('debug')) return 'debug'
-  const level = choice(flags, 'log-level', LOG_LEVELS)
+  // The original also takes its levels in capitals.
+  const word =
+    LOG_LEVELS.find(level => level.toUpperCase() === flags.text('log-level')) ??
+    choice(flags, 'log-level', LOG_LEVELS)
+  const level = word === 'dpanic' || word === 'panic' || word === 'fatal' ? 'critical' : word
   return flags.given('log-level') ? level : (packageLevels.get('*') ?? level)
 }
 
@@ -205,14 +153,6 @@ function logOutputs(flags: Flags): string[] {
   const named = list(flags, flags.given('log-output') ? 'log-output' : 'log-outputs')
   const outputs = named.map(output => (/^(default|systemd\/journal)$/.test(output) ? 'stderr' : output))
   return outputs.length === 0 ? ['stderr'] : [...new Set(outputs)]
-}
-
-function list(flags: Flags, name: string): string[] {
-  return flags
-    .text(name)
-    .split(',')
-    .map(part => part.trim())
-    .filter(part => part !== '')
 }
 
 function wrap<T>(flag: string, read: () => T): T {

@@ -9,11 +9,21 @@ export interface TlsSettings {
   trustedCaFile: string
   crlFile: string
   autoTls: boolean
+  /** The validity of a certificate that `autoTls` makes; 1 by default. */
+  autoTlsYears?: number
+  /** The pair to present when connecting, in place of `certFile` and `keyFile`. */
+  clientCertFile?: string
+  clientKeyFile?: string
+  /** Names with commas between them, of which a certificate must have one; '' for any. */
+  allowedCommonName?: string
+  allowedHostname?: string
 }
 
 export interface PeerTlsSettings extends TlsSettings {
   allowedCommonName: string
   allowedHostname: string
+  /** A connecting member's certificate must be made out for the address that it comes from. */
+  verifiesAddress?: boolean
 }
 
 /** `TlsVersions` bounds the protocol on all ports, in Node's notation. A bound that was not set is left out. */
@@ -63,6 +73,8 @@ export interface Config {
   maxSnapshots: number
   cors: readonly string[]
   hostWhitelist: readonly string[]
+  /** Whether paths below /v2 are answered; by default they are. */
+  servesV2?: boolean
   strictReconfig: boolean
   clientTls: TlsSettings
   peerTls: PeerTlsSettings

@@ -5,7 +5,7 @@ import { FLAGS } from './flags.ts'
 
 const CLIENT_TLS = 'client-transport-security'
 const PEER_TLS = 'peer-transport-security'
-/** Keys of the two nested parts, and the flags that they stand for. */
+/** Keys of the nested parts, and the flags that they stand for. */
 const NESTED: ReadonlyMap<string, ReadonlyMap<string, string>> = new Map([
   [
     CLIENT_TLS,
@@ -17,6 +17,10 @@ const NESTED: ReadonlyMap<string, ReadonlyMap<string, string>> = new Map([
       ['ca-file', 'trusted-ca-file'],
       ['client-crl-file', 'client-crl-file'],
       ['auto-tls', 'auto-tls'],
+      ['client-cert-file', 'client-cert-file'],
+      ['client-key-file', 'client-key-file'],
+      ['allowed-cn', 'client-cert-allowed-cn'],
+      ['allowed-hostname', 'client-cert-allowed-hostname'],
     ]),
   ],
   [
@@ -29,10 +33,23 @@ const NESTED: ReadonlyMap<string, ReadonlyMap<string, string>> = new Map([
       ['ca-file', 'peer-trusted-ca-file'],
       ['crl-file', 'peer-crl-file'],
       ['auto-tls', 'peer-auto-tls'],
+      ['client-cert-file', 'peer-client-cert-file'],
+      ['client-key-file', 'peer-client-key-file'],
       ['allowed-cn', 'peer-cert-allowed-cn'],
       ['allowed-hostname', 'peer-cert-allowed-hostname'],
     ]),
   ],
+  [
+    'socket-options',
+    new Map([
+      ['reuse-address', 'socket-reuse-address'],
+      ['reuse-port', 'socket-reuse-port'],
+    ]),
+  ],
+])
+/** Keys that the original spells otherwise than their flags. */
+const RENAMED: ReadonlyMap<string, string> = new Map([
+  ['experimental-snapshot-catch-up-entries', 'snapshot-catchup-entries'],
 ])
 const FLAG_NAMES = new Set(FLAGS.flatMap(({ names }) => names))
 
@@ -54,7 +71,7 @@ export function flagsOfFile(
     throw new UserError(`${file}: must be a mapping of flags, such as "name: n1"`)
   const flags: [string, string][] = []
   for (const [written, item] of Object.entries(value)) {
-    const key = written.toLowerCase()
+    const key = RENAMED.get(written.toLowerCase()) ?? written.toLowerCase()
     const nested = NESTED.get(key)
     if (nested === undefined && !FLAG_NAMES.has(key))
       throw new UserError(
@@ -62,7 +79,7 @@ export function flagsOfFile(
       )
     if (isEmpty(item)) empty.push(written)
     else if (nested !== undefined) flags.push(...nestedFlags(item, key, nested, file, empty))
-    else flags.push([key, flagText(item, `${file}: ${key}`)])
+    else flags.push([key, flagText(item, key, `${file}: ${key}`)])
   }
   return flags
 }
@@ -75,14 +92,14 @@ function nestedFlags(
   empty: string[],
 ): [string, string][] {
   if (typeof value !== 'object' || Array.isArray(value))
-    throw new UserError(`${file}: ${part}: must be a mapping, such as "cert-file: /etc/ssl/etcd.pem"`)
+    throw new UserError(`${file}: ${part}: must be a mapping, with keys such as ${[...names.keys()][0]}`)
   const flags: [string, string][] = []
   for (const [key, item] of Object.entries(value as object)) {
     const name = names.get(key.toLowerCase())
     if (name === undefined)
       throw new UserError(`${file}: ${part}: ${key}: there is no such setting${hint(key, names.keys())}`)
     if (isEmpty(item)) empty.push(`${part}.${key}`)
-    else flags.push([name, flagText(item, `${file}: ${part}: ${key}`)])
+    else flags.push([name, flagText(item, name, `${file}: ${part}: ${key}`)])
   }
   return flags
 }
@@ -97,8 +114,14 @@ function isEmpty(value: unknown): boolean {
   return value === null || (typeof value === 'string' && isNullWord(value))
 }
 
-function flagText(value: unknown, where: string): string {
-  return Array.isArray(value) ? value.map(item => scalar(item, where)).join(',') : scalar(value, where)
+function flagText(value: unknown, flag: string, where: string): string {
+  if (!Array.isArray(value)) return scalar(value, where)
+  const items = value.map(item => scalar(item, where))
+  // A flag splits at commas, which would allow each part of such a name. An empty name would allow all.
+  const unfit = flag.includes('-cert-allowed-') ? items.find(item => /,|^\s*$/.test(item)) : undefined
+  if (unfit !== undefined)
+    throw new UserError(`${where}: ${JSON.stringify(unfit)}: a name cannot be empty or have a comma`)
+  return items.join(',')
 }
 
 function scalar(value: unknown, where: string): string {

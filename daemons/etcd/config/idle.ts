@@ -1,12 +1,17 @@
 import type { Flags } from '#lib/cli/flags.ts'
+import { weakSuites } from './ciphers.ts'
 import type { Config, Notice, TlsSettings } from './config.ts'
-import { demandsCertificates } from './demand.ts'
+import { demandsCertificates, restrictionsOf } from './demand.ts'
 import { isEncrypted } from './urls.ts'
+import { list } from './values.ts'
 
 const NO_BBOLT = 'the v3 store is not a bbolt database'
 const HASHES = 'members compare their hashes at every compaction'
 const SLICES = 'compaction always runs in short slices between requests'
 const CHECKPOINTS = 'leases are always checkpointed'
+const ROTATION = 'log files are not rotated; use the journal, or logrotate with copytruncate'
+const TRACING = 'no traces are sent'
+const PEER_TIMEOUTS = 'connections between members have time limits of their own'
 const TUNING = 'this implementation has no such setting'
 
 /**
@@ -16,7 +21,6 @@ const TUNING = 'this implementation has no such setting'
 const IDLE: readonly (readonly [name: string, why: string, ...harmless: string[]])[] = [
   ['max-wals', 'log files are removed once a snapshot covers them'],
   ['pre-vote', 'pre-vote is always on', 'true'],
-  ['enable-v2', 'the v2 API is always on', 'true'],
   ['backend-batch-interval', NO_BBOLT],
   ['backend-batch-limit', NO_BBOLT],
   ['backend-bbolt-freelist-type', NO_BBOLT],
@@ -24,13 +28,26 @@ const IDLE: readonly (readonly [name: string, why: string, ...harmless: string[]
   ['compact-hash-check-time', HASHES],
   ['compaction-batch-limit', SLICES],
   ['compaction-sleep-interval', SLICES],
+  ['enable-log-rotation', ROTATION, 'false'],
+  ['experimental-bootstrap-defrag-threshold-megabytes', 'a compaction gives disk space back', '0'],
+  ['experimental-distributed-tracing-address', TRACING],
+  ['experimental-distributed-tracing-instance-id', TRACING],
+  ['experimental-distributed-tracing-sampling-rate', TRACING],
+  ['experimental-distributed-tracing-service-name', TRACING],
+  ['experimental-downgrade-check-time', 'a cluster cannot be downgraded'],
+  ['experimental-enable-distributed-tracing', TRACING, 'false'],
   ['experimental-enable-lease-checkpoint', CHECKPOINTS, 'true'],
   ['experimental-enable-lease-checkpoint-persist', CHECKPOINTS, 'true'],
   ['experimental-enable-v2v3', 'the v2 API has a store of its own'],
-  ['experimental-peer-skip-client-san-verification', 'names in client certificates are never verified'],
+  ['experimental-memory-mlock', NO_BBOLT, 'false'],
+  ['experimental-stop-grpc-service-on-defrag', 'a member serves while it is defragmented', 'false'],
+  ['experimental-txn-mode-write-with-shared-buffer', NO_BBOLT],
   ['initial-election-tick-advance', TUNING],
-  ['socket-reuse-address', TUNING],
-  ['socket-reuse-port', TUNING],
+  ['log-rotation-config-json', ROTATION],
+  ['raft-read-timeout', PEER_TIMEOUTS],
+  ['raft-write-timeout', PEER_TIMEOUTS],
+  ['socket-reuse-address', 'SO_REUSEADDR is always set', 'true'],
+  ['socket-reuse-port', 'a port is never shared with another process', 'false'],
   ['warning-apply-duration', TUNING],
 ]
 
@@ -40,6 +57,13 @@ export function idleNotices(flags: Flags): Notice[] {
   for (const [name, why, ...harmless] of IDLE)
     if (flags.given(name) && !harmless.includes(valueText(flags, name)))
       notices.push({ level: 'warn', from: 'pkg/flags', text: `--${name} has no effect: ${why}` })
+  const weak = weakSuites(list(flags, 'cipher-suites'))
+  if (weak.length > 0)
+    notices.push({
+      level: 'warn',
+      from: 'pkg/flags',
+      text: `--cipher-suites: not offered, because they are weak: ${weak.join(', ')}`,
+    })
   return notices
 }
 
@@ -62,6 +86,12 @@ export function riskNotices(config: Config): Notice[] {
           'embed',
           `${scheme} client cert auth (${flag}) is enabled. Ignored client cert auth for this url.`,
         )
+      const restrictions = restrictionsOf(kind, tls)
+      if (restrictions.length > 0)
+        warn(
+          'embed',
+          `${url} has no TLS, so anybody may connect to it in spite of ${restrictions.join(', ')}`,
+        )
     }
     if (urls.some(isEncrypted) && !tls.clientCertAuth)
       for (const text of authorityNotices(kind, tls)) warn('embed', text)
@@ -71,6 +101,8 @@ export function riskNotices(config: Config): Notice[] {
       'embed',
       '--listen-client-urls serve only gRPC: clients of v2, such as fleet, need --listen-client-http-urls',
     )
+  if (config.servesV2 === false)
+    warn('embed', 'the v2 API is off: fleet, locksmith and the mesh need it, unless they are set to use v3')
   if (config.unsafeNoFsync)
     warn(
       'etcdserver',
@@ -90,14 +122,6 @@ function authorityNotices(kind: 'client' | 'peer', tls: TlsSettings): string[] {
   if (demandsCertificates(kind, tls))
     return [
       `${kind} https URLs require a certificate signed by ${tls.trustedCaFile}: ${prefix}trusted-ca-file enforces that even without ${prefix}client-cert-auth`,
-    ]
-  if (tls.trustedCaFile !== '')
-    return [
-      `${prefix}trusted-ca-file has no effect: members generate their own certificates (${prefix}auto-tls)`,
-    ]
-  if (kind === 'client' && tls.crlFile !== '')
-    return [
-      '--client-crl-file has no effect without --trusted-ca-file: clients are not asked for a certificate',
     ]
   return []
 }

@@ -1,6 +1,6 @@
 import { UserError } from '#lib/errors.ts'
 
-export type LogLevel = 'debug' | 'info' | 'warn' | 'error'
+export type LogLevel = 'debug' | 'info' | 'warn' | 'error' | 'critical'
 
 const LEVELS: ReadonlyMap<string, LogLevel> = new Map([
   ['TRACE', 'debug'],

@@ -267,13 +267,8 @@ t.test('flags of old versions, and flags without effect, are told', t => {
   t.match(read(['-addr', 'a:1', '--advertise-client-urls', 'http://a:1']), { err: /cannot set both --addr/ })
   const capitals = run(['--listen-client-urls', 'HTTP://:1', '--advertise-client-urls', 'Http://Host:1'])
   t.match(capitals.config, { listenClientUrls: ['http://:1'], advertiseClientUrls: ['http://Host:1'] })
-  const idle = run([
-    '--max-wals=5',
-    '--pre-vote=false',
-    '--enable-v2=false',
-    '--experimental-compaction-batch-limit=1',
-  ])
-  for (const name of ['max-wals', 'pre-vote', 'enable-v2', 'compaction-batch-limit'])
+  const idle = run(['--max-wals=5', '--pre-vote=false', '--experimental-compaction-batch-limit=1'])
+  for (const name of ['max-wals', 'pre-vote', 'compaction-batch-limit'])
     t.match(texts(idle.notices), `warn --${name} has no effect: `)
   t.strictSame(run(['--pre-vote', '--enable-v2', '--auth-token', 'simple', '--metrics', 'basic']).notices, [])
   const risks = run([
@@ -311,12 +306,6 @@ t.test('authorities demand certificates, and that is told', t => {
       /^warn client https URLs require a certificate signed by ca: --trusted-ca-file/,
     ],
     [[...https, '--auto-tls', ...ca], [true, false], /--trusted-ca-file enforces that/],
-    [
-      [...https, ...files, '--client-crl-file', 'r'],
-      [false, false],
-      /--client-crl-file has no effect without/,
-    ],
-    [peer, [false, false], /--peer-trusted-ca-file has no effect: members generate their own certificates/],
     [[...peer, '--peer-cert-file', 'c', '--peer-key-file', 'k'], [false, true], /^warn peer https URLs/],
   ]
   for (const [args, demands, line] of cases) {

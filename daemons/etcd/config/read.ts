@@ -8,7 +8,7 @@ import { helpText, versionText } from './help.ts'
 import { idleNotices, riskNotices } from './idle.ts'
 import { hideSecrets, shownValue } from './secrets.ts'
 import { v3Notices } from './v3.ts'
-import { wordForFlag, wordOfVariable } from './words.ts'
+import { wordOfKey, wordOfVariable } from './words.ts'
 
 export interface ConfigFile {
   path: string
@@ -137,7 +137,7 @@ function readFile({ path, value }: ConfigFile, notices: Notice[]): Flags {
   const flags = new Flags(FLAGS)
   const empty: string[] = []
   for (const [name, text] of flagsOfFile(value, path, empty))
-    flags.set(name, wordForFlag(flags.find(name)!.type, text))
+    flags.set(name, wordOfKey(flags.find(name)!.type, text))
   if (empty.length > 0) note(notices, 'info', `${path}: ignored keys without a value: ${empty.join(', ')}`)
   // Two spellings of a key, or a nested key and its flag.
   for (const line of flags.overridden()) note(notices, 'warn', `${path}: ${line}`)

@@ -14,6 +14,12 @@ export function wordForFlag(type: FlagType, text: string): string {
   return word
 }
 
+/** `wordOfKey` does the same for a key of the configuration file, where a time without a unit is in nanoseconds. */
+export function wordOfKey(type: FlagType, text: string): string {
+  const nanoseconds = type === 'duration' ? integerOfWord(text.trim()) : undefined
+  return nanoseconds === undefined ? wordForFlag(type, text) : `${nanoseconds}ns`
+}
+
 /**
  * `wordOfVariable` does the same for an environment variable. It also strips Windows line endings and surrounding
  * quotes, which only some readers of environment files remove.

@@ -44,6 +44,16 @@ export function backwardHeaders(raw: readonly string[]): [string, string][] {
   })
 }
 
+/** `withinCors` drops a member's CORS headers unless the proxy's own `--cors` allows the origin too. */
+export function withinCors(
+  headers: [string, string][],
+  cors: readonly string[],
+  origin: string | undefined,
+): [string, string][] {
+  if (cors.includes('*') || (origin !== undefined && cors.includes(origin))) return headers
+  return headers.filter(([name]) => !name.toLowerCase().startsWith('access-control-'))
+}
+
 /** The `Connection` header may name further hop-by-hop headers. */
 function namedByConnection(headers: readonly (readonly [string, string])[]): Set<string> {
   const named = new Set<string>()

@@ -8,7 +8,7 @@ import type { Response } from '#lib/http/response.ts'
 import { request as requestEncrypted } from '#lib/tls/host/https.ts'
 import type { Config } from '../../config/config.ts'
 import type { Endpoint } from '../director.ts'
-import { backwardHeaders, forwardHeaders } from '../headers.ts'
+import { backwardHeaders, forwardHeaders, withinCors } from '../headers.ts'
 import { isWatch, resumedWatch } from '../resume.ts'
 import type { Pulse } from './pulse.ts'
 
@@ -178,7 +178,9 @@ export class Attempt {
     const { method, target } = this.#request
     if (response.isGone) return
     if (this.#resumed === undefined) {
-      response.start(answer.statusCode ?? 502, headerBlock(backwardHeaders(answer.rawHeaders)))
+      const { cors = ['*'] } = this.#options.config
+      const headers = withinCors(backwardHeaders(answer.rawHeaders), cors, this.#request.header('origin'))
+      response.start(answer.statusCode ?? 502, headerBlock(headers))
     } else if (answer.statusCode !== 200) {
       // The client gets this error, with its status, when it asks again.
       answer.destroy()

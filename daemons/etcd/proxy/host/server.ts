@@ -10,6 +10,7 @@ import type { Response } from '#lib/http/response.ts'
 import type { Config } from '../../config/config.ts'
 import { fetchMembers } from '../../peer/host/fetch.ts'
 import type { PeerTls } from '../../peer/host/tls.ts'
+import { accessRefusal } from '../../server/access.ts'
 import { ClientListeners } from '../../server/host/client-listeners.ts'
 import type { Log } from '../../server/host/logger.ts'
 import { Director } from '../director.ts'
@@ -52,13 +53,10 @@ export class ProxyServer {
     this.#options = options
     this.#peerUrls = options.peerUrls
     this.#director = new Director(config.proxyFailureWaitMs, Math.random)
-    this.#agent = new ClientAgent({
-      socketsMax: DEFAULT_LIMITS.connectionsMax,
-      ...(clientFiles === undefined ? {} : { tls: clientTlsOf(clientFiles) }),
-    })
+    this.#clientTls = clientTlsOf(clientFiles, config)
+    this.#agent = new ClientAgent({ socketsMax: DEFAULT_LIMITS.connectionsMax, tls: this.#clientTls })
     this.#crossOrigin = new CrossOrigin(config.cors)
     this.#forwarder = new Forwarder(this.#director, this.#agent, config, line => log('warn', 'proxy', line))
-    this.#clientTls = clientFiles === undefined ? {} : clientTlsOf(clientFiles)
     this.#port = new ClientListeners(config, options.tls, {
       // A request takes a connection to a member, too.
       limits: { descriptorsEach: 2, pipelineMax: 1 },
@@ -81,7 +79,7 @@ export class ProxyServer {
   setCertificates(port: SecureContextOptions | undefined, clientFiles: TlsFiles | undefined): void {
     if (port !== undefined) this.#port.setCertificates(port)
     if (clientFiles === undefined) return
-    this.#clientTls = clientTlsOf(clientFiles)
+    this.#clientTls = clientTlsOf(clientFiles, this.#options.config)
     this.#agent.setTls(this.#clientTls)
   }
 
@@ -111,7 +109,9 @@ export class ProxyServer {
     const { config } = this.#options
     const cors = this.#crossOrigin.dependsOnOrigin ? request.header('origin') : undefined
     const headers = this.#crossOrigin.headers(cors)
-    if (request.decodedPath === '/v2/config/local/proxy' && request.method === 'GET') {
+    const refusal = accessRefusal(config, request)
+    if (refusal !== undefined) reply(response, refusal)
+    else if (request.decodedPath === '/v2/config/local/proxy' && request.method === 'GET') {
       const body = `${JSON.stringify({ endpoints: this.#director.urls })}\n`
       response.end(200, headers + JSON_TYPE, body)
     } else if (config.proxy === 'readonly' && request.method !== 'GET')
@@ -150,11 +150,9 @@ function reply(response: Response, { status, headers, body }: Reply): void {
   response.end(status, headers, body)
 }
 
-function clientTlsOf({ ca, cert, key, skipVerify }: TlsFiles): ClientTls {
-  return {
-    ca,
-    cert,
-    key,
-    rejectUnauthorized: skipVerify !== true,
-  }
+function clientTlsOf(files: TlsFiles | undefined, { ciphers, tlsVersions }: Config): ClientTls {
+  const protocol = { ...(ciphers === '' ? {} : { ciphers }), ...tlsVersions }
+  if (files === undefined) return protocol
+  const { ca, cert, key, skipVerify } = files
+  return { ca, cert, key, rejectUnauthorized: skipVerify !== true, ...protocol }
 }

@@ -23,6 +23,7 @@ import { createPeerServer } from '../../peer/host/server.ts'
 import { type PeerTls, serverOptions } from '../../peer/host/tls.ts'
 import { PeerTransport } from '../../peer/host/transport.ts'
 import type { Jwt } from '../../users/jwt.ts'
+import { accessRefusal } from '../access.ts'
 import { settingsOf } from '../member-options.ts'
 import { connectionShares } from '../shares.ts'
 import { ClientListeners } from './client-listeners.ts'
@@ -176,7 +177,10 @@ export class MemberServer {
 
   /** Requests wait until the member is ready. Liveness does not, or a supervisor would kill a member that lacks a quorum. */
   readonly #answer: Handler = (request, response) => {
-    if (!this.#isReady && this.#api !== undefined && isLiveness(request)) this.#api.answer(request, response)
+    const refusal = accessRefusal(this.#options.config, request)
+    if (refusal !== undefined) response.end(refusal.status, refusal.headers, refusal.body)
+    else if (!this.#isReady && this.#api !== undefined && isLiveness(request))
+      this.#api.answer(request, response)
     else this.#gate.answer(request, response)
   }
 

@@ -1,11 +1,10 @@
-import type { TlsOptions } from 'node:tls'
 import { describeFailure } from '#lib/errors.ts'
 import { keepHeapSmall } from '#lib/host/heap.ts'
 import { bootstrap } from '../../cluster/host/bootstrap.ts'
 import { DataFolder } from '../../cluster/host/data.ts'
 import { mayForce } from '../../cluster/host/force.ts'
 import { makeResolver } from '../../cluster/host/names.ts'
-import type { Config, Notice } from '../../config/config.ts'
+import type { Config, Notice, TlsSettings } from '../../config/config.ts'
 import { versionText } from '../../config/help.ts'
 import { hideSecrets } from '../../config/secrets.ts'
 import { acquireLock, type Lock } from '../../host/lock.ts'
@@ -59,6 +58,7 @@ class Run {
   readonly #aborted = new AbortController()
   #service: Service | undefined
   #lock: Lock | undefined
+  #expiry: ExpiryWatch | undefined
   #isEnding = false
   #end: (status: number) => void = () => {}
 
@@ -98,8 +98,9 @@ class Run {
     let peer = readMaterial(peerPaths, config.peerTls)
     let client = readMaterial(clientPaths, config.clientTls)
     const peerTls = peerTlsOf(peer, config)
-    const shown = [peerPaths, clientPaths].flatMap(paths => paths?.cert ?? [])
-    new ExpiryWatch(shown, line => log('warn', 'embed', line))
+    this.#watchExpiry([peerPaths, clientPaths])
+    this.#useLists(config.peerTls, peer)
+    this.#useLists(config.clientTls, client)
     const role = await bootstrap({
       config,
       data: this.#data,
@@ -153,7 +154,7 @@ class Run {
       if (peerTls === undefined) return
       // The transport reads it at each connection that it makes.
       Object.assign(peerTls, peerTlsOf(material, config))
-      server.setCertificates('peer', serverOptions(peerTls) as TlsOptions)
+      server.setCertificates('peer', serverOptions(peerTls))
     })
     server.whenReady(() => this.#ready())
   }
@@ -172,7 +173,22 @@ class Run {
     changed: (material: Material) => void,
   ): void {
     const settings = port === 'peer' ? this.#config.peerTls : this.#config.clientTls
-    new CertificateWatch(paths, settings, changed, line => this.#log('notice', 'embed', line), current)
+    const take = (material: Material): void => {
+      changed(material)
+      this.#useLists(settings, material)
+    }
+    new CertificateWatch(paths, settings, take, line => this.#log('notice', 'embed', line), current)
+  }
+
+  #watchExpiry(ports: readonly (CertificatePaths | undefined)[]): void {
+    const { peerTls, clientTls } = this.#config
+    const shown = [...ports.map(paths => paths?.cert), peerTls.clientCertFile, clientTls.clientCertFile]
+    const paths = shown.flatMap(path => path || [])
+    this.#expiry = new ExpiryWatch(paths, line => this.#log('warn', 'embed', line))
+  }
+
+  #useLists({ crlFile }: TlsSettings, { crl }: Material): void {
+    if (crl !== undefined) this.#expiry?.useLists(crlFile, crl)
   }
 
   #ready(): void {

@@ -11,7 +11,7 @@ import { isEncrypted, parseTarget } from '../../config/urls.ts'
 
 const FOLDER_MODE = 0o700
 const FILE_MODE = 0o600
-const AUTO_DAYS = 365
+const YEAR_DAYS = 365
 const DAY_MS = 86_400_000
 /** A generated certificate that expires sooner than this is replaced at startup. */
 const FRESH_DAYS_MIN = 30
@@ -24,7 +24,10 @@ export interface CertificatePaths {
 }
 
 /** `Material` holds the contents of one port's TLS files; undefined for files that were not given. */
-export type Material = TlsContents
+export interface Material extends TlsContents {
+  /** The pair to present when connecting, where it is not the port's own. */
+  outgoing?: { cert: Buffer; key: Buffer }
+}
 
 /**
  * Finds the certificate of a port, making one with `--auto-tls` that is kept below the data directory for as long as it
@@ -51,7 +54,7 @@ export async function findCertificate(
       publicKey,
       serial: randomBytes(SERIAL_BYTES),
       notBeforeMs: now,
-      notAfterMs: now + AUTO_DAYS * DAY_MS,
+      notAfterMs: now + (settings.autoTlsYears ?? 1) * YEAR_DAYS * DAY_MS,
     },
     { commonName: 'etcd', organisation: 'etcd', key: privateKey },
   )
@@ -76,11 +79,13 @@ function isFresh(path: string): boolean {
  * @throws UserError that names the file
  */
 export function readMaterial(paths: CertificatePaths | undefined, settings: TlsSettings): Material {
-  return readTlsFiles(pathsOf(paths, settings))
+  return { ...readTlsFiles(pathsOf(paths, settings)), ...asOutgoing(readTlsFiles(outgoingPathsOf(settings))) }
 }
 
 /** `CertificateWatch` follows a port's TLS files and reports new contents, until `close`. */
 export class CertificateWatch extends Renewal {
+  readonly #outgoing: Renewal
+
   /**
    * @param changed receives the new contents; while they cannot be used, the old ones stay in use
    * @param current the contents in use; by default those that the files have now
@@ -92,8 +97,33 @@ export class CertificateWatch extends Renewal {
     log: (line: string) => void,
     current: Partial<Material> = readIfGood(paths, settings),
   ) {
-    super({ paths: pathsOf(paths, settings), current, changed, log })
+    let material: Material = { cert: undefined, key: undefined, ca: undefined, crl: undefined, ...current }
+    const take = (found: Partial<Material>): void => {
+      const next = { ...material, ...found }
+      changed(next)
+      material = next
+    }
+    super({ paths: pathsOf(paths, settings), current, changed: take, log })
+    this.#outgoing = new Renewal({
+      paths: outgoingPathsOf(settings),
+      current: current.outgoing ?? {},
+      changed: found => take(asOutgoing(found)),
+      log,
+    })
   }
+
+  override close(): void {
+    super.close()
+    this.#outgoing.close()
+  }
+}
+
+function asOutgoing({ cert, key }: TlsContents): Pick<Material, 'outgoing'> {
+  return cert === undefined || key === undefined ? {} : { outgoing: { cert, key } }
+}
+
+function outgoingPathsOf({ clientCertFile, clientKeyFile }: TlsSettings): TlsPaths {
+  return { cert: clientCertFile, key: clientKeyFile }
 }
 
 function readIfGood(paths: CertificatePaths | undefined, settings: TlsSettings): Partial<Material> {

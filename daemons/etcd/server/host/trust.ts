@@ -1,8 +1,15 @@
-import type { TlsOptions } from 'node:tls'
 import type { TlsFiles } from '#lib/etcd/host/transport.ts'
-import type { Config } from '../../config/config.ts'
-import { demandsCertificates, isSelfMade } from '../../config/demand.ts'
-import type { PeerTls } from '../../peer/host/tls.ts'
+import type { ClientCheck, ServerTls } from '#lib/http/host/secure.ts'
+import { namesOf } from '#lib/tls/names.ts'
+import type { Config, TlsSettings } from '../../config/config.ts'
+import { demandsCertificates, isSelfMade, restrictionsOf } from '../../config/demand.ts'
+import {
+  type AllowedNames,
+  isAllowed,
+  NOT_A_MEMBER,
+  type PeerTls,
+  revocationCheck,
+} from '../../peer/host/tls.ts'
 import type { Material } from './tls.ts'
 
 /** `peerTlsOf` builds the TLS settings of the transport and the peer port; undefined if no flag sets any. */
@@ -10,19 +17,22 @@ export function peerTlsOf(
   material: Material,
   { peerTls: settings, ciphers, tlsVersions }: Config,
 ): PeerTls | undefined {
-  const { cert, key, ca, crl } = material
+  const { cert, key, ca, crl, outgoing } = material
   const skipsVerification = isSelfMade(settings)
-  if (cert === undefined && ca === undefined && !skipsVerification) return undefined
+  const allowed = allowedNamesOf(settings)
+  const given = [cert, ca, crl, outgoing, ...Object.values(allowed)]
+  if (given.every(value => value === undefined) && !skipsVerification) return undefined
   return {
     ...(cert === undefined || key === undefined ? {} : { cert, key }),
+    ...(outgoing === undefined ? {} : { outgoing }),
     ...(ca === undefined ? {} : { ca }),
     ...(crl === undefined ? {} : { crl }),
     ...(ciphers === '' ? {} : { ciphers }),
     ...tlsVersions,
     clientCertAuth: demandsCertificates('peer', settings),
     skipsVerification,
-    ...(settings.allowedCommonName === '' ? {} : { allowedCommonName: settings.allowedCommonName }),
-    ...(settings.allowedHostname === '' ? {} : { allowedHostname: settings.allowedHostname }),
+    verifiesAddress: settings.verifiesAddress === true,
+    ...allowed,
   }
 }
 
@@ -31,8 +41,9 @@ export function peerTlsOf(
  * process presents its peer certificate and trusts the peer CA, as the original does.
  */
 export function clientFilesOf({ clientTls }: Config, client: Material, peer: Material): TlsFiles | undefined {
-  const hasOwn = clientTls.certFile !== ''
-  const { cert, key } = hasOwn || peer.cert === undefined ? client : peer
+  const hasOwn = clientTls.certFile !== '' || client.outgoing !== undefined
+  const source = hasOwn || (peer.outgoing ?? peer.cert) === undefined ? client : peer
+  const { cert, key } = source.outgoing ?? source
   const authorities = (hasOwn ? [client.ca] : [client.ca, peer.ca]).filter(ca => ca !== undefined)
   const skipVerify = isSelfMade(clientTls)
   if (cert === undefined && authorities.length === 0 && !skipVerify) return undefined
@@ -48,18 +59,33 @@ export function clientFilesOf({ clientTls }: Config, client: Material, peer: Mat
 export function clientPortOptions(
   material: Material,
   { clientTls, ciphers, tlsVersions }: Config,
-): TlsOptions | undefined {
+): ServerTls | undefined {
   const { cert, key, ca, crl } = material
   if (cert === undefined || key === undefined) return undefined
   const asks = demandsCertificates('client', clientTls)
+  const isRestricted = crl !== undefined || restrictionsOf('client', clientTls).length > 0
   return {
     cert,
     key,
     ...(ca === undefined ? {} : { ca }),
-    ...(crl === undefined ? {} : { crl }),
     ...(ciphers === '' ? {} : { ciphers }),
     ...tlsVersions,
     requestCert: asks,
     rejectUnauthorized: asks,
+    ...(isRestricted ? { checkClient: clientCheck(crl, allowedNamesOf(clientTls)) } : {}),
+  }
+}
+
+/** `clientCheck` runs in the handshake, so that it holds for HTTP, gRPC and metrics alike. */
+function clientCheck(crl: Buffer | undefined, allowed: AllowedNames): ClientCheck {
+  const revoked = revocationCheck(crl)
+  return certificate =>
+    revoked(certificate) ?? (isAllowed(allowed, namesOf(certificate)) ? undefined : NOT_A_MEMBER)
+}
+
+function allowedNamesOf({ allowedCommonName = '', allowedHostname = '' }: TlsSettings): AllowedNames {
+  return {
+    ...(allowedCommonName === '' ? {} : { allowedCommonName: allowedCommonName.split(',') }),
+    ...(allowedHostname === '' ? {} : { allowedHostname: allowedHostname.split(',') }),
   }
 }
