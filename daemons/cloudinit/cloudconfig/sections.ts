@@ -50,6 +50,15 @@ export const ETCD2: Fields = {
   ...fields(text, 'peer_cert_allowed_cn peer_cert_allowed_hostname listen_metrics_urls metrics'),
   ...fields(text, 'log_level log_outputs logger auth_token'),
   bcrypt_cost: int,
+  ...fields(text, 'client_cert_allowed_cn client_cert_allowed_hostname tls_min_version tls_max_version'),
+  ...fields(text, 'client_cert_file client_key_file peer_client_cert_file peer_client_key_file'),
+  v2_deprecation: text,
+  self_signed_cert_validity: int,
+  // These restrict access when they are false.
+  ...fields(
+    { kind: 'bool', keepFalse: true },
+    'enable_v2 enable_grpc_gateway peer_skip_client_san_verification',
+  ),
 }
 
 /** Keys of `coreos.etcd`, of etcd 0.4 (`translateEtcd` says what becomes of each). */
