@@ -14,6 +14,17 @@ export const SERVICES: Case[] = [
     contents: { 'etcd2.service/20-cloudinit.conf': environment('ETCD_DISCOVERY=https://d/x', 'ETCD_NAME=a') },
   },
   {
+    name: 'restrictions of etcd2, also those that are false',
+    config: section('etcd2', '    client-cert-allowed-hostname: a.test\n    enable-v2: false\n'),
+    plan: [`unit etcd2.service: ${UNTIL}`],
+    contents: {
+      'etcd2.service/20-cloudinit.conf': environment(
+        'ETCD_CLIENT_CERT_ALLOWED_HOSTNAME=a.test',
+        'ETCD_ENABLE_V2=false',
+      ),
+    },
+  },
+  {
     name: 'extensions',
     config: 'coreos:\n  extensions: [nfs, tree]\n',
     plan: ['start orlop-extension@nfs.service', 'start orlop-extension@tree.service'],
