@@ -102,7 +102,10 @@ export function riskNotices(config: Config): Notice[] {
       '--listen-client-urls serve only gRPC: clients of v2, such as fleet, need --listen-client-http-urls',
     )
   if (config.servesV2 === false)
-    warn('embed', 'the v2 API is off: fleet, locksmith and the mesh need it, unless they are set to use v3')
+    warn(
+      'embed',
+      'the v2 API is off: --rejoin needs it, and so do fleet, locksmith and the mesh unless they use v3',
+    )
   if (config.unsafeNoFsync)
     warn(
       'etcdserver',

@@ -9,7 +9,7 @@ import {
 import type { ClientCheck, ServerTls } from '#lib/http/host/secure.ts'
 import type { ClientCertificate } from '#lib/http/request.ts'
 import { isValidForAddress } from '#lib/tls/host/address.ts'
-import { isValidFor, namesOf } from '#lib/tls/names.ts'
+import { isValidFor, namesOf } from '#lib/tls/host/names.ts'
 import { readRevocationLists, revokedSerial } from '#lib/tls/revoked.ts'
 
 /** The original's message for a valid certificate without an allowed name. Tools search for it. */

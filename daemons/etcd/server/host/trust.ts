@@ -1,6 +1,6 @@
 import type { TlsFiles } from '#lib/etcd/host/transport.ts'
 import type { ClientCheck, ServerTls } from '#lib/http/host/secure.ts'
-import { namesOf } from '#lib/tls/names.ts'
+import { namesOf } from '#lib/tls/host/names.ts'
 import type { Config, TlsSettings } from '../../config/config.ts'
 import { demandsCertificates, isSelfMade, restrictionsOf } from '../../config/demand.ts'
 import {

@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net'
 import { TLSSocket } from 'node:tls'
-import { namesOf } from '../../tls/names.ts'
+import { namesOf } from '../../tls/host/names.ts'
 import type { ClientCertificate, Peer } from '../request.ts'
 
 /** `certificateOf` reads a client's verified certificate from the handshake. */

@@ -1,5 +1,5 @@
 import { lookup, lookupService } from 'node:dns/promises'
-import { isValidFor } from '../names.ts'
+import { isValidFor } from './names.ts'
 
 /** Of a certificate's host names, only this many are resolved for one connection. */
 const NAMES_MAX = 32
