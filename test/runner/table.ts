@@ -195,12 +195,23 @@ export const LISTED: readonly Listed[] = [
   { path: 'test/cluster/v3-crashes.test.ts', needs: 'processes', tier: 'ci', seconds: 70, of: V3 },
   { path: 'test/cluster/v3-upgrade.test.ts', needs: 'processes', tier: 'ci', seconds: 60, of: V3 },
   { path: 'test/cluster/', needs: 'processes', tier: 'ci', seconds: 30, of: STORE },
-  ...['etcd-folders', 'etcd-members', 'etcd-space', 'watch-restart'].map(
+  ...[
+    'etcd-folders',
+    'etcd-members',
+    'etcd-space',
+    'watch-restart',
+    'access',
+    'access-peers',
+    'revocation',
+    'starts',
+    'settings',
+    'etcdctl-tree',
+  ].map(
     (name): Listed => ({
       path: `test/compat/${name}.test.ts`,
       needs: 'processes',
       tier: 'ci',
-      seconds: 25,
+      seconds: 15,
       of: V3,
     }),
   ),
