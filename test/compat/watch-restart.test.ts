@@ -49,3 +49,25 @@ t.test("the original's etcdctl watch outlives a clean stop of its only member", 
   outlives(t, 1),
 )
 t.test('and of each of three members in turn', { timeout }, t => outlives(t, 3))
+
+t.test('and a stop in the middle of its login', { timeout }, async t => {
+  // The cost makes a login take long enough to be caught.
+  const members = await found(t, OURS, ['--bcrypt-cost=11'])
+  const [member] = members
+  await must(members, 'user', 'add', 'root:pw')
+  await must(members, 'auth', 'enable')
+  const watch = startEtcdctl(t, members, ROOT, '--dial-timeout=60s', 'watch', '--rev=1', 'w')
+  const hears = async value => {
+    await must(members, ROOT, 'put', 'w', value)
+    await until('the event', () => watch.out.includes(value) || watch.status !== undefined)
+    t.strictSame([watch.out.includes(value), watch.status], [true, undefined], value)
+  }
+  await hears('before')
+  await member.stop()
+  await member.serve()
+  const begun = /^grpc_server_started_total\{grpc_method="Authenticate".* [1-9]/m
+  await until('the login', async () => begun.test(await (await fetch(`${member.clientUrl}/metrics`)).text()))
+  await member.stop()
+  await member.serve()
+  await hears('after')
+})

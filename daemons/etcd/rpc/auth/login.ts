@@ -22,6 +22,9 @@ const NO_PASSWORD = new Status(
 )
 const VERIFY_ONLY = new Status(CODE.unknown, 'auth: token signing attempted with verify-only key')
 
+/** These end a login because a member restarts. */
+const CUT_SHORT = [ERRORS.stopped, ERRORS.timeoutLeaderFailed, ERRORS.timeoutConnectionLost]
+
 export interface LoginOptions {
   queue: PasswordQueue
   jwt: Jwt | undefined
@@ -30,6 +33,12 @@ export interface LoginOptions {
 }
 
 type Done = (token: string | Status) => void
+
+/** Go's client ends its watches when a login fails with any of etcd's own messages. With another, it tries again. */
+function retriable(result: string | Status): string | Status {
+  if (!(result instanceof Status) || !CUT_SHORT.includes(result)) return result
+  return new Status(CODE.unavailable, `${result.message} during the login`)
+}
 
 /** `Login` exchanges a name and a password for a token. */
 export class Login {
@@ -43,12 +52,12 @@ export class Login {
 
   run(name: string, password: string, call: Call, done: Done, attempt: number = 1): void {
     const retryOrDone: Done = token => {
-      if (token !== ERRORS.authOldRevision || attempt >= ATTEMPTS_MAX) done(token)
+      if (token !== ERRORS.authOldRevision || attempt >= ATTEMPTS_MAX) done(retriable(token))
       else this.run(name, password, call, done, attempt + 1)
     }
     this.#context.member.readBarrier(failure => {
       const { v2Roots } = this.#options
-      if (failure !== undefined) done(statusOf(failure))
+      if (failure !== undefined) done(retriable(statusOf(failure)))
       else if (this.#context.v3.users.isEnabled) this.#logIn(name, password, call, retryOrDone)
       else if (v2Roots?.isEnabled) this.#logInByV2(v2Roots, name, password, call, done)
       else done(ERRORS.authNotEnabled)
