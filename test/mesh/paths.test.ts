@@ -160,16 +160,24 @@ t.test('paths', { skip: canUnshare ? false : 'this user cannot create network na
     t.equal(await peer.do('reachUdp', PEER, SELF, 514, WAIT_MS, 40_001), PEER, 'the member gets its answer')
     t.equal(await wire.do('reachUdp', PEER, SELF, 514, DROPPED_MS, 40_001), DROPPED, 'and the forger no more')
 
-    // Without an answer, the planted connection stays half open.
+    // Without the kernel's reset, the planted connection stays half open.
     await machine.nft(
-      'table ip deaf { chain in { type filter hook input priority 50; iifname "eth0" tcp dport 40002 drop; }; }',
+      'table ip mute { chain out { type filter hook output priority -300; tcp sport 40002 tcp flags rst drop; }; }',
     )
     await peer.do('listen', [6000])
     t.equal(await wire.do('reach', PEER, SELF, 40_002, DROPPED_MS, 6000), DROPPED)
+    await wire.nft(
+      'table ip tap { chain in { type filter hook input priority 0; tcp dport 6000 counter; }; }',
+    )
     t.equal(
       await machine.do('reach', SELF, PEER, 6000, WAIT_MS, 40_002),
       SELF,
-      "this machine's call takes the tunnel",
+      'this machine calls with those ports',
+    )
+    t.match(
+      String((await wire.tool('nft', ['list', 'table', 'ip', 'tap'])).stdout),
+      'packets 0 ',
+      'and the forger sees nothing',
     )
   })
 
