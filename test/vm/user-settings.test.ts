@@ -44,7 +44,8 @@ t.test("logs stay bounded with the user's daemon.json, unless it names a driver"
     'TCP fits the route without a mesh',
   )
 
-  const logConfig = "docker inspect -f '{{.HostConfig.LogConfig.Config}}' $(docker create -q busybox)"
+  const logConfig =
+    "docker inspect -f '{{.HostConfig.LogConfig.Config}}' $(docker create $(tar c -T /dev/null | docker import -) none)"
   t.equal(
     await asRoot(`echo '{"log-opts":{"labels":"a"}}' > /etc/docker/daemon.json; ${driver}; ${logConfig}`),
     'json-file\nmap[labels:a max-file:5 max-size:20m]',
@@ -82,7 +83,11 @@ t.test("a cloud's disks get their names and timeouts", async t => {
     await asRoot(`${pretend('MSFT NVMe Accelerator v1.0')}; readlink /dev/disk/azure/os`),
     '240000\n../../nvme0n1',
   )
-  t.equal(await asRoot(pretend('Amazon Elastic Block Store')), '4294967295')
+  t.match(
+    await asRoot(pretend('Amazon Elastic Block Store')),
+    /^42949672\d\d$/,
+    'the maximum, in whole ticks',
+  )
 })
 
 t.test("timesyncd takes a cloud's servers", async t => {

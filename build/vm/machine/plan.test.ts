@@ -47,6 +47,19 @@ t.test('credentials', async t => {
   )
   t.equal(all['agetty.autologin'], 'core')
   t.match(all['tmpfiles.extra'], /^f\+~ \/etc\/docker\/daemon\.json 0644 root root - \S+\nd \/x\n$/)
+  const hasMirror = text =>
+    'tmpfiles.extra' in
+    machineCredentials({ ...OPTIONS, registry: '/r', firmwareFiles: { 'opt/x': text } }, 'k')
+  t.strictSame(
+    [
+      '  - path: /etc/docker/daemon.json',
+      '{"path":"/etc/docker/daemon.json"}',
+      '# path: /etc/docker/daemon.json',
+      'cat /etc/docker/daemon.json',
+    ].map(hasMirror),
+    [false, false, true, true],
+    "the user's own daemon.json takes the place of ours",
+  )
 })
 
 t.test('forwarded ports as QEMU lists them', async t => {

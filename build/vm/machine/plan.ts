@@ -66,6 +66,7 @@ export const DISK_BYTES = 8 * 1024 ** 3
 const MEMORY_MIB_MIN = 64
 const CPUS_MAX = 64
 const SSH_PORT = 22
+const OWN_DAEMON_JSON = /^[^#\n]*path["']?: *["']?\/etc\/docker\/daemon\.json\b/m
 /** Where the guest finds the registry: an otherwise unused address of QEMU's user network. */
 export const REGISTRY_ADDRESS = '10.0.2.100'
 const REGISTRY_PORT = 80
@@ -121,8 +122,12 @@ export function machineCredentials(
   publicKey: string,
 ): Record<string, string | Uint8Array> {
   const mirrors = JSON.stringify({ 'registry-mirrors': [`http://${REGISTRY_ADDRESS}`] })
+  // Ours would make Ignition refuse the user's own file, or replace that at the next boot.
+  const hasOwn = Object.values(options.firmwareFiles ?? {}).some(file =>
+    OWN_DAEMON_JSON.test(Buffer.from(file).toString()),
+  )
   const files: GuestFile[] = [
-    ...(options.registry === undefined
+    ...(options.registry === undefined || hasOwn
       ? []
       : [{ path: '/etc/docker/daemon.json', mode: '0644', content: `${mirrors}\n` }]),
     ...(options.guestFiles ?? []),

@@ -63,6 +63,7 @@ const DOCKER = `table ip nat {
 /** A namespace, a source, a destination, and the source that the server sees there. */
 type Row = readonly [Namespace, string, string, string]
 
+/** `expect` tries all rows at once. */
 export async function expect(
   t: Test,
   rows: readonly Row[],
@@ -84,6 +85,7 @@ export async function expect(
     t.equal(seen[at], wanted, `${from} to ${to}: ${wanted}`)
 }
 
+/** `build` makes the namespaces and their servers. The mesh has no plan yet. */
 export async function build(t: Test) {
   const tools = await openNetworkTools()
   const machine = await Namespace.open(t, tools)
