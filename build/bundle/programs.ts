@@ -1,6 +1,12 @@
 import { UserError } from '#lib/errors.ts'
 import { parseJson } from '#lib/text/json.ts'
 
+/**
+ * `RUNTIME_FLAGS` are Node's options for every program in the binary. By default four threads help V8 to collect garbage.
+ * On a small machine they take all processors, and etcd's clients then wait 20 ms and more.
+ */
+export const RUNTIME_FLAGS: readonly string[] = ['--v8-pool-size=1']
+
 /** The programs of the multicall binary: the name a program is called by → its module, from the repository's root. */
 export type Programs = ReadonlyMap<string, string>
 

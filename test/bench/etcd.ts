@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { UserError } from '#lib/errors.ts'
+import { RUNTIME_FLAGS } from '../../build/bundle/programs.ts'
 import { ask } from '../cluster/lib/ask.ts'
 import { findServer, type ServerProgram } from '../cluster/lib/programs.ts'
 import { findOriginals, findOriginalsV3 } from '../compat/lib/programs.ts'
@@ -181,8 +182,15 @@ function originalAt(path: string): ServerProgram {
 async function findOurs(): Promise<ServerProgram> {
   const words = (process.env.ORLOP_ETCD ?? '').split(' ').filter(word => word !== '')
   const [file, ...rest] = words
-  if (file === undefined) return await findServer({})
+  if (file === undefined) return await fromSources()
   return { name: 'ours', command: [file, ...rest], env: {}, isOurs: true }
+}
+
+/** Our server runs from its sources, with the options that Node has in the image. */
+async function fromSources(): Promise<ServerProgram> {
+  const ours = await findServer({})
+  const [node, ...words] = ours.command
+  return { ...ours, command: [node, ...RUNTIME_FLAGS, ...words] }
 }
 
 /** Tables of different hosts cannot be compared: only turns in one run show whether a change has cost speed. */
@@ -193,7 +201,7 @@ async function layEarlier(commit: string, folder: string): Promise<ServerProgram
       'name a commit of this clone',
     )
   })
-  const ours = await findServer({})
+  const ours = await fromSources()
   const [node, ...words] = ours.command
   return {
     ...ours,

@@ -93,7 +93,7 @@ t.test('the single binary', async t => {
   })
 
   t.test('is chosen by name', async t => {
-    const expected = { args: ['x', '--y'], execArgv: [], coverage: null }
+    const expected = { args: ['x', '--y'], execArgv: ['--v8-pool-size=1'], coverage: null }
     for (const { stdout, stderr, status } of [
       run(link, ['x', '--y']),
       run(binary.path, ['talker', 'x', '--y']),
@@ -142,7 +142,7 @@ t.test('the single binary', async t => {
       NODE_OPTIONS: `--require ${evil} --max-old-space-size=20 --no-such-option`,
       NODE_EXTRA_CA_CERTS: '/etc/ssl/certs/ca-certificates.crt',
     })
-    t.strictSame([JSON.parse(stdout).execArgv, stderr], [[], ''])
+    t.strictSame([JSON.parse(stdout).execArgv, stderr], [['--v8-pool-size=1'], ''])
   })
 
   t.test('writes no coverage where its caller wants it', async t => {

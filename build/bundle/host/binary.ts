@@ -14,7 +14,7 @@ import { BUNDLES, DAEMONS, isPackage, programFile } from '../../place.ts'
 import { asciiOnly } from '../ascii.ts'
 import { trimIcu } from '../icu.ts'
 import { type Bundles, groupPrograms, loaderSource } from '../loader.ts'
-import { multicallSource, type Programs, parsePrograms } from '../programs.ts'
+import { multicallSource, type Programs, parsePrograms, RUNTIME_FLAGS } from '../programs.ts'
 import { threadInside } from '../thread.ts'
 import { steadyHeader } from './header.ts'
 import { type Library, librariesOf } from './notices.ts'
@@ -56,7 +56,12 @@ const FORMAT = 7
  * - execArgvExtension none: the caller's NODE_OPTIONS must not change a daemon's behaviour.
  * - useCodeCache: the loader need not be compiled at each start; see packer.ts for how it stays reproducible.
  */
-const SEA_CONFIG = { useCodeCache: true, execArgvExtension: 'none', disableExperimentalSEAWarning: true }
+const SEA_CONFIG = {
+  useCodeCache: true,
+  execArgvExtension: 'none',
+  disableExperimentalSEAWarning: true,
+  execArgv: RUNTIME_FLAGS,
+}
 
 /**
  * `buildBinary` bundles each program of image/programs.json with esbuild (the npm package ships the bundles prebuilt)

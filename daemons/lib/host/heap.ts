@@ -34,9 +34,13 @@ export function keepHeapSmall(): void {
 /**
  * `collectSooner` lets the old space grow to twice its living objects, where V8 allows four times. It is for a process
  * whose objects mostly die old, as the entries of a log do. Their buffers are freed only with them.
+ *
+ * Buffers count as part of that space. Otherwise each 64 MiB of them starts a full collection, however large the heap is,
+ * and the time to load a store grows with the square of its keys.
  */
 export function collectSooner(): void {
   setFlagsFromString('--heap-growing-percent=100')
+  setFlagsFromString('--external-memory-accounted-in-global-limit')
 }
 
 /** `freezeNewSpace` stops the new space from growing, for work that gives `keepHeapSmall` no turn to look at it. */
