@@ -72,8 +72,17 @@ export const MESH_DAEMON_MISTAKES: readonly Mistake[] = [
   {
     // A container uses up the connections by which a removal spreads.
     name: 'pollOpenToContainers',
-    edits: edits(`${KERNEL}/firewall.ts`, ['ip saddr != @members drop', 'ip saddr != @members accept']),
+    edits: edits(`${KERNEL}/firewall.ts`, [
+      'ip saddr != @members ',
+      'ip saddr @members ip saddr != @members ',
+    ]),
     test: FIREWALL_TEST,
+  },
+  {
+    // A forger's packet counts as part of a connection between two members.
+    name: 'forgerJoinsConnection',
+    edits: edits(`${KERNEL}/paths.ts`, ["'ct status confirmed goto forged',", '']),
+    test: 'test/mesh/paths.test.ts',
   },
   {
     // Behind a provider's NAT, etcdctl hangs when it picks the member on its own machine.

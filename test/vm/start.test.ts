@@ -31,7 +31,7 @@ t.test('its open ports are those of the manual, and those without a password are
   checkPorts(t, sockets, /every machine|sample user-data/, ['22/tcp', '2379/tcp', '2380/tcp', '49153/tcp'])
   const rules = await said('sudo nft list table inet mesh')
   t.match(rules, /chain input \{[^}]*tcp dport @ports jump guard/)
-  t.match(rules, /chain shut \{\s*drop/)
+  t.match(rules, /chain shut \{\s*counter name "guarded" drop/)
   const guarded = /set ports \{[^}]*\}/.exec(rules)[0].match(/\d+/g)
   const safe = [...UNGUARDED, ...guarded.map(port => `${port}/tcp`)]
   t.strictSame(
