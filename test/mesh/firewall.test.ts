@@ -1,4 +1,4 @@
-// Who passes the firewall. lib/wired.ts draws the namespaces.
+// The firewall admits members and refuses strangers. lib/wired.ts draws the namespaces.
 
 import t from 'tap'
 import { DEFAULTS } from '../../daemons/mesh/core/settings.ts'

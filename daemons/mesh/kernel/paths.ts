@@ -40,7 +40,7 @@ export const WIRE_CHAINS: Table['chains'] = {
       `ip protocol ${VRRP} accept`,
       // No connection of the tunnel has this destination. `input` and `forward` guard its ports.
       'ip daddr != @own goto keep_on_wire',
-      // What follows came by a load balancer or a provider's NAT, or is forged. It may begin a connection, but not join one.
+      // The rest came by a load balancer or a provider's NAT, or is forged. It may begin a connection, but not join one.
       'ct status confirmed goto forged',
       'tcp dport @ports goto forged',
       `${IS_SYN} goto keep_on_wire`,

@@ -1,4 +1,4 @@
-// What the original etcd 3.5 can be told, as its own program gives it away. No call here lets it start.
+// The settings of the original etcd 3.5, read from its own program. No call here lets it start.
 
 import { spawnSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
