@@ -15,7 +15,7 @@ function read(text: string): { findings: string[]; notes: string[] } {
 t.test('a cloud-config stays valid, and each value without effect is named', async t => {
   const text = `#cloud-config
 hostname:
-ssh_authorized_keys:
+users:
   -
 write_files:
   - {path: /etc/empty, content: ""}

@@ -1,3 +1,4 @@
+import { shown } from '../source/shown.ts'
 import type { Findings } from './findings.ts'
 import { type Setting, settingsOf } from './section-variables.ts'
 import { ETCD } from './sections.ts'
@@ -5,6 +6,8 @@ import type { View } from './view.ts'
 
 /** Matches a discovery URL as etcd requires it: a service followed by a token. */
 const DISCOVERY = /^https?:\/\/[^\s/<>$]+\/[^\s<>$]+$/
+/** Matches a host of `URL` that is an address. An IPv4 address in IPv6's form is left out: it has two spellings. */
+const ADDRESS = /^([\d.]+|\[(?!::ffff:).+\])$/
 /** Maps the keys of etcd 0.4 to their names since 2.0. */
 const RENAMED: Readonly<Record<string, string>> = {
   ca_file: 'trusted_ca_file',
@@ -76,6 +79,39 @@ export function checkEtcd(coreos: View, findings: Findings): void {
   }
   if (coreos.has('etcd') && coreos.has('etcd2'))
     findings.warning(coreos.at('etcd'), 'etcd and etcd2 set up the same service: keep etcd2')
+  checkPeerUrls(coreos.map('etcd2'), findings)
+}
+
+/** `checkPeerUrls` warns of a member that advertises a URL which its entry of `initial-cluster` cannot mean. */
+function checkPeerUrls(section: View, findings: Findings): void {
+  const isProxy = ['on', 'readonly'].includes(section.word('proxy') ?? 'off')
+  if (isProxy || section.has('discovery') || section.has('discovery_srv')) return
+  const items = (key: string) => (section.line(key)?.split(',') ?? []).map(one => one.trim()).filter(Boolean)
+  const members = items('initial_cluster').map(item => item.split('=').map(part => part.trim()))
+  const name = section.line('name')
+  // A name such as %H is known only on the machine, so any entry may be this member's.
+  const own = members.filter(([one]) => one === name)
+  const listed = (own.length > 0 ? own : members).map(([, url = '']) => URL.parse(url))
+  const stray = items('initial_advertise_peer_urls').find(text => {
+    const url = URL.parse(text)
+    return listed.length > 0 && !listed.some(other => mayBeSame(url, other))
+  })
+  if (stray === undefined) return
+  const place = own.length > 0 ? `initial-cluster for ${shown(name ?? '')}` : 'initial-cluster'
+  findings.warning(
+    section.at('initial_advertise_peer_urls'),
+    `${shown(stray)} is not in ${place}, so etcd will not start: correct one of the two`,
+  )
+}
+
+/**
+ * `mayBeSame` is false only for URLs that differ on every machine. etcd resolves names before it compares, and a URL
+ * with an unknown variable or a specifier of systemd does not parse.
+ */
+function mayBeSame(left: URL | null, right: URL | null): boolean {
+  if (left === null || right === null) return true
+  if (left.protocol !== right.protocol || left.port !== right.port) return false
+  return left.hostname === right.hostname || !ADDRESS.test(left.hostname) || !ADDRESS.test(right.hostname)
 }
 
 /** `urlOf` turns an address into a URL, with https if a certificate is configured. */

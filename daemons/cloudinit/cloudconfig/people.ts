@@ -3,7 +3,7 @@ import { shown } from '../source/shown.ts'
 import type { Findings } from './findings.ts'
 import { Passwords } from './passwords.ts'
 import { plainFile } from './plain-file.ts'
-import { LINE_LENGTH_MAX, truthOf } from './scalar.ts'
+import { isNothing, LINE_LENGTH_MAX, truthOf } from './scalar.ts'
 import { ACCOUNT_NAME as NAME } from './schema.ts'
 import { keyLine, keyProblem } from './sshkey.ts'
 import { View } from './view.ts'
@@ -211,6 +211,13 @@ function optional<Key extends string, Type>(key: Key, value: Type | undefined): 
 
 /** `keysOf` warns of and drops the keys that sshd would ignore, so that a damaged key does not block the others. */
 function keysOf(holder: View, findings: Findings): string[] {
+  const list = holder.value('ssh_authorized_keys')
+  // A template that was filled from a missing file leaves such a list, and a machine that nobody can log in to.
+  if (list?.kind === 'list' && list.items.length > 0 && list.items.every(isNothing))
+    findings.warning(
+      holder.at('ssh_authorized_keys'),
+      'every item of ssh_authorized_keys is empty: put a public key there',
+    )
   return holder.texts('ssh_authorized_keys').flatMap(({ text, origin }) => {
     if (text.length > LINE_LENGTH_MAX) {
       findings.warning(origin, `this key is longer than ${LINE_LENGTH_MAX} characters; it is ignored`)

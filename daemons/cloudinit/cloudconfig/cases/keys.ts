@@ -74,7 +74,22 @@ export const KEYS: Case[] = [
     plan: ['1 key of core in set coreos-cloudinit'],
   },
   { name: 'no keys', config: 'ssh_authorized_keys: []\n' },
-  { name: 'empty keys are none', config: 'ssh_authorized_keys:\n  - ""\n' },
+  {
+    name: 'only empty keys',
+    config: 'ssh_authorized_keys:\n  - ""\n  -\n',
+    findings: ['line 2:1: warning: every item of ssh_authorized_keys is empty: put a public key there'],
+  },
+  {
+    name: 'only empty keys of a user',
+    config: 'users:\n  - name: core\n    ssh-authorized-keys: [""]\n',
+    plan: ['user core'],
+    findings: ['line 4:5: warning: every item of ssh_authorized_keys is empty: put a public key there'],
+  },
+  {
+    name: 'an empty key beside a good one',
+    config: `ssh_authorized_keys:\n  - ""\n  - ${KEY}\n`,
+    plan: ['1 key of core in set coreos-cloudinit'],
+  },
   {
     name: 'a key cut off',
     config: 'ssh_authorized_keys:\n  - ssh-rsa AAAA\n',
