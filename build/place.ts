@@ -20,6 +20,8 @@ export const PROGRAMS = {
 export const BUNDLES = 'dist'
 /** Name of the file there that holds the daemons' bundles, which are packed into the image's binary. */
 export const DAEMONS = 'daemons.json'
+/** Name of the file there that has `{ version, integrity }` by name for the npm packages that a build needs beside ours. */
+export const BUILD_PACKAGES = 'build-packages.json'
 
 /** True when running from the npm package. */
 export const isPackage: boolean = import.meta.filename.endsWith('.js')

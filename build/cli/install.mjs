@@ -17,9 +17,10 @@ const SPACE = '1 GB'
  * Makes sure that node_modules has what package-lock.json names, and adds what is missing.
  *
  * @param tests whether to include the packages that only tests and benchmarks import
+ * @param linksCommands whether to fill node_modules/.bin. `npm run` takes `node` from there, even if it cannot start
  * @returns what is wrong and what to do about it; undefined when all is there
  */
-export function install(root, tests) {
+export function install(root, tests, linksCommands = true) {
   // The npm package has no lock: npm has installed everything beside it.
   if (!existsSync(join(root, LOCK)) || missing(root, tests).length === 0) return undefined
   // npm prepares a git URL with a second npm. With -g that one replaces the folder that the first is writing to.
@@ -32,7 +33,7 @@ export function install(root, tests) {
       process.stderr.write('orlop: waiting for another process that is installing npm packages here\n')
       flock(folder, '-x')
     }
-    return missing(root, tests).length === 0 ? undefined : runNpm(root, tests, folder)
+    return missing(root, tests).length === 0 ? undefined : runNpm(root, tests, folder, linksCommands)
   } finally {
     closeSync(folder)
   }
@@ -61,9 +62,16 @@ function readInstalled(root) {
   }
 }
 
-/** Packages with native parts are in the lock for every system. */
-function fits({ os = ['linux'], cpu = ['x64'], libc = ['glibc'] }) {
-  return os.includes('linux') && cpu.includes('x64') && libc.includes('glibc')
+/** Packages with native parts are in the lock for every system. npm's --os and --cpu reach its scripts as variables. */
+function fits({ os, cpu, libc }) {
+  const allows = (list, value) => list === undefined || list.includes(value)
+  const { npm_config_os, npm_config_cpu } = process.env
+  // Only packages for tests name a C library, and tests run only with glibc.
+  return (
+    allows(os, npm_config_os || process.platform) &&
+    allows(cpu, npm_config_cpu || process.arch) &&
+    allows(libc, 'glibc')
+  )
 }
 
 /** Exit status of flock(1) on an open folder; undefined on a host without it, where nothing is locked. */
@@ -71,7 +79,7 @@ function flock(folder, how) {
   return spawnSync('flock', [how, '3'], { stdio: ['ignore', 'ignore', 'ignore', folder] }).status
 }
 
-function runNpm(root, tests, folder) {
+function runNpm(root, tests, folder, linksCommands) {
   process.stderr.write('orlop: installing npm packages from package-lock.json (once)\n')
   // Adding only the test packages leaves the rest in place, because a running build may be using it.
   const how = missing(root, false).length === 0 ? ['install', '--no-save'] : ['ci']
@@ -83,7 +91,8 @@ function runNpm(root, tests, folder) {
   // `npm install -g` hands its own settings down to the scripts it runs, and so to this npm.
   const here = ['--global=false', '--location=project', '--install-links=false']
   const which = tests ? '--include=dev' : '--omit=dev'
-  const result = spawnSync('npm', [...how, which, ...flags, ...here, ...retries], {
+  const parts = ['--include=optional', ...(linksCommands ? [] : ['--no-bin-links'])]
+  const result = spawnSync('npm', [...how, which, ...flags, ...parts, ...here, ...retries], {
     cwd: root,
     stdio: ['ignore', 'ignore', 'pipe', folder],
     encoding: 'utf8',
@@ -91,10 +100,10 @@ function runNpm(root, tests, folder) {
   if (result.error)
     return `cannot run npm (${result.error.code}); install it, on Debian with \`apt install npm\``
   if (result.status !== 0) return explain(result.stderr)
-  // On a full disk npm cuts files short, and calls that a success.
+  // On a full disk npm cuts files short, and calls that a success. So it does when an optional package does not come.
   const left = missing(root, tests).length
   return left
-    ? `npm left out ${left} packages; free ${SPACE} below ${root} and run the same command again`
+    ? `npm left out ${left} packages; check the network, free ${SPACE} below ${root}, and run the same command again`
     : undefined
 }
 

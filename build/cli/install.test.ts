@@ -122,6 +122,12 @@ t.test('what was killed holds nobody up, and is begun again', async t => {
   t.strictSame(missing(root, true), ['node_modules/run', 'node_modules/try'], 'a list that was cut short')
 })
 
+t.test('the native packages are those of the system that npm installs for', async t => {
+  const root = await makeCheckout(t.testdir())
+  t.intercept(process, 'platform', { value: 'darwin' })
+  t.strictSame(missing(root, false), ['node_modules/run', 'node_modules/mac'])
+})
+
 t.test('what npm says becomes one line', async t => {
   const log = 'npm error A complete log of this run can be found in: /logs/1.log\n'
   for (const [said, expected] of [

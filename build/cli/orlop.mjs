@@ -1,8 +1,12 @@
 #!/usr/bin/env node
-// The `orlop` command: hands over to its program on the pinned Node.
+// The `orlop` command: hands over to its program on the pinned Node, or else on the host's.
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { launch, root } from './launch.mjs'
+
+/** The commands that need only Node and ssh, with their other spellings. */
+const PORTABLE = ['cluster', 'validate', 'keys', 'completion', 'version', '--version', '-v', 'help']
+const HELP = ['--help', '-h']
 
 const source = 'build/cli/main.ts'
 const isCheckout = existsSync(join(root, source))
@@ -10,7 +14,12 @@ const isLocal = /\/node_modules\/\.bin\/[^/]+$/.test(process.argv[1])
 // How this command was called. Messages must suggest commands that work for this user.
 const ORLOP_COMMAND = isCheckout ? 'npm run orlop --' : isLocal ? 'npx orlop' : 'orlop'
 
-launch(isCheckout ? source : 'dist/orlop.js', process.argv.slice(2), { tests: false, env: { ORLOP_COMMAND } })
+const words = process.argv.slice(2)
+// pnpm passes on the `--` that npm removes. A later --help may be meant for another program, as in `orlop ssh`.
+const [name = 'help', next] = words[0] === '--' ? words.slice(1) : words
+const portable = PORTABLE.includes(name) || HELP.includes(name) || HELP.includes(next)
+
+launch(isCheckout ? source : 'dist/orlop.js', words, { tests: false, portable, env: { ORLOP_COMMAND } })
 
 // This process is idle, so it can answer Ctrl-C while the program is in the middle of a computation. A program that
 // ends sooner has answered by itself.

@@ -6,12 +6,44 @@ import { existsSync, readFileSync } from 'node:fs'
 /** The program that loads every binary which was built for glibc on x86-64. */
 const LOADER = '/lib64/ld-linux-x86-64.so.2'
 const ELSEWHERE = 'use an x86-64 Linux, such as a server or a cloud machine'
+const CANNOT_START = 'the Node that Orlop pins cannot start here'
+const SYSTEMS = { darwin: 'macOS', win32: 'Windows', linux: 'Linux' }
+
+/**
+ * `hostObstacle` tells what keeps this host from building and booting, as far as that is known before anything is
+ * downloaded; undefined when nothing does. An obstacle has a short `reason`, which the program gets as
+ * ORLOP_CANNOT_BUILD, a `refusal` for the user, and `allowsOwnNode` if the other commands can run on the host's Node.
+ */
+export function hostObstacle() {
+  const found = platformObstacle(process.platform, process.arch) || libraryObstacle(refuseLoader())
+  const reason = process.env.ORLOP_CANNOT_BUILD
+  if (found || !reason) return found
+  return {
+    reason,
+    refusal: `builds are turned off (${reason}); unset ORLOP_CANNOT_BUILD`,
+    allowsOwnNode: true,
+  }
+}
+
+/** The obstacle of a system or a processor. Windows has neither the file modes nor the shell that all commands expect. */
+export function platformObstacle(platform, arch) {
+  const refusal = refusePlatform(platform, arch)
+  return refusal && { reason: thisIs(platform, arch), refusal, allowsOwnNode: platform !== 'win32' }
+}
+
+/** The obstacle for what `refuseLoader` or `refuseLibraries` has answered. */
+export function libraryObstacle(refusal) {
+  return refusal && { reason: CANNOT_START, refusal, allowsOwnNode: true }
+}
+
+function thisIs(platform, arch) {
+  return `this is ${SYSTEMS[platform] || platform} on ${arch}`
+}
 
 /** The refusal for a system or a processor, by Node's names for them; undefined for Linux on x86-64. */
 export function refusePlatform(platform, arch) {
   if (platform === 'linux' && arch === 'x64') return undefined
-  const names = { darwin: 'macOS', win32: 'Windows', linux: 'Linux' }
-  const refusal = `builds run on Linux x86-64 only, and this is ${names[platform] || platform} on ${arch}`
+  const refusal = `builds run on Linux x86-64 only, and ${thisIs(platform, arch)}`
   if (arch === 'ia32') return `${refusal}; install a 64-bit Node on a 64-bit Linux`
   if (arch !== 'x64')
     return `${refusal}; ${ELSEWHERE}, or an emulated one (QEMU${platform === 'darwin' ? ' or UTM' : ''}, slow)`
@@ -47,7 +79,7 @@ export function adviseOnLibraries(reason, id) {
   }
   const cure =
     cures[id] || 'it needs glibc 2.28 or newer and libstdc++: install them, or use a Debian container'
-  return `the Node that Orlop pins cannot start here (${reason}); ${cure}`
+  return `${CANNOT_START} (${reason}); ${cure}`
 }
 
 /** A mistake in NODE_OPTIONS is not the host's, and Node itself explains it. */

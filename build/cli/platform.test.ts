@@ -4,10 +4,12 @@ import t from 'tap'
 const MODULE = new URL('platform.mjs', import.meta.url).href
 const {
   refusePlatform,
+  platformObstacle,
   refuseLibraries,
   adviseOnLibraries,
 }: {
   refusePlatform(platform: string, arch: string): string | undefined
+  platformObstacle(platform: string, arch: string): object | undefined
   refuseLibraries(node: string): string | undefined
   adviseOnLibraries(reason: string, id: string): string
 } = await import(MODULE)
@@ -28,4 +30,11 @@ t.test('a Node that cannot start gets one line with the cure', async t => {
   t.equal(refuseLibraries(process.execPath), undefined)
   t.match(adviseOnLibraries('x', 'alpine'), 'Debian container')
   t.match(adviseOnLibraries('x', 'nixos'), 'nix-ld')
+})
+
+t.test('the reason for the program is short', async t => {
+  t.match(platformObstacle('darwin', 'arm64'), { reason: 'this is macOS on arm64', allowsOwnNode: true })
+  t.match(platformObstacle('linux', 'arm64'), { reason: 'this is Linux on arm64', allowsOwnNode: true })
+  t.match(platformObstacle('win32', 'x64'), { allowsOwnNode: false })
+  t.equal(platformObstacle('linux', 'x64'), undefined)
 })

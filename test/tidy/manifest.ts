@@ -7,10 +7,13 @@ export interface Manifest {
   /** Folders of packages of ours. */
   workspaces?: string[]
   dependencies?: Record<string, string>
+  optionalDependencies?: Record<string, string>
   devDependencies?: Record<string, string>
 }
 
 const EXACT = /^(npm:@?[\w./-]+@)?\d+\.\d+\.\d+(-[\w.]+)?$/
+/** Packages that bring the right native package for the host, with the one that we run. */
+const WRAPPERS = new Map([['@biomejs/biome', '@biomejs/cli-linux-x64']])
 
 /**
  * Dependencies that float, that nothing uses, or that two manifests of ours want in two versions; packages that are used
@@ -21,7 +24,7 @@ export function checkManifest(manifest: Manifest, sources: readonly Source[]): s
   const all = [manifest, ...own.map(one => one.manifest)]
   const declared = Object.assign(
     {},
-    ...all.flatMap(one => [one.dependencies, one.devDependencies]),
+    ...all.flatMap(one => [one.dependencies, one.optionalDependencies, one.devDependencies]),
   ) as Record<string, string>
   const problems = Object.entries(declared)
     .filter(([, version]) => !EXACT.test(version))
@@ -36,7 +39,11 @@ export function checkManifest(manifest: Manifest, sources: readonly Source[]): s
   // A package that is installed under another name keeps its own one in its types.
   const aliases = Object.values(declared).map(version => /^npm:(.+)@/.exec(version)?.[1])
   for (const one of all) {
-    for (const [name, version] of Object.entries({ ...one.dependencies, ...one.devDependencies })) {
+    for (const [name, version] of Object.entries({
+      ...one.dependencies,
+      ...one.optionalDependencies,
+      ...one.devDependencies,
+    })) {
       if (declared[name] !== version)
         problems.push(`${one.name}: ${name} ${version} is ${declared[name]} for another package of ours`)
     }
@@ -63,7 +70,7 @@ function workspacesOf(
 /** Imported, resolved, or run from its folder in node_modules. */
 function isUsed(name: string, imported: Set<string | undefined>, code: Source[]): boolean {
   if (imported.has(name)) return true
-  const signs = [`node_modules/${name}/`, `resolve('${name}`, `require('${name}`]
+  const signs = [`node_modules/${WRAPPERS.get(name) ?? name}/`, `resolve('${name}`, `require('${name}`]
   return code.some(({ text }) => signs.some(sign => text.includes(sign)))
 }
 

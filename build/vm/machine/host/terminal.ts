@@ -1,12 +1,10 @@
 /// <reference path="../../../../node_modules/node-pty/node-pty.d.ts" />
 import { createRequire } from 'node:module'
 import type { IPty } from '@lydell/node-pty'
+import { UserError } from '#lib/errors.ts'
 import { plainText } from '../transcript.ts'
 import { TimeoutError } from './deadline.ts'
 import type { ProgramCommand } from './programs.ts'
-
-// Its types are declared under the name of the fork that package.json takes it from.
-const nodePty: typeof import('@lydell/node-pty') = createRequire(import.meta.url)('node-pty')
 
 const COLUMNS = 80
 const ROWS = 24
@@ -49,7 +47,7 @@ export class Terminal {
     command: ProgramCommand,
     options: { cwd?: string; columns?: number; rows?: number } = {},
   ): Terminal {
-    const pty = nodePty.spawn(command.file, command.args, {
+    const pty = loadNodePty().spawn(command.file, command.args, {
       name: process.env.TERM ?? 'xterm-256color',
       cols: options.columns ?? COLUMNS,
       rows: options.rows ?? ROWS,
@@ -119,6 +117,22 @@ export class Terminal {
 
   #tail(): string {
     return this.text.slice(-TAIL_CHARACTERS)
+  }
+}
+
+/**
+ * node-pty is optional and native, so only a command that needs a terminal may load it. Its types are declared under the
+ * name of the fork that package.json takes it from.
+ */
+function loadNodePty(): typeof import('@lydell/node-pty') {
+  try {
+    return createRequire(import.meta.url)('node-pty')
+  } catch (error) {
+    const [reason] = (error instanceof Error ? error.message : String(error)).split('\n')
+    throw new UserError(
+      `cannot load the npm package node-pty (${reason})`,
+      'install Orlop again, with --include=optional',
+    )
   }
 }
 
