@@ -14,16 +14,20 @@ export interface Interface {
   /** The name of the files, without number and suffix. */
   label: string
   /** A card is known by its name or its hardware address, whichever is given; at least one is. */
-  match: { name?: string; mac?: string; isCard?: boolean }
+  match: { name?: string; mac?: string; permanentMac?: string; driver?: string; isCard?: boolean }
   dhcp: 'no' | 'yes' | 'ipv4' | 'ipv6'
   /** `ADDRESS/BITS`. */
   addresses: string[]
+  /** More addresses, whose networks get no route through this interface. */
+  unrouted?: string[]
   gateways: string[]
   /** The gateway is empty for a network that the card reaches directly. */
-  routes: { destination: string; gateway: string; metric?: number | undefined }[]
+  routes: { destination: string; gateway: string; metric?: number | undefined; source?: string | undefined }[]
   dns: string[]
   domains: string[]
   mtu?: number
+  /** The hardware address that a card is given in place of its own. */
+  mac?: string
   /** The names of VLANs on it. */
   vlans: string[]
   /** The name of the bond that it is a part of. */
@@ -32,6 +36,8 @@ export interface Interface {
   acceptRouters?: boolean
   /** Set if it asks DHCP servers as the image's file does, and so gets the same address as without this file. */
   asksAsImage?: true
+  /** The address to ask a DHCP server for, whether to take its gateway, and the metric of its routes. */
+  lease?: { address: string; useGateway: boolean; metric: number }
   /** Set for a virtual device that must be created. */
   device?: Device
 }
@@ -133,7 +139,7 @@ export function networkSteps(files: readonly NetworkFile[], origin: Origin): Uni
 }
 
 function networkText(found: Interface): string {
-  const { match, mtu, acceptRouters } = found
+  const { match, mtu, acceptRouters, lease, unrouted = [] } = found
   // The kernel refuses a gateway outside the card's networks, as hosters have them, unless it is told to trust it.
   const isOutside = (gateway: string) =>
     gateway !== '' && ![...found.addresses, 'fe80::/10'].some(prefix => isInNetwork(gateway, prefix))
@@ -147,9 +153,11 @@ function networkText(found: Interface): string {
       'Match',
       lines('Name', [match.name]),
       lines('MACAddress', [match.mac]),
+      lines('PermanentMACAddress', [match.permanentMac]),
+      lines('Driver', [match.driver]),
       lines('Kind', match.isCard ? ['!*'] : []),
     ],
-    ['Link', lines('MTUBytes', [mtu])],
+    ['Link', lines('MACAddress', [found.mac]), lines('MTUBytes', [mtu])],
     [
       'Network',
       lines('DHCP', found.dhcp === 'no' ? [] : [found.dhcp]),
@@ -163,17 +171,25 @@ function networkText(found: Interface): string {
       lines('VLAN', found.vlans),
       lines('Bond', [found.bond]),
     ],
-    ['DHCPv4', asks ? IMAGE_DHCP : [], asks && mtu === undefined ? ['UseMTU=yes'] : []],
+    ['DHCPv4', asks ? IMAGE_DHCP : [], asks && mtu === undefined ? ['UseMTU=yes'] : [], leaseLines(lease)],
+    ...unrouted.map((address): Section => ['Address', [`Address=${address}`, 'AddPrefixRoute=no']]),
     ...routes.map(
-      ({ destination, gateway, metric }): Section => [
+      ({ destination, gateway, metric, source }): Section => [
         'Route',
         lines('Destination', [destination]),
         lines('Gateway', gateway === '' ? [] : [gateway]),
         lines('GatewayOnLink', isOutside(gateway) ? ['yes'] : []),
+        lines('PreferredSource', [source]),
         lines('Metric', [metric]),
       ],
     ),
   ])
+}
+
+function leaseLines(lease: Interface['lease']): string[] {
+  if (lease === undefined) return []
+  const { address, useGateway, metric } = lease
+  return [`RequestAddress=${address}`, ...(useGateway ? [] : ['UseGateway=no']), `RouteMetric=${metric}`]
 }
 
 function nameLines({ dns, domains }: Pick<Interface, 'dns' | 'domains'>): string[][] {
