@@ -42,16 +42,16 @@ t.test(
     )
     t.equal(status, 0, 'the run ends well', { stderr })
     const { network, before, after } = JSON.parse(stdout)
-    t.same(network.refusals, [])
+    t.strictSame(network.refusals, [])
     t.equal(network.source, '203.0.113.5')
-    t.same(network.keeps, [
+    t.strictSame(network.keeps, [
       '203.0.113.5/32 via 203.0.113.1',
       '203.0.113.77/32',
       '2001:db8::5/64 via fe80::1',
       '198.51.100.5/26',
       '10.0.0.57/24 by DHCP',
     ])
-    t.same(after, before)
+    t.strictSame(after, before)
     t.notMatch(stderr, /\.network:/, 'networkd objects to no line')
   },
 )

@@ -11,6 +11,7 @@ import { type Link, whole } from './report.ts'
 /** Azure pairs a card of this driver with a virtual function that has the same address, and that comes and goes. */
 const HYPER_V = 'hv_netvsc'
 const DEFAULT_MTU = 1500
+/** A name that is safe in a path and in a command. */
 export const PLAIN_NAME = /^\w[\w.-]{0,14}$/
 
 /** The key of `ip`, that of networkd, the valid values, and the default, which is left out. */

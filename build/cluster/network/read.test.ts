@@ -73,7 +73,7 @@ t.test("Hetzner's cloud: a /32 by DHCP, static IPv6, a private network, and reso
     resolver: 'nameserver 127.0.0.53\nsearch .\n',
     upstream: '# nameserver 192.0.2.1\nnameserver 2001:db8:1::53\nnameserver 10.0.0.53\n',
   })
-  t.same(shown(network), [
+  t.strictSame(shown(network), [
     ...card(1),
     '[Network] DHCP=ipv4 IPv6AcceptRA=no Address=2001:db8::1/64 DNS=2001:db8:1::53',
     `${ASKS} UseMTU=yes RequestAddress=203.0.113.5 RouteMetric=100`,
@@ -83,7 +83,7 @@ t.test("Hetzner's cloud: a /32 by DHCP, static IPv6, a private network, and reso
     '[Network] DHCP=ipv4 IPv6AcceptRA=no DNS=10.0.0.53',
     `${ASKS} RequestAddress=10.0.0.2 UseGateway=no RouteMetric=2048`,
   ])
-  t.same(
+  t.strictSame(
     { ...network, files: [] },
     {
       files: [],
@@ -115,7 +115,7 @@ t.test("Hetzner's dedicated server: a peer, a vSwitch and an unused card", async
     ],
     routes4: [via('default', '203.0.113.1'), near('203.0.113.1'), near('10.1.0.0/24', 'eth0.4000')],
   })
-  t.same(shown(network), [
+  t.strictSame(shown(network), [
     ...card(1),
     '[Network] IPv6AcceptRA=no Address=203.0.113.5/32 DNS=192.0.2.53 VLAN=vlan4000',
     '[Route] Destination=203.0.113.1/32',
@@ -129,7 +129,7 @@ t.test("Hetzner's dedicated server: a peer, a vSwitch and an unused card", async
     ],
     ...['80-unused.network', `[Match] PermanentMACAddress=${mac(2)}`, '[Link] Unmanaged=yes'],
   ])
-  t.same([network.refusals, network.cards], [[], ['eth0']])
+  t.strictSame([network.refusals, network.cards], [[], ['eth0']])
 })
 
 t.test("a subnet behind the gateway, a card with another address, and OVH's IPv6 gateway", async t => {
@@ -138,7 +138,7 @@ t.test("a subnet behind the gateway, a card with another address, and OVH's IPv6
     routes4: [via('default', '203.0.113.1'), via('203.0.113.0/26', '203.0.113.1'), near('203.0.113.0/26')],
     routes6: [via('default', '2001:db8:0:ff:ff:ff:ff:ff', 'eth0', { metric: 1 })],
   })
-  t.same(shown(network), [
+  t.strictSame(shown(network), [
     ...card(1),
     `[Link] MACAddress=${mac(9)}`,
     '[Network] IPv6AcceptRA=no Address=2001:db8::1/128 DNS=192.0.2.53',
@@ -154,12 +154,12 @@ t.test('DigitalOcean: the anchor address does not become the source', async t =>
     links: [link('eth0', 1, [at('10.17.0.5/16'), at('203.0.113.5/24')])],
     routes4: [...ROUTES, near('10.17.0.0/16')],
   })
-  t.same(shown(network), [
+  t.strictSame(shown(network), [
     ...card(1),
     '[Network] IPv6AcceptRA=no Address=10.17.0.5/16 Address=203.0.113.5/24 DNS=192.0.2.53',
     '[Route] Destination=0.0.0.0/0 Gateway=203.0.113.1 PreferredSource=203.0.113.5',
   ])
-  t.same(network.addresses[0], {
+  t.strictSame(network.addresses[0], {
     address: '10.17.0.5',
     bits: 16,
     reaches: ['10.17.0.0/16', '203.0.113.0/24'],
@@ -184,7 +184,7 @@ t.test('AWS: DHCPv6, two default routes of one metric, and a rule for each card'
     ],
     resolver: 'nameserver 172.31.0.2\nsearch ec2.internal\n',
   })
-  t.same(shown(network), [
+  t.strictSame(shown(network), [
     ...card(1),
     '[Link] MTUBytes=9001',
     '[Network] DHCP=yes IPv6AcceptRA=yes DNS=172.31.0.2 Domains=ec2.internal',
@@ -193,7 +193,7 @@ t.test('AWS: DHCPv6, two default routes of one metric, and a rule for each card'
     '[Network] DHCP=ipv4 IPv6AcceptRA=no',
     `${ASKS} UseMTU=yes RequestAddress=172.31.0.6 RouteMetric=1001`,
   ])
-  t.same(network.refusals, [])
+  t.strictSame(network.refusals, [])
   t.ok(network.warnings.includes('the policy rule from 172.31.0.6/32 to table 101 is not carried over'))
 })
 
@@ -203,13 +203,13 @@ t.test('Azure: a lease without an end, and a virtual function with the same addr
     routes4: [via('default', '10.0.0.1', 'eth0', { ...DHCP, prefsrc: '10.0.0.4' })],
     cards: 'enP1s1 mlx5_core 0 wired \neth0 hv_netvsc 0 wired \n',
   })
-  t.same(shown(network), [
+  t.strictSame(shown(network), [
     ...card(1, ' Driver=hv_netvsc'),
     '[Network] DHCP=ipv4 IPv6AcceptRA=no DNS=192.0.2.53',
     `${ASKS} UseMTU=yes RequestAddress=10.0.0.4 RouteMetric=100`,
     ...['80-unused.network', `[Match] PermanentMACAddress=${mac(1)}`, '[Link] Unmanaged=yes'],
   ])
-  t.same([network.refusals, network.cards], [[], ['eth0']])
+  t.strictSame([network.refusals, network.cards], [[], ['eth0']])
 })
 
 t.test('dhclient and SLAAC, as at Vultr', async t => {
@@ -223,14 +223,14 @@ t.test('dhclient and SLAAC, as at Vultr', async t => {
     links: [link('eth0', 1, addresses)],
     routes4: [...ROUTES, via('198.51.100.1', '203.0.113.1')],
   })
-  t.same(shown(network), [
+  t.strictSame(shown(network), [
     ...card(1),
     '[Network] DHCP=ipv4 IPv6AcceptRA=yes DNS=192.0.2.53',
     `${ASKS} UseMTU=yes RequestAddress=203.0.113.5 RouteMetric=0`,
     '[Route] Destination=198.51.100.1/32 Gateway=203.0.113.1 GatewayOnLink=yes',
   ])
-  t.same(network.keeps, ['203.0.113.5/24 by DHCP', '2001:db8::ff:fe00:1/64 by SLAAC'])
-  t.same(network.warnings.slice(1), ['2001:db8::1234 comes from SLAAC, and will be another address'])
+  t.strictSame(network.keeps, ['203.0.113.5/24 by DHCP', '2001:db8::ff:fe00:1/64 by SLAAC'])
+  t.strictSame(network.warnings.slice(1), ['2001:db8::1234 comes from SLAAC, and will be another address'])
 })
 
 const BOND = {
@@ -257,7 +257,7 @@ const BOND = {
 
 t.test('Equinix: a bond with LACP', async t => {
   const network = read(BOND)
-  t.same(shown(network), [
+  t.strictSame(shown(network), [
     '00-bond0.netdev',
     `[NetDev] Name=bond0 Kind=bond MACAddress=${mac(1)}`,
     '[Bond] Mode=802.3ad TransmitHashPolicy=layer3+4 LACPTransmitRate=fast MIIMonitorSec=100ms',
@@ -267,7 +267,7 @@ t.test('Equinix: a bond with LACP', async t => {
     '[Route] Destination=0.0.0.0/0 Gateway=203.0.113.4',
     ...[1, 2].flatMap(n => [...card(n), '[Network] Bond=bond0']),
   ])
-  t.same([network.refusals, network.cards], [[], ['eth1', 'eth2']])
+  t.strictSame([network.refusals, network.cards], [[], ['eth1', 'eth2']])
 })
 
 t.test('Docker and Tailscale are passed over, with their name servers', async t => {
@@ -288,8 +288,8 @@ t.test('Docker and Tailscale are passed over, with their name servers', async t 
     ],
     resolver: 'nameserver 100.100.100.100\nnameserver 203.0.113.5\nnameserver 192.0.2.53\n',
   })
-  t.same(shown(network), PLAIN)
-  t.same(
+  t.strictSame(shown(network), PLAIN)
+  t.strictSame(
     [network.refusals, network.warnings],
     [[], ['tailscale0 (100.64.0.1) is not carried over, so no login works through it']],
   )
@@ -336,10 +336,10 @@ t.test('refusals', async t => {
     [{ routes4: [] }, 'the main routing table has no IPv4 default route'],
     [{ routes4: '' }, 'the output of "ip -j -4 route show table all" cannot be read'],
   ]
-  for (const [given, refusal] of cases) t.same(read(given).refusals, [refusal], refusal)
+  for (const [given, refusal] of cases) t.strictSame(read(given).refusals, [refusal], refusal)
   const bridged = read({ links: [{ ...PUBLIC, ...kind('bridge') }, link('eno1', 1, [], { master: 'eth0' })] })
-  t.same(bridged.refusals, [`${through} eth0, which is a bridge device`])
-  t.same(
+  t.strictSame(bridged.refusals, [`${through} eth0, which is a bridge device`])
+  t.strictSame(
     [bridged.source, bridged.addresses.length, bridged.cards],
     ['203.0.113.5', 1, ['eno1']],
     'the rest is still known',
@@ -379,7 +379,7 @@ t.test('no value in any place throws, or reaches a file or a terminal', async t 
       if (isBad) faults.push(text)
     }
   }
-  t.same(faults, [])
-  t.same(shown(read({ resolver: 'nameserver 192.0.2.53 x\nsearch a=b [Link] c\\' })), PLAIN)
+  t.strictSame(faults, [])
+  t.strictSame(shown(read({ resolver: 'nameserver 192.0.2.53 x\nsearch a=b [Link] c\\' })), PLAIN)
   t.equal(readNetwork({}).refusals.length, 2)
 })

@@ -2,9 +2,10 @@
 // The kernel is asked, and not netplan, ifupdown or NetworkManager: it is the same everywhere, and it is what works.
 
 import { addressFamily, isInNetwork } from '../../../daemons/cloudinit/source/address.ts'
-import { type Interface, networkFiles } from '../../../daemons/cloudinit/source/networkd.ts'
+import { networkFiles } from '../../../daemons/cloudinit/source/networkd.ts'
 import { describeDevice, obstacleOf, PLAIN_NAME, stackOf, unusedCardsFile } from './devices.ts'
 import { type Address, type Link, parseReport, type Report, type Route } from './report.ts'
+import { describeAddresses, sourceOf } from './routing.ts'
 
 /** Shell commands by section name. They change nothing, and the section of one that fails is empty. */
 export const NETWORK_COMMANDS: Readonly<Record<string, string>> = {
@@ -47,9 +48,6 @@ export interface Network {
 
 /** Default routes stay below networkd's 1024 for DHCP, so that a card that is added later does not take them over. */
 const MAX_DEFAULT_METRIC = 1000
-/** For the routes of a lease whose gateway is not wanted. `UseGateway=no` does not stop one among classless routes. */
-const SPARE_METRIC = 2048
-const IPV6_METRIC = 1024
 const MAX_MESSAGE_CHARS = 200
 
 /** `readNetwork` takes the output of `NETWORK_COMMANDS`. It never throws. */
@@ -94,7 +92,11 @@ export function readNetwork(sections: Readonly<Record<string, string>>): Network
     const domains = dns.length > 0 ? report.domains : []
     return { ...device, ...describeAddresses(link, routes, found), dns, domains }
   })
-  if (way !== undefined && servers.length === 0 && !interfaces.some(({ lease }) => lease !== undefined)) {
+  if (
+    found.refusals.length === 0 &&
+    servers.length === 0 &&
+    !interfaces.some(({ lease }) => lease !== undefined)
+  ) {
     found.refusals.push('no name server is known that Orlop could reach')
   }
   return {
@@ -116,13 +118,6 @@ function mainRoutes({ routes }: Report): Route[] {
       last = Math.max(Math.min(route.metric ?? 0, MAX_DEFAULT_METRIC), last + 1)
       return { ...route, metric: last }
     })
-}
-
-/** As the kernel chooses: the route's own, else the first address in the gateway's network, else the first. */
-function sourceOf(route: Route, link: Link | undefined): string | undefined {
-  const own = link?.addresses.filter(({ family }) => family === route.family) ?? []
-  const near = own.find(address => isInNetwork(route.gateway, address.peer ?? withBits(address)))
-  return route.source ?? (near ?? own[0])?.address
 }
 
 function refusalsOf(
@@ -191,89 +186,6 @@ function lossesOf({ links, routes, rules }: Report, passed: Link[], carried: Lin
   ]
 }
 
-/** The addresses and routes of a link. Adds to `keeps` and `warnings`. */
-function describeAddresses(
-  link: Link,
-  all: Route[],
-  { keeps, warnings }: Pick<Network, 'keeps' | 'warnings'>,
-): Partial<Interface> {
-  const routes = all.filter(route => route.link === link.name)
-  const leased = leaseOf(link, routes)
-  const fixed = link.addresses.filter(address => !address.isDynamic && address !== leased)
-  const dynamic6 = link.addresses.filter(({ isDynamic, family }) => isDynamic && family === 6)
-  const hasDhcp6 = dynamic6.some(({ bits }) => bits === 128)
-  // dhclient does not mark its routes. The default route is taken to be one of them, and the others are written down.
-  const isLeased = (route: Route) =>
-    leased !== undefined &&
-    route.family === 4 &&
-    (route.bits === 0
-      ? ['dhcp', ''].includes(route.protocol) && sourceOf(route, link) === leased.address
-      : route.protocol === 'dhcp')
-  const written = routes.filter(
-    route => route.isPlain && !isLeased(route) && !['kernel', 'ra'].includes(route.protocol),
-  )
-  const gateway = routes.find(route => route.bits === 0 && isLeased(route))
-  for (const address of link.addresses) {
-    const shown = withBits(address)
-    const via = written.find(
-      route => route.bits === 0 && route.gateway !== '' && sourceOf(route, link) === address.address,
-    )
-    if (fixed.includes(address)) keeps.push(via === undefined ? shown : `${shown} via ${via.gateway}`)
-    else if (address === leased || address.bits === 128) {
-      keeps.push(`${shown} by DHCP`)
-      warnings.push(`${address.address} comes from DHCP, and must be fixed at the provider`)
-    } else if (address.family === 4) warnings.push(`${shown} is a second lease, and is not carried over`)
-    // networkd derives the address from the card's, which puts ff:fe into its middle. Others derive it from a secret.
-    else if (/ff:fe\w\w:\w+$/.test(address.address)) keeps.push(`${shown} by SLAAC`)
-    else warnings.push(`${address.address} comes from SLAAC, and will be another address`)
-  }
-  // Where a switch keeps neighbours apart, as at Hetzner, the address's own network is routed through the gateway.
-  const isRouted = ({ address, bits, family }: Address) => {
-    const best = all.find(route => route.bits === bits && isInNetwork(address, route.destination))
-    return bits === (family === 4 ? 32 : 128) || (best?.link === link.name && best.gateway === '')
-  }
-  const sourceFor = (route: Route) => {
-    // With several addresses, the source would depend on the order in which networkd adds them.
-    const isOpen =
-      route.family === 4 && route.bits === 0 && link.addresses.filter(({ family }) => family === 4).length > 1
-    const source = isOpen ? sourceOf(route, link) : route.source
-    return fixed.some(({ address }) => address === source) ? source : undefined
-  }
-  return {
-    dhcp: leased === undefined ? (hasDhcp6 ? 'ipv6' : 'no') : hasDhcp6 ? 'yes' : 'ipv4',
-    asksAsImage: true,
-    ...(leased && {
-      lease: {
-        address: leased.address,
-        useGateway: gateway !== undefined,
-        metric: gateway?.metric ?? SPARE_METRIC,
-      },
-    }),
-    acceptRouters: dynamic6.length > 0 || routes.some(({ protocol }) => protocol === 'ra'),
-    addresses: fixed.filter(isRouted).map(withBits),
-    unrouted: fixed.filter(address => !isRouted(address)).map(withBits),
-    routes: [
-      ...fixed.flatMap(({ peer }) => (peer === undefined ? [] : [{ destination: peer, gateway: '' }])),
-      ...written.map(route => ({
-        destination: route.destination,
-        gateway: route.gateway,
-        metric: route.metric === (route.family === 4 ? 0 : IPV6_METRIC) ? undefined : route.metric,
-        source: sourceFor(route),
-      })),
-    ],
-  }
-}
-
-/** The IPv4 address from DHCP. A lease without an end, as Azure's, shows only in its routes. */
-function leaseOf(link: Link, routes: Route[]): Address | undefined {
-  const own = link.addresses.filter(({ family }) => family === 4)
-  const route = routes.find(({ family, protocol }) => family === 4 && protocol === 'dhcp')
-  return (
-    own.find(({ isDynamic }) => isDynamic) ??
-    own.find(({ address }) => route && address === sourceOf(route, link))
-  )
-}
-
 /** Each name server with the link that leads to it, since resolved asks a link's servers only through that link. */
 function nameServersOf(report: Report, main: Route[], carried: Link[]): { address: string; link: string }[] {
   // Tailscale has the route to its name server in a table of its own.
@@ -305,10 +217,6 @@ function networkOf({ address, bits }: Address): string {
     .split('.')
     .map((octet, index) => Number(octet) & (0xff00 >> Math.min(Math.max(bits - 8 * index, 0), 8)))
   return `${octets.join('.')}/${bits}`
-}
-
-function withBits({ address, bits }: Address): string {
-  return `${address}/${bits}`
 }
 
 /** Messages have the server's names for links and tables in them, and go to a terminal. */

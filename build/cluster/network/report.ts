@@ -72,6 +72,7 @@ const NET_ADDR_RANDOM = '1'
 const LINK_LOCAL = /^(169\.254\.|fe80:)/i
 const RULE_BASICS = ['priority', 'src', 'srclen', 'table', 'protocol', 'action']
 
+/** `parseReport` leaves out an entry that is not valid, and names its section in `unreadable`. */
 export function parseReport(sections: Readonly<Record<string, string>>): Report {
   const unreadable = new Set<string>()
   const read = <T>(name: string, parse: (entry: Fields) => T[]): T[] => {
