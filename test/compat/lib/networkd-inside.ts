@@ -78,7 +78,10 @@ for (const [{ file, args, env: own }, more] of [
   [dnsmasq, DHCP],
   [networkd, []],
 ]) {
-  spawn(file, [...args, ...more], { env: own, stdio: ['ignore', 'ignore', 'inherit'] })
+  spawn(file, [...args, ...more], {
+    env: { ...own, SYSTEMD_LOG_TARGET: 'console' },
+    stdio: ['ignore', 'ignore', 'inherit'],
+  })
 }
 const deadline = Date.now() + patience(20_000)
 let after = state('new')
