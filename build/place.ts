@@ -6,6 +6,7 @@ import { dirname, join } from 'node:path'
  */
 export const PROGRAMS = {
   orlop: 'build/cli/main.ts',
+  builder: 'build/cluster/builder/main.ts',
   console: 'build/vm/machine/host/console-relay.ts',
   discovery: 'daemons/discovery/main.ts',
   etcd: 'daemons/etcd/main.ts',

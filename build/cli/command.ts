@@ -44,6 +44,8 @@ export interface Command {
   takesRest?: boolean
   /** All words are `Arguments.rest`, because they belong to another program. */
   isVerbatim?: boolean
+  /** The same for the words after one of these actions. */
+  verbatimActions?: readonly string[]
   /** Command lines that can be pasted, each with what it does. */
   examples: [line: string, meaning: string][]
   run(parsed: Arguments, context: CliContext): Promise<number>
@@ -107,6 +109,12 @@ export function asUsage<T>(command: string, read: () => T): T {
 function splitWords(command: Command, words: string[]): { before: string[]; after: string[] | undefined } {
   if (command.isVerbatim && !words[0]?.match(/^(--help|-h)$/))
     return { before: [], after: words[0] === '--' ? words.slice(1) : words }
+  const action = words.findIndex(word => command.actions?.includes(word))
+  if (command.verbatimActions?.includes(words[action] ?? '') && !words[action + 1]?.match(/^(--help|-h)$/))
+    return {
+      before: words.slice(0, action + 1),
+      after: words.slice(action + (words[action + 1] === '--' ? 2 : 1)),
+    }
   // pnpm passes on the `--` of `pnpm start -- --instances 1`, which npm removes.
   const own = words[0] === '--' && !command.takesRest ? words.slice(1) : words
   const cut = own.indexOf('--')

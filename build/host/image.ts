@@ -336,8 +336,8 @@ function chooseCompression(system: System, options: Pick<BuildOptions, 'quick'>,
   return { isQuick: true, root: { ...root, settings: quick }, initrd: { ...initrd, isQuick: true } }
 }
 
-/** Names the system, however it is compressed. */
-function identityOf({ inputs, composed, initrd, vmlinuz }: System): string {
+/** `identityOf` names the system, however it is compressed. */
+export function identityOf({ inputs, composed, initrd, vmlinuz }: System): string {
   const modules = initrd.modules.map(entry => (entry.type === 'file' ? hashOf(entry.content) : entry.path))
   const boot = [vmlinuz, initrd.init, initrd.busybox, inputs.grubConfig].map(hashOf)
   if (initrd.microcode) boot.push(hashOf(initrd.microcode))

@@ -9,7 +9,7 @@ export interface Place {
 }
 
 /** The same parameters as on an image's disk, except that the initial file system needs room for the root image. */
-const WORDS = 'rootfstype=ramfs console=tty0 console=ttyS0,115200n8 panic=5 quiet loglevel=4 ro'
+export const MEMORY_WORDS = 'rootfstype=ramfs console=tty0 console=ttyS0,115200n8 panic=5 quiet loglevel=4 ro'
 /** Seconds that a message stays on a screen before the machine tries its next device. */
 const MESSAGE_SECONDS = 30
 
@@ -44,7 +44,7 @@ function diskScript(): string {
 }
 
 function kernelScript(profile: Profile, caller: Caller, { base, image }: Place): string {
-  const words = [`initrd=${image}.initrd`, WORDS, ...configuration(profile, caller, base)]
+  const words = [`initrd=${image}.initrd`, MEMORY_WORDS, ...configuration(profile, caller, base)]
   if (profile.hostname !== undefined) words.push(`systemd.hostname=${profile.hostname}`)
   if (profile.kernel !== '') words.push(profile.kernel)
   return lines(

@@ -46,6 +46,11 @@ mount_memory_state() {
   mount -t tmpfs -o "mode=0755,size=$((free / 2))k" state /sysroot/state || fail "cannot mount a state in memory"
 }
 
+# `orlop cluster` appends /seed to the initrd: the network, host key and logins of a server, laid out as STATE.
+take_seed() {
+  [ ! -d /seed ] || cp -a /seed $S/install || fail "cannot copy /seed"
+}
+
 # A full STATE must still let the system start and the administrator in. /usr/lib/orlop/reserve-state makes the reserve,
 # and reports that STATE is full.
 RESERVE_MIB=32

@@ -1,5 +1,7 @@
+import { posix } from 'node:path'
 import { FlagError, type FlagSpec, parseFlags } from '#lib/cli/flags.ts'
 import { describeFlags } from '#lib/cli/help.ts'
+import { whyNoArgument } from '#lib/kernel-arguments.ts'
 
 /** Stands for the smallest suitable disk. */
 export const SMALLEST = 'smallest'
@@ -18,6 +20,10 @@ export interface Settings {
   /** Copies this system's networkd files to the disk. */
   copiesNetwork: boolean
   overwrites: boolean
+  /** Files and folders in this system's /etc that the disk gets too. */
+  keeps?: readonly string[]
+  /** Words for the installed system's command line, besides those of the configuration. */
+  kernelArguments?: readonly string[]
   /** Encrypts STATE even if the configuration does not ask for it. */
   encrypts?: true
   isPlanOnly: boolean
@@ -51,6 +57,20 @@ const FLAGS: readonly FlagSpec[] = [
     usage: 'fails unless this version is running',
   },
   { names: ['n'], type: 'bool', usage: 'copies the files for networkd in /run/systemd/network' },
+  {
+    names: ['keep'],
+    type: 'string',
+    placeholder: 'PATH',
+    isRepeatable: true,
+    usage: 'copies this file or folder of /etc; repeatable',
+  },
+  {
+    names: ['kernel-argument'],
+    type: 'string',
+    placeholder: 'WORD',
+    isRepeatable: true,
+    usage: "adds WORD to the kernel's command line; repeatable",
+  },
   { names: ['y'], type: 'bool', usage: 'checks everything, shows what would be done, and exits' },
   { names: ['overwrite'], type: 'bool', usage: 'erases a disk that is not empty' },
   {
@@ -106,6 +126,14 @@ export function readSettings(
   const encrypts = flags.given('encrypt')
   if (encrypts && flags.text('encrypt') !== 'tpm2')
     throw new FlagError(`--encrypt must be tpm2, not '${flags.text('encrypt')}'`)
+  const [keeps, kernelArguments] = [
+    flags.all('keep').map(path => posix.normalize(path)),
+    flags.all('kernel-argument'),
+  ]
+  const outside = keeps.find(path => !/^\/etc\/./.test(path))
+  if (outside !== undefined) throw new FlagError(`--keep takes a path below /etc, not '${outside}'`)
+  const [invalid] = kernelArguments.flatMap(word => whyNoArgument(word) ?? [])
+  if (invalid !== undefined) throw new FlagError(invalid)
   const unattended = flags.on('unattended')
   const disk = (unattended ? kernel.disk : flags.text('d')) || (flags.on('s') ? SMALLEST : '')
   if (disk === '') throw new FlagError('-d is missing: which disk?')
@@ -118,6 +146,8 @@ export function readSettings(
     copiesNetwork: flags.on('n'),
     overwrites: flags.on('overwrite') || (unattended && kernel.overwrites),
     ...(encrypts && { encrypts }),
+    ...(keeps.length > 0 && { keeps }),
+    ...(kernelArguments.length > 0 && { kernelArguments }),
     isPlanOnly: flags.on('y'),
     json: flags.on('json'),
     verbose: flags.on('v'),

@@ -3,6 +3,7 @@ import { completionScript, SHELLS, type Shell } from '../completion.ts'
 import { buildCommand } from './build.ts'
 import { cacheCommand } from './cache.ts'
 import { channelCommand } from './channel.ts'
+import { clusterCommand } from './cluster.ts'
 import { consoleCommand } from './console.ts'
 import { destroyCommand } from './destroy.ts'
 import { doctorCommand } from './doctor.ts'
@@ -62,6 +63,7 @@ export const COMMANDS: readonly Command[] = [
   resumeCommand,
   destroyCommand,
   networkCommand,
+  clusterCommand,
   validateCommand,
   releaseCommand,
   { ...pushCommand, completes: 'machines' },

@@ -2,11 +2,9 @@ import { describeFailure } from '#lib/errors.ts'
 import { readBounded } from '#lib/host/text.ts'
 import { printable } from '#lib/printable.ts'
 import { sortFindings } from '../../../daemons/cloudinit/cloudconfig/render.ts'
-import { readSettings } from '../../../daemons/cloudinit/cloudinit-flags.ts'
-import { Reader } from '../../../daemons/cloudinit/host/reader.ts'
-import { NO_METADATA } from '../../../daemons/cloudinit/metadata/metadata.ts'
-import type { Finding, Format } from '../../../daemons/cloudinit/plan/report.ts'
+import type { Format } from '../../../daemons/cloudinit/plan/report.ts'
 import { USER_DATA_BYTES_MAX } from '../../../daemons/cloudinit/source/host/files.ts'
+import { type Findings, readFindings } from '../../host/findings.ts'
 import { readStdin } from '../../host/stdin.ts'
 import { needsToken } from '../../vm/cluster/userdata.ts'
 import { unlessAborted } from '../../vm/machine/host/deadline.ts'
@@ -24,12 +22,9 @@ const FORMAT_NAMES: Readonly<Record<Format, string>> = {
   unknown: 'of an unknown format',
 }
 
-interface Verdict {
+/** Notes do not change the exit status. */
+interface Verdict extends Findings {
   file: string
-  format: Format
-  findings: Finding[]
-  /** Keys that are valid and have no effect. They do not change the exit status. */
-  notes: Finding[]
 }
 
 export const validateCommand: Command = {
@@ -66,19 +61,13 @@ export const validateCommand: Command = {
   },
 }
 
-/** Reads a file with the reader of `coreos-cloudinit --validate`, so that host and machine cannot disagree. */
 async function judge(file: string, filesFolder: string | undefined): Promise<Verdict> {
-  const call = readSettings(['--validate', `--files-dir=${filesFolder ?? ''}`])
-  if (call.kind !== 'run') throw new Error(`--validate was read as ${call.kind}`)
   try {
     const userData =
       file === '-'
         ? await readStdin(USER_DATA_BYTES_MAX)
         : await readBounded(file, { bytesMax: USER_DATA_BYTES_MAX })
-    const found = { source: 'flag' as const, place: file, userData, metadata: NO_METADATA, networkFiles: [] }
-    const reader = new Reader(call.settings, () => undefined)
-    const { format, findings, notes = [] } = await reader.read(found, NO_METADATA)
-    return { file, format, findings: sortFindings(findings), notes }
+    return { file, ...(await readFindings(userData, file, filesFolder)) }
   } catch (error) {
     const message = describeFailure(error)?.replace(`${file}: `, '')
     if (message === undefined) throw error

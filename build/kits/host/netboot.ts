@@ -22,12 +22,15 @@ export interface NetbootParts {
  * the list by which the machine can put its system on a disk, and one with the root itself. The kernel unpacks them one
  * after the other. The root is compressed already, so its archive is not. Trust in the earlier archives extends to the
  * root, because they contain its hash.
+ *
+ * @returns the offset of the root in the file
  */
 export async function writeNetbootInitrd(
   out: string,
   { slot, time, pieces }: NetbootParts & { pieces: string },
-): Promise<void> {
+): Promise<number> {
   const { rootHash, salt, dataBlocks } = slot.root.verity
+  let rootAt = 0
   await writeOutput(out, async partial => {
     await using file = await open(partial, 'w')
     let at = await writeContent(file, slot.initrd, 0)
@@ -38,10 +41,12 @@ export async function writeNetbootInitrd(
         writeFully(file, bytes, position),
       )
     }
-    await writeArchive(file, at, fileEntry('root.img', time), slot.root.size, position =>
-      copySparse(slot.root.path, file, position),
-    )
+    await writeArchive(file, at, fileEntry('root.img', time), slot.root.size, position => {
+      rootAt = position
+      return copySparse(slot.root.path, file, position)
+    })
   })
+  return rootAt
 }
 
 /** Writes the kernel as a file of its own. */

@@ -1,8 +1,8 @@
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { lstat, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { UserError } from '#lib/errors.ts'
-import { namesIn } from '#lib/host/files.ts'
+import { namesIn, unlessAbsent } from '#lib/host/files.ts'
 import { tryTool } from '#lib/host/run.ts'
 import { withoutSecrets } from '#lib/http/download.ts'
 import type { KernelArguments } from '#lib/kernel-arguments.ts'
@@ -104,4 +104,21 @@ export async function readNetworkFiles(): Promise<StateFile[]> {
       mode: 0o644,
     })),
   )
+}
+
+/** `readKept` reads a file of this system's /etc, or all files below a folder. @throws UserError */
+export async function readKept(path: string, root = '/'): Promise<StateFile[]> {
+  const info = await unlessAbsent(lstat(join(root, path)))
+  if (info === undefined) throw new UserError(`--keep ${path}: no such file or folder`, 'nothing was written')
+  if (info.isDirectory()) {
+    const names = await namesIn(join(root, path))
+    return (await Promise.all(names.map(name => readKept(join(path, name), root)))).flat()
+  }
+  if (!info.isFile()) throw new UserError(`--keep ${path}: is not a plain file`, 'nothing was written')
+  return [{ path: onState(path), bytes: await readFile(join(root, path)), mode: info.mode & 0o777 }]
+}
+
+/** `onState` returns the place on STATE of a file in /etc. */
+export function onState(path: string): string {
+  return path.replace(/^\/etc\//, 'etc.upper/')
 }

@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { describeFailure, UserError } from '#lib/errors.ts'
 import { runTool } from '#lib/host/run.ts'
+import { KERNEL_ARGUMENTS_FILE, type KernelArguments, signedWords } from '#lib/kernel-arguments.ts'
 import { describeDisk } from '../disks.ts'
 import type { Settings } from '../install-flags.ts'
 import { type Image, withLargeSectors } from '../large-sectors.ts'
@@ -10,7 +11,7 @@ import { type InstallList, originOf, PIECE_BYTES, pieceSize } from '../pieces.ts
 import { unpackPieces } from '../unpack.ts'
 import { type Job, writeDisk } from '../write.ts'
 import { putArguments } from './arguments.ts'
-import { readConfig, readNetworkFiles, readWishes } from './config.ts'
+import { onState, readConfig, readKept, readNetworkFiles, readWishes } from './config.ts'
 import { encryptState } from './encrypt.ts'
 import { post } from './fetch.ts'
 import { findPieces, readOwnList } from './files.ts'
@@ -56,7 +57,8 @@ export async function install(
   if (settings.config !== undefined) files.push(await readConfig(settings.config, output.warn))
   const wishes = files[0] && (await readWishes(files[0]))
   const entries = await findKept(disk, wishes?.storage ?? [], own.size)
-  if (settings.copiesNetwork) files.push(...(await readNetworkFiles()))
+  const kernelArguments = argumentsOf(settings, wishes?.kernelArguments)
+  files.push(...(await furtherFiles(settings, kernelArguments)))
   const pieces = unpackPieces(own, await place.read())
   const how = { isUnattended: settings.restarts, program: memory.encrypter }
   const encrypted =
@@ -95,8 +97,8 @@ export async function install(
     output.tell('recovery key   shown only now: keep it outside this machine')
     output.tell(`  ${encrypted.recoveryKey}`)
   }
-  if (wishes?.kernelArguments)
-    await putArguments(disk.path, wishes.kernelArguments).catch((error: unknown) =>
+  if (kernelArguments)
+    await putArguments(disk.path, kernelArguments).catch((error: unknown) =>
       output.warn(`the kernel arguments come only after the first boot: ${describeFailure(error) ?? error}`),
     )
   output.tell(`${disk.path} has the system now: restart the machine from it`)
@@ -105,6 +107,31 @@ export async function install(
       output.warn(describeFailure(error) ?? String(error)),
     )
   if (settings.restarts) await runTool('systemctl', ['reboot'])
+}
+
+function argumentsOf(
+  { kernelArguments: words }: Settings,
+  wished?: KernelArguments,
+): KernelArguments | undefined {
+  if (words === undefined) return wished
+  // The configuration would write the file of arguments again at the first boot, without these.
+  if (wished !== undefined)
+    throw new UserError(
+      'the configuration has kernel arguments too',
+      'move those of --kernel-argument into it',
+    )
+  return { add: [...new Set(words)], remove: [] }
+}
+
+/** `furtherFiles` returns what the flags put on STATE. Of several files with one path, the last counts. */
+async function furtherFiles(settings: Settings, wanted: KernelArguments | undefined): Promise<StateFile[]> {
+  const files = settings.copiesNetwork ? await readNetworkFiles() : []
+  for (const path of settings.keeps ?? []) files.push(...(await readKept(path)))
+  if (settings.kernelArguments !== undefined && wanted !== undefined) {
+    const bytes = Buffer.from(`${signedWords(wanted).join('\n')}\n`)
+    files.push({ path: onState(KERNEL_ARGUMENTS_FILE), bytes, mode: 0o644 })
+  }
+  return [...new Map(files.map(file => [file.path, file])).values()]
 }
 
 function describeParts({ root, file }: InstallList): string {

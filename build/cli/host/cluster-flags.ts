@@ -1,0 +1,103 @@
+import type { Command, Flag } from '../command.ts'
+import { KEY_FLAGS } from './operator.ts'
+
+const GROWING = ['create', 'add']
+const BUILDING = ['create', 'update', 'iso']
+
+export const CLUSTER_FLAGS: Record<string, Flag> = {
+  cluster: {
+    type: 'string',
+    value: 'DIR',
+    help: "the cluster's folder, which belongs in git",
+    default: 'cluster',
+  },
+  deploy: {
+    type: 'string',
+    value: 'FILE',
+    help: 'create: deploy this Compose file; more flags of deploy follow --',
+    actions: ['create'],
+  },
+  route: {
+    type: 'string',
+    value: 'HOST=SERVICE',
+    help: 'create: serve a service by HTTPS; repeatable',
+    multiple: true,
+    actions: ['create'],
+  },
+  'ssh-key': {
+    type: 'string',
+    value: 'FILE',
+    help: 'create, iso: public keys that may log in (default: yours that the servers list)',
+    multiple: true,
+    actions: ['create', 'iso'],
+  },
+  disk: {
+    type: 'string',
+    value: 'NAME=DISK',
+    help: "create, add: a server's disk, then others to erase, with commas (default: those of /)",
+    multiple: true,
+    actions: GROWING,
+  },
+  erase: {
+    type: 'string',
+    value: 'ADDRESS',
+    help: 'create, add: erase this server without asking; one for each',
+    multiple: true,
+    actions: GROWING,
+  },
+  'way-back': {
+    type: 'string',
+    value: 'MINUTES',
+    help: 'create, add: time after which a server that is not reached returns to its old system',
+    default: '15',
+    actions: GROWING,
+  },
+  'dry-run': { type: 'boolean', help: 'stop after the plan', actions: [...GROWING, 'remove', 'apply'] },
+  yes: { type: 'boolean', short: 'y', help: 'remove, apply: do not ask', actions: ['remove', 'apply'] },
+  'lose-data': {
+    type: 'boolean',
+    help: "remove: also a machine that has an app's data",
+    actions: ['remove'],
+  },
+  rotate: {
+    type: 'boolean',
+    help: "apply: replace the mesh's secret, after a login was revoked",
+    actions: ['apply'],
+  },
+  overrule: {
+    type: 'boolean',
+    help: "apply: also a folder that has not seen a colleague's change",
+    actions: ['apply'],
+  },
+  now: { type: 'boolean', help: 'update: restart the machines at once, one at a time', actions: ['update'] },
+  back: { type: 'boolean', help: 'update: roll back to the release before', actions: ['update'] },
+  builder: {
+    type: 'string',
+    value: 'PLACE',
+    help: 'where releases are made: here, by the computer that runs the command',
+    choices: ['here'],
+    actions: BUILDING,
+  },
+  quick: { type: 'boolean', help: 'compress faster, for a trial; the image is larger', actions: BUILDING },
+  'passphrase-file': { ...KEY_FLAGS['passphrase-file']!, actions: BUILDING },
+  json: { type: 'boolean', help: 'status: print JSON', actions: ['status'] },
+}
+
+export const CLUSTER_EXAMPLES: Command['examples'] = [
+  [
+    'npm run orlop -- cluster create root@203.0.113.5 root@203.0.113.9 admin@203.0.113.7 --deploy compose.yaml --route shop.example.com=web',
+    'shows a plan, ERASES the servers, and serves the app by HTTPS; type it again after any interruption',
+  ],
+  ['npm run orlop -- cluster add root@203.0.113.20', 'takes one more server over'],
+  ['npm run orlop -- cluster remove core-02', 'drains a machine and takes it out, or shuts a dead one out'],
+  ['npm run orlop -- cluster apply', 'applies your changes of the folder, such as a line in authorized_keys'],
+  ['npm run orlop -- cluster status', 'lists the machines; exits with 1 if a person is needed'],
+  ['npm run orlop -- cluster update', "rolls out this computer's Orlop, one machine at a time"],
+  ['npm run orlop -- cluster ssh core-01 uptime', 'logs in; all words after the name are for ssh'],
+  ['npm run orlop -- cluster fleetctl apps', 'runs fleetctl through the first machine that answers'],
+  ['npm run orlop -- cluster ssh-config', 'prints the machines for ~/.ssh/config'],
+  [
+    'npm run orlop -- cluster iso --ssh-key ~/.ssh/id_ed25519.pub',
+    'builds a disc, for servers that allow no kexec',
+  ],
+]

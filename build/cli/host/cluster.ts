@@ -1,0 +1,217 @@
+import { mkdir } from 'node:fs/promises'
+import { hostname } from 'node:os'
+import { createInterface } from 'node:readline/promises'
+import { UserError } from '#lib/errors.ts'
+import { printable } from '#lib/printable.ts'
+import { apply } from '../../cluster/host/apply.ts'
+import { pendingOf } from '../../cluster/host/configure.ts'
+import { Folder } from '../../cluster/host/folder.ts'
+import { grow } from '../../cluster/host/grow.ts'
+import { needAnswer, survey } from '../../cluster/host/machines.ts'
+import { readKeyFiles } from '../../cluster/host/prepare.ts'
+import { dnsAdvice, fleetctl, ssh, whyNoDeploy } from '../../cluster/host/reach.ts'
+import { Releases } from '../../cluster/host/releases.ts'
+import { machineNamed, remove } from '../../cluster/host/remove.ts'
+import type { Session } from '../../cluster/host/session.ts'
+import { type Asker, Ssh } from '../../cluster/host/ssh.ts'
+import { makeDisc, update } from '../../cluster/host/update.ts'
+import { nameServers, readDiskWishes } from '../../cluster/names.ts'
+import { installed, MACHINES_MAX, SETTINGS_FILE } from '../../cluster/settings.ts'
+import { sshConfigOf } from '../../cluster/ssh-arguments.ts'
+import { statusLines, statusOf, statusScript } from '../../cluster/status.ts'
+import { askAt } from '../../release/host/passphrase.ts'
+import { type Arguments, asUsage, type CliContext, type Command, UsageError } from '../command.ts'
+import { CLUSTER_EXAMPLES, CLUSTER_FLAGS } from './cluster-flags.ts'
+import { findPassphrases } from './operator.ts'
+
+interface Action {
+  operands: string
+  /** Returns the exit status, or nothing for 0. */
+  run(
+    session: Session,
+    parsed: Arguments,
+    operands: string[],
+    context: CliContext,
+  ): Promise<number> | Promise<void>
+}
+
+const PAUSE_MS = 3000
+const WAY_BACK_MINUTES = { min: 2, max: 240 }
+
+const ACTIONS: Record<string, Action> = {
+  create: { operands: '[NAME=]DESTINATION...', run: create },
+  add: { operands: '[NAME=]DESTINATION...', run: create },
+  remove: {
+    operands: 'NAME',
+    run: (session, parsed, [name]) =>
+      remove(session, name!, { ...askingOf(parsed), losesData: parsed.set('lose-data') }),
+  },
+  apply: {
+    operands: '',
+    run: (session, parsed) =>
+      apply(session, {
+        ...askingOf(parsed),
+        overrules: parsed.set('overrule'),
+        rotates: parsed.set('rotate'),
+      }),
+  },
+  status: { operands: '', run: status },
+  update: {
+    operands: '',
+    run: (session, parsed) =>
+      update(session, {
+        isNow: parsed.set('now'),
+        goesBack: parsed.set('back'),
+        isQuick: parsed.set('quick'),
+      }),
+  },
+  ssh: {
+    operands: '',
+    run(session, { rest: [name, ...words] = [] }) {
+      if (name === undefined)
+        throw new UsageError('cluster ssh: name a machine', 'usage: orlop cluster ssh NAME [COMMAND]')
+      return ssh(session, machineNamed(session, name), words)
+    },
+  },
+  fleetctl: { operands: '', run: (session, { rest = [] }) => fleetctl(session, rest) },
+  'ssh-config': {
+    operands: '',
+    async run({ folder, reach, print }) {
+      const blocks = installed(folder.settings).map(async one =>
+        sshConfigOf(one, await reach.resolve(one.ssh), folder.knownHosts),
+      )
+      print((await Promise.all(blocks)).join('\n\n'))
+    },
+  },
+  iso: { operands: '', run: iso },
+}
+
+export const clusterCommand: Command = {
+  name: 'cluster',
+  summary: 'turn rented servers into a cluster by SSH, and look after it',
+  usage: `${Object.keys(ACTIONS).join('|')} [ARGUMENT]...`,
+  flags: CLUSTER_FLAGS,
+  operands: { min: 1, max: MACHINES_MAX + 1 },
+  actions: Object.keys(ACTIONS),
+  takesRest: true,
+  verbatimActions: ['ssh', 'fleetctl'],
+  examples: CLUSTER_EXAMPLES,
+  async run(parsed, context) {
+    const [name, ...operands] = parsed.operands as [string, ...string[]]
+    const action = ACTIONS[name]!
+    const wanted = action.operands.endsWith('...')
+      ? Math.max(1, operands.length)
+      : Number(action.operands !== '')
+    const hasRest = parsed.rest !== undefined && !['create', 'ssh', 'fleetctl'].includes(name)
+    if (operands.length !== wanted || hasRest)
+      throw new UsageError(
+        `cluster ${name}: wrong number of operands`,
+        `usage: orlop cluster ${name} ${action.operands}`.trimEnd(),
+      )
+    // npm runs scripts in the checkout, and says where the user stood.
+    if (process.env.npm_lifecycle_event === 'orlop' && process.env.INIT_CWD)
+      process.chdir(process.env.INIT_CWD)
+    const folder = await Folder.read(parsed.text('cluster')!)
+    if (folder.isNew && name !== 'create' && name !== 'iso')
+      throw new UserError(
+        `${folder.shown(SETTINGS_FILE)} is missing`,
+        'name the folder with --cluster, or run `orlop cluster create`',
+      )
+    const { root, progress, signal, print } = context
+    await using reach = await Ssh.open(folder.knownHosts, signal)
+    const releases = new Releases(folder, await findPassphrases(parsed), progress)
+    const asker = context.interactive ? terminalAsker(signal) : undefined
+    const session = {
+      root,
+      folder,
+      reach,
+      releases,
+      asker,
+      by: userName(),
+      progress,
+      signal,
+      print,
+      pauseMs: PAUSE_MS,
+    }
+    return (await action.run(session, parsed, operands, context)) ?? 0
+  },
+}
+
+function askingOf(parsed: Arguments): { isDryRun: boolean; isSure: boolean } {
+  return { isDryRun: parsed.set('dry-run'), isSure: parsed.set('yes') }
+}
+
+async function create(session: Session, parsed: Arguments, servers: string[]): Promise<number> {
+  const file = parsed.operands[0] === 'create' ? parsed.text('deploy') : undefined
+  const routes = parsed.all('route')
+  if (
+    file === undefined &&
+    parsed.operands[0] === 'create' &&
+    (routes.length > 0 || parsed.rest !== undefined)
+  )
+    throw new UsageError(
+      'cluster create: --route and the words after -- are for a deploy',
+      'add --deploy FILE',
+    )
+  const disks = parsed.all('disk')
+  asUsage('cluster', () => readDiskWishes(disks, nameServers(servers, session.folder.settings.machines)))
+  const deploy =
+    file === undefined
+      ? undefined
+      : [...routes.flatMap(route => ['--route', route]), ...(parsed.rest ?? []), file]
+  const isDryRun = parsed.set('dry-run')
+  await grow(session, {
+    servers,
+    disks,
+    keyFiles: parsed.all('ssh-key'),
+    erase: parsed.all('erase'),
+    isDryRun,
+    isQuick: parsed.set('quick'),
+    wayBackMinutes: parsed.count('way-back', WAY_BACK_MINUTES)!,
+    refusals: async () => (deploy === undefined ? [] : await whyNoDeploy(deploy)),
+  })
+  if (deploy === undefined || isDryRun) return 0
+  const status = await fleetctl(session, ['deploy', '--yes', ...deploy])
+  if (status === 0) for (const line of await dnsAdvice(session, routes)) session.print(line)
+  return status
+}
+
+async function status(session: Session, parsed: Arguments): Promise<number> {
+  const { folder, print } = session
+  const cluster = await survey(session, undefined, machine => statusScript(machine, folder.settings))
+  if (cluster.length === 0) needAnswer(cluster)
+  const result = statusOf(
+    folder.settings,
+    cluster,
+    pendingOf(folder, cluster).map(({ machine }) => machine.name),
+  )
+  for (const line of parsed.set('json') ? [JSON.stringify(result)] : statusLines(result)) print(line)
+  return result.problems.length > 0 ? 1 : 0
+}
+
+async function iso(session: Session, parsed: Arguments, _: string[], { out }: CliContext): Promise<void> {
+  const given = await readKeyFiles(parsed.all('ssh-key'))
+  const logins = given.length > 0 ? given : session.folder.logins
+  if (logins.length === 0)
+    throw new UserError('nobody could log in to the disc', 'name your key with --ssh-key FILE')
+  await mkdir(out, { recursive: true })
+  session.print(await makeDisc(session, logins, out, parsed.set('quick')))
+  session.progress.note('Start each server from it, and run `orlop cluster create core@ADDRESS…`, or `add`.')
+}
+
+function terminalAsker(signal: AbortSignal): Asker {
+  return {
+    secret: askAt(process.stdin, process.stderr),
+    async line(question) {
+      // Without `terminal`, Ctrl-C stays a signal, and the end of the input an empty answer.
+      using lines = createInterface({ input: process.stdin, output: process.stderr, terminal: false })
+      const closed = new Promise<string>(resolve => lines.once('close', () => resolve('')))
+      return await Promise.race([lines.question(question, { signal }), closed])
+    },
+  }
+}
+
+function userName(): string {
+  const user = process.env.USER || process.env.LOGNAME || 'somebody'
+  return printable(`${user}@${hostname()}`)
+}

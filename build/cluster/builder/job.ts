@@ -1,0 +1,46 @@
+// The builder makes the parts of a release, here or on a server. It gets no private key: the parts are signed afterwards.
+
+import type { Extension } from '../../../update-engine/extensions/document.ts'
+import type { VerityParameters } from '../../../update-engine/slots/verity.ts'
+
+/** `Job` is the builder's input. It runs in a folder with the cluster's `keys/` and `image/`. */
+export interface Job {
+  /** The folder for the parts. */
+  out: string
+  version: string
+  variant: string
+  extensions: readonly string[]
+  isQuick: boolean
+  /** The last release. If the system is still the same, nothing is built. */
+  last?: { version: string; system: string } | undefined
+  /** Writes `DISC_FILE` with these keys, in place of the parts. */
+  discKeys?: readonly string[]
+}
+
+/** `Parts` is the content of `PARTS_FILE`. */
+export interface Parts {
+  /** A hash of the system and its extensions, as they are at `version`. */
+  system: string
+  version: string
+  /** Absent if only the hash was wanted. */
+  slot?: {
+    variant?: string | undefined
+    words: string[]
+    dataSize: number
+    verity: VerityParameters
+    extensions: Extension[]
+  }
+}
+
+export const PARTS_FILE = 'parts.json'
+export const DISC_FILE = 'disc.iso'
+/**
+ * These files turn a release into an installation. The initrd for a start from memory is `initrd.head`, the release's
+ * `root.img`, and `initrd.tail`.
+ */
+export const KIT_FILES = ['initrd.head', 'initrd.tail', 'install.zst', 'tools.tar'] as const
+
+/** `partFiles` returns the names of the files beside `PARTS_FILE`. */
+export function partFiles(extensions: readonly string[]): string[] {
+  return ['root.img', 'vmlinuz', 'initrd', ...extensions.map(name => `${name}.ext`), ...KIT_FILES]
+}

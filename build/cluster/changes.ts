@@ -1,0 +1,49 @@
+import { isDeepStrictEqual } from 'node:util'
+import { printable } from '#lib/printable.ts'
+import { findLogins, type Login, without } from './logins.ts'
+import type { Seen } from './survey.ts'
+import { contentsOf } from './user-data.ts'
+
+/** `Wanted` is what the folder says about one machine. */
+export interface Wanted {
+  userData: string
+  network: Readonly<Record<string, string>>
+}
+
+export interface Change {
+  /** One for each thing that changes. They name keys, and never values. */
+  lines: string[]
+  revoked: Login[]
+  /** Nothing else changes, so that an undo needs no restart. */
+  isLoginsOnly: boolean
+}
+
+/** `changeOf` compares a machine with the folder. It returns undefined if there is nothing to do. */
+export function changeOf(seen: Seen, wanted: Wanted): Change | undefined {
+  const network = seen.identity?.network ?? {}
+  if (seen.userData === wanted.userData && isDeepStrictEqual(network, wanted.network) && !seen.isUnfinished)
+    return undefined
+  const [old, next] = [contentsOf(seen.userData), contentsOf(wanted.userData)]
+  const [before, after] = [findLogins(old.logins), findLogins(next.logins)]
+  const revoked = without(before, after)
+  const differing = (a: ReadonlyMap<string, string>, b: ReadonlyMap<string, string>) =>
+    [...new Set([...a.keys(), ...b.keys()])].filter(key => a.get(key) !== b.get(key))
+  const others = [
+    ...differing(old.keys, next.keys).map(key => `~ ${key}`),
+    ...differing(new Map(Object.entries(network)), new Map(Object.entries(wanted.network))).map(
+      name => `~ network ${name}`,
+    ),
+    ...old.lasting.filter(one => !next.lasting.includes(one)).map(one => `  the ${one} stays on the machine`),
+    ...(seen.isUnfinished ? ['  the last apply did not end well, and is repeated'] : []),
+  ]
+  const lines = [
+    ...without(after, before).map(({ label }) => `+ login ${label}`),
+    ...revoked.map(({ label }) => `- login ${label}`),
+    ...others,
+  ]
+  return {
+    lines: lines.length > 0 ? lines.map(printable) : ['~ user-data'],
+    revoked,
+    isLoginsOnly: others.length === 0,
+  }
+}

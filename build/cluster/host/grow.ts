@@ -1,0 +1,186 @@
+// `create` and `add`. They are one procedure, which does what is still missing.
+
+import { UserError } from '#lib/errors.ts'
+import { gigabytes } from '../disks.ts'
+import { meansServer } from '../names.ts'
+import { counted, planLines } from '../plan-lines.ts'
+import { answering, type Surveyed, speakerOf } from '../survey.ts'
+import { commonVersion } from '../versions.ts'
+import { BUILDER_NEEDS, type Builder, builderHere, builderOn, whyNotHere } from './builders.ts'
+import type { Found } from './look.ts'
+import { needDescent, record, survey, withLock } from './machines.ts'
+import { stepFor } from './members.ts'
+import { pull } from './mirror.ts'
+import { type Prepared, prepare, type Wishes } from './prepare.ts'
+import { updateServerOf } from './serve.ts'
+import { confirm, type Session } from './session.ts'
+import { found, join } from './start.ts'
+import { takeOver } from './takeover.ts'
+
+export interface GrowOptions extends Wishes {
+  /** The words of `--erase`, which stand for the question. */
+  erase: readonly string[]
+  isDryRun: boolean
+  isQuick: boolean
+  wayBackMinutes: number
+  /** Reasons against what follows the command, which are told with the others. */
+  refusals: () => Promise<string[]>
+}
+
+/** `grow` makes the servers machines of the cluster, which it starts if it is new. @throws UserError */
+export async function grow(session: Session, options: GrowOptions): Promise<void> {
+  const { folder, print } = session
+  const prepared = await prepare(session, options, async (servers, cluster) => [
+    ...whyNoRelease(session, servers, cluster),
+    ...(await options.refusals()),
+  ])
+  const { targets, settings, logins, cluster } = prepared
+  if (isFinished(session, prepared))
+    return print(`The cluster has ${targets.map(({ machine }) => machine.name).join(', ')} already.`)
+  for (const line of planLines(targets, settings, logins)) print(line)
+  if (options.isDryRun) return
+  await ask(session, prepared, options.erase)
+
+  const install = async (): Promise<void> => {
+    await remember(session, prepared)
+    const version = await findRelease(session, prepared, options.isQuick)
+    const members = answering(cluster).flatMap(({ machine, seen }) =>
+      seen.secret === undefined ? [] : machine,
+    )
+    await takeOver(session, targets, { version, members, wayBackMinutes: options.wayBackMinutes })
+  }
+  const finish = async (now: readonly Surveyed[]) =>
+    record(
+      session,
+      await join(
+        session,
+        now,
+        targets.map(({ machine }) => machine),
+      ),
+    )
+  if (speakerOf(cluster) === undefined) {
+    await install()
+    const now = await found(session)
+    await withLock(session, now, () => finish(now))
+  } else
+    await withLock(session, cluster, async () => {
+      needDescent(
+        session,
+        await survey(
+          session,
+          answering(cluster).map(({ machine }) => machine),
+        ),
+      )
+      await install()
+      await finish(await found(session))
+    })
+  print(
+    `The cluster has ${counted(folder.settings.machines.filter(one => one.machineId).length, 'machine')}. Commit ${folder.shown('')} to git.`,
+  )
+}
+
+/** The record comes last, so a machine that has one is done. */
+function isFinished(session: Session, { targets, cluster }: Prepared): boolean {
+  const isDone = (name: string) =>
+    cluster.some(({ machine, seen }) => machine.name === name && seen?.record !== undefined)
+  return targets.every(({ machine }) => isDone(machine.name)) && stepFor(session, cluster).kind === 'done'
+}
+
+async function ask(session: Session, { targets }: Prepared, words: readonly string[]): Promise<void> {
+  const erased = targets.filter(({ erased }) => erased.length > 0).map(({ machine }) => machine)
+  const unnamed = erased.filter(
+    one => !words.some(word => meansServer(word, one, one.address, one.second, one.endpoint)),
+  )
+  if (unnamed.length === 0) return
+  const flags = unnamed.map(({ address }) => `--erase ${address}`).join(' ')
+  await confirm(session, `erase ${counted(erased.length, 'server')}`, `to erase these disks, add ${flags}`)
+}
+
+/** `remember` writes the folder. A command that is typed again finds the servers by it. */
+async function remember({ folder }: Session, { targets, settings, logins }: Prepared): Promise<void> {
+  await folder.setSettings(settings)
+  if (folder.logins.length === 0) await folder.setLogins(logins)
+  for (const { machine, stage, facts, network, isOwnNetwork } of targets) {
+    if (!isOwnNetwork && ['foreign', 'disc', 'spare'].includes(stage))
+      await folder.setNetwork(machine.name, network)
+    if (stage === 'disc' || stage === 'spare') await folder.setHostKey(machine.name, facts.hostKey)
+  }
+}
+
+/** `findRelease` returns the release for new machines, and sees to it that this computer has it. */
+async function findRelease(
+  session: Session,
+  { targets, cluster }: Prepared,
+  isQuick: boolean,
+): Promise<string> {
+  const { releases } = session
+  const running = answering(cluster).map(({ seen }) => seen.version)
+  const started = targets.flatMap(({ facts }) => facts.orlop?.version ?? [])
+  let version = commonVersion(running) ?? commonVersion(started)
+  if (version === undefined) {
+    version = await releases.make(
+      builderFor(
+        session,
+        targets.map(({ machine, facts, shell }) => ({ name: machine.name, facts, shell })),
+      ),
+      isQuick,
+    )
+    await releases.offer()
+  }
+  const server = answering(cluster).find(
+    ({ machine }) => machine.name === updateServerOf(session)?.name,
+  )?.machine
+  for (const wanted of new Set(
+    targets.flatMap(({ erased, facts }) => (erased.length > 0 ? (facts.orlop?.version ?? version!) : [])),
+  )) {
+    if (server !== undefined) await pull(session, server, wanted)
+    if (!(await releases.versions()).includes(wanted))
+      throw new UserError(
+        `neither this computer nor the cluster has release ${wanted}`,
+        'run `orlop cluster update --now`, and make a disc anew',
+      )
+  }
+  return version
+}
+
+type Candidate = Pick<Found, 'name' | 'shell'> & { facts: Pick<Found['facts'], 'memoryBytes' | 'freeBytes'> }
+
+function bestBuilder(servers: readonly Candidate[]): Candidate | undefined {
+  return servers
+    .filter(
+      ({ facts }) =>
+        facts.memoryBytes >= BUILDER_NEEDS.memoryBytes && facts.freeBytes >= BUILDER_NEEDS.freeBytes,
+    )
+    .sort((a, b) => b.facts.memoryBytes - a.facts.memoryBytes)[0]
+}
+
+function noBuilder(): string {
+  return `this computer cannot build (${whyNotHere()}), and no server has 2 GiB of memory and ${gigabytes(BUILDER_NEEDS.freeBytes)} of free disk to do it`
+}
+
+/** `builderFor` returns this computer's builder if it has one, else that of the server with most memory. */
+export function builderFor(
+  { root, folder, progress, signal }: Session,
+  servers: readonly Candidate[],
+): Builder {
+  const place = { root, folder: folder.path, progress, signal }
+  if (whyNotHere() === undefined) return builderHere(place)
+  const server = bestBuilder(servers)
+  if (server === undefined) throw new UserError(noBuilder())
+  return builderOn(server.name, server.shell, place)
+}
+
+function whyNoRelease(
+  { folder }: Session,
+  servers: readonly Found[],
+  cluster: readonly Surveyed[],
+): string[] {
+  const server = cluster.find(({ machine }) => machine.name === folder.settings.updateServer)
+  if (server?.trouble !== undefined && !servers.some(({ name }) => name === server.machine.name))
+    return [
+      `${server.machine.name} serves the releases, and is unreachable (${server.trouble}); start it, or remove it first`,
+    ]
+  const builds =
+    cluster.length === 0 && servers.length > 0 && servers.every(({ facts }) => facts.orlop === undefined)
+  return builds && whyNotHere() !== undefined && bestBuilder(servers) === undefined ? [noBuilder()] : []
+}

@@ -1,0 +1,127 @@
+// The first step of `create` and `add`: finding each server, whichever system it runs now.
+
+import { UserError } from '#lib/errors.ts'
+import { inParallel } from '#lib/parallel.ts'
+import { type Facts, LOOK, readFacts } from '../facts.ts'
+import type { Machine } from '../settings.ts'
+import { LOGINS_AT_ONCE_MAX } from './machines.ts'
+import { type Look, type Session, shown, until } from './session.ts'
+import { type Shell, Unreachable } from './shell.ts'
+import type { Asker } from './ssh.ts'
+
+export interface Found {
+  name: string
+  ssh: string
+  shell: Shell
+  facts: Facts
+  /** The login has needed a person. */
+  wasAsked: boolean
+}
+
+/** A command that was killed may have left a server restarting or installing. Real hardware tests its memory first. */
+export const RESTART_MS_MAX = 1_200_000
+
+/** `lookAtAll` returns the facts of the servers that let the user in, and a line for each other one. */
+export async function lookAtAll(
+  session: Session,
+  named: readonly { name: string; ssh: string }[],
+): Promise<{ found: Found[]; refusals: string[] }> {
+  const results = new Map<string, Found | Unreachable>()
+  const attempt = async (server: { name: string; ssh: string }, asker?: Asker): Promise<void> => {
+    const result = await lookAt(session, server, asker).catch((error: unknown) => {
+      if (error instanceof Unreachable) return error
+      throw error
+    })
+    results.set(server.name, result)
+  }
+  await shown(session, 'Looking at the servers', () => inParallel(named, attempt, LOGINS_AT_ONCE_MAX))
+  // Questions about host keys and passwords come one at a time, and not under a line of progress.
+  for (const server of named) {
+    const result = results.get(server.name)
+    if (session.asker !== undefined && result instanceof Unreachable && result.isRefused)
+      await attempt(server, session.asker)
+  }
+  const refusals = named.flatMap(({ name, ssh }) => {
+    const result = results.get(name)
+    const hint = result instanceof Unreachable && !/sudo/.test(result.reason) ? `; try \`ssh ${ssh}\`` : ''
+    return result instanceof Unreachable ? `${name} (${ssh}): ${result.reason.replace(/\.$/, '')}${hint}` : []
+  })
+  return {
+    found: named.flatMap(
+      ({ name }) => [results.get(name)!].filter(one => !(one instanceof Unreachable)) as Found[],
+    ),
+    refusals,
+  }
+}
+
+async function lookAt(
+  session: Session,
+  { name, ssh }: { name: string; ssh: string },
+  asker?: Asker,
+): Promise<Found> {
+  const { folder, reach } = session
+  const known = folder.hasHostKey(name) ? folder.settings.machines.find(one => one.name === name) : undefined
+  let isTold = false
+  const look = async (): Promise<Look<Found>> => {
+    const own = known && (await factsOf(session, known))
+    const isOrlop = own !== undefined && !(own instanceof Unreachable) && own.facts.orlop !== undefined
+    const result = isOrlop ? own : await asUser()
+    if (!(result instanceof Unreachable) && !result.facts.isBusy)
+      return { value: { name, ssh, ...result, wasAsked: asker !== undefined } }
+    const isFinal =
+      known === undefined ||
+      (own instanceof Unreachable && own.isRefused && result instanceof Unreachable && result.isRefused)
+    if (result instanceof Unreachable && isFinal) throw result
+    if (!(result instanceof Unreachable)) await result.shell.hangUp()
+    if (!isTold) session.progress.note(`${name} is restarting or installing; waiting for it.`)
+    isTold = true
+    return { why: result instanceof Unreachable ? result.reason : 'it is still shutting down or installing' }
+  }
+  const asUser = async () => {
+    try {
+      const shell = await reach.server(name, ssh, asker)
+      return { shell, facts: readFacts(await shell.run(LOOK)) }
+    } catch (error) {
+      if (error instanceof Unreachable) return error
+      throw error
+    }
+  }
+  return await until(session, RESTART_MS_MAX, look, why => new Unreachable(name, why))
+}
+
+/** `factsOf` looks at a server as Orlop's user, with the host key of the folder. */
+async function factsOf(
+  { reach }: Session,
+  machine: Machine,
+): Promise<{ shell: Shell; facts: Facts } | Unreachable> {
+  const shell = await reach.machine(machine)
+  try {
+    return { shell, facts: readFacts(await shell.run(LOOK)) }
+  } catch (error) {
+    if (!(error instanceof Unreachable)) throw error
+    await shell.hangUp()
+    return error
+  }
+}
+
+/** `untilOrlop` waits until a server runs this cluster's Orlop in another boot than `before`, from memory or its disk. */
+export async function untilOrlop(
+  session: Session,
+  machine: Machine,
+  wanted: { before: Facts; isOnDisk: boolean; limitMs: number; advice: string },
+): Promise<Facts> {
+  const look = async (): Promise<Look<Facts>> => {
+    const result = await factsOf(session, machine)
+    if (result instanceof Unreachable) return { why: result.reason }
+    const { orlop, bootId } = result.facts
+    const isOwn = orlop?.identity?.id === session.folder.settings.id && orlop.identity.name === machine.name
+    if (isOwn && orlop.isOnDisk === wanted.isOnDisk && bootId !== wanted.before.bootId)
+      return { value: result.facts }
+    await result.shell.hangUp()
+    return { why: `it runs ${result.facts.system}` }
+  }
+  const where = wanted.isOnDisk ? 'from its disk' : 'from memory'
+  const late = (why: string) =>
+    new UserError(`${machine.name} has not come up ${where} (${why})`, wanted.advice)
+  return await until(session, wanted.limitMs, look, late)
+}

@@ -1,0 +1,131 @@
+// What the commands for a running cluster share: the survey, the check of the folder, the reboot lock and the record.
+
+import { PassThrough } from 'node:stream'
+import { UserError } from '#lib/errors.ts'
+import { inParallel } from '#lib/parallel.ts'
+import { printable } from '#lib/printable.ts'
+import { type Applied, descends, differences, nextRecord, revisionOf, withRevision } from '../lineage.ts'
+import type { Script } from '../script.ts'
+import { recordScript } from '../scripts/apply.ts'
+import { lockIdOf, lockScript, SILENCE_S_MAX } from '../scripts/members.ts'
+import { installed, type Machine } from '../settings.ts'
+import { answering, lastRecord, readSurvey, SURVEY, type Surveyed, speakerOf } from '../survey.ts'
+import { type Session, sideBySide } from './session.ts'
+import { Unreachable } from './shell.ts'
+
+/** sshd on a jump host drops some logins while ten are under way. */
+export const LOGINS_AT_ONCE_MAX = 8
+export const NO_MAJORITY = 'etcd has no majority; see docs/production.md, "When the majority is lost"'
+const HEARTBEAT_MS = (SILENCE_S_MAX * 1000) / 6
+
+/** `survey` asks machines how they are, in one round. One that does not answer is no error. */
+export async function survey(
+  session: Session,
+  machines: readonly Machine[] = installed(session.folder.settings),
+  scriptFor: (machine: Machine) => Script = () => SURVEY,
+): Promise<Surveyed[]> {
+  const found = new Map<Machine, Surveyed>()
+  const ask = async (machine: Machine): Promise<Surveyed> => {
+    const shell = await session.reach.machine(machine)
+    try {
+      const seen = readSurvey(await shell.run(scriptFor(machine)))
+      const isOwn = seen.identity?.id === session.folder.settings.id && seen.identity.name === machine.name
+      return isOwn ? { machine, seen } : { machine, trouble: 'it is no machine of this cluster any more' }
+    } catch (error) {
+      if (!(error instanceof Unreachable)) throw error
+      await shell.hangUp()
+      return { machine, trouble: error.reason }
+    }
+  }
+  await inParallel(machines, async machine => void found.set(machine, await ask(machine)), LOGINS_AT_ONCE_MAX)
+  return machines.map(machine => found.get(machine)!)
+}
+
+/** `needAnswer` refuses a cluster of which no machine answers. */
+export function needAnswer(cluster: readonly Surveyed[]): void {
+  const [first] = cluster
+  if (first === undefined)
+    throw new UserError('the cluster has no machine yet', 'run `orlop cluster create USER@HOST`')
+  if (answering(cluster).length === 0)
+    throw new UserError(`no machine answers; ${first.machine.name}: ${first.trouble}`)
+}
+
+/** `needDescent` refuses a folder that has not seen the last change. @throws UserError with the difference */
+export function needDescent({ folder }: Session, cluster: readonly Surveyed[]): void {
+  const record = lastRecord(cluster)
+  if (descends(folder, record)) return
+  const when = printable(`${record!.by} changed the cluster on ${`${record!.at}`.slice(0, 10)}`)
+  const lines = differences(record!.files, folder.files).map(line => `\n  ${line}`)
+  const way = 'Pull that change, or undo it with `orlop cluster apply --overrule`'
+  throw new UserError(
+    `${when}, and this folder has not seen that. ${way}. This folder differs by:${lines.join('')}`,
+  )
+}
+
+/**
+ * `withLock` works while the reboot lock is held, so that no restart and no colleague comes between. A machine holds it
+ * for as long as this command is connected.
+ *
+ * @param leaving a machine that is being removed, whose own hold on the lock ends
+ */
+export async function withLock<T>(
+  session: Session,
+  cluster: readonly Surveyed[],
+  work: () => Promise<T>,
+  leaving?: Machine,
+): Promise<T> {
+  const hasEtcd = speakerOf(cluster) !== undefined
+  const { machine } = answering(cluster).find(
+    one => one.machine.name !== leaving?.name && (one.seen.etcd.hasMajority || !hasEtcd),
+  )!
+  const idle = answering(cluster).flatMap(one => (one.seen.isHolding ? [] : one.machine.name))
+  const gone = [...idle.map(lockIdOf), ...(leaving ? [lockIdOf(leaving.name), leaving.machineId] : [])]
+  const stale = speakerOf(cluster)?.seen.lockHolders.filter(holder => gone.includes(holder)) ?? []
+  const shell = await session.reach.machine(machine, true)
+  const input = new PassThrough()
+  const heartbeat = setInterval(() => input.write('.'), HEARTBEAT_MS)
+  const locked = Promise.withResolvers<void>()
+  let said = ''
+  const output = (bytes: Buffer) => {
+    if (said === '' && bytes.includes('waiting'))
+      session.progress.note('Waiting for the reboot lock, which a machine holds.')
+    said = `${said.slice(-16)}${bytes}`
+    if (said.includes('locked')) locked.resolve()
+  }
+  const held = shell.run(lockScript(machine.name, session.by, stale, hasEtcd), {
+    input,
+    output,
+    timeoutMs: Infinity,
+  })
+  const lost = held.then(() =>
+    Promise.reject(new UserError(`${machine.name} has let go of the reboot lock`, 'type the command again')),
+  )
+  try {
+    await Promise.race([locked.promise, lost])
+    return await Promise.race([work(), lost])
+  } finally {
+    clearInterval(heartbeat)
+    input.end()
+    // A failure of the hold has been thrown above, or has come too late to matter.
+    await lost.catch(() => undefined)
+  }
+}
+
+/** `announce` returns the record of the folder as it is. The folder learns of it first, in case the command is killed. */
+export async function announce({ folder, by }: Session, cluster: readonly Surveyed[]): Promise<Applied> {
+  const next = nextRecord(folder.files, lastRecord(cluster), by, Date.now())
+  await folder.setHistory(withRevision(folder.history, next))
+  return next
+}
+
+/** `record` stores the folder on the machines that answer. */
+export async function record(session: Session, cluster: readonly Surveyed[]): Promise<void> {
+  const { reach } = session
+  const next = await announce(session, cluster)
+  const behind = answering(cluster).filter(
+    ({ seen }) => seen.record === undefined || revisionOf(seen.record) !== revisionOf(next),
+  )
+  const store = async ({ machine }: { machine: Machine }) =>
+    (await reach.machine(machine)).run(recordScript(next))
+  await sideBySide(behind, store, 'type the command again')
+}

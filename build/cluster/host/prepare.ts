@@ -1,0 +1,161 @@
+// Look and plan, for `create` and `add`. Nothing here changes anything, on a server or on this computer.
+
+import { join } from 'node:path'
+import { describeFailure, UserError } from '#lib/errors.ts'
+import { isThere, readIfThere } from '#lib/host/files.ts'
+import { readText } from '#lib/host/text.ts'
+import { readData } from '../../host/data.ts'
+import { parseModuleRules } from '../../kernel/rules.ts'
+import { readVariant, VARIANTS } from '../../variants/host/read.ts'
+import { variantModules } from '../../variants/inputs.ts'
+import { distinct, type Login, parseLogins, without } from '../logins.ts'
+import { nameServers, readDiskWishes } from '../names.ts'
+import { planServers, type Server } from '../plan.ts'
+import { installed, type Settings } from '../settings.ts'
+import { type Surveyed, speakerOf } from '../survey.ts'
+import { mistakesIn } from './configure.ts'
+import { LOGINS_FILE } from './folder.ts'
+import { type Found, lookAtAll } from './look.ts'
+import { NO_MAJORITY, needDescent, survey } from './machines.ts'
+import { refuse, type Session } from './session.ts'
+import type { Target } from './takeover.ts'
+
+export interface Wishes {
+  /** `[NAME=]DESTINATION`. */
+  servers: readonly string[]
+  /** `NAME=DISK[,DISK]…`. */
+  disks: readonly string[]
+  /** Files with public keys. */
+  keyFiles: readonly string[]
+}
+
+export interface Prepared {
+  targets: Target[]
+  /** The folder's settings with these servers. */
+  settings: Settings
+  logins: Login[]
+  /** The machines that are installed already. */
+  cluster: Surveyed[]
+}
+
+/** `prepare` returns the plan. @param check adds reasons of the caller's @throws UserError with all refusals */
+export async function prepare(
+  session: Session,
+  wishes: Wishes,
+  check: (found: readonly Found[], cluster: readonly Surveyed[]) => Promise<string[]>,
+): Promise<Prepared> {
+  const { folder, reach } = session
+  const named = nameServers(wishes.servers, folder.settings.machines)
+  const disks = readDiskWishes(wishes.disks, named)
+  const given = await readKeyFiles(wishes.keyFiles)
+  const { found, refusals } = await lookAtAll(session, named)
+  const cluster = await survey(session)
+  needDescent(session, cluster)
+  if (folder.history.length > 0 && speakerOf(cluster) === undefined) refusals.push(NO_MAJORITY)
+
+  const isMetal = folder.isNew && found.some(({ facts }) => facts.kind === 'metal')
+  const before = { ...folder.settings, ...(isMetal && { variant: 'metal' }) }
+  const servers = await Promise.all(
+    found.map(async ({ name, ssh, facts }): Promise<Server> => {
+      const resolved = await reach.resolve(ssh)
+      return {
+        name,
+        ssh,
+        facts,
+        resolved,
+        reachedAt: resolved.address,
+        ownNetwork: folder.networkOf(name),
+        namedDisks: disks.get(name) ?? [],
+      }
+    }),
+  )
+  const ownBootId = (await readIfThere('/proc/sys/kernel/random/boot_id'))?.toString().trim()
+  const ground = {
+    settings: before,
+    trusted: await folder.trusted(),
+    modules: await modulesOf(session, before.variant),
+    ownBootId,
+  }
+  const plan = planServers(servers, ground)
+  const planned = new Map(plan.planned.map(({ machine }) => [machine.name, machine]))
+  const machines = [
+    ...new Map([...before.machines.map(one => [one.name, one] as const), ...planned]).values(),
+  ]
+  // A server that an earlier attempt named, and this one does not, cannot serve the updates.
+  const serving = [...installed(before), ...planned.values()]
+  const updateServer = (serving.find(({ name }) => name === before.updateServer) ?? serving[0])?.name
+  const settings = { ...before, machines, ...(updateServer && { updateServer }) }
+
+  const { logins, problems } = await chooseLogins(session, given, found)
+  refusals.push(...plan.refusals, ...problems, ...(await check(found, cluster)))
+  if (logins.length > 0 && updateServer !== undefined)
+    refusals.push(...(await mistakesIn(folder, settings, logins)))
+  refuse(refusals)
+  return {
+    targets: plan.planned.map((one, at) => ({ ...one, shell: found[at]!.shell })),
+    settings,
+    logins,
+    cluster,
+  }
+}
+
+/** `readKeyFiles` reads the files of `--ssh-key`. @throws UserError */
+export async function readKeyFiles(files: readonly string[]): Promise<Login[]> {
+  return distinct(
+    (await Promise.all(files.map(async file => parseLogins(await readText(file), file)))).flat(),
+  )
+}
+
+/** `chooseLogins` returns the folder's keys, else those of `--ssh-key`, else the user's own that the servers list. */
+async function chooseLogins(
+  { folder, reach }: Session,
+  given: Login[],
+  found: readonly Found[],
+): Promise<{ logins: Login[]; problems: string[] }> {
+  const file = folder.shown(LOGINS_FILE)
+  const listed = folder.logins
+  if (listed.length > 0 && without(given, listed).length > 0)
+    return { logins: listed, problems: [`--ssh-key is for a new cluster; add the key to ${file}`] }
+  const offered = await Promise.all(
+    found.map(({ ssh, wasAsked }) =>
+      wasAsked || listed.length + given.length === 0 ? reach.keysFor(ssh) : [],
+    ),
+  )
+  const own = found.flatMap(({ facts }, at) => without(offered[at]!, without(offered[at]!, facts.logins)))
+  const logins = [listed, given, distinct(own)].find(some => some.length > 0) ?? []
+  if (logins.length === 0)
+    return {
+      logins,
+      problems:
+        found.length > 0
+          ? ['the servers list none of your SSH keys; load one with ssh-add, or name one with --ssh-key FILE']
+          : [],
+    }
+  // Orlop takes no password, and the many logins after the jump cannot each ask for a passphrase.
+  const lacking = found.filter(
+    ({ wasAsked }, at) => wasAsked && without(offered[at]!, logins).length === offered[at]!.length,
+  )
+  return {
+    logins,
+    problems: lacking.map(
+      ({ name, ssh }) => `${name} (${ssh}): ssh offers it no key of the cluster; load one with ssh-add`,
+    ),
+  }
+}
+
+async function modulesOf(
+  { root, folder }: Session,
+  variant: string,
+): Promise<ReturnType<typeof parseModuleRules>> {
+  const file = 'kernel-config/modules.json'
+  const rules = parseModuleRules(await readData(root, file), file)
+  const isOwn = await isThere(join(folder.path, VARIANTS, `${variant}.json`))
+  if (variant === 'default' && !isOwn) return rules
+  try {
+    return variantModules(rules, await readVariant(isOwn ? folder.path : root, variant))
+  } catch (error) {
+    throw error instanceof UserError
+      ? new UserError(`${folder.shown('cluster.yml')}: ${describeFailure(error)}`)
+      : error
+  }
+}

@@ -1,0 +1,112 @@
+// `ssh` and `fleetctl`: other programs, led to the cluster's machines.
+
+import { spawn } from 'node:child_process'
+import { resolve4 } from 'node:dns/promises'
+import { once } from 'node:events'
+import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { constants, tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { UserError } from '#lib/errors.ts'
+import { tryTool } from '#lib/host/run.ts'
+import { programFile } from '../../place.ts'
+import { splitSshWords } from '../../vm/machine/ssh-arguments.ts'
+import { script, sh } from '../script.ts'
+import { installed, type Machine, publicAddress } from '../settings.ts'
+import { sshStandIn } from '../ssh-arguments.ts'
+import { LOGINS_AT_ONCE_MAX } from './machines.ts'
+import type { Session } from './session.ts'
+
+const FLEET_RUNS = script(
+  'finding fleet',
+  sh`systemctl is-active --quiet fleet.service || { echo 'it does not run' >&2; exit 1; }`,
+)
+const FLEETCTL = ['--disable-warning=ExperimentalWarning', programFile('fleetctl')]
+/** RFC 6761 keeps these names out of the public DNS. */
+const RESERVED = /(^|\.)(test|example|invalid|localhost)$/
+
+async function handOver(
+  program: string,
+  words: readonly string[],
+  signal: AbortSignal,
+  env = process.env,
+): Promise<number> {
+  const child = spawn(program, words, { env, stdio: 'inherit' })
+  signal.addEventListener('abort', () => child.kill('SIGINT'))
+  const [status, killer] = await once(child, 'exit')
+  return killer ? 128 + constants.signals[killer as NodeJS.Signals] : status
+}
+
+/** `ssh` logs in to a machine. The words are ssh's own options, and then a command. */
+export async function ssh(
+  { reach, signal }: Session,
+  machine: Machine,
+  words: readonly string[],
+): Promise<number> {
+  const { options, command } = splitSshWords(words)
+  const route = await reach.route(machine)
+  return await handOver('ssh', [...options, ...route.options, '--', route.host, ...command], signal)
+}
+
+/** `fleetctl` runs fleetctl through the first machine that answers, and returns its status. */
+export async function fleetctl(session: Session, words: readonly string[]): Promise<number> {
+  const { folder, reach, signal } = session
+  const machines = installed(folder.settings)
+  const isLocal =
+    words.length === 0 ||
+    [words[0], words[1]].some(word => ['help', '--help', '-h', 'version'].includes(word ?? ''))
+  const first =
+    isLocal || (words[0] === 'deploy' && words.includes('--print'))
+      ? undefined
+      : await firstToAnswer(session, machines)
+  const bin = await mkdtemp(join(tmpdir(), 'orlop-ssh-'))
+  try {
+    const routes = await Promise.all(
+      machines.map(async machine => [machine.address, await reach.route(machine)] as const),
+    )
+    await writeFile(join(bin, 'ssh'), sshStandIn(new Map(routes)), { mode: 0o700 })
+    const env = {
+      // The user's settings for another cluster must not apply here.
+      ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('FLEETCTL_'))),
+      PATH: `${bin}:${process.env.PATH}`,
+      FLEETCTL_TUNNEL: first?.address ?? '',
+      FLEETCTL_KNOWN_HOSTS_FILE: join(bin, 'unused'),
+    }
+    return await handOver(process.execPath, [...FLEETCTL, ...words], signal, env)
+  } finally {
+    await rm(bin, { recursive: true, force: true })
+  }
+}
+
+async function firstToAnswer({ reach }: Session, machines: readonly Machine[]): Promise<Machine> {
+  const reasons: unknown[] = []
+  for (let at = 0; at < machines.length; at += LOGINS_AT_ONCE_MAX) {
+    const attempts = machines.slice(at, at + LOGINS_AT_ONCE_MAX).map(async machine => {
+      await (await reach.machine(machine)).run(FLEET_RUNS)
+      return machine
+    })
+    const first = await Promise.any(attempts).catch(
+      (error: AggregateError) => void reasons.push(...error.errors),
+    )
+    if (first !== undefined) return first
+  }
+  throw reasons[0] ?? new UserError('the cluster has no machine yet', 'run `orlop cluster create USER@HOST`')
+}
+
+/** `whyNoDeploy` has fleetctl read the Compose file and the flags, which needs no cluster. */
+export async function whyNoDeploy(words: readonly string[]): Promise<string[]> {
+  const { status, stderr } = await tryTool(process.execPath, [...FLEETCTL, 'deploy', '--print', ...words])
+  return status === 0 ? [] : [`--deploy: ${stderr.trim().replaceAll('\n', '\n    ')}`]
+}
+
+/** `dnsAdvice` returns a line for each host of these routes that does not lead to the cluster. */
+export async function dnsAdvice({ folder }: Session, routes: readonly string[]): Promise<string[]> {
+  const addresses = installed(folder.settings).map(publicAddress)
+  const hosts = new Set(routes.flatMap(route => /^(?:https?:\/\/)?([^/=]+)[^=]*=./.exec(route)?.[1] ?? []))
+  const lines = [...hosts].map(async host => {
+    const found = RESERVED.test(host) ? [] : await resolve4(host).catch(() => [])
+    if (found.some(address => addresses.includes(address))) return []
+    const records = addresses.map(address => `A ${address}`).join(', ')
+    return `${host} does not point here yet: add ${records}. Its certificate follows within 15 minutes.`
+  })
+  return (await Promise.all(lines)).flat()
+}

@@ -1,0 +1,185 @@
+import type { AppsBody } from '#lib/apps/shapes.ts'
+import { describeFailure, UserError } from '#lib/errors.ts'
+import { printable } from '#lib/printable.ts'
+import { membersWanted } from '../etcd.ts'
+import { jsonOf, type Script } from '../script.ts'
+import { APPS, drainScript, resetScript, STOP_WORK, shutOutScript } from '../scripts/members.ts'
+import { requestScript } from '../scripts/updates.ts'
+import { type Machine, publicAddress, type Settings } from '../settings.ts'
+import { answering, type Surveyed, speakerOf } from '../survey.ts'
+import { loginUserData } from '../user-data.ts'
+import { configure, mistakesIn, pendingLines, pendingOf } from './configure.ts'
+import { NO_MAJORITY, needAnswer, needDescent, record, survey, withLock } from './machines.ts'
+import { settleMembers, stepFor } from './members.ts'
+import { stock } from './serve.ts'
+import { confirm, refuse, type Session, shown } from './session.ts'
+import { ifUnreachable } from './ssh.ts'
+import { prepareUpdateServer } from './start.ts'
+
+export interface RemoveOptions {
+  isDryRun: boolean
+  isSure: boolean
+  /** Removes the home of an app too. */
+  losesData: boolean
+}
+
+/** fleetctl waits for 20 minutes. */
+const DRAIN_MS_MAX = 1_500_000
+
+/** `machineNamed` finds a machine of the folder. @throws UserError */
+export function machineNamed({ folder }: Session, name: string): Machine {
+  const { machines } = folder.settings
+  const machine = machines.find(one => one.name === name)
+  if (machine !== undefined) return machine
+  throw new UserError(
+    `the cluster has no machine '${printable(name)}'`,
+    `it has ${machines.map(one => one.name).join(', ') || 'none'}`,
+  )
+}
+
+/** `remove` takes a machine out of the cluster. It needs no answer from that machine. @throws UserError */
+export async function remove(session: Session, name: string, options: RemoveOptions): Promise<void> {
+  const { folder, print } = session
+  const machine = machineNamed(session, name)
+  const cluster = await survey(session)
+  needDescent(session, cluster)
+  const staying = cluster.filter(one => one.machine !== machine)
+  const settings = settingsWithout(folder.settings, machine, staying)
+  if (machine.machineId === undefined) {
+    print(`${name} was never installed, so only the folder changes.`)
+    return options.isDryRun ? undefined : await forget(session, machine, settings)
+  }
+  if (staying.length === 0)
+    throw new UserError(
+      `${name} is the last machine`,
+      'to end the cluster, cancel its server at the provider',
+    )
+  needAnswer(staying)
+  const speaker = speakerOf(staying)
+  if (speaker === undefined) return refuse([NO_MAJORITY])
+  const step = stepFor(session, cluster, name)
+  const moves = settings.updateServer !== folder.settings.updateServer
+  refuse([
+    ...(step.kind === 'wait' ? [`${step.why}; mend or remove that machine first`] : []),
+    ...(options.losesData ? [] : await whyHome(session, machine, speaker.machine)),
+    ...(moves ? await mistakesIn(folder, settings, folder.logins) : []),
+  ])
+  const answers = answering(cluster).some(one => one.machine === machine)
+  print(
+    answers
+      ? `${name} is drained, shut out and reset: ALL ITS DATA IS DELETED.`
+      : `${name} does not answer, and is shut out.`,
+  )
+  print(
+    `etcd then has ${membersWanted(staying.length) > 1 ? 'three members' : 'one member, and no failover'}. The mesh gets a new secret.`,
+  )
+  if (moves) print(`${settings.updateServer} then serves the updates.`)
+  for (const line of moves ? pendingLines(pendingOf(folder, staying, undefined, settings)) : []) print(line)
+  print(
+    `Delete the DNS records for ${publicAddress(machine)}${answers ? ' first, or visitors are sent there' : ''}.`,
+  )
+  if (options.isDryRun) return
+  if (!options.isSure) await confirm(session, `remove ${name}`, 'add --yes')
+  await withLock(session, cluster, () => takeOut(session, machine, settings, speaker.machine), machine)
+  print(`${name} is removed. Commit ${folder.shown('')} to git.`)
+}
+
+function settingsWithout(
+  { updateServer, ...rest }: Settings,
+  machine: Machine,
+  staying: readonly Surveyed[],
+): Settings {
+  const machines = rest.machines.filter(one => one !== machine)
+  const next =
+    updateServer === machine.name ? (answering(staying)[0]?.machine ?? machines[0])?.name : updateServer
+  return { ...rest, machines, ...(next && { updateServer: next }) }
+}
+
+async function whyHome({ reach }: Session, machine: Machine, other: Machine): Promise<string[]> {
+  const { apps, unreadable = [] } = jsonOf<AppsBody>(await (await reach.machine(other)).run(APPS)) ?? {}
+  if (apps === undefined || unreadable.length > 0)
+    return [
+      `cannot tell which apps have data on ${machine.name}; see \`orlop cluster fleetctl apps\`, or add --lose-data`,
+    ]
+  return apps
+    .filter(({ home }) => home?.id === machine.machineId)
+    .map(({ name, home }) => {
+      const app = printable(name)
+      const deploy = `deploy -p ${app} --home ${other.name}`
+      const steps = home!.isUp
+        ? [
+            `stop ${app}`,
+            `export ${app} > ${app}.tar`,
+            `undeploy ${app}`,
+            `${deploy} --restore ${app}.tar FILE`,
+          ]
+        : [`${deploy} --restore BACKUP.tar FILE`]
+      return `${machine.name} has the data of ${app}. Add --lose-data, or move it:${steps.map(step => `\n    orlop cluster fleetctl ${step}`).join('')}\n `
+    })
+}
+
+/** Each step may be repeated. The folder changes last, so that the command can be typed again. */
+async function takeOut(
+  session: Session,
+  machine: Machine,
+  settings: Settings,
+  other: Machine,
+): Promise<void> {
+  const { folder, reach, progress } = session
+  const { name } = machine
+  const cluster = await survey(session)
+  needDescent(session, cluster)
+  const answers = answering(cluster).some(one => one.machine === machine)
+  const [own, staying] = [await reach.machine(machine), await reach.machine(other)]
+  const server = settings.machines.find(one => one.name === settings.updateServer)!
+  const isServing = answering(cluster).some(one => one.machine === server)
+  /** The machine goes in any case, so these steps only tell of a failure. */
+  const attempt = (title: string, work: () => Promise<unknown>, advice: string) =>
+    shown(session, title, work).catch((error: unknown) => {
+      session.signal.throwIfAborted()
+      if (!(error instanceof UserError)) throw error
+      progress.note(`${describeFailure(error)}. ${advice}`)
+    })
+  if (server.name !== folder.settings.updateServer) {
+    await stock(session, cluster, server)
+    for (const pending of pendingOf(
+      folder,
+      cluster.filter(one => one.machine !== machine),
+      undefined,
+      settings,
+    ))
+      await configure(session, pending)
+  }
+  if (answers) {
+    await attempt(
+      `${name}: draining`,
+      () => staying.run(drainScript(machine), { timeoutMs: DRAIN_MS_MAX }),
+      'Its units start elsewhere when it stops.',
+    )
+    await shown(session, `${name}: stopping its work`, () => own.run(STOP_WORK))
+  }
+  const settled = await settleMembers(session, name)
+  await shown(session, `Shutting ${name} out of the mesh`, () => staying.run(shutOutScript(machine)))
+  if (answers) {
+    const reset: Script = resetScript(loginUserData(name, folder.logins))
+    await attempt(
+      `${name}: resetting`,
+      () => own.run(reset).catch(ifUnreachable('')),
+      'Erase its disk at the provider.',
+    )
+  }
+  await forget(session, machine, settings)
+  const rest = settled.filter(one => one.machine !== machine)
+  await record(session, rest)
+  if (!isServing) return
+  await prepareUpdateServer(session, rest)
+  await (await reach.machine(server)).run(
+    requestScript(`forgetting ${name}`, server, 'DELETE', `machines/${machine.machineId}`),
+  )
+}
+
+async function forget({ folder }: Session, { name }: Machine, settings: Settings): Promise<void> {
+  await folder.setNetwork(name, {})
+  await folder.setSettings(settings)
+  await folder.setHostKey(name, undefined)
+}

@@ -1,0 +1,86 @@
+import { setTimeout as pause } from 'node:timers/promises'
+import { describeFailure, UserError } from '#lib/errors.ts'
+import type { Progress } from '#lib/progress.ts'
+import type { Folder } from './folder.ts'
+import type { Releases } from './releases.ts'
+import type { Asker, Reach } from './ssh.ts'
+
+/** `Session` is what one command works with. */
+export interface Session {
+  /** The checkout or the package. */
+  root: string
+  folder: Folder
+  reach: Reach
+  /** The cluster's releases on this computer. */
+  releases: Releases
+  /** `USER@HOST`, for colleagues. */
+  by: string
+  /** Absent without a terminal. */
+  asker: Asker | undefined
+  progress: Progress
+  signal: AbortSignal
+  print(line: string): void
+  /** The pause between two looks at something that is awaited. */
+  pauseMs: number
+}
+
+/** `refuse` throws all reasons as one error, if there are any. */
+export function refuse(reasons: readonly string[], outcome = 'nothing was changed'): void {
+  if (reasons.length === 1) throw new UserError(`${reasons[0]} (${outcome})`)
+  if (reasons.length > 1)
+    throw new UserError(`${outcome}, because:\n${reasons.map(line => `  ${line}`).join('\n')}`)
+}
+
+/** `sideBySide` works on all items at once. It lets all of them end, and then reports every failure. */
+export async function sideBySide<T, R>(
+  items: readonly T[],
+  work: (item: T) => Promise<R>,
+  outcome: string,
+): Promise<R[]> {
+  const results = await Promise.allSettled(items.map(work))
+  const errors = results.flatMap(result => (result.status === 'rejected' ? [result.reason] : []))
+  for (const error of errors) if (describeFailure(error) === undefined) throw error
+  refuse([...new Set(errors.map(error => describeFailure(error)!))], outcome)
+  return results.flatMap(result => (result.status === 'fulfilled' ? [result.value] : []))
+}
+
+/** `shown` does some work under a line of progress. */
+export async function shown<T>(
+  { progress }: Pick<Session, 'progress'>,
+  title: string,
+  work: () => Promise<T>,
+): Promise<T> {
+  const task = progress.begin(title)
+  try {
+    const result = await work()
+    task.end()
+    return result
+  } catch (error) {
+    task.end('failed')
+    throw error
+  }
+}
+
+/** `Look` is the result of one look at something that is awaited: it has come, or why not. */
+export type Look<T> = { value: T } | { why: string }
+
+/** `until` looks again and again. @throws the error of `late`, which gets the last reason */
+export async function until<T>(
+  { signal, pauseMs }: Pick<Session, 'signal' | 'pauseMs'>,
+  limitMs: number,
+  look: () => Promise<Look<T>>,
+  late: (why: string) => Error,
+): Promise<T> {
+  for (const endAt = performance.now() + limitMs; ; await pause(pauseMs, undefined, { signal })) {
+    const result = await look()
+    if ('value' in result) return result.value
+    if (performance.now() > endAt) throw late(result.why)
+  }
+}
+
+/** `confirm` has the user type a phrase. @param instead is the advice for a command without a terminal */
+export async function confirm({ asker }: Session, phrase: string, instead: string): Promise<void> {
+  if (asker === undefined) throw new UserError('nothing was changed: there is no terminal to ask at', instead)
+  if ((await asker.line(`Type "${phrase}" to go on: `)).trim() !== phrase)
+    throw new UserError('nothing was changed')
+}

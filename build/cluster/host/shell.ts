@@ -1,0 +1,168 @@
+import { spawn } from 'node:child_process'
+import { randomBytes } from 'node:crypto'
+import { join } from 'node:path'
+import { createInterface } from 'node:readline'
+import { pipeline } from 'node:stream/promises'
+import { errorCode, UserError } from '#lib/errors.ts'
+import { tryTool } from '#lib/host/run.ts'
+import { printable } from '#lib/printable.ts'
+import type { Script } from '../script.ts'
+import {
+  BEGINNING,
+  FOR_SCRIPTS,
+  inputOf,
+  optionsOf,
+  quotedPath,
+  type Route,
+  remoteCommand,
+  type Sudo,
+} from '../ssh-arguments.ts'
+
+export interface RunOptions {
+  /** The script's input. */
+  input?: AsyncIterable<Uint8Array | string>
+  /** Receives the output, which the result then lacks. */
+  output?: (bytes: Buffer) => Promise<void> | void
+  /** Receives each line of the script's errors. */
+  onLine?: (line: string) => void
+  /** `Infinity` for a script that ends with its input. */
+  timeoutMs?: number
+  /** Runs it as the user who logs in, and not as root. */
+  isUnprivileged?: boolean
+  /** ssh may ask at the terminal. */
+  mayAsk?: boolean
+}
+
+/** `Shell` runs scripts as root on one server. */
+export interface Shell {
+  /** @returns the output of a script that ends well @throws Unreachable, or UserError with the script's last line */
+  run(script: Script, options?: RunOptions): Promise<string>
+  /** Closes the connection. The next script logs in anew. */
+  hangUp(): Promise<void>
+}
+
+/** `Unreachable` says that there was no login, or that the connection broke. */
+export class Unreachable extends UserError {
+  readonly reason: string
+
+  constructor(name: string, reason: string) {
+    super(`${name} is unreachable: ${reason}`)
+    this.reason = reason
+  }
+
+  /** The server has answered, and trying again does not help. */
+  get isRefused(): boolean {
+    return /Permission denied|Host key verification failed|Too many authentication|sudo/.test(this.reason)
+  }
+}
+
+const RUN_MS_MAX = 600_000
+const OUTPUT_BYTES_MAX = 16 << 20
+const LINE_LENGTH_MAX = 400
+const SSH_FAILED = 255
+/** A password is typed once, so the connection must outlast a build and the user's reading of the plan. */
+const PERSIST = '30m'
+
+/** `SshShell` is a `Shell` by the user's ssh. Its scripts share one connection. */
+export class SshShell implements Shell {
+  sudo: Sudo
+  readonly #name: string
+  readonly #route: Route
+  readonly #folder: string
+  readonly #signal: AbortSignal
+  #socket: string | undefined
+
+  /** @param place.folder for the socket of the connection */
+  constructor(name: string, route: Route, sudo: Sudo, place: { folder: string; signal: AbortSignal }) {
+    this.#name = name
+    this.#route = route
+    this.sudo = sudo
+    this.#folder = place.folder
+    this.#signal = place.signal
+  }
+
+  async run(script: Script, options: RunOptions = {}): Promise<string> {
+    this.#signal.throwIfAborted()
+    const { timeoutMs = RUN_MS_MAX } = options
+    const sudo: Sudo = options.isUnprivileged ? { kind: 'none' } : this.sudo
+    const late = Number.isFinite(timeoutMs) ? AbortSignal.timeout(timeoutMs) : new AbortController().signal
+    const words = [...this.#arguments(options.mayAsk === true), remoteCommand(sudo)]
+    const child = spawn('ssh', words, { signal: AbortSignal.any([this.#signal, late]) })
+    const ended = new Promise<number | Error>(resolve => {
+      child.on('error', resolve).on('close', status => resolve(status ?? SSH_FAILED))
+    })
+    let last = ''
+    createInterface({ input: child.stderr }).on('line', line => {
+      last = printable(line).trim().slice(0, LINE_LENGTH_MAX) || last
+      options.onLine?.(printable(line))
+    })
+    // A script may end before it has read its input, and is then judged by its status.
+    let unread: unknown
+    const input = async function* () {
+      yield inputOf(script, sudo)
+      try {
+        yield* options.input ?? []
+      } catch (error) {
+        unread = error
+        child.kill()
+      }
+    }
+    pipeline(input, child.stdin).catch(() => undefined)
+    const text = await readOutput(child.stdout, options.output).catch((error: unknown) => {
+      child.kill()
+      throw error instanceof RangeError
+        ? new UserError(`${this.#name}: ${script.name}: ${error.message}`)
+        : error
+    })
+    const status = await ended
+    this.#signal.throwIfAborted()
+    if (unread !== undefined) throw unread
+    if (errorCode(status) === 'ENOENT') throw new UserError('ssh is missing', "install OpenSSH's client")
+    if (late.aborted) throw new Unreachable(this.#name, `${script.name} did not end in ${timeoutMs / 1000} s`)
+    if (status instanceof Error) throw status
+    if (status === SSH_FAILED || text === undefined)
+      throw new Unreachable(this.#name, last || 'the connection was closed')
+    if (status !== 0)
+      throw new UserError(`${this.#name}: ${script.name} failed: ${last || `status ${status}`}`)
+    return text
+  }
+
+  async hangUp(): Promise<void> {
+    if (this.#socket === undefined) return
+    const words = this.#arguments(false)
+    this.#socket = undefined
+    // It fails if there is no connection, which is what is wanted.
+    await tryTool('ssh', ['-O', 'exit', ...words]).catch(() => undefined)
+  }
+
+  #arguments(mayAsk: boolean): string[] {
+    this.#socket ??= join(this.#folder, randomBytes(4).toString('hex'))
+    const sharing = { ControlMaster: 'auto', ControlPath: quotedPath(this.#socket), ControlPersist: PERSIST }
+    const settings = { ...FOR_SCRIPTS, ...sharing, BatchMode: mayAsk ? 'no' : 'yes' }
+    return [...optionsOf(settings), ...this.#route.options, '--', this.#route.host]
+  }
+}
+
+/** `readOutput` returns what follows `BEGINNING`; undefined if the script has not begun. */
+async function readOutput(
+  stream: AsyncIterable<Buffer>,
+  output: RunOptions['output'],
+): Promise<string | undefined> {
+  let greeting: Buffer | undefined = Buffer.alloc(0)
+  const pieces: Buffer[] = []
+  let size = 0
+  for await (let piece of stream) {
+    if (greeting !== undefined) {
+      const all: Buffer = Buffer.concat([greeting.subarray(-BEGINNING.length), piece])
+      const at = all.indexOf(BEGINNING)
+      greeting = at < 0 ? all : undefined
+      if (at < 0) continue
+      piece = all.subarray(at + BEGINNING.length)
+    }
+    size += piece.length
+    if (output !== undefined) await output(piece)
+    else if (size > OUTPUT_BYTES_MAX) throw new RangeError(`its answer exceeds ${OUTPUT_BYTES_MAX >> 20} MiB`)
+    else pieces.push(piece)
+  }
+  return greeting === undefined ? Buffer.concat(pieces).toString('utf8') : undefined
+}

@@ -1,0 +1,103 @@
+// From installed machines to a cluster that runs. Each step looks first whether it is needed.
+
+import { randomBytes } from 'node:crypto'
+import { UserError } from '#lib/errors.ts'
+import { printable } from '#lib/printable.ts'
+import { etcdSettings, peersOf } from '../etcd.ts'
+import { lackScript, SECRET, settingsScript } from '../scripts/members.ts'
+import { prepareScript } from '../scripts/updates.ts'
+import type { Machine } from '../settings.ts'
+import { answering, isUnfounded, nodesOf, type Surveyed, speakerOf } from '../survey.ts'
+import { configure, pendingOf } from './configure.ts'
+import { NO_MAJORITY, survey } from './machines.ts'
+import { settleMembers } from './members.ts'
+import { stock, updateServerOf } from './serve.ts'
+import { type Look, type Session, shown, sideBySide, until } from './session.ts'
+
+const ETCD_MS_MAX = 300_000
+const READY_MS_MAX = 900_000
+
+/** `found` starts etcd on the first machine, unless the cluster has been started. It returns a survey with a majority. */
+export async function found(session: Session): Promise<Surveyed[]> {
+  const { folder, reach } = session
+  let cluster = await survey(session)
+  const server = updateServerOf(session)
+  if (server !== undefined && answering(cluster).some(({ machine }) => machine.name === server.name))
+    await stock(session, cluster, server)
+  if (isUnfounded(cluster, folder.history)) {
+    const first = server ?? cluster[0]!.machine
+    const settings = etcdSettings('founder', first, [first], folder.settings.id)
+    await (await reach.machine(first)).run(settingsScript({ settings, restarts: false, empties: false }))
+    cluster = await survey(session)
+  }
+  const founder = cluster.filter(
+    ({ seen }) => seen?.etcd.settings.includes('_STATE=new') && (!seen.secret || seen.isUnfinished),
+  )
+  for (const pending of pendingOf(folder, founder, randomBytes(32).toString('hex')))
+    await configure(session, pending)
+  const look = async (): Promise<Look<Surveyed[]>> => {
+    if (speakerOf(cluster) === undefined) cluster = await survey(session)
+    return speakerOf(cluster) === undefined ? { why: NO_MAJORITY } : { value: cluster }
+  }
+  return await until(session, ETCD_MS_MAX, look, why => new UserError(why))
+}
+
+/**
+ * `join` brings new machines into a cluster whose etcd has a majority. Each starts as a proxy, and some become members.
+ *
+ * @param newcomers those to configure and to wait for; the other machines stay as they are
+ */
+export async function join(
+  session: Session,
+  cluster: readonly Surveyed[],
+  newcomers: readonly Machine[],
+): Promise<Surveyed[]> {
+  const { folder, reach } = session
+  const speaker = speakerOf(cluster)!
+  const isNew = ({ machine, seen }: Surveyed) =>
+    newcomers.some(({ name }) => name === machine.name) && (seen?.secret === undefined || seen.isUnfinished)
+  if (cluster.some(isNew)) {
+    const secret = (await (await reach.machine(speaker.machine)).run(SECRET)).trim()
+    const peers = peersOf(speaker.seen.members, nodesOf(cluster))
+    await sideBySide(
+      pendingOf(folder, cluster.filter(isNew), secret),
+      async pending => {
+        const settings = etcdSettings('proxy', pending.machine, peers, folder.settings.id)
+        const shell = await reach.machine(pending.machine)
+        if (pending.seen.etcd.settings === '')
+          await shell.run(settingsScript({ settings, restarts: false, empties: false }))
+        await configure(session, pending)
+      },
+      'type the command again',
+    )
+  }
+  await prepareUpdateServer(session, cluster)
+  // A machine becomes a member only when it is known to reach the others.
+  await sideBySide(newcomers, machine => untilReady(session, machine), 'type the command again')
+  return await settleMembers(session)
+}
+
+/** `prepareUpdateServer` gives the update server its token and rules, if it answers and has none. */
+export async function prepareUpdateServer(session: Session, cluster: readonly Surveyed[]): Promise<void> {
+  const server = answering(cluster).find(
+    ({ machine }) => machine.name === session.folder.settings.updateServer,
+  )?.machine
+  if (server !== undefined) await (await session.reach.machine(server)).run(prepareScript(server))
+}
+
+async function untilReady(session: Session, machine: Machine): Promise<void> {
+  const shell = await session.reach.machine(machine)
+  const look = async (): Promise<Look<undefined>> => {
+    const why = printable(await shell.run(lackScript(session.folder.settings.extensions))).trim()
+    return why === '' ? { value: undefined } : { why }
+  }
+  if ('value' in (await look())) return
+  const late = (unit: string) =>
+    new UserError(
+      `${machine.name}: ${unit} is not ready`,
+      `see \`orlop cluster ssh ${machine.name} journalctl -u ${unit}\``,
+    )
+  await shown(session, `${machine.name}: starting mesh, etcd, fleet and extensions`, () =>
+    until(session, READY_MS_MAX, look, late),
+  )
+}

@@ -1,0 +1,51 @@
+import { createHash } from 'node:crypto'
+import { UserError } from '#lib/errors.ts'
+import { printable } from '#lib/printable.ts'
+import { keyLine, keyProblem } from '../../daemons/cloudinit/cloudconfig/sshkey.ts'
+
+/** `Login` is a line of authorized_keys. */
+export interface Login {
+  line: string
+  /** The type and the base64, without options and comment. */
+  key: string
+  /** Its comment, or else its fingerprint. */
+  label: string
+}
+
+const KEY = /(?:^|[ \t])((?:ssh|ecdsa|sk)-[a-z0-9@.-]+)[ \t]+(AAAA[A-Za-z0-9+/]+={0,2})(?:[ \t]+(.*))?$/
+
+/** `parseLogins` reads a file of the user's. @throws UserError that names a line which is no public key */
+export function parseLogins(text: string, file: string): Login[] {
+  return text.split('\n').flatMap((raw, index) => {
+    const line = keyLine(raw)
+    if (line === '' || line.startsWith('#')) return []
+    const [login] = findLogins(line)
+    if (login !== undefined) return [login]
+    const hint = line.includes('PRIVATE') ? 'give the file that ends in .pub' : undefined
+    throw new UserError(`${file}:${index + 1}: this ${keyProblem(line) ?? 'is not an SSH public key'}`, hint)
+  })
+}
+
+/** `findLogins` returns the public keys in a text, and passes over all other lines. */
+export function findLogins(text: string): Login[] {
+  return text.split('\n').flatMap(raw => {
+    const line = keyLine(raw)
+    const [, type, base64, comment] = KEY.exec(line) ?? []
+    if (base64 === undefined || line.startsWith('#') || keyProblem(line) !== undefined) return []
+    const hash = createHash('sha256').update(Buffer.from(base64, 'base64')).digest('base64')
+    const label = printable(comment || `SHA256:${hash.replace(/=+$/, '')}`)
+    return [{ line: printable(line), key: `${type} ${base64}`, label }]
+  })
+}
+
+/** `distinct` keeps the first line of each key. */
+export function distinct(logins: readonly Login[]): Login[] {
+  const seen = new Set<string>()
+  return logins.filter(({ key }) => !seen.has(key) && seen.add(key))
+}
+
+/** `without` returns the logins whose keys are not among the others. */
+export function without(logins: readonly Login[], others: readonly Login[]): Login[] {
+  const keys = new Set(others.map(({ key }) => key))
+  return logins.filter(({ key }) => !keys.has(key))
+}

@@ -1,0 +1,120 @@
+// A change of a machine's configuration is undone after two minutes, unless a new login confirms it.
+
+import type { Change, Wanted } from '../changes.ts'
+import { encodeIdentity, IDENTITY_FILE, type Identity, NETWORK_FOLDER } from '../identity.ts'
+import type { Applied } from '../lineage.ts'
+import { STOP_LISTENING } from '../proof.ts'
+import { type Code, putFile, type Script, script, sh } from '../script.ts'
+import { USER_DATA_FILE } from '../user-data.ts'
+import { RECORD_FILE, STATE_FOLDER, UNDO_FOLDER, UNFINISHED_FILE } from './places.ts'
+
+export const UNDO_S = 120
+/** The units' commands are not waited for, so this is far more than a configuration takes. */
+const CLOUDINIT_S_MAX = 300
+const UNIT = '/etc/systemd/system/orlop-cluster-undo'
+const WANTS = '/etc/systemd/system/timers.target.d/orlop-cluster-undo.conf'
+const LOG = `${STATE_FOLDER}/apply.log`
+/** The files of /etc that differ from the image's. */
+const UPPER = '/state/etc.upper'
+const UNDONE = '/state/etc.undone'
+
+/** Apply, confirm and undo take turns. */
+const TAKE_TURN = sh`mkdir -p -m 700 ${STATE_FOLDER}
+exec 8> ${`${STATE_FOLDER}/turn`}
+flock -w ${CLOUDINIT_S_MAX} 8`
+const CLOUDINIT = sh`timeout ${CLOUDINIT_S_MAX} coreos-cloudinit --from-file ${USER_DATA_FILE} 8>&-`
+const DISARM = sh`systemctl stop orlop-cluster-undo.timer || :
+rm -rf ${[`${UNIT}.timer`, `${UNIT}.service`, WANTS]}
+mv ${UNDO_FOLDER} ${`${UNDO_FOLDER}.old`}
+sync ${STATE_FOLDER}
+rm -rf ${`${UNDO_FOLDER}.old`}`
+
+/**
+ * Former logins come back by applying the former user-data. A file, a unit or a firewall rule would stay, so for those
+ * all of /etc goes back, and the machine restarts.
+ */
+const UNDO = sh`set -e
+${TAKE_TURN}
+cd ${UNDO_FOLDER} || exit 0
+cp -p user_data ${`${USER_DATA_FILE}.new`}
+sync ${`${USER_DATA_FILE}.new`}
+mv ${`${USER_DATA_FILE}.new`} ${USER_DATA_FILE}
+[ -e was-unfinished ] || rm -f ${UNFINISHED_FILE}
+if [ ! -e restarts ]; then
+  ${CLOUDINIT} || :
+  ${DISARM}
+  exit
+fi
+rm -rf ${UNDONE}
+cp -a etc.upper ${UNDONE}
+sync -f /state
+mv -T --exchange ${UNDONE} ${UPPER}
+sync -f /state
+rm -rf ${UNDO_FOLDER}
+systemctl reboot`
+
+/** A copy that an earlier attempt has left is older, and so the one that is known to be good. */
+const ARM = sh`if [ ! -d ${UNDO_FOLDER} ]; then
+  new=${`${UNDO_FOLDER}.new`}
+  rm -rf "$new" ${[`${UNDO_FOLDER}.old`, UNDONE]}
+  mkdir "$new"
+  cp -a ${UPPER} ${USER_DATA_FILE} "$new"
+  [ ! -e ${UNFINISHED_FILE} ] || touch "$new/was-unfinished"
+  printf %s ${UNDO.text} > "$new/undo.sh"
+  sync -f "$new"
+  mv "$new" ${UNDO_FOLDER}
+fi
+${putFile(`${UNIT}.service`, `[Unit]\nDescription=Undo a configuration that no login has confirmed\nConditionPathExists=${UNDO_FOLDER}\n\n[Service]\nType=oneshot\nExecStart=sh ${UNDO_FOLDER}/undo.sh\n`)}
+${putFile(`${UNIT}.timer`, `[Timer]\nOnActiveSec=${UNDO_S}\nAccuracySec=1s\n`)}
+${putFile(WANTS, '[Unit]\nWants=orlop-cluster-undo.timer\n')}
+systemctl daemon-reload
+systemctl stop orlop-cluster-undo.timer
+trap 'systemctl start orlop-cluster-undo.timer' EXIT`
+
+function networkCode(identity: Identity, { network }: Wanted): Code {
+  const next = encodeIdentity(identity.id, identity.name, network)
+  if (next === encodeIdentity(identity.id, identity.name, identity.network)) return sh``
+  return sh`rm -f ${Object.keys(identity.network).map(name => `${NETWORK_FOLDER}/${name}`)}
+${Object.entries(network).map(([name, text]) => putFile(`${NETWORK_FOLDER}/${name}`, text))}
+${putFile(IDENTITY_FILE, next)}
+networkctl reload`
+}
+
+/** `applyScript` changes a machine. It prints nothing, or the errors of a configuration that was applied in part. */
+export function applyScript(identity: Identity, wanted: Wanted, { isLoginsOnly }: Change): Script {
+  return script(
+    'applying the configuration',
+    sh`trap '' HUP PIPE
+${TAKE_TURN}
+${STOP_LISTENING}
+${ARM}
+${isLoginsOnly ? sh`` : sh`touch ${`${UNDO_FOLDER}/restarts`}`}
+touch ${UNFINISHED_FILE}
+sync -f ${STATE_FOLDER}
+${putFile(USER_DATA_FILE, wanted.userData, '600')}
+${networkCode(identity, wanted)}
+${CLOUDINIT} > ${LOG} 2>&1 || { grep -i error ${LOG} || tail -n 1 ${LOG}; echo; } | head -n 3`,
+  )
+}
+
+/** `confirmScript` keeps the change. It runs over a new connection, which is the proof that users still get in. */
+export function confirmScript(hasEndedWell: boolean, record?: Applied): Script {
+  return script(
+    'confirming the configuration',
+    sh`${TAKE_TURN}
+[ -d ${UNDO_FOLDER} ] || { echo 'the change was undone already' >&2; exit 1; }
+${record ? putRecord(record) : sh``}
+${DISARM}
+${hasEndedWell ? sh`rm -f ${UNFINISHED_FILE}` : sh``}
+sync -f ${STATE_FOLDER}`,
+  )
+}
+
+/** `recordScript` stores the folder that has been applied. */
+export function recordScript(record: Applied): Script {
+  return script('storing the folder', putRecord(record))
+}
+
+function putRecord(record: Applied): Code {
+  return sh`mkdir -p -m 700 ${STATE_FOLDER}\n${putFile(RECORD_FILE, JSON.stringify(record), '600')}`
+}

@@ -1,0 +1,88 @@
+// From the old system into Orlop in memory. Nothing is installed there, and it starts again after any restart.
+
+import { MEMORY_WORDS } from '../../pxe/script.ts'
+import { SSH_PORT } from '../destination.ts'
+import { encodeIdentity, IDENTITY_FILE, NETWORK_FOLDER } from '../identity.ts'
+import type { Login } from '../logins.ts'
+import type { Planned } from '../plan.ts'
+import { type Code, putFile, type Script, script, sh } from '../script.ts'
+import { loginUserData, USER_DATA_FILE } from '../user-data.ts'
+import { HOST_KEY, JUMP_FOLDER, SSH_SETTINGS, WAY_BACK_TIMER } from './places.ts'
+
+/** A provider's config drive or metadata would win over our user-data, and its keys could not be revoked. */
+export const OWN_SOURCE_WORDS = ['coreos.configdrive=0', 'coreos.oem.id=none']
+const UNITS = '/etc/systemd/system'
+/** The initrd takes this folder as the first content of STATE. */
+const SEED = `${JUMP_FOLDER}/seed`
+
+/** `toolOf` returns the command for a program of tools.tar, which brings its own loader and libraries. */
+export function toolOf(folder: string, name: string): Code {
+  return sh`${`${folder}/ld-linux-x86-64.so.2`} --inhibit-cache --library-path ${folder} ${`${folder}/${name}`}`
+}
+
+/** `ownFiles` returns the files in /etc that make a system this machine. They go into the seed, and then on the disk. */
+export function ownFiles({ machine, network, facts }: Planned, id: string): Record<string, string> {
+  return {
+    ...Object.fromEntries(Object.entries(network).map(([name, text]) => [`${NETWORK_FOLDER}/${name}`, text])),
+    ...(facts.sshPort !== SSH_PORT && { [SSH_SETTINGS]: `Port ${facts.sshPort}\n` }),
+    [IDENTITY_FILE]: encodeIdentity(id, machine.name, network),
+  }
+}
+
+/** `wayBack` returns a timer that restarts into the old system. It does not depend on the user-data being applied. */
+function wayBack(minutes: number): Record<string, string> {
+  const description = '[Unit]\nDescription=Restart into the old system, unless orlop cluster goes on\n\n'
+  return {
+    [`${UNITS}/${WAY_BACK_TIMER}`]: `${description}[Timer]\nOnActiveSec=${minutes}min\nAccuracySec=1s\n`,
+    [`${UNITS}/${WAY_BACK_TIMER.replace('.timer', '.service')}`]: `${description}[Service]\nExecStart=systemctl reboot\n`,
+    [`${UNITS}/timers.target.d/way-back.conf`]: `[Unit]\nWants=${WAY_BACK_TIMER}\n`,
+  }
+}
+
+/** The folder is made anew, since anybody may make one of that name in /var/tmp. */
+export const CLEAR_JUMP: Script = script(
+  'making room',
+  sh`rm -rf ${JUMP_FOLDER}\nmkdir -m 700 ${JUMP_FOLDER}`,
+)
+
+/** `loadScript` appends the seed to the initrd, has the kernel load both, and prints the public host key. */
+export function loadScript(
+  planned: Planned,
+  cluster: { id: string; logins: readonly Login[]; wayBackMinutes: number },
+): Script {
+  const inSeed = (path: string) => `${SEED}${path.replace(/^\/etc\//, '/etc.upper/')}`
+  const files = Object.entries({ ...ownFiles(planned, cluster.id), ...wayBack(cluster.wayBackMinutes) })
+  const key = inSeed(HOST_KEY)
+  const line = [MEMORY_WORDS, ...OWN_SOURCE_WORDS].join(' ')
+  const load = (call: string) =>
+    sh`${toolOf(JUMP_FOLDER, 'kexec')} ${call} -l vmlinuz --initrd=initrd --command-line=${line}`
+  return script(
+    'loading the kernel',
+    sh`cd ${JUMP_FOLDER}
+trap ${sh`rm -rf ${JUMP_FOLDER}`.text} EXIT
+tar -xf tools.tar
+${files.map(([path, text]) => putFile(inSeed(path), text))}
+${putFile(inSeed(USER_DATA_FILE), loginUserData(planned.machine.name, cluster.logins), '600')}
+mkdir -p ${inSeed('/etc/ssh')}
+${planned.needsNewKey ? sh`ssh-keygen -q -t ed25519 -N '' -C '' -f ${key}` : sh`cp ${HOST_KEY} ${key}`}
+chmod 600 ${key}
+ssh-keygen -y -f ${key} > ${`${key}.pub`}
+./busybox truncate -s $(( ($(wc -c < initrd) + 3) / 4 * 4 )) initrd
+./busybox find seed | ./busybox cpio -o -H newc >> initrd 2> /dev/null
+# Some kernels lack the newer call, and a locked-down one refuses the older.
+${load('-s')} >&2 || ${load('-c')} >&2
+cat ${`${key}.pub`}
+# A rescue system without systemd needs the program once more.
+[ -d /run/systemd/system ] || { rm -rf initrd seed; trap - EXIT; }`,
+  )
+}
+
+/** The old system shuts down in order, so that its disks are clean if it has to come back. */
+export const JUMP: Script = script(
+  'starting Orlop',
+  sh`[ ! -d /run/systemd/system ] || exec systemctl --no-block kexec
+(trap '' HUP; sleep 1; sync; echo u > /proc/sysrq-trigger; sleep 2; ${toolOf(JUMP_FOLDER, 'kexec')} -e) < /dev/null > /dev/null 2>&1 &`,
+)
+
+/** Unlike `restart`, this does not start a timer that the installer has stopped. */
+export const PUT_OFF: Script = script('putting off the way back', sh`systemctl try-restart ${WAY_BACK_TIMER}`)

@@ -1,0 +1,22 @@
+// Files and units of `orlop cluster` on servers and machines.
+
+/** The old system gets kernel and initrd here: on its disk, because loading them takes twice their size in memory. */
+export const WORK_PLACE = '/var/tmp'
+export const JUMP_FOLDER = `${WORK_PLACE}/orlop-jump`
+/** The files of the installation, while Orlop runs from memory. */
+export const JOB_FOLDER = '/run/orlop-cluster'
+export const INSTALL_UNIT = 'orlop-cluster-install.service'
+export const WAY_BACK_TIMER = 'orlop-way-back.timer'
+export const HOST_KEY = '/etc/ssh/ssh_host_ed25519_key'
+export const SSH_SETTINGS = '/etc/ssh/sshd_config.d/10-orlop-cluster.conf'
+
+/** A machine of the cluster keeps the record of the folder, the token of its update server, and an open `apply` here. */
+export const STATE_FOLDER = '/var/lib/orlop/cluster'
+export const RECORD_FILE = `${STATE_FOLDER}/applied.json`
+export const TOKEN_FILE = `${STATE_FOLDER}/update-token`
+export const UNDO_FOLDER = `${STATE_FOLDER}/undo`
+/** It exists from the start of an `apply` until one has ended well. */
+export const UNFINISHED_FILE = `${STATE_FOLDER}/unfinished`
+/** The command that holds the reboot lock through a machine has a flock on this file, which names its user. */
+export const COMMAND_FILE = '/run/orlop-cluster.lock'
+export const RELEASES_FOLDER = '/var/lib/update-server/releases'

@@ -1,0 +1,52 @@
+// Scripts for the machine that serves the updates, and for those that take them.
+
+import { type Code, type Script, script, sh } from '../script.ts'
+import type { Machine } from '../settings.ts'
+import { UPDATE_PORT } from '../user-data.ts'
+import { STATE_FOLDER, TOKEN_FILE } from './places.ts'
+
+/** One machine takes a release first, and the others half an hour after it is healthy. */
+const STAGES = [
+  { permyriad: 1, soakMinutes: 30 },
+  { permyriad: 10_000, soakMinutes: 0 },
+]
+const START_S_MAX = 120
+const TOKEN = sh`runuser -u updates -- update-server token cluster --data /var/lib/update-server`
+
+/** `request` calls the update server's API. The token stays off the command line. */
+export function request({ address }: Machine, method: string, path: string, body?: object): Code {
+  const data = body === undefined ? [] : ['-d', JSON.stringify(body)]
+  const url = `http://${address}:${UPDATE_PORT}/api/v1/${path}`
+  return sh`curl -sS --noproxy '*' --max-time 60 -H ${`@${TOKEN_FILE}`} -X ${method} ${data} ${url}`
+}
+
+/** `prepareScript` makes a token and the group's rules, once. Rules that the user changes later stay. */
+export function prepareScript(server: Machine): Script {
+  return script(
+    'preparing the update server',
+    sh`[ ! -e ${`${STATE_FOLDER}/prepared`} ] || exit 0
+curl -sS --noproxy '*' --retry ${START_S_MAX} --retry-delay 1 --retry-all-errors ${`http://${server.address}:${UPDATE_PORT}/health`} > /dev/null 2>&1 ||
+  { echo 'it does not answer; see journalctl -u update-server' >&2; exit 1; }
+if [ ! -e ${TOKEN_FILE} ]; then
+  cd /
+  ${TOKEN} --remove 2> /dev/null || :
+  token=$(${TOKEN} --role admin)
+  (umask 077 && echo "Authorization: Bearer $token" > ${`${TOKEN_FILE}.new`})
+  sync ${`${TOKEN_FILE}.new`}
+  mv ${`${TOKEN_FILE}.new`} ${TOKEN_FILE}
+fi
+${request(server, 'POST', 'groups', { id: 'stable' })} > /dev/null
+${request(server, 'PATCH', 'groups/stable/policy', { stages: STAGES })} --fail-with-body >&2
+touch ${`${STATE_FOLDER}/prepared`}`,
+  )
+}
+
+/** `requestScript` prints the answer to one request. */
+export function requestScript(name: string, ...call: Parameters<typeof request>): Script {
+  return script(name, request(...call))
+}
+
+export const TAKE_UPDATE: Script = script('installing the update', sh`update_engine_client -update`)
+
+/** It prints why it has not restarted yet. */
+export const RESTART_WITH_LOCK: Script = script('restarting', sh`locksmithctl reboot 2>&1 | tail -n 1`)

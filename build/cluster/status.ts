@@ -1,0 +1,160 @@
+import { printable } from '#lib/printable.ts'
+import type { Status as AgentStatus } from '../../update-engine/agent/status.ts'
+import type { Group, Rollout } from '../../update-engine/server/api.ts'
+import { membersWanted } from './etcd.ts'
+import { jsonOf, linesOf, type Script, sectionsScript } from './script.ts'
+import { lockIdOf } from './scripts/members.ts'
+import { request } from './scripts/updates.ts'
+import { installed, type Machine, type Settings } from './settings.ts'
+import { CURL, type Seen, SURVEY_COMMANDS, type Surveyed, speakerOf } from './survey.ts'
+
+/** `Status` is the answer of `status --json`. */
+export interface Status {
+  id: string
+  machines: MachineStatus[]
+  /** The names of those who hold the reboot lock. */
+  lock: string[]
+  rollout: Pick<Rollout, 'version' | 'state'> | null
+  /** Each of them needs a person. */
+  problems: string[]
+  notes: string[]
+}
+
+interface MachineStatus {
+  name: string
+  address: string
+  state: 'healthy' | 'unhealthy' | 'unreachable'
+  version: string | null
+  etcd: 'member' | 'learner' | 'proxy' | null
+  /** The version that is installed, and waits for a restart. */
+  waiting: string | null
+}
+
+/** `statusScript` is the survey, with what only a person wants to know. */
+export function statusScript(machine: Machine, settings: Settings): Script {
+  return sectionsScript('status', {
+    ...SURVEY_COMMANDS,
+    failed: "systemctl list-units --failed --plain --no-legend | cut -d ' ' -f 1",
+    fleet: `systemctl is-active --quiet fleet.service && ${CURL} --unix-socket /run/fleet.sock localhost/fleet/v1/machines`,
+    peers: 'meshctl status --json',
+    agent: 'update_engine_client -status -json',
+    ...(settings.updateServer === machine.name && { group: request(machine, 'GET', 'groups/stable') }),
+  })
+}
+
+/** `statusOf` judges a cluster. `differing` names the machines that are not as the folder says. */
+export function statusOf(
+  settings: Settings,
+  cluster: readonly Surveyed[],
+  differing: readonly string[],
+): Status {
+  const speaker = speakerOf(cluster)?.seen
+  const problems: string[] = []
+  const machines = cluster.map(({ machine, seen, trouble }): MachineStatus => {
+    const { name, address } = machine
+    const own = seen === undefined ? [`is unreachable: ${trouble}`] : problemsOf(machine, seen, cluster)
+    problems.push(...own.map(problem => `${name} ${problem}`))
+    const member = speaker?.members.find(one => one.address === address)
+    const agent = jsonOf<AgentStatus>(seen?.sections.agent)
+    return {
+      name,
+      address,
+      state: seen === undefined ? 'unreachable' : own.length > 0 ? 'unhealthy' : 'healthy',
+      version: seen?.version ?? null,
+      etcd:
+        speaker === undefined
+          ? null
+          : member === undefined
+            ? 'proxy'
+            : member.isLearner
+              ? 'learner'
+              : 'member',
+      waiting: agent?.operation === 'UPDATED_NEED_REBOOT' ? printable(`${agent.newVersion}`) : null,
+    }
+  })
+  const voters = speaker?.members.filter(({ isLearner }) => !isLearner).length ?? 0
+  if (speaker === undefined)
+    problems.push('etcd has no majority; see docs/production.md, "When the majority is lost"')
+  else if (voters < membersWanted(cluster.length) || voters === 2)
+    problems.push(`etcd has ${voters} members; run \`orlop cluster apply\``)
+  const holders = speaker?.lockHolders ?? []
+  for (const { machine, seen } of cluster)
+    if (holders.includes(lockIdOf(machine.name)) && seen?.isHolding !== true)
+      problems.push(
+        `a command has left the reboot lock behind; run \`locksmithctl unlock ${lockIdOf(machine.name)}\``,
+      )
+  const server = cluster.find(({ machine }) => machine.name === settings.updateServer)
+  const group = jsonOf<Group>(server?.seen?.sections.group)
+  if (server?.seen !== undefined && group?.id === undefined)
+    problems.push(`the update server on ${server.machine.name} does not answer; run \`orlop cluster apply\``)
+  const { rollout } = group ?? {}
+  const stop =
+    rollout?.state === 'halted'
+      ? `is halted: ${rollout.why}`
+      : rollout?.stalled && `is stalled: ${rollout.stalled.text}`
+  if (stop) problems.push(`the roll-out of ${rollout?.version} ${stop}`)
+  const unfinished = settings.machines.filter(one => !installed(settings).includes(one))
+  return {
+    id: settings.id,
+    machines,
+    lock: holders.map(id => settings.machines.find(({ machineId }) => machineId === id)?.name ?? id),
+    rollout: rollout ? { version: printable(`${rollout.version}`), state: rollout.state } : null,
+    problems: problems.map(printable),
+    notes: [
+      ...unfinished.map(
+        ({ name }) => `${name} is not installed; type its \`create\` or \`add\` again, or remove it`,
+      ),
+      ...(differing.length > 0
+        ? [`this folder differs from ${differing.join(', ')}; see \`orlop cluster apply --dry-run\``]
+        : []),
+    ],
+  }
+}
+
+function problemsOf({ machineId }: Machine, seen: Seen, cluster: readonly Surveyed[]): string[] {
+  if (seen.secret === undefined) return ['has not joined the cluster; run `orlop cluster apply`']
+  const { failed, fleet = '', peers, agent } = seen.sections
+  const lines = jsonOf<{ members: { address: string; state: string }[] }>(peers)?.members
+  // A machine that is down is reported once, and not by each of the others.
+  const cutOff = cluster.filter(
+    one => one.seen && lines?.some(line => line.address === one.machine.address && line.state === 'down'),
+  )
+  const { hasFailed, reason } = jsonOf<AgentStatus>(agent) ?? {}
+  const hasMajority = speakerOf(cluster) !== undefined
+  return [
+    ...(lines === undefined ? ['runs no mesh'] : []),
+    ...cutOff.map(({ machine }) => `does not reach ${machine.name} through the mesh`),
+    ...(hasMajority && !seen.etcd.hasMajority ? ['has an etcd that does not answer'] : []),
+    ...(seen.etcd.hasMajority && !fleet.includes(machineId!) ? ['is not listed by fleet'] : []),
+    ...linesOf(failed).map(unit => `has the failed unit ${unit}`),
+    ...(seen.isUnfinished ? ['has a configuration that was applied in part; run `orlop cluster apply`'] : []),
+    ...(hasFailed ? [`could not check for updates or take one: ${reason}`] : []),
+  ]
+}
+
+/** `statusLines` writes a status for people. */
+export function statusLines({ machines, lock, rollout, problems, notes }: Status): string[] {
+  const rows = [
+    ['NAME', 'ADDRESS', 'STATE', 'ETCD', 'VERSION'],
+    ...machines.map(({ name, address, state, etcd, version, waiting }) => [
+      name,
+      address,
+      state,
+      etcd ?? '-',
+      `${version ?? '-'}${waiting === null ? '' : `, restarts into ${waiting}`}`,
+    ]),
+  ]
+  const widths = rows[0]!.map((_, at) => Math.max(...rows.map(row => row[at]!.length)))
+  return [
+    ...rows.map(row =>
+      row
+        .map((cell, at) => cell.padEnd(widths[at]!))
+        .join('  ')
+        .trimEnd(),
+    ),
+    `reboot lock: ${lock.join(', ') || 'free'}`,
+    ...(rollout === null ? [] : [`roll-out of ${rollout.version}: ${rollout.state}`]),
+    ...notes.map(line => `note: ${line}`),
+    ...problems.map(line => `problem: ${line}`),
+  ]
+}
