@@ -1,0 +1,123 @@
+// Puts the installed Debian on partitioned disks, without block devices.
+
+import { createHash } from 'node:crypto'
+import { mkdir, open, readFile, writeFile } from 'node:fs/promises'
+import { basename, join } from 'node:path'
+import { placeBiosGrub } from '../../../../build/bootloader/host/grub.ts'
+import { encodeGpt, SECTOR } from '../../../../build/disk/gpt.ts'
+import { derivedUuid } from '../../../../build/disk/uuid.ts'
+import type { Tools } from '../../../../build/tools/host/tools.ts'
+import { comma } from '../../../../build/vm/machine/arguments.ts'
+import type { Laboratory } from '../../lib/image.ts'
+import { ARRAY_UUID, installDebian, ROOT_MIB } from './debian.ts'
+
+export type RootKind = 'plain' | 'md'
+
+const MIB = 2 ** 20
+const MIB_SECTORS = MIB / SECTOR
+export const DISK_BYTES = 8192 * MIB
+const DATA_DISK = '64M'
+
+/** A member of the array has its superblock in the first MiB of the root partition. */
+const PARTITIONS = {
+  bios: { type: '21686148-6449-6E6F-744E-656564454649', startMib: 1, sizeMib: 1 },
+  esp: { type: 'C12A7328-F81F-11D2-BA4B-00A0C93EC93B', startMib: 2, sizeMib: 126 },
+  plain: { type: '0FC63DAF-8483-4772-8E79-3D69D8477DE4', startMib: 128, sizeMib: ROOT_MIB },
+  md: { type: 'A19D880F-05FC-4D3B-A006-743F0F84911E', startMib: 128, sizeMib: 1 + ROOT_MIB },
+}
+const SUPERBLOCK_SECTOR = 8
+
+/** `systemDisks` returns the raw disks of a server. They are in the cache, so a server needs overlays. */
+export async function systemDisks(laboratory: Laboratory, kind: RootKind): Promise<string[]> {
+  const debian = await installDebian(laboratory)
+  const key = createHash('sha256')
+    .update(`${basename(debian)} ${kind}`)
+    .update(await readFile(import.meta.filename))
+  const names = kind === 'md' ? ['0.raw', '1.raw'] : ['0.raw']
+  const folder = await laboratory.cache.entry('debian-disks', key.digest('hex'), async path => {
+    await mkdir(path)
+    for (const [index, name] of names.entries())
+      await writeDisk(laboratory.tools, debian, join(path, name), kind, index)
+  })
+  return names.map(name => join(folder, name))
+}
+
+/** `writeDataDisk` writes a raw disk with ext4 and the file `precious.txt`. */
+export async function writeDataDisk(tools: Tools, path: string): Promise<void> {
+  const content = `${path}.content`
+  await mkdir(content)
+  await writeFile(join(content, 'precious.txt'), 'The only copy.\n')
+  await tools.run('mke2fs', ['-q', '-t', 'ext4', '-L', 'data', '-d', content, path, DATA_DISK])
+}
+
+async function writeDisk(tools: Tools, debian: string, path: string, kind: RootKind, index: number) {
+  const partitions = (['bios', 'esp', kind] as const).map(name => {
+    const { type, startMib, sizeMib } = PARTITIONS[name]
+    const [firstLba, lastLba] = [startMib * MIB_SECTORS, (startMib + sizeMib) * MIB_SECTORS - 1]
+    return { type, uuid: derivedUuid(`${kind} ${index}`, name), name: '', firstLba, lastLba, attributes: 0n }
+  })
+  const diskUuid = derivedUuid(`${kind} ${index}`, 'disk')
+  const table = encodeGpt({ diskUuid, sectors: DISK_BYTES / SECTOR, partitions })
+  const grub = {
+    boot: await readFile(join(debian, 'boot.img')),
+    core: await readFile(join(debian, `${kind}.img`)),
+  }
+  const { bootCode, core } = placeBiosGrub(grub, partitions[0]!.firstLba, MIB_SECTORS)
+  const rootStart = PARTITIONS[kind].startMib * MIB
+  const pieces: [number, Uint8Array][] = [
+    [0, Buffer.concat([bootCode, table.mbrTail, table.primary])],
+    [PARTITIONS.bios.startMib * MIB, core],
+    [DISK_BYTES - table.backup.length, table.backup],
+  ]
+  if (kind === 'md') pieces.push([rootStart + SUPERBLOCK_SECTOR * SECTOR, mirrorSuperblock(index)])
+  {
+    await using file = await open(path, 'w')
+    for (const [at, bytes] of pieces) await file.write(bytes, 0, bytes.length, at)
+  }
+  const target = `driver=raw,offset=${rootStart + (kind === 'md' ? MIB : 0)},file.filename=${comma(path)}`
+  const sparsely = ['-n', '--target-is-zero', '--target-image-opts']
+  await tools.run('qemu-img', ['convert', '-f', 'raw', ...sparsely, join(debian, 'root.ext4'), target])
+  if (kind === 'plain') await writeEsp(tools, debian, path)
+}
+
+/** `writeEsp` adds a fallback loader for the first boot, which replaces it with a boot entry. */
+async function writeEsp(tools: Tools, debian: string, disk: string): Promise<void> {
+  const { startMib, sizeMib } = PARTITIONS.esp
+  const image = ['-i', `${disk}@@${startMib * MIB}`]
+  await tools.run('mformat', [...image, '-F', '-T', `${sizeMib * MIB_SECTORS}`, '-h', '64', '-s', '32', '::'])
+  await tools.run('mmd', [...image, '::EFI', '::EFI/BOOT', '::EFI/debian'])
+  for (const name of ['BOOT/BOOTX64.EFI', 'debian/grubx64.efi'])
+    await tools.run('mcopy', [...image, join(debian, 'grubx64.efi'), `::EFI/${name}`])
+}
+
+/** `mirrorSuperblock` describes one of two members of a clean RAID1: `mdp_superblock_1` of Linux's md_p.h. */
+function mirrorSuperblock(index: number): Buffer {
+  const bytes = Buffer.alloc(260)
+  const sectors = ROOT_MIB * MIB_SECTORS
+  const createdSeconds = 1_750_000_000
+  const fields = {
+    magic: [0, 0xa92b4efc],
+    major_version: [4, 1],
+    ctime: [64, createdSeconds],
+    level: [72, 1],
+    size: [80, sectors],
+    raid_disks: [92, 2],
+    data_offset: [128, MIB_SECTORS],
+    data_size: [136, sectors],
+    super_offset: [144, SUPERBLOCK_SECTOR],
+    dev_number: [160, index],
+    device_uuid: [168, index + 1],
+    utime: [192, createdSeconds],
+    events: [200, 1],
+    max_dev: [220, 2],
+    dev_roles: [256, 1 << 16],
+  } as const
+  for (const [at, value] of Object.values(fields)) bytes.writeUInt32LE(value, at)
+  bytes.write(ARRAY_UUID, 16, 'hex')
+  bytes.write('any:0', 32)
+  bytes.fill(0xff, 208, 216) // resync_offset: nothing is left to copy
+  let sum = 0
+  for (let at = 0; at < bytes.length; at += 4) sum += bytes.readUInt32LE(at)
+  bytes.writeUInt32LE(((sum % 2 ** 32) + Math.floor(sum / 2 ** 32)) >>> 0, 216)
+  return bytes
+}

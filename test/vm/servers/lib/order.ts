@@ -1,0 +1,75 @@
+import type { Firmware } from '../../../../build/vm/machine/arguments.ts'
+import { type Link, NAME_SERVER, type NetworkKind } from './addresses.ts'
+import type { RootKind } from './disks.ts'
+
+/** `Order` is what a customer asks the hoster for. The default is the first value of each choice. */
+export interface Order {
+  /** The public SSH key that may log in. */
+  key: string
+  firmware?: Firmware
+  network?: NetworkKind
+  /** `md` is RAID1 over two disks, /boot included. It needs BIOS. */
+  root?: RootKind
+  /** `sudo` gives the key to the user `admin`, whose sudo wants a password, and turns root's login off. */
+  login?: 'root' | 'sudo'
+  /** Adds a disk with ext4 that is not mounted. */
+  dataDisk?: boolean
+  memoryMib?: number
+  cpus?: number
+  /** An ISO image. The server gets an empty disk instead of Debian, and boots the disc until the disk can boot. */
+  disc?: string
+}
+
+export const SUDO_PASSWORD = 'correct horse 7'
+/** The network card's slot on the PCI bus, which gives it its name. */
+export const CARD_SLOT = 2
+const CARD = `enp0s${CARD_SLOT}`
+const CARD_SECONDS_MAX = 120
+
+const ADD_ADMIN = `useradd --create-home --shell /bin/bash --groups sudo admin
+echo 'admin:${SUDO_PASSWORD}' | chpasswd --crypt-method SHA512
+echo 'PermitRootLogin no' > /etc/ssh/sshd_config.d/hoster.conf`
+
+const ADD_BOOT_ENTRY = `mkdir -p /boot/efi
+echo "UUID=$(blkid -o value -s UUID /dev/vda2) /boot/efi vfat umask=0077 0 0" >> /etc/fstab
+mount /boot/efi
+mountpoint -q /sys/firmware/efi/efivars || mount -t efivarfs efivarfs /sys/firmware/efi/efivars
+efibootmgr --quiet --create --disk /dev/vda --part 2 --label debian --loader '\\EFI\\debian\\grubx64.efi'
+rm -r /boot/efi/EFI/BOOT`
+
+/** `setupScript` returns the shell script with which a server's first boot applies the order. */
+export function setupScript(order: Order, name: string, link: Link, hostKey: string): string {
+  const [user, home] = order.login === 'sudo' ? ['admin', '/home/admin'] : ['root', '/root']
+  const write = (path: string, text: string) => `cat > ${path} <<'END'\n${text.trim()}\nEND`
+  return `${order.login === 'sudo' ? ADD_ADMIN : ''}
+${order.firmware === 'uefi' ? ADD_BOOT_ENTRY : ''}
+echo ${name} > /etc/hostname
+echo ${name} > /proc/sys/kernel/hostname
+${write('/etc/hosts', `127.0.0.1 localhost\n127.0.1.1 ${name}\n::1 localhost`)}
+${write('/etc/network/interfaces', `auto lo ${CARD}\niface lo inet loopback\n\n${stanzas(link)}`)}
+${link.network === 'static' ? write('/etc/resolv.conf', `nameserver ${NAME_SERVER}`) : ''}
+umask 077
+mkdir -p ${home}/.ssh
+${write(`${home}/.ssh/authorized_keys`, order.key)}
+chown -R ${user}: ${home}/.ssh
+${write('/etc/ssh/ssh_host_ed25519_key', hostKey)}
+ssh-keygen -y -f /etc/ssh/ssh_host_ed25519_key > /etc/ssh/ssh_host_ed25519_key.pub
+chmod 644 /etc/ssh/ssh_host_ed25519_key.pub
+sync
+# ifupdown did not wait for the card, because it had no settings for one.
+udevadm wait --timeout=${CARD_SECONDS_MAX} /sys/class/net/${CARD}
+`
+}
+
+function stanzas({ network, address, address6, gateway }: Link): string {
+  if (network === 'dhcp') return `iface ${CARD} inet dhcp`
+  return `iface ${CARD} inet static
+  address ${address}/32
+  gateway ${gateway}
+  pointopoint ${gateway}
+
+iface ${CARD} inet6 static
+  address ${address6}/64
+  gateway fe80::1
+  dad-attempts 0`
+}

@@ -1,0 +1,38 @@
+import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { createInterface } from 'node:readline'
+import type { Programs } from '../../../../build/vm/machine/host/programs.ts'
+
+const HARMLESS = /warning: (TCG doesn't support requested feature|hub 0 with no nics)/
+
+/** `Qemu` is an emulator that cannot outlive this process: the kernel kills it when its parent dies. */
+export class Qemu {
+  readonly child: ChildProcessWithoutNullStreams
+  readonly #closed: Promise<unknown>
+
+  /** Relative paths in `words` are in `folder`, which keeps those of sockets short. */
+  constructor(programs: Programs, folder: string, words: readonly string[]) {
+    const { file, args, env } = programs.command('qemu-system-x86_64', [
+      ...['-nodefaults', '-no-user-config', '-display', 'none'],
+      ...programs.dataFolders.flatMap(path => ['-L', path]),
+      ...words,
+    ])
+    this.child = spawn('setpriv', ['--pdeathsig', 'KILL', file, ...args], {
+      cwd: folder,
+      env,
+    })
+    createInterface({ input: this.child.stderr }).on('line', line => {
+      if (!HARMLESS.test(line)) console.error(line)
+    })
+    this.#closed = once(this.child, 'exit')
+  }
+
+  get isRunning(): boolean {
+    return this.child.exitCode === null && this.child.signalCode === null
+  }
+
+  async kill(): Promise<void> {
+    this.child.kill('SIGKILL')
+    await this.#closed
+  }
+}

@@ -1,0 +1,174 @@
+import { randomUUID } from 'node:crypto'
+import { once } from 'node:events'
+import { mkdir, readFile, writeFile } from 'node:fs/promises'
+import { connect } from 'node:net'
+import { join, resolve } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { comma, cpuModel } from '../../../../build/vm/machine/arguments.ts'
+import { type Accelerator, chooseAccelerator } from '../../../../build/vm/machine/host/accelerator.ts'
+import { longSliceArguments } from '../../../../build/vm/machine/slices.ts'
+import type { Laboratory } from '../../lib/image.ts'
+import type { Link } from './addresses.ts'
+import { SETUP_FILE } from './debian.ts'
+import { DISK_BYTES, systemDisks, writeDataDisk } from './disks.ts'
+import { CARD_SLOT, type Order, SUDO_PASSWORD, setupScript } from './order.ts'
+import { Qemu } from './qemu.ts'
+import type { Router } from './router.ts'
+import { LOOPBACK, type ServerPort, type Uplink } from './uplink.ts'
+
+const MEMORY_MIB = 1536
+const LOGIN_MS_MAX = 600_000
+const GREETING_MS_MAX = 5000
+const RETRY_MS = 500
+
+/** `Hall` is what the servers of a site share. */
+export interface Hall {
+  laboratory: Laboratory
+  folder: string
+  router: Router
+  uplink: Uplink
+}
+
+/** `Server` is a rented machine. Its QEMU survives reboots and kexec. */
+export class Server {
+  readonly name: string
+  readonly link: Link
+  readonly address: string
+  /** `root@ADDRESS` or `admin@ADDRESS` */
+  readonly dest: string
+  readonly sudoPassword = SUDO_PASSWORD
+  /** The raw file of the data disk, which exists if it was ordered. */
+  readonly dataDisk: string
+  readonly consoleFile: string
+  readonly #hall: Hall
+  readonly #order: Order
+  readonly #folder: string
+  #words: string[] = []
+  #qemu: Qemu | undefined
+
+  private constructor(hall: Hall, name: string, link: Link, order: Order) {
+    this.name = name
+    this.link = link
+    this.address = link.address
+    this.dest = `${order.login === 'sudo' ? 'admin' : 'root'}@${link.address}`
+    this.#hall = hall
+    this.#order = order
+    this.#folder = join(hall.folder, name)
+    this.dataDisk = join(this.#folder, 'data.raw')
+    this.consoleFile = join(this.#folder, 'console.log')
+  }
+
+  /** `install` prepares a server, and leaves its power off. */
+  static async install(hall: Hall, name: string, link: Link, order: Order): Promise<Server> {
+    if (order.root === 'md' && order.firmware === 'uefi') throw new Error(`${name}: a root on md needs BIOS`)
+    const server = new Server(hall, name, link, order)
+    const { programs, cacheFolder } = hall.laboratory.host
+    await mkdir(server.#folder)
+    await writeFile(server.consoleFile, '')
+    await hall.router.addServer(join(server.#folder, 'net.sock'), link)
+    server.#words = [
+      ...boardArguments(await chooseAccelerator(programs, cacheFolder, undefined), name, link, order),
+      ...(await server.#prepareDisks()),
+      ...(await server.#prepareFirmware()),
+    ]
+    return server
+  }
+
+  /** `hostPort` returns the port of the host's loopback that leads to this server's. */
+  hostPort(port: ServerPort): number {
+    return this.#hall.uplink.hostPort(this.address, port)
+  }
+
+  async powerOn(): Promise<void> {
+    if (this.#qemu?.isRunning) return
+    this.#qemu = new Qemu(this.#hall.laboratory.host.programs, this.#folder, this.#words)
+    await once(this.#qemu.child, 'spawn')
+  }
+
+  /** `powerOff` cuts the power without warning. */
+  async powerOff(): Promise<void> {
+    await this.#qemu?.kill()
+  }
+
+  /** `untilLogin` waits until an SSH server greets at the server's address, whichever system runs. */
+  async untilLogin(): Promise<void> {
+    const deadline = Date.now() + LOGIN_MS_MAX
+    while (!(await greets(this.hostPort(22)))) {
+      if (!this.#qemu?.isRunning) throw new Error(`${this.name} is off: see ${this.consoleFile}`)
+      if (Date.now() > deadline) throw new Error(`${this.name} does not answer SSH: see ${this.consoleFile}`)
+      await sleep(RETRY_MS)
+    }
+  }
+
+  async #prepareDisks(): Promise<string[]> {
+    const { laboratory } = this.#hall
+    const { disc, root = 'plain', firmware, dataDisk } = this.#order
+    const bases = disc === undefined ? await systemDisks(laboratory, root) : [undefined]
+    const words: string[] = []
+    const attach = (id: string, format: string, more = '') => {
+      words.push(
+        '-drive',
+        `if=none,id=${id},file=${id}.${format},format=${format},cache=unsafe,discard=unmap`,
+      )
+      words.push('-device', `virtio-blk-pci,drive=${id},serial=${this.name}-${id}${more}`)
+    }
+    for (const [index, base] of bases.entries()) {
+      const backing = base === undefined ? [] : ['-F', 'raw', '-b', base]
+      const overlay = join(this.#folder, `disk${index}.qcow2`)
+      await laboratory.tools.run('qemu-img', ['create', '-f', 'qcow2', ...backing, overlay, `${DISK_BYTES}`])
+      // OVMF rewrites BootOrder at each boot if a device has a boot index. A real server's firmware obeys it.
+      const hasIndex = firmware !== 'uefi' || disc !== undefined
+      attach(`disk${index}`, 'qcow2', hasIndex ? `,bootindex=${index}` : '')
+    }
+    if (dataDisk) {
+      await writeDataDisk(laboratory.tools, this.dataDisk)
+      attach('data', 'raw')
+    }
+    if (disc !== undefined) {
+      words.push('-drive', `if=none,id=disc,file=${comma(resolve(disc))},format=raw,media=cdrom,readonly=on`)
+      words.push('-device', 'ide-cd,drive=disc,bootindex=1')
+    }
+    return words
+  }
+
+  async #prepareFirmware(): Promise<string[]> {
+    const { tools, host } = this.#hall.laboratory
+    const hostKey = join(this.#folder, 'host-key')
+    await tools.run('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-C', this.name, '-f', hostKey])
+    const script = setupScript(this.#order, this.name, this.link, await readFile(hostKey, 'utf8'))
+    await writeFile(join(this.#folder, 'setup.sh'), script)
+    const setup = ['-fw_cfg', `name=${SETUP_FILE},file=setup.sh`]
+    if (this.#order.firmware !== 'uefi') return setup
+    await writeFile(join(this.#folder, 'variables.fd'), await readFile(host.programs.ovmf.variables))
+    return [
+      ...setup,
+      ...['-drive', `if=pflash,unit=0,format=raw,readonly=on,file=${comma(host.programs.ovmf.code)}`],
+      ...['-drive', 'if=pflash,unit=1,format=raw,file=variables.fd'],
+    ]
+  }
+}
+
+function boardArguments(accelerator: Accelerator, name: string, link: Link, order: Order): string[] {
+  // An emulated guest takes seconds to probe controllers that have nothing attached.
+  const board = `q35,sata=${order.disc === undefined ? 'off' : 'on'},smbus=off,i8042=off,vmport=off`
+  // biome-ignore format: a flag and its value belong on one line
+  return [
+    '-name', name, '-uuid', randomUUID(), '-machine', board, '-cpu', cpuModel(accelerator),
+    ...(accelerator === 'kvm' ? ['-accel', 'kvm'] : ['-accel', 'tcg,thread=multi,tb-size=512', ...longSliceArguments()]),
+    '-smp', `${order.cpus ?? 1}`, '-m', `${order.memoryMib ?? MEMORY_MIB}`,
+    '-netdev', 'stream,id=net,server=off,addr.type=unix,addr.path=net.sock',
+    '-device', `virtio-net-pci,netdev=net,mac=${link.mac},addr=${CARD_SLOT},romfile=`,
+    '-device', 'virtio-rng-pci',
+    '-chardev', 'socket,id=console,path=console.sock,server=on,wait=off,logfile=console.log,logappend=on',
+    '-serial', 'chardev:console',
+  ]
+}
+
+function greets(hostPort: number): Promise<boolean> {
+  const socket = connect(hostPort, LOOPBACK)
+  return new Promise<boolean>(answer => {
+    socket.setTimeout(GREETING_MS_MAX, () => answer(false))
+    socket.on('data', bytes => answer(bytes.toString().startsWith('SSH-')))
+    for (const event of ['error', 'close']) socket.on(event, () => answer(false))
+  }).finally(() => socket.destroy())
+}
