@@ -1,7 +1,7 @@
 import { lookup } from 'node:dns/promises'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { isIPv4 } from 'node:net'
-import { homedir } from 'node:os'
+import { homedir, tmpdir } from 'node:os'
 import { UserError } from '#lib/errors.ts'
 import { tryTool } from '#lib/host/run.ts'
 import { parseDestination, type Resolved, readResolved } from '../destination.ts'
@@ -35,7 +35,7 @@ const WHO = script(
 )
 const NOTHING = script('logging in', sh`:`)
 /** The path of a socket has about 100 bytes, and macOS's own temporary folder takes half of them. */
-const SOCKETS = '/tmp/orlop-'
+const TEMPORARY_LENGTH_MAX = 40
 
 /** `Ssh` is the user's own ssh. */
 export class Ssh implements Reach {
@@ -52,7 +52,8 @@ export class Ssh implements Reach {
   }
 
   static async open(knownHosts: string, signal: AbortSignal): Promise<Ssh> {
-    return new Ssh(await mkdtemp(SOCKETS), knownHosts, signal)
+    const temporary = tmpdir().length > TEMPORARY_LENGTH_MAX ? '/tmp' : tmpdir()
+    return new Ssh(await mkdtemp(`${temporary}/orlop-`), knownHosts, signal)
   }
 
   resolve(destination: string): ReturnType<Reach['resolve']> {

@@ -15,7 +15,7 @@ export interface Tally {
  * never repeated, and begins without waiting for those before it.
  */
 export async function underVisits(
-  cluster: PublicCluster,
+  cluster: Pick<PublicCluster, 'alive' | 'visit'>,
   url: string,
   work: () => Promise<unknown>,
 ): Promise<Tally> {

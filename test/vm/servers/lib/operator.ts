@@ -1,0 +1,154 @@
+// A person who types `orlop cluster` at a terminal.
+
+import { execFile } from 'node:child_process'
+import { mkdir, mkdtemp, readdir, readFile, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { promisify, stripVTControlCharacters } from 'node:util'
+import type { Test } from 'tap'
+import { Terminal } from '../../../../build/vm/machine/host/terminal.ts'
+import { temporaryFolder } from '../../../cli/lib/folder.ts'
+import { findCompose } from '../../../compat/lib/compose.ts'
+import { ROOT } from '../../lib/image.ts'
+import { SUDO_PASSWORD } from './order.ts'
+import { Site } from './site.ts'
+import type { User } from './user.ts'
+
+export const PASSPHRASE = 'only for this test'
+const CHECKOUT = join(ROOT, 'build/cli/orlop.mjs')
+const ERASE = '\r\x1b[K'
+/** The questions of the commands, and what a person types. */
+const ANSWERS: readonly [RegExp, string][] = [
+  [/Password for sudo on \S+: $/, SUDO_PASSWORD],
+  [/(New passphrase for the keys|Repeat the passphrase|Passphrase of \S+): $/, PASSPHRASE],
+  [/Type "(.*)" to go on: $/, '$1'],
+]
+
+export interface Typed {
+  status: number
+  /** The lines that stay on the screen. */
+  text: string
+}
+
+/** `openSite` starts a hoster that ends with the test. */
+export async function openSite(t: Test): Promise<Site> {
+  const site = await Site.open(await temporaryFolder(t, tmpdir(), 'orlop-site-'))
+  t.teardown(() => site[Symbol.asyncDispose]())
+  return site
+}
+
+/** `installPackage` packs this checkout, installs it elsewhere, and returns its command. */
+export async function installPackage(t: Test): Promise<string> {
+  const place = await temporaryFolder(t, tmpdir(), 'orlop-package-')
+  const npm = (cwd: string, ...words: string[]) =>
+    promisify(execFile)('npm', [...words, '--no-audit', '--no-fund', '--loglevel=error'], { cwd })
+  await npm(ROOT, 'pack', '--pack-destination', place)
+  await npm(place, 'install', '--prefix', place, '--prefer-offline', `./${(await readdir(place))[0]}`)
+  return join(place, 'node_modules/.bin/orlop')
+}
+
+export class Operator {
+  readonly user: User
+  /** The folder where the commands are typed. */
+  readonly folder: string
+  readonly env: NodeJS.ProcessEnv
+  readonly #name: string
+  readonly #command: string
+
+  private constructor(name: string, user: User, command: string, env: NodeJS.ProcessEnv) {
+    this.#name = name
+    this.user = user
+    this.folder = join(user.home, 'project')
+    this.#command = command
+    this.env = env
+  }
+
+  /** The cluster's folder begins with the user-data that leads machines to the site's registry. */
+  static async open(site: Site, name: string, command = CHECKOUT): Promise<Operator> {
+    const user = await site.user(name)
+    const inherited = Object.entries(user.env).filter(
+      ([key]) => !/^(XDG_|npm_lifecycle|DOCKER|BUILDX)/.test(key),
+    )
+    const PATH = `${user.env.PATH}:${await findCompose()}`
+    const env = {
+      ...Object.fromEntries(inherited),
+      PATH,
+      USER: name,
+      TMPDIR: await mkdtemp(join(user.home, 't')),
+    }
+    const operator = new Operator(name, user, command, env)
+    await operator.write({ 'cluster/user-data.yml': site.userData })
+    return operator
+  }
+
+  async write(files: Readonly<Record<string, string>>): Promise<void> {
+    for (const [name, text] of Object.entries(files)) {
+      await mkdir(dirname(join(this.folder, name)), { recursive: true })
+      await writeFile(join(this.folder, name), text)
+    }
+  }
+
+  read(name: string): Promise<string> {
+    return readFile(join(this.folder, name), 'utf8')
+  }
+
+  /** Returns every file of the cluster's folder. */
+  async files(): Promise<Record<string, string>> {
+    const entries = await readdir(join(this.folder, 'cluster'), { recursive: true, withFileTypes: true })
+    const paths = entries.flatMap(one =>
+      one.isFile() ? join(one.parentPath, one.name).slice(this.folder.length + 1) : [],
+    )
+    return Object.fromEntries(
+      await Promise.all(paths.sort().map(async path => [path, await this.read(path)])),
+    )
+  }
+
+  /**
+   * Types a command, and answers its questions.
+   *
+   * @param kill ends the command and its children without warning, so long after the screen shows these words
+   */
+  async type(words: readonly string[], kill?: { at: RegExp; afterMs: number }): Promise<Typed> {
+    const args = ['-c', 'echo $$; exec "$@"', 'sh', process.execPath, this.#command, 'cluster', ...words]
+    const terminal = Terminal.spawn(
+      { file: 'sh', args, env: this.env as Record<string, string> },
+      { cwd: this.folder, columns: 200 },
+    )
+    console.log(`# ${this.#name}$ orlop cluster ${words.join(' ')}`)
+    const lines: string[] = []
+    let [open, pid] = ['', 0]
+    let killer: NodeJS.Timeout | undefined
+    terminal.onData(data => {
+      const parts = (open + data).split('\n')
+      if (kill?.at.test(open + data)) killer ??= setTimeout(() => process.kill(-pid, 'SIGKILL'), kill.afterMs)
+      open = parts.pop()!.split(ERASE).at(-1)!
+      for (const part of parts) {
+        const line = stripVTControlCharacters(part.split(ERASE).at(-1)!).trimEnd()
+        if (pid === 0) pid = Number(line)
+        else console.log(`#   ${lines[lines.push(line) - 1]}`)
+      }
+      for (const [question, answer] of ANSWERS) {
+        const [asked] = question.exec(open) ?? []
+        if (asked !== undefined) terminal.write(`${asked.replace(question, answer)}\r`)
+      }
+    })
+    const status = await terminal.ended
+    clearTimeout(killer)
+    if (status !== 0) console.log(`#   status ${status}`)
+    return { status, text: lines.join('\n') }
+  }
+
+  /** Returns the screen of a command that must succeed. */
+  async said(...words: string[]): Promise<string> {
+    const { status, text } = await this.type(words)
+    if (status !== 0)
+      throw new Error(`orlop cluster ${words.join(' ')} ended with status ${status}:\n${text}`)
+    return text
+  }
+
+  /** Runs the user's own ssh, and returns its output. */
+  async ssh(destination: string, command: string): Promise<string> {
+    const words = ['-o', 'BatchMode=yes', destination, command]
+    return (await promisify(execFile)('ssh', words, { env: this.env })).stdout.trim()
+  }
+}
