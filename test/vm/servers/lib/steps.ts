@@ -19,7 +19,11 @@ export function siteFile(word: string, instances = 1): Record<string, string> {
 export async function eventually(what: string, holds: () => Promise<boolean>): Promise<void> {
   let last: unknown
   for (const endAt = performance.now() + patience(SOON_MS); performance.now() < endAt; await pause(LOOK_MS))
-    if (await holds().catch(error => void (last = error))) return
+    try {
+      if (await holds()) return
+    } catch (error) {
+      last = error
+    }
   throw new Error(`${what}: not in time; last error: ${last}`)
 }
 
