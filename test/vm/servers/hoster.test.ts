@@ -1,6 +1,6 @@
 // The hoster that the tests of `orlop cluster` rent from. At most two servers run at once.
 
-import { execFile } from 'node:child_process'
+import { execFile, spawn } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'
@@ -81,7 +81,9 @@ t.test('a server reaches the registry, and a port of the host only when it is ex
 
 t.test('a static server is unreachable with a wrong gateway', async t => {
   const change = 'ip route replace default via 192.0.2.254 dev enp0s2 onlink'
-  await ssh(mirrored.dest, `systemd-run --on-active=1 --timer-property=AccuracySec=1ms ${change}`)
+  // The session that makes the change never hears of its end.
+  const session = spawn('ssh', [mirrored.dest, change], { env, stdio: 'ignore' })
+  t.teardown(() => void session.kill())
   await t.resolves(
     ssh(uefi.dest, `timeout 60 sh -c 'while ping -c 1 -W 3 ${mirrored.address}; do sleep 1; done'`),
   )

@@ -77,8 +77,7 @@ export class Router {
 
   #route(from: Port, frame: Buffer, gateway?: number): void {
     const address = frame.readUInt32BE(DESTINATION_AT)
-    if (address === gateway || address === NAME_SERVER_ADDRESS)
-      return send(from, this.#answer(address, frame))
+    if (address === gateway || address === NAME_SERVER_ADDRESS) send(from, this.#answer(address, frame))
     const to = this.#routes.get(address)
     if (to === undefined) return
     frame.writeUIntBE(to.mac, 0, MAC_BYTES)
