@@ -26,6 +26,10 @@ async function ssh(dest: string, command: string) {
   return (await promisify(execFile)('ssh', ['-o', 'BatchMode=yes', dest, command], { env })).stdout.trim()
 }
 
+function sudo(server: Server, command: string) {
+  return ssh(server.dest, `echo '${server.sudoPassword}' | sudo -S ${command}`)
+}
+
 /** `get` returns the status line with which `ADDRESS:PORT` answers a server. */
 function get(server: Server, place: string, path: string) {
   const request = `printf "GET ${path} HTTP/1.0\\r\\n\\r\\n" >&3; head -1 <&3`
@@ -57,12 +61,12 @@ t.test('a UEFI server has a boot entry, and its sudo wants the password', async 
   await uefi.untilLogin()
   t.match(await ssh(uefi.dest, 'efibootmgr'), /BootOrder: (\w{4}).*Boot\1\* debian/s)
   await t.rejects(ssh(uefi.dest, 'sudo -n true'), /password is required/)
-  t.equal(await ssh(uefi.dest, `echo '${uefi.sudoPassword}' | sudo -S id -u`), '0')
+  t.equal(await sudo(uefi, 'id -u'), '0')
   await t.rejects(ssh(`root@${uefi.address}`, 'true'), /Permission denied/)
 })
 
 t.test('servers reach one another, and each has its own identity', async t => {
-  t.match(await ssh(uefi.dest, `ping -c 1 ${mirrored.address}`), '1 received')
+  t.match(await sudo(uefi, `ping -c 1 ${mirrored.address}`), '1 received')
   t.match(await ssh(mirrored.dest, `ping -c 1 ${uefi.address}`), '1 received')
   for (const file of ['/etc/machine-id', '/etc/ssh/ssh_host_ed25519_key.pub'])
     t.not(await ssh(uefi.dest, `cut -c -70 ${file}`), await ssh(mirrored.dest, `cut -c -70 ${file}`))
@@ -85,7 +89,7 @@ t.test('a static server is unreachable with a wrong gateway', async t => {
   const session = spawn('ssh', [mirrored.dest, change], { env, stdio: 'ignore' })
   t.teardown(() => void session.kill())
   await t.resolves(
-    ssh(uefi.dest, `timeout 60 sh -c 'while ping -c 1 -W 3 ${mirrored.address}; do sleep 1; done'`),
+    sudo(uefi, `timeout 60 sh -c 'while ping -c 1 -W 3 ${mirrored.address}; do sleep 1; done'`),
   )
   await t.rejects(ssh(mirrored.dest, 'true'), /timed out/)
   await mirrored.powerOff()
@@ -95,7 +99,7 @@ t.test('a plain BIOS server lets root in', async t => {
   const plain = await site.rent({ key })
   await plain.untilLogin()
   t.equal(await ssh(plain.dest, 'findmnt -no SOURCE /'), '/dev/vda3')
-  t.match(await ssh(uefi.dest, `ping -c 1 ${plain.address}`), '1 received')
+  t.match(await sudo(uefi, `ping -c 1 ${plain.address}`), '1 received')
   await plain.powerOff()
 })
 
