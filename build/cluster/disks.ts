@@ -55,7 +55,7 @@ export function readDisks(sections: Readonly<Record<string, string>>): Disk[] {
         isRemovable: Number(device.rm) === 1 || device.fstype === 'iso9660',
         mounts: mounts.flatMap(mount => (all.some(one => isMounted(one, mount)) ? mount[0]! : [])),
         spans: all.flatMap(spanOf),
-        holds: [...new Set(all.flatMap(one => `${textOf(one.fstype)} ${textOf(one.label)}`.trim() || []))],
+        holds: [...new Set(all.flatMap(contentOf))],
         isInArray: all.some(({ fstype }) => fstype === 'linux_raid_member'),
       }
     })
@@ -79,6 +79,11 @@ function isMounted(device: Device, [, type, numbers, source = '', uuid]: string[
   if (type === 'btrfs') return device.fstype === 'btrfs' && device.uuid === uuid
   if (type === 'zfs') return device.fstype === 'zfs_member' && device.label === source.split('/')[0]
   return device['maj:min'] === numbers
+}
+
+function contentOf({ fstype, label }: Device): string[] {
+  const text = fstype === 'linux_raid_member' ? 'RAID' : `${textOf(fstype)} ${textOf(label)}`.trim()
+  return text === '' ? [] : [text]
 }
 
 function spanOf({ type, name, fstype, uuid }: Device): string[] {

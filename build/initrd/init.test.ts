@@ -69,3 +69,14 @@ t.test('a first start finds what the installer has left, over the files of the i
   sh(fill)
   t.equal(readFileSync(join(state, 'var/lib/coreos-install/user_data'), 'utf8'), 'mine', 'only once')
 })
+
+t.test("a start from memory takes the initrd's seed as the installer's files", async t => {
+  const folder = t.testdir({ seed: { 'etc.upper': { hostname: 'seeded' } }, state: {}, bare: {} })
+  const take = (state, seed) =>
+    sh(
+      `S=${folder}/${state}\nfail() { exit 1; }\n${shellFunction('take_seed').replaceAll('/seed', `${folder}/${seed}`)}\ntake_seed\nfind $S -type f -exec cat {} +`,
+    )
+  t.equal(take('bare', 'none'), '')
+  t.equal(take('state', 'seed'), 'seeded')
+  t.ok(readFileSync(join(folder, 'state/install/etc.upper/hostname')))
+})

@@ -1,7 +1,7 @@
 #cloud-config
 #
-# User-data for one of three machines in a network that others share: docs/production.md. Fill in the hostname and the
-# address for each machine, in the double braces. It holds no secret: that of the mesh is sent by SSH afterwards.
+# User-data for one of three machines in a network that others share: docs/production-by-hand.md. Fill in the hostname
+# and the address for each machine, in the double braces. It holds no secret: that of the mesh is sent by SSH afterwards.
 
 hostname: "{{hostname}}"
 ssh_authorized_keys:

@@ -24,6 +24,13 @@ export const LISTED: readonly Listed[] = [
     ([name, of]): Listed => ({ path: `${name}.test.ts`, needs: 'processes', tier: 'ci', seconds: 8, of }),
   ),
   { path: 'test/vm/start.test.ts', needs: 'machine', tier: 'quick', seconds: 120, image: 'quick', of: HOST },
+  {
+    path: 'build/cluster/killed.test.ts',
+    needs: 'processes',
+    tier: 'ci',
+    seconds: 45,
+    of: ['build/cluster'],
+  },
   { path: 'test/sim/sim.test.ts', needs: 'processes', tier: 'ci', seconds: 35, of: STORE },
   { path: 'daemons/etcd/raft/soak.test.ts', needs: 'processes', tier: 'ci', seconds: 8, of: STORE },
   { path: 'test/fleet/sim.test.ts', needs: 'processes', tier: 'ci', seconds: 12, of: FLEET },

@@ -1,4 +1,4 @@
-// These tests run the commands of docs/production.md on three machines, from the secret to the restore. The
+// These tests run the commands of docs/production-by-hand.md on three machines, from the secret to the restore. The
 // machines of `orlop up` stand in for installed ones; releases and the installer have tests of their own.
 
 import { mkdir, mkdtemp, readFile, writeFile } from 'node:fs/promises'
@@ -22,7 +22,7 @@ t.teardown(() => keeper.end())
 const { cache } = await openLaboratory()
 await testImage({ quick: true })
 
-const station = await Workstation.open('production.md', orlop, cache)
+const station = await Workstation.open('production-by-hand.md', orlop, cache)
 const user = station.home
 await mkdir(join(user, '.ssh'))
 const key = Buffer.from(`\0\0\0\vssh-ed25519\0\0\0 ${'x'.repeat(32)}`).toString('base64')

@@ -10,6 +10,7 @@ import { judgeKept } from '../keep.ts'
 import { encodeInstallList, PIECE_BYTES } from '../pieces.ts'
 import { sha256 } from '../unpack.ts'
 import { HEAD_BYTES, writeDisk } from '../write.ts'
+import { readKept } from './config.ts'
 import { install } from './install.ts'
 
 const [head, root, state] = ['head', 'root', 'state'].map(word => Buffer.alloc(PIECE_BYTES, word))
@@ -223,4 +224,23 @@ t.test('which partitions outlive an installation', async t => {
     const verdict = judgeKept(table, named, LARGER, IMAGE.length)
     t.equal(verdict.action === 'refuse' ? 'refuse' : verdict.kept.map(one => one.number).join(), expected)
   }
+})
+
+t.test('--keep takes files and folders of /etc with their modes, and nothing else', async t => {
+  const root = t.testdir({
+    etc: { ssh: { key: 'secret', d: { conf: 'Port 2' } }, link: t.fixture('symlink', 'ssh') },
+  })
+  chmodSync(join(root, 'etc/ssh/key'), 0o600)
+  chmodSync(join(root, 'etc/ssh/d/conf'), 0o644)
+  t.strictSame(
+    (await readKept('/etc/ssh', root))
+      .map(({ path, bytes, mode }) => `${path} ${bytes} ${mode.toString(8)}`)
+      .sort(),
+    ['etc.upper/ssh/d/conf Port 2 644', 'etc.upper/ssh/key secret 600'],
+  )
+  await t.rejects(readKept('/etc/none', root), /no such file/)
+  await t.rejects(readKept('/etc/link', root), /not a plain file/)
+  const read = (...words) => readSettings(['-d', 'sda', ...words], readKernelWords(''))
+  t.throws(() => read('--keep', '/etc/../var/lib'), /below \/etc/)
+  t.throws(() => read('--kernel-argument', 'orlop.slot=b'), /belongs to the boot loader/)
 })

@@ -1,0 +1,158 @@
+// The real scripts in this host's shell. `ssh` runs its command here, and PATH has no program that touches a disk.
+
+import { execFileSync, spawnSync } from 'node:child_process'
+import { chmodSync, existsSync, readFileSync, statSync, symlinkSync } from 'node:fs'
+import { join } from 'node:path'
+import { Readable } from 'node:stream'
+import t from 'tap'
+import { silent } from '#lib/progress.ts'
+import { useEnvironment } from '../../../test/lib/environment.ts'
+import { encodeIdentity } from '../identity.ts'
+import { putFile, readSections, script, sectionsScript, sh } from '../script.ts'
+import { eraseScript } from '../scripts/install.ts'
+import { JOB_FOLDER } from '../scripts/places.ts'
+import { inputOf, remoteCommand, sshStandIn } from '../ssh-arguments.ts'
+import { Ssh } from './ssh.ts'
+import { fetch, send } from './transfer.ts'
+
+const EVIL = `a'b"c $(touch pwned) \`touch pwned\` \\ %s ; ü\n#\n`
+const ID = '0123456789abcdef'
+const FAKES = {
+  ssh: 'for last; do :; done\n[ "$1" != -O ] || exit 0\necho "Welcome, $*" | head -c 20\ncd "$HOME" && exec sh -c "$last"',
+  id: 'echo 1000',
+  sudo: `[ "$1" != -n ] || { echo 'sudo: a password is required' >&2; exit 1; }
+read -r word && [ "$word" = 'open sesame' ] || { echo 'sudo: 1 incorrect password attempt' >&2; exit 1; }
+shift 4; exec "$@"`,
+}
+
+function setUp(t, fakes) {
+  const bin = Object.fromEntries(Object.entries(fakes).map(([name, text]) => [name, `#!/bin/sh\n${text}\n`]))
+  const folder = t.testdir({ bin, cargo: EVIL.repeat(50_000) })
+  for (const name of Object.keys(bin)) chmodSync(join(folder, 'bin', name), 0o755)
+  return folder
+}
+
+async function logIn(t, password) {
+  const folder = setUp(t, FAKES)
+  useEnvironment(t, {
+    PATH: `${folder}/bin:${process.env.PATH}`,
+    HOME: folder,
+    ORLOP_SUDO_PASSWORD: password,
+  })
+  const ssh = await Ssh.open('known_hosts', new AbortController().signal)
+  t.teardown(() => ssh[Symbol.asyncDispose]())
+  return { folder, server: asker => ssh.server('core-01', 'admin@host', asker) }
+}
+
+t.test('text stays text, behind a greeting and a password', async t => {
+  const { folder, server } = await logIn(t, 'open sesame')
+  const shell = await server()
+  const path = join(folder, `new/${EVIL.trim()}`)
+  t.equal(
+    await shell.run(script('x', sh`${putFile(path, EVIL, '600')}\nprintf %s ${[EVIL, EVIL]}\ncat`), {
+      input: Readable.from(['in']),
+    }),
+    `${EVIL}${EVIL}in`,
+  )
+  t.strictSame(
+    [readFileSync(path, 'utf8'), statSync(path).mode & 0o777, existsSync(join(folder, 'pwned'))],
+    [EVIL, 0o600, false],
+  )
+  const sections = sectionsScript('x', {
+    one: sh`printf %s ${'\nmark two\nforged'}`,
+    two: 'no-such-program',
+    three: 'echo 3',
+  })
+  t.strictSame(readSections(await shell.run(sections)), { one: '\nmark two\nforged', two: '', three: '3\n' })
+  await t.rejects(shell.run(script('trying', sh`echo ${'no\x1b[2J'} >&2; false; echo on`)), {
+    message: 'core-01: trying failed: no [2J',
+  })
+  await t.rejects(shell.run(script('trying', sh`exit 255`)), { reason: 'the connection was closed' })
+})
+
+t.test('sudo gets a password that is typed, and a wrong one is refused', async t => {
+  const { server } = await logIn(t, 'wrong')
+  await t.rejects(server(), { reason: 'sudo refuses the password' })
+  const asked = []
+  const asker = { secret: async question => asked.push(question) && 'open sesame' }
+  for (const shell of [await server(asker), await server(asker)])
+    t.equal(await shell.run(script('x', sh`echo in`)), 'in\n')
+  t.strictSame(asked, ['Password for sudo on admin@host: '])
+})
+
+t.test('files arrive whole, or not at all', async t => {
+  const { folder, server } = await logIn(t, 'open sesame')
+  const shell = await server()
+  const [cargo, there, here] = ['cargo', 'there/it is', 'back/file'].map(name => join(folder, name))
+  await send(shell, [{ there, here: [cargo, cargo] }], '', silent)
+  const size = statSync(there).size
+  await t.rejects(fetch(shell, [{ there, here, size: size + 1 }], '', silent), /has changed/)
+  t.notOk(existsSync(here))
+  await fetch(shell, [{ there, here, size }], '', silent)
+  t.ok(readFileSync(here, 'utf8') === EVIL.repeat(100_000))
+  const cut = { run: (text, options) => shell.run(text, { ...options, input: Readable.from(['half']) }) }
+  await t.rejects(send(cut, [{ there, here: [cargo] }], '', silent), /arrived damaged/)
+  t.equal(statSync(there).size, size)
+})
+
+t.test('no part runs of a script that was cut off', async t => {
+  const input = inputOf(script('x', sh`echo first\necho second`), { kind: 'none' })
+  const run = bytes =>
+    spawnSync('sh', ['-c', remoteCommand({ kind: 'none' })], { input: bytes, encoding: 'utf8' }).stdout
+  t.match(run(input), 'first')
+  t.notMatch(run(input.subarray(0, -8)), 'first')
+})
+
+t.test(
+  'the installation wipes the disks that it is given, and none that has the id of the cluster',
+  async t => {
+    const noting = `echo "\${0##*/} $*" >> "$LOG"`
+    const folder = setUp(t, {
+      ...Object.fromEntries(['wipefs', 'orlop-install', 'mdadm'].map(name => [name, noting])),
+      ...Object.fromEntries(['systemctl', 'udevadm', 'blockdev', 'sync'].map(name => [name, ':'])),
+      'systemd-run': 'sh install.sh > log 2>&1',
+      debugfs: 'case $3 in *" install/"*) printf %s "$OWNER" ;; esac',
+      lsblk:
+        'case $2 in PARTLABEL,NAME) echo "STATE $3p6" ;; TYPE,NAME) echo "disk $3"; echo "part $3p1" ;; esac',
+    })
+    for (const name of ['sh', 'sed', 'grep', 'mkdir', 'chmod', 'mv', 'tail'])
+      symlinkSync(
+        execFileSync('sh', ['-c', `command -v ${name}`], { encoding: 'utf8' }).trim(),
+        join(folder, 'bin', name),
+      )
+    const erase = (log, owner) => {
+      const { text } = eraseScript({ disks: ['none1', 'none2'], files: { '/etc/a b': '' } }, ID)
+      const env = {
+        PATH: join(folder, 'bin'),
+        LOG: join(folder, log),
+        OWNER: encodeIdentity(owner, 'core-01', {}),
+      }
+      const { stderr } = spawnSync('sh', [], {
+        input: text.replaceAll(JOB_FOLDER, '.').replaceAll('mkdir -p .', ':'),
+        cwd: folder,
+        env,
+        encoding: 'utf8',
+      })
+      return stderr + (existsSync(env.LOG) ? readFileSync(env.LOG, 'utf8') : '')
+    }
+    t.equal(erase('own', ID), '/dev/none1p6 belongs to this cluster, and is not erased\n')
+    t.strictSame(erase('other', 'f'.repeat(16)).split('\n'), [
+      'wipefs --all --quiet /dev/none1p1 /dev/none1',
+      'wipefs --all --quiet /dev/none2p1 /dev/none2',
+      'orlop-install -d /dev/none1 -f install.zst -c user-data --overwrite --keep /etc/ssh/ssh_host_ed25519_key --keep /etc/ssh/ssh_host_ed25519_key.pub --keep /etc/a b --kernel-argument coreos.configdrive=0 --kernel-argument coreos.oem.id=none',
+      '',
+    ])
+  },
+)
+
+t.test("fleetctl's ssh takes each machine's own route", async t => {
+  const routes = new Map([['10.0.0.2', { options: ['-o', 'HostKeyAlias=core-02'], host: 'two' }]])
+  const folder = setUp(t, { ssh: 'printf "[%s]" "$@"', 'stand-in': sshStandIn(routes) })
+  const env = { PATH: `/first:${folder}/bin` }
+  const run = (...words) => spawnSync(join(folder, 'bin/stand-in'), words, { env, encoding: 'utf8' })
+  t.equal(
+    run('-o', 'ProxyCommand=ssh core@10.0.0.1 -W %h:%p', '-t', 'core@10.0.0.2', '--', 'core@10.0.0.2').stdout,
+    '[-o][HostKeyAlias=core-02][-o][ControlMaster=no][-t][two][--][core@10.0.0.2]',
+  )
+  t.equal(run('core@10.0.0.9').status, 255)
+})

@@ -1,0 +1,327 @@
+// Simulated servers for `orlop cluster`. They know its scripts by name, keep the files that those write, and share an
+// etcd that refuses what would cost its majority.
+
+import { mkdir, writeFile } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { silent } from '#lib/progress.ts'
+import { parseDestination } from '../../../build/cluster/destination.ts'
+import { Folder } from '../../../build/cluster/host/folder.ts'
+import { grow } from '../../../build/cluster/host/grow.ts'
+import { Unreachable } from '../../../build/cluster/host/shell.ts'
+import { findLogins } from '../../../build/cluster/logins.ts'
+import { debian, keyOf, printed } from './reports.ts'
+
+const WORD = String.raw`(?:'[^']*'|\\'|[^\s'])+`
+const PUT = new RegExp(`printf %s (${WORD}) > (\\S+)\\.new\\)`, 'g')
+const IDENTITY = '/etc/orlop/cluster.json'
+const USER_DATA = '/var/lib/coreos-install/user_data'
+const SETTINGS = '/etc/default/etcd'
+const VERSION = '2026.101.0'
+const RELEASE = [
+  ...['initrd.head', 'initrd.tail', 'install.zst', 'tools.tar'].map(name => `install/${VERSION}/${name}`),
+  ...['vmlinuz', 'root.img', 'release.json'].map(name => `release/amd64/${VERSION}/${name}`),
+  'channel/amd64/stable.json',
+]
+
+/** `Killed` ends a command as SIGKILL would: nothing that it does afterwards reaches a server. */
+export class Killed extends Error {}
+
+function filesIn(text) {
+  const unquoted = word => word.replaceAll(/'([^']*)'|\\(')/g, '$1$2')
+  return new Map([...text.matchAll(PUT)].map(([, content, path]) => [path, unquoted(content)]))
+}
+
+export class Server {
+  state = 'old'
+  boots = 0
+  isDead = false
+  /** It hears nobody at the mesh's port. */
+  isFirewalled = false
+  /** Sections that differ from those of a plain server. */
+  reports = {}
+  files = new Map()
+  onDisk
+  /** The names of the scripts that it has run. */
+  rounds = []
+  erased = []
+  heard = []
+  secret
+  isUnfinished = false
+  isEtcdRunning = false
+  address
+
+  constructor(address) {
+    this.address = address
+  }
+
+  get machineId() {
+    return Buffer.from(this.address.padEnd(16)).toString('hex')
+  }
+
+  restart(state, files = new Map()) {
+    Object.assign(this, { state, files, boots: this.boots + 1, secret: undefined, isEtcdRunning: false })
+  }
+
+  look() {
+    const bootId = `${this.address}-${this.boots}`
+    const own = {
+      systemId: 'orlop',
+      version: VERSION,
+      slot: this.state === 'disk' ? 'orlop.slot=' : '',
+      mounts: '',
+    }
+    const orlop = { ...own, identity: this.files.get(IDENTITY), machineId: this.machineId }
+    return debian(this.address, {
+      bootId,
+      owners: this.onDisk?.get(IDENTITY),
+      ...this.reports,
+      ...(this.state !== 'old' && orlop),
+    })
+  }
+}
+
+export class World {
+  servers = new Map()
+  members = []
+  /** The number of times that etcd was founded. */
+  foundings = 0
+  lock = []
+  apps = []
+  /** Every script, as `ADDRESS NAME`. */
+  log = []
+  /** The command is killed after so many scripts. */
+  fuse = Number.POSITIVE_INFINITY
+  printed = []
+  #ids = 0
+  #folder
+
+  constructor(folder, count) {
+    this.#folder = folder
+    for (let at = 1; at <= count; at++) this.servers.set(`203.0.113.${at}`, new Server(`203.0.113.${at}`))
+  }
+
+  /** Returns a server by its number, from 1. */
+  at(number) {
+    return this.servers.get(`203.0.113.${number}`)
+  }
+
+  async session(name = 'cluster') {
+    const path = join(this.#folder, 'releases')
+    const make = async () => {
+      for (const file of RELEASE) {
+        await mkdir(dirname(join(path, file)), { recursive: true })
+        await writeFile(join(path, file), file)
+      }
+      return VERSION
+    }
+    const resolve = async destination => ({
+      host: parseDestination(destination).host,
+      port: 22,
+      options: new Map(),
+    })
+    const life = { isKilled: false }
+    const shell = (name, destination, isCore) => ({
+      run: (script, options) =>
+        this.#run(life, name, this.servers.get(parseDestination(destination).host), isCore, script, options),
+      hangUp: async () => {},
+    })
+    return {
+      root: join(import.meta.dirname, '../../..'),
+      folder: await Folder.read(join(this.#folder, name)),
+      releases: {
+        path,
+        make,
+        offer: async () => {},
+        versions: async () => [VERSION],
+        forget: async () => {},
+      },
+      reach: {
+        resolve,
+        keysFor: async () => findLogins(`${keyOf('ann')} ann@laptop`),
+        server: async (name, destination) => shell(name, destination, destination.startsWith('core@')),
+        machine: async ({ name, ssh }) => shell(name, ssh, true),
+      },
+      by: 'ann@laptop',
+      progress: silent,
+      signal: AbortSignal.timeout(20_000),
+      print: line => this.printed.push(line),
+      pauseMs: 0,
+    }
+  }
+
+  async #run(life, name, server, isCore, script, options = {}) {
+    if (life.isKilled) throw new Killed()
+    if (server.isDead) throw new Unreachable(name, 'Connection timed out')
+    const isLockedOut =
+      isCore && script.name.startsWith('confirming') && !server.files.get(USER_DATA).includes(keyOf('ann'))
+    if (isCore === (server.state === 'old') || isLockedOut) throw new Unreachable(name, 'Permission denied')
+    server.rounds.push(script.name)
+    this.log.push(`${server.address} ${script.name}`)
+    if (script.name === 'holding the reboot lock') return await this.#hold(script, options)
+    for await (const _ of options.input ?? []);
+    const answer = this.#answer(server, script)
+    if (--this.fuse === 0) life.isKilled = true
+    if (life.isKilled) throw new Killed()
+    return answer ?? ''
+  }
+
+  async #hold({ text }, { input, output }) {
+    const stale = /^for id in (.*); do$/m.exec(text)?.[1].split(' ') ?? []
+    this.lock = this.lock.filter(id => !stale.includes(id))
+    if (this.lock.length > 0) throw new Error(`the reboot lock is held by ${this.lock}`)
+    this.lock = stale.slice(-1)
+    output(Buffer.from('locked\n'))
+    for await (const _ of input);
+    this.lock = []
+    return ''
+  }
+
+  #answer(server, { name, text }) {
+    const files = filesIn(text)
+    const put = () => {
+      for (const [path, content] of files) server.files.set(path, content)
+    }
+    switch (name) {
+      case 'look':
+        return printed(server.look())
+      case 'loading the kernel':
+        server.seed = new Map(
+          [...files].map(([path, text]) => [path.replace(/^.*\/seed(\/etc)\.upper|^.*\/seed/, '$1'), text]),
+        )
+        return `${keyOf(server.address)}\n`
+      case 'starting Orlop':
+        return server.restart('memory', server.seed)
+      case 'asking for names and time':
+        return printed({ names: 'answered', time: String(Math.round(Date.now() / 1000)) })
+      case 'calling the other machines':
+        for (const [, line, address] of text.matchAll(/echo (\w+ \S+ \S+) > \/dev\/\w+\/([\d.]+)/g))
+          if (!this.servers.get(address).isFirewalled && !server.isFirewalled)
+            this.servers.get(address).heard.push(line)
+        return
+      case 'reading who has called':
+        return server.heard.splice(0).join('\n')
+      case 'installing':
+        server.erased.push(/^for disk in (.*); do$/m.exec(text)[1])
+        server.onDisk = server.files
+        return
+      case 'restarting':
+        return server.restart('disk', server.onDisk)
+      case 'resetting':
+        server.onDisk = undefined
+        return server.restart('disk')
+      case 'survey':
+        return printed(this.#survey(server))
+      case 'listing the releases':
+        return server.rounds.includes('sending stable.json') ? 'channel/amd64/stable.json 0 hash' : ''
+      case 'applying the configuration':
+        put()
+        server.secret = /secret: (\w+)/.exec(files.get(USER_DATA))[1]
+        server.isUnfinished = true
+        return this.#startEtcd(server)
+      case 'confirming the configuration':
+        server.isUnfinished = false
+        return put()
+      case 'setting up etcd':
+        put()
+        return text.includes('systemctl start') ? this.#startEtcd(server) : ''
+      case "changing etcd's members":
+        return this.#change(text)
+      case "asking for the mesh's secret":
+        return server.secret
+      case 'listing the apps':
+        return JSON.stringify({ apps: this.apps, unreadable: [] })
+      default:
+        return put()
+    }
+  }
+
+  #startEtcd(server) {
+    const settings = server.files.get(SETTINGS)
+    server.isEtcdRunning = settings !== undefined
+    if (!settings?.includes('STATE=new') || this.members.some(({ address }) => address === server.address))
+      return
+    this.foundings++
+    this.members = [{ id: String(++this.#ids), address: server.address, isLearner: false }]
+  }
+
+  #isServing({ address }) {
+    const server = this.servers.get(address)
+    return !server.isDead && server.isEtcdRunning && server.files.get(SETTINGS).includes('_STATE=')
+  }
+
+  hasMajority(members = this.members) {
+    const voters = members.filter(({ isLearner }) => !isLearner)
+    return voters.filter(one => this.#isServing(one)).length > voters.length / 2
+  }
+
+  #survey(server) {
+    const settings = server.files.get(SETTINGS) ?? ''
+    const voters = this.members.filter(one => !one.isLearner && this.#isServing(one))
+    // A proxy needs the address of a member that serves.
+    const reaches = voters.some(({ address }) =>
+      settings.includes('PROXY=on') ? settings.includes(`//${address}:`) : address === server.address,
+    )
+    const answers = server.isEtcdRunning && reaches && this.hasMajority()
+    const members = this.members.map(({ id, address, isLearner }) => ({
+      ID: id,
+      peerURLs: [`http://${address}:2380`],
+      isLearner,
+    }))
+    return {
+      identity: server.files.get(IDENTITY),
+      version: VERSION,
+      userData: server.files.get(USER_DATA),
+      mesh: { secret: server.secret },
+      record: server.files.get('/var/lib/orlop/cluster/applied.json'),
+      unfinished: server.isUnfinished ? 'yes' : '',
+      settings,
+      etcd: server.isEtcdRunning ? 'active' : 'inactive',
+      ...(answers && {
+        lock: { node: { value: JSON.stringify({ holders: this.lock }) } },
+        members: { members },
+      }),
+    }
+  }
+
+  #change(text) {
+    const [, body, action] = /-d '(.*)' \S+member\/(\w+)/.exec(text)
+    const { ID, peerURLs } = JSON.parse(body)
+    const next = {
+      add: () => [
+        ...this.members,
+        { id: String(++this.#ids), address: new URL(peerURLs[0]).hostname, isLearner: true },
+      ],
+      promote: () => this.members.map(one => (one.id === ID ? { ...one, isLearner: false } : one)),
+      remove: () => this.members.filter(({ id }) => id !== ID),
+    }[action]()
+    if (!this.hasMajority(next)) throw new Error(`${action} ${body} would cost the majority`)
+    if (action === 'remove')
+      this.servers.get(this.members.find(({ id }) => id === ID).address).isEtcdRunning = false
+    this.members = next
+  }
+}
+
+/** `create` types the command for the servers of these numbers. */
+export async function create(world, numbers, more = {}) {
+  const addresses = numbers.map(number => `203.0.113.${number}`)
+  const servers = addresses.map(address => `root@${address}`)
+  const options = {
+    servers,
+    erase: addresses,
+    disks: [],
+    keyFiles: [],
+    wayBackMinutes: 15,
+    refusals: async () => [],
+  }
+  await grow(await world.session(), { ...options, ...more })
+}
+
+/** `members` returns the numbers of etcd's members. A learner has a question mark. */
+export function members(world) {
+  return world.members.map(({ address, isLearner }) => `${address.slice(10)}${isLearner ? '?' : ''}`).sort()
+}
+
+/** `erased` returns the disks that each server has erased. */
+export function erased(world) {
+  return [...world.servers.values()].map(server => server.erased.join(' and '))
+}
