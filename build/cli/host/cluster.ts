@@ -7,7 +7,7 @@ import { apply } from '../../cluster/host/apply.ts'
 import { pendingOf } from '../../cluster/host/configure.ts'
 import { Folder } from '../../cluster/host/folder.ts'
 import { grow } from '../../cluster/host/grow.ts'
-import { needAnswer, survey } from '../../cluster/host/machines.ts'
+import { firstSurvey, needAnswer } from '../../cluster/host/machines.ts'
 import { readKeyFiles } from '../../cluster/host/prepare.ts'
 import { dnsAdvice, fleetctl, ssh, whyNoDeploy } from '../../cluster/host/reach.ts'
 import { Releases } from '../../cluster/host/releases.ts'
@@ -178,7 +178,7 @@ async function create(session: Session, parsed: Arguments, servers: string[]): P
 
 async function status(session: Session, parsed: Arguments): Promise<number> {
   const { folder, print } = session
-  const cluster = await survey(session, undefined, machine => statusScript(machine, folder.settings))
+  const cluster = await firstSurvey(session, machine => statusScript(machine, folder.settings))
   if (cluster.length === 0) needAnswer(cluster)
   const result = statusOf(
     folder.settings,

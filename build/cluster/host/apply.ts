@@ -3,7 +3,16 @@ import { nextRecord, revisionOf } from '../lineage.ts'
 import { ROTATE } from '../scripts/members.ts'
 import { answering, lastRecord, type Surveyed, speakerOf } from '../survey.ts'
 import { configure, mistakesIn, pendingLines, pendingOf } from './configure.ts'
-import { announce, NO_MAJORITY, needAnswer, needDescent, record, survey, withLock } from './machines.ts'
+import {
+  announce,
+  firstSurvey,
+  NO_MAJORITY,
+  needAnswer,
+  needDescent,
+  record,
+  survey,
+  withLock,
+} from './machines.ts'
 import { stepFor } from './members.ts'
 import { stock, updateServerOf } from './serve.ts'
 import { confirm, refuse, type Session, shown } from './session.ts'
@@ -22,7 +31,7 @@ export interface ApplyOptions {
 export async function apply(session: Session, options: ApplyOptions): Promise<void> {
   const { folder, print } = session
   refuse(await mistakesIn(folder, folder.settings, folder.logins))
-  const cluster = await survey(session)
+  const cluster = await firstSurvey(session)
   needAnswer(cluster)
   if (folder.history.length === 0 && lastRecord(cluster) === undefined)
     throw new UserError('the cluster has not been started', 'type its `orlop cluster create` again')

@@ -10,7 +10,7 @@ import { recordScript } from '../scripts/apply.ts'
 import { lockIdOf, lockScript, SILENCE_S_MAX } from '../scripts/members.ts'
 import { installed, type Machine } from '../settings.ts'
 import { answering, lastRecord, readSurvey, SURVEY, type Surveyed, speakerOf } from '../survey.ts'
-import { type Session, sideBySide } from './session.ts'
+import { type Session, shown, sideBySide } from './session.ts'
 import { Unreachable } from './shell.ts'
 
 /** sshd on a jump host drops some logins while ten are under way. */
@@ -39,6 +39,15 @@ export async function survey(
   }
   await inParallel(machines, async machine => void found.set(machine, await ask(machine)), LOGINS_AT_ONCE_MAX)
   return machines.map(machine => found.get(machine)!)
+}
+
+/** `firstSurvey` asks all machines under a line of progress, since one that is down takes half a minute. */
+export async function firstSurvey(
+  session: Session,
+  scriptFor?: (machine: Machine) => Script,
+): Promise<Surveyed[]> {
+  if (installed(session.folder.settings).length === 0) return []
+  return await shown(session, 'Looking at the machines', () => survey(session, undefined, scriptFor))
 }
 
 /** `needAnswer` refuses a cluster of which no machine answers. */
@@ -101,7 +110,7 @@ export async function withLock<T>(
     Promise.reject(new UserError(`${machine.name} has let go of the reboot lock`, 'type the command again')),
   )
   try {
-    await Promise.race([locked.promise, lost])
+    await shown(session, 'Taking the reboot lock', () => Promise.race([locked.promise, lost]))
     return await Promise.race([work(), lost])
   } finally {
     clearInterval(heartbeat)

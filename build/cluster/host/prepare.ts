@@ -16,7 +16,7 @@ import { type Surveyed, speakerOf } from '../survey.ts'
 import { mistakesIn } from './configure.ts'
 import { LOGINS_FILE } from './folder.ts'
 import { type Found, lookAtAll } from './look.ts'
-import { NO_MAJORITY, needDescent, survey } from './machines.ts'
+import { firstSurvey, NO_MAJORITY, needDescent } from './machines.ts'
 import { refuse, type Session } from './session.ts'
 import type { Target } from './takeover.ts'
 
@@ -49,7 +49,7 @@ export async function prepare(
   const disks = readDiskWishes(wishes.disks, named)
   const given = await readKeyFiles(wishes.keyFiles)
   const { found, refusals } = await lookAtAll(session, named)
-  const cluster = await survey(session)
+  const cluster = await firstSurvey(session)
   needDescent(session, cluster)
   if (folder.history.length > 0 && speakerOf(cluster) === undefined) refusals.push(NO_MAJORITY)
 

@@ -9,7 +9,7 @@ import { type Machine, publicAddress, type Settings } from '../settings.ts'
 import { answering, type Surveyed, speakerOf } from '../survey.ts'
 import { loginUserData } from '../user-data.ts'
 import { configure, mistakesIn, pendingLines, pendingOf } from './configure.ts'
-import { NO_MAJORITY, needAnswer, needDescent, record, survey, withLock } from './machines.ts'
+import { firstSurvey, NO_MAJORITY, needAnswer, needDescent, record, survey, withLock } from './machines.ts'
 import { settleMembers, stepFor } from './members.ts'
 import { stock } from './serve.ts'
 import { confirm, refuse, type Session, shown } from './session.ts'
@@ -41,7 +41,7 @@ export function machineNamed({ folder }: Session, name: string): Machine {
 export async function remove(session: Session, name: string, options: RemoveOptions): Promise<void> {
   const { folder, print } = session
   const machine = machineNamed(session, name)
-  const cluster = await survey(session)
+  const cluster = await firstSurvey(session)
   needDescent(session, cluster)
   const staying = cluster.filter(one => one.machine !== machine)
   const settings = settingsWithout(folder.settings, machine, staying)
@@ -158,7 +158,7 @@ async function takeOut(
     )
     await shown(session, `${name}: stopping its work`, () => own.run(STOP_WORK))
   }
-  const settled = await settleMembers(session, name)
+  const settled = await shown(session, `Taking ${name} out of etcd`, () => settleMembers(session, name))
   await shown(session, `Shutting ${name} out of the mesh`, () => staying.run(shutOutScript(machine)))
   if (answers) {
     const reset: Script = resetScript(loginUserData(name, folder.logins))

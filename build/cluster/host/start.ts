@@ -36,10 +36,13 @@ export async function found(session: Session): Promise<Surveyed[]> {
   for (const pending of pendingOf(folder, founder, randomBytes(32).toString('hex')))
     await configure(session, pending)
   const look = async (): Promise<Look<Surveyed[]>> => {
-    if (speakerOf(cluster) === undefined) cluster = await survey(session)
+    cluster = await survey(session)
     return speakerOf(cluster) === undefined ? { why: NO_MAJORITY } : { value: cluster }
   }
-  return await until(session, ETCD_MS_MAX, look, why => new UserError(why))
+  if (speakerOf(cluster) !== undefined) return cluster
+  return await shown(session, 'Waiting for etcd', () =>
+    until(session, ETCD_MS_MAX, look, why => new UserError(why)),
+  )
 }
 
 /**
@@ -74,7 +77,7 @@ export async function join(
   await prepareUpdateServer(session, cluster)
   // A machine becomes a member only when it is known to reach the others.
   await sideBySide(newcomers, machine => untilReady(session, machine), 'type the command again')
-  return await settleMembers(session)
+  return await shown(session, "Checking etcd's members", () => settleMembers(session))
 }
 
 /** `prepareUpdateServer` gives the update server its token and rules, if it answers and has none. */
@@ -82,7 +85,9 @@ export async function prepareUpdateServer(session: Session, cluster: readonly Su
   const server = answering(cluster).find(
     ({ machine }) => machine.name === session.folder.settings.updateServer,
   )?.machine
-  if (server !== undefined) await (await session.reach.machine(server)).run(prepareScript(server))
+  if (server === undefined) return
+  const shell = await session.reach.machine(server)
+  await shown(session, `${server.name}: checking the update server`, () => shell.run(prepareScript(server)))
 }
 
 async function untilReady(session: Session, machine: Machine): Promise<void> {

@@ -10,7 +10,7 @@ import { answering, type Surveyed } from '../survey.ts'
 import { commonVersion, spentVersions } from '../versions.ts'
 import { type Builder, whyNotHere } from './builders.ts'
 import { builderFor } from './grow.ts'
-import { needAnswer, needDescent, survey, withLock } from './machines.ts'
+import { firstSurvey, needAnswer, needDescent, survey, withLock } from './machines.ts'
 import { pull, push } from './mirror.ts'
 import { CHANNEL } from './releases.ts'
 import { updateServerOf } from './serve.ts'
@@ -37,7 +37,7 @@ const ROOM = script(
 /** `update` builds a release with this computer's Orlop, and has the cluster's update server roll it out. */
 export async function update(session: Session, options: UpdateOptions): Promise<void> {
   const { releases, folder, print } = session
-  const cluster = await survey(session)
+  const cluster = await firstSurvey(session)
   needAnswer(cluster)
   needDescent(session, cluster)
   const server = needServer(session, cluster)
@@ -177,7 +177,7 @@ export async function makeDisc(
     version = await releases.make(builder, isQuick)
     await releases.offer()
   } else {
-    const cluster = await survey(session)
+    const cluster = await firstSurvey(session)
     needAnswer(cluster)
     version = commonVersion(answering(cluster).map(({ seen }) => seen.version))!
     await pull(session, needServer(session, cluster), version)

@@ -126,8 +126,9 @@ const [INTERRUPT, END, BACKSPACE] = ['\x03', '\x04', /[\b\x7f]/]
 /** Asks at a terminal without showing what is typed. */
 export function askAt(input: ReadStream, output: { write(text: string): void }): Ask {
   return async question => {
-    output.write(question)
+    // The echo goes off first, or the terminal would show an answer that comes at once.
     input.setRawMode(true)
+    output.write(question)
     input.setEncoding('utf8')
     input.resume()
     try {

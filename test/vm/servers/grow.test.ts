@@ -19,7 +19,7 @@ await t.test('on five servers, four at a time', { timeout: 0 }, async t => {
     return names.map(name => servers[name].dest)
   }
   const roles = async () => {
-    const { machines, problems } = JSON.parse((await ann.type(['status', '--json'])).text)
+    const { machines, problems } = JSON.parse((await ann.type(['status', '--json', '--quiet'])).text)
     return [...machines.map(({ name, etcd }) => `${name} ${etcd}`), ...problems]
   }
   const visited = async (t, alive, work) => {

@@ -103,7 +103,7 @@ await t.test('on one server', { timeout: 0 }, async t => {
       )
       t.equal(await ann.ssh(core, BOOT_ID), boot, 'without a restart')
       await ann.write({ 'cluster/authorized_keys': logins })
-      t.equal(await ann.said('apply'), 'The machines are as the folder says.')
+      t.match(await ann.said('apply'), 'The machines are as the folder says.')
     },
     async 'an apply that closes the port of SSH undoes itself'(t) {
       await ann.write({ 'cluster/machines/core-01.yml': `#cloud-config\n${DROP_SSH}` })

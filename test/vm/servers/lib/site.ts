@@ -10,6 +10,7 @@ import { type AddressInfo, connect, createServer, type Server as Listener } from
 import { join, resolve } from 'node:path'
 import { pipeline } from 'node:stream'
 import { silent } from '#lib/progress.ts'
+import { TIME_FACTOR_FILE } from '#lib/time/factor.ts'
 import { applicationRegistry } from '../../../../build/vm/registry/host/applications.ts'
 import { registryServer } from '../../../../build/vm/registry/host/folder.ts'
 import { type Visit, visit } from '../../../apps/lib/proxies.ts'
@@ -60,6 +61,7 @@ export class Site {
   get userData(): string {
     const files = [
       { path: '/etc/docker/daemon.json', content: JSON.stringify({ 'registry-mirrors': [this.registry] }) },
+      { path: TIME_FACTOR_FILE, content: '6' },
       { path: '/etc/ssl/certs/pebble.pem', content: testCertificate('pebble').ca },
     ]
     const items = files.map(
