@@ -50,3 +50,16 @@ t.test('the clock moves while the main thread is blocked', async t => {
   t.match(first, /^at \d+\.\d s$/)
   t.not(second, first)
 })
+
+t.test('tasks that run side by side have a row each, which goes with its task', async t => {
+  let written = ''
+  const progress = terminalProgress({ isTTY: true, write: text => (written += text) }, () => 0)
+  const [one] = ['one', 'two', 'three'].map(title => progress.begin(title, { isRow: true }))
+  t.ok(
+    written.endsWith('\r\x1b[J\x1bE  one \x1bE  two \x1b[2A\r\x1b[K  three 0.0 s'),
+    JSON.stringify(written),
+  )
+  written = ''
+  one.end()
+  t.equal(written, '\r\x1b[K\x1b[J  one (0.0 s)\n\r\x1b[J\x1bE  two \x1b[1A\r\x1b[K  three 0.0 s')
+})

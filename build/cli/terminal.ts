@@ -24,6 +24,10 @@ const BAR_WIDTH = 24
 /** The columns that are kept for the clock: ` 1234.5 s`, and one to keep the terminal from wrapping. */
 const CLOCK_COLUMNS = 10
 const ERASE = '\r\x1b[K'
+const ERASE_BELOW = '\x1b[J'
+const NEXT_LINE = '\x1bE'
+/** More would push the finished lines off a small terminal. */
+const ROWS_MAX = 9
 
 /**
  * Progress for people: on a terminal a bar that is redrawn in place, in a log one line when a task ends and one after
@@ -32,15 +36,19 @@ const ERASE = '\r\x1b[K'
 export function terminalProgress(screen: Screen, clock: () => number): Progress {
   const bars: Bar[] = []
   let drawnAt = 0
+  let hasRows = false
   const draw = () => {
     drawnAt = clock()
     const bar = bars.at(-1)
     const frame = bar && frameOf(bar, screen, drawnAt - bar.started)
+    const rows = bar?.isRow && screen.isTTY ? bars.filter(other => other.isRow && other !== bar) : []
     screen.repeat?.(frame)
+    if (hasRows || rows.length > 0) screen.write(rowsBelow(rows, screen))
+    hasRows = rows.length > 0
     if (screen.isTTY) screen.write(frame ? `${frame.before}${seconds(frame.elapsedMs)}` : ERASE)
   }
   const keep = (line: string) => {
-    screen.write(`${screen.isTTY ? ERASE : ''}${line}\n`)
+    screen.write(`${screen.isTTY ? ERASE : ''}${hasRows ? ERASE_BELOW : ''}${line}\n`)
     draw()
   }
   return {
@@ -50,6 +58,7 @@ export function terminalProgress(screen: Screen, clock: () => number): Progress 
         title,
         total: options.total,
         unit: options.unit ?? 'items',
+        isRow: options.isRow === true,
         done: 0,
         started: clock(),
       }
@@ -75,6 +84,7 @@ interface Bar {
   title: string
   total: number | undefined
   unit: 'bytes' | 'items'
+  isRow: boolean
   done: number
   started: number
 }
@@ -97,6 +107,14 @@ function frameOf(bar: Bar, screen: Screen, elapsedMs: number): Frame {
   const gauge = bar.total && width > 0 ? `[${'#'.repeat(filled)}${'.'.repeat(width - filled)}]` : ''
   const line = `  ${[bar.title, gauge, amount].filter(part => part !== '').join(' ')}`
   return { before: `${ERASE}${line.slice(0, room)} `, after: '', elapsedMs, everyMs: REDRAW_INTERVAL_MS }
+}
+
+/** `rowsBelow` draws other tasks below the latest one, and brings the cursor back to its line. */
+function rowsBelow(rows: readonly Bar[], screen: Screen): string {
+  const shown = rows.slice(-ROWS_MAX).map(row => frameOf(row, screen, 0).before.slice(ERASE.length))
+  if (rows.length > ROWS_MAX) shown.push(`  and ${rows.length - ROWS_MAX} more`)
+  const back = shown.length > 0 ? `\x1b[${shown.length}A` : ''
+  return `\r${ERASE_BELOW}${shown.map(line => NEXT_LINE + line).join('')}${back}`
 }
 
 function finishedLine(title: string, summary: string | undefined, elapsed: number): string {

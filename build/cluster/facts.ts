@@ -8,6 +8,7 @@ import { findLogins, type Login } from './logins.ts'
 import { NETWORK_COMMANDS, type Network, readNetwork } from './network/read.ts'
 import { linesOf, readSections, type Script, sectionsScript } from './script.ts'
 import { HOST_KEY, INSTALL_UNIT, JOB_FOLDER, WORK_PLACE } from './scripts/places.ts'
+import { reportedVersion } from './versions.ts'
 
 export interface Facts {
   /** Such as `Debian GNU/Linux 13 (trixie)`. */
@@ -143,7 +144,7 @@ export function readFacts(output: string): Facts {
     owners: linesOf(sections.owners).flatMap(line => decodeIdentity(line) ?? []),
     ...(text('systemId') === 'orlop' && {
       orlop: {
-        version: text('version'),
+        version: reportedVersion(sections.version),
         isOnDisk: text('slot') !== '',
         trust: word('trust', 0),
         identity: decodeIdentity(sections.identity),

@@ -174,7 +174,16 @@ t.test('servers of the command line', async t => {
     user: 'me',
     port: 2222,
   })
-  for (const word of ['-oProxyCommand=x', 'root@a b', 'root@a:2222', '$(x)@a', 'a;b', 'Web=a', 'x=one'])
+  for (const word of [
+    '-oProxyCommand=x',
+    'root@a b',
+    'root@a:2222',
+    '$(x)@a',
+    'a;b',
+    'Web=a',
+    'x=one',
+    'core-01=other',
+  ])
     t.throws(() => nameServers([word], [ONE]), { name: 'UserError' }, word)
   t.throws(() => nameServers(['root@one', 'admin@one'], [ONE]), /core-01 is named twice/)
   t.strictSame([...readDiskWishes(['one=/dev/sdb,sda'], [ONE])], [['core-01', ['sdb', 'sda']]])

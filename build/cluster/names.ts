@@ -25,6 +25,12 @@ export function nameServers(operands: readonly string[], machines: readonly Mach
         `${ssh} is ${known.name} already`,
         `run \`orlop cluster remove ${known.name}\` first`,
       )
+    const holder = machines.find(one => one.name === given && one !== known)
+    if (holder !== undefined)
+      throw new UserError(
+        `${given} is ${holder.ssh} already`,
+        'choose another name, or remove that machine first',
+      )
     return { name: given ?? known?.name, ssh: ssh! }
   })
   const taken = new Set([...machines, ...typed].map(({ name }) => name))

@@ -219,7 +219,7 @@ function whyNoDrivers({ drivers, network }: Facts, disk: Disk, { modules, settin
   return devices.flatMap(([device, rules]) => {
     const driver = drivers.get(device)
     if (driver === undefined || hasDriver(rules, driver)) return []
-    const way = 'name a variant that has it in cluster.yml (docs/variants.md)'
+    const way = 'a new cluster takes another with --variant; see docs/hardware.md'
     return `${device} needs the driver ${driver.name}, which the variant ${settings.variant} lacks; ${way}`
   })
 }

@@ -1,5 +1,6 @@
 // The look at a machine of the cluster: one script that changes nothing.
 
+import { isIPv4 } from 'node:net'
 import { printable } from '#lib/printable.ts'
 import { ETCD_SETTINGS, isMemberSettings, type Member, type Node } from './etcd.ts'
 import { decodeIdentity, IDENTITY_FILE, type Identity } from './identity.ts'
@@ -8,6 +9,7 @@ import { jsonOf, readSections, type Script, sectionsScript } from './script.ts'
 import { COMMAND_FILE, RECORD_FILE, UNFINISHED_FILE } from './scripts/places.ts'
 import type { Machine } from './settings.ts'
 import { USER_DATA_FILE } from './user-data.ts'
+import { reportedVersion } from './versions.ts'
 
 export interface Seen {
   identity: Identity | undefined
@@ -16,6 +18,8 @@ export interface Seen {
   userData: string
   /** The secret of its user-data, with which it joined. Absent until it is configured. */
   secret: string | undefined
+  /** The address with which it joined. */
+  address: string | undefined
   record: Applied | undefined
   /** An `apply` has failed on it, or was cut off. */
   isUnfinished: boolean
@@ -65,16 +69,17 @@ export function readSurvey(output: string): Seen {
   const members = membersOf(sections.members)
   const hasMajority = (lock?.node !== undefined || lock?.errorCode === KEY_NOT_FOUND) && members.length > 0
   const holders = jsonOf<{ holders: unknown }>(lock?.node?.value)?.holders
-  const secret = jsonOf<{ secret: string }>(sections.mesh)?.secret
+  const { secret, addresses } = jsonOf<{ secret: string; addresses: string[] }>(sections.mesh) ?? {}
   const record = jsonOf<Applied>(sections.record)
   const isRecord =
     Number.isInteger(record?.serial) && typeof record?.files === 'object' && record.files !== null
   return {
     identity: decodeIdentity(sections.identity),
     bootId: (sections.bootId ?? '').trim(),
-    version: printable(sections.version ?? '').trim(),
+    version: reportedVersion(sections.version),
     userData: sections.userData ?? '',
     secret: /^[0-9a-f]{64}$/.test(`${secret}`) ? secret : undefined,
+    address: isIPv4(`${addresses?.[0]}`) ? addresses![0] : undefined,
     record: isRecord ? (record as Applied) : undefined,
     isUnfinished: Boolean(sections.unfinished),
     isHolding: Boolean(sections.holding),

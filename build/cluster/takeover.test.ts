@@ -152,6 +152,17 @@ t.test('apply', async t => {
   await apply(await world.session(), SURE)
   t.strictSame(haveBob(), [])
 
+  const file = join(folder, 'cluster/cluster.yml')
+  const settings = await readFile(file, 'utf8')
+  await writeFile(file, settings.replace('address: 203.0.113.1', 'address: 203.0.113.9'))
+  await t.rejects(
+    apply(await world.session(), { ...SURE, overrules: true }),
+    /core-01 has the address 203\.0\.113\.1/,
+  )
+  await writeFile(file, settings.replace(/ {2}core-03:.*/s, ''))
+  await t.rejects(apply(await world.session(), SURE), /lacks core-03/)
+  await writeFile(file, settings)
+
   await writeFile(logins, `${keyOf('bob')} bob\n`)
   await t.rejects(apply(await world.session(), SURE), /core-01 lets you in no more/)
   t.strictSame(haveBob(), [1], 'a lock-out stops at the first machine')

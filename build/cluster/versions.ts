@@ -1,4 +1,4 @@
-import { compareVersions } from '../../update-engine/release/version.ts'
+import { compareVersions, VERSION } from '../../update-engine/release/version.ts'
 
 /** Machines patch from as many, and a roll-back needs the one before. */
 const KEPT = 3
@@ -23,4 +23,9 @@ export function spentVersions(versions: readonly string[], running: readonly str
 export function commonVersion(running: readonly string[]): string | undefined {
   const count = (version: string) => running.filter(other => other === version).length
   return running.toSorted((a, b) => count(b) - count(a) || compareVersions(a, b))[0]
+}
+
+/** `reportedVersion` reads the version that a server reports. It becomes a part of paths, so anything else is 0.0.0. */
+export function reportedVersion(text = ''): string {
+  return VERSION.test(text.trim()) ? text.trim() : '0.0.0'
 }

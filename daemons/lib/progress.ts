@@ -3,8 +3,8 @@
  * decides whether they become a bar on a terminal, lines in a log, JSON, or nothing.
  */
 export interface Progress {
-  /** Starts a named piece of work, such as `Downloading packages`. */
-  begin(title: string, options?: { total?: number; unit?: 'bytes' | 'items' }): Task
+  /** Starts a named piece of work, such as `Downloading packages`. Tasks with `isRow` are shown together. */
+  begin(title: string, options?: { total?: number; unit?: 'bytes' | 'items'; isRow?: boolean }): Task
   /** One line worth keeping, such as a decision taken on the user's behalf. */
   note(line: string): void
 }

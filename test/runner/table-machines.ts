@@ -13,10 +13,23 @@ import {
   STORE,
 } from './listed.ts'
 
+const SERVERS = ['build/cluster', 'update-engine/install', 'image/initrd']
 const RESTARTS = [...APPS, ...SLOTS, 'daemons/locksmith']
 
 /** `ON_MACHINES` is the end of the table: the long tests in `test/vm` that boot machines. */
 export const ON_MACHINES: readonly Listed[] = [
+  {
+    path: 'test/vm/servers/hoster.test.ts',
+    needs: 'cluster',
+    tier: 'long',
+    seconds: 230,
+    of: ['test/vm/servers'],
+  },
+  { path: 'test/vm/servers/create.test.ts', needs: 'cluster', tier: 'long', seconds: 1800, of: SERVERS },
+  { path: 'test/vm/servers/grow.test.ts', needs: 'cluster', tier: 'long', seconds: 3000, of: SERVERS },
+  { path: 'test/vm/servers/resume.test.ts', needs: 'machine', tier: 'long', seconds: 2200, of: SERVERS },
+  { path: 'test/vm/servers/disc.test.ts', needs: 'machine', tier: 'long', seconds: 600, of: SERVERS },
+  { path: 'test/vm/servers/elsewhere.test.ts', needs: 'machine', tier: 'long', seconds: 2000, of: SERVERS },
   { path: 'test/vm/machine.test.ts', needs: 'machine', tier: 'long', seconds: 30, of: HOST },
   {
     path: 'test/vm/own-keys.test.ts',

@@ -31,6 +31,12 @@ export const CLUSTER_FLAGS: Record<string, Flag> = {
     multiple: true,
     actions: ['create', 'iso'],
   },
+  variant: {
+    type: 'string',
+    value: 'NAME',
+    help: 'create, iso: the variant of a new cluster (default: metal for real hardware and discs)',
+    actions: ['create', 'iso'],
+  },
   disk: {
     type: 'string',
     value: 'NAME=DISK',

@@ -4,7 +4,7 @@ import { createInterface } from 'node:readline/promises'
 import { UserError } from '#lib/errors.ts'
 import { printable } from '#lib/printable.ts'
 import { apply } from '../../cluster/host/apply.ts'
-import { pendingOf } from '../../cluster/host/configure.ts'
+import { mistakesIn, pendingOf } from '../../cluster/host/configure.ts'
 import { Folder } from '../../cluster/host/folder.ts'
 import { grow } from '../../cluster/host/grow.ts'
 import { firstSurvey, needAnswer } from '../../cluster/host/machines.ts'
@@ -163,6 +163,7 @@ async function create(session: Session, parsed: Arguments, servers: string[]): P
   await grow(session, {
     servers,
     disks,
+    variant: parsed.text('variant'),
     keyFiles: parsed.all('ssh-key'),
     erase: parsed.all('erase'),
     isDryRun,
@@ -180,11 +181,11 @@ async function status(session: Session, parsed: Arguments): Promise<number> {
   const { folder, print } = session
   const cluster = await firstSurvey(session, machine => statusScript(machine, folder.settings))
   if (cluster.length === 0) needAnswer(cluster)
-  const result = statusOf(
-    folder.settings,
-    cluster,
-    pendingOf(folder, cluster).map(({ machine }) => machine.name),
-  )
+  // A mistake in the folder must not hide the state of the machines.
+  const mistakes = await mistakesIn(folder, folder.settings, folder.logins)
+  const differing = mistakes.length > 0 ? [] : pendingOf(folder, cluster).map(({ machine }) => machine.name)
+  const result = statusOf(folder.settings, cluster, differing)
+  result.notes.push(...mistakes)
   for (const line of parsed.set('json') ? [JSON.stringify(result)] : statusLines(result)) print(line)
   return result.problems.length > 0 ? 1 : 0
 }
@@ -195,7 +196,9 @@ async function iso(session: Session, parsed: Arguments, _: string[], { out }: Cl
   if (logins.length === 0)
     throw new UserError('nobody could log in to the disc', 'name your key with --ssh-key FILE')
   await mkdir(out, { recursive: true })
-  session.print(await makeDisc(session, logins, out, parsed.set('quick')))
+  session.print(
+    await makeDisc(session, { logins, out, isQuick: parsed.set('quick'), variant: parsed.text('variant') }),
+  )
   session.progress.note('Start each server from it, and run `orlop cluster create core@ADDRESS…`, or `add`.')
 }
 

@@ -32,6 +32,8 @@ export interface Parts {
   }
 }
 
+/** The builder's last line begins with this after a failure. */
+export const FAILURE = 'error: '
 export const PARTS_FILE = 'parts.json'
 export const DISC_FILE = 'disc.iso'
 /**

@@ -2,11 +2,16 @@ import { text } from 'node:stream/consumers'
 import { describeFailure } from '#lib/errors.ts'
 import type { Progress } from '#lib/progress.ts'
 import { buildParts } from './host/build.ts'
-import type { Job } from './job.ts'
+import { FAILURE, type Job } from './job.ts'
 
+const told = new Set<string>()
 /** Whoever has started the builder shows these lines, on a terminal of their own. */
 const progress: Progress = {
-  note: line => void process.stderr.write(`${line}\n`),
+  note(line) {
+    // The system is prepared several times, and says the same each time.
+    if (!told.has(line)) process.stderr.write(`${line}\n`)
+    told.add(line)
+  },
   begin: title => ({
     advance: () => undefined,
     end: summary => progress.note(summary ? `${title}: ${summary}` : title),
@@ -18,7 +23,7 @@ try {
 } catch (error) {
   const line = describeFailure(error)
   if (line === undefined) throw error
-  progress.note(line)
+  progress.note(`${FAILURE}${line}`)
   process.exitCode = 1
 }
 process.stderr.write('', () => process.exit())

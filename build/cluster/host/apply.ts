@@ -35,7 +35,7 @@ export async function apply(session: Session, options: ApplyOptions): Promise<vo
   needAnswer(cluster)
   if (folder.history.length === 0 && lastRecord(cluster) === undefined)
     throw new UserError('the cluster has not been started', 'type its `orlop cluster create` again')
-  if (!options.overrules) needDescent(session, cluster)
+  needDescent(session, cluster, options.overrules)
   const pending = pendingOf(folder, cluster)
   const settles = !['done', 'wait'].includes(stepFor(session, cluster).kind)
   const plan = [
@@ -74,7 +74,7 @@ async function change(session: Session, before: readonly Surveyed[], options: Ap
     session,
     answering(before).map(({ machine }) => machine),
   )
-  if (!options.overrules) needDescent(session, cluster)
+  needDescent(session, cluster, options.overrules)
   // Each machine gets the record with its change: once a login is revoked anywhere, no older clone may be applied.
   const next = await announce(session, cluster)
   const server = updateServerOf(session)

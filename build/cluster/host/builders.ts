@@ -16,7 +16,7 @@ import { unlessAbsent } from '#lib/host/files.ts'
 import { runTool } from '#lib/host/run.ts'
 import type { Progress } from '#lib/progress.ts'
 import { BUILD_PACKAGES, BUNDLES, isPackage, programFile } from '../../place.ts'
-import { type Job, PARTS_FILE, partFiles } from '../builder/job.ts'
+import { FAILURE, type Job, PARTS_FILE, partFiles } from '../builder/job.ts'
 import { linesOf, script, sh } from '../script.ts'
 import type { Shell } from './shell.ts'
 import { fetch, send } from './transfer.ts'
@@ -51,11 +51,12 @@ export function builderHere({ folder, progress, signal }: Place): Builder {
   return async job => {
     const words = ['--disable-warning=ExperimentalWarning', programFile('builder')]
     const child = spawn(process.execPath, words, { cwd: folder, signal, stdio: ['pipe', 'ignore', 'pipe'] })
-    child.stdin.end(JSON.stringify(job))
+    // A builder that does not read its job is judged by its status.
+    child.stdin.on('error', () => undefined).end(JSON.stringify(job))
     let last = ''
     createInterface({ input: child.stderr }).on('line', line => {
-      last = line
-      progress.note(line)
+      last = line.replace(FAILURE, '')
+      if (last === line) progress.note(line)
     })
     const [status, killer] = await once(child, 'close')
     if (status !== 0)
@@ -101,7 +102,7 @@ env ORLOP_CACHE="$top/cache" ${variables} nice -n 19 "$top/node_modules/node-lin
 cd parts
 wc -c -- *`
     const input = Readable.from([JSON.stringify({ ...job, out: 'parts' })])
-    const onLine = (line: string) => progress.note(`${name}: ${line}`)
+    const onLine = (line: string) => line.startsWith(FAILURE) || progress.note(`${name}: ${line}`)
     const listing = await shell.run(script('building', build), {
       ...UNPRIVILEGED,
       input,

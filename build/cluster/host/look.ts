@@ -70,6 +70,7 @@ async function lookAt(
       return { value: { name, ssh, ...result, wasAsked: asker !== undefined } }
     const isFinal =
       known === undefined ||
+      known.machineId !== undefined ||
       (own instanceof Unreachable && own.isRefused && result instanceof Unreachable && result.isRefused)
     if (result instanceof Unreachable && isFinal) throw result
     if (!(result instanceof Unreachable)) await result.shell.hangUp()

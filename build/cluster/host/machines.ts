@@ -8,7 +8,7 @@ import { type Applied, descends, differences, nextRecord, revisionOf, withRevisi
 import type { Script } from '../script.ts'
 import { recordScript } from '../scripts/apply.ts'
 import { lockIdOf, lockScript, SILENCE_S_MAX } from '../scripts/members.ts'
-import { installed, type Machine } from '../settings.ts'
+import { decodeSettings, installed, type Machine, SETTINGS_FILE } from '../settings.ts'
 import { answering, lastRecord, readSurvey, SURVEY, type Surveyed, speakerOf } from '../survey.ts'
 import { type Session, shown, sideBySide } from './session.ts'
 import { Unreachable } from './shell.ts'
@@ -59,12 +59,37 @@ export function needAnswer(cluster: readonly Surveyed[]): void {
     throw new UserError(`no machine answers; ${first.machine.name}: ${first.trouble}`)
 }
 
-/** `needDescent` refuses a folder that has not seen the last change. @throws UserError with the difference */
-export function needDescent({ folder }: Session, cluster: readonly Surveyed[]): void {
+/**
+ * `needDescent` refuses a folder that has not seen the last change, or whose list of machines was edited by hand.
+ *
+ * @throws UserError with the difference
+ */
+export function needDescent({ folder }: Session, cluster: readonly Surveyed[], overrules = false): void {
+  // etcd would take such a machine for another one.
+  const moved = answering(cluster).find(
+    ({ machine, seen }) => (seen.address ?? machine.address) !== machine.address,
+  )
+  if (moved !== undefined) {
+    const { machine, seen } = moved
+    throw new UserError(
+      `${folder.shown(SETTINGS_FILE)}: ${machine.name} has the address ${seen.address}`,
+      'put that back; to change it, remove the machine and add it',
+    )
+  }
   const record = lastRecord(cluster)
-  if (descends(folder, record)) return
-  const when = printable(`${record!.by} changed the cluster on ${`${record!.at}`.slice(0, 10)}`)
-  const lines = differences(record!.files, folder.files).map(line => `\n  ${line}`)
+  if (record === undefined || overrules) return
+  if (descends(folder, record)) {
+    // It would run on, and keep every login that is revoked later.
+    const names = new Set(installed(folder.settings).map(({ name }) => name))
+    const lost = installed(decodeSettings(record.files[SETTINGS_FILE] ?? '', 'the applied cluster.yml')).find(
+      ({ name }) => !names.has(name),
+    )
+    if (lost === undefined) return
+    const way = `put it back and run \`orlop cluster remove ${lost.name}\`; if that has run, \`orlop cluster apply --overrule\``
+    throw new UserError(`${folder.shown(SETTINGS_FILE)} lacks ${lost.name}`, way)
+  }
+  const when = printable(`${record.by} changed the cluster on ${`${record.at}`.slice(0, 10)}`)
+  const lines = differences(record.files, folder.files).map(line => `\n  ${line}`)
   const way = 'Pull that change, or undo it with `orlop cluster apply --overrule`'
   throw new UserError(
     `${when}, and this folder has not seen that. ${way}. This folder differs by:${lines.join('')}`,

@@ -1,7 +1,6 @@
 // Look and plan, for `create` and `add`. Nothing here changes anything, on a server or on this computer.
 
 import { join } from 'node:path'
-import { describeFailure, UserError } from '#lib/errors.ts'
 import { isThere, readIfThere } from '#lib/host/files.ts'
 import { readText } from '#lib/host/text.ts'
 import { readData } from '../../host/data.ts'
@@ -25,6 +24,7 @@ export interface Wishes {
   servers: readonly string[]
   /** `NAME=DISK[,DISK]…`. */
   disks: readonly string[]
+  variant?: string | undefined
   /** Files with public keys. */
   keyFiles: readonly string[]
 }
@@ -54,7 +54,10 @@ export async function prepare(
   if (folder.history.length > 0 && speakerOf(cluster) === undefined) refusals.push(NO_MAJORITY)
 
   const isMetal = folder.isNew && found.some(({ facts }) => facts.kind === 'metal')
-  const before = { ...folder.settings, ...(isMetal && { variant: 'metal' }) }
+  const variant = wishes.variant ?? (isMetal ? 'metal' : folder.settings.variant)
+  if (variant !== folder.settings.variant && (cluster.length > 0 || found.some(({ facts }) => facts.orlop)))
+    refusals.push(`--variant is for a new cluster, and this one runs ${folder.settings.variant}`)
+  const before = { ...folder.settings, variant }
   const servers = await Promise.all(
     found.map(async ({ name, ssh, facts }): Promise<Server> => {
       const resolved = await reach.resolve(ssh)
@@ -151,11 +154,5 @@ async function modulesOf(
   const rules = parseModuleRules(await readData(root, file), file)
   const isOwn = await isThere(join(folder.path, VARIANTS, `${variant}.json`))
   if (variant === 'default' && !isOwn) return rules
-  try {
-    return variantModules(rules, await readVariant(isOwn ? folder.path : root, variant))
-  } catch (error) {
-    throw error instanceof UserError
-      ? new UserError(`${folder.shown('cluster.yml')}: ${describeFailure(error)}`)
-      : error
-  }
+  return variantModules(rules, await readVariant(isOwn ? folder.path : root, variant))
 }

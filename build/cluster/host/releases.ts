@@ -6,6 +6,7 @@ import { replaceFile } from '#lib/host/durable.ts'
 import { isThere } from '#lib/host/files.ts'
 import type { Progress } from '#lib/progress.ts'
 import { releaseFolder } from '../../../update-engine/release/places.ts'
+import { sweep } from '../../fs/host/output.ts'
 import { publishRoots, readChannel, readReleases } from '../../release/host/folder.ts'
 import { beginKeys } from '../../release/host/keeper.ts'
 import { Keyring } from '../../release/host/keyring.ts'
@@ -19,6 +20,7 @@ import type { Builder } from './builders.ts'
 import type { Folder } from './folder.ts'
 
 export const CHANNEL = 'stable'
+const PARTS_PREFIX = '.parts-'
 const ROOT_DAYS = 3650
 /** It has the hash of the release's system. */
 const SYSTEM_FILE = 'system'
@@ -165,7 +167,10 @@ export class Releases {
     use: (parts: Parts, at: (name: string) => string) => Promise<T>,
   ): Promise<T> {
     const { variant, extensions } = this.#folder.settings
-    const out = join(this.path, '.parts')
+    // The builder of a command that was killed may still be writing to its own folder.
+    await mkdir(this.path, { recursive: true })
+    await sweep(this.path, PARTS_PREFIX)
+    const out = join(this.path, `${PARTS_PREFIX}${process.pid}`)
     const task = this.#progress.begin(`Building the variant ${variant}`)
     try {
       await builder({ ...job, out, variant, extensions }).finally(() => task.end())

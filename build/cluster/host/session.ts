@@ -50,7 +50,7 @@ export async function shown<T>(
   title: string,
   work: () => Promise<T>,
 ): Promise<T> {
-  const task = progress.begin(title)
+  const task = progress.begin(title, { isRow: true })
   try {
     const result = await work()
     task.end()

@@ -31,7 +31,11 @@ export async function send(
   const sizes = await Promise.all(
     cargo.flatMap(({ here }) => here.map(async path => (await stat(path)).size)),
   )
-  const task = progress.begin(title, { total: sizes.reduce((sum, size) => sum + size, 0), unit: 'bytes' })
+  const task = progress.begin(title, {
+    total: sizes.reduce((sum, size) => sum + size, 0),
+    unit: 'bytes',
+    isRow: true,
+  })
   try {
     for (const { there, here } of cargo) {
       const hash = createHash('sha256')
@@ -69,7 +73,11 @@ export async function fetch(
   progress: Progress,
   way: Way = {},
 ): Promise<void> {
-  const task = progress.begin(title, { total: files.reduce((sum, { size }) => sum + size, 0), unit: 'bytes' })
+  const task = progress.begin(title, {
+    total: files.reduce((sum, { size }) => sum + size, 0),
+    unit: 'bytes',
+    isRow: true,
+  })
   try {
     for (const { there, here, size } of files) {
       await mkdir(dirname(here), { recursive: true })

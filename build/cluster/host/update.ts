@@ -162,17 +162,17 @@ async function updateNow(session: Session, machine: Machine, version: string): P
 /** `makeDisc` writes the cluster's release as a disc on which these keys may log in. It returns the file's path. */
 export async function makeDisc(
   session: Session,
-  logins: readonly Login[],
-  out: string,
-  isQuick: boolean,
+  wish: { logins: readonly Login[]; out: string; isQuick: boolean; variant: string | undefined },
 ): Promise<string> {
+  const { logins, out, isQuick } = wish
   const { folder, releases } = session
   if (whyNotHere() !== undefined)
     throw new UserError(`a disc is built on Linux x86-64 only, and ${whyNotHere()}`)
   const builder = builderFor(session, [])
   let version: string
   if (installed(folder.settings).length === 0) {
-    await folder.setSettings({ ...folder.settings, ...(folder.isNew && { variant: 'metal' }) })
+    const variant = wish.variant ?? (folder.isNew ? 'metal' : folder.settings.variant)
+    await folder.setSettings({ ...folder.settings, variant })
     if (folder.logins.length === 0) await folder.setLogins(logins)
     version = await releases.make(builder, isQuick)
     await releases.offer()

@@ -271,7 +271,7 @@ export class World {
       identity: server.files.get(IDENTITY),
       version: VERSION,
       userData: server.files.get(USER_DATA),
-      mesh: { secret: server.secret },
+      mesh: { secret: server.secret, addresses: [server.address] },
       record: server.files.get('/var/lib/orlop/cluster/applied.json'),
       unfinished: server.isUnfinished ? 'yes' : '',
       settings,

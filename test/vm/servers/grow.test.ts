@@ -49,6 +49,13 @@ await t.test('on five servers, four at a time', { timeout: 0 }, async t => {
     async 'it grows to four under requests, by a command that is killed in each step between machines'(t) {
       await visited(t, ['core-01'], async () => {
         const add = ['add', ...(await rent('core-02', 'core-03', 'core-04'))]
+        const knock = port =>
+          `timeout 10 bash -c ': > /dev/tcp/${servers['core-01'].address}/${port}' 2> /dev/null && echo ${port}`
+        t.equal(
+          await ann.ssh(servers['core-02'].dest, `${[80, 2379, 2380, 2386, 49153].map(knock).join('; ')}; :`),
+          '80',
+          'a stranger reaches only the app',
+        )
         await killInEach(t, ann, add, [
           [/Proving that the machines/, 4000],
           [/etcd: adding core-02/, 0],

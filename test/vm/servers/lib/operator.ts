@@ -147,8 +147,8 @@ export class Operator {
   }
 
   /** Runs the user's own ssh, and returns its output. */
-  async ssh(destination: string, command: string): Promise<string> {
-    const words = ['-o', 'BatchMode=yes', destination, command]
+  async ssh(destination: string | string[], command: string): Promise<string> {
+    const words = ['-o', 'BatchMode=yes', destination, command].flat()
     return (await promisify(execFile)('ssh', words, { env: this.env })).stdout.trim()
   }
 }
