@@ -8,6 +8,7 @@ import { Folder } from './host/folder.ts'
 import { findLogins, parseLogins } from './logins.ts'
 import { nameServers, readDiskWishes } from './names.ts'
 import { decodeSettings, encodeSettings, newSettings, windowOf } from './settings.ts'
+import { isUnfounded } from './survey.ts'
 import { userDataOf } from './user-data.ts'
 import { commonVersion, nextVersion, spentVersions } from './versions.ts'
 
@@ -209,4 +210,12 @@ Boot0003* Shell\tFvFile(x)\nBoot0004* other\tHD(1,GPT,${other},0x800,0x1)\nBoot0
   t.equal(order('0002,0001,000A'), '000A,0002,0001')
   t.equal(order('0001,0004,0003'), '0001,000A,0004,0003')
   t.equal(bootOrder('BootOrder: 0001', esp, [esp]), undefined)
+})
+
+t.test('etcd is founded only if every machine and the folder say that it never was', async t => {
+  const blank = { seen: { etcd: { settings: '' } } }
+  t.ok(isUnfounded([blank, blank], []))
+  t.notOk(isUnfounded([blank, { trouble: 'down' }], []))
+  t.notOk(isUnfounded([blank, { seen: { etcd: { settings: 'ETCD_PROXY=on' } } }], []))
+  t.notOk(isUnfounded([blank], ['1 abc']))
 })

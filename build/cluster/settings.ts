@@ -1,11 +1,11 @@
 // cluster.yml, format 1. It is edited by people and by the commands, which keep the comments.
 
-import { isIPv4 } from 'node:net'
 import { isDeepStrictEqual } from 'node:util'
 import { parseDocument } from 'yaml'
 import { UserError } from '#lib/errors.ts'
 import { printable } from '#lib/printable.ts'
 import { readYamlSettings } from '#lib/text/yaml-values.ts'
+import { addressFamily } from '../../daemons/cloudinit/source/address.ts'
 import { StrictObject } from '../rootfs/strict.ts'
 import { parseDestination } from './destination.ts'
 
@@ -109,7 +109,8 @@ function decodeMachine(name: string, entry: StrictObject, file: string): Machine
     throw new UserError(`${file}: the machine '${printable(name)}' must have ${MACHINE_NAME_RULE}`)
   const address = (key: string): string => {
     const text = entry.text(key)
-    if (!isIPv4(text)) throw new UserError(`${file}: "machines.${name}.${key}" must be an IPv4 address`)
+    if (addressFamily(text) !== 4)
+      throw new UserError(`${file}: "machines.${name}.${key}" must be an IPv4 address`)
     return text
   }
   const machine: Machine = {

@@ -1,7 +1,7 @@
 // The look at a machine of the cluster: one script that changes nothing.
 
-import { isIPv4 } from 'node:net'
 import { printable } from '#lib/printable.ts'
+import { addressFamily } from '../../daemons/cloudinit/source/address.ts'
 import { ETCD_SETTINGS, isMemberSettings, type Member, type Node } from './etcd.ts'
 import { decodeIdentity, IDENTITY_FILE, type Identity } from './identity.ts'
 import { type Applied, newest } from './lineage.ts'
@@ -79,7 +79,7 @@ export function readSurvey(output: string): Seen {
     version: reportedVersion(sections.version),
     userData: sections.userData ?? '',
     secret: /^[0-9a-f]{64}$/.test(`${secret}`) ? secret : undefined,
-    address: isIPv4(`${addresses?.[0]}`) ? addresses![0] : undefined,
+    address: addressFamily(`${addresses?.[0]}`) === 4 ? addresses![0] : undefined,
     record: isRecord ? (record as Applied) : undefined,
     isUnfinished: Boolean(sections.unfinished),
     isHolding: Boolean(sections.holding),

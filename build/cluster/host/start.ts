@@ -96,7 +96,6 @@ async function untilReady(session: Session, machine: Machine): Promise<void> {
     const why = printable(await shell.run(lackScript(session.folder.settings.extensions))).trim()
     return why === '' ? { value: undefined } : { why }
   }
-  if ('value' in (await look())) return
   const late = (unit: string) =>
     new UserError(
       `${machine.name}: ${unit} is not ready`,

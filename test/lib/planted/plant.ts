@@ -7,6 +7,7 @@ import { APPS_LOSSES } from '../../planted/losses-apps.ts'
 import { DISKS_LOSSES } from '../../planted/losses-disks.ts'
 import { ETCD_LOSSES } from '../../planted/losses-etcd.ts'
 import { GUARDS_LOSSES } from '../../planted/losses-guards.ts'
+import { SERVERS_LOSSES } from '../../planted/losses-servers.ts'
 import { MESH_CONFIG_MISTAKES } from '../../planted/mesh-config.ts'
 import { MESH_DAEMON_MISTAKES } from '../../planted/mesh-daemon.ts'
 import { MESH_NAMES_MISTAKES } from '../../planted/mesh-names.ts'
@@ -22,7 +23,13 @@ const PARAMETER = 'planted'
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url))
 
 /** `LOSSES` holds the mistakes that lose data or open a port. A test of `npm test` must find each. */
-export const LOSSES: readonly Mistake[] = [...APPS_LOSSES, ...DISKS_LOSSES, ...ETCD_LOSSES, ...GUARDS_LOSSES]
+export const LOSSES: readonly Mistake[] = [
+  ...APPS_LOSSES,
+  ...DISKS_LOSSES,
+  ...SERVERS_LOSSES,
+  ...ETCD_LOSSES,
+  ...GUARDS_LOSSES,
+]
 
 /** `MISTAKES` holds the bugs that ordinary test files must find. */
 export const MISTAKES: readonly Mistake[] = [

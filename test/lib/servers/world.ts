@@ -31,7 +31,8 @@ function filesIn(text) {
   return new Map([...text.matchAll(PUT)].map(([, content, path]) => [path, unquoted(content)]))
 }
 
-export class Server {
+/** `Server` runs its old system, or Orlop from memory or from its disk. */
+class Server {
   state = 'old'
   boots = 0
   isDead = false
@@ -80,6 +81,7 @@ export class Server {
   }
 }
 
+/** `World` is the servers, their etcd, and a log of all scripts. */
 export class World {
   servers = new Map()
   members = []

@@ -73,7 +73,7 @@ await t.test('on one server', { timeout: 0 }, async t => {
         [/starting from its disk/, 2000],
         [/sending releases/, 3000],
         [/applying the configuration/, 4000],
-        [/starting mesh, etcd/, 500],
+        [/starting mesh, etcd/, 0],
         [/\+ web/, 3000],
       ])
       await ann.said(...create)

@@ -44,11 +44,7 @@ export async function install(
 ): Promise<void> {
   if (process.getuid?.() !== 0) throw new UserError('only root can write to disks', 'use sudo')
   const own = await readOwnList(memory.list)
-  if (settings.version !== undefined && settings.version !== own.version)
-    throw new UserError(
-      `-V ${settings.version}: this system is version ${own.version}, and installs itself`,
-      `start the machine with the files of ${settings.version}`,
-    )
+  needVersion(settings.version, own.version)
   const need = { size: own.size, overwrites: settings.overwrites, isUefi: existsSync(UEFI) }
   const disk = await findDisk(settings.disk, need)
   if (!settings.overwrites) await needBlank(disk)
@@ -107,6 +103,14 @@ export async function install(
       output.warn(describeFailure(error) ?? String(error)),
     )
   if (settings.restarts) await runTool('systemctl', ['reboot'])
+}
+
+function needVersion(wanted: string | undefined, own: string): void {
+  if (wanted === undefined || wanted === own) return
+  throw new UserError(
+    `-V ${wanted}: this system is version ${own}, and installs itself`,
+    `start the machine with the files of ${wanted}`,
+  )
 }
 
 function argumentsOf(

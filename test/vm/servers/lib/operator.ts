@@ -47,6 +47,7 @@ export async function installPackage(t: Test): Promise<string> {
   return join(place, 'node_modules/.bin/orlop')
 }
 
+/** `Operator` has a home, an SSH key, and a project folder. */
 export class Operator {
   readonly user: User
   /** The folder where the commands are typed. */

@@ -1,0 +1,73 @@
+import { edits, type Mistake } from '../lib/planted/bug.ts'
+
+const CLUSTER = 'build/cluster'
+const mistake = (name: string, test: string, file: string, from: string, to: string): Mistake => ({
+  name: `orlop cluster: ${name}`,
+  test: `${CLUSTER}/${test}.test.ts`,
+  edits: edits(`${CLUSTER}/${file}.ts`, [from, to]),
+})
+
+/** Mistakes in the code that erases rented servers, and changes their cluster. */
+export const SERVERS_LOSSES: readonly Mistake[] = [
+  mistake(
+    'disks are erased though the proof fails',
+    'takeover',
+    'host/takeover',
+    'refuse(unreachablePairs(',
+    'void (unreachablePairs(',
+  ),
+  mistake(
+    'a disk is found by its size alone',
+    'takeover',
+    'disks',
+    'serial === id.serial : uuid',
+    'true : uuid',
+  ),
+  mistake(
+    'one --erase counts for all servers',
+    'takeover',
+    'host/grow',
+    'unnamed.length === 0',
+    'words.length > 0',
+  ),
+  mistake(
+    'a copy of the root is erased',
+    'plan',
+    'disks',
+    "device['maj:min'] === numbers",
+    "device['maj:min'] === numbers || device.uuid === uuid",
+  ),
+  mistake('half of a volume is erased', 'plan', 'disks', 'torn.length > 0', 'false'),
+  mistake("the plan erases the cluster's own disk", 'plan', 'plan', 'one => one.id === id', '() => false'),
+  mistake(
+    "the server erases the cluster's own disk",
+    'host/shell',
+    'scripts/install',
+    'and is not erased"; exit 1;',
+    'and is not erased";',
+  ),
+  mistake('a value is not quoted', 'host/shell', 'script', 'shellQuote(String(part))', 'String(part)'),
+  mistake("an app's home is reset", 'takeover', 'host/remove', 'options.losesData ?', 'true ?'),
+  mistake(
+    'a member goes while another is down',
+    'takeover',
+    'etcd',
+    'unwell === undefined ? remove(going) : waiting',
+    'remove(going)',
+  ),
+  mistake(
+    'an old clone is applied',
+    'takeover',
+    'lineage',
+    'return digestOf(folder.files) === digestOf(record.files)',
+    'return true',
+  ),
+  mistake('the update server is not guarded', 'folder', 'user-data', 'ports: [String(UPDATE_PORT)],', ''),
+  mistake(
+    'etcd is founded while a machine is away',
+    'folder',
+    'survey',
+    'history.length === 0 && cluster.every(isBlank)',
+    'cluster.some(isBlank)',
+  ),
+]
