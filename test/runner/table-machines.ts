@@ -51,10 +51,10 @@ export const ON_MACHINES: readonly Listed[] = [
     of: SERVERS,
   },
   {
-    path: 'test/vm/servers/disc.test.ts',
+    path: 'test/vm/servers/second-day.test.ts',
     needs: 'machine',
     tier: 'long',
-    seconds: 600,
+    seconds: 1500,
     image: 'quick',
     of: SERVERS,
   },

@@ -9,7 +9,7 @@ import { Folder } from '../../cluster/host/folder.ts'
 import { grow } from '../../cluster/host/grow.ts'
 import { firstSurvey, needAnswer } from '../../cluster/host/machines.ts'
 import { readKeyFiles } from '../../cluster/host/prepare.ts'
-import { dnsAdvice, fleetctl, ssh, whyNoDeploy } from '../../cluster/host/reach.ts'
+import { deploy, dnsAdvice, fleetctl, ssh, whyNoDeploy } from '../../cluster/host/reach.ts'
 import { Releases } from '../../cluster/host/releases.ts'
 import { machineNamed, remove } from '../../cluster/host/remove.ts'
 import type { Session } from '../../cluster/host/session.ts'
@@ -155,7 +155,7 @@ async function create(session: Session, parsed: Arguments, servers: string[]): P
     )
   const disks = parsed.all('disk')
   asUsage('cluster', () => readDiskWishes(disks, nameServers(servers, session.folder.settings.machines)))
-  const deploy =
+  const words =
     file === undefined
       ? undefined
       : [...routes.flatMap(route => ['--route', route]), ...(parsed.rest ?? []), file]
@@ -169,10 +169,10 @@ async function create(session: Session, parsed: Arguments, servers: string[]): P
     isDryRun,
     isQuick: parsed.set('quick'),
     wayBackMinutes: parsed.count('way-back', WAY_BACK_MINUTES)!,
-    refusals: async () => (deploy === undefined ? [] : await whyNoDeploy(deploy)),
+    refusals: async () => (words === undefined ? [] : await whyNoDeploy(words)),
   })
-  if (deploy === undefined || isDryRun) return 0
-  const status = await fleetctl(session, ['deploy', '--yes', ...deploy])
+  if (words === undefined || isDryRun) return 0
+  const status = await deploy(session, words)
   if (status === 0) for (const line of await dnsAdvice(session, routes)) session.print(line)
   return status
 }

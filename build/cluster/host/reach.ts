@@ -6,21 +6,28 @@ import { once } from 'node:events'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { constants, tmpdir } from 'node:os'
 import { join } from 'node:path'
+import type { Phase } from '#lib/apps/head.ts'
+import type { AppsBody } from '#lib/apps/shapes.ts'
 import { UserError } from '#lib/errors.ts'
 import { tryTool } from '#lib/host/run.ts'
+import { printable } from '#lib/printable.ts'
 import { programFile } from '../../place.ts'
 import { splitSshWords } from '../../vm/machine/ssh-arguments.ts'
-import { script, sh } from '../script.ts'
+import { jsonOf, script, sh } from '../script.ts'
+import { APPS } from '../scripts/members.ts'
 import { installed, type Machine, publicAddress } from '../settings.ts'
 import { sshStandIn } from '../ssh-arguments.ts'
 import { LOGINS_AT_ONCE_MAX } from './machines.ts'
-import type { Session } from './session.ts'
+import { type Look, type Session, shown, until } from './session.ts'
 
 const FLEET_RUNS = script(
   'finding fleet',
   sh`systemctl is-active --quiet fleet.service || { echo 'it does not run' >&2; exit 1; }`,
 )
 const FLEETCTL = ['--disable-warning=ExperimentalWarning', programFile('fleetctl')]
+const BUSY: readonly Phase[] = ['preparing', 'rolling', 'watching', 'returning', 'removing']
+/** A service gets ten minutes to pass, and an app has several. */
+const ROLLOUT_MS_MAX = 3_600_000
 /** RFC 6761 keeps these names out of the public DNS. */
 const RESERVED = /(^|\.)(test|example|invalid|localhost)$/
 
@@ -90,6 +97,19 @@ async function firstToAnswer({ reach }: Session, machines: readonly Machine[]): 
     if (first !== undefined) return first
   }
   throw reasons[0] ?? new UserError('the cluster has no machine yet', 'run `orlop cluster create USER@HOST`')
+}
+
+/** `deploy` runs `fleetctl deploy`, after any roll-out that a killed command has begun. It returns fleetctl's status. */
+export async function deploy(session: Session, words: readonly string[]): Promise<number> {
+  const shell = await session.reach.machine(await firstToAnswer(session, installed(session.folder.settings)))
+  const look = async (): Promise<Look<undefined>> => {
+    const busy = jsonOf<AppsBody>(await shell.run(APPS))?.apps?.find(({ phase }) => BUSY.includes(phase))
+    return busy === undefined ? { value: undefined } : { why: printable(busy.name) }
+  }
+  const late = (app: string) =>
+    new UserError(`${app} is still rolling out`, `see \`orlop cluster fleetctl apps ${app}\``)
+  await shown(session, 'Waiting until no app rolls out', () => until(session, ROLLOUT_MS_MAX, look, late))
+  return await fleetctl(session, ['deploy', '--yes', ...words])
 }
 
 /** `whyNoDeploy` has fleetctl read the Compose file and the flags, which needs no cluster. */
