@@ -5,6 +5,7 @@ import { readdir, readFile, stat } from 'node:fs/promises'
 import { join, relative } from 'node:path'
 import { unlessAbsent } from '#lib/host/files.ts'
 import { channelPath, RELEASE_FILE, releaseFolder } from '../../../update-engine/release/places.ts'
+import { sha256File } from '../../host/image.ts'
 import { linesOf, script, sh } from '../script.ts'
 import { RELEASES_FOLDER } from '../scripts/places.ts'
 import type { Machine } from '../settings.ts'
@@ -17,6 +18,8 @@ type Listing = Map<string, { size: number; hash: string }>
 
 /** No part of such a path is hidden, or leads upwards. */
 const PATH = /^(?:\w[\w.-]*\/){1,4}\w[\w.+-]*$/
+/** The service would take the folder over at its start, but it may run already. */
+const MAKE_FOLDER = sh`install -d -o updates -g updates -m 700 /var/lib/update-server`
 const LIST = script(
   'listing the releases',
   sh`cd ${RELEASES_FOLDER} 2> /dev/null || exit 0
@@ -97,14 +100,35 @@ export async function push(session: Session, server: Machine, spent: readonly st
   const folders = spent.flatMap(version =>
     [releaseFolder(version), kitFolder(version)].map(one => `${RELEASES_FOLDER}/${one}`),
   )
-  // The service would take the folder over at its start, but it may run already.
-  await shell.run(script('making room', sh`install -d -o updates -g updates -m 700 /var/lib/update-server`))
+  await shell.run(script('making room', MAKE_FOLDER))
   const cargo = paths.map(path => ({
     there: `${RELEASES_FOLDER}/${path}`,
     here: [join(releases.path, path)],
   }))
   if (cargo.length > 0) await send(shell, cargo, `${server.name}: sending releases`, progress)
   if (folders.length > 0) await shell.run(script('deleting old releases', sh`rm -rf ${folders}`))
+}
+
+/** `copyOwnRoot` has a machine take the largest file of the release that it runs from its own slot, to save the upload. */
+export async function copyOwnRoot(
+  { releases, reach }: Session,
+  server: Machine,
+  version: string,
+): Promise<void> {
+  const path = `${releaseFolder(version)}/root.img`
+  const info = await unlessAbsent(stat(join(releases.path, path)))
+  if (info === undefined) return
+  const hash = await sha256File(join(releases.path, path))
+  const copy = sh`${MAKE_FOLDER}
+mkdir -p ${`${RELEASES_FOLDER}/${releaseFolder(version)}`}
+cd ${`${RELEASES_FOLDER}/${releaseFolder(version)}`}
+[ ! -e root.img ] || exit 0
+trap 'rm -f .root.img.part' EXIT
+head -c ${info.size} "/run/orlop/dev/root-$(sed -E 's/.*orlop.slot=(.).*/\\1/' /proc/cmdline)" > .root.img.part
+[ "$(sha256sum < .root.img.part)" = ${`${hash}  -`} ] || exit 0
+sync .root.img.part
+mv .root.img.part root.img`
+  await (await reach.machine(server)).run(script('copying its own system', copy))
 }
 
 /** `hasChannel` tells whether a machine has releases to serve. */

@@ -3,9 +3,9 @@ import { isThere } from '#lib/host/files.ts'
 import { channelPath } from '../../../update-engine/release/places.ts'
 import { installed, type Machine } from '../settings.ts'
 import { answering, type Surveyed } from '../survey.ts'
-import { hasChannel, pull, push } from './mirror.ts'
+import { copyOwnRoot, hasChannel, pull, push } from './mirror.ts'
 import { CHANNEL } from './releases.ts'
-import type { Session } from './session.ts'
+import { type Session, shown } from './session.ts'
 
 /** `updateServerOf` returns the machine that serves the releases, if it is installed. */
 export function updateServerOf({ folder: { settings } }: Session): Machine | undefined {
@@ -19,9 +19,14 @@ export async function stock(session: Session, cluster: readonly Surveyed[], serv
     ({ machine, seen }) => machine.name !== server.name && seen.userData.includes('update-server.service'),
   )
   if (former !== undefined) await pull(session, former.machine)
-  if (await isThere(join(session.releases.path, channelPath(CHANNEL)))) await push(session, server)
-  else
-    session.progress.note(
+  if (!(await isThere(join(session.releases.path, channelPath(CHANNEL)))))
+    return session.progress.note(
       `${server.name} has no release to serve; run \`orlop cluster update\` before you add a machine.`,
     )
+  const running = cluster.find(({ machine }) => machine.name === server.name)?.seen?.version
+  if (running !== undefined)
+    await shown(session, `${server.name}: copying its own system`, () =>
+      copyOwnRoot(session, server, running),
+    )
+  await push(session, server)
 }
