@@ -12,8 +12,8 @@ import { CURL, type Seen, SURVEY_COMMANDS, type Surveyed, speakerOf } from './su
 export interface Status {
   id: string
   machines: MachineStatus[]
-  /** The names of those who hold the reboot lock. */
-  lock: string[]
+  /** The names of those who hold the reboot lock; null without a majority. */
+  lock: string[] | null
   rollout: Pick<Rollout, 'version' | 'state'> | null
   /** Each of them needs a person. */
   problems: string[]
@@ -97,7 +97,10 @@ export function statusOf(
   return {
     id: settings.id,
     machines,
-    lock: holders.map(id => settings.machines.find(({ machineId }) => machineId === id)?.name ?? id),
+    lock:
+      speaker === undefined
+        ? null
+        : holders.map(id => settings.machines.find(({ machineId }) => machineId === id)?.name ?? id),
     rollout: rollout ? { version: printable(`${rollout.version}`), state: rollout.state } : null,
     problems: problems.map(printable),
     notes: [
@@ -124,7 +127,9 @@ function problemsOf({ machineId }: Machine, seen: Seen, cluster: readonly Survey
   return [
     ...(lines === undefined ? ['runs no mesh'] : []),
     ...cutOff.map(({ machine }) => `does not reach ${machine.name} through the mesh`),
-    ...(hasMajority && !seen.etcd.hasMajority ? ['has an etcd that does not answer'] : []),
+    ...((hasMajority ? !seen.etcd.hasMajority : !seen.etcd.isRunning)
+      ? ['has an etcd that does not answer']
+      : []),
     ...(seen.etcd.hasMajority && !fleet.includes(machineId!) ? ['is not listed by fleet'] : []),
     ...linesOf(failed).map(unit => `has the failed unit ${unit}`),
     ...(seen.isUnfinished ? ['has a configuration that was applied in part; run `orlop cluster apply`'] : []),
@@ -152,7 +157,7 @@ export function statusLines({ machines, lock, rollout, problems, notes }: Status
         .join('  ')
         .trimEnd(),
     ),
-    `reboot lock: ${lock.join(', ') || 'free'}`,
+    `reboot lock: ${lock === null ? 'unknown' : lock.join(', ') || 'free'}`,
     ...(rollout === null ? [] : [`roll-out of ${rollout.version}: ${rollout.state}`]),
     ...notes.map(line => `note: ${line}`),
     ...problems.map(line => `problem: ${line}`),

@@ -21,12 +21,11 @@ docker ps -q --no-trunc | sort; sudo find /etc /var/lib/coreos-install /var/lib/
 /** A Docker daemon needs root, so the user's computer borrows that of a machine, once there is one. */
 async function lendDocker(t, { env, user }, destination) {
   const [socket, config] = [join(user.home, 'docker.sock'), join(user.home, 'docker')]
-  let pulled: Promise<unknown> | undefined
+  let hasBase = false
   const run = (command, stdio) => spawn('ssh', ['-o', 'BatchMode=yes', destination, command], { env, stdio })
   const relay = createServer({ pauseOnConnect: true }, async connection => {
     // BuildKit does not ask a registry mirror without TLS.
-    pulled ??= once(run('docker pull nginx', 'ignore'), 'exit')
-    await pulled
+    hasBase ||= (await once(run('docker pull nginx', 'ignore'), 'exit'))[0] === 0
     run('docker system dial-stdio', [connection, connection, 'ignore']).on('spawn', () =>
       connection.destroy(),
     )

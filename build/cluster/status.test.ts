@@ -1,0 +1,74 @@
+import t from 'tap'
+import { printed } from '../../test/lib/servers/reports.ts'
+import { newSettings } from './settings.ts'
+import { statusLines, statusOf } from './status.ts'
+import { readSurvey } from './survey.ts'
+
+const machines = [1, 2, 3].map(at => ({
+  name: `core-0${at}`,
+  address: `10.0.0.${at}`,
+  machineId: `${at}`.repeat(32),
+}))
+const settings = { ...newSettings('0123456789abcdef'), updateServer: 'core-01', machines }
+const holding = (...holders) => ({ node: { value: JSON.stringify({ holders }) } })
+const WELL = {
+  version: '1.0.0',
+  mesh: { secret: 'a'.repeat(64) },
+  etcd: 'active',
+  lock: holding(),
+  members: {
+    members: machines.map(({ address }, at) => ({ ID: `${at}`, peerURLs: [`http://${address}:2380`] })),
+  },
+  fleet: { machines: machines.map(({ machineId }) => ({ id: machineId })) },
+  peers: { members: [] },
+  group: { id: 'stable' },
+}
+
+/** A machine without a report is down. */
+function lines(...reports) {
+  const cluster = machines.map((machine, at) =>
+    reports[at]
+      ? { machine, seen: readSurvey(printed({ ...WELL, ...reports[at] })) }
+      : { machine, trouble: 'timed out' },
+  )
+  return statusLines(statusOf(settings, cluster, []))
+}
+
+t.test('a roll-out in progress needs nobody', async t => {
+  const first = {
+    lock: holding('2'.repeat(32)),
+    group: { id: 'stable', rollout: { version: '1.0.1', state: 'running' } },
+  }
+  t.strictSame(lines(first, { agent: { operation: 'UPDATED_NEED_REBOOT', newVersion: '1.0.1' } }, {}), [
+    'NAME     ADDRESS   STATE    ETCD    VERSION',
+    'core-01  10.0.0.1  healthy  member  1.0.0',
+    'core-02  10.0.0.2  healthy  member  1.0.0, restarts into 1.0.1',
+    'core-03  10.0.0.3  healthy  member  1.0.0',
+    'reboot lock: core-02',
+    'roll-out of 1.0.1: running',
+  ])
+})
+
+t.test('each trouble is named once', async t => {
+  const down = address => ({ peers: { members: [{ address, state: 'down' }] } })
+  const halted = { id: 'stable', rollout: { version: '1.0.1', state: 'halted', why: 'core-02 failed' } }
+  const cases = [
+    [[down('10.0.0.3'), down('10.0.0.3')], 'core-03 is unreachable: timed out'],
+    [[down('10.0.0.2'), {}, {}], 'core-01 does not reach core-02 through the mesh'],
+    [[{}, { lock: '' }, {}], 'core-02 has an etcd that does not answer'],
+    [[{}, {}, { fleet: '' }], 'core-03 is not listed by fleet'],
+    [[{ failed: 'a\x1b.service\n' }, {}, {}], 'core-01 has the failed unit a .service'],
+    [[{ group: halted }, {}, {}], 'the roll-out of 1.0.1 is halted: core-02 failed'],
+    [[{ group: '' }, {}, {}], 'the update server on core-01 does not answer; run `orlop cluster apply`'],
+    [
+      [{ lock: holding('orlop-cluster@core-02') }, {}, {}],
+      'a command has left the reboot lock behind; run `locksmithctl unlock orlop-cluster@core-02`',
+    ],
+  ]
+  for (const [reports, problem] of cases)
+    t.strictSame(
+      lines(...reports).filter(line => line.startsWith('problem')),
+      [`problem: ${problem}`],
+    )
+  t.match(lines({ lock: '' }).join('\n'), /reboot lock: unknown.*etcd has no majority/s)
+})
