@@ -20,9 +20,11 @@ export interface Session {
   progress: Progress
   signal: AbortSignal
   print(line: string): void
-  /** The pause between two looks at something that is awaited. */
+  /** The least pause between two looks at something that is awaited. */
   pauseMs: number
 }
+
+const PAUSES_MAX = 5
 
 /** `refuse` throws all reasons as one error, if there are any. */
 export function refuse(reasons: readonly string[], outcome = 'nothing was changed'): void {
@@ -71,10 +73,13 @@ export async function until<T>(
   look: () => Promise<Look<T>>,
   late: (why: string) => Error,
 ): Promise<T> {
-  for (const endAt = performance.now() + limitMs; ; await pause(pauseMs, undefined, { signal })) {
+  for (const endAt = performance.now() + limitMs; ; ) {
+    const beganAt = performance.now()
     const result = await look()
     if ('value' in result) return result.value
     if (performance.now() > endAt) throw late(result.why)
+    // A slow look shows a busy machine, which the looks must not keep from its work.
+    await pause(Math.min(pauseMs + performance.now() - beganAt, PAUSES_MAX * pauseMs), undefined, { signal })
   }
 }
 
