@@ -122,7 +122,7 @@ export async function withLock<T>(
   let said = ''
   const output = (bytes: Buffer) => {
     if (said === '' && bytes.includes('waiting'))
-      session.progress.note('Waiting for the reboot lock, which a machine holds.')
+      session.progress.note('Waiting for the reboot lock, which a machine or another command holds.')
     said = `${said.slice(-16)}${bytes}`
     if (said.includes('locked')) locked.resolve()
   }

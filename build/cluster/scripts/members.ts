@@ -12,7 +12,8 @@ export const SILENCE_S_MAX = 180
 /** A machine keeps the lock for 20 minutes at most after its restart. */
 const LOCK_TRIES_MAX = 300
 const LOCK_PAUSE_S = 5
-const COLLEAGUE_S_MAX = 60
+/** It outlasts the hold of a command whose network has gone. */
+const COLLEAGUE_S_MAX = 2 * SILENCE_S_MAX
 const UNLOCK_TRIES_MAX = 12
 const DATA = '/var/lib/etcd'
 const curl = sh`curl -sS --noproxy '*' --max-time 30`
@@ -30,22 +31,28 @@ export function lockIdOf(machine: string): string {
  */
 export function lockScript(machine: string, by: string, stale: readonly string[], hasEtcd: boolean): Script {
   const id = lockIdOf(machine)
+  const isHeld = sh`${curl} ${`${ETCD}/v2/keys/coreos.com/updateengine/rebootlock/semaphore`} | grep -qF`
+  // An unlock that has timed out may have been applied all the same.
+  const release = sh`for try in $(seq ${UNLOCK_TRIES_MAX}); do
+  case $(locksmithctl unlock ${id} 2>&1) in '' | *'holder does not exist'*) break ;; esac
+  sleep ${LOCK_PAUSE_S}
+done`
   const take = sh`for id in ${[...stale, id]}; do
-  ! ${curl} ${`${ETCD}/v2/keys/coreos.com/updateengine/rebootlock/semaphore`} | grep -qF "$id" ||
+  ! ${isHeld} "$id" ||
     locksmithctl unlock "$id" 2> /dev/null || :
 done
 tries=0
-until problem=$(locksmithctl lock ${id} 2>&1); do
+until problem=$(locksmithctl lock ${id} 2>&1) || ${isHeld} ${`"${id}\\"`}; do
   [ $((tries += 1)) -lt ${LOCK_TRIES_MAX} ] || { echo "$problem; see locksmithctl status" >&2; exit 1; }
   echo waiting
   sleep ${LOCK_PAUSE_S}
 done
-trap ${sh`for try in $(seq ${UNLOCK_TRIES_MAX}); do locksmithctl unlock ${id} 2> /dev/null && break; sleep ${LOCK_PAUSE_S}; done`.text} EXIT`
+trap ${release.text} EXIT`
   return script(
     'holding the reboot lock',
     sh`trap 'exit 1' HUP PIPE TERM
 exec 9>> ${COMMAND_FILE}
-flock -w ${COLLEAGUE_S_MAX} 9 || { echo "a command of $(cat ${COMMAND_FILE}) is at work; try again later" >&2; exit 1; }
+flock -n 9 || { echo waiting; flock -w ${COLLEAGUE_S_MAX} 9; } || { echo "a command of $(cat ${COMMAND_FILE}) is at work; try again later" >&2; exit 1; }
 echo ${by} > ${COMMAND_FILE}
 ${hasEtcd ? take : sh``}
 echo locked
