@@ -31,15 +31,13 @@ export const ON_MACHINES: readonly Listed[] = [
     needs: 'machines',
     tier: 'long',
     seconds: 1800,
-    image: 'quick',
     of: SERVERS,
   },
   {
     path: 'test/vm/servers/grow.test.ts',
     needs: 'machines',
     tier: 'long',
-    seconds: 3000,
-    image: 'quick',
+    seconds: 4500,
     of: SERVERS,
   },
   {
@@ -47,7 +45,6 @@ export const ON_MACHINES: readonly Listed[] = [
     needs: 'machine',
     tier: 'long',
     seconds: 2200,
-    image: 'quick',
     of: SERVERS,
   },
   {

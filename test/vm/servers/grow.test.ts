@@ -37,7 +37,6 @@ await t.test('on five servers, four at a time', { timeout: 0 }, async t => {
       await ann.said(
         'create',
         ...(await rent('core-01')),
-        '--quick',
         '--deploy',
         'compose.yaml',
         '--route',

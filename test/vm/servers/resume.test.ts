@@ -19,15 +19,7 @@ await t.test('on one server', { timeout: 0 }, async t => {
   const ann = await Operator.open(site, 'ann')
   const server = await site.rent({ key: ann.user.publicKey, network: 'static', root: 'md' })
   const core = `core@${server.address}`
-  const create = [
-    'create',
-    server.dest,
-    '--quick',
-    '--deploy',
-    'compose.yaml',
-    '--route',
-    'http://site.test=web:80',
-  ]
+  const create = ['create', server.dest, '--deploy', 'compose.yaml', '--route', 'http://site.test=web:80']
   const serves = (word: string) =>
     eventually(
       `the page ${word}`,
