@@ -41,8 +41,11 @@ export function machineNamed({ folder }: Session, name: string): Machine {
 export async function remove(session: Session, name: string, options: RemoveOptions): Promise<void> {
   const { folder, print } = session
   const machine = machineNamed(session, name)
-  const cluster = await firstSurvey(session)
+  let cluster = await firstSurvey(session)
   needDescent(session, cluster)
+  // A command that was killed may have left the only other machine a learner, through which nothing can be done.
+  if (!options.isDryRun && cluster.length === 2 && isLearning(cluster))
+    cluster = await shown(session, "Checking etcd's members", () => settleMembers(session))
   const staying = cluster.filter(one => one.machine !== machine)
   const settings = settingsWithout(folder.settings, machine, staying)
   if (machine.machineId === undefined) {
@@ -82,6 +85,10 @@ export async function remove(session: Session, name: string, options: RemoveOpti
   if (!options.isSure) await confirm(session, `remove ${name}`, 'add --yes')
   await withLock(session, cluster, () => takeOut(session, machine, settings, speaker.machine), machine)
   print(`${name} is removed. Commit ${folder.shown('')} to git.`)
+}
+
+function isLearning(cluster: readonly Surveyed[]): boolean {
+  return speakerOf(cluster)?.seen.members.some(({ isLearner }) => isLearner) === true
 }
 
 function settingsWithout(
