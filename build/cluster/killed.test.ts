@@ -1,7 +1,10 @@
 import { join } from 'node:path'
 import t from 'tap'
+import { patience } from '../../test/lib/pace.ts'
 import { create, erased, Killed, members, World } from '../../test/lib/servers/world.ts'
 import { remove } from './host/remove.ts'
+
+t.setTimeout(patience(240_000))
 
 const SURE = { isDryRun: false, isSure: true }
 

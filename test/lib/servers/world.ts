@@ -6,10 +6,16 @@ import { dirname, join } from 'node:path'
 import { silent } from '#lib/progress.ts'
 import { parseDestination } from '../../../build/cluster/destination.ts'
 import { Folder } from '../../../build/cluster/host/folder.ts'
-import { grow } from '../../../build/cluster/host/grow.ts'
-import { Unreachable } from '../../../build/cluster/host/shell.ts'
+import { type GrowOptions, grow } from '../../../build/cluster/host/grow.ts'
+import type { Session } from '../../../build/cluster/host/session.ts'
+import { type RunOptions, Unreachable } from '../../../build/cluster/host/shell.ts'
 import { findLogins } from '../../../build/cluster/logins.ts'
+import type { Script } from '../../../build/cluster/script.ts'
+import type { Machine } from '../../../build/cluster/settings.ts'
 import { debian, keyOf, printed } from './reports.ts'
+
+type Files = Map<string, string>
+type Member = { id: string; address: string; isLearner: boolean }
 
 const WORD = String.raw`(?:'[^']*'|\\'|[^\s'])+`
 const PUT = new RegExp(`printf %s (${WORD}) > (\\S+)\\.new\\)`, 'g')
@@ -26,9 +32,9 @@ const RELEASE = [
 /** `Killed` ends a command as SIGKILL would: nothing that it does afterwards reaches a server. */
 export class Killed extends Error {}
 
-function filesIn(text) {
-  const unquoted = word => word.replaceAll(/'([^']*)'|\\(')/g, '$1$2')
-  return new Map([...text.matchAll(PUT)].map(([, content, path]) => [path, unquoted(content)]))
+function filesIn(text: string): Files {
+  const unquoted = (word: string) => word.replaceAll(/'([^']*)'|\\(')/g, '$1$2')
+  return new Map([...text.matchAll(PUT)].map(([, content, path]) => [path!, unquoted(content!)]))
 }
 
 /** `Server` runs its old system, or Orlop from memory or from its disk. */
@@ -40,18 +46,19 @@ class Server {
   isFirewalled = false
   /** Sections that differ from those of a plain server. */
   reports = {}
-  files = new Map()
-  onDisk
+  files: Files = new Map()
+  seed: Files | undefined
+  onDisk: Files | undefined
   /** The names of the scripts that it has run. */
-  rounds = []
-  erased = []
-  heard = []
-  secret
+  rounds: string[] = []
+  erased: string[] = []
+  heard: string[] = []
+  secret: string | undefined
   isUnfinished = false
   isEtcdRunning = false
-  address
+  address: string
 
-  constructor(address) {
+  constructor(address: string) {
     this.address = address
   }
 
@@ -59,7 +66,7 @@ class Server {
     return Buffer.from(this.address.padEnd(16)).toString('hex')
   }
 
-  restart(state, files = new Map()) {
+  restart(state: string, files: Files = new Map()) {
     Object.assign(this, { state, files, boots: this.boots + 1, secret: undefined, isEtcdRunning: false })
   }
 
@@ -83,31 +90,31 @@ class Server {
 
 /** `World` is the servers, their etcd, and a log of all scripts. */
 export class World {
-  servers = new Map()
-  members = []
+  servers = new Map<string, Server>()
+  members: Member[] = []
   /** The number of times that etcd was founded. */
   foundings = 0
-  lock = []
-  apps = []
+  lock: string[] = []
+  apps: object[] = []
   /** Every script, as `ADDRESS NAME`. */
-  log = []
+  log: string[] = []
   /** The command is killed after so many scripts. */
   fuse = Number.POSITIVE_INFINITY
-  printed = []
+  printed: string[] = []
   #ids = 0
-  #folder
+  #folder: string
 
-  constructor(folder, count) {
+  constructor(folder: string, count: number) {
     this.#folder = folder
     for (let at = 1; at <= count; at++) this.servers.set(`203.0.113.${at}`, new Server(`203.0.113.${at}`))
   }
 
   /** Returns a server by its number, from 1. */
-  at(number) {
+  at(number: number) {
     return this.servers.get(`203.0.113.${number}`)
   }
 
-  async session(name = 'cluster') {
+  async session(name = 'cluster'): Promise<Session> {
     const path = join(this.#folder, 'releases')
     const make = async () => {
       for (const file of RELEASE) {
@@ -116,18 +123,18 @@ export class World {
       }
       return VERSION
     }
-    const resolve = async destination => ({
+    const resolve = async (destination: string) => ({
       host: parseDestination(destination).host,
       port: 22,
       options: new Map(),
     })
     const life = { isKilled: false }
-    const shell = (name, destination, isCore) => ({
-      run: (script, options) =>
-        this.#run(life, name, this.servers.get(parseDestination(destination).host), isCore, script, options),
+    const shell = (name: string, destination: string, isCore: boolean) => ({
+      run: (script: Script, options?: RunOptions) =>
+        this.#run(life, name, this.servers.get(parseDestination(destination).host)!, isCore, script, options),
       hangUp: async () => {},
     })
-    return {
+    const session = {
       root: join(import.meta.dirname, '../../..'),
       folder: await Folder.read(join(this.#folder, name)),
       releases: {
@@ -140,22 +147,32 @@ export class World {
       reach: {
         resolve,
         keysFor: async () => findLogins(`${keyOf('ann')} ann@laptop`),
-        server: async (name, destination) => shell(name, destination, destination.startsWith('core@')),
-        machine: async ({ name, ssh }) => shell(name, ssh, true),
+        server: async (name: string, destination: string) =>
+          shell(name, destination, destination.startsWith('core@')),
+        machine: async ({ name, ssh }: Machine) => shell(name, ssh, true),
       },
       by: 'ann@laptop',
       progress: silent,
-      signal: AbortSignal.timeout(20_000),
-      print: line => this.printed.push(line),
+      signal: new AbortController().signal,
+      print: (line: string) => this.printed.push(line),
       pauseMs: 0,
     }
+    // It has only what the simulated commands use.
+    return session as unknown as Session
   }
 
-  async #run(life, name, server, isCore, script, options = {}) {
+  async #run(
+    life: { isKilled: boolean },
+    name: string,
+    server: Server,
+    isCore: boolean,
+    script: Script,
+    options: RunOptions = {},
+  ) {
     if (life.isKilled) throw new Killed()
     if (server.isDead) throw new Unreachable(name, 'Connection timed out')
     const isLockedOut =
-      isCore && script.name.startsWith('confirming') && !server.files.get(USER_DATA).includes(keyOf('ann'))
+      isCore && script.name.startsWith('confirming') && !server.files.get(USER_DATA)!.includes(keyOf('ann'))
     if (isCore === (server.state === 'old') || isLockedOut) throw new Unreachable(name, 'Permission denied')
     server.rounds.push(script.name)
     this.log.push(`${server.address} ${script.name}`)
@@ -167,18 +184,18 @@ export class World {
     return answer ?? ''
   }
 
-  async #hold({ text }, { input, output }) {
-    const stale = /^for id in (.*); do$/m.exec(text)?.[1].split(' ') ?? []
+  async #hold({ text }: Script, { input, output }: RunOptions) {
+    const stale = /^for id in (.*); do$/m.exec(text)?.[1]?.split(' ') ?? []
     this.lock = this.lock.filter(id => !stale.includes(id))
     if (this.lock.length > 0) throw new Error(`the reboot lock is held by ${this.lock}`)
     this.lock = stale.slice(-1)
-    output(Buffer.from('locked\n'))
-    for await (const _ of input);
+    output!(Buffer.from('locked\n'))
+    for await (const _ of input!);
     this.lock = []
     return ''
   }
 
-  #answer(server, { name, text }) {
+  #answer(server: Server, { name, text }: Script) {
     const files = filesIn(text)
     const put = () => {
       for (const [path, content] of files) server.files.set(path, content)
@@ -197,15 +214,15 @@ export class World {
         return printed({ names: 'answered', time: String(Math.round(Date.now() / 1000)) })
       case 'calling the other machines':
         for (const [, line, address] of text.matchAll(/echo (\w+ \S+ \S+) > \/dev\/\w+\/([\d.]+)/g))
-          if (!this.servers.get(address).isFirewalled && !server.isFirewalled)
-            this.servers.get(address).heard.push(line)
-        return
+          if (!this.servers.get(address!)!.isFirewalled && !server.isFirewalled)
+            this.servers.get(address!)!.heard.push(line!)
+        return ''
       case 'reading who has called':
         return server.heard.splice(0).join('\n')
       case 'installing':
-        server.erased.push(/^for disk in (.*); do$/m.exec(text)[1])
+        server.erased.push(/^for disk in (.*); do$/m.exec(text)![1]!)
         server.onDisk = server.files
-        return
+        return ''
       case 'restarting':
         return server.restart('disk', server.onDisk)
       case 'resetting':
@@ -217,7 +234,7 @@ export class World {
         return server.rounds.includes('sending stable.json') ? 'channel/amd64/stable.json 0 hash' : ''
       case 'applying the configuration':
         put()
-        server.secret = /secret: (\w+)/.exec(files.get(USER_DATA))[1]
+        server.secret = /secret: (\w+)/.exec(files.get(USER_DATA)!)![1]
         server.isUnfinished = true
         return this.#startEtcd(server)
       case 'confirming the configuration':
@@ -237,7 +254,7 @@ export class World {
     }
   }
 
-  #startEtcd(server) {
+  #startEtcd(server: Server): void {
     const settings = server.files.get(SETTINGS)
     server.isEtcdRunning = settings !== undefined
     if (!settings?.includes('STATE=new') || this.members.some(({ address }) => address === server.address))
@@ -246,9 +263,9 @@ export class World {
     this.members = [{ id: String(++this.#ids), address: server.address, isLearner: false }]
   }
 
-  #isServing({ address }) {
-    const server = this.servers.get(address)
-    return !server.isDead && server.isEtcdRunning && server.files.get(SETTINGS).includes('_STATE=')
+  #isServing({ address }: Member) {
+    const server = this.servers.get(address)!
+    return !server.isDead && server.isEtcdRunning && server.files.get(SETTINGS)!.includes('_STATE=')
   }
 
   hasMajority(members = this.members) {
@@ -256,7 +273,7 @@ export class World {
     return voters.filter(one => this.#isServing(one)).length > voters.length / 2
   }
 
-  #survey(server) {
+  #survey(server: Server) {
     const settings = server.files.get(SETTINGS) ?? ''
     const voters = this.members.filter(one => !one.isLearner && this.#isServing(one))
     // A proxy needs the address of a member that serves.
@@ -285,9 +302,9 @@ export class World {
     }
   }
 
-  #change(text) {
-    const [, body, action] = /-d '(.*)' \S+member\/(\w+)/.exec(text)
-    const { ID, peerURLs } = JSON.parse(body)
+  #change(text: string): void {
+    const [, body, action] = /-d '(.*)' \S+member\/(\w+)/.exec(text)!
+    const { ID, peerURLs } = JSON.parse(body!)
     const next = {
       add: () => [
         ...this.members,
@@ -295,16 +312,20 @@ export class World {
       ],
       promote: () => this.members.map(one => (one.id === ID ? { ...one, isLearner: false } : one)),
       remove: () => this.members.filter(({ id }) => id !== ID),
-    }[action]()
+    }[action as 'add' | 'promote' | 'remove']()
     if (!this.hasMajority(next)) throw new Error(`${action} ${body} would cost the majority`)
     if (action === 'remove')
-      this.servers.get(this.members.find(({ id }) => id === ID).address).isEtcdRunning = false
+      this.servers.get(this.members.find(({ id }) => id === ID)!.address)!.isEtcdRunning = false
     this.members = next
   }
 }
 
 /** `create` types the command for the servers of these numbers. */
-export async function create(world, numbers, more = {}) {
+export async function create(
+  world: World,
+  numbers: number[],
+  more: Partial<GrowOptions> = {},
+): Promise<void> {
   const addresses = numbers.map(number => `203.0.113.${number}`)
   const servers = addresses.map(address => `root@${address}`)
   const options = {
@@ -313,17 +334,19 @@ export async function create(world, numbers, more = {}) {
     disks: [],
     keyFiles: [],
     wayBackMinutes: 15,
+    isDryRun: false,
+    isQuick: false,
     refusals: async () => [],
   }
   await grow(await world.session(), { ...options, ...more })
 }
 
 /** `members` returns the numbers of etcd's members. A learner has a question mark. */
-export function members(world) {
+export function members(world: World): string[] {
   return world.members.map(({ address, isLearner }) => `${address.slice(10)}${isLearner ? '?' : ''}`).sort()
 }
 
 /** `erased` returns the disks that each server has erased. */
-export function erased(world) {
+export function erased(world: World): string[] {
   return [...world.servers.values()].map(server => server.erased.join(' and '))
 }

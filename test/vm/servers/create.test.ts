@@ -25,7 +25,7 @@ async function lendDocker(t, { env, user }, destination) {
   const run = (command, stdio) => spawn('ssh', ['-o', 'BatchMode=yes', destination, command], { env, stdio })
   const relay = createServer({ pauseOnConnect: true }, async connection => {
     // BuildKit does not ask a registry mirror without TLS.
-    hasBase ||= (await once(run('docker pull nginx', 'ignore'), 'exit'))[0] === 0
+    if (!hasBase) hasBase = (await once(run('docker pull nginx', 'ignore'), 'exit'))[0] === 0
     run('docker system dial-stdio', [connection, connection, 'ignore']).on('spawn', () =>
       connection.destroy(),
     )
