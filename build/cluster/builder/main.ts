@@ -5,7 +5,7 @@ import { buildParts } from './host/build.ts'
 import { FAILURE, type Job } from './job.ts'
 
 const told = new Set<string>()
-/** Whoever has started the builder shows these lines, on a terminal of their own. */
+/** The builder's caller shows these lines on its own terminal. */
 const progress: Progress = {
   note(line) {
     // The system is prepared several times, and says the same each time.

@@ -1,4 +1,4 @@
-// What the commands for a running cluster share: the survey, the check of the folder, the reboot lock and the record.
+// The commands for a running cluster share the survey, the check of the folder, the reboot lock and the record.
 
 import { PassThrough } from 'node:stream'
 import { UserError } from '#lib/errors.ts'

@@ -66,8 +66,7 @@ export class Releases {
     if (own === undefined && (await Keyring.read(this.#folder.keys)) === undefined) {
       if (this.#folder.history.length > 0)
         throw new UserError(`${this.#folder.shown('keys/root')} is missing`, 'restore it from git')
-      // Private keys without a root document are those of a command that was killed, and nothing trusts them.
-      await rm(this.keys, { recursive: true, force: true })
+      // Private keys that are there without a root document stay, and the new ones get other names.
       own = await beginKeys(this.keys, { rootKeys: 1, threshold: 1, days: ROOT_DAYS }, this.#passphrases)
       this.#progress.note(`The keys that sign updates are in ${this.keys}. Back that folder up.`)
     }

@@ -1,4 +1,4 @@
-// What a server says about its network, as values. The text is not trusted: addresses and numbers are checked here.
+// A server's report on its network, as values. The text is not trusted: addresses and numbers are checked here.
 // Names and `Link.options` are not, so they never go into a file as they are.
 
 import { addressFamily, hardwareAddress, prefixBits } from '../../../daemons/cloudinit/source/address.ts'

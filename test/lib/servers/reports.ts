@@ -1,4 +1,4 @@
-// What a rented server reports to the look of `orlop cluster`.
+// The reports of a rented server to the look of `orlop cluster`.
 
 export const GB = 1e9
 
