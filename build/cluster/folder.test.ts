@@ -1,10 +1,14 @@
+import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
+import { namesIn } from '#lib/host/files.ts'
+import { silent } from '#lib/progress.ts'
 import { keyOf } from '../../test/lib/servers/reports.ts'
 import { bootOrder } from './boot-order.ts'
 import { parseDestination } from './destination.ts'
 import { mistakesIn } from './host/configure.ts'
 import { Folder } from './host/folder.ts'
+import { Releases } from './host/releases.ts'
 import { findLogins, parseLogins } from './logins.ts'
 import { nameServers, readDiskWishes } from './names.ts'
 import { decodeSettings, encodeSettings, newSettings, windowOf } from './settings.ts'
@@ -163,6 +167,39 @@ t.test('mistakes in the folder name their file and line, however it was saved', 
       /core-01\.yaml would be ignored/,
     ),
   )
+})
+
+t.test("a machine's network is replaced, and the notes beside it stay", async t => {
+  const path = t.testdir({
+    machines: {
+      'core-01': { '10-old.network': '', 'why.md': '' },
+      'core-01.new': { '20-half.network': '', 'moved.md': '' },
+      'core-02': { '10-old.network': '' },
+    },
+  })
+  const folder = await Folder.read(path)
+  await folder.setNetwork('core-01', { '10-card.network': 'new' })
+  await folder.setNetwork('core-02', {})
+  t.strictSame((await Folder.read(path)).files, { 'machines/core-01/10-card.network': 'new' })
+  await folder.setNetwork('core-01', {})
+  t.strictSame(await namesIn(join(path, 'machines')), ['core-01'])
+  t.strictSame((await namesIn(join(path, 'machines/core-01'))).sort(), ['moved.md', 'why.md'])
+})
+
+t.test('private keys stay when their root document is missing', async t => {
+  process.env.XDG_CONFIG_HOME = t.testdir()
+  const folder = await Folder.read(join(t.testdirName, 'cluster'))
+  const releases = new Releases(folder, { choose: async () => undefined }, silent)
+  const privateKeys = async () => (await namesIn(join(releases.keys, 'private'))).length
+  const loseRoots = () =>
+    Promise.all([folder.keys, releases.keys].map(one => rm(join(one, 'root'), { recursive: true })))
+  await releases.ensureKeys()
+  await loseRoots()
+  await releases.ensureKeys()
+  t.equal(await privateKeys(), 6, 'three old ones, and three new ones')
+  await loseRoots()
+  await folder.setHistory(['1 applied'])
+  await t.rejects(releases.ensureKeys(), /keys\/root is missing/, 'a cluster that runs gets no new keys')
 })
 
 t.test('servers of the command line', async t => {

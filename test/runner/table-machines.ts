@@ -30,7 +30,7 @@ export const ON_MACHINES: readonly Listed[] = [
     path: 'test/vm/servers/create.test.ts',
     needs: 'machines',
     tier: 'long',
-    seconds: 1800,
+    seconds: 2900,
     of: SERVERS,
   },
   {

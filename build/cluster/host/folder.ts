@@ -1,5 +1,5 @@
 import { createHash, randomBytes } from 'node:crypto'
-import { mkdir, rename, rm } from 'node:fs/promises'
+import { mkdir, rename, rm, rmdir } from 'node:fs/promises'
 import { dirname, join, relative, resolve } from 'node:path'
 import { UserError } from '#lib/errors.ts'
 import { replaceFile } from '#lib/host/durable.ts'
@@ -148,19 +148,23 @@ export class Folder {
     )
   }
 
-  /** Replaces a machine's files for networkd. The folder appears whole, since a part of it would count as the user's own. */
+  /**
+   * Replaces a machine's files for networkd, and keeps the notes beside them. The folder appears whole, since a part of
+   * it would count as the user's own.
+   */
   async setNetwork(machine: string, files: Readonly<Record<string, string>>): Promise<void> {
     const folder = join(this.path, 'machines', machine)
+    const aside = `${folder}.new`
     for (const name of Object.keys(this.networkOf(machine))) this.#files.delete(`machines/${machine}/${name}`)
-    await rm(folder, { recursive: true, force: true })
-    if (Object.keys(files).length === 0) return
-    await rm(`${folder}.new`, { recursive: true, force: true })
-    await mkdir(`${folder}.new`, { recursive: true })
+    await mkdir(aside, { recursive: true })
+    for (const name of await namesIn(folder)) await rename(join(folder, name), join(aside, name))
+    for (const name of await namesIn(aside)) if (!UNRELATED.test(name)) await rm(join(aside, name))
     for (const [name, text] of Object.entries(files)) {
-      await replaceFile(join(`${folder}.new`, name), text)
+      await replaceFile(join(aside, name), text)
       this.#files.set(`machines/${machine}/${name}`, text)
     }
-    await rename(`${folder}.new`, folder)
+    await rename(aside, folder)
+    if ((await namesIn(folder)).length === 0) await rmdir(folder)
   }
 
   async setHistory(history: string[]): Promise<void> {

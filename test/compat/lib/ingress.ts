@@ -107,12 +107,12 @@ export class Pebble {
     pebble.#names = await serveNames(addressesOf)
     const words = ['-config', config!, '-dnsserver', `127.0.0.1:${pebble.#names.address().port}`]
     const env = { PEBBLE_VA_NOSLEEP: '1', PEBBLE_WFE_NONCEREJECT: '0', PEBBLE_AUTHZREUSE: '0' }
-    const child = spawn(join((await openOriginals('pebble')).programs, 'pebble'), words, {
-      env,
+    const program = join((await openOriginals('pebble')).programs, 'pebble')
+    const child = spawn('setpriv', ['--pdeathsig', 'KILL', program, ...words], {
+      env: { ...env, PATH: process.env.PATH },
       stdio: ['ignore', 'pipe', 'inherit'],
     })
     pebble.#child = child
-    process.once('exit', () => child.kill())
     createInterface({ input: child.stdout }).on('line', line => {
       if (line.includes('Issued certificate')) pebble.issued++
     })
