@@ -8,6 +8,7 @@ import { bootOrder } from './boot-order.ts'
 import { parseDestination } from './destination.ts'
 import { mistakesIn } from './host/configure.ts'
 import { Folder } from './host/folder.ts'
+import { dnsAdvice } from './host/reach.ts'
 import { Releases } from './host/releases.ts'
 import { findLogins, parseLogins } from './logins.ts'
 import { nameServers, readDiskWishes } from './names.ts'
@@ -200,6 +201,14 @@ t.test('private keys stay when their root document is missing', async t => {
   await loseRoots()
   await folder.setHistory(['1 applied'])
   await t.rejects(releases.ensureKeys(), /keys\/root is missing/, 'a cluster that runs gets no new keys')
+})
+
+t.test('the advice on DNS promises a certificate only for HTTPS', async t => {
+  const routes = ['a.test=web', 'a.test/api=api', 'http://b.test=web:80']
+  t.strictSame(await dnsAdvice({ folder: { settings: SETTINGS } }, routes), [
+    'a.test does not point here yet: add A 203.0.113.2. Its certificate follows within 15 minutes.',
+    'b.test does not point here yet: add A 203.0.113.2.',
+  ])
 })
 
 t.test('servers of the command line', async t => {

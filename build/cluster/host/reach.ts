@@ -121,12 +121,15 @@ export async function whyNoDeploy(words: readonly string[]): Promise<string[]> {
 /** `dnsAdvice` returns a line for each host of these routes that does not lead to the cluster. */
 export async function dnsAdvice({ folder }: Session, routes: readonly string[]): Promise<string[]> {
   const addresses = installed(folder.settings).map(publicAddress)
-  const hosts = new Set(routes.flatMap(route => /^(?:https?:\/\/)?([^/=]+)[^=]*=./.exec(route)?.[1] ?? []))
-  const lines = [...hosts].map(async host => {
+  const hostsOf = (some: readonly string[]) =>
+    new Set(some.flatMap(route => /^(?:https?:\/\/)?([^/=]+)[^=]*=./.exec(route)?.[1] ?? []))
+  const secure = hostsOf(routes.filter(route => !route.startsWith('http://')))
+  const lines = [...hostsOf(routes)].map(async host => {
     const found = RESERVED.test(host) ? [] : await resolve4(host).catch(() => [])
     if (found.some(address => addresses.includes(address))) return []
     const records = addresses.map(address => `A ${address}`).join(', ')
-    return `${host} does not point here yet: add ${records}. Its certificate follows within 15 minutes.`
+    const next = secure.has(host) ? ' Its certificate follows within 15 minutes.' : ''
+    return `${host} does not point here yet: add ${records}.${next}`
   })
   return (await Promise.all(lines)).flat()
 }
