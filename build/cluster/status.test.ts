@@ -56,6 +56,10 @@ t.test('each trouble is named once', async t => {
     [[down('10.0.0.3'), down('10.0.0.3')], 'core-03 is unreachable: timed out'],
     [[down('10.0.0.2'), {}, {}], 'core-01 does not reach core-02 through the mesh'],
     [[{}, { lock: '' }, {}], 'core-02 has an etcd that does not answer'],
+    [
+      [{}, { outside: 'yes' }, {}],
+      'core-02 runs Docker outside the mesh, where no app starts; see `meshctl status` on it',
+    ],
     [[{}, {}, { fleet: '' }], 'core-03 is not listed by fleet'],
     [[{ failed: 'a\x1b.service\n' }, {}, {}], 'core-01 has the failed unit a .service'],
     [[{ group: halted }, {}, {}], 'the roll-out of 1.0.1 is halted: core-02 failed'],

@@ -1,3 +1,4 @@
+import { DOCKER_ENV } from '#lib/mesh-files.ts'
 import { printable } from '#lib/printable.ts'
 import type { Status as AgentStatus } from '../../update-engine/agent/status.ts'
 import type { Group, Rollout } from '../../update-engine/server/api.ts'
@@ -37,6 +38,7 @@ export function statusScript(machine: Machine, settings: Settings): Script {
     failed: "systemctl list-units --failed --plain --no-legend | cut -d ' ' -f 1",
     fleet: `systemctl is-active --quiet fleet.service && ${CURL} --unix-socket /run/fleet.sock localhost/fleet/v1/machines`,
     peers: 'meshctl status --json',
+    outside: `systemctl is-active --quiet docker.service && [ ! -e ${DOCKER_ENV} ] && echo yes`,
     agent: 'update_engine_client -status -json',
     ...(settings.updateServer === machine.name && { group: request(machine, 'GET', 'groups/stable') }),
   })
@@ -116,7 +118,7 @@ export function statusOf(
 
 function problemsOf({ machineId }: Machine, seen: Seen, cluster: readonly Surveyed[]): string[] {
   if (seen.secret === undefined) return ['has not joined the cluster; run `orlop cluster apply`']
-  const { failed, fleet = '', peers, agent } = seen.sections
+  const { failed, fleet = '', peers, outside, agent } = seen.sections
   const lines = jsonOf<{ members: { address: string; state: string }[] }>(peers)?.members
   // A machine that is down is reported once, and not by each of the others.
   const cutOff = cluster.filter(
@@ -127,6 +129,7 @@ function problemsOf({ machineId }: Machine, seen: Seen, cluster: readonly Survey
   return [
     ...(lines === undefined ? ['runs no mesh'] : []),
     ...cutOff.map(({ machine }) => `does not reach ${machine.name} through the mesh`),
+    ...(outside ? ['runs Docker outside the mesh, where no app starts; see `meshctl status` on it'] : []),
     ...((hasMajority ? !seen.etcd.hasMajority : !seen.etcd.isRunning)
       ? ['has an etcd that does not answer']
       : []),

@@ -2,6 +2,7 @@ import { existsSync, readdirSync, readFileSync, readlinkSync, statSync } from 'n
 import t from 'tap'
 import type { Source } from '#lib/apps/project.ts'
 import { SentImages } from '../../daemons/apps/docker/host/sent.ts'
+import { putFile } from '../../daemons/mesh/names/host/files.ts'
 import { afterJob, bind, FOLDER, fileSource, revisionOf, volume } from '../lib/apps/revisions.ts'
 import { openMachine } from './units-machine.ts'
 
@@ -32,6 +33,17 @@ t.test('instances that start at once get their image, networks and a drained con
   )
   await t.rejects(m.create('shop.web.r2@1'), { message: 'shop has no revision with this unit' })
   await t.rejects(m.create('../x'), { message: 'this is no unit of an app' })
+})
+
+t.test('no network is made while Docker is outside the mesh', async t => {
+  const m = await openMachine(t)
+  m.deploy([revisionOf({ web: {} })])
+  await putFile(`${m.root}/etc/orlop/mesh.json`, '{}')
+  await t.rejects(m.create('shop.web.r1@1'), { message: 'Docker is outside the mesh' })
+  t.strictSame([m.fake.networks.size, m.fake.containers.size], [0, 0])
+  await putFile(`${m.root}/run/mesh/docker.env`, '')
+  await m.create('shop.web.r1@1')
+  t.strictSame([m.fake.networks.size, m.fake.containers.size], [1, 1])
 })
 
 t.test('sent files keep their modes, and stay under a sibling', async t => {

@@ -10,7 +10,7 @@ import { textIn } from '../../daemons/mesh/names/host/files.ts'
 import { ContainerNetwork } from '../../daemons/mesh/network/host/containers.ts'
 import { runFlanneld } from '../../daemons/mesh/network/host/flanneld.ts'
 import { ownAddress, ownFolder, Place, until } from '../etcd/lib/program.ts'
-import { blockOf, keyOf, member } from '../lib/mesh-names.ts'
+import { blockOf, dockerNetwork, keyOf, member } from '../lib/mesh-names.ts'
 import { MockDocker, MockTools } from './network-lib.ts'
 
 const RETRY_MS = 20
@@ -148,6 +148,42 @@ t.test('without a block, Docker waits for etcd, and then starts without options'
   await t.rejects(m.lease(AbortSignal.abort()), { message: /^no block/ }, "a saved block that is another's")
   t.equal(await m.read('/run/mesh/docker.env'), '')
 })
+
+t.test(
+  "a Docker without a block is restarted when etcd answers, but not under a user's container",
+  async t => {
+    const m = await machineOf(t, 1)
+    const restarts = async () => {
+      await m.network.mend()
+      return m.tools.calls.filter(line => line === 'systemctl try-restart --no-block docker.service').length
+    }
+    await m.start()
+    t.strictSame(
+      [await restarts(), m.network.block],
+      [0, undefined],
+      'a Docker that does not run needs nothing',
+    )
+    m.etcd = NOWHERE
+    m.docker.networks[0] = dockerNetwork('bridge', '172.17.0.0/16')
+    await m.docker.start()
+    await until('a listing', () => m.network.warnings().includes('Docker is outside the mesh: restart it'))
+    t.equal(await restarts(), 0, 'without etcd')
+
+    m.etcd = place.clientUrl
+    m.docker.change('start', 'own')
+    await m.start()
+    t.equal(await restarts(), 0, "under a user's container")
+    m.docker.change('start', 'shop.web.r1.1', { labels: { 'orlop.app': 'shop' } })
+    m.docker.change('die', 'own')
+    await m.start()
+    t.strictSame([await restarts(), m.network.block], [1, blockOf(1)])
+    t.equal(await restarts(), 1, 'and only once')
+
+    await m.lease()
+    await m.start()
+    t.equal(await restarts(), 1, 'a Docker that has its block stays')
+  },
+)
 
 t.test(
   'a range that overlaps a route is refused, and a block that has left the range is replaced',

@@ -1,13 +1,14 @@
 // The format of mesh.json.
 
 import { UserError } from '#lib/errors.ts'
+import { MESH_SETTINGS } from '#lib/mesh-files.ts'
 import { parseJson } from '#lib/text/json.ts'
 import { endpointOf, networkOf } from './address.ts'
 import { check, type Fields, invalid, listOf, objectOf } from './fields.ts'
 import { ALLOWED_MAX, decodeAddresses, isBlock } from './roster.ts'
 import { DOOR_PORT, POLL_PORT, type Settings } from './types.ts'
 
-export const SETTINGS_FILE = '/etc/orlop/mesh.json'
+export const SETTINGS_FILE = MESH_SETTINGS
 /** For `join`, and again for the seeds from other sources. */
 export const SEEDS_MAX = 256
 const PORTS_MAX = 64

@@ -6,6 +6,8 @@ import { type AppState, versionOf } from '#lib/apps/rollout/view.ts'
 import type { RunBody } from '#lib/apps/shapes.ts'
 import { oneOffRequest, requestOf } from '#lib/apps/translate/request.ts'
 import { UserError } from '#lib/errors.ts'
+import { isThere } from '#lib/host/files.ts'
+import { DOCKER_ENV, MESH_SETTINGS } from '#lib/mesh-files.ts'
 import type { Clock } from '#lib/time/clock.ts'
 import { systemClock } from '#lib/time/host/clock.ts'
 import type { AppData } from '../../data/host/data.ts'
@@ -131,8 +133,10 @@ export class Units {
     await this.#inTurn(async () => {
       await this.#copies.write(instance, copy, user)
       const known = new Set((await docker.listNetworks()).map(({ Name }) => Name))
-      for (const network of service.networks.filter(one => !known.has(one)))
+      for (const network of service.networks.filter(one => !known.has(one))) {
+        await this.#needBlock()
         await docker.createNetwork(network, network === app ? { [APP_LABEL]: app } : {})
+      }
     })
     for (const volume of service.volumes) await this.#makeVolume(volume)
     signal.throwIfAborted()
@@ -144,6 +148,13 @@ export class Units {
     if (signal.aborted) await docker.removeContainer(Id)
     signal.throwIfAborted()
     for (const warning of Warnings ?? []) progress(`Docker warns: ${warning}`)
+  }
+
+  /** A network keeps its addresses for ever, so one that is made outside the mesh would never be reached. */
+  async #needBlock(): Promise<void> {
+    const { root } = this.#options
+    if ((await isThere(root + MESH_SETTINGS)) && !(await isThere(root + DOCKER_ENV)))
+      throw new UserError('Docker is outside the mesh', 'see meshctl status on this machine')
   }
 
   /** Returns when the unit's container has passed, and has its names. */

@@ -22,7 +22,13 @@ import type { Holding } from '../holding.ts'
 import type { Owner } from '../lease.ts'
 import { containerSets, decodeSeen, NOTHING_SEEN, see } from '../sets.ts'
 import { warningsOf } from '../warnings.ts'
-import { admitTunnel, removeDockerOptions, writeDockerOptions } from './docker.ts'
+import {
+  admitTunnel,
+  hasDockerOptions,
+  removeDockerOptions,
+  restartDocker,
+  writeDockerOptions,
+} from './docker.ts'
 import { BlockKeeper, type Connect } from './keeper.ts'
 
 export interface ContainerNetworkOptions {
@@ -74,6 +80,7 @@ export class ContainerNetwork {
   /** Set when `start` has ended. */
   #server: Socket | undefined
   #checkAt = 0
+  #hasRestartedDocker = false
 
   constructor(options: ContainerNetworkOptions) {
     const { root = '', tool, log, range, connect, retryMs } = options
@@ -208,6 +215,7 @@ export class ContainerNetwork {
       await this.#listenNearby()
       await this.#setUpResolved()
       await this.#active.watch()
+      await this.#troubles.attempt('bring Docker into the mesh', () => this.#bringDockerIn())
       if (this.block === undefined) return
       await this.#admit()
       if (performance.now() >= this.#checkAt && (await this.#keeper.check(this.#ending.signal)))
@@ -225,6 +233,23 @@ export class ContainerNetwork {
     this.#changed()
     await this.#admit()
     return holding
+  }
+
+  /** Restarts a Docker that has started without a block. Once only, since a user's unit may never ask for one. */
+  async #bringDockerIn(): Promise<void> {
+    const { tool, log } = this.#options
+    const mayRestart = async (): Promise<boolean> => {
+      const { networks, containers } = this.#docker.listing
+      // The units of apps start again with Docker. Other containers may not.
+      const isHarmless = networks.length > 0 && containers.every(({ isOfApp }) => isOfApp)
+      return isHarmless && !this.#hasRestartedDocker && !(await hasDockerOptions(this.#root))
+    }
+    if (!(await mayRestart()) || !(await this.#keeper.tryLease(this.#ending.signal))) return
+    this.#changed()
+    if (!(await mayRestart())) return
+    log('restarting Docker, which has started outside the mesh')
+    await restartDocker(tool)
+    this.#hasRestartedDocker = true
   }
 
   async #listenNearby(): Promise<void> {

@@ -1,6 +1,8 @@
 // What Docker needs to take part: its options, and a way through its firewall.
 
 import { rm } from 'node:fs/promises'
+import { isThere } from '#lib/host/files.ts'
+import { DOCKER_ENV } from '#lib/mesh-files.ts'
 import { outputOf, type Tool } from '../../kernel/host/tool.ts'
 import { LINK } from '../../kernel/table.ts'
 import { putFile, textIn } from '../../names/host/files.ts'
@@ -8,7 +10,6 @@ import { unitEnvironment } from '../../units/host/environment.ts'
 import { configFileOf, dockerEnvironment } from '../docker-options.ts'
 import type { Holding } from '../holding.ts'
 
-const DOCKER_ENV = '/run/mesh/docker.env'
 const CHAIN = 'DOCKER-USER'
 const RULE = [CHAIN, '-i', LINK, '-j', 'ACCEPT']
 
@@ -32,6 +33,16 @@ export async function writeDockerOptions(
 /** `removeDockerOptions` makes Docker start as it does without a mesh. */
 export async function removeDockerOptions(root: string): Promise<void> {
   await rm(root + DOCKER_ENV, { force: true })
+}
+
+/** `hasDockerOptions` tells whether Docker's last start had a block. */
+export function hasDockerOptions(root: string): Promise<boolean> {
+  return isThere(root + DOCKER_ENV)
+}
+
+/** `restartDocker` does not wait, because Docker's start asks meshd for its block. */
+export async function restartDocker(tool: Tool): Promise<void> {
+  await outputOf(tool, 'systemctl', ['try-restart', '--no-block', 'docker.service'])
 }
 
 /** `admitTunnel` lets packets from the tunnel pass Docker's policy for forwarding. The mesh's own table filters them. */

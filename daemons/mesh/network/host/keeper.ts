@@ -92,6 +92,16 @@ export class BlockKeeper {
     }
   }
 
+  /** Tries once to lease a block for Docker, and returns whether that has worked. */
+  async tryLease(signal: AbortSignal): Promise<boolean> {
+    try {
+      return (await this.#turns.take(() => this.#acquire('docker', ATTEMPT_MS_MAX, signal))) !== undefined
+    } catch (error) {
+      this.#options.troubles.set(LEASE, [`no block: ${reasonOf(error)}`])
+      return false
+    }
+  }
+
   /** Writes the lease again if etcd has lost it, and reports a block that must change. Returns whether etcd answered. */
   async check(signal: AbortSignal): Promise<boolean> {
     const { troubles } = this.#options
