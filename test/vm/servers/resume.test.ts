@@ -1,4 +1,4 @@
-// One server, on which all goes wrong that may: a wrong gateway, and a command that is killed.
+// One server, on which all goes wrong that may: a wrong gateway, a command that is killed, and an etcd that comes late.
 
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -76,6 +76,25 @@ await t.test('on one server', { timeout: 0 }, async t => {
         /192\.0\.2\.11.*2001:db8:0:11::2\/64.*coreos\.configdrive=0 coreos\.oem\.id=none/s,
       )
       t.match(await ann.said('status'), /core-01 +192\.0\.2\.11 +healthy +member/)
+    },
+    async 'a Docker that has started before etcd answered joins the mesh, and its app is reached'(t) {
+      const root = (...lines: string[]) => ann.ssh(core, `sudo sh -ec '${lines.join('; ')}'`)
+      await root(
+        'systemctl stop site.web.r1@1',
+        'docker network rm site',
+        'systemctl mask --runtime --now etcd',
+        'rm /var/lib/mesh/lease.json',
+        'systemctl restart mesh',
+        'systemctl restart docker',
+        'systemctl start --no-block site.web.r1@1',
+      )
+      t.match(await ann.type(['status']), { status: 1, text: /core-01 runs Docker outside the mesh/ })
+      await eventually('the refusal', async () =>
+        (await root('journalctl --namespace="*" -u site.web.r1@1')).includes('Docker is outside the mesh'),
+      )
+      await root('systemctl unmask --runtime etcd', 'systemctl start etcd')
+      await serves('one')
+      t.match(await root('journalctl -u mesh'), 'restarting Docker, which has started outside the mesh')
     },
   })
 })
