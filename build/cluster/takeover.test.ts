@@ -118,6 +118,17 @@ t.test("remove keeps an app's home, and changes nothing without a majority", asy
   t.strictSame(changes(world, since), ['203.0.113.1 listing the apps'])
 })
 
+t.test('machines check for updates again when their update server has moved', async t => {
+  const world = new World(t.testdir(), 4)
+  const checks = () => world.log.filter(line => line.endsWith('checking for updates')).sort()
+  await create(world, [1, 2, 3, 4])
+  await remove(await world.session(), 'core-04', SURE)
+  t.strictSame(checks(), [])
+  world.at(1).isDead = true
+  await remove(await world.session(), 'core-01', SURE)
+  t.strictSame(checks(), ['203.0.113.2 checking for updates', '203.0.113.3 checking for updates'])
+})
+
 t.test('a cluster whose machines have lost etcd is not founded again', async t => {
   const world = new World(t.testdir(), 2)
   await create(world, [1])

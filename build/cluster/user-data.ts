@@ -29,6 +29,11 @@ const ELSEWHERE: readonly [path: RegExp, place: string][] = [
   ],
 ]
 
+/** `updateUrl` returns the URL of the update server on a machine. */
+export function updateUrl({ address }: Machine): string {
+  return `http://${address}:${UPDATE_PORT}`
+}
+
 /** `loginUserData` returns user-data that only lets the users in: for a machine that is not in the cluster yet, or any more. */
 export function loginUserData(name: string, logins: readonly Login[]): string {
   return textOf(loginFields(name, logins))
@@ -99,7 +104,7 @@ function coreosFields(
     },
     fleet: { 'public-ip': address },
     update: {
-      server: `http://${server.address}:${UPDATE_PORT}`,
+      server: updateUrl(server),
       group: 'stable',
       'reboot-strategy': 'etcd-lock',
     },

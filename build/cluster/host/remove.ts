@@ -179,7 +179,10 @@ async function takeOut(
   const rest = settled.filter(one => one.machine !== machine)
   await record(session, rest)
   if (!isServing) return
-  await prepareUpdateServer(session, rest)
+  await prepareUpdateServer(
+    session,
+    cluster.filter(one => one.machine !== machine),
+  )
   await (await reach.machine(server)).run(
     requestScript(`forgetting ${name}`, server, 'DELETE', `machines/${machine.machineId}`),
   )

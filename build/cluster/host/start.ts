@@ -5,9 +5,10 @@ import { UserError } from '#lib/errors.ts'
 import { printable } from '#lib/printable.ts'
 import { etcdSettings, peersOf } from '../etcd.ts'
 import { lackScript, SECRET, settingsScript } from '../scripts/members.ts'
-import { prepareScript } from '../scripts/updates.ts'
+import { CHECK_AGAIN, prepareScript } from '../scripts/updates.ts'
 import type { Machine } from '../settings.ts'
 import { answering, isUnfounded, nodesOf, type Surveyed, speakerOf } from '../survey.ts'
+import { updateUrl } from '../user-data.ts'
 import { configure, pendingOf } from './configure.ts'
 import { NO_MAJORITY, survey } from './machines.ts'
 import { settleMembers } from './members.ts'
@@ -80,7 +81,11 @@ export async function join(
   return await shown(session, "Checking etcd's members", () => settleMembers(session))
 }
 
-/** `prepareUpdateServer` gives the update server its token and rules, if it answers and has none. */
+/**
+ * `prepareUpdateServer` gives the update server its token and rules, if it answers and has none.
+ *
+ * @param cluster as it was before the command changed it
+ */
 export async function prepareUpdateServer(session: Session, cluster: readonly Surveyed[]): Promise<void> {
   const server = answering(cluster).find(
     ({ machine }) => machine.name === session.folder.settings.updateServer,
@@ -88,6 +93,15 @@ export async function prepareUpdateServer(session: Session, cluster: readonly Su
   if (server === undefined) return
   const shell = await session.reach.machine(server)
   await shown(session, `${server.name}: checking the update server`, () => shell.run(prepareScript(server)))
+  // A check that has failed at the former server would count as a problem until the next one, an hour later.
+  const moved = answering(cluster).filter(
+    ({ seen }) => seen.secret && !seen.userData.includes(updateUrl(server)),
+  )
+  await sideBySide(
+    moved,
+    async ({ machine }) => (await session.reach.machine(machine)).run(CHECK_AGAIN),
+    'see `orlop cluster status`',
+  )
 }
 
 async function untilReady(session: Session, machine: Machine): Promise<void> {

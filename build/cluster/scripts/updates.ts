@@ -46,6 +46,12 @@ export function requestScript(name: string, ...call: Parameters<typeof request>)
   return script(name, request(...call))
 }
 
+/** It runs as the timer's check does, so the stages of a roll-out count. An agent that is busy needs no other check. */
+export const CHECK_AGAIN: Script = script(
+  'checking for updates',
+  sh`update_engine_client -check_for_update -scheduled || :`,
+)
+
 export const TAKE_UPDATE: Script = script('installing the update', sh`update_engine_client -update`)
 
 /** It prints why it has not restarted yet. */
