@@ -2,7 +2,9 @@
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { writeFile } from 'node:fs/promises'
+import { connect, createServer } from 'node:net'
 import { join } from 'node:path'
+import { pipeline } from 'node:stream'
 import t from 'tap'
 import { connectBus } from '#lib/dbus/host/connection.ts'
 import { BUS_NAME, INTERFACE, OBJECT } from '../../update-engine/agent/bus.ts'
@@ -12,6 +14,8 @@ import { blocksOf, TestMachine } from '../lib/update/machine.ts'
 import { openOriginals } from './lib/programs.ts'
 
 const AGENT = join(import.meta.dirname, '../../update-engine/agent')
+/** On a busy machine the agent gets the processor late. Other programs give the bus less time than this. */
+const STARVED_MS = 6000
 const tools = await openOriginals()
 
 function start(t, file, args, env) {
@@ -23,7 +27,7 @@ function start(t, file, args, env) {
   })
 }
 
-t.test('the agent names sloppy settings, and survives invalid calls', async t => {
+t.test('the agent waits for a slow bus, names sloppy settings, and survives invalid calls', async t => {
   const folder = await ownFolder(t)
   const [socket, config] = [join(folder, 'bus'), join(folder, 'bus.conf')]
   await writeFile(
@@ -49,7 +53,14 @@ t.test('the agent names sloppy settings, and survives invalid calls', async t =>
   const machine = await TestMachine.make(blocksOf([1]), { slotBytes: 1 << 20, trusted: Buffer.alloc(0) })
   t.teardown(() => machine.remove())
   const env = { DBUS_SYSTEM_BUS_ADDRESS: `unix:path=${socket}` }
-  start(t, process.execPath, [join(AGENT, 'main.ts'), '-root', machine.folder], env)
+  const slow = createServer(agent =>
+    setTimeout(() => pipeline(agent, connect(socket), agent, () => {}), STARVED_MS),
+  )
+  await once(slow.listen(`${socket}-slow`), 'listening')
+  t.teardown(() => void slow.close())
+  start(t, process.execPath, [join(AGENT, 'main.ts'), '-root', machine.folder], {
+    DBUS_SYSTEM_BUS_ADDRESS: `unix:path=${socket}-slow`,
+  })
   await until(() =>
     call('GetStatus').then(
       () => true,

@@ -12,6 +12,8 @@ const BUS_PATH = '/org/freedesktop/DBus'
 /** `RequestName` returns `OWNER` when this connection has acquired the name. */
 const OWNER = 1
 const TAKE_NO_PLACE_IN_LINE = 4
+/** The agent gives way to all others, so on a busy machine it may wait long for the processor. */
+const BUS_MS_MAX = 120_000
 /** The process exits after this long without calls or work. The next call starts it again. */
 const IDLE_MS = 10_000
 /** `REPEAT_MS` sets how often an unchanged status is broadcast again. */
@@ -43,16 +45,20 @@ export class UpdateService {
     log: (line: string) => void,
     env: NodeJS.ProcessEnv,
   ): Promise<UpdateService | undefined> {
-    const bus = await connectBus(busPlaces(env, process.getuid!(), false).filter(({ isPeer }) => !isPeer))
+    const places = busPlaces(env, process.getuid!(), false).filter(({ isPeer }) => !isPeer)
+    const bus = await connectBus(places, BUS_MS_MAX)
     const service = new UpdateService(bus, engine, log)
-    const [answer] = await bus.call({
-      destination: BUS,
-      path: BUS_PATH,
-      interface: BUS,
-      member: 'RequestName',
-      signature: 'su',
-      body: [BUS_NAME, TAKE_NO_PLACE_IN_LINE],
-    })
+    const [answer] = await bus.call(
+      {
+        destination: BUS,
+        path: BUS_PATH,
+        interface: BUS,
+        member: 'RequestName',
+        signature: 'su',
+        body: [BUS_NAME, TAKE_NO_PLACE_IN_LINE],
+      },
+      BUS_MS_MAX,
+    )
     if (answer === OWNER) return service
     bus.close()
     return undefined

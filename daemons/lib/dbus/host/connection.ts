@@ -1,4 +1,5 @@
 import { connect, type Socket } from 'node:net'
+import { UserError } from '#lib/errors.ts'
 import type { BusPlace } from '../address.ts'
 import { decodeMessage, encodeMessage, messageLength } from '../codec.ts'
 import { DBusError, type DBusValue, type Message, type MessageKind, MessageType } from '../types.ts'
@@ -32,20 +33,23 @@ interface Pending {
 /**
  * Connects to the first of the places that answers.
  *
- * @throws Error that names them all
+ * @throws UserError that names them all
  */
-export async function connectBus(places: readonly BusPlace[]): Promise<BusConnection> {
+export async function connectBus(
+  places: readonly BusPlace[],
+  timeoutMs = CONNECT_TIMEOUT_MS,
+): Promise<BusConnection> {
   const failures: string[] = []
   for (const place of places) {
     try {
-      return await BusConnection.open(place)
+      return await BusConnection.open(place, timeoutMs)
     } catch (error) {
       failures.push(
         `${place.path.replace('\0', '@')}: ${error instanceof Error ? error.message : String(error)}`,
       )
     }
   }
-  throw new Error(`cannot connect to D-Bus (${failures.join('; ')})`)
+  throw new UserError(`cannot connect to D-Bus (${failures.join('; ')})`)
 }
 
 /** A connection to a bus, or to a service itself. It does not reconnect once it is closed. */
@@ -76,14 +80,14 @@ export class BusConnection {
   }
 
   /** Connects, authenticates with the credentials of the socket, and says hello to a bus. */
-  static async open({ path, isPeer }: BusPlace): Promise<BusConnection> {
+  static async open({ path, isPeer }: BusPlace, timeoutMs = CONNECT_TIMEOUT_MS): Promise<BusConnection> {
     const socket = connect(path)
-    const timer = setTimeout(() => socket.destroy(new Error('authentication timed out')), CONNECT_TIMEOUT_MS)
+    const timer = setTimeout(() => socket.destroy(new Error('authentication timed out')), timeoutMs)
     try {
       const rest = await greet(socket)
       const connection = new BusConnection(socket, isPeer, rest)
       if (!isPeer) {
-        const [name] = await connection.call(busCall('Hello'))
+        const [name] = await connection.call(busCall('Hello'), Math.max(timeoutMs, CALL_TIMEOUT_MS))
         connection.name = String(name)
       }
       return connection
