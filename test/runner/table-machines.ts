@@ -44,7 +44,7 @@ export const ON_MACHINES: readonly Listed[] = [
     path: 'test/vm/servers/resume.test.ts',
     needs: 'machine',
     tier: 'long',
-    seconds: 2200,
+    seconds: 1500,
     of: SERVERS,
   },
   {
@@ -59,7 +59,7 @@ export const ON_MACHINES: readonly Listed[] = [
     path: 'test/vm/servers/elsewhere.test.ts',
     needs: 'machine',
     tier: 'long',
-    seconds: 2000,
+    seconds: 1400,
     image: 'quick',
     of: SERVERS,
   },
