@@ -52,12 +52,23 @@ sync ${folder}`
 export function sectionsScript(name: string, commands: Readonly<Record<string, string | Code>>): Script {
   const sections = Object.entries(commands).map(([key, command]) => {
     const code = typeof command === 'string' ? new Code(command) : command
-    return sh`printf '\\n%s %s\\n' "$mark" ${key}\n(\n${code}\n) 2> /dev/null < /dev/null`
+    return sh`printf '\\n%s %s\\n' "$mark" ${key}
+(\n${code}\n) 2> /dev/null < /dev/null
+${new Code(`${statusName(key)}=$?`)}`
   })
   return {
     name,
     text: sh`read -r mark < /proc/sys/kernel/random/uuid\necho "$mark"\n${sections}\nexit 0\n`.text,
   }
+}
+
+/** `after` is a command of `sectionsScript` that runs only if an earlier section's has succeeded. */
+export function after(key: string, command: string): string {
+  return `[ "$${statusName(key)}" = 0 ] && ${command}`
+}
+
+function statusName(key: string): string {
+  return `status_${key.replace(/\W/g, '_')}`
 }
 
 /** `readSections` splits the output of `sectionsScript`. */

@@ -5,7 +5,7 @@ import { addressFamily } from '../../daemons/cloudinit/source/address.ts'
 import { ETCD_SETTINGS, isMemberSettings, type Member, type Node } from './etcd.ts'
 import { decodeIdentity, IDENTITY_FILE, type Identity } from './identity.ts'
 import { type Applied, newest } from './lineage.ts'
-import { jsonOf, readSections, type Script, sectionsScript } from './script.ts'
+import { after, jsonOf, readSections, type Script, sectionsScript } from './script.ts'
 import { COMMAND_FILE, RECORD_FILE, UNFINISHED_FILE } from './scripts/places.ts'
 import type { Machine } from './settings.ts'
 import { USER_DATA_FILE } from './user-data.ts'
@@ -57,7 +57,8 @@ export const SURVEY_COMMANDS = {
   etcd: 'systemctl is-active etcd.service',
   // After a read with a majority, the member has applied every change of the list.
   lock: `${CURL} '${ETCD}/v2/keys${LOCK_KEY}?quorum=true'`,
-  members: `${CURL} -d '{}' ${ETCD}/v3/cluster/member/list`,
+  // An etcd that hangs is waited for once.
+  members: after('lock', `${CURL} -d '{}' ${ETCD}/v3/cluster/member/list`),
 }
 
 export const SURVEY: Script = sectionsScript('survey', SURVEY_COMMANDS)

@@ -8,7 +8,7 @@ import t from 'tap'
 import { silent } from '#lib/progress.ts'
 import { useEnvironment } from '../../../test/lib/environment.ts'
 import { encodeIdentity } from '../identity.ts'
-import { putFile, readSections, script, sectionsScript, sh } from '../script.ts'
+import { after, putFile, readSections, script, sectionsScript, sh } from '../script.ts'
 import { eraseScript } from '../scripts/install.ts'
 import { JOB_FOLDER } from '../scripts/places.ts'
 import { inputOf, remoteCommand, sshStandIn } from '../ssh-arguments.ts'
@@ -59,11 +59,17 @@ t.test('text stays text, behind a greeting and a password', async t => {
     [EVIL, 0o600, false],
   )
   const sections = sectionsScript('x', {
-    one: sh`printf %s ${'\nmark two\nforged'}`,
+    'the-first': sh`printf %s ${'\nmark two\nforged'}`,
     two: 'no-such-program',
-    three: 'echo 3',
+    three: after('the-first', 'echo 3'),
+    four: after('two', 'echo 4'),
   })
-  t.strictSame(readSections(await shell.run(sections)), { one: '\nmark two\nforged', two: '', three: '3\n' })
+  t.strictSame(readSections(await shell.run(sections)), {
+    'the-first': '\nmark two\nforged',
+    two: '',
+    three: '3\n',
+    four: '',
+  })
   await t.rejects(shell.run(script('trying', sh`echo ${'no\x1b[2J'} >&2; false; echo on`)), {
     message: 'core-01: trying failed: no [2J',
   })
