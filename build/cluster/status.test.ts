@@ -63,6 +63,12 @@ t.test('each trouble is named once', async t => {
     [[{}, {}, { fleet: '' }], 'core-03 is not listed by fleet'],
     [[{ failed: 'a\x1b.service\n' }, {}, {}], 'core-01 has the failed unit a .service'],
     [[{ group: halted }, {}, {}], 'the roll-out of 1.0.1 is halted: core-02 failed'],
+    ...[{ version: '1.0.1' }, { agent: { operation: 'UPDATED_NEED_REBOOT', newVersion: '1.0.1' } }].map(
+      ahead => [
+        [{}, ahead, {}],
+        'the machines have different versions, and no roll-out runs; run `orlop cluster update`',
+      ],
+    ),
     [[{ group: '' }, {}, {}], 'the update server on core-01 does not answer; run `orlop cluster apply`'],
     [
       [{ lock: holding('orlop-cluster@core-02') }, {}, {}],

@@ -3,7 +3,7 @@ import { printable } from '#lib/printable.ts'
 import type { Status as AgentStatus } from '../../update-engine/agent/status.ts'
 import type { Group, Rollout } from '../../update-engine/server/api.ts'
 import { membersWanted } from './etcd.ts'
-import { jsonOf, linesOf, type Script, sectionsScript } from './script.ts'
+import { after, jsonOf, linesOf, type Script, sectionsScript } from './script.ts'
 import { lockIdOf } from './scripts/members.ts'
 import { request } from './scripts/updates.ts'
 import { installed, type Machine, type Settings } from './settings.ts'
@@ -36,7 +36,10 @@ export function statusScript(machine: Machine, settings: Settings): Script {
   return sectionsScript('status', {
     ...SURVEY_COMMANDS,
     failed: "systemctl list-units --failed --plain --no-legend | cut -d ' ' -f 1",
-    fleet: `systemctl is-active --quiet fleet.service && ${CURL} --unix-socket /run/fleet.sock localhost/fleet/v1/machines`,
+    fleet: after(
+      'members',
+      `systemctl is-active --quiet fleet.service && ${CURL} --unix-socket /run/fleet.sock localhost/fleet/v1/machines`,
+    ),
     peers: 'meshctl status --json',
     outside: `systemctl is-active --quiet docker.service && [ ! -e ${DOCKER_ENV} ] && echo yes`,
     agent: 'update_engine_client -status -json',
@@ -87,14 +90,8 @@ export function statusOf(
       )
   const server = cluster.find(({ machine }) => machine.name === settings.updateServer)
   const group = jsonOf<Group>(server?.seen?.sections.group)
-  if (server?.seen !== undefined && group?.id === undefined)
-    problems.push(`the update server on ${server.machine.name} does not answer; run \`orlop cluster apply\``)
+  if (server?.seen !== undefined) problems.push(...updateProblems(server.machine, group, machines))
   const { rollout } = group ?? {}
-  const stop =
-    rollout?.state === 'halted'
-      ? `is halted: ${rollout.why}`
-      : rollout?.stalled && `is stalled: ${rollout.stalled.text}`
-  if (stop) problems.push(`the roll-out of ${rollout?.version} ${stop}`)
   const unfinished = settings.machines.filter(one => !installed(settings).includes(one))
   return {
     id: settings.id,
@@ -114,6 +111,22 @@ export function statusOf(
         : []),
     ],
   }
+}
+
+function updateProblems(
+  server: Machine,
+  { id, rollout }: Partial<Group> = {},
+  machines: readonly MachineStatus[],
+): string[] {
+  if (id === undefined)
+    return [`the update server on ${server.name} does not answer; run \`orlop cluster apply\``]
+  if (rollout?.state === 'halted') return [`the roll-out of ${rollout.version} is halted: ${rollout.why}`]
+  if (rollout?.stalled) return [`the roll-out of ${rollout.version} is stalled: ${rollout.stalled.text}`]
+  // A new update server does not know the roll-out of the former one, which may have been halted for a reason.
+  const versions = new Set(machines.flatMap(({ version, waiting }) => waiting ?? version ?? []))
+  return !rollout && versions.size > 1
+    ? ['the machines have different versions, and no roll-out runs; run `orlop cluster update`']
+    : []
 }
 
 function problemsOf({ machineId }: Machine, seen: Seen, cluster: readonly Surveyed[]): string[] {

@@ -76,7 +76,10 @@ export async function remove(session: Session, name: string, options: RemoveOpti
   print(
     `etcd then has ${membersWanted(staying.length) > 1 ? 'three members' : 'one member, and no failover'}. The mesh gets a new secret.`,
   )
-  if (moves) print(`${settings.updateServer} then serves the updates.`)
+  if (moves)
+    print(
+      `${settings.updateServer} then serves the updates. A roll-out that is under way ends; \`orlop cluster update\` starts it again.`,
+    )
   for (const line of moves ? pendingLines(pendingOf(folder, staying, undefined, settings)) : []) print(line)
   print(
     `Delete the DNS records for ${publicAddress(machine)}${answers ? ' first, or visitors are sent there' : ''}.`,
