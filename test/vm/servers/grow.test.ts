@@ -22,6 +22,15 @@ await t.test('on five servers, four at a time', { timeout: 0 }, async t => {
     const { machines, problems } = JSON.parse((await ann.type(['status', '--json', '--quiet'])).text)
     return [...machines.map(({ name, etcd }) => `${name} ${etcd}`), ...problems]
   }
+  // Four emulated machines can stall one another for seconds, and `status` then rightly reports a slow etcd.
+  const settled = async () => {
+    let lines = []
+    await eventually('a status without problems', async () => {
+      lines = await roles()
+      return lines.every(line => /^\S+ \S+$/.test(line))
+    })
+    return lines
+  }
   const visited = async (t, alive, work) => {
     const tally = await underVisits(
       { alive, visit: (url, name) => site.visit(url, servers[name]) },
@@ -43,7 +52,7 @@ await t.test('on five servers, four at a time', { timeout: 0 }, async t => {
         'http://site.test=web:80',
       )
       await eventually('the page', async () => (await site.visit(URL, servers['core-01'])).status === 200)
-      t.strictSame(await roles(), ['core-01 member'])
+      t.strictSame(await settled(), ['core-01 member'])
     },
     async 'it grows to four under requests, by a command that is killed in each step between machines'(t) {
       await visited(t, ['core-01'], async () => {
@@ -63,7 +72,7 @@ await t.test('on five servers, four at a time', { timeout: 0 }, async t => {
         ])
         await ann.said(...add)
       })
-      t.strictSame(await roles(), ['core-01 member', 'core-02 member', 'core-03 member', 'core-04 proxy'])
+      t.strictSame(await settled(), ['core-01 member', 'core-02 member', 'core-03 member', 'core-04 proxy'])
       for (const name of Object.keys(servers))
         t.equal((await site.visit(URL, servers[name])).body, 'one\n', name)
     },
@@ -84,7 +93,7 @@ await t.test('on five servers, four at a time', { timeout: 0 }, async t => {
       await visited(t, ['core-02', 'core-03', 'core-04'], async () =>
         ann.said('add', `core-05=${await rent('core-05')}`),
       )
-      t.strictSame(await roles(), ['core-02 member', 'core-03 member', 'core-04 member', 'core-05 proxy'])
+      t.strictSame(await settled(), ['core-02 member', 'core-03 member', 'core-04 member', 'core-05 proxy'])
     },
     async 'a machine that runs the app is drained and reset, and can come back'(t) {
       const { services } = JSON.parse(await ann.said('fleetctl', 'apps', '--json', 'site'))
@@ -92,7 +101,7 @@ await t.test('on five servers, four at a time', { timeout: 0 }, async t => {
       const others = Object.keys(servers).filter(one => one !== name && one !== 'core-01')
       await visited(t, others, () => ann.said('remove', name))
       t.strictSame(
-        await roles(),
+        await settled(),
         others.map(one => `${one} member`),
       )
       const core = `core@${servers[name].address}`
@@ -102,7 +111,7 @@ await t.test('on five servers, four at a time', { timeout: 0 }, async t => {
           (await ann.ssh(core, 'ls /etc/orlop /var/lib/mesh 2>&1 || :')).includes('.json') === false,
       )
       t.match(await ann.said('add', `${name}=${core}`), /joins as it is/)
-      t.strictSame(await roles(), [...others.map(one => `${one} member`), `${name} proxy`])
+      t.strictSame(await settled(), [...others.map(one => `${one} member`), `${name} proxy`])
     },
   })
 })
