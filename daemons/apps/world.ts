@@ -32,6 +32,14 @@ export interface Site {
   deleteData(app: string, made: readonly string[]): Promise<void>
 }
 
+/** `Watcher` is work that needs appd on every machine although no app may be deployed: alerts, or backups. */
+export interface Watcher {
+  /** Returns undefined until its settings have been read from etcd. */
+  isWanted(): boolean | undefined
+  /** Returns a function that ends the subscription. */
+  onChange(listener: () => void): () => void
+}
+
 /** `SiteAway` is no failure of a roll-out: the leader asks again. */
 export class SiteAway extends Error {
   override name = 'SiteAway'

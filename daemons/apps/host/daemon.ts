@@ -4,7 +4,8 @@ import { describeFailure } from '#lib/errors.ts'
 import { readIfThere } from '#lib/host/files.ts'
 import type { Address } from '#lib/http/host/listen.ts'
 import { systemClock as clock } from '#lib/time/host/clock.ts'
-import { appRoutes } from '../api/host/apps.ts'
+import { openAlertParts } from '../alerts/host/parts.ts'
+import { appRoutes, listing } from '../api/host/apps.ts'
 import { drainRoutes } from '../api/host/drain.ts'
 import { journalRoute } from '../api/host/journal.ts'
 import { logRoutes } from '../api/host/logs.ts'
@@ -25,6 +26,7 @@ import { Mesh } from '../units/host/mesh.ts'
 import { Monitor, type MonitorOptions } from '../units/host/monitor.ts'
 import { followForNginx } from '../units/host/nginx.ts'
 import { Units } from '../units/host/units.ts'
+import type { Watcher } from '../world.ts'
 import { fleetsEtcd, openEtcd } from './etcd.ts'
 import { type ImageParts, openImageParts } from './images.ts'
 import { type Surroundings, systemSurroundings } from './surroundings.ts'
@@ -62,9 +64,14 @@ export async function runDaemon(
   const { images, courier, fetch } = imageParts
   const units = new Units({ root, docker, images: { fetch }, mesh, store, data, monitor, users })
   const { ingress, restart } = await servingParts({ machineId, keys, store, fleet }, around)
+  const parts = { machineId, store, fleet, images, data, sites, courier, ingress, mesh }
+  const apps = () => listing(parts)
+  const alerts = await openAlertParts({ machineId, keys, etcd: settings, fleet, sites, apps }, around, signal)
+  const watchers = [alerts]
   const server = new ApiServer(
     [
-      ...appRoutes({ machineId, store, fleet, images, data, sites, courier, ingress, mesh }),
+      ...appRoutes(parts),
+      ...alerts.routes,
       ...drainRoutes({ store, fleet, ingress, restart }),
       ...imageParts.routes,
       journalRoute(machineId, id => sites.peer(id), around.journal),
@@ -76,7 +83,9 @@ export async function runDaemon(
     log,
   )
   void store.run(signal)
-  void new Leader({ store, keys, fleet, siteOf: id => sites.of(id), clock, machineId, log }).run(signal)
+  void new Leader({ store, keys, fleet, siteOf: id => sites.of(id), clock, machineId, log, watchers }).run(
+    signal,
+  )
   void ingress.run(signal)
   void restart.run(signal)
   void monitor.run(signal)
@@ -84,7 +93,7 @@ export async function runDaemon(
   for (const address of addresses) await server.listen(address)
   const hasMoved = async (): Promise<boolean> =>
     JSON.stringify(await readEtcd().catch(() => settings)) !== JSON.stringify(settings)
-  const status = await serve({ store, server, units, data, imageParts, hasMoved }, around, signal)
+  const status = await serve({ store, server, units, data, imageParts, watchers, hasMoved }, around, signal)
   // Open calls are cut without an error, so that appctl and other machines ask the next daemon.
   await server.close(0)
   images.close()
@@ -136,13 +145,14 @@ interface Running {
   units: Units
   data: AppData
   imageParts: ImageParts
+  watchers: readonly Watcher[]
   /** Tells whether fleet has been given other settings for etcd. */
   hasMoved(): Promise<boolean>
 }
 
 /** `serve` does the chores once a round, until the daemon is to exit. */
 async function serve(
-  { store, server, units, data, imageParts, hasMoved }: Running,
+  { store, server, units, data, imageParts, watchers, hasMoved }: Running,
   { root, roundMs, log }: Surroundings,
   signal: AbortSignal,
 ): Promise<number> {
@@ -154,7 +164,8 @@ async function serve(
     const apps = store.apps()
     if (apps !== undefined)
       hasApps = store.unreadable().size > 0 || apps.values().some(({ head }) => head.phase !== 'removed')
-    if (hasApps || (await isWantedByFleet(root))) neededAt = clock.now()
+    const isWatching = watchers.some(watcher => watcher.isWanted())
+    if (hasApps || isWatching || (await isWantedByFleet(root))) neededAt = clock.now()
     if (signal.aborted || (clock.now() - choresAt < roundMs && !isIdle())) continue
     choresAt = clock.now()
     // Nobody would start the daemon again to remove the images of a plan that is never deployed.

@@ -12,7 +12,7 @@ import { printable } from '#lib/printable.ts'
 import type { Clock } from '#lib/time/clock.ts'
 import { Wakeup } from '#lib/time/wakeup.ts'
 import { type AppStore, HeadChanged } from '../store/store.ts'
-import { type Fleet, type Site, SiteAway } from '../world.ts'
+import { type Fleet, type Site, SiteAway, type Watcher } from '../world.ts'
 import { Lease } from './lease.ts'
 
 /** Timers are looked at this often during a roll-out or a move, and while a container is unhealthy. */
@@ -30,6 +30,7 @@ export interface LeaderOptions {
   clock: Clock
   machineId: string
   log(line: string): void
+  watchers?: readonly Watcher[]
   /** Replaces `next`, so that the simulation can plant mistakes. */
   decide?: typeof next
 }
@@ -50,7 +51,7 @@ export class Leader {
   }
 
   async run(signal: AbortSignal): Promise<void> {
-    const { store, fleet, clock } = this.#options
+    const { store, fleet, clock, watchers = [] } = this.#options
     const wanted = new Wakeup()
     let wasNeeded = false
     const onChange = (): void => {
@@ -58,7 +59,7 @@ export class Leader {
       this.#wakeup.request()
       if (!wasNeeded && this.#isNeeded()) wanted.request()
     }
-    const subscriptions = [store.onChange(onChange), fleet.onChange(onChange)]
+    const subscriptions = [store, fleet, ...watchers].map(source => source.onChange(onChange))
     const tending = (async () => {
       while (!signal.aborted) {
         wasNeeded = this.#isNeeded()
@@ -83,7 +84,14 @@ export class Leader {
   #isNeeded(): boolean {
     const [apps, view] = [this.#options.store.apps(), this.#options.fleet.view()]
     if (apps === undefined || view === undefined) return false
-    return hasAppsUnit(view) || apps.values().some(({ head }) => head.phase !== 'removed')
+    return hasAppsUnit(view) || this.#wantsAppd(apps) === true
+  }
+
+  /** Returns undefined while a watcher cannot tell. */
+  #wantsAppd(apps: ReadonlyMap<string, AppState>): boolean | undefined {
+    const wishes = (this.#options.watchers ?? []).map(watcher => watcher.isWanted())
+    if (wishes.includes(true) || apps.values().some(({ head }) => head.phase !== 'removed')) return true
+    return wishes.includes(undefined) ? undefined : false
   }
 
   #observe(): void {
@@ -109,8 +117,8 @@ export class Leader {
     const { store, fleet, clock, decide = next } = this.#options
     const [apps, view] = [store.apps(), fleet.view()]
     if (!this.#lease.isHeld || apps === undefined || view === undefined) return
-    const isWanted = store.unreadable().size > 0 || apps.values().some(({ head }) => head.phase !== 'removed')
-    if (isWanted ? !view.units.has(APPS_UNIT) : hasAppsUnit(view))
+    const isWanted = store.unreadable().size > 0 || this.#wantsAppd(apps)
+    if (isWanted !== undefined && (isWanted ? !view.units.has(APPS_UNIT) : hasAppsUnit(view)))
       this.#begin(APPS_UNIT, signal, () =>
         isWanted ? fleet.launch(APPS_UNIT, APPS_TEXT) : fleet.destroy(APPS_UNIT),
       )

@@ -1,6 +1,7 @@
 import type { FlagSpec } from '#lib/cli/flags.ts'
 import type { Command, Context } from '../command.ts'
 import { Failure } from '../io.ts'
+import { ALERT_COMMANDS } from './apps-alerts.ts'
 import { DRAIN_COMMANDS } from './apps-drain.ts'
 import { flag, list } from './apps-flags.ts'
 import { LOGIN_COMMANDS } from './apps-logins.ts'
@@ -101,6 +102,7 @@ fleetctl rollback shop 3`,
   LOGS_COMMAND,
   ...LOGIN_COMMANDS,
   ...DRAIN_COMMANDS,
+  ...ALERT_COMMANDS,
   {
     name: 'exec',
     summary: "Run a command in a service's container",

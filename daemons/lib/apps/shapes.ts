@@ -1,3 +1,4 @@
+import type { BackupsBody } from './backup/shapes.ts'
 import type { Home, Phase, RolloutFailure, Seed } from './head.ts'
 import type { ChoiceChanges, Project } from './project.ts'
 import type { ContainerReport } from './reports.ts'
@@ -158,6 +159,8 @@ export interface AppsBody {
   apps: AppBody[]
   /** Apps whose keys cannot be read. */
   unreadable: { name: string; reason: string }[]
+  /** Absent if no machine has made backups. */
+  backups?: BackupsBody
 }
 
 export interface AppBody {

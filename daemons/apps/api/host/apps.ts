@@ -150,7 +150,8 @@ export async function allApps(store: AppStore): Promise<AppState[]> {
   return [...store.apps()!.values()].sort((a, b) => (a.name < b.name ? -1 : 1))
 }
 
-async function listing(parts: Parts): Promise<AppsBody> {
+/** `listing` describes all apps. @throws StoreAway */
+export async function listing(parts: Parts): Promise<AppsBody> {
   const { store, fleet } = parts
   const [view, apps] = [await fleet.look(), await allApps(store)]
   return {

@@ -29,6 +29,7 @@ const RUNS: Readonly<Record<string, Run>> = {
   logout,
   drain,
   undrain,
+  alerts: async (context, appd) => (await import('./alerts.ts')).alerts(context, appd),
 }
 
 /** `runApps` runs one of the commands for apps. */
