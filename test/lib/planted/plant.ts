@@ -8,6 +8,7 @@ import { DISKS_LOSSES } from '../../planted/losses-disks.ts'
 import { ETCD_LOSSES } from '../../planted/losses-etcd.ts'
 import { GUARDS_LOSSES } from '../../planted/losses-guards.ts'
 import { SERVERS_LOSSES } from '../../planted/losses-servers.ts'
+import { SNAPSHOT_LOSSES } from '../../planted/losses-snapshot.ts'
 import { MESH_CONFIG_MISTAKES } from '../../planted/mesh-config.ts'
 import { MESH_DAEMON_MISTAKES } from '../../planted/mesh-daemon.ts'
 import { MESH_NAMES_MISTAKES } from '../../planted/mesh-names.ts'
@@ -26,6 +27,7 @@ const ROOT = fileURLToPath(new URL('../../..', import.meta.url))
 export const LOSSES: readonly Mistake[] = [
   ...APPS_LOSSES,
   ...DISKS_LOSSES,
+  ...SNAPSHOT_LOSSES,
   ...SERVERS_LOSSES,
   ...ETCD_LOSSES,
   ...GUARDS_LOSSES,

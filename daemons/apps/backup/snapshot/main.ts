@@ -1,0 +1,65 @@
+import { spawn } from 'node:child_process'
+import { constants } from 'node:os'
+import { errorCode, UserError } from '#lib/errors.ts'
+import { prepareSnapshot, removeSnapshot } from './host/snapshot.ts'
+
+const FOLDER = '/run/orlop/snapshot'
+const SIGNALS = ['SIGHUP', 'SIGINT', 'SIGTERM'] as const
+const HELP = `state-snapshot: shows STATE as it was at one instant, while the machine goes on
+
+usage: sudo state-snapshot run COMMAND [ARGUMENT]...
+       sudo state-snapshot clean
+
+commands:
+  run     run a command with the read-only snapshot mounted at $SNAPSHOT. The status is the command's,
+          or 1 if no snapshot could be taken or it did not last
+  clean   remove what a killed process has left of a snapshot
+
+example:
+  sudo state-snapshot run sh -c 'tar -C "$SNAPSHOT/var/lib/docker" -c volumes' > volumes.tar
+`
+
+/** `runCommand` returns the status as a shell does. It passes signals on, so that we live to remove the snapshot. */
+function runCommand(program: string, args: readonly string[]): Promise<number> {
+  return new Promise((resolve, reject) => {
+    const child = spawn(program, args, { stdio: 'inherit', env: { ...process.env, SNAPSHOT: FOLDER } })
+    for (const signal of SIGNALS) process.on(signal, () => child.kill(signal))
+    child.once('error', error => reject(new UserError(`cannot start ${program} (${errorCode(error)})`)))
+    child.once('exit', (status, signal) => resolve(status ?? 128 + constants.signals[signal!]))
+  })
+}
+
+async function run(program: string, args: readonly string[]): Promise<number> {
+  // A signal before the command has started ends the run, but not before the clean-up.
+  let stopped: NodeJS.Signals | undefined
+  for (const signal of SIGNALS) process.on(signal, () => (stopped = signal))
+  const prepared = await prepareSnapshot(FOLDER)
+  if (prepared.kind === 'declined') throw new UserError(`no snapshot is taken: ${prepared.why}`)
+  await using snapshot = prepared.snapshot
+  await snapshot.take()
+  if (stopped !== undefined) return 128 + constants.signals[stopped]
+  const status = await runCommand(program, args)
+  if (await snapshot.isValid()) return status
+  throw new UserError(
+    'the snapshot ran out of room, so what was read from it is invalid',
+    'make room on STATE, or try again when less is written',
+  )
+}
+
+/** The program `state-snapshot`. Returns the exit status, which is 2 for wrong usage. */
+export async function main(args: string[]): Promise<number> {
+  const [command, ...rest] = args
+  if (args.slice(0, 2).some(word => word === '--help' || word === '-h')) {
+    process.stdout.write(HELP)
+    return 0
+  }
+  const [program, ...words] = rest[0] === '--' ? rest.slice(1) : rest
+  if (!(command === 'run' && program) && !(command === 'clean' && rest.length === 0)) {
+    process.stderr.write("state-snapshot: expected 'run COMMAND' or 'clean'; see state-snapshot --help\n")
+    return 2
+  }
+  if (process.getuid?.() !== 0) throw new UserError('only root can make and remove snapshots', 'use sudo')
+  if (program) return await run(program, words)
+  await removeSnapshot()
+  return 0
+}

@@ -1,0 +1,36 @@
+import { edits, type Mistake } from '../lib/planted/bug.ts'
+
+const FOLDER = 'daemons/apps/backup/snapshot'
+
+function mistake(name: string, file: string, test: string, from: string, to: string): Mistake {
+  return { name, test: `${FOLDER}/${test}.test.ts`, edits: edits(`${FOLDER}/${file}.ts`, [from, to]) }
+}
+
+const inExtents = (name: string, from: string, to: string) => mistake(name, 'extents', 'extents', from, to)
+const inStore = (name: string, from: string, to: string) =>
+  mistake(name, 'host/store', 'host/store', from, to)
+
+/** Mistakes that let a snapshot of STATE write to another file, or pass for more than it holds. */
+export const SNAPSHOT_LOSSES: readonly Mistake[] = [
+  inExtents('a gap between extents is accepted', 'logical !== next', 'false'),
+  inExtents('extents are joined over a foreign block', 'last.length === physical', 'last.length <= physical'),
+  inExtents('a shared extent is accepted', "'last', 'eof']", "'last', 'eof', 'shared']"),
+  inExtents('extents may overlap', 'if (hasOverlap(extents))', 'if (false)'),
+  mistake(
+    'the end of an extent is not marked',
+    'extents',
+    'host/store',
+    ', logical + length - BLOCK_SECTORS]',
+    ']',
+  ),
+  inStore('the marks are not read back', 'await checkMarks(device, marks)', ''),
+  inStore('all marks are alike', 'randomBytes(MARK_BYTES)', 'Buffer.alloc(MARK_BYTES, 1)'),
+  inStore('a store that has moved is used', '!== table)', "=== '')"),
+  inStore(
+    'the store is deleted under its device',
+    'await store.unmap()',
+    'await store.unmap().catch(() => 0)',
+  ),
+  mistake('an origin with an offset is accepted', 'tables', 'extents', ') 0|snapshot', ') \\d+|snapshot'),
+  mistake('a disk below a path counts as STATE', 'mounts', 'mounts', 'parent === mount.id &&', 'false &&'),
+]
