@@ -179,6 +179,20 @@ t.test('an update is taken back', async t => {
   t.equal(await machine.boot(), '1.0.0')
 })
 
+t.test('the status says since when all checks have failed', async t => {
+  const { mirror, machine, update } = await setUp(t)
+  await mirror.write('channel/amd64/stable.json', Buffer.from('<html>'))
+  const first = await update()
+  t.equal(first.failingSince, first.lastCheckedTime)
+  await writeFile(
+    join(machine.folder, 'run/update_engine/status.json'),
+    JSON.stringify({ ...first, failingSince: 5 }),
+  )
+  t.equal((await update()).failingSince, 5)
+  await mirror.channel([await mirror.release({ version: '1.1.0', root: blocksOf(NEW) })])
+  t.equal((await update()).failingSince, undefined)
+})
+
 t.test('an update is taken back after a later check has failed', async t => {
   const { mirror, machine, update } = await setUp(t)
   await mirror.channel([await mirror.release({ version: '1.1.0', root: blocksOf(NEW) })])

@@ -23,6 +23,8 @@ export interface Status {
   reason: string
   /** The last check ended by a failure. */
   hasFailed: boolean
+  /** Seconds since 1970. Each check has failed since then; absent after one that has not. */
+  failingSince?: number | undefined
   /** The last update has fetched this many bytes out of `toFetch`. */
   fetched: number
   toFetch: number

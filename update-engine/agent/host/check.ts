@@ -224,6 +224,7 @@ export class Check {
     const isSaid = why === '' || this.#withdrawal.endsWith(why)
     if (!isSaid && !hasFailed) log(why)
     const reason = [this.#withdrawal, isSaid ? '' : why].filter(Boolean).join('; ')
+    const failingSince = hasFailed ? (board.status.failingSince ?? board.status.lastCheckedTime) : undefined
     if (this.#waiting !== undefined) {
       const { version, slot } = this.#waiting
       await store.setNeedReboot({ version, slot })
@@ -233,10 +234,11 @@ export class Check {
         newVersion: version,
         reason,
         hasFailed,
+        failingSince,
       })
     }
     if (hasFailed) await board.set({ operation: 'REPORTING_ERROR_EVENT', reason, hasFailed })
-    await board.set({ operation: 'IDLE', progress: 0, reason })
+    await board.set({ operation: 'IDLE', progress: 0, reason, failingSince })
   }
 
   async #install({ running, settings, supplier }: Scene, step: StepOf<'install'>): Promise<void> {
