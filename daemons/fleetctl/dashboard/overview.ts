@@ -1,11 +1,13 @@
+import { backupTroubles } from '#lib/apps/backup/troubles.ts'
 import { APPS_UNIT } from '#lib/apps/names.ts'
-import { appRow, appTroubles, moveOf } from './apps.ts'
+import { troublesOf } from '#lib/troubles/troubles.ts'
+import { appRow, appTroubles, backupText, moveOf } from './apps.ts'
 import { machinesOf } from './machines.ts'
 import type { Seen } from './seen.ts'
 import type { Overview, Trouble, UnitRow, UpdateRow } from './shapes.ts'
-import { unitRows, unitTroubles } from './units.ts'
+import { unitRows } from './units.ts'
 import { updateOf } from './update.ts'
-import { byLevel, counted } from './words.ts'
+import { counted } from './words.ts'
 
 const ONLY_FLEET =
   'This is what fleet knows. Apps, host names, memory, disks and updates come from appd, which needs the mesh'
@@ -15,27 +17,21 @@ export function overviewOf(seen: Seen, now: number): Overview {
   const { place, away, appdAway } = seen
   const [machines, units] = [machinesOf(seen), unitRows(seen)]
   const update = updateOf(seen)
-  const apps = seen.apps?.apps.map(app => ({ app, troubles: appTroubles(app, now) }))
+  const apps = seen.apps?.apps.map(app => {
+    const backups = seen.apps?.backups?.apps.find(({ name }) => name === app.name)
+    const troubles = [...appTroubles(app, now), ...(backups ? backupTroubles({ apps: [backups] }, now) : [])]
+    return { ...appRow(app, troubles), ...(backups && { backup: backupText(backups, now) }) }
+  })
   // Only a cluster with apps needs appd.
   const needsAppd = seen.units.some(({ name }) => name === APPS_UNIT)
-  // Within a level, causes come before their effects.
-  const known: Trouble[] = [
-    ...(appdAway && needsAppd ? [{ level: 'warn', what: 'appd is away', ...appdAway } as const] : []),
-    ...machines.flatMap(one => one.troubles),
-    ...(seen.apps?.unreadable ?? []).map(
-      ({ name, reason }) => ({ level: 'bad', what: `${name} cannot be read`, why: reason }) as const,
-    ),
-    ...(apps ?? []).flatMap(one => one.troubles),
-    ...units.flatMap(unitTroubles),
-  ].sort(byLevel)
   // Old troubles may be over, and must not look like news.
-  const troubles: Trouble[] = away ? [{ level: 'bad', ...away }] : known
+  const troubles: Trouble[] = away ? [{ level: 'bad', ...away }] : troublesOf(seen, now)
   return {
     place,
     verdict: verdictOf(seen, troubles, units, update),
     isStale: away !== undefined,
     troubles,
-    ...(apps && { apps: apps.map(({ app, troubles }) => appRow(app, troubles)) }),
+    ...(apps && { apps }),
     units,
     machines: machines.map(({ row }) => row),
     ...(update && { update }),

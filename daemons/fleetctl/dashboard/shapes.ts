@@ -8,12 +8,15 @@
  */
 
 import type { Usage } from '#lib/apps/machines.ts'
+import type { Dot, Trouble as Keyed, Level, UnitRow } from '#lib/troubles/shapes.ts'
+
+export type { Dot, Level, UnitRow }
+/** A lost connection is no trouble of the cluster, and has no key. */
+export type Trouble = Omit<Keyed, 'key'> & { key?: string }
 
 export const TOKEN_HEADER = 'x-dashboard-token'
 export const JOURNAL_LINES_MAX = 5_000
 export const HEARTBEAT_MS = 15_000
-
-export type Level = 'bad' | 'warn' | 'moving' | 'good' | 'idle'
 
 export interface Overview {
   /** The host by which the cluster is reached. */
@@ -33,35 +36,13 @@ export interface Overview {
   note?: string
 }
 
-export interface Trouble {
-  level: Level
-  what: string
-  why: string
-  /** Milliseconds since 1970. */
-  since?: number
-  /** The last lines of a unit. */
-  lines?: string[]
-  /** A command that says more, or mends it. */
-  command?: string
-  /** The instance whose journal says more. */
-  dot?: Dot
-}
-
-/** `Dot` is one unit on one machine. */
-export interface Dot {
-  unit: string
-  /** It stays while the unit moves to another machine. */
-  key: string
-  level: Level
-  state: string
-  machine?: { id: string; name: string }
-}
-
 export interface AppRow {
   name: string
   level: Level
   /** Such as `revision 2, running`. */
   state: string
+  /** Its last backup and test, in words. Absent for an app without data. */
+  backup?: string
   links: { text: string; url?: string }[]
   services: ServiceRow[]
 }
@@ -75,14 +56,6 @@ export interface ServiceRow {
   why: string
   /** Its memory, restarts and last exit, in words. */
   facts?: string
-  dots: Dot[]
-}
-
-export interface UnitRow {
-  name: string
-  level: Level
-  state: string
-  why: string
   dots: Dot[]
 }
 

@@ -2,6 +2,7 @@
  * The routes of appd about machines, which `fleetctl dashboard` asks.
  *
  *   GET /v1/machines                          MachinesBody; it asks no other machine
+ *   GET /v1/health                            HealthBody; it asks meshd and each member of etcd
  *   GET /v1/machines/ID                       MachineFacts, from that machine's appd within FACTS_MS_MAX
  *   GET /v1/machines/ID/journal/UNIT?lines=N  lines without end, for any unit; each `progress` is `MILLISECONDS TEXT`
  */
@@ -14,6 +15,25 @@ export interface MachinesBody {
   names: Record<string, string>
   /** The IDs of the machines that hold a reboot lock, of any group. */
   lockHolders: string[]
+}
+
+/** A list that cannot be read is absent. */
+export interface HealthBody {
+  /** The members of the mesh, also those that are down. */
+  mesh?: { id: string; name: string; address: string; isDown: boolean }[]
+  etcd?: EtcdMemberBody[]
+  /** By holder of a reboot lock, for how many minutes this appd has seen it hold it. */
+  lockMinutes: Record<string, number>
+}
+
+export interface EtcdMemberBody {
+  id: string
+  name: string
+  /** The hosts of its peer URLs. */
+  hosts: string[]
+  state: 'healthy' | 'unhealthy' | 'unreachable'
+  /** Such as `NOSPACE`. */
+  alarm?: string
 }
 
 export interface Usage {
@@ -29,6 +49,10 @@ export interface MachineFacts {
   disk?: Usage & { path: string }
   /** From the update agent's status. `progress` goes from 0 to 1. */
   update?: { operation: string; newVersion: string; progress: number; reason: string; hasFailed: boolean }
+  /** All checks for updates have failed since then, in milliseconds since 1970. */
+  updatesFailSince?: number
+  /** STATE takes no writes, or is not mounted. */
+  stateFault?: { kind: 'lost' | 'read-only'; why: string }
   /** The last update did not get healthy, and the machine went back. */
   fellBack?: { version: string; reason: string; willRetry?: boolean }
   /** `REBOOT_STRATEGY`, or its default. */

@@ -1,9 +1,10 @@
 // The routes about machines: #lib/apps/machines.ts lists them.
 
-import { readFile, statfs } from 'node:fs/promises'
+import { appendFile, readFile, statfs } from 'node:fs/promises'
 import { json } from 'node:stream/consumers'
 import { namespacesOf } from '#lib/apps/logs/namespaces.ts'
 import { FACTS_MS_MAX, type MachineFacts, type MachinesBody } from '#lib/apps/machines.ts'
+import { errorCode } from '#lib/errors.ts'
 import { ErrorCode, hasCode } from '#lib/etcd/errors.ts'
 import type { KeyStore } from '#lib/etcd/store.ts'
 import { loadConf } from '#lib/update-conf/host/file.ts'
@@ -19,6 +20,9 @@ import type { Route } from './server.ts'
 /** Each may be on a disk of its own. */
 const DATA_FOLDERS = ['/var', '/var/lib/docker', '/var/lib/apps']
 const UPDATE_CONFS = ['/etc/coreos/update.conf', '/usr/share/coreos/update.conf']
+const UPDATE_STATUS = '/run/update_engine/status.json'
+/** The file stays empty, so after its creation the probe writes nothing to the disk. */
+const WRITE_PROBE = '/var/lib/.appd-probe'
 const UNIT_NAME = /^[\w:.@\\-]{1,255}$/
 /** This ID names the machine that is asked, so that no request goes round in a circle. */
 export const SELF = 'self'
@@ -50,7 +54,11 @@ export function machineRoutes(parts: MachineParts): Route[] {
     return parts.sites.peer(id)
   }
   return [
-    { method: 'GET', path: '/v1/machines', answer: async exchange => exchange.send(await listing(parts)) },
+    {
+      method: 'GET',
+      path: '/v1/machines',
+      answer: async exchange => exchange.send(await machineListing(parts)),
+    },
     {
       method: 'GET',
       path: '/v1/machines/*',
@@ -73,7 +81,11 @@ export function machineRoutes(parts: MachineParts): Route[] {
   ]
 }
 
-async function listing({ fleet, keys }: MachineParts): Promise<MachinesBody> {
+/** `machineListing` answers `GET /v1/machines`. */
+export async function machineListing({
+  fleet,
+  keys,
+}: Pick<MachineParts, 'fleet' | 'keys'>): Promise<MachinesBody> {
   const { machines } = await fleet.look()
   const lock = await keys
     .get(LOCK_FOLDER, { recursive: true }, AbortSignal.timeout(FACTS_MS_MAX))
@@ -96,15 +108,16 @@ export async function unlockedMachines({
   const { machines } = await fleet.look()
   if (machines.size < 2) return []
   const ask = async ({ id, name }: { id: string; name: string }): Promise<string[]> =>
-    ((await askFacts(sites.peer(id))) as MachineFacts).rebootStrategy === 'reboot' ? [name] : []
+    (await askFacts(sites.peer(id))).rebootStrategy === 'reboot' ? [name] : []
   const answers = await Promise.all(machines.values().map(machine => ask(machine).catch(() => [])))
   return answers.flat().sort()
 }
 
-async function askFacts(peer: Peer): Promise<unknown> {
+/** `askFacts` asks another machine. @throws SiteAway, Refusal */
+export async function askFacts(peer: Peer): Promise<MachineFacts> {
   const signal = AbortSignal.timeout(FACTS_MS_MAX)
   try {
-    return await json(await open({ ...peer, signal }, 'GET', `/v1/machines/${SELF}`))
+    return (await json(await open({ ...peer, signal }, 'GET', `/v1/machines/${SELF}`))) as MachineFacts
   } catch (error) {
     if (signal.aborted) throw away(peer.name, new Error(`it was silent for ${FACTS_MS_MAX / 1000} s`))
     throw error instanceof Refusal || error instanceof SiteAway ? error : away(peer.name, error)
@@ -131,28 +144,31 @@ async function follow(
 }
 
 /** `readFacts` leaves out a fact whose file is missing or damaged, so that it hides no other. */
-async function readFacts(root: string): Promise<MachineFacts> {
+export async function readFacts(root: string): Promise<MachineFacts> {
   const read = <T>(path: string, parse: (text: string) => T): Promise<T | undefined> =>
     readFile(root + path, 'utf8')
       .then(parse)
       .catch(() => undefined)
-  const [version, memory, disk, update, fellBack, rebootStrategy, restart] = await Promise.all([
-    read('/usr/lib/os-release', text => /^VERSION_ID="?([^"\n]+)/m.exec(text)?.[1]),
-    read('/proc/meminfo', memoryOf),
-    fullestDisk(root),
-    read('/run/update_engine/status.json', text => {
-      const { operation = 'IDLE', newVersion = '', progress = 0, reason = '', hasFailed } = JSON.parse(text)
-      const texts = { operation: `${operation}`, newVersion: `${newVersion}`, reason: `${reason}` }
-      return { ...texts, progress: Number(progress) || 0, hasFailed: hasFailed === true }
-    }),
-    read('/var/lib/update_engine/outcome.json', text => {
-      const { outcome, version, reason = '', willRetry } = JSON.parse(text)
-      const more = willRetry === true ? { willRetry } : {}
-      return outcome === 'fell-back' ? { version: `${version}`, reason: `${reason}`, ...more } : undefined
-    }),
-    strategyOf(root).catch(() => undefined),
-    read(STATUS_FILE, text => text.trim()),
-  ])
+  const [version, memory, disk, update, fellBack, rebootStrategy, restart, failing, stateFault] =
+    await Promise.all([
+      read('/usr/lib/os-release', text => /^VERSION_ID="?([^"\n]+)/m.exec(text)?.[1]),
+      read('/proc/meminfo', memoryOf),
+      fullestDisk(root),
+      read(UPDATE_STATUS, text => {
+        const { operation = 'IDLE', newVersion = '', progress = 0, reason = '', hasFailed } = JSON.parse(text)
+        const texts = { operation: `${operation}`, newVersion: `${newVersion}`, reason: `${reason}` }
+        return { ...texts, progress: Number(progress) || 0, hasFailed: hasFailed === true }
+      }),
+      read('/var/lib/update_engine/outcome.json', text => {
+        const { outcome, version, reason = '', willRetry } = JSON.parse(text)
+        const more = willRetry === true ? { willRetry } : {}
+        return outcome === 'fell-back' ? { version: `${version}`, reason: `${reason}`, ...more } : undefined
+      }),
+      strategyOf(root).catch(() => undefined),
+      read(STATUS_FILE, text => text.trim()),
+      read(UPDATE_STATUS, text => 1000 * Number(JSON.parse(text).failingSince)),
+      stateFaultOf(root),
+    ])
   return {
     ...(version && { version }),
     ...(memory && { memory }),
@@ -161,7 +177,18 @@ async function readFacts(root: string): Promise<MachineFacts> {
     ...(fellBack && { fellBack }),
     ...(rebootStrategy && { rebootStrategy }),
     ...(restart && { restart }),
+    ...(failing && { updatesFailSince: failing }),
+    ...(stateFault && { stateFault }),
   }
+}
+
+/** After an error ext4 may refuse writes while /proc/mounts still says `rw`, so a file is opened for writing. */
+async function stateFaultOf(root: string): Promise<MachineFacts['stateFault']> {
+  const lost = await readFile(`${root}/run/orlop/state-lost`, 'utf8').catch(() => undefined)
+  if (lost !== undefined) return { kind: 'lost', why: lost.trim() }
+  const code = await appendFile(root + WRITE_PROBE, '').catch(errorCode)
+  if (code !== 'EROFS' && code !== 'EIO') return undefined
+  return { kind: 'read-only', why: `a write fails with ${code}; see journalctl -k there` }
 }
 
 async function strategyOf(root: string): Promise<string | undefined> {

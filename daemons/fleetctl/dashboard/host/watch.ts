@@ -1,4 +1,4 @@
-import type { MachineFacts, MachinesBody } from '#lib/apps/machines.ts'
+import type { HealthBody, MachineFacts, MachinesBody } from '#lib/apps/machines.ts'
 import { APPS_UNIT } from '#lib/apps/names.ts'
 import type { AppsBody } from '#lib/apps/shapes.ts'
 import { systemClock as clock } from '#lib/time/host/clock.ts'
@@ -38,6 +38,8 @@ export class Watch {
   readonly #askedAt = new Map<string, number>()
   readonly #misses = new Map<string, { count: number; since: number }>()
   #answeredAt = Date.now()
+  /** Infinite while its answer is awaited. */
+  #healthAskedAt = 0
 
   constructor(seen: Seen) {
     this.seen = seen
@@ -161,6 +163,7 @@ export class Watch {
       if (!seen.machines.some(machine => machine.id === id))
         for (const map of [this.#askedAt, this.#misses, seen.facts]) map.delete(id)
     if (!this.isShown || listing === undefined) return
+    if (clock.now() - this.#healthAskedAt >= FACTS_MS) void this.#readHealth(link)
     const pending = [...this.#askedAt.values()].filter(at => at === Number.POSITIVE_INFINITY).length
     const due = seen.machines
       .map(({ id }) => ({ id, at: this.#askedAt.get(id) ?? 0 }))
@@ -169,6 +172,14 @@ export class Watch {
     // Nothing waits for these, so a silent machine holds up nothing.
     for (const { id } of due.slice(0, Math.max(0, FACTS_AT_ONCE_MAX - pending)))
       void this.#readFacts(link, id)
+  }
+
+  async #readHealth(link: Link): Promise<void> {
+    this.#healthAskedAt = Number.POSITIVE_INFINITY
+    // `#readApps` reports an appd that is away.
+    this.seen.health = await link.askAppd<HealthBody>('/v1/health').catch(() => undefined)
+    this.#healthAskedAt = clock.now()
+    this.onChange()
   }
 
   async #readFacts(link: Link, id: string): Promise<void> {

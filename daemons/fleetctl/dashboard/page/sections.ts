@@ -13,10 +13,10 @@ const FULL = 0.9
 /** Each trouble with its why. */
 export function Troubles({ troubles, open }: { troubles: Trouble[]; open: Open }): ComponentChild {
   const [shown, more] = useFirst(troubles, TROUBLES_SHOWN)
-  const item = ({ level, what, why, since, lines = [], command, dot }: Trouble) =>
+  const item = ({ key, level, what, why, since, lines = [], command, dot }: Trouble) =>
     h(
       'li',
-      { key: what, class: level },
+      { key: key ?? what, class: level },
       h(Mark, { level }),
       h(
         'div',
@@ -43,7 +43,7 @@ export function Apps({ apps, open }: { apps: AppRow[]; open: Open }): ComponentC
     url === undefined
       ? h('span', { class: 'hint' }, text)
       : h('a', { href: url, target: '_blank', rel: 'noreferrer' }, text)
-  const app = ({ name, level, state, links, services }: AppRow) =>
+  const app = ({ name, level, state, backup, links, services }: AppRow) =>
     h(
       'article',
       { key: name, 'aria-label': name },
@@ -74,6 +74,7 @@ export function Apps({ apps, open }: { apps: AppRow[]; open: Open }): ComponentC
           ),
         ),
       ),
+      backup && h('p', { class: 'backup' }, backup),
     )
   const none = h(
     'p',

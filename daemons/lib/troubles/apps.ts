@@ -1,0 +1,148 @@
+// The troubles of apps.
+
+import type { Phase } from '../apps/head.ts'
+import { exitText } from '../apps/reports.ts'
+import type { AppBody, InstanceBody, ServiceBody } from '../apps/shapes.ts'
+import type { AlertHints, Dot, Level, Trouble } from './shapes.ts'
+import { byLevel, clockText } from './words.ts'
+
+const STATES: Record<InstanceBody['state'], [Level, string]> = {
+  waiting: ['moving', 'waiting'],
+  starting: ['moving', 'starting'],
+  passed: ['good', 'running'],
+  restarting: ['warn', 'restarting'],
+  failed: ['bad', 'failed'],
+  stopped: ['idle', 'stopped'],
+}
+/** In the other phases an app is at rest. */
+const MOVES: Partial<Record<Phase, (app: AppBody) => string>> = {
+  preparing: ({ target }) => `preparing revision ${target}`,
+  rolling: ({ target }) => `rolling out revision ${target}`,
+  watching: ({ target }) => `watching revision ${target}`,
+  returning: ({ target }) => `going back to revision ${target}`,
+  removing: () => 'being removed',
+}
+
+/** `moveOf` says what an app is doing, and returns undefined for one at rest. */
+export function moveOf(app: AppBody): string | undefined {
+  return MOVES[app.phase]?.(app)
+}
+
+/** `appTroubles` returns all that is wrong with an app at the time `now`. `backupAt` is the time of its last backup. */
+export function appTroubles(app: AppBody, now: number, backupAt?: number): Trouble[] {
+  const short = app.services.flatMap((service): Trouble[] => {
+    const { level, dots } = serviceState(app, service)
+    // After a failed first roll-out, the failure explains the services that are missing.
+    if ((level !== 'bad' && level !== 'warn') || app.phase === 'failed') return []
+    const { name, ready, wanted, why } = service
+    const dot = dots.filter(({ level }) => level !== 'good').sort(byLevel)[0]
+    const what = `${app.name}: ${name} ${ready === 0 ? 'is down' : `has ${ready} of ${wanted} instances`}`
+    const alert = { ...hintsOf(app, service), source: `app ${app.name}` }
+    const trouble = {
+      key: `service ${app.name} ${name}`,
+      level,
+      what,
+      why,
+      alert,
+      ...(dot?.machine && { dot }),
+    }
+    if (backupAt === undefined || !waitsForHome(app, service)) return [trouble]
+    const backup = `Its last backup is of ${clockText(backupAt, now)}`
+    const command = `fleetctl restore ${app.name}`
+    return [{ ...trouble, why: `${why}. ${backup} UTC`, command, alert: { ...alert, why: backup } }]
+  })
+  return [...failureOf(app), ...short, ...ingressTroubles(app, now)]
+}
+
+/** `serviceState` judges a service and each of its instances. */
+export function serviceState(app: AppBody, service: ServiceBody): { level: Level; dots: Dot[] } {
+  const { name, kind, ready, wanted, instances, isDone } = service
+  const dots = instances.map(({ unit, state, machine, unhealthy, hasEnded }): Dot => {
+    const key = kind === 'global' ? `${unit} ${machine?.id}` : unit
+    const [level, word]: [Level, string] =
+      hasEnded && kind !== 'job'
+        ? [isDone ? 'idle' : 'bad', 'ended']
+        : state === 'passed' && unhealthy !== undefined
+          ? ['bad', 'unhealthy']
+          : STATES[state]
+    return {
+      unit,
+      key,
+      level,
+      state: word,
+      ...(machine && { machine: { id: machine.id, name: machine.name } }),
+    }
+  })
+  // A roll-out takes instances away on purpose, but cannot bring a home back.
+  const isMoved =
+    app.phase === 'removing' ||
+    (moveOf(app) !== undefined && app.touched.includes(name) && app.home?.isUp !== false)
+  const level = ready >= wanted ? 'good' : isMoved || kind === 'job' ? 'moving' : ready === 0 ? 'bad' : 'warn'
+  // An instance without a machine is the trouble itself, unless a roll-out has just made it.
+  if (level === 'bad' || level === 'warn')
+    for (const dot of dots) if (dot.machine === undefined) dot.level = level
+  return { level, dots }
+}
+
+function waitsForHome({ home }: AppBody, { why }: ServiceBody): boolean {
+  return home?.isUp === false && why.startsWith(`waits for ${home.name},`)
+}
+
+function hintsOf(app: AppBody, service: ServiceBody): AlertHints {
+  const { ready, wanted, why, instances } = service
+  if (ready + instances.filter(({ state }) => state === 'stopped').length >= wanted)
+    return { kind: 'intended' }
+  if (waitsForHome(app, service)) return {}
+  // The rest of an app often fails without its data.
+  if (app.services.some(other => waitsForHome(app, other))) return { kind: 'effect' }
+  // Without a machine the reason is fleet's. On a machine, the container's own words follow the colon.
+  const [own = ''] = /^(unhealthy|failed|restarts|starts) on [^:]*/.exec(why) ?? [why]
+  const exit = instances.find(({ state, lastExit }) => state !== 'passed' && lastExit)?.lastExit
+  return { why: exit === undefined ? own : `${own}; it ${exitText(exit)}` }
+}
+
+function failureOf({ name, phase, good, failure }: AppBody): Trouble[] {
+  if (failure === undefined || phase === 'removed' || phase === 'removing') return []
+  const { revision, service, machine, reason, lines, mayHaveChangedData } = failure
+  const end = phase === 'running' ? `, back at revision ${good}` : ''
+  const blamed = [service, machine && `on ${machine}`].filter(Boolean).join(' ')
+  const why = `${blamed && `${blamed}: `}${reason}`
+  const data = mayHaveChangedData
+    ? '. A job or a service with data had started, and data does not go back'
+    : ''
+  return [
+    {
+      key: `rollout ${name} ${revision}`,
+      level: phase === 'failed' ? 'bad' : 'warn',
+      what: `${name}: ${revision === 0 ? 'its roll-out' : `revision ${revision}`} failed${end}`,
+      why: why + data,
+      lines,
+      command: `fleetctl apps ${name}`,
+      alert: { kind: 'urgent', why: why.replace(/: its check says: .*/s, '') + data, source: `app ${name}` },
+    },
+  ]
+}
+
+function ingressTroubles({ name, ingress }: AppBody, now: number): Trouble[] {
+  const certificates = (ingress?.certificates ?? []).flatMap(({ host, expiresAt, isOwn, why }): Trouble[] => {
+    const command = isOwn ? { command: `fleetctl deploy --certificate ${host}=FILE` } : {}
+    const key = `certificate ${name} ${host}`
+    const subject = `${name}: the certificate of ${host}`
+    if (expiresAt !== undefined && expiresAt <= now)
+      return [{ key, level: 'bad', what: `${subject} has expired`, why, since: expiresAt, ...command }]
+    if (why === '') return []
+    const what = `${subject} is ${expiresAt === undefined ? 'missing' : 'not renewed'}`
+    return [{ key, level: 'warn', what, why, ...command }]
+  })
+  const others = (ingress?.troubles ?? []).map((sentence): Trouble => {
+    const [what = '', ...why] = sentence.split(': ')
+    // The machines that a sentence names come and go.
+    return {
+      key: `ingress ${name} ${what.replace(/ on .*/, '')}`,
+      level: 'warn',
+      what: `${name}: ${what}`,
+      why: why.join(': '),
+    }
+  })
+  return [...certificates, ...others]
+}

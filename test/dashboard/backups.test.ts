@@ -1,0 +1,32 @@
+// The line about an app's backups, and their troubles.
+
+import t from 'tap'
+import { overviewOf } from '../../daemons/fleetctl/dashboard/overview.ts'
+import { appOf, seenOf } from './seen.ts'
+
+const NOW = Date.parse('2026-03-04T14:25:00Z')
+const ago = minutes => ({ at: NOW - minutes * 60_000 })
+
+function shown(more) {
+  const seen = seenOf(2)
+  const backups = { apps: [{ name: 'reader', everyMs: 900_000, problems: {}, ...more }] }
+  seen.apps = { apps: [appOf('reader'), appOf('static')], unreadable: [], backups }
+  const { verdict, apps } = overviewOf(seen, NOW)
+  return [verdict.text, ...apps.map(({ level, backup }) => `${level}: ${backup}`)]
+}
+
+t.test('an app with data shows its last backup and test', async t => {
+  const test = { ...ago(3000), services: { db: 'passed' }, hasFailed: false }
+  t.strictSame(shown({ last: ago(4), offsite: ago(150), test }), [
+    '2 machines, 2 apps: all is well',
+    'good: Backup 4 min ago · off-site 2 hours ago · restore tested 2 days ago: passed',
+    'good: undefined',
+  ])
+  t.strictSame(shown({ last: ago(0), test: { ...test, hasFailed: true } }).slice(0, 2), [
+    'a restore of reader has failed its test',
+    'bad: Backup just now · restore tested 2 days ago: failed',
+  ])
+  t.equal(shown({})[1], 'good: No backup yet')
+  t.equal(shown({ everyMs: 0 })[1], 'good: Backups are off')
+  t.equal(shown({ everyMs: 0, last: ago(9) })[1], 'good: Backup 9 min ago, now off · not tested yet')
+})
