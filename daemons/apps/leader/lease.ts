@@ -4,13 +4,17 @@ import type { Clock } from '#lib/time/clock.ts'
 import { within } from '#lib/time/within.ts'
 
 const TTL_SECONDS = 30
-const RENEW_MS = 8_000
+/** Three renewals fit into a TTL, with time to spare. */
+const RENEW_MS_PER_SECOND = 8_000 / TTL_SECONDS
 
 interface LeaseOptions {
   keys: KeyStore
   clock: Clock
   machineId: string
   log(line: string): void
+  /** The job, for the log; `roll-outs` by default. */
+  job?: string
+  ttlSeconds?: number
 }
 
 /** `Lease` lets one machine do a job. It only saves work: a holder must still make its writes conditional. */
@@ -20,10 +24,21 @@ export class Lease {
   readonly #key: string
   readonly #machineId: string
   readonly #log: (line: string) => void
+  readonly #job: string
+  readonly #ttlSeconds: number
+  /** When etcd last gave this machine the lease, or named another holder. */
+  answeredAt = Number.NEGATIVE_INFINITY
+  /** The error of the last try that failed. */
+  failure: unknown
   #refusal: number | undefined
   #heldUntil = Number.NEGATIVE_INFINITY
 
-  constructor(name: string, { keys, clock, machineId, log }: LeaseOptions) {
+  constructor(
+    name: string,
+    { keys, clock, machineId, log, job = 'roll-outs', ttlSeconds = TTL_SECONDS }: LeaseOptions,
+  ) {
+    this.#job = job
+    this.#ttlSeconds = ttlSeconds
     this.#log = log
     this.#keys = keys
     this.#clock = clock
@@ -38,6 +53,7 @@ export class Lease {
   /** Takes or renews the lease, and returns when to call again. If etcd fails, the lease runs out by itself. */
   async tend(signal: AbortSignal): Promise<number> {
     const [keys, key, id] = [this.#keys, this.#key, this.#machineId]
+    const [ttlSeconds, renewMs] = [this.#ttlSeconds, Math.round(this.#ttlSeconds * RENEW_MS_PER_SECOND)]
     const askedAt = this.#clock.now()
     const take = async (late: AbortSignal): Promise<void> => {
       const holder = await keys.get(key, { quorum: true }, late).catch(error => {
@@ -45,14 +61,17 @@ export class Lease {
       })
       if (holder !== undefined && holder.node.value !== id) {
         this.#heldUntil = Number.NEGATIVE_INFINITY
+        this.answeredAt = askedAt
         return
       }
       const condition = holder === undefined ? { prevExist: false } : { prevValue: id }
-      await keys.set(key, id, { ttlSeconds: TTL_SECONDS, ...condition }, late)
-      this.#heldUntil = askedAt + TTL_SECONDS * 1000
+      await keys.set(key, id, { ttlSeconds, ...condition }, late)
+      this.#heldUntil = askedAt + ttlSeconds * 1000
+      this.answeredAt = askedAt
     }
     // The store reports an etcd that is away, and a race for the lease is no trouble. Other refusals are told once.
-    await within(this.#clock, RENEW_MS, take, signal).catch(error => {
+    await within(this.#clock, renewMs, take, signal).catch(error => {
+      this.failure = error
       const raced: readonly number[] = [
         ErrorCode.keyNotFound,
         ErrorCode.compareFailed,
@@ -60,8 +79,16 @@ export class Lease {
       ]
       if (!(error instanceof EtcdError) || raced.includes(error.code) || error.code === this.#refusal) return
       this.#refusal = error.code
-      this.#log(`etcd refuses ${key}: ${error.summary}; roll-outs wait until fleet's user can write it`)
+      this.#log(`etcd refuses ${key}: ${error.summary}; ${this.#job} wait until fleet's user can write it`)
     })
-    return RENEW_MS
+    return renewMs
+  }
+
+  /** Gives the lease up. If etcd fails, it runs out by itself. */
+  async release(signal: AbortSignal): Promise<void> {
+    if (!this.isHeld) return
+    this.#heldUntil = Number.NEGATIVE_INFINITY
+    const remove = (late: AbortSignal) => this.#keys.delete(this.#key, { prevValue: this.#machineId }, late)
+    await within(this.#clock, this.#ttlSeconds * RENEW_MS_PER_SECOND, remove, signal).catch(() => {})
   }
 }
