@@ -135,6 +135,8 @@ export const LISTED: readonly Listed[] = [
     seconds: 5,
     of: ['daemons/fleetctl'],
   },
+  { path: 'test/dashboard/troubles.test.ts', needs: 'processes', tier: 'quick', seconds: 1, of: APPS },
+  { path: 'test/dashboard/backups.test.ts', needs: 'processes', tier: 'quick', seconds: 1, of: APPS },
   { path: 'test/apps/sim.test.ts', needs: 'processes', tier: 'quick', seconds: 3, of: [...APPS, ...FLEET] },
   {
     path: 'test/vm/demonstration.test.ts',
@@ -174,6 +176,7 @@ export const LISTED: readonly Listed[] = [
   { path: 'test/apps/certificates.test.ts', needs: 'processes', tier: 'ci', seconds: 60, of: APPS },
   { path: 'test/apps/daily.test.ts', needs: 'processes', tier: 'ci', seconds: 60, of: APPS },
   { path: 'test/apps/images.test.ts', needs: 'processes', tier: 'ci', seconds: 70, of: APPS },
+  { path: 'test/apps/alerts.test.ts', needs: 'processes', tier: 'ci', seconds: 130, of: APPS },
   { path: 'test/apps/proxy.test.ts', needs: 'processes', tier: 'ci', seconds: 8, of: APPS },
   { path: 'test/apps/', needs: 'processes', tier: 'ci', seconds: 20, of: APPS },
   {

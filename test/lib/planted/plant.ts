@@ -1,6 +1,7 @@
 import { registerHooks } from 'node:module'
 import { relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { ALERT_MISTAKES } from '../../planted/alerts.ts'
 import { BUILDER_MISTAKES } from '../../planted/builder.ts'
 import { ENGINE_MISTAKES } from '../../planted/engine.ts'
 import { APPS_LOSSES } from '../../planted/losses-apps.ts'
@@ -41,6 +42,7 @@ export const MISTAKES: readonly Mistake[] = [
   ...MESH_CONFIG_MISTAKES,
   ...MESH_DAEMON_MISTAKES,
   ...MESH_NAMES_MISTAKES,
+  ...ALERT_MISTAKES,
 ]
 
 /** `BUGS` holds every bug that is planted by a change of the source. */
