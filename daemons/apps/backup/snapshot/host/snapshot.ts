@@ -233,9 +233,9 @@ async function removeDevices(): Promise<void> {
 /** `releaseStore` ends the copying and frees the room, also while somebody has the snapshot open. */
 async function releaseStore(): Promise<void> {
   const devices = await listDevices()
-  // The origin gets another table only while this device exists.
-  if (devices.has(SNAPSHOT)) {
-    const table = await readOrigin()
+  const table = devices.has(ORIGIN) ? await readOrigin() : ({ kind: 'unknown' } as const)
+  // Either may be left without the other: the origin is switched last, and a person may have removed the snapshot.
+  if (devices.has(SNAPSHOT) || table.kind === 'snapshot-origin') {
     if (table.kind === 'unknown') throw new UserError(`the device ${ORIGIN} has an unknown table`)
     // A linear table is loaded again too: another may wait behind it, or the device may be suspended.
     await dmsetup(['reload', ORIGIN], linearTable(table.backing))
