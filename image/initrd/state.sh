@@ -1,6 +1,8 @@
 # Part of init: mounts STATE, and lays it over the root.
 
 S=/sysroot/state
+# docs/protocols/state-snapshot.md, "Devices"
+ORIGIN=orlop-origin
 
 # STATE: repaired as far as that goes without asking, then with yes to every question. When it still cannot be
 # mounted the machine comes up with an empty state in memory and says so: restarting would burn the tries of both
@@ -27,10 +29,40 @@ mount_state() {
     rounds=$((rounds + 1))
   done
   guard "mounting state" $PHASE_SECONDS
-  mount -t ext4 -o noatime,errors=remount-ro "$device" /sysroot/state && return
+  map_state && mount_ext4 /dev/mapper/$ORIGIN && return
+  unmap_state
+  mount_ext4 "$device" && note "STATE is mounted without $ORIGIN, and can have no snapshot; see /run/orlop/origin.log" && return
   echo "$device cannot be mounted; see /run/orlop/fsck.log" > /run/orlop/state-lost
   lose_state
   [ "$device" != /dev/mapper/orlop-state ] || run_in_root /usr/lib/orlop/encryption/access restore
+}
+
+mount_ext4() {
+  mount -t ext4 -o noatime,errors=remount-ro "$1" $S
+}
+
+# A snapshot needs a device whose table can be replaced while it is mounted. Until then it passes each sector on.
+map_state() {
+  node=$(readlink -f "$device") && read -r sectors < "/sys/class/block/${node##*/}/size" &&
+    dmsetup create $ORIGIN --noudevsync --table "0 $sectors linear $node 0" || return 1
+  # udev expects a link where dmsetup may have made a node.
+  for mapped in /sys/block/dm-*; do
+    read -r name < "$mapped/dm/name" && [ "$name" = $ORIGIN ] && ln -sf "../${mapped##*/}" /dev/mapper/$ORIGIN && return
+  done
+  return 1
+} 2> /run/orlop/origin.log
+
+# The mapping would keep mount and e2fsck from the device below it.
+unmap_state() {
+  dmsetup remove --noudevsync $ORIGIN
+  rm -f /dev/mapper/$ORIGIN
+} 2>> /run/orlop/origin.log
+
+# A snapshot ends with the power, but its file stays. The file is immutable, and busybox cannot change that.
+remove_snapshot_file() {
+  [ -e $S/snapshot.cow ] || return 0
+  chroot /sysroot /usr/bin/chattr -i /state/snapshot.cow
+  rm -f $S/snapshot.cow && sync || say "cannot remove /state/snapshot.cow; run 'sudo state-snapshot clean'"
 }
 
 lose_state() {
@@ -96,6 +128,7 @@ need_var() {
   [ ! -d $S/var ] && [ -d $S/etc.upper ] || return 0
   echo "$device has lost its folder var; restore it from lost+found there, or boot with orlop.reset=1" > /run/orlop/state-lost
   umount $S
+  unmap_state
   lose_state
   [ "$device" != /dev/mapper/orlop-state ] || run_in_root /usr/lib/orlop/encryption/access restore
 }

@@ -45,3 +45,29 @@ t.test('old superblocks are zeroed only between STATE and the next partition', a
   t.equal(grow(t, encrypted, { partx: 'echo 2048 1024000' }), one, 'even if the kernel does not know it')
   t.equal(grow(t, encrypted, { partx: 'false' }), '', 'and not if the table cannot be read')
 })
+
+t.test('the origin gets the new size before the file system on it', async t => {
+  const programs = {
+    blockdev: 'echo 777',
+    cryptsetup: 'echo cryptsetup',
+    dmsetup: 'echo "$*"',
+    resize2fs: 'echo resize2fs $1',
+    dd: ':',
+  }
+  const steps = (files: Record<string, string>) =>
+    grow(t, { 'dev/mapper/orlop-origin': '', ...files }, programs).replaceAll(/\/\S+\//g, '')
+  const rest = (device: string) => `reload orlop-origin --table 0 777 linear ${device} 0
+resume --noudevsync --nolockfs orlop-origin
+resize2fs orlop-origin
+STATE has 200 MiB`
+  t.equal(steps({}), `repart\n${rest('state')}`)
+  t.equal(steps({ 'dev/mapper/orlop-state': '' }), `repart\ncryptsetup\n${rest('orlop-state')}`)
+})
+
+t.test('STATE neither grows under a snapshot nor waits for it', async t => {
+  const snapshot = { 'state/snapshot.cow': '' }
+  const postponed = 'STATE has a snapshot, and grows when that has ended'
+  t.equal(grow(t, snapshot), postponed)
+  t.equal(grow(t, snapshot, { flock: 'false' }), postponed)
+  t.match(grow(t, {}, { flock: 'false' }), /^STATE is still growing after 600 seconds/)
+})

@@ -7,7 +7,7 @@ import { FolderMachine } from './machine.ts'
 const read = (name: string) => readFileSync(new URL(`../../image/initrd/${name}`, import.meta.url), 'utf8')
 const STEPS = /^ {2}mount_state$.*?(?=^else)/ms.exec(read('init'))[0]
 const USED = { 'var/f': '', 'etc.upper/f': '', 'reserve/0': '' }
-const STUBS = `for name in part guard unguard note say sync mount umount open_state arg; do eval "$name() { :; }"; done
+const STUBS = `for name in part guard unguard note say sync mount umount open_state arg dmsetup; do eval "$name() { :; }"; done
 exec 3>&1
 e2fsck() { echo e2fsck $1 >&3; }
 stat() { echo 99999 4096 99999; }
@@ -17,7 +17,7 @@ mount_memory_state() { echo memory; }`
 function machineWith(t: Test, state: Record<string, string>) {
   const files = Object.entries(state).map(([path, text]) => [`sysroot/state/${path}`, text])
   const machine = new FolderMachine(t, { ...Object.fromEntries(files), 'run/orlop/fsck.log': '' })
-  const script = read('state.sh').replaceAll(/\/(sysroot|run|sys|proc)\//g, '.$&')
+  const script = read('state.sh').replaceAll(/\/(sysroot|run|sys|proc|dev(?=\/mapper))\//g, '.$&')
   const boot = (programs = '') =>
     spawnSync('sh', ['-c', [script, STUBS, programs, STEPS].join('\n')], {
       cwd: machine.root,
@@ -55,6 +55,38 @@ t.test('a full STATE loses only its reserve', async t => {
   const { boot, state } = machineWith(t, USED)
   boot('stat() { echo 0 4096 0; }')
   t.strictSame(state(), { 'var/f': '', 'etc.upper/f': '' })
+})
+
+t.test('STATE is mounted through the origin, or else without it', async t => {
+  const steps = (programs: string, files: Record<string, string> = USED) => {
+    const { machine, boot } = machineWith(t, files)
+    machine.write({
+      'sys/class/block/vda6/size': '800\n',
+      'sys/block/dm-0/dm/name': 'root\n',
+      'sys/block/dm-1/dm/name': 'orlop-origin\n',
+      'dev/mapper/control': '',
+    })
+    return boot(`part() { echo vda6; }; e2fsck() { :; }; readlink() { echo $2; }
+      dmsetup() { echo $1 $5; [ -z "$refuses" ]; }
+      mount() { echo mount $5 $(command readlink $5); [ "\${5##*/}" != "$broken" ]; }; ${programs}`)
+  }
+  const create = 'create 0 800 linear /dev/vda6 0'
+  const mount = 'mount ./dev/mapper/orlop-origin ../dm-1'
+  t.equal(steps(''), `${create}, ${mount}`)
+  t.equal(steps('refuses=1'), `${create}, remove, mount /dev/vda6`)
+  t.equal(steps('broken=orlop-origin'), `${create}, ${mount}, remove, mount /dev/vda6`)
+  t.equal(
+    steps('', { 'etc.upper/f': '' }),
+    `${create}, ${mount}, remove, memory`,
+    'a lost STATE is free for repairs',
+  )
+})
+
+t.test("a snapshot's file goes before STATE is judged full", async t => {
+  const { boot, state } = machineWith(t, { ...USED, 'snapshot.cow': '' })
+  const programs =
+    'chroot() { echo $3; }; stat() { [ -e $S/snapshot.cow ] && echo 0 4096 0 || echo 99999 4096 99999; }'
+  t.strictSame([boot(programs), state()], ['e2fsck -p, -i', USED])
 })
 
 t.test('orlop.reset=1 acts once', async t => {

@@ -43,7 +43,10 @@ async function run(storage: string, flag?: string): Promise<string> {
 await t.test('a partition at the end of the boot disk', async t => {
   await root('systemctl is-system-running --wait')
   t.comment(await root(JOURNAL))
-  t.match(await root(`lsblk -rno PARTLABEL,SIZE ${BOOT}-part[67] | xargs`), /^STATE 2\.\dG own 200M 184M$/)
+  t.match(
+    await root(`lsblk -rno PARTLABEL,SIZE ${BOOT}-part[67] | xargs`),
+    /^STATE (2\.\dG) \1 own 200M 184M$/,
+  )
   await restart(machine)
   t.equal(await root('cat /srv/own/a; systemctl --failed --no-legend'), 'kept')
   t.match(await root('cryptsetup status own-data'), /flags: +discards no_read_workqueue/)

@@ -51,6 +51,8 @@ t.test('a disk that cannot be taken is told with the reason', async t => {
     told(parted(device('sda6', 'part', { mountpoints: ['/state', '/var'] }))),
     /: this system runs from it$/,
   )
+  const origin = device('orlop-origin', 'dm', { mountpoints: ['/state', '/var'] })
+  t.match(told(parted(device('sda6', 'part', { children: [origin] }))), /: this system runs from it$/)
   const volume = device('data-one', 'lvm')
   const physical = device('sda3', 'part', { fstype: 'LVM2_member', children: [volume] })
   t.equal(told(parted(physical)), '/dev/sda is in use: lvm data-one uses it')

@@ -89,6 +89,8 @@ function usersOf({ type, name, mountpoints }: Device): string[] {
     if (place === '[SWAP]') return [`${name} is swap`]
     return [SYSTEM_MOUNTS.has(place) ? 'this system runs from it' : `${name} is mounted at ${place}`]
   })
+  // The device that STATE is mounted through is nothing that the user has made, or could stop.
+  if (name === 'orlop-origin') return mounted
   return PARTS.has(type) ? mounted : [`${type} ${name} uses it`, ...mounted]
 }
 

@@ -166,6 +166,16 @@ t.test('a refusal changes no disk', async t => {
     t.strictSame(await machineWith({ vda: whole(), vdb, vdc: whole() }).apply(storage), [said], storage)
 })
 
+t.test('the device that STATE is mounted through is never wiped', async t => {
+  const { root, put, apply } = machineWith({ vdb: whole(EXT4) })
+  put('/dev/mapper/control')
+  put('/sys/block/vdb')
+  symlinkSync(`${root}/sys/block/vdb`, `${root}/dev/mapper/orlop-origin`)
+  t.strictSame(await apply(luks('wipe_volume: true')), [
+    "/dev/vdb is the system's partition STATE, and is never wiped",
+  ])
+})
+
 t.test('each wipe acts once, and never without its record', async t => {
   const remade = ['wipefs vdb1', 'sfdisk --delete vdb', 'sfdisk vdb']
   for (const [disk, storage, writes] of [
