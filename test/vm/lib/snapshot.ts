@@ -1,0 +1,128 @@
+// What a snapshot of STATE must do on a plain and on an encrypted disk alike.
+
+import type { Test } from 'tap'
+import type { Machine } from '../../../build/vm/machine/host/machine.ts'
+import { SETTLED, stateMiB } from './encrypted.ts'
+import { asRoot, BOOT_MS, once } from './shell.ts'
+
+export const DISK_BYTES = 8 * 1024 ** 3
+export const NOTHING_LEFT = 'linear'
+/** `LEFT` prints the origin's target, and each trace of a snapshot. */
+export const LEFT = `dmsetup table orlop-origin | cut -d' ' -f3; dmsetup table --inactive orlop-origin | grep .
+  dmsetup ls | grep -oE 'orlop-(cow|snapshot)'; ls /state | grep cow; grep -o /run/orlop/snapshot /proc/mounts`
+/** `HASHES` prints only what differs. It reads the disk, since the cache would hide a block that was overwritten. */
+export const HASHES = 'sync; echo 3 > /proc/sys/vm/drop_caches; md5sum --quiet -c /var/sums; echo hashes $?'
+/** `HOLD` leaves a snapshot open in a unit, until /run/go appears. */
+export const HOLD = `rm -f /run/held /run/go
+  systemd-run -q --collect -p KillMode=process state-snapshot run sh -c 'cd $SNAPSHOT && touch /run/held; until [ -e /run/go ]; do sleep 0.5; done'
+  ${once('test -e /run/held')}`
+
+/**
+ * The free room ends up as holes of 1 MiB, each between two blocks of data: a write beyond either end of an extent
+ * changes a hash. Only those blocks are written, so that an emulated machine need not hash the whole disk.
+ */
+const FRAGMENT = `set -e; mkdir /var/kept; cd /var/kept
+  head -c 8M /dev/urandom > victim
+  fallocate -l $((($(stat -f -c %a .) / 256 - 610) * 1024))K /var/ballast
+  fallocate -l 580M comb
+  head -c 8K /dev/urandom > /run/tooth
+  for ((at = 0; at < 580; at++)); do
+    dd if=/run/tooth of=comb bs=8K seek=$((at * 128)) conv=notrunc status=none
+  done
+  sync
+  for ((at = 579; at >= 0; at--)); do
+    fallocate --$([ $at = 579 ] && echo punch-hole || echo collapse-range) -o $((at * 1024 + 8))K -l 1016K comb
+  done
+  truncate -s $((580 * 8))K comb
+  find /var/kept /state/etc.upper/ssh /home -type f ! -name credential -exec md5sum {} + > /var/sums; sync`
+
+/** The writer counts in two files, first in `a`. It records the longest time that one synced write took. */
+const WRITER = `cd /var; longest=0
+  for ((count = 1; ; count++)); do
+    for name in a b; do
+      began=\${EPOCHREALTIME/./}
+      printf '%08d' $count | dd of=$name conv=notrunc,fsync status=none
+      took=$(((\${EPOCHREALTIME/./} - began) / 1000)); ((took > longest)) && longest=$took
+    done
+    [ -e /run/stop ] && echo $longest && break
+  done`
+
+/** `fragment` makes STATE nearly full, with its free room in hundreds of pieces, and records the hashes. */
+export async function fragment(t: Test, machine: Machine): Promise<void> {
+  t.equal(await asRoot(machine, `${SETTLED}; ${LEFT}`), `running\n${NOTHING_LEFT}`)
+  t.equal(await asRoot(machine, FRAGMENT), '')
+  t.comment(await asRoot(machine, 'df -m /state; lsblk'))
+}
+
+/** `showsOneInstant` takes a snapshot under a writer, and checks the file system in it. */
+export async function showsOneInstant(t: Test, machine: Machine): Promise<void> {
+  const inside = `cd $SNAPSHOT/var; first=$(cat a); sleep 2; echo 3 > /proc/sys/vm/drop_caches
+    a=$((10#$(cat a))) b=$((10#$(cat b)))
+    [ $first = $(cat a) ] && ((a - b == 0 || a - b == 1)) && ((10#$(cat /var/a) > a)) && echo one instant
+    (($(dmsetup table orlop-cow | wc -l) > 100)) && echo fragmented
+    touch new 2> /dev/null || rm /state/snapshot.cow 2> /dev/null || echo protected
+    [ /dev/disk/by-label/STATE -ef /dev/mapper/orlop-origin ] && echo label
+    exit 7`
+  const script = `cat > /run/inside << 'END'\n${inside}\nEND
+    write() { rm -f /run/stop; (${WRITER}) > /run/$1 & }
+    write alone; sleep 3; touch /run/stop; wait
+    write beside; state-snapshot run bash /run/inside; echo status $?; touch /run/stop; wait; ${LEFT}`
+  t.equal(
+    await asRoot(machine, script),
+    `one instant\nfragmented\nprotected\nlabel\nstatus 7\n${NOTHING_LEFT}`,
+  )
+  const [alone, beside] = (await asRoot(machine, 'cat /run/alone /run/beside')).split('\n')
+  t.comment(`the longest synced write took ${beside} ms around a snapshot, and ${alone} ms without one`)
+}
+
+/** `overflows` fills the store to its last block. */
+export async function overflows(t: Test, machine: Machine): Promise<void> {
+  const flood =
+    'dd if=/dev/zero of=/var/ballast bs=4M count=66 oflag=direct conv=notrunc status=none && echo written'
+  t.equal(
+    await asRoot(
+      machine,
+      `state-snapshot run sh -c '${flood}; dmsetup status orlop-snapshot | cut -d" " -f4'; echo status $?; ${LEFT}; ${HASHES}`,
+    ),
+    `written\nInvalid\n${OUT_OF_ROOM}\nstatus 1\n${NOTHING_LEFT}\nhashes 0`,
+  )
+}
+
+export const OUT_OF_ROOM =
+  'state-snapshot: the snapshot ran out of room, so what was read from it is invalid; make room on STATE, or try again when less is written'
+
+/** `cutPower` resets the machine while chunks are being copied to the store. */
+export async function cutPower(t: Test, machine: Machine): Promise<void> {
+  const flood = 'dd if=/dev/zero of=/var/ballast bs=32K count=4000 oflag=direct conv=notrunc'
+  const copied = `dmsetup status orlop-snapshot | grep -E ' [0-9]{4,}/'`
+  t.match(
+    await asRoot(machine, `${HOLD}; systemd-run -q sh -c 'while :; do ${flood}; done'; ${once(copied)}`),
+    /^0 \d+ snapshot \d+\//,
+  )
+  const count = machine.boots.length + 1
+  await machine.reset()
+  await machine.waitBoot({ count, timeoutMs: BOOT_MS })
+  const log = await asRoot(machine, 'cat /run/orlop/fsck.log')
+  t.match(log, /^STATE: recovering journal\n(STATE: Clearing orphaned .*\n)*STATE: clean, .*$/)
+}
+
+/** `isSound` checks the whole file system. A snapshot is the only still view of it that works under LUKS too. */
+export async function isSound(t: Test, machine: Machine): Promise<void> {
+  t.equal(await asRoot(machine, `${SETTLED}; ${LEFT}; ${HASHES}`), `running\n${NOTHING_LEFT}\nhashes 0`)
+  const check = await asRoot(
+    machine,
+    'state-snapshot run e2fsck -fn /dev/mapper/orlop-snapshot; echo status $?',
+  )
+  t.match(check, /Pass 5.*\nstatus 0$/s)
+}
+
+/** `growsAfterSnapshot` enlarges the disk during a snapshot. */
+export async function growsAfterSnapshot(t: Test, machine: Machine): Promise<void> {
+  const before = await stateMiB(machine)
+  await asRoot(machine, HOLD)
+  await machine.qmp.execute('block_resize', { 'node-name': 'disk', size: DISK_BYTES + 1024 ** 3 })
+  t.match(await asRoot(machine, once('journalctl -b -u orlop-state-grow | grep snapshot')), /grows when/)
+  t.equal(await stateMiB(machine), before)
+  const grown = `[ $(df -m --output=size /state | tail -1) -gt ${before + 950} ] && echo grown`
+  t.equal(await asRoot(machine, `touch /run/go; ${once(grown)}; ${LEFT}`), `grown\n${NOTHING_LEFT}`)
+}
