@@ -181,6 +181,22 @@ export const ON_MACHINES: readonly Listed[] = [
     of: IMAGE,
   },
   {
+    path: 'test/vm/snapshot.test.ts',
+    needs: 'machine',
+    tier: 'long',
+    seconds: 600,
+    image: 'quick',
+    of: [...IMAGE, 'daemons/apps/backup/snapshot'],
+  },
+  {
+    path: 'test/vm/snapshot-encrypted.test.ts',
+    needs: 'machine',
+    tier: 'long',
+    seconds: 400,
+    image: 'quick',
+    of: [...IMAGE, 'daemons/apps/backup/snapshot'],
+  },
+  {
     path: 'test/vm/tutorial.test.ts',
     needs: 'machines',
     tier: 'long',
