@@ -1,6 +1,7 @@
-import type { Seed } from '#lib/apps/head.ts'
+import type { BackupsBody } from '#lib/apps/backup/shapes.ts'
+import type { Seed, Transfer } from '#lib/apps/head.ts'
 import type { Revision } from '#lib/apps/revision.ts'
-import type { FleetView } from '#lib/apps/rollout/view.ts'
+import type { AppState, FleetView } from '#lib/apps/rollout/view.ts'
 
 export type { FleetView }
 
@@ -30,6 +31,14 @@ export interface Site {
   /** Makes the revision's data that is not in `made`, durably, and returns the keys of all that now exists. */
   makeData(revision: Revision, made: readonly string[], seed: Seed | undefined): Promise<string[]>
   deleteData(app: string, made: readonly string[]): Promise<void>
+  /** Makes the point before a deploy, and returns its name; undefined if the machine makes no backups. */
+  makePoint?(app: string, revision: number): Promise<string | undefined>
+  /** Does this machine's part of a step. `made` is the data that it has after `swap`. */
+  transfer?(
+    app: string,
+    generation: number,
+    step: Transfer['step'],
+  ): Promise<{ made: string[]; point?: string }>
 }
 
 /** `Watcher` is work that needs appd on every machine although no app may be deployed: alerts, or backups. */
@@ -38,6 +47,15 @@ export interface Watcher {
   isWanted(): boolean | undefined
   /** Returns a function that ends the subscription. */
   onChange(listener: () => void): () => void
+}
+
+/** `Backups` is what plans and listings need to know about backups. */
+export interface Backups {
+  isOn(app: string): boolean
+  /** Returns the notes for the plan of a revision with data. */
+  notesFor(app: AppState | undefined, revision: Revision): Promise<string[]>
+  /** Returns undefined if no machine has made backups. */
+  describe(apps: readonly AppState[]): BackupsBody | undefined
 }
 
 /** `SiteAway` is no failure of a roll-out: the leader asks again. */

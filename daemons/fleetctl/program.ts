@@ -7,6 +7,7 @@ import type { Command } from './command.ts'
 import { alsoForApps } from './commands/app-or-units.ts'
 import { APP_COMMANDS } from './commands/apps.ts'
 import { ALERT_COMMANDS } from './commands/apps-alerts.ts'
+import { BACKUP_COMMANDS } from './commands/apps-backups.ts'
 import { LOGIN_COMMANDS } from './commands/apps-logins.ts'
 import { DASHBOARD_COMMAND } from './commands/dashboard.ts'
 import { LISTING_COMMANDS } from './commands/listing.ts'
@@ -180,7 +181,7 @@ function findCommand(name: string): Command {
 
 /** Scripts abbreviate commands, such as `de` for destroy and `log` for logs, so a newer command yields to an older. */
 function rankOf(command: Command): number {
-  if (ALERT_COMMANDS.some(({ name }) => name === command.name)) return 3
+  if ([...ALERT_COMMANDS, ...BACKUP_COMMANDS].some(({ name }) => name === command.name)) return 3
   if (command.name === 'run' || LOGIN_COMMANDS.some(({ name }) => name === command.name)) return 2
   return APP_COMMANDS.includes(command) || command === DASHBOARD_COMMAND ? 1 : 0
 }

@@ -119,6 +119,7 @@ export const LISTED: readonly Listed[] = [
     'images-plan',
     'images-pulled',
     'owners',
+    'transfer-sim',
   ].map(
     (name): Listed => ({
       path: `test/apps/${name}.test.ts`,
@@ -177,6 +178,10 @@ export const LISTED: readonly Listed[] = [
   { path: 'test/apps/daily.test.ts', needs: 'processes', tier: 'ci', seconds: 60, of: APPS },
   { path: 'test/apps/images.test.ts', needs: 'processes', tier: 'ci', seconds: 70, of: APPS },
   { path: 'test/apps/alerts.test.ts', needs: 'processes', tier: 'ci', seconds: 130, of: APPS },
+  { path: 'test/apps/backup.test.ts', needs: 'processes', tier: 'ci', seconds: 100, of: APPS },
+  { path: 'test/apps/backup-offsite.test.ts', needs: 'processes', tier: 'ci', seconds: 170, of: APPS },
+  { path: 'test/apps/backup-trouble.test.ts', needs: 'processes', tier: 'long', seconds: 300, of: APPS },
+  { path: 'test/apps/backup-kills.test.ts', needs: 'processes', tier: 'long', seconds: 300, of: APPS },
   { path: 'test/apps/proxy.test.ts', needs: 'processes', tier: 'ci', seconds: 8, of: APPS },
   { path: 'test/apps/', needs: 'processes', tier: 'ci', seconds: 20, of: APPS },
   {

@@ -8,7 +8,7 @@ const PRODUCT = /^(build|daemons|update-engine)\/.*\.ts$/
 const MAY_DO_IO =
   /\/host\/|^(update-engine\/server|daemons\/fleetctl\/dashboard)\/page\/|\/main\.ts$|\.test\.ts$/
 /** `ENTRY_POINTS` lists the files that only re-export a folder's public names, some of them from `host/`. */
-const ENTRY_POINTS = ['daemons/etcd/client.ts', 'daemons/journald/mod.ts']
+const ENTRY_POINTS = ['daemons/etcd/client.ts', 'daemons/etcdctl/client.ts', 'daemons/journald/mod.ts']
 
 function mustBePure(path: string): boolean {
   return PRODUCT.test(path) && !MAY_DO_IO.test(path) && !ENTRY_POINTS.includes(path)

@@ -60,7 +60,7 @@ export const extensionCommand: Command = {
   examples: [
     [
       'npm run orlop -- extension install compose',
-      'installs it on all running machines; also available: cifs, hardware, ingress, iscsi, metrics, nfs, nfs-server, qemu-agent, tree, vmware',
+      'installs it on all running machines; also available: backup, cifs, hardware, ingress, iscsi, metrics, nfs, nfs-server, qemu-agent, tree, vmware',
     ],
     ['npm run orlop -- extension install iscsi hardware --machine core-01', 'installs two on one machine'],
     ['npm run orlop -- extension remove compose', 'stops its services, and keeps its data in /etc and /var'],

@@ -3,11 +3,12 @@ import { isAppName } from '#lib/apps/names.ts'
 import type { Proxies } from '#lib/apps/plan/ingress.ts'
 import { type Cluster, outline, type Plan, planOf, runningOf } from '#lib/apps/plan/plan.ts'
 import type { ImageFacts } from '#lib/apps/revision.ts'
-import { headForDeploy } from '#lib/apps/rollout/begin.ts'
+import { headForDeploy, touchesData } from '#lib/apps/rollout/begin.ts'
 import type { AppState, FleetView } from '#lib/apps/rollout/view.ts'
 import type { DeployBody, PlanBody } from '#lib/apps/shapes.ts'
 import { printable } from '#lib/printable.ts'
 import type { AppStore } from '../store/store.ts'
+import type { Backups } from '../world.ts'
 import { type ImageSources, planImages } from './deploy-images.ts'
 import { Refusal } from './refusal.ts'
 
@@ -26,6 +27,7 @@ export interface Planning extends ImageSources {
   unreachable?(): Promise<string[]>
   /** Names the machines of a cluster that restart for updates without the reboot lock. */
   unlocked?(): Promise<string[]>
+  backups?: Backups | undefined
 }
 
 /** `readDeploy` checks the outer shape of a request. `translate` checks the project. @throws Refusal */
@@ -74,9 +76,13 @@ export async function plan(request: DeployBody, planning: Planning): Promise<Pla
   const body = await planWithHolders(request, cluster, images, planning)
   const reminders = [...said.reminders, ...(body.reminders ?? [])]
   const unlocked = (await planning.unlocked?.()) ?? []
+  const { revision } = planOf(request, cluster, images)
+  const backups = revision?.data.length
+    ? ((await planning.backups?.notesFor(cluster.app, revision)) ?? [])
+    : []
   return {
     ...body,
-    notes: [...said.notes, ...said.reminders, ...body.notes, ...lockNotes(unlocked)],
+    notes: [...said.notes, ...said.reminders, ...body.notes, ...backups, ...lockNotes(unlocked)],
     ...(reminders.length > 0 && { reminders }),
     refusals: [...said.refusals, ...body.refusals],
     unsent,
@@ -124,6 +130,8 @@ export async function deploy(request: DeployBody, planning: Planning): Promise<A
     home,
     seed: seed && { ...seed, isRestore: start === 'restore' },
   })
+  const isGuarded = !request.skipsBackup && touchesData(cluster.app, revision, head)
+  if (isGuarded && planning.backups?.isOn(project.name)) head.needsPoint = true
   const by = printable(String(request.by ?? '').slice(0, BY_CHARACTERS_MAX))
   const deployed = planning.now && { at: planning.now(), by }
   return await planning.store.write(project.name, cluster.app, head, {

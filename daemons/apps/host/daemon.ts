@@ -27,6 +27,7 @@ import { Monitor, type MonitorOptions } from '../units/host/monitor.ts'
 import { followForNginx } from '../units/host/nginx.ts'
 import { Units } from '../units/host/units.ts'
 import type { Watcher } from '../world.ts'
+import { openBackups } from './backups.ts'
 import { fleetsEtcd, openEtcd } from './etcd.ts'
 import { type ImageParts, openImageParts } from './images.ts'
 import { type Surroundings, systemSurroundings } from './surroundings.ts'
@@ -64,14 +65,17 @@ export async function runDaemon(
   const { images, courier, fetch } = imageParts
   const units = new Units({ root, docker, images: { fetch }, mesh, store, data, monitor, users })
   const { ingress, restart } = await servingParts({ machineId, keys, store, fleet }, around)
-  const parts = { machineId, store, fleet, images, data, sites, courier, ingress, mesh }
+  const shared = { machine, keys, etcd: settings, store, fleet, docker, data, users, signal }
+  const backups = await openBackups({ ...shared, images: imageParts.forBackups }, around)
+  const parts = { machineId, store, fleet, images, data, sites, courier, ingress, mesh, backups }
   const apps = () => listing(parts)
   const alerts = await openAlertParts({ machineId, keys, etcd: settings, fleet, sites, apps }, around, signal)
-  const watchers = [alerts]
+  const watchers = [alerts, backups]
   const server = new ApiServer(
     [
       ...appRoutes(parts),
       ...alerts.routes,
+      ...backups.routes,
       ...drainRoutes({ store, fleet, ingress, restart }),
       ...imageParts.routes,
       journalRoute(machineId, id => sites.peer(id), around.journal),

@@ -3,7 +3,7 @@ import { plainText } from '#lib/fleet/text.ts'
 import { readIfThere } from '#lib/host/files.ts'
 import { runTool } from '#lib/host/run.ts'
 import { shownEnvironment } from '#lib/update-conf/host/environment.ts'
-import { readSettings } from '../../fleet/client.ts'
+import { readSettings, type Settings } from '../../fleet/client.ts'
 
 const SYSTEMCTL_MS_MAX = 60_000
 /** A revision may have megabytes, which fleet's timeout is not made for. */
@@ -18,10 +18,7 @@ const DIAL_TIMEOUT_MS = 3_000
  * @throws UserError
  */
 export async function fleetsEtcd(file: string, unit: string): Promise<KeyStoreOptions> {
-  const systemctl = async (args: readonly string[]): Promise<string> =>
-    (await runTool('systemctl', args, { timeoutMs: SYSTEMCTL_MS_MAX })).toString()
-  const env = unit === '' ? {} : await shownEnvironment(unit, systemctl, '/etc/default/fleet')
-  const { settings } = readSettings(plainText((await readIfThere(file)) ?? Buffer.alloc(0), file), file, env)
+  const settings = await fleetsSettings(file, unit)
   const { etcdUsername: username, etcdPassword: password } = settings
   return {
     endpoints: settings.etcdServers,
@@ -32,6 +29,14 @@ export async function fleetsEtcd(file: string, unit: string): Promise<KeyStoreOp
     headerTimeoutMs: Math.max(settings.etcdRequestTimeoutMs, HEADER_TIMEOUT_MS_MIN),
     dialTimeoutMs: DIAL_TIMEOUT_MS,
   }
+}
+
+/** `fleetsSettings` returns the settings with which fleetd would start now. @throws UserError */
+export async function fleetsSettings(file: string, unit: string): Promise<Settings> {
+  const systemctl = async (args: readonly string[]): Promise<string> =>
+    (await runTool('systemctl', args, { timeoutMs: SYSTEMCTL_MS_MAX })).toString()
+  const env = unit === '' ? {} : await shownEnvironment(unit, systemctl, '/etc/default/fleet')
+  return readSettings(plainText((await readIfThere(file)) ?? Buffer.alloc(0), file), file, env).settings
 }
 
 /** `openEtcd` sends nothing yet. @throws Error for a certificate that cannot be read */

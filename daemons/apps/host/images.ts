@@ -1,3 +1,4 @@
+import { runDocker } from '#lib/apps/images/host/command.ts'
 import { sentParts } from '#lib/apps/images/image.ts'
 import type { KeyStore } from '#lib/etcd/store.ts'
 import { systemClock as clock } from '#lib/time/host/clock.ts'
@@ -56,7 +57,14 @@ export async function openImageParts(
   void courier.keep(store, clock, roundMs, signal)
   void pullAhead({ root, machineId, store, fleet, images, clock, roundMs, log }, signal)
   const routes = [...imageRoutes(sent, courier), ...loginRoutes(logins, docker)]
-  return { images, courier, fetch, routes, records, sweepers: [sent, pulled] }
+  const silent = (): void => {}
+  const forBackups = {
+    fetch: (reference: string) => fetch(reference, silent),
+    save: (reference: string, output: number) => runDocker(command, ['save', '--', reference], { output }),
+    load: (reference: string, bytes: AsyncIterable<Uint8Array>) => sent.load(reference, bytes),
+    secure: (reference: string) => courier.secure(reference, silent),
+  }
+  return { images, courier, fetch, forBackups, routes, records, sweepers: [sent, pulled] }
 }
 
 export type ImageParts = Awaited<ReturnType<typeof openImageParts>>

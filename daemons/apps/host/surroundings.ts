@@ -7,6 +7,8 @@ import { timeFactorOf } from '#lib/time/factor.ts'
 import { withTimeFactor } from '#lib/time/host/factor.ts'
 import type { Entries } from '../api/host/journal.ts'
 import type { AddressOf } from '../api/host/sites.ts'
+import type { BackupTools } from '../backup/host/context.ts'
+import { SYSTEM_TOOLS } from '../backup/host/system.ts'
 import type { ProxyPlace } from '../ingress/host/haproxy.ts'
 import { lastLines } from './journal.ts'
 
@@ -25,6 +27,8 @@ export interface Surroundings {
   roundMs: number
   addressOf: AddressOf
   proxy: ProxyPlace
+  /** Without it, the machine lacks the extension backup. */
+  backup?: BackupTools
   lastLines: typeof lastLines
   journal: Entries
   log(line: string): void
@@ -55,6 +59,7 @@ export function systemSurroundings(): Surroundings {
         if (status !== 0) throw new UserError(`ingress.service does not ${verb}`, 'see journalctl -u ingress')
       },
     },
+    backup: SYSTEM_TOOLS,
     lastLines,
     journal: { entries: query => journal.entries(query), logs: journal },
     log: line => void process.stderr.write(`${line}\n`),

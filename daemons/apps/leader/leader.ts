@@ -19,6 +19,8 @@ import { Lease } from './lease.ts'
 const TICK_MS = 1_000
 const IDLE_MS = 60_000
 const RETRY_MS = 3_000
+/** A machine that answered for this long has worked, so its restart does not end the wait for it. */
+const WORKED_MS = 3 * 60_000
 const LAST_LINES = 20
 const LINE_LENGTH_MAX = 500
 
@@ -217,12 +219,15 @@ export class Leader {
     signal: AbortSignal,
   ): Promise<void> {
     const { siteOf, clock } = this.#options
+    const beganAt = clock.now()
     timers.task = 'running'
     try {
       const site = siteOf(task.home.id)
       if (task.kind === 'delete') {
         await site.deleteData(name, head.made)
         timers.task = { made: [] }
+      } else if (task.kind === 'transfer') {
+        timers.task = await site.transfer!(name, head.generation ?? 0, head.transfer!.step)
       } else {
         const target = revisions.get(head.target)!
         await site.fetchImages(
@@ -231,12 +236,13 @@ export class Leader {
         )
         // The user may have turned the roll-out back during the pull.
         if (this.#timers.get(name) !== timers) return
-        timers.task = {
-          made: await site.makeData(target, head.newHome === undefined ? head.made : [], head.seed),
-        }
+        const point = head.needsPoint ? await site.makePoint?.(name, head.target) : undefined
+        const made = await site.makeData(target, head.newHome === undefined ? head.made : [], head.seed)
+        timers.task = { made, point }
       }
     } catch (error) {
       if (error instanceof SiteAway) {
+        if (clock.now() - beganAt > WORKED_MS) timers.progressAt = clock.now()
         await clock.sleep(RETRY_MS, signal)
         timers.task = undefined
       } else timers.task = { error: describeFailure(error) ?? String(error) }

@@ -7,6 +7,8 @@ import type { Revision } from '#lib/apps/revision.ts'
 import { UserError } from '#lib/errors.ts'
 
 const FORMAT = 1
+/** A head has this format during a restore or a move. An older leader would start the services on empty data. */
+const TRANSFER_FORMAT = 2
 /** A part stays well below the 1.5 MiB that etcd takes in one request. */
 const PART_LENGTH_MAX = 512 << 10
 const PARTS_MAX = 32
@@ -22,6 +24,7 @@ const PHASES: readonly Phase[] = [
   'removing',
   'removed',
 ]
+const STEPS = ['copy', 'unpack', 'save', 'swap']
 /** `NUMBER-HASH-PARTS`. With the hash in the key, two clients that deploy at once cannot overwrite each other. */
 const ID = /^([1-9]\d*)-([0-9a-f]{32})-([1-9]\d?)$/
 
@@ -31,18 +34,20 @@ export function encodeHead(head: Head, ids: readonly string[]): { text: string; 
   const isKept = (id: string): boolean =>
     used.includes(numberOf(id)) || numberOf(id) > head.last - REVISIONS_KEPT
   const kept = head.phase === 'removed' ? [] : ids.filter(isKept)
-  return { text: JSON.stringify({ format: FORMAT, ...head, kept }), kept }
+  const format = head.transfer === undefined ? FORMAT : TRANSFER_FORMAT
+  return { text: JSON.stringify({ format, ...head, kept }), kept }
 }
 
 /** `decodeHead` reverses `encodeHead`. @throws UserError */
 export function decodeHead(text: string): { head: Head; kept: string[] } {
   const { format, kept, ...head } = parse(text, 'head') as Head & { format: unknown; kept: string[] }
-  checkFormat(format, 'head')
+  if (format !== TRANSFER_FORMAT || head.transfer === undefined) checkFormat(format, 'head')
   const texts = (list: unknown): boolean =>
     Array.isArray(list) && list.every(item => typeof item === 'string')
   const isValid =
     PHASES.includes(head.phase) &&
-    [head.target, head.good, head.before, head.last].every(Number.isSafeInteger) &&
+    [head.target, head.good, head.before, head.last, head.generation ?? 0].every(Number.isSafeInteger) &&
+    (head.transfer === undefined || (STEPS.includes(head.transfer?.step) && head.newHome !== undefined)) &&
     [head.touched, head.jobsDone, head.made, head.dataPaths, head.done ?? [], kept].every(texts) &&
     (head.mounts === undefined ||
       (Array.isArray(head.mounts) &&

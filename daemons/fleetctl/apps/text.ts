@@ -50,13 +50,16 @@ export function failureLines({
   reason,
   lines,
   mayHaveChangedData,
+  undo,
 }: RolloutFailure): string[] {
   const head = `${service === '' ? '' : `${service}: `}failed${machine === '' ? '' : ` on ${machine}`}: ${reason}`
   return [
     lines.length === 0 ? head : `${head}. Its last lines:`,
     ...lines.map(line => `  ${line}`),
     ...(mayHaveChangedData
-      ? ['note: a job or a service with data had started, and data does not go back']
+      ? [
+          `note: a job or a service with data had started, and data does not go back${undo ? ` unless you run: ${undo}` : ''}`,
+        ]
       : []),
   ]
 }

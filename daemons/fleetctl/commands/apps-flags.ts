@@ -11,3 +11,9 @@ export const list = (names: FlagSpec['names'], placeholder: string, usage: strin
   usage,
   isRepeatable: true,
 })
+
+export const YES: FlagSpec = {
+  names: ['yes', 'y'],
+  type: 'bool',
+  usage: 'do not ask; needed without a terminal',
+}

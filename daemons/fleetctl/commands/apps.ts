@@ -2,14 +2,14 @@ import type { FlagSpec } from '#lib/cli/flags.ts'
 import type { Command, Context } from '../command.ts'
 import { Failure } from '../io.ts'
 import { ALERT_COMMANDS } from './apps-alerts.ts'
+import { BACKUP_COMMANDS } from './apps-backups.ts'
 import { DRAIN_COMMANDS } from './apps-drain.ts'
-import { flag, list } from './apps-flags.ts'
+import { flag, list, YES } from './apps-flags.ts'
 import { LOGIN_COMMANDS } from './apps-logins.ts'
 import { LOGS_COMMAND } from './apps-logs.ts'
 import { ROUTE_FLAGS } from './apps-routes.ts'
 import { SSH_PORT } from './there.ts'
 
-const YES: FlagSpec = { names: ['yes', 'y'], type: 'bool', usage: 'do not ask; needed without a terminal' }
 const NO_BLOCK = flag('no-block', 'do not wait for the end')
 const ABANDON = list(
   ['abandon'],
@@ -65,6 +65,7 @@ fleetctl deploy --home core-03 --restore shop.tar     # data of fleetctl export`
         usage: 'with --home: start with this export',
       },
       flag('empty', 'with --home: start there without the old data'),
+      flag('no-backup', 'make no point of the data first'),
       flag('pull', "look the images' tags up anew"),
       flag('dry-run', 'stop after the plan'),
       flag('print', 'print the units of revision 1, and ask no cluster'),
@@ -103,6 +104,7 @@ fleetctl rollback shop 3`,
   ...LOGIN_COMMANDS,
   ...DRAIN_COMMANDS,
   ...ALERT_COMMANDS,
+  ...BACKUP_COMMANDS,
   {
     name: 'exec',
     summary: "Run a command in a service's container",
@@ -132,11 +134,18 @@ fleetctl run -u root -e DEBUG=1 shop web sh`,
     summary: "Write an archive of an app's data",
     usage: 'APP [FILE]',
     description: `Writes a tar for deploy --restore, to stdout or to FILE, which appears only when it is whole.
-Stop the services with data first, or their files may not fit together.
+Stop the services with data first, or their files may not fit together. A point of the backups needs no stop.
 
 fleetctl export shop shop.tar
+fleetctl export --at 212 shop shop.tar
 fleetctl export --live shop | gzip > shop.tar.gz`,
     flags: [
+      {
+        names: ['at'],
+        type: 'string',
+        placeholder: 'POINT',
+        usage: 'export this point of fleetctl backups APP, or last',
+      },
       flag('live', 'export although services with data run'),
       {
         names: ['output', 'o'],

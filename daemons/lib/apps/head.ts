@@ -40,6 +40,26 @@ export interface Head {
   seed?: Seed
   /** While `removing`: the data goes too. */
   deletesData?: boolean
+  /** It rises with each restore and move, and orders the app's points. */
+  generation?: number
+  /** The generation during the last restore or move that has succeeded. */
+  transferredIn?: number
+  /** While `preparing`: `newHome` gets its data from a point. */
+  transfer?: Transfer
+  /** While `preparing`: the home makes a point before anything changes. */
+  needsPoint?: boolean
+  /** The name of that point, until the next roll-out begins. */
+  point?: string
+}
+
+/** `Transfer` is a restore or a move: docs/protocols/apps-backup.md, "Restore and move". */
+export interface Transfer {
+  kind: 'restore' | 'move'
+  step: 'copy' | 'unpack' | 'save' | 'swap'
+  /** The name of the point that `newHome` gets. A move has one after `copy`, and a newer one after `save`. */
+  point?: string
+  /** For a restore: the `done` of its point. */
+  done?: string[]
 }
 
 export interface DataMount {
@@ -76,4 +96,6 @@ export interface RolloutFailure {
   lines: string[]
   /** A job or a service with data had started, and data does not go back. */
   mayHaveChangedData: boolean
+  /** With that: the command that takes the data back to the point before the roll-out. */
+  undo?: string
 }

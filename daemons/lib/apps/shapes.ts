@@ -63,6 +63,8 @@ export interface DeployBody {
   by?: string
   /** For `deploy` only. */
   seed?: Seed
+  /** No point is made before the roll-out. */
+  skipsBackup?: boolean
 }
 
 export interface PlanBody {
@@ -176,6 +178,8 @@ export interface AppBody {
   /** Those of them that have a record of their deploy. */
   history?: (Deployed & { revision: number })[]
   touched: string[]
+  /** It rises when a restore or a move begins, and again when its data has arrived. */
+  generation?: number
   /** The thing that the present phase waits for; `''` for nothing. */
   waiting: string
   home?: Home & { isUp: boolean }

@@ -5,6 +5,7 @@ import { readIfThere } from '#lib/host/files.ts'
 import { request } from '#lib/http/host/client.ts'
 import { runDaemon } from '../../../daemons/apps/host/daemon.ts'
 import type { ProxyPlace } from '../../../daemons/apps/ingress/host/haproxy.ts'
+import { toolsBelow } from './backups.ts'
 import { journalIn } from './journal.ts'
 
 export interface AppdSettings {
@@ -36,6 +37,7 @@ if (import.meta.main) {
     {
       ...settings,
       fleetUnit: '',
+      backup: toolsBelow(root),
       proxy: {
         ...(proxy ?? { nameServer: '', addresses: [], webOffset: 0, haproxy: '', uacme: '' }),
         folder: `${root}/run/ingress`,

@@ -18,6 +18,7 @@ export class Laptop {
   endpoint: string
   /** All that fleetctl has printed. */
   printed = ''
+  variables: NodeJS.ProcessEnv = {}
 
   private constructor(folder: string, docker: FakeDocker, endpoint: string) {
     this.folder = folder
@@ -79,6 +80,11 @@ esac`
   }
 
   #env(): NodeJS.ProcessEnv {
-    return { PATH: this.folder, TMPDIR: this.folder, FLEETCTL_ENDPOINT: `unix://${this.endpoint}` }
+    return {
+      ...this.variables,
+      PATH: this.folder,
+      TMPDIR: this.folder,
+      FLEETCTL_ENDPOINT: `unix://${this.endpoint}`,
+    }
   }
 }

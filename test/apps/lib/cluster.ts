@@ -61,10 +61,12 @@ export class AppCluster {
     api = 2 as EtcdApi,
     images = [] as string[],
     roundMs = ROUND_MS,
+    prepare = async (_machine: AppMachine): Promise<void> => {},
   } = {}): Promise<AppCluster> {
     const cluster = new AppCluster(await LiveFleet.open({ store: await startMember(api) }))
     await once(cluster.#mesh.listen(`${cluster.fleet.folder}/mesh.sock`), 'listening')
     for (const letter of LETTERS.slice(0, machines)) await cluster.#add(letter, images)
+    for (const machine of cluster.machines) await prepare(machine)
     if (roundMs === ROUND_MS) await Promise.all(cluster.machines.map(machine => cluster.startAppd(machine)))
     else await cluster.restartAll(roundMs)
     return cluster
@@ -106,6 +108,19 @@ export class AppCluster {
 
   async killAppd({ appd }: AppMachine): Promise<void> {
     if (appd?.exitCode === null && appd.signalCode === null && appd.kill('SIGKILL')) await once(appd, 'exit')
+  }
+
+  /** Ends a machine's fleetd, and lets its key expire at once. Its containers go on, as behind a cut cable. */
+  async stopFleet({ fleet }: AppMachine): Promise<void> {
+    await fleet.node.kill()
+    await fleet.api.close(0)
+    const etcd = await this.fleet.connect()
+    await etcd.keys.delete(`/_coreos.com/fleet/machines/${fleet.id}/object`).finally(() => etcd.close())
+  }
+
+  async startFleet(machine: AppMachine): Promise<void> {
+    const { id, ip } = machine.fleet
+    machine.fleet = await this.fleet.add(id[0]!, { letter: id[0]! }, { systemd: machine.systemd, ip })
   }
 
   /** Sends a request whose answer is one JSON. It rejects with a `Refusal` or `SiteAway`. */

@@ -66,6 +66,8 @@ export class FakeDocker extends EventEmitter {
   networksMax = 28
   /** A test can hold or refuse a request with this. */
   before: (request: string) => Promise<Answer | undefined> | Answer | undefined = () => undefined
+  /** It plays the process of a container that was started by the API, and not by a unit. */
+  onStart = (name: string): void => this.setHealth(name, 'healthy')
   readonly #root: string
   readonly #followers = new Set<ServerResponse>()
   #ids = 0
@@ -227,6 +229,11 @@ export class FakeDocker extends EventEmitter {
       )
       const HostConfig = { NetworkMode: 'default', ...request.HostConfig }
       return [200, { Id, State, Config: request, HostConfig, NetworkSettings: { Networks } }]
+    }
+    if (call === 'POST start') {
+      this.start(name)
+      this.onStart(name)
+      return [204]
     }
     if (call === 'POST stop') {
       if (!isRunning) return [304]

@@ -46,7 +46,7 @@ export class FakeLayers {
   async load(packed: Buffer): Promise<object> {
     const files = new Map<string, Buffer>()
     const tar = extract()
-    tar.end(gunzipSync(packed))
+    tar.end(packed[0] === 0x1f ? gunzipSync(packed) : packed)
     for await (const entry of tar)
       files.set(entry.header.name, await buffer(entry as AsyncIterable<Uint8Array>))
     const [{ Config, RepoTags, Layers }] = JSON.parse(`${files.get('manifest.json')}`)

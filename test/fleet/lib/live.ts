@@ -118,10 +118,10 @@ export class LiveFleet {
   async add(
     letter: string,
     metadata: Record<string, string> = {},
-    own: { isOriginal?: boolean; systemd?: FakeSystemd } = {},
+    own: { isOriginal?: boolean; systemd?: FakeSystemd; ip?: string } = {},
   ): Promise<LiveMachine> {
     const id = letter.repeat(32)
-    const ip = `10.0.0.${this.machines.length + 1}`
+    const ip = own.ip ?? `10.0.0.${this.machines.length + 1}`
     const systemd = own.systemd ?? new FakeSystemd()
     const client = await this.connect()
     const keys = new Keys('/_coreos.com/fleet/')

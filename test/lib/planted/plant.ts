@@ -5,6 +5,7 @@ import { ALERT_MISTAKES } from '../../planted/alerts.ts'
 import { BUILDER_MISTAKES } from '../../planted/builder.ts'
 import { ENGINE_MISTAKES } from '../../planted/engine.ts'
 import { APPS_LOSSES } from '../../planted/losses-apps.ts'
+import { BACKUP_LOSSES } from '../../planted/losses-backup.ts'
 import { DISKS_LOSSES } from '../../planted/losses-disks.ts'
 import { ETCD_LOSSES } from '../../planted/losses-etcd.ts'
 import { GUARDS_LOSSES } from '../../planted/losses-guards.ts'
@@ -27,6 +28,7 @@ const ROOT = fileURLToPath(new URL('../../..', import.meta.url))
 /** `LOSSES` holds the mistakes that lose data or open a port. A test of `npm test` must find each. */
 export const LOSSES: readonly Mistake[] = [
   ...APPS_LOSSES,
+  ...BACKUP_LOSSES,
   ...DISKS_LOSSES,
   ...SNAPSHOT_LOSSES,
   ...SERVERS_LOSSES,

@@ -23,6 +23,7 @@ import type { LocalFleet } from '../../fleet/host/fleet.ts'
 import type { Ingress } from '../../ingress/host/ingress.ts'
 import { type AppStore, HeadChanged, StoreAway } from '../../store/store.ts'
 import type { Mesh } from '../../units/host/mesh.ts'
+import type { Backups } from '../../world.ts'
 import { deploy, type Planning, plan, readDeploy } from '../deploy.ts'
 import { Refusal } from '../refusal.ts'
 import { open } from './call.ts'
@@ -50,6 +51,7 @@ export interface Parts {
   courier: Courier
   ingress: Ingress
   mesh?: Pick<Mesh, 'unreachable'>
+  backups?: Backups
 }
 
 /** `appRoutes` returns the API for clients. */
@@ -65,6 +67,7 @@ export function appRoutes(parts: Parts): Route[] {
     secure: reference => courier.secure(reference, progress),
     proxies: () => proxiesOf(parts),
     holders: name => holdersOf(parts, name),
+    backups: parts.backups,
     unlocked: () => unlockedMachines(parts),
     unreachable: async () => (await parts.mesh?.unreachable()) ?? [],
   })
@@ -154,7 +157,9 @@ export async function allApps(store: AppStore): Promise<AppState[]> {
 export async function listing(parts: Parts): Promise<AppsBody> {
   const { store, fleet } = parts
   const [view, apps] = [await fleet.look(), await allApps(store)]
+  const backups = parts.backups?.describe(apps)
   return {
+    ...(backups && { backups }),
     apps: apps.map(app => describe(parts, app, view)),
     unreadable: [...store.unreadable()].map(([name, reason]) => ({ name, reason })),
   }

@@ -83,6 +83,13 @@ export class Exchange {
     await pipeline(bytes, this.#response)
   }
 
+  /** Answers as another server has. */
+  async relay(answer: IncomingMessage): Promise<void> {
+    const { connection: _, 'keep-alive': _alive, ...headers } = answer.headers
+    this.#response.writeHead(answer.statusCode ?? 502, headers)
+    await pipeline(answer, this.#response)
+  }
+
   /** Tells the client of an error, in the way that the answer still allows. The stack of a bug goes to the log only. */
   fail(error: unknown, log: (line: string) => void): void {
     const known = failureOf(error)

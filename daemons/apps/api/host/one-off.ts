@@ -28,6 +28,9 @@ export function oneOffRoutes({ machineId, store, fleet, sites, units }: Parts): 
     const service = runningOf(app)?.services.find(one => one.name === order.service)
     if (app === undefined || service === undefined || app.head.phase === 'removing')
       throw new Refusal(404, 'the running revision has no such service', 'see fleetctl apps')
+    // What it wrote would be left behind.
+    if (app.head.transfer !== undefined)
+      throw new Refusal(409, `the data of ${name} is being replaced or moved`, 'wait until that is done')
     return { app, service }
   }
   return [

@@ -10,7 +10,7 @@ const SILENCE_MS_MAX = 10 * 60_000
 
 export interface Route {
   method: string
-  /** Each `*` stands for one part, which `answer` gets. */
+  /** Each `*` stands for one part, which `answer` gets. `**` at the end stands for any number of parts. */
   path: string
   /** The route is served on the unix socket only. */
   isLocal?: boolean
@@ -62,14 +62,7 @@ export class ApiServer {
   async #serve(exchange: Exchange, isLocal: boolean): Promise<void> {
     this.#pending++
     try {
-      const parts = partsOf(exchange.path)
-      const fitting = this.#routes.filter(({ path }) => fits(path.split('/'), parts))
-      const route = fitting.find(({ method }) => method === exchange.request.method)
-      if (fitting.length === 0) throw new Refusal(404, 'appd has no such path', 'update the machines')
-      if (route === undefined) throw new Refusal(405, `use ${fitting.map(one => one.method).join(' or ')}`)
-      if (route.isLocal && !isLocal) throw new Refusal(403, 'this path is served on the unix socket only')
-      const pattern = route.path.split('/')
-      await route.answer(exchange, ...parts.filter((_, at) => pattern[at] === '*'))
+      await dispatch(this.#routes, exchange, isLocal)
     } catch (error) {
       exchange.fail(error, this.#log)
     } finally {
@@ -77,6 +70,18 @@ export class ApiServer {
       this.#lastAt = performance.now()
     }
   }
+}
+
+/** `dispatch` gives a request to its route. @throws Refusal */
+export async function dispatch(routes: readonly Route[], exchange: Exchange, isLocal = false): Promise<void> {
+  const parts = partsOf(exchange.path)
+  const fitting = routes.filter(({ path }) => fits(path.split('/'), parts))
+  const route = fitting.find(({ method }) => method === exchange.request.method)
+  if (fitting.length === 0) throw new Refusal(404, 'appd has no such path', 'update the machines')
+  if (route === undefined) throw new Refusal(405, `use ${fitting.map(one => one.method).join(' or ')}`)
+  if (route.isLocal && !isLocal) throw new Refusal(403, 'this path is served on the unix socket only')
+  const pattern = route.path.split('/')
+  await route.answer(exchange, ...parts.filter((_, at) => pattern[at] === '*'))
 }
 
 function partsOf(path: string): string[] {
@@ -88,5 +93,7 @@ function partsOf(path: string): string[] {
 }
 
 function fits(pattern: readonly string[], parts: readonly string[]): boolean {
-  return pattern.length === parts.length && pattern.every((part, at) => part === '*' || part === parts[at])
+  const isLongEnough =
+    pattern.at(-1) === '**' ? parts.length >= pattern.length : parts.length === pattern.length
+  return isLongEnough && pattern.every((part, at) => part.startsWith('*') || part === parts[at])
 }

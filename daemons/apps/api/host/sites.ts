@@ -1,5 +1,6 @@
 // The work that one appd asks of another: both ends of it.
 
+import { BACKUPS_PATH } from '#lib/apps/backup/shapes.ts'
 import type { Head, Seed } from '#lib/apps/head.ts'
 import { instanceOf, isAppName } from '#lib/apps/names.ts'
 import type { Revision } from '#lib/apps/revision.ts'
@@ -61,6 +62,17 @@ export class Sites {
       makeData: ({ app, number }, made, seed) =>
         ask(app, 'make', { number, made: [...made], ...(seed && { seed }) }),
       deleteData: (app, made) => ask(app, 'delete', { made: [...made] }),
+      makePoint: async (app, revision) =>
+        (
+          await call<{ point?: string }>(this.peer(machineId), `${BACKUPS_PATH}/site/${app}/guard`, {
+            revision,
+          }).catch(
+            // An older release lacks the route.
+            error => (error instanceof Refusal && error.status === 404 ? undefined : Promise.reject(error)),
+          )
+        )?.point,
+      transfer: async (app, generation, step) =>
+        await call(this.peer(machineId), `${BACKUPS_PATH}/site/${app}/transfer`, { generation, step }),
     }
   }
 
@@ -90,9 +102,9 @@ export function siteRoutes({ store, units, data, journal }: Local): Route[] {
     return state
   }
   const revisionOf = async (app: string, number: number): Promise<Revision> =>
-    (await wanted(app, ({ phase, target }) => phase === 'preparing' && target === number)).revisions.get(
-      number,
-    )!
+    (
+      await wanted(app, head => head.phase === 'preparing' && head.target === number && !head.transfer)
+    ).revisions.get(number)!
   const work = (name: string, run: (app: string, order: Order) => Promise<unknown>): Route => ({
     method: 'POST',
     path: `/v1/site/*/${name}`,

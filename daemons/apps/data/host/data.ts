@@ -66,7 +66,7 @@ export class AppData {
     await this.#require(app, keys)
     // Data of an older release has no record yet. A start waits for no other change, and a full disk does not stop it.
     if (this.#turns.has(app)) return
-    await this.#inTurn(app, () => this.#recordDisks(app, keys)).catch((error: Error) =>
+    await this.inTurn(app, () => this.#recordDisks(app, keys)).catch((error: Error) =>
       this.#options.log(`${app}: cannot update its ledger: ${error.message}`),
     )
   }
@@ -78,13 +78,12 @@ export class AppData {
 
   /** Makes the data that is not in `made`. After a crash at any step, the same call finishes the work. */
   makeData(revision: Revision, made: readonly string[], seed: Seed | undefined): Promise<string[]> {
-    return this.#inTurn(revision.app, async () => {
+    return this.inTurn(revision.app, async () => {
       const { root } = this.#options
       const fresh = revision.data.filter(datum => !made.includes(keyOf(datum)))
       if (seed?.isRestore !== true) await this.#requireDisks(revision.app, fresh.map(keyOf))
       if (seed === undefined) await this.#requireReadPaths(revision, fresh)
-      const ledger = await this.#claim(revision.app, fresh)
-      for (const datum of fresh) if (datum.kind === 'volume') await this.#makeVolume(revision.app, datum)
+      const ledger = await this.reserve(revision.app, fresh)
       if (seed !== undefined && fresh.length > 0) await this.#sow(revision, made, seed, ledger)
       for (const datum of fresh) {
         if (datum.kind === 'volume') continue
@@ -94,12 +93,19 @@ export class AppData {
         }
         await this.#handOver(revision, datum, seed)
       }
-      const paths = await Promise.all(fresh.map(datum => this.#pathOf(keyOf(datum))))
+      const paths = await Promise.all(fresh.map(datum => this.pathOf(keyOf(datum))))
       const written = paths.filter(path => path !== undefined)
       if (written.length > 0) await runTool('sync', ['--file-system', '--', ...written])
       await this.#recordDisks(revision.app, fresh.map(keyOf))
       return [...made, ...fresh.map(keyOf)]
     })
+  }
+
+  /** Records new data in the ledger, and makes its volumes. Call it in the app's turn. */
+  async reserve(app: string, fresh: readonly Datum[]): Promise<Ledger> {
+    const ledger = await this.#claim(app, fresh)
+    for (const datum of fresh) if (datum.kind === 'volume') await this.#makeVolume(app, datum)
+    return ledger
   }
 
   /** Gives the folders that are still empty and root's to a container's user, who may be new to the service. */
@@ -115,7 +121,7 @@ export class AppData {
 
   /** Deletes an app's data, as far as `judgeDeletion` allows. */
   deleteData(app: string, made: readonly string[]): Promise<void> {
-    return this.#inTurn(app, async () => {
+    return this.inTurn(app, async () => {
       const { root, volumes, log } = this.#options
       const { created, external } = await this.#ledgers.read(app)
       const others = await this.#ledgers.keysOfOthers(app)
@@ -160,7 +166,9 @@ export class AppData {
 
   async #require(app: string, keys: readonly string[]): Promise<void> {
     await this.#requireDisks(app, keys)
-    const { created } = await this.#ledgers.read(app)
+    const { created, swappingIn } = await this.#ledgers.read(app)
+    if (swappingIn !== undefined)
+      throw new UserError(`a restore of ${app} was interrupted`, `run fleetctl restore ${app} again`)
     for (const key of keys)
       if (!(await this.#exists(key, created.includes(key))))
         throw new UserError(
@@ -173,7 +181,7 @@ export class AppData {
   async #requireDisks(app: string, keys: readonly string[]): Promise<void> {
     const { disks = {} } = await this.#ledgers.read(app)
     for (const key of keys) {
-      const [disk, path] = [disks[key], await this.#pathOf(key)]
+      const [disk, path] = [disks[key], await this.pathOf(key)]
       if (disk === undefined || path === undefined) continue
       if (isWithin(await mountPointOf(path), disk) || (await holdsAnything(path))) continue
       throw new UserError(
@@ -187,7 +195,7 @@ export class AppData {
     const ledger = await this.#ledgers.read(app)
     const disks = { ...ledger.disks }
     for (const key of keys) {
-      const path = await this.#pathOf(key)
+      const path = await this.pathOf(key)
       if (path !== undefined) disks[key] = await mountPointOf(path)
     }
     if (keys.some(key => disks[key] !== ledger.disks?.[key]))
@@ -267,7 +275,7 @@ export class AppData {
         Labels: { [APP_LABEL]: app },
         ...(options && { DriverOpts: options }),
       })
-    const folder = await this.#pathOf(`volume ${name}`)
+    const folder = await this.pathOf(`volume ${name}`)
     if (folder !== undefined) await mkdir(folder, { recursive: true })
   }
 
@@ -296,7 +304,8 @@ export class AppData {
     await this.#uploads.remove(seed.upload)
   }
 
-  async #pathOf(key: string): Promise<string | undefined> {
+  /** Returns where the files of a datum lie; undefined for a volume that is missing, or that only Docker mounts. */
+  async pathOf(key: string): Promise<string | undefined> {
     const name = volumeOf(key)
     if (name === undefined) return this.#options.root + key
     const volume = await this.#options.volumes.inspectVolume(name)
@@ -304,13 +313,14 @@ export class AppData {
   }
 
   async #filesOf(key: string): Promise<string> {
-    const path = await this.#pathOf(key)
+    const path = await this.pathOf(key)
     if (path === undefined)
       throw new UserError(`${key} lies on a device that only Docker mounts`, 'copy it by a container')
     return path
   }
 
-  #inTurn<T>(app: string, work: () => Promise<T>): Promise<T> {
+  /** Runs a change of an app's data or ledger when the earlier ones have ended. */
+  inTurn<T>(app: string, work: () => Promise<T>): Promise<T> {
     const turn = (this.#turns.get(app) ?? Promise.resolve()).then(work, work)
     this.#turns.set(app, turn)
     const forget = (): void => void (this.#turns.get(app) === turn && this.#turns.delete(app))

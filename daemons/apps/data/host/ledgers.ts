@@ -15,6 +15,18 @@ export interface Ledger {
   disks?: Record<string, string>
   /** An archive that is unpacked whole, and the paths that it is for. */
   staged?: { upload: string; paths: string[] }
+  /** The last generation of the head in which this machine had the data, or was to get it. */
+  generation?: number
+  /** A point that lies beside the data. It gets its name and ID as `source`, and `made`, once it is on disk. */
+  unpacked?: { generation: number; parts: { key: string; path: string }[]; source?: string; made?: string[] }
+  /** The generation of a swap that has begun and not ended. Some data may be old, and some new. */
+  swappingIn?: number
+  /** The last swap that has ended, with the keys that it has brought. */
+  swapped?: { generation: number; made: string[] }
+  /** The generation in which a last point was made of all data, with no container running. */
+  savedIn?: number
+  /** Data that was set aside. `isHeld` means that a whole point has all of it. */
+  old?: { path: string; generation: number; isHeld: boolean }[]
 }
 
 /** No app's name begins with a dot. */
@@ -62,9 +74,12 @@ export class Ledgers {
     return `${this.#root}${LEDGERS}/${app}.json`
   }
 
+  async apps(): Promise<string[]> {
+    return (await namesIn(this.#root + LEDGERS)).map(file => file.replace(/\.json$/, '')).filter(isAppName)
+  }
+
   async keysOfOthers(app: string): Promise<string[]> {
-    const names = (await namesIn(this.#root + LEDGERS)).map(file => file.replace(/\.json$/, ''))
-    const others = names.filter(name => name !== app && isAppName(name))
+    const others = (await this.apps()).filter(name => name !== app)
     return (await Promise.all(others.map(name => this.read(name)))).flatMap(keysOf)
   }
 

@@ -20,7 +20,7 @@ import { unlessAbsent } from '#lib/host/files.ts'
 import { runTool } from '#lib/host/run.ts'
 
 /** Data is unpacked under its name with this suffix, so that its own name never holds a part of it. */
-const STAGED = '.orlop-new'
+export const STAGED = '.orlop-new'
 
 /** `holdsAnything` tells whether a path is anything but absent, an empty folder or an empty file. */
 export async function holdsAnything(path: string): Promise<boolean> {

@@ -62,6 +62,10 @@ export class Docker {
     return this.#ask('POST', `/containers/create?name=${encodeURIComponent(name)}`, body)
   }
 
+  async startContainer(id: string): Promise<void> {
+    await unless(304, this.#ask('POST', `/containers/${encodeURIComponent(id)}/start`))
+  }
+
   /** Gives it its own grace period. One that has ended or gone is no error. */
   async stopContainer(id: string): Promise<void> {
     await unless(404, unless(304, this.#ask('POST', `/containers/${encodeURIComponent(id)}/stop`)))

@@ -43,6 +43,7 @@ export async function deploy(context: Context, appd: Appd): Promise<number> {
     ...pathFlags(flags),
     ...(flags.given('abandon') && { abandon: [...flags.all('abandon')] }),
     ...(home !== '' && { home }),
+    ...(flags.on('no-backup') && { skipsBackup: true }),
     ...(flags.on('empty') && { start: 'empty' }),
     ...(restore !== '' && { start: 'restore', archive: await readManifest(createReadStream(restore)) }),
   }

@@ -3,6 +3,7 @@ import { rmSync } from 'node:fs'
 import { open, rename, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { checkArchive } from '#lib/apps/archive/read.ts'
+import { BACKUPS_PATH } from '#lib/apps/backup/shapes.ts'
 import { errorCode } from '#lib/errors.ts'
 import { syncDirectory } from '#lib/host/durable.ts'
 import { unlessAbsent } from '#lib/host/files.ts'
@@ -10,6 +11,7 @@ import type { Context } from '../../command.ts'
 import { Failure } from '../../io.ts'
 import { linesText } from '../text.ts'
 import { type Appd, appPath } from './appd.ts'
+import { backupPath } from './backups.ts'
 import { beforeEnding } from './ending.ts'
 
 type Write = (chunk: Uint8Array) => Promise<unknown>
@@ -23,8 +25,19 @@ export async function exportData(
 ): Promise<number> {
   if (output === '' && process.stdout.isTTY)
     throw new Failure(`an archive is no text; name a file: fleetctl export ${name} ${name}.tar`, 2)
+  const at = flags.text('at')
+  if (flags.given('at') && (flags.on('live') || !/^(last|\d+(g\d+)?)$/.test(at)))
+    throw new Failure(`--at takes last, or a point that fleetctl backups ${name} lists, and no --live`, 2)
+  const pathOfPoint = async (): Promise<string> => {
+    const { id } = await appd.lines<{ id: string }>(backupPath(name, 'unpack'), {
+      point: at.replace('last', ''),
+    })
+    return `${BACKUPS_PATH}/exports/${id}`
+  }
   const copy = async (write: Write): Promise<void> => {
-    const answer = await appd.open('GET', `${appPath(name)}/export${flags.on('live') ? '?live=1' : ''}`)
+    const path =
+      at === '' ? `${appPath(name)}/export${flags.on('live') ? '?live=1' : ''}` : await pathOfPoint()
+    const answer = await appd.open('GET', path)
     async function* written() {
       for await (const chunk of answer) {
         await write(chunk)

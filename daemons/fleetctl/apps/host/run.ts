@@ -29,6 +29,11 @@ const RUNS: Readonly<Record<string, Run>> = {
   logout,
   drain,
   undrain,
+  backups: async (context, appd) => (await import('./backups.ts')).backups(context, appd),
+  backup: async (context, appd) => (await import('./backups.ts')).backup(context, appd),
+  restore: async (context, appd) => (await import('./restore.ts')).restore(context, appd),
+  move: async (context, appd) => (await import('./restore.ts')).move(context, appd),
+  recover: async (context, appd) => (await import('./restore.ts')).recover(context, appd),
   alerts: async (context, appd) => (await import('./alerts.ts')).alerts(context, appd),
 }
 
@@ -79,7 +84,13 @@ async function undeploy(context: Context, appd: Appd): Promise<number> {
         : `? Its data stays on ${home.name}.`
   await confirm(context, `Remove ${name}${data}`)
   const send = () => appd.json<AppBody>('DELETE', appPath(name) + (deletes ? '?data=delete' : ''))
-  return await follow(appd, await begin(name, send, context.io), context)
+  const status = await follow(appd, await begin(name, send, context.io), context)
+  const { backups } = deletes
+    ? await appd.json<AppsBody>('GET', '/v1/apps').catch(() => ({ backups: undefined }))
+    : {}
+  if (backups?.apps.some(row => row.name === name && row.last !== undefined))
+    context.io.out(linesText([`note: its backups stay; fleetctl backups ${name} --delete deletes them`]))
+  return status
 }
 
 async function logs(context: Context, appd: Appd): Promise<number> {

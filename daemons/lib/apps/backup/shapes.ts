@@ -1,6 +1,27 @@
-// What appd says about backups. Times are in milliseconds since 1970.
+/*
+ * The routes of appd about backups. Times are in milliseconds since 1970. Each POST answers in lines.
+ *
+ *   GET  /v1/backups                      BackupsBody; it asks no other machine
+ *   POST /v1/backups/machines             MachineRow[]
+ *   POST /v1/backups/policy               PolicyBody, to {}
+ *   POST /v1/backups/kit                  {offsite?}, to the Kit; it tries a new place, and stores nothing about it
+ *   POST /v1/backups/offsite              {offsite?}, to {}; without one it ends the copies
+ *   POST /v1/backups/recover              RecoverBody, to RecoveryBody
+ *   POST /v1/backups/apps/APP/points      PointsBody
+ *   POST /v1/backups/apps/APP/point       {isTested}, to the BackupRow when both places have it
+ *   POST /v1/backups/apps/APP/restore     TransferBody, to TransferPlan
+ *   POST /v1/backups/apps/APP/move        likewise
+ *   POST /v1/backups/apps/APP/unpack      {point}, to {id}
+ *   GET  /v1/backups/exports/ID           a tar of what was unpacked
+ *   POST /v1/backups/apps/APP/delete      to the names of the places that had points
+ */
 
 import type { Home } from '../head.ts'
+import type { AppBody } from '../shapes.ts'
+import type { Kit } from './offsite.ts'
+import type { PolicyChanges } from './settings.ts'
+
+export const BACKUPS_PATH = '/v1/backups'
 
 /** `Point` is one backup of an app, or of the cluster's keys. Generation and number order it, and never the clock. */
 export interface Point {
@@ -32,7 +53,7 @@ export interface RestoreTest {
 export interface BackupRow {
   name: string
   home?: Home
-  /** 0 if they are off, or if the home lacks the extension. */
+  /** 0 if no timed points are expected. */
   everyMs: number
   /** The backup machine. */
   on?: Home
@@ -64,7 +85,68 @@ export interface BackupRow {
 export interface BackupsBody {
   /** The off-site place, without its login. */
   offsite?: string
-  /** The apps with data. */
+  /** That place is only read. */
+  isTrial?: boolean
+  /** The apps with data or points. */
   apps: BackupRow[]
   cluster?: BackupRow
+}
+
+export interface MachineRow extends Home {
+  /** `older` is a release without backups. */
+  state: 'ready' | 'lacking' | 'older' | 'away'
+  /** Data that a restore or a move has set aside. */
+  old: { app: string; path: string; isHeld: boolean }[]
+}
+
+export interface PolicyBody extends PolicyChanges {
+  /** Absent for all apps. */
+  app?: string
+}
+
+export interface PointsBody {
+  /** The whole ones, newest first. `places` has names of machines, and `off-site`. */
+  points: (Point & { name: string; bytes: number; places: string[] })[]
+  /** The places that could not be read, with the reason. */
+  notes: string[]
+  /** `pauses` says why a point pauses the app, if it does. */
+  policy: { keep: string; skip: string[]; pauseMs: number; on?: string; pauses?: string }
+}
+
+export interface TransferBody {
+  /** A machine's name or ID. */
+  home?: string
+  point?: string
+  isDataOnly?: boolean
+  /** The `index` of the plan. With it the plan is carried out. */
+  index?: number
+}
+
+export interface TransferPlan {
+  lines: string[]
+  notes: string[]
+  refusals: string[]
+  /** Sent back, it carries out what was shown. */
+  order: TransferBody
+  /** The app, if it has been carried out. */
+  app?: AppBody
+}
+
+export interface RecoverBody {
+  kit: Kit
+  /** By app, a machine's name or ID. */
+  homes: Record<string, string>
+  isTrial: boolean
+  isPlan: boolean
+}
+
+export interface RecoveryBody {
+  lines: string[]
+  notes: string[]
+  /** The apps that are rolled out. */
+  apps: string[]
+  /** A line for each app that cannot be recovered. */
+  failures: string[]
+  /** The things that are left for the user. */
+  todo: string[]
 }

@@ -50,6 +50,7 @@ export function busyReason(app: AppState | undefined): string | undefined {
   if (head.phase === 'returning')
     return `${name} is going back to revision ${head.target}; wait until that is done`
   if (!isAdvancing(head)) return undefined
+  if (isPastReturn(head)) return `${name} is being restored; wait until that is done`
   const way =
     head.good === 0 ? `end it by fleetctl undeploy ${name}` : `turn it back by fleetctl rollback ${name}`
   return `${name} is rolling out revision ${head.target}; wait for it, or ${way}`
@@ -64,7 +65,7 @@ export function headForDeploy(
 ): Head {
   const reason = busyReason(app)
   if (reason !== undefined) throw new UserError(reason)
-  const { failure: _, ...head } = settled(app?.head ?? NO_HEAD)
+  const { failure: _, point: _point, ...head } = settled(app?.head ?? NO_HEAD)
   const isSent = (path: string): boolean =>
     revision.services.some(({ files }) => files?.some(({ source }) => source === path))
   return {
@@ -88,7 +89,7 @@ export function headForRollback(
   abandon: readonly string[] = [],
 ): Head {
   const { name, head, revisions } = app
-  if (isAdvancing(head) && head.good !== 0 && (number ?? head.good) === head.good)
+  if (isAdvancing(head) && !isPastReturn(head) && head.good !== 0 && (number ?? head.good) === head.good)
     return { ...settled(head), phase: 'returning', target: head.good }
   const reason = busyReason(app)
   if (reason !== undefined) throw new UserError(reason)
@@ -128,8 +129,23 @@ export function headForAgain(app: AppState, service: string): Head {
 }
 
 /** `settled` drops the fields that belong to one command. */
-export function settled({ newHome: _home, seed: _seed, deletesData: _deletes, ...head }: Head): Head {
+export function settled({ newHome: _home, seed: _seed, deletesData: _deletes, ...rest }: Head): Head {
+  const { transfer: _transfer, needsPoint: _needs, ...head } = rest
   return head
+}
+
+/** `isPastReturn` tells whether a restore may have begun to replace the data on the present home. */
+export function isPastReturn({ transfer, home, newHome }: Head): boolean {
+  return transfer?.step === 'swap' && home?.id === newHome?.id
+}
+
+/** `touchesData` tells whether a roll-out starts a job, or starts or stops a service with data. */
+export function touchesData(app: AppState | undefined, target: Revision, head: Head): boolean {
+  const running = app?.revisions.get(app.head.good || app.head.target)
+  if (running === undefined || head.made.length === 0 || head.newHome !== undefined) return false
+  return [...target.services, ...running.services].some(
+    ({ name, kind, data }) => head.touched.includes(name) && (kind === 'job' || data.length > 0),
+  )
 }
 
 function withMounts({ mounts: _, ...head }: Head, app: AppState | undefined): Head {

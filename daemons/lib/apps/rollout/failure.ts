@@ -11,6 +11,8 @@ import { type AppState, containerOf, type FleetView, isHealthy, namesOf, reports
 export const ENDINGS_MAX = 3
 /** A roll-out fails when no unit has passed for this long, plus the longest start period. */
 export const STALL_MS_MAX = 10 * 60_000
+/** Pulling images, making a point and unpacking data may take this long. */
+export const TASK_MS_MAX = 6 * 3_600_000
 
 export interface Fault {
   reason: string
@@ -67,13 +69,15 @@ export function failing(
   const hasWritten = (target === undefined ? [] : newUnits(app, target, view)).some(
     ({ version }) => version.kind === 'job' || version.data.length > 0,
   )
+  const mayHaveChangedData = head.phase !== 'preparing' && (hasWritten || head.jobsDone.length > 0)
   const failure = {
     revision: head.target,
     service,
     machine: view.machines.get(machineId ?? '')?.name ?? '',
     reason,
     lines: [],
-    mayHaveChangedData: head.phase !== 'preparing' && (hasWritten || head.jobsDone.length > 0),
+    mayHaveChangedData,
+    ...(mayHaveChangedData && head.point && { undo: `fleetctl restore ${app.name} ${head.point}` }),
   }
   const blame = unit === undefined || machineId === undefined ? {} : { blamed: { unit, machineId } }
   // The first failure explains why the app tried to go back.

@@ -4,7 +4,7 @@ import { hasDataAtHome } from '../mounted.ts'
 import { homeUnit, instanceOf } from '../names.ts'
 import { keyOf, type Revision, type Service } from '../revision.ts'
 import { settled } from './begin.ts'
-import { failing, faultOf, STALL_MS_MAX, stallOf } from './failure.ts'
+import { failing, faultOf, STALL_MS_MAX, stallOf, TASK_MS_MAX } from './failure.ts'
 import { settlingHome } from './fixtures.ts'
 import { Vigil } from './healing.ts'
 import { keep, keepUntouched } from './keep.ts'
@@ -12,6 +12,7 @@ import { move, stopsFirst } from './move.ts'
 import { doneWith, endedUnits } from './once.ts'
 import { becoming, type Decision, destroying, joined, type Step } from './steps.ts'
 import { Timers } from './timers.ts'
+import { transferring } from './transfer.ts'
 import {
   type AppState,
   containerOf,
@@ -24,8 +25,6 @@ import {
   versionOf,
 } from './view.ts'
 
-/** Pulling images and unpacking an archive may take this long. */
-const TASK_MS_MAX = 6 * 3_600_000
 const NOTHING: Decision = { steps: [], waiting: '' }
 
 interface Scene {
@@ -46,7 +45,8 @@ export function next(app: AppState, view: FleetView, timers: Timers): Decision {
   const { vigil = new Vigil(), moves } = timers
   const withUntouched = (decision: Decision): Decision =>
     decision.head === undefined ? joined(decision, keepUntouched(app, view, { vigil, moves })) : decision
-  if (head.phase === 'preparing') return withUntouched(prepare(scene, target))
+  if (head.phase === 'preparing')
+    return withUntouched(head.transfer ? transferring(app, target, view, timers) : prepare(scene, target))
   const home = target.homeMetadata && head.home ? settlingHome(app.name, head.home, view) : []
   if (home.length > 0) return { steps: home, waiting: '' }
   return head.phase === 'running' ? keep(app, target, view, vigil, moves) : withUntouched(roll(scene, target))
@@ -67,6 +67,7 @@ function prepare(scene: Scene, target: Revision): Decision {
   const home = head.newHome ?? head.home
   const isHomeNeeded =
     head.newHome !== undefined ||
+    head.needsPoint === true ||
     target.data.some(datum => !head.made.includes(keyOf(datum))) ||
     target.services.some(({ name, isAtHome }) => isAtHome && head.touched.includes(name))
   let ready = settled(head)
@@ -77,17 +78,19 @@ function prepare(scene: Scene, target: Revision): Decision {
     if (machine === undefined) return wait(`a home for its data${reason ? `: ${reason}` : ''}`, { steps })
     return becoming({ ...head, newHome: { id: machine.id, name: machine.name } })
   }
-  if (target.homeMetadata !== undefined && home !== undefined && isHomeNeeded) {
+  if ((target.homeMetadata !== undefined || head.needsPoint) && home !== undefined && isHomeNeeded) {
     const { task } = timers
     if (typeof task !== 'object') {
       if (!view.machines.has(home.id)) return wait(`${home.name}, which has its data`)
-      return wait(`images and data on ${home.name}`, { task: { kind: 'prepare', home } })
+      const work = head.needsPoint ? 'images and a point of the data' : 'images and data'
+      return wait(`${work} on ${home.name}`, { task: { kind: 'prepare', home } })
     }
     if ('error' in task) return failing(app, view, { reason: task.error, machineId: home.id })
     const paths = target.data.flatMap(datum => (datum.kind === 'volume' ? [] : [datum.source]))
     // Work that has filled the old data has to fill the new.
     if (head.home !== undefined && head.home.id !== home.id && !head.seed?.isRestore) delete ready.done
     ready = { ...ready, home, made: task.made, dataPaths: [...new Set([...head.dataPaths, ...paths])] }
+    if (task.point !== undefined) ready.point = task.point
   }
   // A unit that is left from a failed roll-out, or stopped, would fail this one at once. It gets a fresh start.
   const touched = target.services.filter(({ name }) => head.touched.includes(name))
@@ -142,7 +145,7 @@ function roll(scene: Scene, target: Revision): Decision {
 
   const monitorMs = Math.max(0, ...head.touched.map(name => wanted.get(name)?.monitorMs ?? 0))
   if (timers.now - timers.wellSince < monitorMs) return NOTHING
-  const before = head.good === head.target ? head.before : head.good
+  const before = head.good === head.target || head.good === 0 ? head.before : head.good
   const ended = endedUnits(target, view).filter(unit => head.touched.includes(instanceOf(unit)!.service))
   return becoming({ ...running, good: head.target, before, ...doneWith(target, [...done, ...ended]) })
 }

@@ -11,9 +11,9 @@ export interface Restart {
   service: string
 }
 
-/** `Task` is slow work on the home: getting images and making data, or deleting data. */
+/** `Task` is slow work on the home: getting images and making data, deleting data, or a step of a `Transfer`. */
 export interface Task {
-  kind: 'prepare' | 'delete'
+  kind: 'prepare' | 'delete' | 'transfer'
   home: Home
 }
 

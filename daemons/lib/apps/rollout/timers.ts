@@ -13,7 +13,7 @@ export class Timers {
   /** How often each unit has ended, by `UNIT MACHINE-ID`. */
   readonly endings = new Map<string, number>()
   /** The state of the phase's `Task`. */
-  task: 'running' | { made: string[] } | { error: string } | undefined
+  task: 'running' | { made: string[]; point?: string | undefined } | { error: string } | undefined
   /** Only in the phase `running`. */
   vigil?: Vigil
   readonly moves = new Moves()
@@ -27,7 +27,8 @@ export class Timers {
   }
 
   /** Timers last as long as this key. `watching` goes on with the counts of `rolling`. */
-  static keyOf({ head: { phase, target, last, newHome, seed, deletesData } }: AppState): string {
+  static keyOf({ head }: AppState): string {
+    const { phase, target, last, newHome, seed, deletesData, generation, transfer } = head
     return [
       phase === 'watching' ? 'rolling' : phase,
       target,
@@ -35,6 +36,7 @@ export class Timers {
       newHome?.id,
       seed?.upload,
       deletesData,
+      ...(transfer === undefined ? [] : [generation, transfer.step]),
     ].join()
   }
 

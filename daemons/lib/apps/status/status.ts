@@ -36,7 +36,7 @@ export function statusOf(
   proxies?: IngressView,
 ): AppBody {
   const ingress = proxies && ingressOf(app, view, proxies)
-  const { phase, target, good, before, touched, home, failure } = app.head
+  const { phase, target, good, before, touched, generation, home, failure } = app.head
   const revision = app.revisions.get(target)
   const units = unitsByService(view, app.name)
   const history = [...app.revisions.values()]
@@ -51,6 +51,7 @@ export function statusOf(
     revisions: [...app.revisions.keys()].sort((a, b) => a - b),
     ...(history.length > 0 && { history }),
     touched,
+    ...(generation !== undefined && { generation }),
     waiting: waitingFor(app, view),
     ...(home && { home: { ...home, isUp: view.machines.has(home.id) } }),
     ...(failure && { failure }),

@@ -1,0 +1,85 @@
+import { createInterface } from 'node:readline'
+import type { ClusterManifest } from '#lib/apps/backup/manifest.ts'
+import { UserError } from '#lib/errors.ts'
+import { ErrorCode, hasCode } from '#lib/etcd/errors.ts'
+import { EtcdClient } from '#lib/etcd/host/client.ts'
+import { ALERTS_KEY, type Api, isUsersKey, keysFile, type SavedKey } from '../keys.ts'
+import type { Repository } from '../restic/host/repository.ts'
+import { linkOf } from '../worker/host/link.ts'
+import type { Context } from './context.ts'
+
+const REQUEST_MS_MAX = 30_000
+const WRITES_AT_ONCE = 32
+/** No certificate of an authority lives longer. Each renewal sets the time anew. */
+const CERTIFICATE_SECONDS = 400 * 86_400
+
+type Create = (key: Buffer, value: Buffer) => Promise<unknown>
+
+/** `writeKeys` gives a new cluster the keys of a point. A key that exists stays, so that it can be repeated. */
+export async function writeKeys(
+  context: Context,
+  repository: Repository,
+  id: string,
+  manifest: ClusterManifest,
+  { isTrial, hasKeys }: { isTrial: boolean; hasKeys: boolean },
+): Promise<void> {
+  for (const [key, value] of Object.entries(manifest.keys)) {
+    // A trial that is made real gets its alerts then.
+    if (key === ALERTS_KEY ? isTrial : hasKeys) continue
+    const ttl = key.startsWith('/_orlop/acme/') &&
+      !key.endsWith('/account_key') && { ttlSeconds: CERTIFICATE_SECONDS }
+    await context.keys
+      .set(key, value, { prevExist: false, ...ttl }, AbortSignal.timeout(REQUEST_MS_MAX))
+      .catch(unlessTaken)
+  }
+  if (hasKeys) return
+  const files = (await repository.run(['ls', '--no-lock', id, '/'])).map(({ name }) => name)
+  const [link, fleetPrefix] = [await linkOf(context.etcd), await context.fleetPrefix()]
+  for (const api of ([2, 3] as Api[]).filter(one => files.includes(keysFile(one)))) {
+    const { create, close } = await (api === 2 ? openV2 : openV3)(link)
+    const write = ({ name, value }: SavedKey) =>
+      create(Buffer.from(name, 'latin1'), Buffer.from(value, 'base64')).catch((error: Error) => {
+        throw new UserError(`etcd does not take the key ${JSON.stringify(name)} of v${api}: ${error.message}`)
+      })
+    await repository
+      .dump(id, `/${keysFile(api)}`, async input => {
+        const wave: SavedKey[] = []
+        for await (const line of createInterface({ input })) {
+          const key = JSON.parse(line) as SavedKey
+          if (isUsersKey(key.name, fleetPrefix) && wave.push(key) >= WRITES_AT_ONCE)
+            await Promise.all(wave.splice(0).map(write))
+        }
+        await Promise.all(wave.map(write))
+      })
+      .finally(close)
+  }
+}
+
+async function openV2(link: Awaited<ReturnType<typeof linkOf>>): Promise<{ create: Create; close(): void }> {
+  const client = new EtcdClient({ ...link, headerTimeoutMs: REQUEST_MS_MAX })
+  const create: Create = (key, value) => {
+    const [path, dir] = [key.toString().replace(/\/$/, ''), key.toString().endsWith('/')]
+    return client.keys.set(path, value.toString(), { prevExist: false, dir }).catch(unlessTaken)
+  }
+  return { create, close: () => client.close() }
+}
+
+async function openV3(link: Awaited<ReturnType<typeof linkOf>>): Promise<{ create: Create; close(): void }> {
+  const { V3Client } = await import('#lib/etcd/v3/host/client.ts')
+  const { Compare_CompareTarget, KV } = await import('#lib/etcd/v3/generated/kv_pb.js')
+  const client = new V3Client(link)
+  const create: Create = (key, value) => {
+    const isAbsent = {
+      key,
+      target: Compare_CompareTarget.MOD,
+      targetUnion: { case: 'modRevision' as const, value: 0n },
+    }
+    const put = { request: { case: 'requestPut' as const, value: { key, value } } }
+    return client.call(KV.method.txn, { compare: [isAbsent], success: [put] }, { isRepeatable: true })
+  }
+  return { create, close: () => client.close() }
+}
+
+function unlessTaken(error: unknown): void {
+  if (!hasCode(error, ErrorCode.alreadyExists) && !hasCode(error, ErrorCode.notFile)) throw error
+}

@@ -1,0 +1,266 @@
+import { placeOf } from '#lib/apps/archive/manifest.ts'
+import { encodeManifest, sentImages } from '#lib/apps/backup/manifest.ts'
+import { tagsOf } from '#lib/apps/backup/points.ts'
+import { type HomeRecord, type Machine, writableOffsite } from '#lib/apps/backup/records.ts'
+import { dueIn, everyOf, spareBytes } from '#lib/apps/backup/schedule.ts'
+import { policyOf } from '#lib/apps/backup/settings.ts'
+import type { Point } from '#lib/apps/backup/shapes.ts'
+import { defined } from '#lib/apps/backup/status.ts'
+import { UserError } from '#lib/errors.ts'
+import type { Failed, Made, PointOrder } from '../worker/orders.ts'
+import { contentsOf } from './contents.ts'
+import type { Context, Progress } from './context.ts'
+import { saveImages } from './images.ts'
+import type { Job, Jobs } from './jobs.ts'
+import type { Opened } from './keeper.ts'
+import type { Places } from './places.ts'
+import { problemOf, reasonOf, runWorker, Turns } from './work.ts'
+
+/** A backup machine may be away this long before another is chosen. It may only be restarting. */
+const AWAY_MINUTES_MAX = 30
+/** Points that are due this soon share the snapshot of one that is due now. */
+const EARLY_MINUTES = 3
+
+export interface Wish {
+  cause: Point['cause']
+  /** No container runs, so neither snapshot nor pause is needed. */
+  isAtRest?: boolean
+  progress?: Progress
+}
+
+export interface Outcome {
+  point: Point
+  /** It has all data that exists on the home. */
+  isComplete: boolean
+}
+
+interface Draft extends Pick<Outcome, 'isComplete'> {
+  order: PointOrder
+  point: Omit<Point, 'at'>
+  /** It is not the first of its kind, which reads all files and says nothing about the next. */
+  isRoutine: boolean
+}
+
+/** `Maker` makes the points of the apps whose home is this machine. */
+export class Maker {
+  readonly #context: Context
+  readonly #places: Places
+  readonly #jobs: Jobs
+  readonly #turns = new Turns()
+  /** By app, since when its backup machine has not answered. */
+  readonly #awaySince = new Map<string, number>()
+
+  constructor(context: Context, places: Places, jobs: Jobs) {
+    this.#context = context
+    this.#places = places
+    this.#jobs = jobs
+  }
+
+  /** Makes the timed points that are due. */
+  look(): Promise<void> {
+    return this.#turns.take(async () => {
+      const { records, minuteMs } = this.#context
+      const waits = new Map<Job, number>()
+      for (const job of await this.#jobs.list()) {
+        const record = await this.#claim(job).catch(() => undefined)
+        if (record === undefined) continue
+        const everyMs = everyOf(policyOf(records.get('settings'), job.name), record, minuteMs)
+        if (everyMs === 0 || !['running', 'failed'].includes(job.head.phase)) continue
+        const isMending = this.#isAfterDamage(job.name, record) && record.failures === 0
+        waits.set(job, isMending ? 0 : dueIn(record, everyMs, minuteMs, Date.now()))
+      }
+      if (!waits.values().some(ms => ms <= 0)) return
+      const joins = ([job, ms]: [Job, number]): boolean =>
+        ms <= 0 || (ms <= EARLY_MINUTES * minuteMs && this.#recordOf(job.name)?.failures === 0)
+      await this.#make(
+        [...waits].filter(joins).map(([job]) => job),
+        { cause: 'timer' },
+      )
+    })
+  }
+
+  /** Makes a point now. @throws UserError */
+  point(job: Job, wish: Wish): Promise<Outcome> {
+    return this.#turns.take(async () => {
+      let [outcome] = await this.#make([job], wish)
+      // The parent may have been forgotten, or the repository lost. The second try asks.
+      if (typeof outcome === 'string' && /no matching ID|has no repository|parent/.test(outcome))
+        [outcome] = await this.#make([job], wish)
+      if (typeof outcome === 'string') throw new UserError(outcome)
+      return outcome!
+    })
+  }
+
+  /** `#make` returns the reason for each point that has failed. */
+  async #make(jobs: readonly Job[], wish: Wish): Promise<(Outcome | string)[]> {
+    const { root } = this.#context
+    const triedAt = Date.now()
+    const fail = (error: unknown): Failed => ({ error: reasonOf(error, this.#context) })
+    const drafts: (Draft | Failed)[] = []
+    for (const job of jobs) drafts.push(await this.#draft(job, wish).catch(fail))
+    const points = drafts.flatMap(draft => ('order' in draft ? draft.order : []))
+    const order = { kind: 'points' as const, dockerSocket: `${root}/run/docker.sock`, points }
+    const results =
+      points.length === 0 ? [] : await runWorker(this.#context, 'points', order, wish).catch(fail)
+    const outcomes: (Outcome | string)[] = []
+    for (const [at, draft] of drafts.entries()) {
+      const result =
+        'error' in draft ? draft : 'error' in results ? results : results[points.indexOf(draft.order)]!
+      outcomes.push(await this.#record(jobs[at]!, draft as Draft, { tookMs: 0, ...result }, triedAt, wish))
+    }
+    return outcomes
+  }
+
+  async #record(
+    job: Job,
+    draft: Draft,
+    result: (Made | Failed) & { tookMs: number },
+    triedAt: number,
+    wish: Wish,
+  ) {
+    const { records, log, signal } = this.#context
+    const record = this.#recordOf(job.name)
+    if (record === undefined) return 'error' in result ? result.error : `${job.name} has another home now`
+    const { parent: _, problem, ...old } = record
+    if ('error' in result) {
+      if (signal.aborted) return result.error
+      if (problem?.why !== result.error) log(`${job.name}: no point: ${result.error}`)
+      const failed = {
+        failures: old.failures + 1,
+        problem: problemOf(problem, result.error),
+        tookMs: result.tookMs,
+      }
+      await records.put(`home.${job.name}`, { ...old, ...failed, triedAt })
+      return result.error
+    }
+    const last = { ...draft.point, at: result.at }
+    const pauses = wish.isAtRest ? old.pauses : result.pauses
+    const tookMs = draft.isRoutine ? result.tookMs : 0
+    const made = { last, parent: result.id, bytes: result.bytes, failures: 0, pauses, tookMs, triedAt }
+    await records.put(`home.${job.name}`, defined<HomeRecord>({ ...old, ...made }))
+    return { point: last, isComplete: draft.isComplete }
+  }
+
+  /** Returns the app's record, if this machine has written it. A former home may still be at work. */
+  #recordOf(app: string): HomeRecord | undefined {
+    const record = this.#context.records.get(`home.${app}`)
+    return record?.home.id === this.#context.machine.id ? record : undefined
+  }
+
+  /** `#claim` makes the app's record this machine's, and brings it up to date. */
+  async #claim({ name, head }: Job): Promise<HomeRecord> {
+    const { records, machine, minuteMs } = this.#context
+    const [settings, old] = [await records.settings(), records.get(`home.${name}`)]
+    let record = this.#recordOf(name)
+    if (record === undefined) {
+      await this.#requireHome(name)
+      // A home that a deploy has chosen gets no new generation from the head.
+      const generation = old === undefined ? 0 : old.generation + 1
+      const fresh = { since: Date.now(), triedAt: 0, tookMs: 0, failures: 0, notes: [] }
+      const { on, last, bytes, number } = old ?? {}
+      record = defined<HomeRecord>({ ...fresh, home: machine, generation, on, last, bytes, number })
+    }
+    const isOff = everyOf(policyOf(settings, name), record, minuteMs) === 0
+    // Points that are turned on again are not overdue at once.
+    const since = record.isOff && !isOff ? Date.now() : record.since
+    const generation = Math.max(record.generation, head.generation ?? 0)
+    record = defined<HomeRecord>({ ...record, generation, since, isOff: isOff || undefined })
+    await records.put(`home.${name}`, record)
+    return record
+  }
+
+  /** Only etcd's leader can tell that this machine's data is still the app's, and so may get the newest points. */
+  async #requireHome(app: string): Promise<void> {
+    const { store, machine } = this.#context
+    if ((await store.read(app))?.head.home?.id !== machine.id)
+      throw new UserError(`${app} has another home now`)
+  }
+
+  #isAfterDamage(app: string, { last }: HomeRecord): boolean {
+    return (last?.number ?? 0) <= (this.#context.records.get(`keeper.${app}`)?.damage?.after ?? -1)
+  }
+
+  async #draft(job: Job, { cause, isAtRest }: Wish): Promise<Draft> {
+    const { records, data } = this.#context
+    const { name: app, head, revision } = job
+    const old = await this.#claim(job)
+    const { skip, pauseMs } = policyOf(records.get('settings'), app)
+    const { paths, disks, notes, isComplete } = await contentsOf(
+      data,
+      job,
+      cause === 'move' ? undefined : skip,
+    )
+    const references = sentImages(revision)
+    const images = await saveImages(this.#context, app, references)
+    const { record, repository } = await this.#aim(app, old, cause !== 'timer')
+    const { on, isDirect, parent, generation, number = 0 } = record
+    if (on?.id === record.home.id && !isDirect)
+      notes.push('its points are on its own disk, and do not survive that')
+    if (this.#recordOf(app) === undefined) throw new UserError(`${app} has another home now`)
+    // The number is spent first: a point may become whole although this daemon never hears of it.
+    await records.put(`home.${app}`, { ...record, notes })
+    const point = { number, generation, revision: revision.number, cause }
+    const order = {
+      app,
+      access: repository.access,
+      tags: tagsOf(point),
+      parent: this.#isAfterDamage(app, old) ? undefined : parent,
+      manifest: encodeManifest({ app, head, revision, data: [...paths.keys()], disks }),
+      data: Object.fromEntries([...paths].map(([key, path]) => [placeOf(key), path])),
+      images: references.length > 0 ? images : undefined,
+      writers: isAtRest ? [] : revision.services.flatMap(({ name, data }) => (data.length > 0 ? name : [])),
+      pauseMs,
+    }
+    const isRoutine =
+      order.parent !== undefined && old.place === record.place && old.last?.generation === generation
+    return { order, point, isComplete, isRoutine }
+  }
+
+  /** `#aim` returns the repository for the next point, and the record with its parent and number. */
+  async #aim(app: string, old: HomeRecord, isUrgent: boolean) {
+    const on = await this.#keeperOf(app, old, isUrgent)
+    const offsite = on.id === old.home.id ? writableOffsite(this.#context.records) : undefined
+    const [place, isDirect] = [offsite === undefined ? on.id : `offsite ${offsite.since}`, offsite && true]
+    const isKnown = old.parent !== undefined && place === old.place
+    const { parent, newest }: Opened = isKnown
+      ? old
+      : await this.#places.ask<Opened>(on, app, 'open', { isDirect })
+    let { generation } = old
+    // etcd has lost the record, and the points of the present data must still come first.
+    if (old.number === undefined && newest !== undefined && newest.generation >= generation) {
+      await this.#requireHome(app)
+      generation = newest.generation + 1
+    }
+    const number = Math.max(old.number ?? 0, newest?.number ?? 0) + 1
+    return {
+      record: defined<HomeRecord>({ ...old, on, place, isDirect, parent, generation, number }),
+      repository: offsite ? await this.#places.offsite(offsite, app) : this.#places.on(on, app),
+    }
+  }
+
+  /** `#keeperOf` returns the backup machine: the user's, the present one, the other with the most room, or this. */
+  async #keeperOf(app: string, { on: present }: HomeRecord, isUrgent: boolean): Promise<Machine> {
+    const { fleet, records, machine, minuteMs } = this.#context
+    const view = fleet.view()
+    if (view === undefined) return present ?? this.#places.self()
+    const chosen = policyOf(records.get('settings'), app).on
+    for (const id of new Set([chosen?.id, present?.id])) {
+      const other = id === machine.id ? undefined : view.machines.get(id ?? '')
+      if (other === undefined || (await this.#places.site(other)).state !== 'ready') continue
+      this.#awaySince.delete(app)
+      return { id: other.id, name: other.name, ip: other.ip }
+    }
+    if (present !== undefined && present.id !== machine.id && !isUrgent) {
+      if (!this.#awaySince.has(app)) this.#awaySince.set(app, performance.now())
+      if (performance.now() - this.#awaySince.get(app)! < AWAY_MINUTES_MAX * minuteMs)
+        throw new UserError(`its backup machine ${present.name} is away, or lacks the extension backup`)
+    }
+    this.#awaySince.delete(app)
+    const others = (await this.#places.sites()).filter(
+      ({ id, state }) => id !== machine.id && state === 'ready',
+    )
+    const { id, name, ip } =
+      others.sort((a, b) => spareBytes(b.usage) - spareBytes(a.usage))[0] ?? this.#places.self()
+    return { id, name, ip }
+  }
+}

@@ -1,0 +1,177 @@
+import { outermost } from '#lib/apps/archive/manifest.ts'
+import type { AppManifest } from '#lib/apps/backup/manifest.ts'
+import { fitsHome, type Planned, planMove, planRestore, type Scene } from '#lib/apps/backup/plan.ts'
+import { nameOf } from '#lib/apps/backup/points.ts'
+import { spareBytes } from '#lib/apps/backup/schedule.ts'
+import type { TransferBody, TransferPlan } from '#lib/apps/backup/shapes.ts'
+import type { Home } from '#lib/apps/head.ts'
+import { machinesNamed } from '#lib/apps/plan/home.ts'
+import { runningOf } from '#lib/apps/plan/plan.ts'
+import type { Revision } from '#lib/apps/revision.ts'
+import type { AppState, FleetView } from '#lib/apps/rollout/view.ts'
+import { statusOf } from '#lib/apps/status/status.ts'
+import { UserError } from '#lib/errors.ts'
+import { allApps } from '../../api/host/apps.ts'
+import { Refusal } from '../../api/refusal.ts'
+import { dataOf, type Incoming } from '../../data/host/replace.ts'
+import { catalogueOf, pointIn } from './catalogue.ts'
+import type { Context } from './context.ts'
+import type { Places, Site } from './places.ts'
+
+/** `machineNamed` returns a machine that is up. @throws UserError */
+export function machineNamed(view: FleetView, word: string): Home {
+  const found = machinesNamed(view, word)
+  if (found.length === 1) return found[0]!
+  const up = [...view.machines.values()].map(({ name }) => name).sort()
+  throw new UserError(
+    `${JSON.stringify(word)} ${found.length > 1 ? 'fits several machines' : 'is no machine that is up'}`,
+    `name one of ${up.join(', ')}`,
+  )
+}
+
+/** `olderMachines` refuses a transfer while a machine could lead it that does not know how. */
+export function olderMachines(sites: readonly Site[]): string[] {
+  return sites.flatMap(({ name, state }) =>
+    state === 'older' ? `${name} has a release without backups. Update it first` : [],
+  )
+}
+
+/** `roomiest` returns the machine with the most room that can be the home of a revision. */
+export function roomiest(sites: readonly Site[], view: FleetView, revision: Revision): Site | undefined {
+  return sites
+    .filter(({ id, state }) => state === 'ready' && fitsHome(revision, view.machines.get(id)?.metadata ?? {}))
+    .sort((a, b) => spareBytes(b.usage) - spareBytes(a.usage))[0]
+}
+
+/** `targetRefusals` asks a machine whether it can take some data. */
+export async function targetRefusals(
+  places: Places,
+  sites: readonly Site[],
+  home: Home,
+  incoming: Incoming,
+): Promise<string[]> {
+  const site = sites.find(({ id }) => id === home.id)
+  if (site?.state === 'ready') return await places.ask(site, incoming.app, 'refusals', incoming)
+  if (site?.state === 'older') return []
+  return [
+    site?.state === 'lacking'
+      ? `${home.name} lacks the extension backup`
+      : `appd on ${home.name} does not answer`,
+  ]
+}
+
+/** `Planner` plans restores and moves, and begins them by writing the head. */
+export class Planner {
+  readonly #context: Context
+  readonly #places: Places
+
+  constructor(context: Context, places: Places) {
+    this.#context = context
+    this.#places = places
+  }
+
+  async restore(name: string, request: TransferBody): Promise<TransferPlan> {
+    const { records, fleet, store } = this.#context
+    await this.#places.requireExtension()
+    const [view, sites] = [await fleet.look(), await this.#places.sites()]
+    const asked = request.home === undefined ? undefined : machineNamed(view, request.home)
+    const wanted = request.index === undefined ? undefined : request.point
+    const catalogue = await catalogueOf(this.#context, this.#places, name, sites, wanted)
+    const point = pointIn(catalogue, name, request.point ?? '')
+    const manifest = await point.repository.manifest<AppManifest>(point.id)
+    const [app, record] = [await store.read(name), records.get(`home.${name}`)]
+    const revision = (request.isDataOnly && runningOf(app)) || manifest.revision
+    const fitting = (id: string | undefined) =>
+      roomiest(
+        sites.filter(site => site.id === id),
+        view,
+        revision,
+      )
+    const present = sites.find(({ id, state }) => id === app?.head.home?.id && state !== 'away')
+    const site =
+      asked ?? present ?? fitting(record?.on?.id) ?? roomiest(sites, view, revision) ?? this.#places.self()
+    const home = { id: site.id, name: site.name }
+    const generation = Math.max(catalogue.points[0]!.generation, record?.generation ?? 0)
+    const planned = planRestore(
+      await this.#scene(app, home, generation),
+      point,
+      manifest,
+      request.isDataOnly === true,
+    )
+    const incoming = {
+      app: name,
+      data: dataOf(manifest.data, revision, manifest.revision),
+      disks: manifest.disks,
+      bytes: point.bytes,
+    }
+    const newest = record?.last
+    const isBehind =
+      request.point === undefined &&
+      newest !== undefined &&
+      nameOf(newest) !== nameOf(point) &&
+      newest.number > point.number
+    const notes = [
+      ...catalogue.notes,
+      ...(isBehind ? [`the newer point ${newest.number} is not within reach`] : []),
+    ]
+    const refusals = [...olderMachines(sites), ...(await targetRefusals(this.#places, sites, home, incoming))]
+    return await this.#finish(
+      name,
+      app,
+      planned,
+      { notes, refusals },
+      { ...request, home: home.id, point: nameOf(point) },
+    )
+  }
+
+  async move(name: string, request: TransferBody): Promise<TransferPlan> {
+    const { records, fleet, store } = this.#context
+    const [home, sites] = [machineNamed(await fleet.look(), request.home ?? ''), await this.#places.sites()]
+    const [app, record] = [await store.read(name), records.get(`home.${name}`)]
+    if (app === undefined) throw new Refusal(404, 'there is no such app', 'fleetctl apps lists them')
+    const planned = planMove({ ...(await this.#scene(app, home, record?.generation ?? 0)), app })
+    const refusals = olderMachines(sites)
+    const old = sites.find(({ id }) => id === app.head.home?.id)
+    if (planned.lines.length > 0) {
+      if (old?.state === 'lacking') refusals.push(`${old.name} lacks the extension backup`)
+      const disks =
+        old?.state === 'ready' ? await this.#places.ask<Incoming['disks']>(old, name, 'disks') : {}
+      const incoming = {
+        app: name,
+        data: dataOf(outermost(app.head.made), runningOf(app)!),
+        disks,
+        bytes: record?.bytes ?? 0,
+      }
+      refusals.push(...(await targetRefusals(this.#places, sites, home, incoming)))
+    }
+    return await this.#finish(name, app, planned, { notes: [], refusals }, { ...request, home: home.id })
+  }
+
+  async #scene(app: AppState | undefined, home: Home, generation: number): Promise<Scene> {
+    const { store, fleet } = this.#context
+    return { app, apps: await allApps(store), view: await fleet.look(), home, generation, now: Date.now() }
+  }
+
+  async #finish(
+    name: string,
+    app: AppState | undefined,
+    planned: Planned,
+    more: Pick<TransferPlan, 'notes' | 'refusals'>,
+    order: TransferBody,
+  ): Promise<TransferPlan> {
+    const [index, refusals] = [app?.index ?? 0, [...planned.refusals, ...more.refusals]]
+    const plan = {
+      lines: planned.lines,
+      notes: [...planned.notes, ...more.notes],
+      refusals,
+      order: { ...order, index },
+    }
+    if (order.index === undefined) return plan
+    if (order.index !== index)
+      throw new Refusal(409, `${name} has changed since the plan`, 'run the command again')
+    if (refusals.length > 0) throw new Refusal(422, refusals.join('; '))
+    const { store, fleet } = this.#context
+    const view = await fleet.look()
+    return { ...plan, app: statusOf(await store.write(name, app, planned.head!, planned.revision), view) }
+  }
+}

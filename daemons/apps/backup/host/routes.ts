@@ -1,0 +1,249 @@
+// The routes for fleetctl: #lib/apps/backup/shapes.ts lists them.
+
+import { packData } from '#lib/apps/archive/host/pack.ts'
+import { placeOf } from '#lib/apps/archive/manifest.ts'
+import { checkOffsite, kitOf, type Offsite } from '#lib/apps/backup/offsite.ts'
+import { bare, shortName, sizeText } from '#lib/apps/backup/points.ts'
+import { type HomeRecord, type KeeperRecord, writableOffsite } from '#lib/apps/backup/records.ts'
+import { changePolicy, keepText, policyOf } from '#lib/apps/backup/settings.ts'
+import {
+  BACKUPS_PATH,
+  type BackupRow,
+  type MachineRow,
+  type PointsBody,
+  type PolicyBody,
+  type RecoverBody,
+  type TransferBody,
+} from '#lib/apps/backup/shapes.ts'
+import { backupsOf } from '#lib/apps/backup/status.ts'
+import { UserError } from '#lib/errors.ts'
+import { allApps } from '../../api/host/apps.ts'
+import type { Route } from '../../api/host/server.ts'
+import { Refusal } from '../../api/refusal.ts'
+import type { Repository } from '../restic/host/repository.ts'
+import { hasStatus, STATUS } from '../restic/output.ts'
+import { catalogueOf, OFFSITE, pointIn } from './catalogue.ts'
+import type { Progress } from './context.ts'
+import { CLUSTER } from './places.ts'
+import { machineNamed, Planner } from './planner.ts'
+import { Recovery } from './recover.ts'
+import { caughtUp, type Engine, posted } from './site-routes.ts'
+import { Turns } from './work.ts'
+
+/** `clientRoutes` returns the API for clients. */
+export function clientRoutes(engine: Engine): Route[] {
+  const { context, places } = engine
+  const { records, store, minuteMs } = context
+  const [planner, recoveries] = [new Planner(context, places), new Turns()]
+  const routes: Route[] = [
+    {
+      method: 'GET',
+      path: BACKUPS_PATH,
+      answer: async exchange => exchange.send(backupsOf(records, await allApps(store), minuteMs)),
+    },
+    posted(
+      '/machines',
+      async (): Promise<MachineRow[]> =>
+        (await places.sites()).map(({ id, name, state, old }) => ({ id, name, state, old })),
+    ),
+    posted<PolicyBody>('/policy', (_, body) => setPolicy(engine, body)),
+    posted<{ offsite?: unknown }>('/kit', async (_, { offsite }, progress) => {
+      const settings = await records.settings()
+      const place = offsite === undefined ? settings.offsite : checkOffsite(offsite)
+      if (offsite !== undefined) await tryOffsite(engine, place!, progress)
+      return kitOf(settings.password, place)
+    }),
+    posted<{ offsite?: unknown }>('/offsite', (_, { offsite }) =>
+      setOffsite(engine, offsite === undefined ? undefined : checkOffsite(offsite)),
+    ),
+    posted<RecoverBody>('/recover', (_, body, progress) =>
+      recoveries.take(() =>
+        new Recovery(context, places, { ...body, homes: body.homes ?? {} }, progress).run(),
+      ),
+    ),
+    posted('/apps/*/points', name => pointsOf(engine, name)),
+    posted<{ isTested?: boolean }>('/apps/*/point', (name, { isTested }, progress) =>
+      backUp(engine, name, isTested === true, progress),
+    ),
+    posted<TransferBody>('/apps/*/restore', (name, body) => planner.restore(name, body)),
+    posted<TransferBody>('/apps/*/move', (name, body) => planner.move(name, body)),
+    ...exportRoutes(engine),
+    posted('/apps/*/delete', name => deletePoints(engine, name)),
+  ]
+  // A daemon that its socket has just started has not read the records yet.
+  return routes.map(route => ({
+    ...route,
+    answer: async (...given) => {
+      await allApps(store)
+      await caughtUp(context, () => records.isFresh)
+      await route.answer(...given)
+    },
+  }))
+}
+
+/** Unpacking may take longer than a client waits for the first byte of an archive, so an export has two requests. */
+function exportRoutes({ context, places, scratch }: Engine): Route[] {
+  return [
+    posted<{ point?: string }>('/apps/*/unpack', async (name, { point: word = '' }, progress) => {
+      await places.requireExtension()
+      const point = pointIn(await catalogueOf(context, places, name, await places.sites()), name, word)
+      if (!(await scratch.hasRoomFor(point)))
+        throw new UserError(
+          `${context.machine.name} has no room to unpack ${sizeText(point.bytes)}`,
+          'ask another machine by --tunnel',
+        )
+      progress(`unpacking point ${point.number} on ${context.machine.name}`)
+      const unpacked = await scratch.unpack(point.repository, point, progress)
+      scratch.offer(unpacked)
+      return { id: unpacked.id }
+    }),
+    {
+      method: 'GET',
+      path: `${BACKUPS_PATH}/exports/*`,
+      async answer(exchange, id) {
+        await using unpacked = scratch.claim(id!)
+        if (unpacked === undefined)
+          throw new Refusal(404, 'the unpacked point is gone', 'run the command again')
+        const { manifest, folder } = unpacked
+        await exchange.archive(
+          packData(
+            manifest.app,
+            new Map(manifest.data.map(key => [key, `${context.root}${folder}/${placeOf(key)}`])),
+          ),
+        )
+      },
+    },
+  ]
+}
+
+async function setPolicy({ context }: Engine, { app: name, ...changes }: PolicyBody): Promise<void> {
+  const { store, records, fleet } = context
+  const { skip = [], ...words } = changes
+  if (
+    !Array.isArray(skip) ||
+    ![name ?? '', ...skip, ...Object.values(words)].every(word => typeof word === 'string')
+  )
+    throw new Refusal(400, 'the settings must be texts')
+  const [app, view] = [(await allApps(store)).find(one => one.name === name), await fleet.look()]
+  if (name !== undefined && app === undefined && !records.apps().includes(name))
+    throw new Refusal(404, 'there is no such app', 'fleetctl backups lists them')
+  const named = (word: string) => {
+    const machine = machineNamed(view, word)
+    if (machine.id === app?.head.home?.id)
+      throw new UserError(`--on: ${machine.name} is the home of ${name}`, 'name another machine')
+    return machine
+  }
+  const scene = {
+    app: name === undefined ? undefined : { name, made: app?.head.made ?? [] },
+    machineNamed: named,
+  }
+  await records.change(settings => {
+    if (name === undefined) return { ...settings, all: changePolicy(settings.all, changes, scene) }
+    const old = Object.hasOwn(settings.apps, name) ? settings.apps[name]! : {}
+    return { ...settings, apps: { ...settings.apps, [name]: changePolicy(old, changes, scene) } }
+  })
+}
+
+/** `tryOffsite` returns the repository of the cluster's keys if that has yet to be made. */
+async function tryOffsite(
+  { context, places }: Engine,
+  offsite: Offsite,
+  progress?: Progress,
+): Promise<Repository | undefined> {
+  await places.requireExtension()
+  const { generation } = await context.records.settings()
+  const repository = await places.offsite(offsite, CLUSTER)
+  const taken = new UserError(
+    `${repository.access.place} has the backups of another cluster`,
+    'choose an empty place, or take them over by fleetctl recover KIT',
+  )
+  progress?.(`trying ${repository.access.place}`)
+  const points = await repository
+    .wholePoints()
+    .catch(error => Promise.reject(hasStatus(error, STATUS.password) ? taken : error))
+  if ((points?.[0]?.generation ?? 0) > generation) throw taken
+  return points === undefined ? repository : undefined
+}
+
+async function setOffsite(engine: Engine, offsite: Offsite | undefined): Promise<void> {
+  const { records } = engine.context
+  const { isTrial, offsite: old } = await records.settings()
+  if (isTrial && old?.url === offsite?.url)
+    throw new UserError(
+      'this cluster is a trial of the backups at that place',
+      'take them over by fleetctl recover KIT',
+    )
+  if (offsite !== undefined) await (await tryOffsite(engine, offsite))?.init()
+  await records.change(({ offsite: _, isTrial: _trial, ...settings }) => ({
+    ...settings,
+    ...(offsite && { offsite: { ...offsite, since: Date.now() } }),
+  }))
+}
+
+async function pointsOf({ context, places }: Engine, name: string): Promise<PointsBody> {
+  await places.requireExtension()
+  const { points, notes } = await catalogueOf(context, places, name, await places.sites())
+  const { keep, skip, pauseMs, on } = policyOf(context.records.get('settings'), name)
+  const { pauses } = context.records.get(`home.${name}`) ?? {}
+  return {
+    points: points.map(point => ({
+      ...bare(point),
+      name: shortName(point, points),
+      bytes: point.bytes,
+      places: point.places,
+    })),
+    notes,
+    policy: { keep: keepText(keep), skip, pauseMs, ...(on && { on: on.name }), ...(pauses && { pauses }) },
+  }
+}
+
+async function backUp(
+  { context, places }: Engine,
+  name: string,
+  isTested: boolean,
+  progress: Progress,
+): Promise<BackupRow> {
+  const { store, fleet, records, minuteMs } = context
+  const app = await store.read(name)
+  if (app === undefined) throw new Refusal(404, 'there is no such app', 'fleetctl apps lists them')
+  const { home, made } = app.head
+  if (home === undefined || made.length === 0) throw new UserError(`${name} has no data`)
+  const machine = (await fleet.look()).machines.get(home.id)
+  if (machine === undefined) throw new UserError(`${home.name} has the data of ${name}, and is away`)
+  progress(`making a point on ${home.name}`)
+  const record = await places.ask<HomeRecord>(machine, name, 'point', {}, progress)
+  await caughtUp(context, () => records.get('settings') !== undefined)
+  if (writableOffsite(records) && !record.isDirect) progress(`${record.on!.name} sends it off-site`)
+  const kept = await places.ask<KeeperRecord>(
+    record.on!,
+    name,
+    'keep',
+    { number: record.last!.number, isTested },
+    progress,
+  )
+  // This machine's copy may not have the two records yet.
+  const fresh: Record<string, object> = { [`home.${name}`]: record, [`keeper.${name}`]: kept }
+  const source = { get: (key: string) => fresh[key] ?? records.get(key as 'cluster'), apps: () => [name] }
+  return backupsOf(source as never, [app], minuteMs).apps[0]!
+}
+
+async function deletePoints({ context, places }: Engine, name: string): Promise<string[]> {
+  const { records } = context
+  await places.requireExtension()
+  const [sites, offsite] = [await places.sites(), writableOffsite(records)]
+  const { on, isDirect } = records.get(`home.${name}`) ?? {}
+  if (on !== undefined && !isDirect && sites.find(({ id }) => id === on.id)?.state === 'away')
+    throw new UserError(
+      `appd on its backup machine ${on.name} does not answer`,
+      'delete the points when it does',
+    )
+  const emptied: string[] = []
+  const repository = offsite && (await places.offsite(offsite, name))
+  const points = (await repository?.wholePoints()) && (await repository!.points())
+  // The copies on machines go first, since their machine would send them off-site again.
+  for (const site of sites.filter(({ repositories }) => repositories.includes(name)))
+    if (await places.ask(site, name, 'delete')) emptied.push(site.name)
+  if (points !== undefined) await repository!.forget(await repository!.points())
+  for (const key of [`keeper.${name}`, `home.${name}`] as const) await records.remove(key)
+  return points?.length ? [...emptied, OFFSITE] : emptied
+}

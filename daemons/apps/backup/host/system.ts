@@ -1,0 +1,38 @@
+import { stat, statfs } from 'node:fs/promises'
+import { UserError } from '#lib/errors.ts'
+import { unlessAbsent } from '#lib/host/files.ts'
+import { tryTool } from '#lib/host/run.ts'
+import type { BackupTools } from './context.ts'
+
+/** It is a little longer than a run of restic may take. */
+const WORK_MS_MAX = 25 * 3_600_000
+/** The room of a snapshot of STATE is only borrowed. */
+const SNAPSHOT_STORE = '/state/snapshot.cow'
+
+/** The tools of a machine. restic runs in a slice with a low weight, ends with appd, and is killed first for memory. */
+export const SYSTEM_TOOLS: BackupTools = {
+  marker: '/usr/bin/restic-rest-server',
+  prefix: [
+    ...['systemd-run', '--scope', '--quiet', '--collect', '--expand-environment=no', '--slice=backup.slice'],
+    ...['setpriv', '--pdeathsig', 'TERM', 'choom', '-n', '500', '--'],
+  ],
+  async work(name, signal) {
+    const unit = `orlop-backup@${name}.service`
+    const stop = (): void => void tryTool('systemctl', ['stop', unit]).catch(() => {})
+    // A start would join the run that an earlier appd has left.
+    await tryTool('systemctl', ['stop', unit])
+    signal.throwIfAborted()
+    signal.addEventListener('abort', stop)
+    const { status } = await tryTool('systemctl', ['start', unit], { timeoutMs: WORK_MS_MAX }).finally(() =>
+      signal.removeEventListener('abort', stop),
+    )
+    if (status !== 0) throw new UserError(`${unit} has failed`, 'see its journal')
+  },
+  async usageOf(path) {
+    const { blocks, bfree, bavail, bsize } = await statfs(path)
+    const store = await unlessAbsent(stat(SNAPSHOT_STORE))
+    const borrowed = store?.dev === (await stat(path)).dev ? store.blocks * 512 : 0
+    // As in df, the blocks that are reserved for root count as neither used nor free.
+    return { usedBytes: (blocks - bfree) * bsize - borrowed, totalBytes: (blocks - bfree + bavail) * bsize }
+  },
+}

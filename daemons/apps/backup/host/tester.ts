@@ -1,0 +1,211 @@
+import { realpath } from 'node:fs/promises'
+import { isWithin } from '#lib/apps/archive/manifest.ts'
+import type { Stored } from '#lib/apps/backup/points.ts'
+import type { RestoreTest } from '#lib/apps/backup/shapes.ts'
+import type { Service } from '#lib/apps/revision.ts'
+import { UserError } from '#lib/errors.ts'
+import { systemClock as clock } from '#lib/time/host/clock.ts'
+import type { ContainerRequest } from '../../docker/shapes.ts'
+import { Copies } from '../../units/host/copies.ts'
+import { Inside } from '../../units/host/kernel.ts'
+import { checkOutput, verdictOf } from '../../units/passed.ts'
+import { checkAndRepair } from '../restic/host/check.ts'
+import type { Repository } from '../restic/host/repository.ts'
+import { isTriable, TRIAL_LABEL, trialOf } from '../trial.ts'
+import type { Context, Progress } from './context.ts'
+import { getImage } from './images.ts'
+import { DAY_MINUTES, type Keeper } from './keeper.ts'
+import type { Scratch, Unpacked } from './scratch.ts'
+import { problemOf, reasonOf, Turns } from './work.ts'
+
+const TEST_DAYS = 7
+/** Beyond its start period, a service gets this long to recover its data and pass. */
+const PASS_MINUTES_MAX = 10
+/** A container without a check must run for so many looks. */
+const STEADY_LOOKS = 10
+const LOOKS_PER_MINUTE = 60
+
+/** `Tester` checks the repositories of a backup machine daily, and tries a restore weekly. */
+export class Tester {
+  readonly #context: Context
+  readonly #keeper: Keeper
+  readonly #scratch: Scratch
+  readonly #turns = new Turns()
+  #isSwept = false
+
+  constructor(context: Context, keeper: Keeper, scratch: Scratch) {
+    this.#context = context
+    this.#keeper = keeper
+    this.#scratch = scratch
+  }
+
+  async look(): Promise<void> {
+    const dayMs = DAY_MINUTES * this.#context.minuteMs
+    const isPast = (at: number, days: number): boolean => Math.abs(Date.now() - at) >= days * dayMs
+    if (!this.#isSwept) await this.#turns.take(() => this.#sweep())
+    for (const app of this.#keeper.apps()) {
+      const isDue = (): boolean => {
+        const { test } = this.#keeper.recordOf(app)
+        return test === undefined || isPast(test.at, test.hasFailed ? 1 : TEST_DAYS)
+      }
+      if (isDue()) await this.#using(app, async () => void (isDue() && (await this.#test(app))))
+      if (isPast(this.#keeper.recordOf(app).checkedAt, 1))
+        await this.#using(app, () => this.#check(app, Math.floor(Date.now() / dayMs)))
+    }
+  }
+
+  /** Tries the newest point now, and reads all of both repositories. */
+  test(app: string, progress: Progress): Promise<void> {
+    return this.#using(app, async () => {
+      if (await this.#test(app, progress)) return
+      progress('checking the repositories')
+      await this.#check(app, 'all')
+    })
+  }
+
+  #using(app: string, work: () => Promise<void>): Promise<void> {
+    return this.#turns.take(async () => {
+      // Pruning that has begun must end first.
+      await this.#keeper.turns.take(async () => this.#keeper.inUse.add(app))
+      await work().finally(() => this.#keeper.inUse.delete(app))
+    })
+  }
+
+  /** `#check` leaves a place that does not answer to the trouble about overdue points. */
+  async #check(app: string, day: number | 'all'): Promise<void> {
+    const { records, log } = this.#context
+    const [findings, temporary] = [[] as string[], await this.#scratch.temporary()]
+    let isComplete = true
+    for (const repository of await this.#keeper.repositoriesOf(app))
+      try {
+        findings.push(...[(await checkAndRepair(repository, day, temporary)) ?? []].flat())
+      } catch (error) {
+        isComplete = false
+        log(`${app}: no check: ${reasonOf(error, this.#context)}`)
+      }
+    const [now, { damage: old }] = [Date.now(), this.#keeper.recordOf(app)]
+    const after = records.get(`home.${app}`)?.last?.number ?? 0
+    const damage =
+      findings.length > 0
+        ? { ...problemOf(old, findings.join('. ')), after, at: now }
+        : isComplete
+          ? undefined
+          : old
+    for (const finding of findings) log(`${app}: ${finding}`)
+    await this.#keeper.note(app, { checkedAt: now, damage })
+  }
+
+  /** `#test` tells whether it has checked the repositories, which it does if the point cannot be unpacked. */
+  async #test(app: string, progress?: Progress): Promise<boolean> {
+    const { records, machine, signal } = this.#context
+    const test: RestoreTest = {
+      at: Date.now(),
+      point: records.get(`home.${app}`)?.last?.number ?? 0,
+      services: {},
+      hasFailed: false,
+    }
+    let isUnpacked = false
+    try {
+      const [repository] = await this.#keeper.repositoriesOf(app)
+      const [point] = (await repository?.wholePoints()) ?? []
+      if (point === undefined) throw new UserError('the repository has no whole point')
+      test.point = point.number
+      progress?.(`unpacking point ${point.number} on ${machine.name}`)
+      if (await this.#scratch.hasRoomFor(point)) {
+        await using unpacked = await this.#scratch.unpack(repository!, point, progress)
+        isUnpacked = true
+        await this.#tryServices(unpacked, { repository: repository!, point }, test, progress)
+      } else test.why = `${machine.name} has no room to unpack it, so it is only checked`
+    } catch (error) {
+      Object.assign(test, { hasFailed: true, why: reasonOf(error, this.#context) })
+    }
+    signal.throwIfAborted()
+    const needsCheck = test.hasFailed && !isUnpacked
+    // Damage is the cause, and its trouble comes first, so that there is only one.
+    if (needsCheck) await this.#check(app, 'all')
+    const passed = Object.keys(test.services).filter(name => test.services[name] === 'passed')
+    const proven = [...new Set([...this.#keeper.recordOf(app).proven, ...passed])]
+    await this.#keeper.note(app, { test, proven })
+    return needsCheck
+  }
+
+  async #tryServices(
+    unpacked: Unpacked,
+    { repository, point }: { repository: Repository; point: Stored },
+    test: RestoreTest,
+    progress: Progress | undefined,
+  ): Promise<void> {
+    const { app, revision, data } = unpacked.manifest
+    for (const service of revision.services.filter(one => one.data.length > 0 && one.kind !== 'job')) {
+      test.services[service.name] = 'files only'
+      if (!isTriable(service, data)) continue
+      progress?.(`starting ${service.name} on it, without a network`)
+      try {
+        await getImage(this.#context, service.image, repository, point.id)
+        await this.#start(app, service, unpacked)
+        test.services[service.name] = 'passed'
+      } catch (error) {
+        const why = `${service.name}: ${reasonOf(error, this.#context)}`
+        // Many programs cannot start without their network, whatever their data.
+        if (!this.#keeper.recordOf(app).proven.includes(service.name)) test.why ??= why
+        else
+          Object.assign(test, {
+            hasFailed: true,
+            why,
+            services: { ...test.services, [service.name]: 'failed' },
+          })
+      }
+    }
+  }
+
+  async #start(app: string, service: Service, { folder, manifest: { data } }: Unpacked): Promise<void> {
+    const { root, docker, users } = this.#context
+    const image = await docker.inspectImage(service.image.reference)
+    const request = trialOf(app, service, { folder, data }, image?.Config?.Healthcheck)
+    const version = { app, service: service.name, since: service.since }
+    await new Copies(root + folder).write(version, { service, made: [] }, await users.of(service))
+    // A link in the data must not give the container a folder of this machine.
+    for (const { Source } of request.HostConfig.Mounts)
+      if (Source && !isWithin(await realpath(root + Source), await realpath(root + folder)))
+        throw new UserError('one of its mounts is a link')
+    const name = `restore-test.${app}.${service.name}`
+    await docker.removeContainer(name, { anonymous: true })
+    try {
+      await docker.startContainer((await docker.createContainer(name, request as ContainerRequest)).Id)
+      await this.#untilPassed(name, service)
+    } finally {
+      await docker.removeContainer(name, { anonymous: true })
+    }
+  }
+
+  async #untilPassed(name: string, { readyPorts, arePortsOptional, startPeriodMs }: Service): Promise<void> {
+    const { root, docker, minuteMs, signal } = this.#context
+    const endAt = performance.now() + startPeriodMs + PASS_MINUTES_MAX * minuteMs
+    for (let steady = 0; ; await clock.sleep(minuteMs / LOOKS_PER_MINUTE, signal)) {
+      signal.throwIfAborted()
+      const details = await docker.inspectContainer(name)
+      const verdict = verdictOf(details?.State)
+      if (typeof verdict === 'object') throw new UserError(verdict.failure)
+      if (verdict === 'ended') throw new UserError('the container has ended')
+      // Without a network nobody can connect, so the kernel is asked for its ports.
+      const open = verdict === 'runs' ? await new Inside(root, details!).ports() : []
+      const serves =
+        readyPorts.length === 0 || arePortsOptional || readyPorts.some(port => open.includes(`${port}`))
+      if (verdict === 'healthy' || (verdict === 'runs' && serves && ++steady >= STEADY_LOOKS)) return
+      // The output of the check may have the app's secrets.
+      if (performance.now() > endAt)
+        throw new UserError(
+          `it has not passed in time${checkOutput(details!.State) ? ', and is unhealthy' : ''}`,
+        )
+    }
+  }
+
+  async #sweep(): Promise<void> {
+    const { docker } = this.#context
+    if (await docker.isRunning())
+      for (const { Id } of await docker.listContainers(TRIAL_LABEL))
+        await docker.removeContainer(Id, { anonymous: true })
+    await this.#scratch.sweep()
+    this.#isSwept = true
+  }
+}

@@ -1,0 +1,195 @@
+// One machine's part in a restore or a move: docs/protocols/apps-backup.md, "Restore and move".
+
+import { isWithin } from '#lib/apps/archive/manifest.ts'
+import type { AppManifest } from '#lib/apps/backup/manifest.ts'
+import { nameOf } from '#lib/apps/backup/points.ts'
+import type { Transfer } from '#lib/apps/head.ts'
+import { isAppName } from '#lib/apps/names.ts'
+import type { AppState } from '#lib/apps/rollout/view.ts'
+import { UserError } from '#lib/errors.ts'
+import { isThere } from '#lib/host/files.ts'
+import { systemClock as clock } from '#lib/time/host/clock.ts'
+import { Refusal } from '../../api/refusal.ts'
+import { dataOf, type Replacement } from '../../data/host/replace.ts'
+import { writersOf } from '../../docker/host/writers.ts'
+import { catalogueOf, pointIn } from './catalogue.ts'
+import type { Context } from './context.ts'
+import { getImage } from './images.ts'
+import { jobOf } from './jobs.ts'
+import type { Maker } from './maker.ts'
+import type { Places } from './places.ts'
+import { reasonOf, runWorker } from './work.ts'
+
+/** fleet may call a unit gone a moment before Docker has ended its container. */
+const ENDING_MINUTES_MAX = 2
+const LOOKS_PER_MINUTE = 120
+
+interface Result {
+  made: string[]
+  point?: string | undefined
+}
+
+/** `Transfers` does the steps that the leader asks for. Each can be repeated, also while it runs. */
+export class Transfers {
+  readonly #context: Context
+  readonly #places: Places
+  readonly #maker: Maker
+  readonly #replacement: Replacement
+  /** By app, the last step that was asked for. A new leader gets the answer of the call that the old one made. */
+  readonly #steps = new Map<string, { key: string; result: Promise<Result> }>()
+
+  constructor(context: Context, places: Places, maker: Maker, replacement: Replacement) {
+    this.#context = context
+    this.#places = places
+    this.#maker = maker
+    this.#replacement = replacement
+  }
+
+  /** Makes the point before a deploy. */
+  async guard(name: string, revision: number): Promise<Result> {
+    const { machine, tools } = this.#context
+    const app = await this.#wanted(name, ({ head }) => head.needsPoint === true && head.target === revision)
+    const job = jobOf(app, machine.id)
+    if (job === undefined || !(await isThere(tools.marker))) return { made: [] }
+    return await this.#once(name, `guard ${revision} ${app.head.last}`, async () => {
+      const { point } = await this.#maker.point(job, { cause: 'deploy' }).catch(error => {
+        const why = `no point of the data could be made: ${reasonOf(error, this.#context)}`
+        throw new UserError(why, 'mend that, or deploy with --no-backup')
+      })
+      return { made: [], point: String(point.number) }
+    })
+  }
+
+  async step(name: string, generation: number, step: Transfer['step']): Promise<Result> {
+    const { machine } = this.#context
+    const isAsked = ({ head }: AppState): boolean =>
+      head.transfer?.step === step &&
+      head.generation === generation &&
+      (step === 'copy' || step === 'save' ? head.home : head.newHome)?.id === machine.id
+    const app = await this.#wanted(name, isAsked)
+    await this.#places.requireExtension()
+    return await this.#once(name, `${generation} ${step}`, async () => {
+      if (step === 'copy' || step === 'save') return await this.#save(app, step === 'save')
+      if (step === 'swap') return await this.#swap(app, isAsked)
+      await this.#unpack(app, isAsked)
+      return { made: [] }
+    })
+  }
+
+  /** An order may come late, from a leader that was cut off. */
+  async #wanted(name: string, isAsked: (app: AppState) => boolean): Promise<AppState> {
+    const app = isAppName(name) ? await this.#context.store.read(name) : undefined
+    if (app === undefined || !isAsked(app)) throw new Refusal(409, 'the app does not ask for this work now')
+    return app
+  }
+
+  #once(name: string, key: string, work: () => Promise<Result>): Promise<Result> {
+    const last = this.#steps.get(name)
+    if (last?.key === key) return last.result
+    const step = { key, result: (last?.result ?? Promise.resolve()).then(work, work) }
+    this.#steps.set(name, step)
+    // A success is remembered only until the leader has surely heard of it: the same key may come back after a rollback.
+    const forget = (): unknown => Object.assign(step, { key: '' })
+    step.result.then(() => setTimeout(forget, this.#context.minuteMs).unref(), forget)
+    return step.result
+  }
+
+  async #save(app: AppState, isAtRest: boolean): Promise<Result> {
+    const { transfer, generation = 0 } = app.head
+    const job = jobOf(app, this.#context.machine.id)
+    if (job === undefined) throw new UserError(`${app.name} has no data here`)
+    if (isAtRest) await this.#untilEnded(app.name)
+    const { point, isComplete } = await this.#maker.point(job, { cause: transfer!.kind, isAtRest })
+    if (isAtRest) {
+      // A container that has started meanwhile may have written what the point lacks.
+      if ((await this.#writers(app.name)).length > 0)
+        throw new UserError(`a container of ${app.name} has started again`)
+      if (isComplete) await this.#replacement.noteSaved(app.name, generation)
+    }
+    return { made: [], point: nameOf(point) }
+  }
+
+  /** `#unpack` brings the transfer's point beside the data, over an earlier one if that is there. */
+  async #unpack(app: AppState, isAsked: (app: AppState) => boolean): Promise<void> {
+    const { store } = this.#context
+    const { name, head, revisions } = app
+    const [word, target] = [head.transfer!.point!, revisions.get(head.target)!]
+    const point = pointIn(
+      await catalogueOf(this.#context, this.#places, name, await this.#places.sites(), word),
+      name,
+      word,
+    )
+    const { repository, id } = point
+    const manifest = await repository.manifest<AppManifest>(id)
+    const incoming = {
+      app: name,
+      data: dataOf(manifest.data, target, manifest.revision),
+      disks: manifest.disks,
+      bytes: point.bytes,
+    }
+    if (head.transfer!.step === 'unpack') {
+      const refusals = await this.#replacement.refusals(incoming, head.generation)
+      if (refusals.length > 0) throw new UserError(refusals.join('; '))
+      for (const { image, isAtHome } of target.services)
+        if (image.isSent || isAtHome) await getImage(this.#context, image, repository, id)
+    }
+    const { parts, source } = await this.#replacement.prepare(incoming, head.generation!)
+    const turnedBack = new AbortController()
+    const unsubscribe = store.onChange(() => {
+      const now = store.apps()?.get(name)
+      if (now !== undefined && !isAsked(now)) turnedBack.abort(new UserError('the roll-out was turned back'))
+    })
+    const order = {
+      kind: 'unpack' as const,
+      access: repository.access,
+      id,
+      parts,
+      over: source?.split(' ')[1],
+    }
+    await runWorker(this.#context, `unpack-${name}`, order, { signal: turnedBack.signal }).finally(
+      unsubscribe,
+    )
+    await this.#replacement.noteUnpacked(
+      name,
+      `${word} ${id}`,
+      manifest.head.made.filter(key => manifest.data.some(top => isWithin(key, top))),
+    )
+  }
+
+  async #swap(app: AppState, isAsked: (app: AppState) => boolean): Promise<Result> {
+    const { data, machine } = this.#context
+    const { name, head, revisions } = app
+    const { generation = 0, transfer } = head
+    if (!(await this.#replacement.holds(name, generation, transfer!.point!))) await this.#unpack(app, isAsked)
+    await this.#untilEnded(name)
+    await this.#wanted(name, isAsked)
+    const made = new Set(await this.#replacement.swap(name, generation))
+    // Data that the point lacks stays on its home, unless it is missing there too.
+    for (const key of head.home?.id === machine.id ? head.made : [])
+      await data.checkData(name, head, [key]).then(
+        () => made.add(key),
+        () => {},
+      )
+    return { made: await data.makeData(revisions.get(head.target)!, [...made], undefined) }
+  }
+
+  async #untilEnded(app: string): Promise<void> {
+    const { machine, minuteMs, signal } = this.#context
+    for (let looks = 0; (await this.#writers(app)).length > 0; looks++) {
+      if (looks >= ENDING_MINUTES_MAX * LOOKS_PER_MINUTE || signal.aborted)
+        throw new UserError(
+          `a container of ${app} still runs on ${machine.name}`,
+          'end it, and run the command again',
+        )
+      await clock.sleep(minuteMs / LOOKS_PER_MINUTE, signal)
+    }
+  }
+
+  /** Only a service that is known to live elsewhere cannot write. */
+  #writers(app: string): Promise<string[]> {
+    const { store, docker } = this.#context
+    const services = [...(store.apps()?.get(app)?.revisions.values() ?? [])].flatMap(one => one.services)
+    const names = services.flatMap(({ name, isAtHome }) => (isAtHome ? name : []))
+    return writersOf(docker, app, services.length === 0 ? undefined : names)
+  }
+}

@@ -1,0 +1,99 @@
+// What restic 0.18 prints, as far as we read it.
+
+import { UserError } from '#lib/errors.ts'
+import { printable } from '#lib/printable.ts'
+
+/** restic's exit statuses, and two of ours for a run that we end. */
+export const STATUS = { incomplete: 3, absent: 10, locked: 11, password: 12, silent: -1, full: -2 } as const
+
+const REASON_LENGTH_MAX = 300
+/** restic tries a request again for 15 minutes. These many take about 5 seconds and a minute. */
+const RETRIES_MAX = { opening: 3, later: 6 }
+const NETWORK = /dial tcp|timeout|deadline|EOF|connection|no such host|\(50[234]\)/i
+const SSH = 'subprocess ssh: '
+const RETRY = /^(.*?) returned error, retrying after \S+: (.*)$/
+
+/** `ResticError` has one of `STATUS`, or 1. */
+export class ResticError extends UserError {
+  readonly status: number
+
+  constructor(status: number, message: string, hint?: string) {
+    super(message, hint)
+    this.status = status
+  }
+}
+
+/** `hasStatus` tells whether restic has ended in this way. */
+export function hasStatus(error: unknown, status: number): error is ResticError {
+  return error instanceof ResticError && error.status === status
+}
+
+/** `Complaints` reads restic's stderr. */
+export class Complaints {
+  readonly #retries = new Map<string, number>()
+  #first = ''
+  #fatal = ''
+  #last = ''
+  #ssh = ''
+  #verdict: number | undefined
+
+  /** It is true once waiting for restic has no use. */
+  get isHopeless(): boolean {
+    return this.#verdict !== undefined
+  }
+
+  hear(line: string): void {
+    if (/HTTP response \(507\)/.test(line)) this.#verdict ??= STATUS.full
+    if (this.isHopeless || line.trim() === '') return
+    const [, request, why] = RETRY.exec(line) ?? []
+    if (request !== undefined) {
+      const count = (this.#retries.get(request) ?? 0) + 1
+      this.#retries.set(request, count)
+      if (count < RETRIES_MAX[request.includes('<config') ? 'opening' : 'later']) return
+      this.#verdict = STATUS.silent
+      this.#fatal = why!
+      return
+    }
+    const { message_type: type, message = '', error, item = '' } = jsonOf(line) ?? {}
+    if (type === 'exit_error' || line.startsWith('Fatal:')) this.#fatal = type ? String(message) : line
+    else if (type === 'error') this.#first ||= `${item && `${item}: `}${(error as Error)?.message ?? message}`
+    else if (line.startsWith(SSH)) this.#ssh = line.slice(SSH.length)
+    else this.#last = line
+  }
+
+  /** @param place names the repository's machine or URL; `secrets` are cut from restic's words */
+  failure(exit: number, place: string, secrets: readonly string[]): ResticError {
+    const status = this.#verdict ?? exit
+    // restic only says that the connection was closed.
+    if (this.#ssh !== '' && this.#fatal.includes('unable to start the sftp session'))
+      return new ResticError(STATUS.silent, `${place} cannot be reached: ${printable(this.#ssh)}`)
+    const said =
+      (this.isHopeless ? this.#fatal : this.#first) || this.#fatal || this.#last || `status ${exit}`
+    const plain = secrets.reduce((text, secret) => text.replaceAll(secret, '***'), said.split('\n', 1)[0]!)
+    const why = printable(plain.replace(/^Fatal: /, '')).slice(0, REASON_LENGTH_MAX)
+    const messages: Record<number, [string, string?]> = {
+      [STATUS.absent]: [`${place} has no repository`],
+      [STATUS.password]: [`the password does not open the repository at ${place}`],
+      [STATUS.silent]: NETWORK.test(why)
+        ? [`${place} does not answer: ${why}`]
+        : [`${place} refuses: ${why}`],
+      [STATUS.full]: [`${place} has no room`, 'free some there, or choose another place'],
+      [STATUS.incomplete]: [`a file cannot be read: ${why}`],
+    }
+    return new ResticError(status, ...(messages[status] ?? [`restic on ${place}: ${why}`]))
+  }
+}
+
+/** `jsonOf` reads a line of `--json`. restic prints some plain lines in between. */
+export function jsonOf(line: string): Record<string, unknown> | undefined {
+  try {
+    return line.startsWith('{') ? JSON.parse(line) : undefined
+  } catch {
+    return undefined
+  }
+}
+
+/** `literal` turns a name into a pattern of restic that matches nothing else. */
+export function literal(name: string): string {
+  return name.replaceAll(/[\\*?[]/g, '\\$&')
+}

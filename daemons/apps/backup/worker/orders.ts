@@ -1,0 +1,67 @@
+// What appd asks of the program `orlop-backup`, which has the capabilities that appd lacks.
+
+import type { KeyStoreOptions } from '#lib/etcd/host/open.ts'
+import type { Access } from '../restic/host/repository.ts'
+
+export const ORDER_FILE = 'order.json'
+export const RESULT_FILE = 'result.json'
+/** It holds a number from 0 to 1. */
+export const PROGRESS_FILE = 'progress'
+
+export interface PointOrder {
+  app: string
+  access: Access
+  tags: string
+  /** Without it, all files are read. */
+  parent?: string | undefined
+  /** The content of the point's manifest. */
+  manifest: string
+  /** By its place in the point, the path of each datum. */
+  data: Record<string, string>
+  /** The folder with the saved images. */
+  images?: string | undefined
+  /** The services whose containers may write. Empty if they are known to have ended. */
+  writers: string[]
+  pauseMs: number
+}
+
+export interface Failed {
+  error: string
+  /** restic's. */
+  status?: number
+}
+
+export interface Made {
+  id: string
+  at: number
+  bytes: number
+  /** Why the app was paused; absent if it was not. */
+  pauses?: string
+}
+
+export interface UnpackOrder {
+  kind: 'unpack'
+  access: Access
+  id: string
+  /** Each `place` of the point becomes an entry of its own name in the folder `into`. */
+  parts: { place: string; into: string }[]
+  /** The ID of the point that is unpacked there already. */
+  over?: string | undefined
+  isVerified?: boolean
+}
+
+export interface KeysOrder {
+  kind: 'keys'
+  etcd: KeyStoreOptions
+  folder: string
+}
+
+export type Order = { kind: 'points'; dockerSocket: string; points: PointOrder[] } | UnpackOrder | KeysOrder
+
+export interface Results {
+  /** In the order of the points. */
+  points: ((Made | Failed) & { tookMs: number })[]
+  unpack: object
+  /** Notes on what could not be read. */
+  keys: string[]
+}

@@ -1,0 +1,301 @@
+import { lstat, readFile, realpath, rename, rm, rmdir, statfs } from 'node:fs/promises'
+import { basename, dirname } from 'node:path'
+import { outermost, placeOf, volumeOf } from '#lib/apps/archive/manifest.ts'
+import { sizeText } from '#lib/apps/backup/points.ts'
+import type { Head, Home } from '#lib/apps/head.ts'
+import { dataFolder } from '#lib/apps/names.ts'
+import { type Datum, keyOf, type Revision } from '#lib/apps/revision.ts'
+import { isWithin, overlaps } from '#lib/apps/translate/paths.ts'
+import { UserError } from '#lib/errors.ts'
+import { syncDirectory } from '#lib/host/durable.ts'
+import { isThere, unlessAbsent } from '#lib/host/files.ts'
+import { choresOf } from '../replacement.ts'
+import { folderOf, type Volumes } from '../volumes.ts'
+import type { AppData } from './data.ts'
+import { mountPointOf } from './disk.ts'
+import { type Ledger, Ledgers } from './ledgers.ts'
+import { holdsAnything, STAGED } from './unpack.ts'
+
+/** etcd and the journal may share the disk, so a point never takes its last bytes. */
+const FREE_BYTES_MIN = 256 << 20
+
+/** `Incoming` describes the data of a point. */
+export interface Incoming {
+  app: string
+  data: Datum[]
+  /** By key, the mount point of the file system on which it was. */
+  disks: Record<string, string>
+  bytes: number
+}
+
+interface Options {
+  root: string
+  machine: Home
+  data: AppData
+  volumes: Volumes
+  /** Tells whether any container of an app runs. */
+  runs(app: string): Promise<boolean>
+  log(line: string): void
+}
+
+/** `dataOf` returns a datum for each key. The revision lacks those that no service mounts any more. */
+export function dataOf(keys: readonly string[], ...revisions: readonly Revision[]): Datum[] {
+  const known = revisions.flatMap(({ data }) => data)
+  return keys.map(key => {
+    const name = volumeOf(key)
+    const plain: Datum = name
+      ? { kind: 'volume', name, isExternal: false }
+      : { kind: 'folder', path: key, source: '' }
+    return known.find(datum => keyOf(datum) === key) ?? plain
+  })
+}
+
+/** `Replacement` puts a point in the place of an app's data. It renames what is in the way, and overwrites nothing. */
+export class Replacement {
+  readonly #options: Options
+  readonly #ledgers: Ledgers
+
+  constructor(options: Options) {
+    this.#options = options
+    this.#ledgers = new Ledgers(options.root)
+  }
+
+  /** Returns all reasons why this machine cannot take the data. It changes nothing. */
+  async refusals({ app, data, disks, bytes }: Incoming, generation?: number): Promise<string[]> {
+    const { root, machine } = this.#options
+    const [others, refusals] = [await this.#ledgers.keysOfOthers(app), [] as string[]]
+    const free = new Map<string, number>()
+    for (const datum of data) {
+      const [key, path] = [keyOf(datum), await this.#futurePath(datum)]
+      const [disk, was] = [await mountPointOf(path), disks[key]]
+      const { bavail, bsize } = await statfs(disk)
+      free.set(disk, bavail * bsize - FREE_BYTES_MIN)
+      if (others.some(other => overlaps(other, key)))
+        refusals.push(`${key} is data of another app on ${machine.name}`)
+      if (await hasMounts(path))
+        refusals.push(
+          `${key} is or has a mount point on ${machine.name}. Let the service use a folder below it`,
+        )
+      // A disk that is mounted later would hide the data. Docker's and our own folders may lie anywhere.
+      const isNamed = ![dataFolder(app), '/var/lib/docker'].some(folder => isWithin(path, root + folder))
+      if (isNamed && was !== undefined && !isWithin(disk, was) && !(await holdsAnything(was)))
+        refusals.push(
+          `${key} was on the disk at ${was}, which ${machine.name} lacks. Mount one, or put any file into that folder`,
+        )
+    }
+    const room = Math.max(
+      0,
+      [...free.values()].reduce((sum, one) => sum + one, 0),
+    )
+    // A step that is repeated has used some of the room already.
+    const hasBegun =
+      generation !== undefined && (await this.#ledgers.read(app)).unpacked?.generation === generation
+    if (data.length > 0 && room < bytes && !hasBegun)
+      refusals.push(`${machine.name} has room for ${sizeText(room)}, and the data has ${sizeText(bytes)}`)
+    return refusals
+  }
+
+  /** Returns the folders into which the parts are unpacked, and the `source` that is there from this generation. */
+  prepare({ app, data }: Incoming, generation: number) {
+    const { data: store, volumes } = this.#options
+    return store.inTurn(app, async () => {
+      let { unpacked } = await this.#ledgers.read(app)
+      if (unpacked?.generation !== generation) {
+        await this.#discard(app)
+        // The point has the files of an external volume too, and a new cluster lacks it.
+        for (const datum of data)
+          if (datum.kind === 'volume' && datum.isExternal && !(await volumes.inspectVolume(datum.name)))
+            await volumes.createVolume({ Name: datum.name })
+        const ledger = await store.reserve(app, data)
+        const parts: { key: string; path: string }[] = []
+        for (const datum of data) parts.push({ key: keyOf(datum), path: await this.#futurePath(datum) })
+        unpacked = { generation, parts }
+        await this.#ledgers.save(app, { ...ledger, generation, unpacked })
+        for (const { path } of parts) await rm(path + STAGED, { recursive: true, force: true })
+      }
+      const parts = unpacked.parts.map(({ key, path }) => ({ place: placeOf(key), into: path + STAGED }))
+      return { parts, source: unpacked.source }
+    })
+  }
+
+  noteUnpacked(app: string, source: string, made: string[]): Promise<void> {
+    return this.#change(app, ledger => ({ ...ledger, unpacked: { ...ledger.unpacked!, source, made } }))
+  }
+
+  /** Records that a whole point has all of this machine's data as it stays. */
+  noteSaved(app: string, savedIn: number): Promise<void> {
+    return this.#change(app, ledger => ({ ...ledger, savedIn, generation: savedIn }))
+  }
+
+  /** Tells whether a point is unpacked whole for this generation, or has taken its place. */
+  async holds(app: string, generation: number, point: string): Promise<boolean> {
+    const { swapped, unpacked } = await this.#ledgers.read(app)
+    if (swapped?.generation === generation) return true
+    return unpacked?.generation === generation && unpacked.source?.split(' ')[0] === point
+  }
+
+  /** Gives the unpacked point its names, and returns its keys. After a crash at any step, the same call finishes the work. */
+  swap(app: string, generation: number): Promise<string[]> {
+    return this.#options.data.inTurn(app, async () => {
+      const before = await this.#ledgers.read(app)
+      if (before.swapped?.generation === generation) return before.swapped.made
+      const { unpacked, swappingIn: _, savedIn, disks = {}, ...rest } = before
+      if (unpacked?.generation !== generation || unpacked.made === undefined)
+        throw new UserError(
+          `the unpacked point is gone from ${this.#options.machine.name}`,
+          'run the command again',
+        )
+      const old = withOld(before, unpacked.parts, generation, savedIn === generation)
+      await this.#ledgers.save(app, { ...before, old, swappingIn: generation })
+      for (const { key, path } of unpacked.parts) {
+        const fresh = `${path}${STAGED}/${basename(placeOf(key))}`
+        if ((await unlessAbsent(lstat(fresh))) !== undefined) {
+          await setAside(path, generation)
+          await rename(fresh, path)
+        } else if (before.swappingIn !== generation || !(await isThere(path)))
+          throw new UserError(
+            `${key} was unpacked, and is missing`,
+            'mount its disk, and run the command again',
+          )
+        await unlessAbsent(rmdir(path + STAGED))
+        await syncDirectory(dirname(path))
+      }
+      const others = Object.entries(disks).filter(
+        ([key]) => !unpacked.parts.some(part => isWithin(key, part.key)),
+      )
+      const swapped = { generation, made: unpacked.made }
+      await this.#ledgers.save(app, {
+        ...rest,
+        old,
+        disks: Object.fromEntries(others),
+        swapped,
+        generation: generation + 1,
+      })
+      return unpacked.made
+    })
+  }
+
+  apps(): Promise<string[]> {
+    return this.#ledgers.apps()
+  }
+
+  async oldData(app: string): Promise<NonNullable<Ledger['old']>> {
+    const { old = [] } = await this.#ledgers.read(app)
+    const present = await Promise.all(old.map(({ path }) => isThere(path)))
+    return old.filter((_, at) => present[at])
+  }
+
+  /** Does the chores of `choresOf`. @param headOf returns the present head, if etcd answers */
+  tend(app: string, headOf: () => Head | undefined, pointGeneration: number): Promise<void> {
+    const { data, machine, runs, log } = this.#options
+    return data.inTurn(app, async () => {
+      const [ledger, head] = [await this.#ledgers.read(app), headOf()]
+      if (head === undefined) return
+      const { discards, setsAside, deletes } = choresOf(head, ledger, machine.id, pointGeneration)
+      if (discards) await this.#discard(app)
+      if (setsAside && !(await runs(app))) await this.#retire(app, head.transferredIn!)
+      for (const path of deletes) {
+        if (await hasMounts(path)) continue
+        await rm(path, { recursive: true, force: true })
+        const now = await this.#ledgers.read(app)
+        await this.#ledgers.save(app, { ...now, old: now.old!.filter(one => one.path !== path) })
+      }
+      if (deletes.length > 0) log(`${app}: its old data is deleted, since a point has it`)
+      if (head.home?.id === machine.id && !head.transfer && (head.generation ?? 0) > (ledger.generation ?? 0))
+        await this.#ledgers.save(app, { ...(await this.#ledgers.read(app)), generation: head.generation! })
+    })
+  }
+
+  /** `#retire` sets aside the data that was made here. What was found here, or is shared, stays as it is. */
+  async #retire(app: string, generation: number): Promise<void> {
+    const { data, log } = this.#options
+    const [ledger, others] = [await this.#ledgers.read(app), await this.#ledgers.keysOfOthers(app)]
+    const parts: { key: string; path: string }[] = []
+    for (const key of outermost(ledger.created)) {
+      const path = await data.pathOf(key)
+      const isOwn = path !== undefined && !others.some(other => overlaps(other, key))
+      if (isOwn && !(await hasMounts(path))) parts.push({ key, path })
+    }
+    const old = withOld(ledger, parts, generation, ledger.savedIn === generation)
+    await this.#ledgers.save(app, { ...ledger, old })
+    for (const { path } of parts)
+      if (await setAside(path, generation)) log(`${app} has another home, so ${path} is renamed`)
+    const stays = (key: string): boolean => !parts.some(part => isWithin(key, part.key))
+    const disks = Object.fromEntries(Object.entries(ledger.disks ?? {}).filter(([key]) => stays(key)))
+    const { swappingIn: _, savedIn: _saved, ...rest } = ledger
+    await this.#ledgers.save(app, {
+      ...rest,
+      old,
+      generation: generation + 1,
+      disks,
+      created: ledger.created.filter(stays),
+    })
+  }
+
+  async #discard(app: string): Promise<void> {
+    const { unpacked, ...ledger } = await this.#ledgers.read(app)
+    if (unpacked === undefined) return
+    // The ledger goes first, so that half of a point is never taken for a whole one.
+    await this.#ledgers.save(app, { ...ledger, unpacked: { generation: 0, parts: unpacked.parts } })
+    for (const { path } of unpacked.parts) await rm(path + STAGED, { recursive: true, force: true })
+    await this.#ledgers.save(app, ledger)
+  }
+
+  #change(app: string, change: (ledger: Ledger) => Ledger): Promise<void> {
+    return this.#options.data.inTurn(
+      app,
+      async () => void (await this.#ledgers.save(app, change(await this.#ledgers.read(app)))),
+    )
+  }
+
+  /** `#futurePath` follows links, since a rename would replace the link and leave its target behind. */
+  async #futurePath(datum: Datum): Promise<string> {
+    const { root, data } = this.#options
+    const path =
+      (await data.pathOf(keyOf(datum))) ??
+      folderOf({
+        Mountpoint: `${root}/var/lib/docker/volumes/${volumeOf(keyOf(datum))}/_data`,
+        Options: (datum.kind === 'volume' && datum.options) || null,
+      })
+    if (path === undefined) throw new UserError(`${keyOf(datum)} lies on a device that only Docker mounts`)
+    return (await unlessAbsent(lstat(path)))?.isSymbolicLink() ? await realpath(path) : path
+  }
+}
+
+function oldName(path: string, generation: number): string {
+  return `${path}.orlop-old-${generation}`
+}
+
+function withOld(
+  { old = [] }: Ledger,
+  parts: readonly { path: string }[],
+  generation: number,
+  isHeld: boolean,
+) {
+  const names = parts.map(({ path }) => oldName(path, generation))
+  const added = names.filter(path => !old.some(one => one.path === path))
+  return [...old, ...added.map(path => ({ path, generation, isHeld }))]
+}
+
+/** `setAside` frees a name, and tells whether it held anything. */
+async function setAside(path: string, generation: number): Promise<boolean> {
+  if (!(await holdsAnything(path))) {
+    if ((await unlessAbsent(lstat(path)))?.isDirectory()) await rmdir(path)
+    else await rm(path, { force: true })
+    return false
+  }
+  if (await isThere(oldName(path, generation)))
+    throw new UserError(`${path} has got content after it was set aside`, 'move it away')
+  await rename(path, oldName(path, generation))
+  await syncDirectory(dirname(path))
+  return true
+}
+
+/** A rename takes the mounts below a folder along, and fails for a mount point. */
+async function hasMounts(path: string): Promise<boolean> {
+  const real = await unlessAbsent(realpath(path))
+  const plain = (field = ''): string =>
+    field.replaceAll(/\\([0-7]{3})/g, (_, octal) => String.fromCharCode(Number.parseInt(octal, 8)))
+  const lines = (await readFile('/proc/self/mountinfo', 'utf8')).trim().split('\n')
+  return real !== undefined && lines.some(line => isWithin(plain(line.split(' ')[4]), real))
+}

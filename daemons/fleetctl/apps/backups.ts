@@ -1,0 +1,149 @@
+// All that the commands for backups print.
+
+import { sizeText, timeText } from '#lib/apps/backup/points.ts'
+import type { BackupRow, BackupsBody, MachineRow, PointsBody, RestoreTest } from '#lib/apps/backup/shapes.ts'
+import { backupTroubles } from '#lib/apps/backup/troubles.ts'
+import { formatDuration } from '#lib/cli/duration.ts'
+import { columns } from './text.ts'
+
+const CAUSES = {
+  timer: 'timed',
+  user: 'by hand',
+  deploy: 'before a deploy',
+  restore: 'before a restore',
+  move: 'for a move',
+} as const
+
+/** `backupsLines` lists the backups of all apps, with their troubles and what is still unset. */
+export function backupsLines(body: BackupsBody, machines: readonly MachineRow[], now: number): string[] {
+  const { apps, cluster, offsite, isTrial } = body
+  const cells = (row: BackupRow): string[] => [
+    row.name,
+    row.home?.name ?? '-',
+    `${agoText(row.last?.at, now)}${row.everyMs === 0 && row.last ? ', off' : ''}`,
+    row.on?.name ?? '-',
+    agoText(row.offsite?.at, now),
+    row.bytes === undefined ? '-' : sizeText(row.bytes),
+    row.test === undefined ? '-' : `${agoText(row.test.at, now)}, ${testText(row.test)}`,
+  ]
+  const header = ['APP', 'HOME', 'LAST', 'ON', 'OFF-SITE', 'SIZE', 'TESTED']
+  const lacking = machines
+    .filter(({ state }) => state === 'lacking' || state === 'older')
+    .map(({ name }) => name)
+  const place = isTrial ? `${offsite}, which this trial only reads` : offsite
+  return [
+    ...(apps.length === 0 ? ['No app has data.'] : columns([header, ...apps.map(cells)])),
+    ...(cluster?.last
+      ? [
+          `the cluster's keys: ${agoText(cluster.last.at, now)}${cluster.offsite ? `, off-site ${agoText(cluster.offsite.at, now)}` : ''}`,
+        ]
+      : []),
+    `off-site: ${place ?? 'none, so no backup survives the cluster. Set it by fleetctl backups --to URL --kit FILE'}`,
+    ...(lacking.length > 0
+      ? [
+          `note: the extension backup is not on ${lacking.join(', ')}. Add it to coreos.extensions in the user-data`,
+        ]
+      : []),
+    ...[...apps, ...(cluster ? [cluster] : [])].flatMap(row =>
+      remarksOf(row).map(line => `note: ${row.name}: ${line}`),
+    ),
+    ...machines.flatMap(machine => oldLines(machine)),
+    ...troubleLines(body, now),
+  ]
+}
+
+/** `pointsLines` lists the points of one app. */
+export function pointsLines(
+  row: BackupRow,
+  { points, notes, policy }: PointsBody,
+  machines: readonly MachineRow[],
+  now: number,
+): string[] {
+  const cells = points.map(point => [
+    point.name,
+    timeText(point.at, now),
+    String(point.revision),
+    sizeText(point.bytes),
+    point.places.join(','),
+    CAUSES[point.cause],
+  ])
+  const settings = [
+    row.everyMs === 0
+      ? 'no timed points'
+      : `every ${formatDuration(row.everyMs)
+          .replace(/(?<=\D)0s$/, '')
+          .replace(/(?<=h)0m$/, '')}`,
+    `keep ${policy.keep}`,
+    ...(policy.on ? [`on ${policy.on}`] : []),
+  ]
+  const pause = `each point pauses it for up to ${formatDuration(policy.pauseMs)}, because ${policy.pauses}`
+  return [
+    ...(points.length === 0
+      ? [`${row.name} has no point.`]
+      : columns([['POINT', 'TIME', 'REVISION', 'SIZE', 'PLACES', 'MADE'], ...cells])),
+    `settings: ${settings.join(', ')}`,
+    ...(row.test
+      ? [`tested: point ${row.test.point}, ${agoText(row.test.at, now)}, ${testText(row.test)}`]
+      : []),
+    ...[
+      ...notes,
+      ...(policy.pauses ? [pause] : []),
+      ...remarksOf(row),
+      ...(row.test?.why && !row.test.hasFailed ? [row.test.why] : []),
+    ].map(line => `note: ${line}`),
+    ...machines.flatMap(machine => oldLines(machine, row.name)),
+    ...troubleLines({ apps: [row] }, now),
+  ]
+}
+
+/** `madeLines` tells of a point that the user has asked for. */
+export function madeLines(row: BackupRow, isTested: boolean): string[] {
+  const { name, last, on, offsite, problems, test } = row
+  const places = [...(on ? [`on ${on.name}`] : []), ...(offsite?.number === last?.number ? ['off-site'] : [])]
+  return [
+    `${name}: point ${last?.number} is ${places.join(' and ')}`,
+    ...row.notes.map(note => `note: ${note}`),
+    ...(problems.offsite ? [`it is not off-site: ${problems.offsite.why}`] : []),
+    ...(isTested && test ? [`test: ${testText(test)}${test.why ? `: ${test.why}` : ''}`] : []),
+    ...(isTested && problems.damage ? [problems.damage.why] : []),
+  ]
+}
+
+function troubleLines(body: BackupsBody, now: number): string[] {
+  return backupTroubles(body, now).map(({ what, why }) => `${what}: ${why}`)
+}
+
+/** A failure is told here until it has made a backup overdue. */
+function remarksOf({ notes, problems: { point, offsite } }: BackupRow): string[] {
+  return [
+    ...notes,
+    ...(point ? [`no new point: ${point.why}`] : []),
+    ...(offsite ? [`no copy off-site: ${offsite.why}`] : []),
+  ]
+}
+
+function oldLines({ name, old }: MachineRow, only?: string): string[] {
+  return old
+    .filter(({ app }) => only === undefined || app === only)
+    .map(({ app, path, isHeld }) => {
+      const fate = isHeld
+        ? 'a point has it, and it will be deleted'
+        : 'no point has all of it, so it stays until you delete it'
+      return `note: ${name} has old data of ${app} in ${path}; ${fate}`
+    })
+}
+
+function testText({ services, hasFailed, why }: RestoreTest): string {
+  const verdicts = Object.entries(services).map(([name, verdict]) => `${name} ${verdict}`)
+  return verdicts.join(', ') || (hasFailed ? 'failed' : why ? 'only checked' : 'files only')
+}
+
+function agoText(at: number | undefined, now: number): string {
+  if (at === undefined) return '-'
+  const minutes = Math.floor((now - at) / 60_000)
+  if (minutes < 1) return 'just now'
+  if (minutes < 120) return `${minutes} min ago`
+  return minutes < 48 * 60
+    ? `${Math.floor(minutes / 60)} hours ago`
+    : `${Math.floor(minutes / 1440)} days ago`
+}

@@ -1,0 +1,177 @@
+// `fleetctl backups` and `fleetctl backup`.
+
+import {
+  checkKit,
+  checkOffsite,
+  type Kit,
+  type Offsite,
+  schemeOf,
+  shownUrl,
+  VARIABLES,
+} from '#lib/apps/backup/offsite.ts'
+import {
+  BACKUPS_PATH,
+  type BackupRow,
+  type BackupsBody,
+  type MachineRow,
+  type PointsBody,
+  type PolicyBody,
+} from '#lib/apps/backup/shapes.ts'
+import { isOverdue } from '#lib/apps/backup/troubles.ts'
+import { describeFailure, UserError } from '#lib/errors.ts'
+import { replaceFile } from '#lib/host/durable.ts'
+import { isThere } from '#lib/host/files.ts'
+import { readText } from '#lib/host/text.ts'
+import { nearest } from '#lib/text/nearest.ts'
+import type { Context } from '../../command.ts'
+import { Failure } from '../../io.ts'
+import { backupsLines, madeLines, pointsLines } from '../backups.ts'
+import { jsonText, linesText } from '../text.ts'
+import type { Appd } from './appd.ts'
+import { confirm, requireTerminal } from './follow.ts'
+import { existing, operands } from './named.ts'
+
+const POLICY_FLAGS = ['every', 'keep', 'on', 'pause'] as const
+
+/** `backupPath` returns the path of some work on an app's points. */
+export function backupPath(name: string, work: string): string {
+  return `${BACKUPS_PATH}/apps/${encodeURIComponent(name)}/${work}`
+}
+
+/** `backups` changes what its flags name, or else lists. */
+export async function backups(context: Context, appd: Appd): Promise<number> {
+  const { flags, io } = context
+  const [name] = operands(context, 0, 1, 'backups [APP]')
+  const hasPlace = ['to', 'kit', 'ssh-key', 'known-hosts'].some(flag => flags.given(flag))
+  const hasPolicy = [...POLICY_FLAGS, 'skip'].some(flag => flags.given(flag))
+  if (hasPlace && name !== undefined)
+    throw new Failure('all apps have one off-site place and one kit; leave out APP', 2)
+  if (flags.on('delete') && (name === undefined || hasPolicy))
+    throw new Failure('usage: fleetctl backups APP --delete', 2)
+  const offsite = hasPlace ? await offsiteOf(context) : undefined
+  if (hasPolicy) {
+    const words = POLICY_FLAGS.filter(flag => flags.given(flag)).map(flag => [flag, flags.text(flag)])
+    await appd.lines(`${BACKUPS_PATH}/policy`, {
+      ...Object.fromEntries(words),
+      app: name,
+      skip: flags.all('skip'),
+    } as PolicyBody)
+    io.out(linesText([`The backups of ${name ?? 'all apps'} have the new settings.`]))
+  }
+  if (hasPlace) await setPlace(offsite, context, appd)
+  if (hasPolicy || hasPlace) return 0
+  return flags.on('delete') ? await deletePoints(name!, context, appd) : await list(name, context, appd)
+}
+
+/** `backup` makes a point, and returns 0 only if each place has it and its test has passed. */
+export async function backup(context: Context, appd: Appd): Promise<number> {
+  const { flags, io } = context
+  const [word] = operands(context, 1, 1, 'backup APP')
+  const [{ name }, isTested] = [await existing(appd, word!), flags.on('test')]
+  const row = await appd.lines<BackupRow>(backupPath(name, 'point'), { isTested })
+  io.out(flags.on('json') ? jsonText(row) : linesText(madeLines(row, isTested)))
+  return row.problems.offsite || (isTested && (row.test?.hasFailed || row.problems.damage)) ? 1 : 0
+}
+
+/** `readKit` reads the file that `--kit` has written. @throws Failure */
+export async function readKit(path: string): Promise<Kit> {
+  const text = await readText(path)
+  try {
+    return checkKit(JSON.parse(text))
+  } catch (error) {
+    // The parser's message would quote the password.
+    throw new Failure(
+      `${path}: ${describeFailure(error instanceof UserError ? error : undefined) ?? 'this is no kit, since it is not JSON'}`,
+    )
+  }
+}
+
+async function list(name: string | undefined, { flags, io }: Context, appd: Appd): Promise<number> {
+  const body = await appd.json<BackupsBody>('GET', BACKUPS_PATH)
+  const machines = await appd.lines<MachineRow[]>(`${BACKUPS_PATH}/machines`, {})
+  const now = Date.now()
+  if (name === undefined) {
+    io.out(flags.on('json') ? jsonText({ ...body, machines }) : linesText(backupsLines(body, machines, now)))
+    return [...body.apps, ...(body.cluster ? [body.cluster] : [])].some(row => isOverdue(row, now)) ? 1 : 0
+  }
+  const points = await appd.lines<PointsBody>(backupPath(name, 'points'), {})
+  const known = body.apps.find(row => row.name === name)
+  if (known === undefined && points.points.length === 0) throw unknownApp(name, body)
+  const row = known ?? { name, everyMs: 0, problems: {}, notes: [] }
+  io.out(
+    flags.on('json')
+      ? jsonText({ ...row, ...points, notes: [...row.notes, ...points.notes] })
+      : linesText(pointsLines(row, points, machines, now)),
+  )
+  return isOverdue(row, now) ? 1 : 0
+}
+
+function unknownApp(name: string, { apps }: BackupsBody): Failure {
+  const meant = nearest(
+    name,
+    apps.map(row => row.name),
+  )
+  return new Failure(
+    `no app ${JSON.stringify(name)} has data or points; ${meant ? `did you mean ${meant}?` : 'fleetctl backups lists them'}`,
+  )
+}
+
+async function deletePoints(name: string, context: Context, appd: Appd): Promise<number> {
+  requireTerminal(context)
+  await confirm(context, `DELETE all points of ${name}, also off-site?`)
+  const places = await appd.lines<string[]>(backupPath(name, 'delete'), {})
+  context.io.out(
+    linesText([
+      places.length === 0
+        ? `${name} has no points`
+        : `The points of ${name} are deleted: ${places.join(', ')}`,
+    ]),
+  )
+  return 0
+}
+
+/** `offsiteOf` refuses all that it can before the cluster is asked. */
+async function offsiteOf({ flags, io }: Context): Promise<Offsite | undefined> {
+  const url = flags.text('to')
+  const files = ['ssh-key', 'known-hosts'].filter(flag => flags.given(flag))
+  if (flags.given('kit') && flags.text('kit') === '') throw new Failure('--kit has an empty value', 2)
+  if (files.length > 0 && schemeOf(url) !== 'sftp')
+    throw new Failure(`--${files[0]} belongs to --to sftp:…`, 2)
+  if (url === '') return undefined
+  const read = async (path: string | undefined): Promise<string> => (path ? await readText(path) : '')
+  const variables = Object.values(VARIABLES)
+    .flat()
+    .map(name => [name, io.env[name] ?? ''])
+  const offsite = checkOffsite({
+    url,
+    variables: Object.fromEntries(variables),
+    sshKey: await read(flags.text('ssh-key')),
+    knownHosts: await read(flags.text('known-hosts')),
+    cacert: await read(io.env.RESTIC_CACERT),
+  })
+  if (!flags.given('kit'))
+    throw new Failure('--to needs --kit FILE: nothing can be restored from there without that file', 2)
+  return offsite
+}
+
+/** The kit is on this computer's disk before anything is stored that only it can open. */
+async function setPlace(offsite: Offsite | undefined, { flags, io }: Context, appd: Appd): Promise<void> {
+  const path = flags.text('kit')
+  if (path !== '') {
+    const kit = await appd.lines<Kit>(`${BACKUPS_PATH}/kit`, { offsite })
+    const old = (await isThere(path)) ? await readKit(path).catch(() => undefined) : kit
+    if (old?.password !== kit.password)
+      throw new Failure(`${path} exists, and is not the kit of this cluster; name another file`)
+    await replaceFile(path, `${JSON.stringify(kit, undefined, 2)}\n`, { mode: 0o600 })
+  }
+  if (flags.given('to')) await appd.lines(`${BACKUPS_PATH}/offsite`, { offsite })
+  const copies = offsite
+    ? `Each point is now also sent to ${shownUrl(offsite.url)}.`
+    : 'No more points are sent off-site. Those that are there stay.'
+  io.out(
+    linesText([
+      ...(flags.given('to') ? [copies] : []),
+      ...(path ? [`Keep ${path} outside the cluster: nothing can be restored without it.`] : []),
+    ]),
+  )
+}

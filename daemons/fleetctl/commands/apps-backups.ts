@@ -1,0 +1,100 @@
+import type { FlagSpec } from '#lib/cli/flags.ts'
+import type { Command } from '../command.ts'
+import { flag, list, YES } from './apps-flags.ts'
+
+const text = (name: string, placeholder: string, usage: string): FlagSpec => ({
+  names: [name],
+  type: 'string',
+  placeholder,
+  usage,
+})
+const ASKING = [YES, flag('dry-run', 'stop after the plan'), flag('no-block', 'do not wait for the end')]
+
+export const BACKUP_COMMANDS: readonly Omit<Command, 'run'>[] = [
+  {
+    name: 'backups',
+    summary: 'List the backups of apps, or change their settings',
+    usage: '[APP]',
+    description: `With the extension backup, the data of each app is copied to another machine every 15 minutes. Each copy is a
+point. With APP this lists its points. The status is 1 if a backup is overdue.
+A setting is for APP, or else for all apps. An empty value brings the default back.
+
+fleetctl backups
+fleetctl backups --to s3:https://s3.example.com/shop --kit shop.kit   # with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY
+fleetctl backups --to sftp:backup@nas.example.com:shop --ssh-key key --known-hosts hosts --kit shop.kit
+fleetctl backups shop --every 1h --skip cache`,
+    flags: [
+      text('to', 'URL', 'the off-site place: s3:, sftp: or rest:; --to= ends the copies'),
+      text('kit', 'FILE', 'write the password and the off-site place to FILE, for fleetctl recover'),
+      text('ssh-key', 'FILE', 'for sftp: a private key without a passphrase'),
+      text('known-hosts', 'FILE', "for sftp: the server's host key"),
+      text('every', 'TIME', 'the interval, from 5m, or off; default: 15m'),
+      text('keep', 'LIST', 'for how many hours, days, weeks and months a point stays; default: 24h,7d,4w,6m'),
+      text('on', 'MACHINE', 'the backup machine; default: the other one with the most room'),
+      list(['skip'], 'DATA', 'a volume or path of APP that is left out'),
+      text('pause', 'TIME', 'how long a point may pause an app that gets no snapshot; default: 10s'),
+      flag('delete', 'delete all points of APP, also off-site'),
+      YES,
+      flag('json', 'print JSON'),
+    ],
+  },
+  {
+    name: 'backup',
+    summary: 'Back an app up now',
+    usage: 'APP',
+    description: `Makes a point while the app runs, and waits until the backup machine and the off-site place have it.
+
+fleetctl backup shop
+fleetctl backup --test shop`,
+    flags: [
+      flag('test', 'also start its databases on a copy of the point, and read all backups of the app'),
+      flag('json', 'print JSON'),
+    ],
+  },
+  {
+    name: 'restore',
+    summary: "Take an app's data and revision back to a point",
+    usage: 'APP [POINT]',
+    description: `Shows a plan, asks, and goes on without this command. Without POINT it takes the newest.
+The app stays on its home if that is up, and else goes to its backup machine. The present data is not lost.
+
+fleetctl restore shop                     # after its machine has died
+fleetctl restore shop 212                 # fleetctl backups shop lists the points
+fleetctl restore shop 212 --data-only`,
+    flags: [
+      text('home', 'MACHINE', "the machine for the app's data"),
+      flag('data-only', 'keep the revision that runs'),
+      ...ASKING,
+    ],
+  },
+  {
+    name: 'move',
+    summary: "Move an app's data to another machine",
+    usage: 'APP MACHINE',
+    description: `Copies the data while the app runs, stops the services with data, copies what has changed, and starts them there.
+Nothing is lost. It shows a plan, asks, and goes on without this command.
+
+fleetctl move shop core-03`,
+    flags: ASKING,
+  },
+  {
+    name: 'recover',
+    summary: 'Bring the apps, data and keys of a lost cluster to this new one',
+    usage: 'KIT',
+    description: `KIT is the file of fleetctl backups --kit. This cluster must have no apps, and then takes the off-site place over.
+It shows a plan and asks. After a failure, the same command goes on where it ended.
+
+fleetctl recover shop.kit
+fleetctl recover shop.kit --home shop=core-02
+fleetctl recover shop.kit --trial         # a drill, beside the real cluster`,
+    flags: [
+      list(
+        ['home'],
+        'APP=MACHINE',
+        "the machine for an app's data; default: one of the same name, or with the most room",
+      ),
+      flag('trial', 'write nothing off-site, and leave alerts off. The apps do run'),
+      ...ASKING,
+    ],
+  },
+]

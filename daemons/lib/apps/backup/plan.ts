@@ -1,0 +1,159 @@
+// The plans of restore, move and recover: docs/backups.md.
+
+import { isDeepStrictEqual } from 'node:util'
+import { isWithin } from '../archive/manifest.ts'
+import type { Head, Home, Transfer } from '../head.ts'
+import { lastMounts, mountsOf } from '../mounted.ts'
+import { clashes } from '../plan/ingress.ts'
+import { runningOf } from '../plan/plan.ts'
+import { keyOf, type Revision } from '../revision.ts'
+import { busyReason, headForDeploy } from '../rollout/begin.ts'
+import type { AppState, FleetView } from '../rollout/view.ts'
+import { overlaps } from '../translate/paths.ts'
+import type { AppManifest } from './manifest.ts'
+import { nameOf, timeText } from './points.ts'
+import type { Point, TransferPlan } from './shapes.ts'
+
+export interface Scene {
+  /** Absent if etcd does not know it, or no longer. */
+  app: AppState | undefined
+  apps: readonly AppState[]
+  view: FleetView
+  /** The machine that is to get the data. */
+  home: Home
+  /** The highest generation of any point that is known. */
+  generation: number
+  now: number
+}
+
+export interface Planned extends Pick<TransferPlan, 'lines' | 'notes' | 'refusals'> {
+  /** Absent if there is a refusal. */
+  head?: Head
+  /** A revision that etcd lacks. */
+  revision?: Revision
+}
+
+/** `planRestore` takes an app's data back to a point, and its revision too unless `isDataOnly`. */
+export function planRestore(scene: Scene, point: Point, manifest: AppManifest, isDataOnly: boolean): Planned {
+  const { app, home, view, now } = scene
+  const running = runningOf(app)
+  const wanted = isDataOnly && running !== undefined ? running : manifest.revision
+  const isKept = isDeepStrictEqual(app?.revisions.get(wanted.number), wanted)
+  const revision = isKept || app === undefined ? wanted : renumbered(wanted, app.head.last + 1)
+  const [name, old, time] = [manifest.app, app?.head.home, timeText(point.at, now)]
+  const subject = isDataOnly ? `The data of ${name}` : name
+  const number = `revision ${revision.number}${revision === wanted ? '' : `, which was ${wanted.number}`}`
+  const lines = [`${subject} goes back to ${time} (point ${point.number}, ${number}), on ${home.name}.`]
+  if (old !== undefined)
+    lines.push(
+      view.machines.has(old.id)
+        ? `${name} stops for a moment. Its present data on ${old.name} is kept as a point of its own.`
+        : `${old.name} is away. What was written after ${time} stays on its disk.`,
+    )
+  const notes = revision.data
+    .map(keyOf)
+    .filter(key => !manifest.data.some(other => isWithin(key, other)))
+    .map(key => {
+      const stays = old?.id === home.id && app!.head.made.includes(key)
+      return `${key} is not in the point, and ${stays ? 'stays as it is' : 'starts empty'}`
+    })
+  const refusals = [
+    ...(isDataOnly && running === undefined ? [`--data-only: ${name} has no revision. Leave it out`] : []),
+    ...refusalsOf(scene, revision, manifest.data),
+    ...clashes(revision, scene.apps),
+  ]
+  if (refusals.length > 0) return { lines, notes, refusals }
+  const touched = [
+    ...new Set([...revision.services, ...(running?.services ?? [])].map(one => one.name)),
+  ].sort()
+  // Work that runs once has filled the data of the point, if it was done by then.
+  const { done = [] } = isDataOnly ? {} : manifest.head
+  const transfer: Transfer = {
+    kind: 'restore',
+    step: 'unpack',
+    point: nameOf(point),
+    done: revision === wanted ? done : done.map(unit => unit.replace(/\.r\d+@/, `.r${revision.number}@`)),
+  }
+  const head = begun(scene, revision, touched, transfer)
+  const dataPaths = [...new Set([...head.dataPaths, ...manifest.head.dataPaths])]
+  return { lines, notes, refusals, head: { ...head, dataPaths }, ...(!isKept && { revision }) }
+}
+
+/** `planMove` gives a running app another home. */
+export function planMove(scene: Scene & { app: AppState }): Planned {
+  const { app, home, view } = scene
+  const { name, head } = app
+  const [old, revision] = [head.home, app.revisions.get(head.good)]
+  const refused = (why: string): Planned => ({ lines: [], notes: [], refusals: [why] })
+  if (old === undefined || head.made.length === 0)
+    return refused(`${name} has no data. fleetctl drain moves its services off a machine`)
+  if (head.phase !== 'running' || revision === undefined)
+    return refused(busyReason(app) ?? `${name} is ${head.phase}. Deploy it first`)
+  if (old.id === home.id) return refused(`${home.name} is the home of ${name} already`)
+  if (!view.machines.has(old.id))
+    return refused(`${old.name} has the data, and is away. Run fleetctl restore ${name} --home ${home.name}`)
+  const touched = revision.services.flatMap(one => (one.isAtHome && one.kind !== 'job' ? one.name : []))
+  const lines = [
+    `${name} moves from ${old.name} to ${home.name}, with all its data.`,
+    ...(touched.length > 0
+      ? [`The data is copied first. Then ${touched.join(', ')} will stop for a moment.`]
+      : []),
+  ]
+  const unmanaged = lastMounts(app).filter(({ key }) => key.startsWith('/') && !head.made.includes(key))
+  const notes = [...new Set(unmanaged.map(({ key }) => `${key} belongs to ${old.name}, and stays there`))]
+  const refusals = refusalsOf(scene, revision, head.made)
+  if (refusals.length > 0) return { lines, notes, refusals }
+  return { lines, notes, refusals, head: begun(scene, revision, touched, { kind: 'move', step: 'copy' }) }
+}
+
+/** `uncovered` names what services write that is in no point, because it is not on the home. */
+export function uncovered(revision: Revision): string[] {
+  return [...new Set(mountsOf(revision).flatMap(({ kind, key }) => (kind === 'unmanaged' ? key : [])))]
+}
+
+/** `fitsHome` tells whether a machine has the metadata that the services with data ask for. */
+export function fitsHome(
+  { homeMetadata = [] }: Revision,
+  metadata: Readonly<Record<string, string>>,
+): boolean {
+  const pairs = Object.entries(metadata).map(([key, value]) => `${key}=${value}`)
+  return homeMetadata.every(pair => pairs.includes(pair))
+}
+
+/** The generation rises at the start and again at the end, so that no two tries have the same. */
+function begun(
+  { app, view, home, generation }: Scene,
+  revision: Revision,
+  touched: string[],
+  transfer: Transfer,
+) {
+  const head = headForDeploy(app, revision, view)
+  return {
+    ...head,
+    touched,
+    newHome: home,
+    transfer,
+    generation: Math.max(head.generation ?? 0, generation) + 1,
+  }
+}
+
+/** The number of a forgotten revision may stand for another by now, and so may the versions of its services. */
+function renumbered(revision: Revision, number: number): Revision {
+  return { ...revision, number, services: revision.services.map(service => ({ ...service, since: number })) }
+}
+
+function refusalsOf({ app, apps, view, home }: Scene, revision: Revision, keys: readonly string[]): string[] {
+  const homes = [home.id, app?.head.home?.id]
+  const shared = apps
+    .filter(
+      ({ name, head }) => name !== revision.app && head.home !== undefined && homes.includes(head.home.id),
+    )
+    .flatMap(({ name, head }) =>
+      keys
+        .filter(key => head.made.some(other => overlaps(other, key)))
+        .map(key => `${key} is also data of ${name} on ${head.home!.name}. Copy it by fleetctl export`),
+    )
+  const fits = fitsHome(revision, view.machines.get(home.id)?.metadata ?? {})
+  const lack = `${home.name} lacks the metadata ${revision.homeMetadata?.join(', ')}. Choose another machine`
+  return [busyReason(app) ?? [], fits ? [] : lack, shared].flat()
+}

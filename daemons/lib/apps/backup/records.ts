@@ -1,0 +1,120 @@
+// The keys below /_orlop/backup: docs/protocols/apps-backup.md, "Keys".
+
+import type { Home } from '../head.ts'
+import type { Settings } from './settings.ts'
+import type { Point, Problem, RestoreTest } from './shapes.ts'
+
+const FORMAT = 1
+
+/** With its address a machine can be reached while fleet is away. */
+export type Machine = Home & { ip: string }
+
+/** `HomeRecord` is what an app's home says about its points. */
+export interface HomeRecord {
+  home: Home
+  /** Since when points are expected of this home. */
+  since: number
+  generation: number
+  /** The backup machine. It is the home itself while there is no other. */
+  on?: Machine
+  /** The home writes off-site itself. */
+  isDirect?: boolean
+  /** Timed points were off at the last look. */
+  isOff?: boolean
+  last?: Point
+  /** That of the last point that was begun. No two get the same. */
+  number?: number
+  /** It tells the repository that is written from earlier ones. */
+  place?: string
+  /** The ID of `last` there. */
+  parent?: string
+  /** The size of the files in `last`. */
+  bytes?: number
+  /** The start and the duration of the last try. A point that had to read all files counts as 0. */
+  triedAt: number
+  tookMs: number
+  /** Tries that have failed in a row. */
+  failures: number
+  problem?: Problem
+  /** Why the last point had to pause the app; absent if it did not. */
+  pauses?: string
+  notes: string[]
+}
+
+/** `KeeperRecord` is what an app's backup machine says about its repositories. */
+export interface KeeperRecord {
+  bytes?: number
+  /** `place` is the `since` of the off-site place that has the point. */
+  offsite?: { point: Point; place: number }
+  offsiteProblem?: Problem
+  /** The last daily upkeep. */
+  tidiedAt: number
+  checkedAt: number
+  test?: RestoreTest
+  /** The services that have ever passed a test. Only they can fail one. */
+  proven: string[]
+  /** `after` is the number of the newest point at that time. The next one reads all files again. */
+  damage?: Problem & { after: number; at: number }
+  room?: Problem & { at: number }
+}
+
+/** `ClusterRecord` is about the points of the cluster's keys. */
+export interface ClusterRecord
+  extends Pick<KeeperRecord, 'offsite' | 'offsiteProblem' | 'tidiedAt' | 'damage'> {
+  on?: Home
+  last?: Point
+  /** The apps and revisions that `last` has. */
+  content: string
+  problem?: Problem
+  /** The `since` of an off-site place from which another cluster has been recovered. */
+  takenPlace?: number
+  notes: string[]
+}
+
+export interface Records {
+  settings: Settings
+  cluster: ClusterRecord
+  [home: `home.${string}`]: HomeRecord
+  [keeper: `keeper.${string}`]: KeeperRecord
+}
+
+/** `RecordSource` gives the records by their names. */
+export interface RecordSource {
+  get<Name extends keyof Records>(name: Name): Records[Name] | undefined
+  /** The apps that have a `HomeRecord`. */
+  apps(): string[]
+}
+
+export const NO_KEEPER: KeeperRecord = { tidiedAt: 0, checkedAt: 0, proven: [] }
+export const NO_CLUSTER: ClusterRecord = { tidiedAt: 0, content: '', notes: [] }
+
+/** By the kind of a record, the types of the fields that it must have. */
+const NEEDED: Readonly<Record<string, object>> = {
+  settings: { password: '', generation: 0, since: 0, all: {}, apps: {} },
+  cluster: NO_CLUSTER,
+  home: { home: {}, since: 0, generation: 0, triedAt: 0, tookMs: 0, failures: 0, notes: [] },
+  keeper: NO_KEEPER,
+}
+
+/** `encodeRecord` returns the value of a key. */
+export function encodeRecord(record: object): string {
+  return JSON.stringify({ format: FORMAT, ...record })
+}
+
+/** `decodeRecord` returns undefined for a value that is damaged, or of a newer release. */
+export function decodeRecord(text: string, name: string): object | undefined {
+  try {
+    const { format, ...record } = JSON.parse(text)
+    const fits = ([field, sample]: [string, object]): boolean =>
+      record[field].constructor === sample.constructor
+    return format === FORMAT && Object.entries(NEEDED[name.split('.')[0]!]!).every(fits) ? record : undefined
+  } catch {
+    return undefined
+  }
+}
+
+/** `writableOffsite` returns the off-site place, unless this cluster may only read it. */
+export function writableOffsite(records: RecordSource): Settings['offsite'] {
+  const { offsite, isTrial } = records.get('settings') ?? {}
+  return isTrial || records.get('cluster')?.takenPlace === offsite?.since ? undefined : offsite
+}

@@ -1,0 +1,133 @@
+// The settings of backups, which belong to no revision: docs/backups.md, "Settings".
+
+import { parseDuration } from '../../cli/duration.ts'
+import { UserError } from '../../errors.ts'
+import { outermost, volumeOf } from '../archive/manifest.ts'
+import type { Home } from '../head.ts'
+import { dataFolder } from '../names.ts'
+import type { Offsite } from './offsite.ts'
+
+const MINUTE_MS = 60_000
+const EVERY_MS_MIN = 5 * MINUTE_MS
+const EVERY_MS_MAX = 7 * 24 * 60 * MINUTE_MS
+const PAUSE_MS_MIN = 1_000
+const PAUSE_MS_MAX = 10 * MINUTE_MS
+const PERIODS = { h: 'hours', d: 'days', w: 'weeks', m: 'months' } as const
+
+/** `Keep` says for how many periods of each kind the newest point stays. */
+export type Keep = Record<(typeof PERIODS)[keyof typeof PERIODS], number>
+
+export interface Policy {
+  /** 0 turns timed points off. Absent, it depends on whether a point pauses the app. */
+  everyMs?: number
+  keep?: Keep
+  /** The backup machine that the user has chosen. */
+  on?: Home
+  /** The `keyOf` of data that is left out. */
+  skip?: string[]
+  pauseMs?: number
+}
+
+export interface Settings {
+  /** It opens all repositories. */
+  password: string
+  /** That of the points of the cluster's keys. `recover` raises it. */
+  generation: number
+  since: number
+  offsite?: Offsite & { since: number }
+  /** After `recover --trial` the off-site place is only read. */
+  isTrial?: boolean
+  all: Policy
+  apps: Record<string, Policy>
+  /** The state of `recover`: the point that it reads, and the apps that it has not begun. */
+  recovery?: { point: number; left: string[]; hasKeys: boolean }
+}
+
+/** `PolicyChanges` holds the user's words. An empty one brings the default back. */
+export interface PolicyChanges {
+  every?: string
+  keep?: string
+  on?: string
+  skip?: string[]
+  pause?: string
+}
+
+/** `policyOf` returns the settings of an app, or with `''` those of all. */
+export function policyOf(settings: Settings | undefined, app: string) {
+  const own = settings !== undefined && Object.hasOwn(settings.apps, app) ? settings.apps[app] : {}
+  const keep: Keep = { hours: 24, days: 7, weeks: 4, months: 6 }
+  return { keep, skip: [] as string[], pauseMs: 10_000, ...settings?.all, ...own }
+}
+
+/** `keepText` reverses `--keep`. */
+export function keepText(keep: Keep): string {
+  return Object.entries(PERIODS)
+    .flatMap(([letter, name]) => (keep[name] > 0 ? `${keep[name]}${letter}` : []))
+    .join()
+}
+
+export interface PolicyScene {
+  /** Absent for the settings of all apps. */
+  app?: { name: string; made: readonly string[] } | undefined
+  /** @throws UserError */
+  machineNamed(word: string): Home
+}
+
+/** `changePolicy` checks the user's words. @throws UserError */
+export function changePolicy(old: Policy, changes: PolicyChanges, scene: PolicyScene): Policy {
+  const policy: Record<string, unknown> = { ...old }
+  const set = (field: keyof Policy, word: string | undefined, read: (word: string) => unknown): void => {
+    if (word === '') delete policy[field]
+    else if (word !== undefined) policy[field] = read(word)
+  }
+  set('everyMs', changes.every, word =>
+    word === 'off' ? 0 : durationOf(word, EVERY_MS_MIN, EVERY_MS_MAX, '--every takes 5m to 168h, or off'),
+  )
+  set('pauseMs', changes.pause, word =>
+    durationOf(word, PAUSE_MS_MIN, PAUSE_MS_MAX, '--pause takes 1s to 10m'),
+  )
+  set('on', changes.on, scene.machineNamed)
+  if (changes.keep !== undefined) policy.keep = keepOf(changes.keep)
+  for (const word of changes.skip ?? [])
+    set('skip', word, () => [...new Set([...((policy.skip ?? []) as string[]), skippedKey(word, scene.app)])])
+  return policy
+}
+
+function durationOf(word: string, min: number, max: number, rule: string): number {
+  const ms = parseDuration(word) ?? Number.NaN
+  if (ms >= min && ms <= max) return ms
+  throw new UserError(`${rule}, and not ${JSON.stringify(word)}`)
+}
+
+function keepOf(text: string): Keep {
+  const keep: Keep = { hours: 0, days: 0, weeks: 0, months: 0 }
+  for (const part of text.split(',')) {
+    const [, count, letter] = /^([1-9]\d{0,3})([hdwm])$/.exec(part.trim()) ?? []
+    const name = PERIODS[letter as keyof typeof PERIODS]
+    if (name === undefined || keep[name] > 0)
+      throw new UserError(
+        `--keep ${JSON.stringify(text)} is invalid`,
+        'count hours, days, weeks and months, each once, as in 24h,7d,4w,6m',
+      )
+    keep[name] = Number(count)
+  }
+  return keep
+}
+
+/** Only a whole datum can be skipped, since a restore replaces whole ones. */
+function skippedKey(word: string, app: PolicyScene['app']): string {
+  if (app === undefined)
+    throw new UserError('--skip belongs to one app', 'run fleetctl backups APP --skip DATA')
+  const data = outermost(app.made)
+  const path = word.replace(/^\.\//, '').replace(/\/$/, '')
+  const meant = [
+    `volume ${word}`,
+    `volume ${app.name}_${word}`,
+    path,
+    `${dataFolder(app.name)}/project/${path}`,
+  ]
+  const key = meant.find(one => data.includes(one))
+  if (key !== undefined) return key
+  const names = data.map(one => volumeOf(one) ?? one).join(', ') || 'none'
+  throw new UserError(`--skip ${JSON.stringify(word)} is no data of ${app.name}`, `it has ${names}`)
+}

@@ -1,0 +1,128 @@
+import type { AppState } from '../rollout/view.ts'
+import { shownUrl } from './offsite.ts'
+import { NO_KEEPER, type RecordSource, writableOffsite } from './records.ts'
+import { everyOf, graceOf, paceOf } from './schedule.ts'
+import { policyOf, type Settings } from './settings.ts'
+import type { BackupRow, BackupsBody, Point } from './shapes.ts'
+
+export const CLUSTER_MINUTES = 60
+const TAKEN =
+  'another cluster has been recovered from this place, so this one writes there no more. Choose another by --to'
+
+interface Scene {
+  records: RecordSource
+  settings: Settings | undefined
+  minuteMs: number
+}
+
+/** `backupsOf` describes the backups of all apps that have data or points. It asks no machine. */
+export function backupsOf(records: RecordSource, apps: readonly AppState[], minuteMs: number): BackupsBody {
+  const settings = records.get('settings')
+  const scene = { records, settings, minuteMs }
+  const names = new Set([
+    ...apps.flatMap(app => (app.head.made.length > 0 ? app.name : [])),
+    ...records.apps(),
+  ])
+  const rowOf = (name: string): BackupRow =>
+    appRow(
+      name,
+      apps.find(app => app.name === name),
+      scene,
+    )
+  return {
+    ...(settings?.offsite && { offsite: shownUrl(settings.offsite.url) }),
+    ...(settings?.isTrial && { isTrial: true }),
+    apps: [...names].sort().map(rowOf),
+    ...(settings && { cluster: clusterRow(settings, apps.length > 0, scene) }),
+  }
+}
+
+function appRow(name: string, app: AppState | undefined, scene: Scene): BackupRow {
+  const { records, settings, minuteMs } = scene
+  const [record, kept = NO_KEEPER] = [records.get(`home.${name}`), records.get(`keeper.${name}`)]
+  const { home, made = [], phase = 'removed', good = 0, target = 0 } = app?.head ?? {}
+  const isLive = settings !== undefined && made.length > 0 && !phase.startsWith('remov')
+  const everyMs = isLive ? everyOf(policyOf(settings, name), record, minuteMs) : 0
+  const paceMs = record?.failures === 0 ? paceOf(record) : 0
+  const deployedAt = app?.revisions.get(good || target)?.deployed?.at ?? 0
+  // A home without the extension writes no record, and its backups must not be missed in silence.
+  const since = record?.since ?? Math.max(deployedAt, settings?.since ?? 0)
+  const lack = record?.home.id === home?.id ? undefined : `${home?.name} lacks the extension backup`
+  const offsite = record?.isDirect ? record.last : placed(kept.offsite, settings)
+  const dues =
+    everyMs > 0 && duesOf(since, graceOf(Math.max(everyMs, paceMs), minuteMs), record?.last, offsite, scene)
+  const slow = `a point takes ${Math.ceil((record?.tookMs ?? 0) / 1000)} s, and the home then rests. Raise --every, or --skip data`
+  return defined({
+    name,
+    home: home ?? record?.home,
+    everyMs,
+    on: record?.on && !record.isDirect ? { id: record.on.id, name: record.on.name } : undefined,
+    last: record?.last,
+    offsite,
+    bytes: kept.bytes,
+    test: kept.test,
+    ...dues,
+    problems: defined({
+      point: everyMs > 0 && lack !== undefined ? { since, why: lack } : record?.problem,
+      offsite: offsiteProblem(kept.offsiteProblem, scene),
+      damage: kept.damage && { since: kept.damage.since, why: kept.damage.why },
+      room: kept.room && { since: kept.room.since, why: kept.room.why },
+      pace: everyMs > 0 && paceMs > everyMs ? { since: record!.triedAt, why: slow } : undefined,
+    }),
+    notes: phase.startsWith('remov')
+      ? [`it is undeployed, and its points stay until fleetctl backups ${name} --delete`]
+      : (record?.notes ?? []),
+  })
+}
+
+function clusterRow(settings: Settings, hasApps: boolean, scene: Scene): BackupRow {
+  const record = scene.records.get('cluster')
+  const isOn = settings.all.everyMs !== 0 && (hasApps || settings.offsite !== undefined)
+  const everyMs = isOn ? CLUSTER_MINUTES * scene.minuteMs : 0
+  const offsite = placed(record?.offsite, settings)
+  return defined({
+    name: 'the cluster',
+    everyMs,
+    on: record?.on,
+    last: record?.last,
+    offsite,
+    ...(isOn && duesOf(settings.since, graceOf(everyMs, scene.minuteMs), record?.last, offsite, scene)),
+    problems: defined({
+      point: record?.problem,
+      offsite: offsiteProblem(record?.offsiteProblem, scene),
+      damage: record?.damage && { since: record.damage.since, why: record.damage.why },
+    }),
+    notes: record?.notes ?? [],
+  })
+}
+
+function duesOf(
+  start: number,
+  graceMs: number,
+  last: Point | undefined,
+  offsite: Point | undefined,
+  { settings, records }: Scene,
+): Pick<BackupRow, 'overdueAt' | 'offsiteOverdueAt'> {
+  const since = Math.max(start, settings?.since ?? 0)
+  const overdueAt = Math.max(since, last?.at ?? 0) + graceMs
+  const place = settings?.isTrial ? undefined : settings?.offsite
+  if (place === undefined) return { overdueAt }
+  const isTaken = writableOffsite(records) === undefined
+  const from = Math.max(since, place.since, offsite?.at ?? 0)
+  return { overdueAt, offsiteOverdueAt: isTaken ? from : from + graceMs }
+}
+
+function offsiteProblem(problem: BackupRow['problems']['offsite'], { records, settings }: Scene) {
+  if (settings?.offsite === undefined || settings.isTrial) return undefined
+  return writableOffsite(records) === undefined ? { since: settings.offsite.since, why: TAKEN } : problem
+}
+
+/** A copy in an earlier off-site place does not count. */
+function placed(copy: { point: Point; place: number } | undefined, settings: Settings | undefined) {
+  return copy !== undefined && copy.place === settings?.offsite?.since ? copy.point : undefined
+}
+
+/** `defined` leaves out the fields that are undefined. */
+export function defined<T extends object>(value: { [Key in keyof T]: T[Key] | undefined }): T {
+  return Object.fromEntries(Object.entries(value).filter(([, field]) => field !== undefined)) as T
+}

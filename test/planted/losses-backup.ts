@@ -1,0 +1,88 @@
+import { edits, type Mistake } from '../lib/planted/bug.ts'
+
+const RETENTION = 'daemons/lib/apps/backup/retention'
+const REPLACE = 'daemons/apps/data/host/replace'
+const CHORES = 'daemons/apps/data/replacement'
+const TRANSFER = 'daemons/lib/apps/rollout/transfer'
+const SIMULATION = 'test/apps/transfer-sim'
+
+function mistake(name: string, file: string, test: string, from: string, to: string): Mistake {
+  return { name, test: `${test}.test.ts`, edits: edits(`${file}.ts`, [from, to]) }
+}
+
+/** Mistakes that forget a point that is needed, or lose data in a restore or a move. */
+export const BACKUP_LOSSES: readonly Mistake[] = [
+  mistake('the newest points can be forgotten', RETENTION, RETENTION, 'NEWEST_KEPT = 2', 'NEWEST_KEPT = 0'),
+  mistake(
+    'points are ordered by the clock',
+    'daemons/lib/apps/backup/points',
+    RETENTION,
+    'b.generation - a.generation || b.number - a.number',
+    'b.at - a.at',
+  ),
+  mistake(
+    'a repaired point counts as whole',
+    'daemons/lib/apps/backup/points',
+    RETENTION,
+    '!isRepaired',
+    'true',
+  ),
+  mistake(
+    'a service starts during a swap',
+    'daemons/apps/data/host/data',
+    REPLACE,
+    'swappingIn !== undefined',
+    'false',
+  ),
+  mistake('half of a point takes the place', REPLACE, REPLACE, ' || unpacked.made === undefined', ''),
+  mistake('old data is deleted without a point', CHORES, REPLACE, 'old.isHeld && ', ''),
+  mistake(
+    'old data is deleted before the new has a point',
+    CHORES,
+    REPLACE,
+    'pointGeneration >= generation',
+    'true',
+  ),
+  mistake(
+    'the point of an earlier try holds old data',
+    REPLACE,
+    REPLACE,
+    'ledger.savedIn === generation',
+    'ledger.savedIn !== undefined',
+  ),
+  mistake(
+    'a move takes its last point while the service runs',
+    TRANSFER,
+    SIMULATION,
+    'units.length > 0',
+    'false',
+  ),
+  mistake(
+    'a move goes on without its last point',
+    TRANSFER,
+    SIMULATION,
+    "kind === 'restore' && step === 'save'",
+    "step === 'save'",
+  ),
+  mistake(
+    'a restore is turned back during its swap',
+    'daemons/lib/apps/rollout/begin',
+    SIMULATION,
+    '!isPastReturn(head) && ',
+    '',
+  ),
+  mistake(
+    'an older leader reads a transfer',
+    'daemons/apps/store/codec',
+    SIMULATION,
+    'TRANSFER_FORMAT = 2',
+    'TRANSFER_FORMAT = 1',
+  ),
+  mistake(
+    "a restore's test mounts the real volume",
+    'daemons/apps/backup/trial',
+    'daemons/apps/backup/trial',
+    "{ Type: 'volume', Target }",
+    'mount',
+  ),
+]
