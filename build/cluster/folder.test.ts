@@ -93,6 +93,7 @@ coreos:
     window-start: 03:00
     window-length: 180m
   extensions:
+    - backup
     - ingress
   units:
     - name: etcd2.service

@@ -65,7 +65,7 @@ export function newSettings(id: string): Settings {
   return {
     id,
     variant: 'default',
-    extensions: ['ingress'],
+    extensions: ['backup', 'ingress'],
     builder: 'here',
     window: '03:00-06:00',
     machines: [],

@@ -108,6 +108,10 @@ t.test("remove keeps an app's home, and changes nothing without a majority", asy
   await t.rejects(remove(await world.session(), 'core-03', SURE), {
     message: /core-03 has the data of shop.*export shop > shop\.tar/s,
   })
+  world.backups = { apps: [{ name: 'shop', last: {} }] }
+  await t.rejects(remove(await world.session(), 'core-03', SURE), {
+    message: /or move it:\n {4}orlop cluster fleetctl move shop core-01\n/,
+  })
   world.at(2).isDead = true
   await t.rejects(
     remove(await world.session(), 'core-03', { ...SURE, losesData: true }),
@@ -115,7 +119,7 @@ t.test("remove keeps an app's home, and changes nothing without a majority", asy
   )
   world.at(3).isDead = true
   await t.rejects(remove(await world.session(), 'core-02', SURE), /no majority/)
-  t.strictSame(changes(world, since), ['203.0.113.1 listing the apps'])
+  t.strictSame([...new Set(changes(world, since))], ['203.0.113.1 listing the apps'])
 })
 
 t.test('machines check for updates again when their update server has moved', async t => {

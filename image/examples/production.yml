@@ -30,6 +30,9 @@ coreos:
     group: stable
     reboot-strategy: etcd-lock
 
+  # The data of apps is copied to another machine every 15 minutes. The mirror has the extension.
+  extensions: [backup]
+
   # Without the secret, etcd would answer anybody, and fleet would believe whoever answers it.
   units:
     - name: etcd2.service

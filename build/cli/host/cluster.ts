@@ -9,7 +9,7 @@ import { Folder } from '../../cluster/host/folder.ts'
 import { grow } from '../../cluster/host/grow.ts'
 import { firstSurvey, needAnswer } from '../../cluster/host/machines.ts'
 import { readKeyFiles } from '../../cluster/host/prepare.ts'
-import { deploy, dnsAdvice, fleetctl, ssh, whyNoDeploy } from '../../cluster/host/reach.ts'
+import { deploy, dnsAdvice, fleetctl, ssh, unsetAdvice, whyNoDeploy } from '../../cluster/host/reach.ts'
 import { Releases } from '../../cluster/host/releases.ts'
 import { machineNamed, remove } from '../../cluster/host/remove.ts'
 import type { Session } from '../../cluster/host/session.ts'
@@ -171,10 +171,12 @@ async function create(session: Session, parsed: Arguments, servers: string[]): P
     wayBackMinutes: parsed.count('way-back', WAY_BACK_MINUTES)!,
     refusals: async () => (words === undefined ? [] : await whyNoDeploy(words)),
   })
-  if (words === undefined || isDryRun) return 0
-  const status = await deploy(session, words)
-  if (status === 0) for (const line of await dnsAdvice(session, routes)) session.print(line)
-  return status
+  if (isDryRun || parsed.operands[0] !== 'create') return 0
+  const status = words === undefined ? 0 : await deploy(session, words)
+  if (status !== 0) return status
+  for (const line of [...(await dnsAdvice(session, routes)), ...(await unsetAdvice(session))])
+    session.print(line)
+  return 0
 }
 
 async function status(session: Session, parsed: Arguments): Promise<number> {

@@ -13,8 +13,9 @@ import { tryTool } from '#lib/host/run.ts'
 import { printable } from '#lib/printable.ts'
 import { programFile } from '../../place.ts'
 import { splitSshWords } from '../../vm/machine/ssh-arguments.ts'
+import { type Safeguards, unsetLines } from '../safeguards.ts'
 import { jsonOf, script, sh } from '../script.ts'
-import { APPS } from '../scripts/members.ts'
+import { APPS, SAFEGUARDS } from '../scripts/members.ts'
 import { installed, type Machine, publicAddress } from '../settings.ts'
 import { sshStandIn } from '../ssh-arguments.ts'
 import { LOGINS_AT_ONCE_MAX } from './machines.ts'
@@ -110,6 +111,14 @@ export async function deploy(session: Session, words: readonly string[]): Promis
     new UserError(`${app} is still rolling out`, `see \`orlop cluster fleetctl apps ${app}\``)
   await shown(session, 'Waiting until no app rolls out', () => until(session, ROLLOUT_MS_MAX, look, late))
   return await fleetctl(session, ['deploy', '--yes', ...words])
+}
+
+/** `unsetAdvice` returns the lines about backups and alerts that the user has yet to set. */
+export async function unsetAdvice(session: Session): Promise<string[]> {
+  const { settings } = session.folder
+  const shell = await session.reach.machine(await firstToAnswer(session, installed(settings)))
+  const safeguards = jsonOf<Safeguards>(await shell.run(SAFEGUARDS)) ?? {}
+  return unsetLines(settings.extensions.includes('backup'), installed(settings).length, safeguards)
 }
 
 /** `whyNoDeploy` has fleetctl read the Compose file and the flags, which needs no cluster. */

@@ -1,4 +1,4 @@
-import type { AppsBody } from '#lib/apps/shapes.ts'
+import type { AppBody, AppsBody } from '#lib/apps/shapes.ts'
 import { describeFailure, UserError } from '#lib/errors.ts'
 import { printable } from '#lib/printable.ts'
 import { membersWanted } from '../etcd.ts'
@@ -62,9 +62,15 @@ export async function remove(session: Session, name: string, options: RemoveOpti
   if (speaker === undefined) return refuse([NO_MAJORITY])
   const step = stepFor(session, cluster, name)
   const moves = settings.updateServer !== folder.settings.updateServer
+  const listing =
+    jsonOf<AppsBody>(
+      await (await session.reach.machine(speaker.machine))
+        .run(APPS)
+        .catch(error => (options.losesData ? '' : Promise.reject(error))),
+    ) ?? {}
   refuse([
     ...(step.kind === 'wait' ? [`${step.why}; mend or remove that machine first`] : []),
-    ...(options.losesData ? [] : await whyHome(session, machine, speaker.machine)),
+    ...(options.losesData ? [] : whyHome(listing, machine, speaker.machine)),
     ...(moves ? await mistakesIn(folder, settings, folder.logins) : []),
   ])
   const answers = answering(cluster).some(one => one.machine === machine)
@@ -76,6 +82,7 @@ export async function remove(session: Session, name: string, options: RemoveOpti
   print(
     `etcd then has ${membersWanted(staying.length) > 1 ? 'three members' : 'one member, and no failover'}. The mesh gets a new secret.`,
   )
+  for (const line of pointsLine(listing, machine)) print(line)
   if (moves)
     print(
       `${settings.updateServer} then serves the updates. A roll-out that is under way ends; \`orlop cluster update\` starts it again.`,
@@ -105,27 +112,47 @@ function settingsWithout(
   return { ...rest, machines, ...(next && { updateServer: next }) }
 }
 
-async function whyHome({ reach }: Session, machine: Machine, other: Machine): Promise<string[]> {
-  const { apps, unreadable = [] } = jsonOf<AppsBody>(await (await reach.machine(other)).run(APPS)) ?? {}
+function whyHome(
+  { apps, unreadable = [], backups }: Partial<AppsBody>,
+  machine: Machine,
+  other: Machine,
+): string[] {
   if (apps === undefined || unreadable.length > 0)
     return [
       `cannot tell which apps have data on ${machine.name}; see \`orlop cluster fleetctl apps\`, or add --lose-data`,
     ]
   return apps
     .filter(({ home }) => home?.id === machine.machineId)
-    .map(({ name, home }) => {
-      const app = printable(name)
-      const deploy = `deploy -p ${app} --home ${other.name}`
-      const steps = home!.isUp
-        ? [
-            `stop ${app}`,
-            `export ${app} > ${app}.tar`,
-            `undeploy ${app}`,
-            `${deploy} --restore ${app}.tar FILE`,
-          ]
-        : [`${deploy} --restore BACKUP.tar FILE`]
-      return `${machine.name} has the data of ${app}. Add --lose-data, or move it:${steps.map(step => `\n    orlop cluster fleetctl ${step}`).join('')}\n `
+    .map(app => {
+      const hasPoint =
+        backups?.apps.some(({ name, last }) => name === app.name && last !== undefined) === true
+      const steps = stepsOff(app, other.name, hasPoint).map(step => `\n    orlop cluster fleetctl ${step}`)
+      return `${machine.name} has the data of ${printable(app.name)}. Add --lose-data, or move it:${steps.join('')}\n `
     })
+}
+
+/** `stepsOff` returns the commands that give an app another home. Only a deployed one can be moved. */
+function stepsOff({ name, home, phase }: AppBody, other: string, hasPoint: boolean): string[] {
+  const app = printable(name)
+  const deploy = `deploy -p ${app} --home ${other}`
+  if (!home!.isUp) return [hasPoint ? `restore ${app}` : `${deploy} --restore BACKUP.tar FILE`]
+  if (hasPoint && phase !== 'removed') return [`move ${app} ${other}`]
+  return [
+    `stop ${app}`,
+    `export ${app} > ${app}.tar`,
+    `undeploy ${app}`,
+    `${deploy} --restore ${app}.tar FILE`,
+  ]
+}
+
+function pointsLine({ backups }: Partial<AppsBody>, { name, machineId }: Machine): string[] {
+  const apps = (backups?.apps ?? []).filter(({ on, home }) => on?.id === machineId && home?.id !== machineId)
+  if (apps.length === 0) return []
+  const names = printable(apps.map(app => app.name).join(', '))
+  const fate = backups!.offsite === undefined ? 'THEY ARE LOST' : 'Those off-site stay'
+  return [
+    `${name} has the backups of ${names}. ${fate}; \`orlop cluster fleetctl backups --on MACHINE\` moves them first.`,
+  ]
 }
 
 /** Each step may be repeated. The folder changes last, so that the command can be typed again. */

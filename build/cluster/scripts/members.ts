@@ -94,6 +94,14 @@ export const APPS: Script = script(
   sh`${curl} --fail --max-time 120 --unix-socket /run/appd.sock localhost/v1/apps`,
 )
 
+/** It prints `Safeguards`, without a part that appd does not answer for. */
+export const SAFEGUARDS: Script = script(
+  'asking for backups and alerts',
+  sh`for part in backups alerts; do
+  ${curl} --fail --max-time 120 --unix-socket /run/appd.sock localhost/v1/$part | jq --arg part $part '{($part): .}' || :
+done | jq -cs 'add // {}'`,
+)
+
 /** `lackScript` prints the first thing that a new machine still lacks; nothing when it is ready. */
 export function lackScript(extensions: readonly string[]): Script {
   const active = (unit: string): Code => sh`systemctl is-active --quiet ${unit} || { echo ${unit}; exit; }`

@@ -96,6 +96,7 @@ export class World {
   foundings = 0
   lock: string[] = []
   apps: object[] = []
+  backups: object | undefined
   /** Every script, as `ADDRESS NAME`. */
   log: string[] = []
   /** The command is killed after so many scripts. */
@@ -248,7 +249,7 @@ export class World {
       case "asking for the mesh's secret":
         return server.secret
       case 'listing the apps':
-        return JSON.stringify({ apps: this.apps, unreadable: [] })
+        return JSON.stringify({ apps: this.apps, unreadable: [], backups: this.backups })
       default:
         return put()
     }

@@ -1,0 +1,15 @@
+import t from 'tap'
+import { unsetLines } from './safeguards.ts'
+
+t.test('create says what a cluster lacks to be left alone', async t => {
+  t.strictSame(unsetLines(true, 3, { backups: {}, alerts: { to: [] } }), [
+    'The data of apps is backed up to another machine. Still unset:',
+    '  an off-site place: orlop cluster fleetctl backups --to s3:https://HOST/BUCKET --kit FILE',
+    '  alerts: orlop cluster fleetctl alerts --to URL',
+    '  a ping that notices a dead cluster: orlop cluster fleetctl alerts --ping URL',
+  ])
+  const all = { backups: { offsite: 'rest:https://host' }, alerts: { to: [{}], ping: {} } }
+  t.strictSame(unsetLines(true, 1, all), [])
+  t.match(unsetLines(true, 1, {})[0], /to the same disk/)
+  t.match(unsetLines(false, 3, all), ['Still unset:', /^ {2}backups: add backup to the extensions/])
+})

@@ -1,0 +1,33 @@
+import type { AlertsBody } from '#lib/alerts/shapes.ts'
+import type { BackupsBody } from '#lib/apps/backup/shapes.ts'
+
+const FLEETCTL = 'orlop cluster fleetctl'
+
+/** What the cluster has answered. A part is absent if it has not. */
+export interface Safeguards {
+  backups?: Pick<BackupsBody, 'offsite'> | undefined
+  alerts?: Pick<AlertsBody, 'to' | 'ping'> | undefined
+}
+
+/** `unsetLines` says what a cluster still lacks before it can be left alone, each with its command. */
+export function unsetLines(
+  hasExtension: boolean,
+  machines: number,
+  { backups, alerts }: Safeguards,
+): string[] {
+  const place = machines > 1 ? 'another machine' : 'the same disk'
+  const lacks = [
+    !hasExtension && ['backups', 'add backup to the extensions in cluster.yml, and run orlop cluster update'],
+    backups?.offsite === undefined && [
+      'an off-site place',
+      `${FLEETCTL} backups --to s3:https://HOST/BUCKET --kit FILE`,
+    ],
+    !alerts?.to?.length && ['alerts', `${FLEETCTL} alerts --to URL`],
+    alerts?.ping === undefined && ['a ping that notices a dead cluster', `${FLEETCTL} alerts --ping URL`],
+  ].filter(lack => lack !== false)
+  if (lacks.length === 0) return []
+  return [
+    `${hasExtension ? `The data of apps is backed up to ${place}. ` : ''}Still unset:`,
+    ...lacks.map(([what, how]) => `  ${what}: ${how}`),
+  ]
+}
