@@ -429,6 +429,15 @@ export const ON_MACHINES: readonly Listed[] = [
     of: RESTARTS,
   },
   { path: 'test/vm/updates/', needs: 'machines', tier: 'long', seconds: 3600, image: 'quick', of: RESTARTS },
+  {
+    path: 'test/vm/backups/points.test.ts',
+    needs: 'machine',
+    tier: 'long',
+    seconds: 1500,
+    image: 'quick',
+    of: APPS,
+  },
+  { path: 'test/vm/backups/', needs: 'machines', tier: 'long', seconds: 2400, image: 'quick', of: APPS },
   { path: 'test/vm/apps/', needs: 'machines', tier: 'long', seconds: 1000, image: 'quick', of: APPS },
   {
     path: 'test/vm/move.test.ts',

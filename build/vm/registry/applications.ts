@@ -117,6 +117,13 @@ export const APPLICATIONS: readonly Application[] = [
       StopSignal: 'SIGINT',
     },
   },
+  {
+    repository: 'library/sqlite',
+    group: 'container-sqlite',
+    unused: /^etc\/./,
+    files: [],
+    settings: { Env: [PATH], Cmd: ['sqlite3'] },
+  },
 ]
 
 /** Files of packages that no image needs. */

@@ -1,0 +1,177 @@
+import { UserError } from '#lib/errors.ts'
+import type { Progress } from '#lib/progress.ts'
+import { type Lab, MACHINES } from '../../vm/apps/lab.ts'
+import { PublicCluster } from '../../vm/apps/public.ts'
+import { backUp, installBackup, untilBackups } from '../../vm/backups/steps.ts'
+import { testImage } from '../../vm/lib/image.ts'
+import { paragraphs, type Target, table } from '../tables.ts'
+import { median } from '../timing.ts'
+
+const SIZES_MB = [60, 600]
+const ROUNDS = 3
+const ROW_BYTES = 2_000
+const CPU_RATIO_MAX = 1.3
+/** A pause that grew with the data would be ten times as long. */
+const PAUSE_GROWTH_MAX = 1.5
+const PLAIN_PORT = 8000
+/** Twenty times a second it commits the time, each with an fsync. */
+const BEAT = `mkfifo /tmp/never; exec 3<> /tmp/never
+{ echo 'pragma journal_mode=wal; create table if not exists beats (at);'
+  while :; do echo "insert into beats values (unixepoch('subsec'));"; read -t 0.05 <&3; done; } | sqlite3 /data/beats`
+const SERVICE = { image: 'sqlite', init: true, command: ['sh', '-c', BEAT], volumes: ['db:/data'] }
+const cpuOf = (...groups: string[]): string =>
+  `cd /sys/fs/cgroup; cat ${groups.map(group => `${group}/cpu.stat`).join(' ')} 2> /dev/null | awk '/^usage_usec/ { sum += $2 } END { print sum / 1e6 }'`
+
+interface Turn {
+  cpuSeconds: number
+  pauseMs: number
+}
+
+/** `measurePoints` backs up a database on the machine of etcd's leader, by `fleetctl backup` and by plain restic in turn. */
+export async function measurePoints(progress: Progress) {
+  let task = progress.begin('Starting three machines')
+  await using cluster = await PublicCluster.open()
+  const { lab } = cluster
+  await cluster.boot((await testImage({ quick: true })).images.raw)
+  await installBackup(lab, MACHINES)
+  const bench = await Bench.open(lab)
+  const termBefore = (await raftOf(lab)).term
+  const results = []
+  for (const megabytes of SIZES_MB) {
+    task.end()
+    task = progress.begin(`Backing up ${megabytes} MB`)
+    await bench.growTo(megabytes)
+    const [points, plain] = [[] as Turn[], [] as Turn[]]
+    // The first round stores all that is new.
+    for (let round = 0; round <= ROUNDS; round++) {
+      await bench.scatter()
+      const turns = [await bench.point(), await bench.plain()]
+      if (round > 0) for (const [at, side] of [points, plain].entries()) side.push(turns[at]!)
+    }
+    results.push({ megabytes, points, plain })
+  }
+  task.end()
+  const elections = (await raftOf(lab)).term - termBefore
+  const of = (turns: Turn[], field: keyof Turn): number => median(turns.map(turn => turn[field]))
+  const ratios = results.map(({ points, plain }) =>
+    median(points.map((turn, at) => turn.cpuSeconds / plain[at]!.cpuSeconds)),
+  )
+  const rows = results.map(({ megabytes, points, plain }, at) => [
+    `${megabytes} MB`,
+    ...[points, plain].map(turns => of(turns, 'cpuSeconds').toFixed(1)),
+    ratios[at]!.toFixed(2),
+    ...[points, plain].map(turns => Math.round(of(turns, 'pauseMs'))),
+  ])
+  const headings = [
+    'data',
+    'processor seconds of a point',
+    'of plain restic',
+    'ratio',
+    "a writer's longest pause, ms",
+    'under plain restic',
+  ]
+  const goals: Target[] = [
+    ['processor time against plain restic', ratios.at(-1), '≤', CPU_RATIO_MAX],
+    [
+      'the pause with ten times the data',
+      of(results[1]!.points, 'pauseMs') / of(results[0]!.points, 'pauseMs'),
+      '≤',
+      PAUSE_GROWTH_MAX,
+    ],
+    ['elections of etcd', elections, '≤', 0],
+  ]
+  return {
+    text: paragraphs(table(headings, rows), `Elections of etcd meanwhile: ${elections}.`),
+    goals,
+    results,
+  }
+}
+
+async function raftOf(lab: Lab): Promise<{ term: number; leader: string }> {
+  const ask = 'curl -s -d {} 127.0.0.1:2379/v3/maintenance/status'
+  const answers = await Promise.all(MACHINES.map(async name => JSON.parse(await lab.script(name, ask))))
+  const leader = MACHINES[answers.findIndex(({ header, leader }) => header.member_id === leader)]
+  if (leader === undefined) throw new UserError('etcd has no leader')
+  return { term: Math.max(...answers.map(({ raftTerm }) => Number(raftTerm))), leader }
+}
+
+class Bench {
+  readonly #lab: Lab
+  readonly #home: string
+  readonly #keeper: string
+
+  private constructor(lab: Lab, home: string, keeper: string) {
+    this.#lab = lab
+    this.#home = home
+    this.#keeper = keeper
+  }
+
+  static async open(lab: Lab): Promise<Bench> {
+    const { leader } = await raftOf(lab)
+    await lab.write({
+      'shop/compose.yaml': JSON.stringify({ services: { db: SERVICE }, volumes: { db: {} } }),
+    })
+    await lab.said('backups', '--every', 'off')
+    await lab.said('deploy', '--yes', '--home', leader, 'shop/compose.yaml')
+    await backUp(lab, 'shop')
+    const bench = new Bench(
+      lab,
+      leader,
+      (await untilBackups(lab, 'shop', 'its test', ({ test }) => test)).on!.name,
+    )
+    await lab.script(
+      bench.#keeper,
+      `systemd-run --slice=plain.slice restic-rest-server --no-auth --path /var/plain --listen :${PLAIN_PORT}`,
+    )
+    await bench.#sql('rows', 'create table rows (id integer primary key, count, pad);')
+    await bench.#restic('init')
+    return bench
+  }
+
+  async growTo(megabytes: number): Promise<void> {
+    const ids = `with recursive n(id) as (select 1 union all select id + 1 from n where id < ${(megabytes * 1e6) / 2048})`
+    await this.#sql(
+      'rows',
+      `insert or ignore into rows ${ids} select id, 0, hex(randomblob(100)) || printf('%.${ROW_BYTES - 200}c', 'x') from n;`,
+    )
+  }
+
+  /** Changes a page in every chunk of restic's, as a database under load does. */
+  async scatter(): Promise<void> {
+    await this.#sql('rows', 'update rows set count = count + 1 where id % 200 = 0;')
+  }
+
+  point(): Promise<Turn> {
+    return this.#measure(['backup.slice', 'system.slice/appd.service'], () => backUp(this.#lab, 'shop'))
+  }
+
+  plain(): Promise<Turn> {
+    return this.#measure(['plain.slice'], () => this.#restic('backup /var/lib/docker/volumes/shop_db/_data'))
+  }
+
+  /** The processor time is that of both machines. */
+  async #measure(groups: string[], work: () => Promise<unknown>): Promise<Turn> {
+    const cpu = async (): Promise<number> =>
+      (
+        await Promise.all([this.#home, this.#keeper].map(name => this.#lab.script(name, cpuOf(...groups))))
+      ).reduce((sum, text) => sum + Number(text), 0)
+    const first = await this.#sql('beats', 'select max(rowid) from beats;')
+    const before = await cpu()
+    await work()
+    const cpuSeconds = (await cpu()) - before
+    const gaps = `select at - lag(at) over (order by rowid) as gap from beats where rowid > ${Number(first)}`
+    return { cpuSeconds, pauseMs: 1000 * Number(await this.#sql('beats', `select max(gap) from (${gaps});`)) }
+  }
+
+  async #restic(words: string): Promise<void> {
+    const url = `rest:http://172.17.8.10${this.#keeper.at(-1)}:${PLAIN_PORT}/`
+    const unit =
+      'systemd-run --quiet --wait --pipe --slice=plain.slice -E RESTIC_PASSWORD=x -E GOMAXPROCS=2 -E HOME=/root'
+    const said = await this.#lab.script(this.#home, `${unit} restic --quiet -r ${url} ${words} && echo done`)
+    if (!said.endsWith('done\n')) throw new UserError(`plain restic: ${said}`)
+  }
+
+  #sql(file: string, text: string): Promise<string> {
+    return this.#lab.said('exec', 'shop', 'db', 'sqlite3', `/data/${file}`, text)
+  }
+}
