@@ -2,6 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { hash } from 'node:crypto'
 import { mkdir, rename, rm } from 'node:fs/promises'
 import { type IncomingMessage, request } from 'node:http'
+import { createInterface } from 'node:readline'
 import { pipeline } from 'node:stream/promises'
 import { setTimeout as pause } from 'node:timers/promises'
 import { spareBytes } from '#lib/apps/backup/schedule.ts'
@@ -20,6 +21,7 @@ import { RUN_FOLDER, Turns } from './work.ts'
 
 const FILE =
   /^\/v1\/repositories(\/(?:cluster|apps\/[a-z0-9][\w-]*(?:\.app)?)\/(?:config|(data|index|keys|locks|snapshots)\/(?:[0-9a-f]{64})?))$/
+const GREETING = /^(Data directory|Authentication|Private repositories|start server)/
 const START_MS_MAX = 60_000
 const START_LOOK_MS = 20
 const IDLE_MS = 60_000
@@ -109,6 +111,9 @@ export class Shelf {
       const answer = await new Promise<IncomingMessage>((resolve, reject) => {
         const call = request({ socketPath: this.#socket(), method, path, headers, agent: false }, resolve)
         pipeline(exchange.bytes(), call.on('error', reject)).catch(reject)
+      }).catch((error: Error) => {
+        // The server closes the connection when it refuses an upload. restic then tries again.
+        throw new Refusal(502, `restic-rest-server: ${error.message}`)
       })
       await exchange.relay(answer)
     } finally {
@@ -117,12 +122,13 @@ export class Shelf {
   }
 
   async #start(): Promise<ChildProcess> {
-    const { root, tools, signal } = this.#context
+    const { root, tools, signal, log } = this.#context
     await mkdir(root + RUN_FOLDER, { recursive: true, mode: 0o700 })
     await rm(this.#socket(), { force: true })
     const flags = ['--no-auth', '--listen', `unix:${this.#socket()}`, '--path', this.#folder]
     const [program, ...words] = [...tools.prefix, 'restic-rest-server', ...flags]
-    const server = spawn(program!, words, { stdio: ['ignore', 'ignore', 'inherit'], signal })
+    const server = spawn(program!, words, { stdio: ['ignore', 'ignore', 'pipe'], signal })
+    createInterface({ input: server.stderr }).on('line', line => GREETING.test(line) || log(line))
     const own = this.#server
     let hasEnded = false
     const onEnd = (): void => {
