@@ -7,6 +7,8 @@ import type { Point } from '#lib/apps/backup/shapes.ts'
 import { defined } from '#lib/apps/backup/status.ts'
 import { UserError } from '#lib/errors.ts'
 import { namesIn } from '#lib/host/files.ts'
+import { systemClock as clock } from '#lib/time/host/clock.ts'
+import { Lease } from '../../leader/lease.ts'
 import type { Repository } from '../restic/host/repository.ts'
 import type { Context } from './context.ts'
 import type { Places } from './places.ts'
@@ -35,6 +37,7 @@ export class Keeper {
   readonly #context: Context
   readonly #places: Places
   readonly #shelf: Shelf
+  readonly #inits = new Turns()
   /** By app, the state of its repository at the last copy. */
   readonly #seen = new Map<string, string>()
   /** By some work, the time before which it is not tried again. */
@@ -187,8 +190,18 @@ export class Keeper {
         `the repository of ${app} is gone from ${repository.access.place}`,
         'bring it back, or begin anew by fleetctl backups --to',
       )
-    if (points === undefined) await repository.init(like)
+    if (points === undefined) await this.#inits.take(() => this.#init(app, repository, like))
     return { repository, points: points ?? [] }
+  }
+
+  /** Two runs of `restic init` at once leave two keys, of which one opens nothing. */
+  async #init(app: string, repository: Repository, like: Repository | undefined): Promise<void> {
+    const { records, machine, signal } = this.#context
+    const lease = new Lease(`init.${app}`, { ...this.#context, clock, machineId: machine.id })
+    if (records.isFresh) await lease.tend(signal)
+    if (records.isFresh && !lease.isHeld)
+      throw new UserError(`another machine is making the off-site repository of ${app}`)
+    if ((await repository.wholePoints()) === undefined) await repository.init(like)
   }
 
   async #tidy(app: string): Promise<void> {

@@ -250,12 +250,14 @@ export class Recovery {
       generation,
       recovery,
     }))
-    // The tag tells the old cluster, if it ever runs again.
-    if (!isTrial && source.generation < generation)
+    // The tag tells the old cluster, if it ever runs again. A place that deletes nothing fails it, and the next point tells.
+    if (!isTrial && source.generation < generation) {
+      const { id } = source.point
       source.point = {
         ...source.point,
-        id: await repository.tag(source.point.id, `generation=${generation}`),
+        id: await repository.tag(id, `generation=${generation}`).catch(() => id),
       }
+    }
     this.#progress('writing the keys')
     await writeKeys(this.#context, source.repository, source.point.id, manifest, {
       isTrial,
