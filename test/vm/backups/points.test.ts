@@ -68,7 +68,7 @@ await t.test('on one machine', { timeout: 0 }, async t => {
       }
       await Promise.all([writers.db.stop(), writers.lite.stop()])
       t.match(
-        await root('dmsetup table; ls /state/snapshot.cow; systemctl --failed --no-legend'),
+        await root('dmsetup table | grep ^orlop-; ls /state/snapshot.cow; systemctl --failed --no-legend'),
         /^orlop-origin: 0 \d+ linear \S+ 0\nls: .*No such file or directory\n$/,
       )
     },

@@ -111,6 +111,7 @@ await t.test(
         await bucket.stop()
         t.match(await lab.shown('backup', 'shop'), /^1 .*it is not off-site: s3:\S+ does not answer/s)
         // An off-site point is overdue after an hour. Two steps keep those on the backup machine in time.
+        await lab.lines('sudo systemctl stop systemd-timesyncd', BOTH)
         for (const minutes of [35, 35]) {
           const { last } = await untilBackups(lab, 'shop', 'its row', () => true)
           await lab.lines(`sudo date -s '+${minutes} min' > /dev/null`, BOTH)
@@ -120,7 +121,7 @@ await t.test(
           length: 1,
           0: /^the off-site backups of shop are overdue.*does not answer/,
         })
-        await lab.lines(`sudo date -s '-70 min' > /dev/null`, BOTH)
+        await lab.lines(`sudo date -s '-70 min' > /dev/null && sudo systemctl start systemd-timesyncd`, BOTH)
         await bucket.start()
         t.strictSame(await lab.lines(CONTAINERS, BOTH), containers)
         t.equal((await cluster.visit(SITE, 'core-02')).body, 'built here')
