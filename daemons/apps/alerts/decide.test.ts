@@ -57,6 +57,17 @@ t.test('a crash loop opens once', async t => {
   )
 })
 
+t.test('a trouble that is told dates from its last return', async t => {
+  const look = { unseen: [], hooks: [], minutes: 1, minuteMs: MINUTE_MS, isMuted: false }
+  const sinceAfter = looks =>
+    looks.reduce((state, troubles, now) => afterLook(state, { ...look, troubles, now }), NO_STATE).troubles[0]
+      .notice.since
+  const [restart, dead] = [[bad('a', { restartOf: '1' })], [bad()]]
+  t.equal(sinceAfter([restart, restart, [], dead, dead, dead]), 3)
+  t.equal(sinceAfter([restart, restart, dead, dead, dead]), 0)
+  t.equal(sinceAfter([dead, dead, dead, [], dead]), 0, 'an open one keeps the time that was told')
+})
+
 t.test('what cannot be seen is not closed', async t => {
   const unseenAt = during(10, 60, 'machine 1')
   t.strictSame(play(90, during(0, 10, bad('a', { source: 'machine 1' })), { unseenAt }), [
