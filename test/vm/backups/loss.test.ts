@@ -101,7 +101,9 @@ await t.test('on three machines', { timeout: 0 }, async t => {
       ).then(async () => JSON.parse((await lab.run('backups', '--json')).out))
       t.match(machines[2].old, [{ path: /shop_db\/_data\.orlop-old-\d+$/, isHeld: false }])
       t.strictSame(await databases(), ['core-02'])
-      t.equal(await lab.script('core-03', 'journalctl -bq -u "shop.db.*" | wc -l'), '0\n', 'not for a moment')
+      const linesOf = async (boot: number) =>
+        Number(await lab.script('core-03', `journalctl -q -b ${boot} -u "shop.db.*" | wc -l`))
+      t.strictSame([(await linesOf(-1)) > 0, await linesOf(0)], [true, 0], 'not for a moment')
       t.strictSame(await postgres.tally(), tally)
       t.match(await lab.shown('backups'), /^0 .*core-03 has old data of shop/s)
     },
