@@ -47,7 +47,7 @@ export const SERVERS_LOSSES: readonly Mistake[] = [
     'and is not erased";',
   ),
   mistake('a value is not quoted', 'host/shell', 'script', 'shellQuote(String(part))', 'String(part)'),
-  mistake("an app's home is reset", 'takeover', 'host/remove', 'options.losesData ?', 'true ?'),
+  mistake("an app's home is reset", 'takeover', 'host/remove', 'options.losesData ? []', 'true ? []'),
   mistake(
     'a member goes while another is down',
     'takeover',
