@@ -167,16 +167,18 @@ t.test("a unit's journal over fleet is what journalctl prints", async t => {
   const ending = new AbortController()
   const got: string[] = []
   const done = (async () => {
-    for await (const line of units.journal(UNIT, { lines: 0, follow: true, output: 'cat' }, ending.signal))
+    for await (const line of units.journal(UNIT, { lines: 1, follow: true, output: 'cat' }, ending.signal))
       got.push(line)
   })()
-  await new Promise(resolve => setTimeout(resolve, 300))
+  // The last old entry shows that the reader has begun.
+  await until(() => got.length > 0)
+  const old = got.length
   await writer.write(lines(1_000_000_000, 4))
-  await until(() => got.length === 2)
+  await until(() => got.length === old + 2)
   ending.abort()
   await done
   await writer.end()
-  t.strictSame(got, ['line 1000000000', 'line 1000000002'])
+  t.strictSame(got.slice(old), ['line 1000000000', 'line 1000000002'])
 })
 
 t.test('a real file that is damaged anywhere is read in bounded time', async t => {

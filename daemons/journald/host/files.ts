@@ -91,6 +91,8 @@ export class OpenFiles {
     try {
       handle = await open(path, 'r')
       const source = await BlockSource.open(handle, { cache: this.#cache, signal: this.#signal })
+      // A writer makes a file before it writes the header. The next scan tries again.
+      if (source.size === 0) return void (await source.close())
       const file = await JournalFile.open(path, source)
       this.#refused.delete(identity)
       if (file.isTruncated)

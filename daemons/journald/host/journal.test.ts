@@ -21,6 +21,7 @@ async function all(journal: Journal, options?: ReadOptions): Promise<JournalEntr
 
 t.test('a folder with machines, and what is no journal in it', async t => {
   await writeFile(join(machine, 'text.journal'), 'no journal')
+  await writeFile(join(machine, 'just-made.journal'), '')
   await writeFile(join(machine, 'notes.txt'), 'not looked at')
   await copyFile(real, join(machine, 'system@1.journal~'))
   await writeFile(join(machine, 'half.journal~'), (await readFile(real)).subarray(0, 200))

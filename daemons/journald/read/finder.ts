@@ -2,6 +2,7 @@ import { JournalError } from '../codec/errors.ts'
 import type { Match } from '../query/match.ts'
 import { type Direction, EntryChain } from './chain.ts'
 import type { JournalFile } from './file.ts'
+import { lastOffset } from './seek.ts'
 
 /** A query, with the entries of each term as the file lists them. */
 type Node = { kind: 'leaf'; chain: EntryChain | undefined } | { kind: 'and' | 'or'; of: Node[] }
@@ -14,6 +15,8 @@ export class Finder {
   readonly #file: JournalFile
   readonly #match: Match | undefined
   #generation = -1
+  /** The offset of the last entry that the header counts. A term's list is read later, and may go on beyond it. */
+  #last = Number.POSITIVE_INFINITY
   #root: Node = { kind: 'or', of: [] }
 
   constructor(file: JournalFile, match: Match | undefined) {
@@ -32,9 +35,15 @@ export class Finder {
         this.#match === undefined
           ? { kind: 'leaf', chain: EntryChain.ofFile(this.#file) }
           : await this.#compile(this.#match)
+      if (this.#match !== undefined) this.#last = await lastOffset(this.#file)
       this.#generation = this.#file.generation
     }
-    return await nextOf(this.#root, from, direction)
+    const at = await nextOf(
+      this.#root,
+      direction === 'forward' ? from : Math.min(from, this.#last),
+      direction,
+    )
+    return at > this.#last ? 0 : at
   }
 
   async #compile(match: Match): Promise<Node> {

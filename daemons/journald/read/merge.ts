@@ -180,7 +180,7 @@ export class Merge {
       if (offset === 0) {
         reader.isAtEnd = true
         // Skip the existing entries, but not those written later.
-        if (this.#direction === 'forward') reader.offset = await lastOffset(reader.file)
+        if (this.#direction === 'forward') reader.offset = await this.#endOf(reader)
         return
       }
       reader.offset = offset
@@ -194,6 +194,13 @@ export class Merge {
       }
       if (await this.#isNew(reader)) return
     }
+  }
+
+  /** The last entry is asked for again unless it matches now: its writer may not have put it in a term's list yet. */
+  async #endOf({ file, finder }: Reader): Promise<number> {
+    const last = await lastOffset(file)
+    if (this.#match === undefined || last === 0) return last
+    return (await finder.next(last, 'forward')) === 0 ? last - 1 : last
   }
 
   async #nextOffset(reader: Reader): Promise<number> {

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { zstdDecompressSync } from 'node:zlib'
 import t from 'tap'
 import { JournalError } from '../codec/errors.ts'
+import { dataHeadBytes } from '../codec/object.ts'
 import { isMatch, type Match, parseMatches } from '../query/match.ts'
 import type { Direction } from './chain.ts'
 import type { JournalEntry } from './entry.ts'
@@ -33,6 +34,10 @@ async function read(
   const { match, direction = 'forward', start = direction === 'forward' ? 'head' : 'tail' } = reading
   const merge = new Merge({ match, direction, start, report: (_, error) => problems.push(error.message) })
   for (const file of files) await merge.add(file)
+  return await drain(merge)
+}
+
+async function drain(merge: Merge): Promise<JournalEntry[]> {
   const entries: JournalEntry[] = []
   for (let entry = await merge.next(); entry !== undefined; entry = await merge.next()) entries.push(entry)
   return entries
@@ -91,6 +96,37 @@ t.test('what is in two files comes once', async t => {
   t.equal((await read(files, { direction: 'backward' })).length, 100)
   // The same entries by another writer: numbers differ, times and contents do not.
   t.equal((await read([files[0]!, await open(await fixture('lz4'))])).length, 100)
+})
+
+t.test('a query that follows a busy writer gives each entry once', async t => {
+  const match = parseMatches([`_BOOT_ID=${BOOTS[1]}`])!
+  const whole = await fixture(NAMES[0]!)
+  const wanted = cursors(await read([await open(whole)], { match }))
+  const boot = whole.indexOf(`_BOOT_ID=${BOOTS[1]}`) - dataHeadBytes(true)
+  const [inFile, inList] = [152, boot + 56]
+  // The writer counts an entry in the header, and then in the list of each field. A reader sees the two at different times.
+  for (const [name, counted, listed] of [
+    ['the list is ahead', 90, 95],
+    ['the list is behind', 90, 89],
+  ] as const) {
+    const bytes = Buffer.from(whole)
+    bytes.writeUInt32LE(counted, inFile)
+    bytes.writeUInt32LE(whole.readUInt32LE(inList) - (100 - listed), inList)
+    const file = await open(bytes)
+    const merge = new Merge({
+      match,
+      direction: 'forward',
+      start: 'head',
+      report: (_, error) => t.error(error),
+    })
+    await merge.add(file)
+    const got = await drain(merge)
+    merge.beginFollowing()
+    whole.copy(bytes)
+    t.ok(await file.refresh())
+    await merge.grown([file])
+    t.strictSame(cursors([...got, ...(await drain(merge))]), wanted, name)
+  }
 })
 
 t.test('a file that ends before its time', async t => {
