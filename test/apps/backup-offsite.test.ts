@@ -166,7 +166,7 @@ t.test('SFTP and S3', LONG, async t => {
       )
     t.match(await fleetctl(to), /^1 sftp: needs .* host key; add --ssh-key FILE --known-hosts FILE\n$/)
     await hosts('key')
-    t.match(await fleetctl(`${to} --known-hosts hosts`), /^1 .*\n.*Host key verification failed/s)
+    t.match(await fleetctl(`${to} --known-hosts hosts`), /^1 .*\n.*cannot be reached: .*host key/s)
     await hosts('host')
     t.match(await fleetctl(`${to} --known-hosts hosts`), /^0 /)
     await viaOffsite(t, 'from SFTP')

@@ -11,6 +11,9 @@ const REASON_LENGTH_MAX = 300
 const RETRIES_MAX = { opening: 3, later: 6 }
 const NETWORK = /dial tcp|timeout|deadline|EOF|connection|no such host|\(50[234]\)/i
 const SSH = 'subprocess ssh: '
+/** restic may end before it has passed on all of ssh's lines, so the first of its warning has to be enough. */
+const HOST_KEY = /^@{20}|^No \S+ host key is known|^Host key verification failed/
+const WRONG_HOST_KEY = 'its host key is not the one that --known-hosts gave'
 const RETRY = /^(.*?) returned error, retrying after \S+: (.*)$/
 
 /** `ResticError` has one of `STATUS`, or 1. */
@@ -34,7 +37,7 @@ export class Complaints {
   #first = ''
   #fatal = ''
   #last = ''
-  #ssh = ''
+  #ssh = 'ssh has ended; check the address, the login and the host key'
   #verdict: number | undefined
 
   /** It is true once waiting for restic has no use. */
@@ -57,15 +60,19 @@ export class Complaints {
     const { message_type: type, message = '', error, item = '' } = jsonOf(line) ?? {}
     if (type === 'exit_error' || line.startsWith('Fatal:')) this.#fatal = type ? String(message) : line
     else if (type === 'error') this.#first ||= `${item && `${item}: `}${(error as Error)?.message ?? message}`
-    else if (line.startsWith(SSH)) this.#ssh = line.slice(SSH.length)
+    else if (line.startsWith(SSH)) this.#hearSsh(line.slice(SSH.length))
     else this.#last = line
+  }
+
+  #hearSsh(line: string): void {
+    if (this.#ssh !== WRONG_HOST_KEY) this.#ssh = HOST_KEY.test(line) ? WRONG_HOST_KEY : line
   }
 
   /** @param place names the repository's machine or URL; `secrets` are cut from restic's words */
   failure(exit: number, place: string, secrets: readonly string[]): ResticError {
     const status = this.#verdict ?? exit
     // restic only says that the connection was closed.
-    if (this.#ssh !== '' && this.#fatal.includes('unable to start the sftp session'))
+    if (this.#fatal.includes('unable to start the sftp session'))
       return new ResticError(STATUS.silent, `${place} cannot be reached: ${printable(this.#ssh)}`)
     const said =
       (this.isHopeless ? this.#fatal : this.#first) || this.#fatal || this.#last || `status ${exit}`
