@@ -1,6 +1,7 @@
 import { spawn } from 'node:child_process'
 import { constants } from 'node:os'
 import { errorCode, UserError } from '#lib/errors.ts'
+import { printable } from '#lib/printable.ts'
 import { prepareSnapshot, removeSnapshot } from './host/snapshot.ts'
 
 const FOLDER = '/run/orlop/snapshot'
@@ -55,7 +56,8 @@ export async function main(args: string[]): Promise<number> {
   }
   const [program, ...words] = rest[0] === '--' ? rest.slice(1) : rest
   if (!(command === 'run' && program) && !(command === 'clean' && rest.length === 0)) {
-    process.stderr.write("state-snapshot: expected 'run COMMAND' or 'clean'; see state-snapshot --help\n")
+    const problem = `expected 'run COMMAND' or 'clean', not '${printable(args.join(' '))}'`
+    process.stderr.write(`state-snapshot: ${problem}; see state-snapshot --help\n`)
     return 2
   }
   if (process.getuid?.() !== 0) throw new UserError('only root can make and remove snapshots', 'use sudo')

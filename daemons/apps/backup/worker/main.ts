@@ -1,6 +1,7 @@
 import { writeFileSync } from 'node:fs'
 import { readFile, writeFile } from 'node:fs/promises'
 import { describeFailure } from '#lib/errors.ts'
+import { printable } from '#lib/printable.ts'
 import { makePoints } from './host/points.ts'
 import { unpack } from './host/unpack.ts'
 import { ORDER_FILE, type Order, PROGRESS_FILE, RESULT_FILE, type Results } from './orders.ts'
@@ -13,10 +14,16 @@ usage: orlop-backup FOLDER   carries out FOLDER/${ORDER_FILE}, in a mount namesp
 /** `main` runs orlop-backup. A failure of the work is in its result, and leaves no failed unit behind. */
 export async function main(args: string[]): Promise<number> {
   const [folder = ''] = args
+  if (args.some(word => word === '--help' || word === '-h')) {
+    process.stdout.write(HELP)
+    return 0
+  }
   if (args.length !== 1 || !folder.startsWith('/')) {
-    const wantsHelp = args.some(word => /^--?h(elp)?$/.test(word))
-    process[wantsHelp ? 'stdout' : 'stderr'].write(HELP)
-    return wantsHelp ? 0 : 2
+    const given = printable(args.join(' '))
+    process.stderr.write(
+      `orlop-backup: expected one absolute path, not '${given}'; see orlop-backup --help\n`,
+    )
+    return 2
   }
   const order = JSON.parse(await readFile(`${folder}/${ORDER_FILE}`, 'utf8')) as Order
   const progress = (done: number): void => writeFileSync(`${folder}/${PROGRESS_FILE}`, String(done))
