@@ -192,7 +192,7 @@ export const ON_MACHINES: readonly Listed[] = [
     path: 'test/vm/snapshot-encrypted.test.ts',
     needs: 'machine',
     tier: 'long',
-    seconds: 400,
+    seconds: 600,
     image: 'quick',
     of: [...IMAGE, 'daemons/apps/backup/snapshot'],
   },

@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { silent } from '#lib/progress.ts'
 import { buildImage } from '../../build/host/image.ts'
+import { releasedIsMissing } from '../lib/released.ts'
 import { BOUND, ONE_CPU } from './lib/encrypted.ts'
 import { FILE_TIMEOUT_MS, machineFolder, startMachine } from './lib/guest.ts'
 import { openLaboratory, ROOT } from './lib/image.ts'
@@ -11,10 +12,12 @@ import { asRoot, BOOT_MS } from './lib/shell.ts'
 import {
   cutPower,
   DISK_BYTES,
+  fallsBack,
   fragment,
   growsAfterSnapshot,
   isSound,
   overflows,
+  refusesWrongExtent,
   showsOneInstant,
 } from './lib/snapshot.ts'
 import { makeTpm } from './lib/tpm.ts'
@@ -38,6 +41,10 @@ await t.test('STATE is encrypted and fragmented', step, async t => {
 })
 await t.test('a snapshot shows one instant', step, t => showsOneInstant(t, machine))
 await t.test('an overflow fails the snapshot, and no write', step, t => overflows(t, machine))
+await t.test('a wrong extent is refused before any write', step, t => refusesWrongExtent(t, machine))
 await t.test('the power is cut during a snapshot', step, t => cutPower(t, machine))
+await t.test('a power cut, and a fall-back to 7c77519a', { ...step, skip: releasedIsMissing }, t =>
+  fallsBack(t, machine, '/dev/mapper/orlop-state'),
+)
 await t.test('every file has its hash, and e2fsck finds nothing', step, t => isSound(t, machine))
 await t.test('STATE grows when the snapshot has ended', step, t => growsAfterSnapshot(t, machine))

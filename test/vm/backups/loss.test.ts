@@ -1,17 +1,25 @@
-// Three machines: a move under load, a planned restart, and the death of the machine with the data.
+// Three machines: a move under load, a planned update, and the death of the machine with the data.
 
+import { join } from 'node:path'
 import t from 'tap'
 import { HOST_FROM_GUEST } from '../../../build/vm/cluster/host/discovery.ts'
 import { Ntfy } from '../../lib/ntfy.ts'
 import { Lab, MACHINES } from '../apps/lab.ts'
+import { machineFolder } from '../lib/guest.ts'
 import { keptCluster } from '../lib/kept.ts'
+import { Releases } from '../lib/releases.ts'
 import { POSTGRES_SERVICE, Postgres } from './rows.ts'
 import { backUp, installBackup, isBetween, runInOrder, untilBackups } from './steps.ts'
 
 const MESSAGE_MS_MAX = 20 * 60_000
+const NEXT = '0.2.0'
 
 t.setTimeout(0)
 await t.test('on three machines', { timeout: 0 }, async t => {
+  // The release is built while the processors are free.
+  const releases = await Releases.open(join(await machineFolder(t), 'releases'))
+  t.teardown(() => releases.close())
+  await releases.offerWith(NEXT, ['backup'])
   const { orlop, image } = await keptCluster(t)
   const [lab, ntfy] = [await Lab.open(orlop.home), await Ntfy.start()]
   t.teardown(() => ntfy.close())
@@ -47,13 +55,11 @@ await t.test('on three machines', { timeout: 0 }, async t => {
       isBetween(t, await postgres.tally(), writer.acknowledged, writer.acknowledged + 1, 'after the move')
       t.match(await lab.shown('backups', '--on', 'core-02'), /^0 /)
     },
-    async 'a planned restart of the home gives no alert'(t) {
-      const boot = () => lab.script('core-03', 'cat /proc/sys/kernel/random/boot_id')
-      const before = await boot()
-      await orlop.run('ssh', 'core-03', '--', 'sudo locksmithctl reboot')
+    async 'a planned update of the home gives no alert'(t) {
+      t.match(await lab.script('core-03', releases.installScript(NEXT)), 'NEED_REBOOT')
       await lab.until('shop', 'its stop', ({ services }) => services[0].ready === 0)
       await lab.untilReady('shop')
-      t.not(await boot(), before)
+      t.equal(await lab.script('core-03', '. /etc/os-release; echo $VERSION_ID'), `${NEXT}\n`)
       await orlop.until('the end of its troubles', async () => {
         const { open, pending } = JSON.parse(
           (await lab.run('alerts', '--json')).out || '{"open":[],"pending":[0]}',

@@ -3,6 +3,7 @@
 import { mkdir } from 'node:fs/promises'
 import { silent } from '#lib/progress.ts'
 import { Cache } from '../../../build/cache/host/cache.ts'
+import { makeExtensions } from '../../../build/extensions/host/build.ts'
 import { buildSlot } from '../../../build/host/image.ts'
 import { openKeys } from '../../../build/release/host/keeper.ts'
 import { keysFolder } from '../../../build/release/host/keyring.ts'
@@ -70,6 +71,21 @@ export class Releases {
     const release = await makeRelease(planned, change(parts), { progress: silent })
     await publishChannel(this.#publisher, 'stable', { version, add: [version], days: CHANNEL_DAYS })
     return release
+  }
+
+  /** `offerWith` offers this checkout with some extensions. `words` join its kernel command line. */
+  async offerWith(version: string, names: string[], words: readonly string[] = []): Promise<void> {
+    const [cache, keys] = [await Cache.open(), this.#publisher.keyring.folder]
+    const sources = { root: ROOT, cache, keys, progress: silent, version, quick: true }
+    const extensions = await makeExtensions(names, sources)
+    await this.offer(version, parts => ({ ...parts, extensions, words: [...parts.words, ...words] }))
+  }
+
+  /** `installScript` has a machine install a version, as its timer would in time. Its locksmithd then does the rest. */
+  installScript(version: string): string {
+    return `sed -i '/^MIRROR=/d; /^TARGET=/d; /^SERVER=/d' /etc/coreos/update.conf
+      printf 'MIRROR=${this.mirror}\\nTARGET=${version}\\nSERVER=disabled\\n' >> /etc/coreos/update.conf
+      update_engine_client -update`
   }
 
   /** `update` has a machine install the newest release, which it boots at its next restart. */

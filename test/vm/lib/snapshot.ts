@@ -1,9 +1,14 @@
 // What a snapshot of STATE must do on a plain and on an encrypted disk alike.
 
+import { join } from 'node:path'
 import type { Test } from 'tap'
+import { silent } from '#lib/progress.ts'
 import type { Machine } from '../../../build/vm/machine/host/machine.ts'
-import { SETTLED, stateMiB } from './encrypted.ts'
-import { asRoot, BOOT_MS, once } from './shell.ts'
+import { layReleased } from '../../lib/released.ts'
+import { fetchUpdate, SETTLED, stateMiB } from './encrypted.ts'
+import { machineFolder } from './guest.ts'
+import { Releases } from './releases.ts'
+import { asRoot, BOOT_MS, once, reboot } from './shell.ts'
 
 export const DISK_BYTES = 8 * 1024 ** 3
 export const NOTHING_LEFT = 'linear'
@@ -11,7 +16,7 @@ export const NOTHING_LEFT = 'linear'
 export const LEFT = `dmsetup table orlop-origin | cut -d' ' -f3; dmsetup table --inactive orlop-origin | grep .
   dmsetup ls | grep -oE 'orlop-(cow|snapshot)'; ls /state | grep cow; grep -o /run/orlop/snapshot /proc/mounts`
 /** `HASHES` prints only what differs. It reads the disk, since the cache would hide a block that was overwritten. */
-export const HASHES = 'sync; echo 3 > /proc/sys/vm/drop_caches; md5sum --quiet -c /var/sums; echo hashes $?'
+const HASHES = 'sync; echo 3 > /proc/sys/vm/drop_caches; md5sum --quiet -c /var/sums; echo hashes $?'
 /** `HOLD` leaves a snapshot open in a unit, until /run/go appears. */
 export const HOLD = `rm -f /run/held /run/go
   systemd-run -q --collect -p KillMode=process state-snapshot run sh -c 'cd $SNAPSHOT && touch /run/held; until [ -e /run/go ]; do sleep 0.5; done'
@@ -46,6 +51,18 @@ const WRITER = `cd /var; longest=0
     done
     [ -e /run/stop ] && echo $longest && break
   done`
+
+const DECLINED = 'state-snapshot: no snapshot is taken:'
+/** This filefrag moves the first block of the file into /var/kept/victim, in a list that is otherwise flawless. */
+const WRONG_FILEFRAG = `#!/bin/bash
+victim=$(/usr/sbin/filefrag -e -b512 /var/kept/victim | awk -F '[:.]+' 'NR == 4 { print $4 + 0 }')
+/usr/sbin/filefrag "$@" | awk -F '[:.]+' -v victim=$victim 'NR != 4 { print; next }
+  { printf "0: 0..7: %d..%d: 8:\\n", victim, victim + 7 }
+  $6 > 8 { printf "0: 8..%d: %d..%d: %d:\\n", $3, $4 + 8, $5, $6 - 8 }'`
+
+/** `wrap` returns a script that puts a program into /var/NAME, for PATH. */
+export const wrap = (name: string, text: string): string =>
+  `mkdir -p /var/${name}; cat > /var/${name}/${name} << 'END'\n${text}\nEND\nchmod +x /var/${name}/${name}`
 
 /** `fragment` makes STATE nearly full, with its free room in hundreds of pieces, and records the hashes. */
 export async function fragment(t: Test, machine: Machine): Promise<void> {
@@ -91,6 +108,17 @@ export async function overflows(t: Test, machine: Machine): Promise<void> {
 export const OUT_OF_ROOM =
   'state-snapshot: the snapshot ran out of room, so what was read from it is invalid; make room on STATE, or try again when less is written'
 
+/** `refusesWrongExtent` plants a block of another file in the reserved file's list. */
+export async function refusesWrongExtent(t: Test, machine: Machine): Promise<void> {
+  const script = `${wrap('filefrag', WRONG_FILEFRAG)}
+    PATH=/var/filefrag:$PATH state-snapshot run dd if=/dev/zero of=/var/ballast bs=1M count=1 conv=notrunc,fsync
+    ${LEFT}; ${HASHES}`
+  t.equal(
+    await asRoot(machine, script),
+    `${DECLINED} byte 0 of the reserved file is not where filefrag says\n${NOTHING_LEFT}\nhashes 0`,
+  )
+}
+
 /** `cutPower` resets the machine while chunks are being copied to the store. */
 export async function cutPower(t: Test, machine: Machine): Promise<void> {
   const flood = 'dd if=/dev/zero of=/var/ballast bs=32K count=4000 oflag=direct conv=notrunc'
@@ -104,6 +132,27 @@ export async function cutPower(t: Test, machine: Machine): Promise<void> {
   await machine.waitBoot({ count, timeoutMs: BOOT_MS })
   const log = await asRoot(machine, 'cat /run/orlop/fsck.log')
   t.match(log, /^STATE: recovering journal\n(STATE: Clearing orphaned .*\n)*STATE: clean, .*$/)
+}
+
+/** `fallsBack` cuts the power with 7c77519a as the next slot, which must mount STATE from `device`. Then it returns to slot a. */
+export async function fallsBack(t: Test, machine: Machine, device: string): Promise<void> {
+  const work = await machineFolder(t)
+  const releases = await Releases.open(join(work, 'releases'))
+  t.teardown(() => releases.close())
+  const root = await layReleased(join(work, 'old'), '7c77519a')
+  const { buildSlot } = await import(join(root, 'build/host/image.ts'))
+  const { Cache } = await import(join(root, 'build/cache/host/cache.ts'))
+  const cache = await Cache.open()
+  const parts = await buildSlot({ root, progress: silent, quick: true, cache, version: '0.3.0' })
+  await releases.offer('0.3.0', () => parts)
+  await fetchUpdate(machine, releases)
+  await cutPower(t, machine)
+  t.match(machine.boots.at(-1), { slot: 'b', version: '0.3.0' })
+  t.equal(
+    await asRoot(machine, `${SETTLED}; findmnt -no SOURCE /state; ls /state/*.cow; ${HASHES}`),
+    `running\n${device}\n/state/snapshot.cow\nhashes 0`,
+  )
+  await reboot(machine, `${once('test -e /run/orlop/boot-complete')}; slotctl set-active a; systemctl reboot`)
 }
 
 /** `isSound` checks the whole file system. A snapshot is the only still view of it that works under LUKS too. */

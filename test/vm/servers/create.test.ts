@@ -6,6 +6,7 @@ import { cp, mkdir, symlink } from 'node:fs/promises'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import t from 'tap'
+import type { BackupRow } from '#lib/apps/backup/shapes.ts'
 import { sha256File } from '../../../build/host/image.ts'
 import { findCompose, findDocker } from '../../compat/lib/compose.ts'
 import { ROOT } from '../lib/image.ts'
@@ -81,6 +82,7 @@ await t.test('on three servers', { timeout: 0 }, async t => {
         said,
         /reader runs revision 1\nreader\.test does not point here yet: add A 192\.0\.2\.11, A 203\.0\.113\.12, A 203\.0\.113\.13/,
       )
+      t.match(said, /backed up to another machine\. Still unset:\n {2}an off-site place: .*\n {2}alerts: /)
       for (const server of servers) {
         await eventually(
           `HTTPS on ${server.name}`,
@@ -98,6 +100,15 @@ await t.test('on three servers', { timeout: 0 }, async t => {
         'Orlop',
         'UEFI has started it by its own entry',
       )
+    },
+    async 'the data is backed up with nothing set, and the restore is tested'(t) {
+      let row: BackupRow
+      await eventually('the first test of a restore', async () => {
+        row = JSON.parse(await ann.ssh(`core@${servers[0].address}`, 'fleetctl backups --json')).apps[0]
+        return row.test !== undefined
+      })
+      t.not(row.on.name, row.home.name)
+      t.match(row.test.services, { db: 'passed' })
     },
     async 'typed on the finished cluster it changes nothing'(t) {
       const before = [await ann.files(), await onAll(ann, STATE)]

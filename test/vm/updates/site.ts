@@ -1,10 +1,6 @@
 import { cp } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
-import { silent } from '#lib/progress.ts'
-import { Cache } from '../../../build/cache/host/cache.ts'
-import { makeExtensions } from '../../../build/extensions/host/build.ts'
-import { keysFolder } from '../../../build/release/host/keyring.ts'
 import { patience } from '../../lib/pace.ts'
 import type { Lab } from '../apps/lab.ts'
 import { useDockerOf } from '../apps/laptop.ts'
@@ -52,20 +48,7 @@ export class Site {
 
   /** Publishes this checkout as a release with the extension ingress. `words` join its kernel command line. */
   async offer(version: string, words: readonly string[] = []): Promise<void> {
-    const sources = {
-      root: ROOT,
-      cache: await Cache.open(),
-      keys: keysFolder(),
-      progress: silent,
-      version,
-      quick: true,
-    }
-    const extensions = await makeExtensions(['ingress'], sources)
-    await this.#releases.offer(version, parts => ({
-      ...parts,
-      extensions,
-      words: [...parts.words, ...words],
-    }))
+    await this.#releases.offerWith(version, ['ingress'], words)
   }
 
   /** Boots the image of this checkout, and installs the extension. */
@@ -102,12 +85,9 @@ export class Site {
     return this.lab.said('exec', 'reader', 'db', 'psql', '-U', 'postgres', '-Atc', text)
   }
 
-  /** Has a machine install a version, as its timer would in time. Its locksmithd then does the rest. */
+  /** Has a machine install a version. Its locksmithd then does the rest. */
   async install(machine: string, version: string): Promise<void> {
-    const script = `sed -i '/^MIRROR=/d; /^TARGET=/d; /^SERVER=/d' /etc/coreos/update.conf
-      printf 'MIRROR=${this.#releases.mirror}\\nTARGET=${version}\\nSERVER=disabled\\n' >> /etc/coreos/update.conf
-      update_engine_client -update`
-    const said = await this.lab.script(machine, script)
+    const said = await this.lab.script(machine, this.#releases.installScript(version))
     if (!said.includes('NEED_REBOOT')) throw new Error(`${machine} has not installed ${version}: ${said}`)
     this.note(`${machine} has installed ${version}`)
   }
