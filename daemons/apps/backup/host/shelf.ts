@@ -23,7 +23,7 @@ const FILE =
   /^\/v1\/repositories(\/(?:cluster|apps\/[a-z0-9][\w-]*(?:\.app)?)\/(?:config|(data|index|keys|locks|snapshots)\/(?:[0-9a-f]{64})?))$/
 const GREETING = /^(Data directory|Authentication|Private repositories|start server)/
 const START_MS_MAX = 60_000
-const START_LOOK_MS = 20
+const START_LOOK_MS = 100
 const IDLE_MS = 60_000
 const NO_ROOM = 507
 

@@ -1,6 +1,7 @@
 // A read-only view of STATE at one instant, while the machine goes on. docs/protocols/state-snapshot.md
 
-import { type FileHandle, mkdir, open, realpath, rm, statfs } from 'node:fs/promises'
+import { statfsSync } from 'node:fs'
+import { type FileHandle, mkdir, open, realpath, rm } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { describeFailure, UserError } from '#lib/errors.ts'
 import { isThere, unlessAbsent } from '#lib/host/files.ts'
@@ -91,7 +92,9 @@ class Snapshot implements StateSnapshot {
     this.#lock = lock
     this.#devices = devices
     // A release that fails here is repeated, and reported, by the disposal.
-    const watch = () => this.#inTurn(() => this.#releaseIfFull()).catch(() => undefined)
+    const watch = (): void => {
+      if (freeBytes() < FREE_BYTES_MIN) this.#inTurn(() => this.#release()).catch(() => undefined)
+    }
     this.#timer = setInterval(watch, ROOM_POLL_MS).unref()
   }
 
@@ -157,9 +160,8 @@ class Snapshot implements StateSnapshot {
   }
 
   /** The machine's own data matters more than a copy of it. The mounts stay, and give errors. */
-  async #releaseIfFull(): Promise<void> {
+  async #release(): Promise<void> {
     if (this.#phase === 'released' || this.#phase === 'disposed') return
-    if ((await freeBytes()) >= FREE_BYTES_MIN) return
     this.#phase = 'released'
     await releaseStore()
   }
@@ -182,8 +184,9 @@ async function takeLock(): Promise<FileHandle> {
   }
 }
 
-async function freeBytes(): Promise<number> {
-  const { bavail, bsize } = await statfs(STATE)
+/** ext4 answers from memory, also while it is frozen. A thread for that would cost more than the call. */
+function freeBytes(): number {
+  const { bavail, bsize } = statfsSync(STATE)
   return bavail * bsize
 }
 
@@ -197,7 +200,7 @@ async function makeDevices(): Promise<Devices> {
   if (devices.has(SNAPSHOT)) throw new UserError('a program still has files of the last snapshot open')
   const table = await readOrigin()
   if (table.kind !== 'linear') throw new UserError(`the device ${ORIGIN} has an unknown table`)
-  const size = chooseSize(await freeBytes())
+  const size = chooseSize(freeBytes())
   if (size.kind === 'declined') throw new UserError(size.why)
   const cow = await makeStore(table.backing, size.bytes)
   // On a writable device even a read-only mount would delete the files that were unlinked but open.
