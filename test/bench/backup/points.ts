@@ -19,12 +19,35 @@ const BEAT = `mkfifo /tmp/never; exec 3<> /tmp/never
 { echo 'pragma journal_mode=wal; create table if not exists beats (at);'
   while :; do echo "insert into beats values (unixepoch('subsec'));"; read -t 0.05 <&3; done; } | sqlite3 /data/beats`
 const SERVICE = { image: 'sqlite', init: true, command: ['sh', '-c', BEAT], volumes: ['db:/data'] }
-const cpuOf = (...groups: string[]): string =>
-  `cd /sys/fs/cgroup; cat ${groups.map(group => `${group}/cpu.stat`).join(' ')} 2> /dev/null | awk '/^usage_usec/ { sum += $2 } END { print sum / 1e6 }'`
+/** It prints the seconds of restic's slices, of appd, and since the boot. */
+const SECONDS = `cd /sys/fs/cgroup
+cpu() { cat "$@" 2> /dev/null | awk '/^usage_usec/ { sum += $2 } END { print sum / 1e6 }'; }
+echo $(cpu $SLICE/cpu.stat) $(cpu system.slice/appd.service/cpu.stat) $(cut -d' ' -f1 /proc/uptime)`
+
+/** What one machine has spent, in seconds. */
+interface Spent {
+  slice: number
+  appd: number
+  wall: number
+}
 
 interface Turn {
-  cpuSeconds: number
+  /** Of the home and of the backup machine. */
+  spent: Spent[]
   pauseMs: number
+}
+
+/** `roundOf` charges a point with what appd spends beyond its ordinary work, which the plain turn shows. */
+function roundOf(point: Turn, plain: Turn) {
+  const ofPoint = point.spent.map(({ slice, appd, wall }, at) => {
+    const idle = plain.spent[at]!
+    return slice + Math.max(0, appd - (idle.appd / idle.wall) * wall)
+  })
+  const sum = (parts: number[]): number => parts.reduce((a, b) => a + b)
+  return {
+    point: { ...point, cpuSeconds: sum(ofPoint) },
+    plain: { ...plain, cpuSeconds: sum(plain.spent.map(({ slice }) => slice)) },
+  }
 }
 
 /** `measurePoints` backs up a database on the machine of etcd's leader, by `fleetctl backup` and by plain restic in turn. */
@@ -41,18 +64,19 @@ export async function measurePoints(progress: Progress) {
     task.end()
     task = progress.begin(`Backing up ${megabytes} MB`)
     await bench.growTo(megabytes)
-    const [points, plain] = [[] as Turn[], [] as Turn[]]
+    const rounds = []
     // The first round stores all that is new.
     for (let round = 0; round <= ROUNDS; round++) {
       await bench.scatter()
-      const turns = [await bench.point(), await bench.plain()]
-      if (round > 0) for (const [at, side] of [points, plain].entries()) side.push(turns[at]!)
+      const turns = roundOf(await bench.point(), await bench.plain())
+      if (round > 0) rounds.push(turns)
     }
-    results.push({ megabytes, points, plain })
+    results.push({ megabytes, points: rounds.map(one => one.point), plain: rounds.map(one => one.plain) })
   }
   task.end()
   const elections = (await raftOf(lab)).term - termBefore
-  const of = (turns: Turn[], field: keyof Turn): number => median(turns.map(turn => turn[field]))
+  const of = (turns: (Turn & { cpuSeconds: number })[], field: 'cpuSeconds' | 'pauseMs'): number =>
+    median(turns.map(turn => turn[field]))
   const ratios = results.map(({ points, plain }) =>
     median(points.map((turn, at) => turn.cpuSeconds / plain[at]!.cpuSeconds)),
   )
@@ -142,25 +166,26 @@ class Bench {
   }
 
   point(): Promise<Turn> {
-    return this.#measure(['backup.slice', 'system.slice/appd.service'], () => backUp(this.#lab, 'shop'))
+    return this.#measure('backup.slice', () => backUp(this.#lab, 'shop'))
   }
 
   plain(): Promise<Turn> {
-    return this.#measure(['plain.slice'], () => this.#restic('backup /var/lib/docker/volumes/shop_db/_data'))
+    return this.#measure('plain.slice', () => this.#restic('backup /var/lib/docker/volumes/shop_db/_data'))
   }
 
-  /** The processor time is that of both machines. */
-  async #measure(groups: string[], work: () => Promise<unknown>): Promise<Turn> {
-    const cpu = async (): Promise<number> =>
-      (
-        await Promise.all([this.#home, this.#keeper].map(name => this.#lab.script(name, cpuOf(...groups))))
-      ).reduce((sum, text) => sum + Number(text), 0)
+  async #measure(slice: string, work: () => Promise<unknown>): Promise<Turn> {
+    const read = async (name: string): Promise<number[]> =>
+      (await this.#lab.script(name, `SLICE=${slice}; ${SECONDS}`)).split(' ').map(Number)
+    const readBoth = (): Promise<number[][]> => Promise.all([this.#home, this.#keeper].map(read))
     const first = await this.#sql('beats', 'select max(rowid) from beats;')
-    const before = await cpu()
+    const before = await readBoth()
     await work()
-    const cpuSeconds = (await cpu()) - before
+    const spent = (await readBoth()).map((after, machine): Spent => {
+      const since = (at: number): number => after[at]! - before[machine]![at]!
+      return { slice: since(0), appd: since(1), wall: since(2) }
+    })
     const gaps = `select at - lag(at) over (order by rowid) as gap from beats where rowid > ${Number(first)}`
-    return { cpuSeconds, pauseMs: 1000 * Number(await this.#sql('beats', `select max(gap) from (${gaps});`)) }
+    return { spent, pauseMs: 1000 * Number(await this.#sql('beats', `select max(gap) from (${gaps});`)) }
   }
 
   async #restic(words: string): Promise<void> {
