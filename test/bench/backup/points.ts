@@ -24,7 +24,7 @@ const SECONDS = `cd /sys/fs/cgroup
 cpu() { cat "$@" 2> /dev/null | awk '/^usage_usec/ { sum += $2 } END { print sum / 1e6 }'; }
 echo $(cpu $SLICE/cpu.stat) $(cpu system.slice/appd.service/cpu.stat) $(cut -d' ' -f1 /proc/uptime)`
 
-/** What one machine has spent, in seconds. */
+/** `Spent` holds the seconds of one machine in one turn. */
 interface Spent {
   slice: number
   appd: number
