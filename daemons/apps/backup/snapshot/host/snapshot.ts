@@ -93,7 +93,7 @@ class Snapshot implements StateSnapshot {
     this.#devices = devices
     // A release that fails here is repeated, and reported, by the disposal.
     const watch = (): void => {
-      if (freeBytes() < FREE_BYTES_MIN) this.#inTurn(() => this.#release()).catch(() => undefined)
+      if (!hasRoom()) this.#inTurn(() => this.#release()).catch(() => undefined)
     }
     this.#timer = setInterval(watch, ROOM_POLL_MS).unref()
   }
@@ -188,6 +188,15 @@ async function takeLock(): Promise<FileHandle> {
 function freeBytes(): number {
   const { bavail, bsize } = statfsSync(STATE)
   return bavail * bsize
+}
+
+/** Room that cannot be measured counts as none: the snapshot is given up, and the two passes serve. */
+function hasRoom(): boolean {
+  try {
+    return freeBytes() >= FREE_BYTES_MIN
+  } catch {
+    return false
+  }
 }
 
 /** `makeDevices` ends with the origin's next table loaded. Nothing is copied to the store until that is resumed. */
