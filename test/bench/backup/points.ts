@@ -35,6 +35,7 @@ interface Turn {
   /** Of the home and of the backup machine. */
   spent: Spent[]
   pauseMs: number
+  elections: number
 }
 
 /** `roundOf` charges a point with what appd spends beyond its ordinary work, which the plain turn shows. */
@@ -59,6 +60,7 @@ export async function measurePoints(progress: Progress) {
   await installBackup(lab, MACHINES)
   const bench = await Bench.open(lab)
   const termBefore = (await raftOf(lab)).term
+  const elections = { points: 0, plain: 0 }
   const results = []
   for (const megabytes of SIZES_MB) {
     task.end()
@@ -69,12 +71,14 @@ export async function measurePoints(progress: Progress) {
     for (let round = 0; round <= ROUNDS; round++) {
       await bench.scatter()
       const turns = roundOf(await bench.point(), await bench.plain())
+      elections.points += turns.point.elections
+      elections.plain += turns.plain.elections
       if (round > 0) rounds.push(turns)
     }
     results.push({ megabytes, points: rounds.map(one => one.point), plain: rounds.map(one => one.plain) })
   }
   task.end()
-  const elections = (await raftOf(lab)).term - termBefore
+  const between = (await raftOf(lab)).term - termBefore - elections.points - elections.plain
   const of = (turns: (Turn & { cpuSeconds: number })[], field: 'cpuSeconds' | 'pauseMs'): number =>
     median(turns.map(turn => turn[field]))
   const ratios = results.map(({ points, plain }) =>
@@ -102,21 +106,25 @@ export async function measurePoints(progress: Progress) {
       '≤',
       PAUSE_GROWTH_MAX,
     ],
-    ['elections of etcd', elections, '≤', 0],
+    ['elections of etcd during points', elections.points, '≤', 0],
   ]
   return {
-    text: paragraphs(table(headings, rows), `Elections of etcd meanwhile: ${elections}.`),
+    text: paragraphs(
+      table(headings, rows),
+      `Elections of etcd: ${elections.points} during points, ${elections.plain} during plain restic, ${between} in between.`,
+    ),
     goals,
     results,
   }
 }
 
-async function raftOf(lab: Lab): Promise<{ term: number; leader: string }> {
+async function raftOf(lab: Lab): Promise<{ term: number; leader: string; ids: Map<string, string> }> {
   const ask = 'curl -s -d {} 127.0.0.1:2379/v3/maintenance/status'
   const answers = await Promise.all(MACHINES.map(async name => JSON.parse(await lab.script(name, ask))))
   const leader = MACHINES[answers.findIndex(({ header, leader }) => header.member_id === leader)]
   if (leader === undefined) throw new UserError('etcd has no leader')
-  return { term: Math.max(...answers.map(({ raftTerm }) => Number(raftTerm))), leader }
+  const ids = new Map(MACHINES.map((name, at) => [name, BigInt(answers[at].header.member_id).toString(16)]))
+  return { term: Math.max(...answers.map(({ raftTerm }) => Number(raftTerm))), leader, ids }
 }
 
 class Bench {
@@ -147,6 +155,10 @@ class Bench {
       bench.#keeper,
       `systemd-run --slice=plain.slice restic-rest-server --no-auth --path /var/plain --listen :${PLAIN_PORT}`,
     )
+    // An emulated processor starts cold after each switch of tasks, so restic's seconds depend on how often it must yield.
+    const weight = '$(systemctl show --value -p CPUWeight backup.slice)'
+    for (const name of [leader, bench.#keeper])
+      await lab.script(name, `systemctl set-property --runtime plain.slice CPUWeight=${weight}`)
     await bench.#sql('rows', 'create table rows (id integer primary key, count, pad);')
     await bench.#restic('init')
     return bench
@@ -177,6 +189,7 @@ class Bench {
     const read = async (name: string): Promise<number[]> =>
       (await this.#lab.script(name, `SLICE=${slice}; ${SECONDS}`)).split(' ').map(Number)
     const readBoth = (): Promise<number[][]> => Promise.all([this.#home, this.#keeper].map(read))
+    const term = await this.#lead()
     const first = await this.#sql('beats', 'select max(rowid) from beats;')
     const before = await readBoth()
     await work()
@@ -185,7 +198,18 @@ class Bench {
       return { slice: since(0), appd: since(1), wall: since(2) }
     })
     const gaps = `select at - lag(at) over (order by rowid) as gap from beats where rowid > ${Number(first)}`
-    return { spent, pauseMs: 1000 * Number(await this.#sql('beats', `select max(gap) from (${gaps});`)) }
+    const pauseMs = 1000 * Number(await this.#sql('beats', `select max(gap) from (${gaps});`))
+    return { spent, pauseMs, elections: (await raftOf(this.#lab)).term - term }
+  }
+
+  /** `#lead` makes the home etcd's leader again if it has lost an election, and returns the term. */
+  async #lead(): Promise<number> {
+    const { term, leader, ids } = await raftOf(this.#lab)
+    if (leader === this.#home) return term
+    const said = await this.#lab.script(leader, `etcdctl move-leader ${ids.get(this.#home)}`)
+    const now = await raftOf(this.#lab)
+    if (now.leader !== this.#home) throw new UserError(`${this.#home} does not become etcd's leader: ${said}`)
+    return now.term
   }
 
   async #restic(words: string): Promise<void> {
