@@ -91,7 +91,6 @@ await t.test('on three servers', { timeout: 0 }, async t => {
         t.equal((await site.visit(URL, server)).body, 'OK', server.name)
       }
       t.equal(pebble.issued, 1)
-      t.equal((await ann.said('status')).match(/healthy +member/g).length, 3)
       t.equal(await sha256File(servers[2].dataDisk), data, 'the data disk has the same hash')
       const current =
         'cd /sys/firmware/efi/efivars; n=$(od -An -j4 -tx2 BootCurrent-* | tr -d " " | tr a-f A-F); tr -d "\\0" < Boot$n-*'
@@ -109,6 +108,7 @@ await t.test('on three servers', { timeout: 0 }, async t => {
       })
       t.not(row.on.name, row.home.name)
       t.match(row.test.services, { db: 'passed' })
+      t.equal((await ann.said('status')).match(/ healthy +member/g).length, 3)
     },
     async 'typed on the finished cluster it changes nothing'(t) {
       const before = [await ann.files(), await onAll(ann, STATE)]
