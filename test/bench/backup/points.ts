@@ -155,7 +155,7 @@ class Bench {
       bench.#keeper,
       `systemd-run --slice=plain.slice restic-rest-server --no-auth --path /var/plain --listen :${PLAIN_PORT}`,
     )
-    // An emulated processor starts cold after each switch of tasks, so restic's seconds depend on how often it must yield.
+    // A task is charged for the interrupts that come while it runs, so both sides must yield equally often.
     const weight = '$(systemctl show --value -p CPUWeight backup.slice)'
     for (const name of [leader, bench.#keeper])
       await lab.script(name, `systemctl set-property --runtime plain.slice CPUWeight=${weight}`)
