@@ -63,8 +63,9 @@ const EXIT_INTERRUPTED = 130
 // This program only borrows tap's reader. It is not a test, and tap must not time it out.
 t.setTimeout(0)
 
-// No test may depend on Debian's snapshot service, or load it.
+// No test may depend on Debian's snapshot service or the Node project's server, or load them.
 process.env.ORLOP_DEBIAN_SNAPSHOT ||= 'off'
+process.env.ORLOP_NODE_MIRROR = 'off'
 
 const root = resolve(import.meta.dirname, '..')
 

@@ -7,6 +7,7 @@ import { UserError } from '#lib/errors.ts'
 export const KINDS: Readonly<Record<string, string>> = {
   debs: 'downloaded packages',
   'debs-partial': 'unfinished downloads',
+  node: 'downloaded releases of Node',
   indexes: 'package indexes',
   unpacked: 'unpacked packages',
   tools: 'QEMU and other tools',

@@ -18,6 +18,14 @@ export interface LockedPackage {
   date?: number
 }
 
+/** A release of the Node project. It counts only while it is above the pinned npm package, in the same major line. */
+export interface LockedNode {
+  /** Such as `24.25.1`. */
+  version: string
+  /** Of the release's `linux-x64.tar.gz`. */
+  sha256: string
+}
+
 /** The content of `image/packages.lock.json`: exactly which packages the image and its tools are made of. */
 export interface Lock {
   version: 1
@@ -36,6 +44,8 @@ export interface Lock {
   /** Only when variants add packages: the hash of the request without them, and of what each one adds. */
   base?: string
   variants?: Record<string, string>
+  /** Absent: the daemons run on the pinned npm package. */
+  node?: LockedNode
 }
 
 /** The group from whose packages an image takes only firmware files and microcode. A lock may lack it. */
@@ -55,6 +65,9 @@ const PACKAGE_FIELDS: Record<Exclude<keyof LockedPackage, 'date'>, RegExp> = {
   suite: /^[a-z][a-z0-9-]*$/,
   path: /^pool\/(?!.*\/\.\.\/)[A-Za-z0-9+._~%:/-]+\.deb$/,
 }
+
+/** `NODE_VERSION` matches a release, without the `v`. Versions become parts of URLs, so nothing else may pass. */
+const NODE_VERSION = /^(0|[1-9]\d{0,5})\.(0|[1-9]\d{0,5})\.(0|[1-9]\d{0,5})$/
 
 /**
  * Parses a lock file.
@@ -106,7 +119,20 @@ export function parseLock(text: string, fileName: string): Lock {
   for (const key of ['extensions', 'variants'] as const)
     if (lock[key] !== undefined && (typeof lock[key] !== 'object' || lock[key] === null))
       throw bad(`${key} must be an object`)
+  if (lock.node !== undefined && !isLockedNode(lock.node))
+    throw bad('node must have a version such as "24.1.0" and a sha256')
   return lock
+}
+
+/** Whether a value is the version of a release of Node, such as `24.1.0`. */
+export function isNodeVersion(value: unknown): value is string {
+  return typeof value === 'string' && NODE_VERSION.test(value)
+}
+
+function isLockedNode(node: LockedNode | null): boolean {
+  return (
+    isNodeVersion(node?.version) && typeof node.sha256 === 'string' && PACKAGE_FIELDS.sha256.test(node.sha256)
+  )
 }
 
 function isDate(seconds: number): boolean {
@@ -122,9 +148,21 @@ export function unknownKeys(lock: Lock): string[] {
   return [
     ...others(
       lock,
-      ['version', 'date', 'request', 'suites', 'groups', 'packages', 'extensions', 'base', 'variants'],
+      [
+        'version',
+        'date',
+        'request',
+        'suites',
+        'groups',
+        'packages',
+        'extensions',
+        'base',
+        'variants',
+        'node',
+      ],
       '',
     ),
+    ...others(lock.node ?? {}, ['version', 'sha256'], 'node.'),
     ...lock.suites.flatMap((suite, at) => others(suite, ['name', 'archive', 'date'], `suites[${at}].`)),
     ...lock.packages.flatMap((item, at) =>
       others(item, [...Object.keys(PACKAGE_FIELDS), 'date'], `packages[${at}].`),
@@ -164,6 +202,7 @@ export function formatLock(lock: Lock): string {
     ...hashes('extensions'),
     ...(lock.base === undefined ? [] : [`  "base": ${JSON.stringify(lock.base)},`]),
     ...hashes('variants'),
+    ...(lock.node === undefined ? [] : [`  "node": ${JSON.stringify(lock.node, ['version', 'sha256'])},`]),
     `  "packages": [\n${lines(packages, '    ')}\n  ]`,
     '}',
     '',
@@ -215,6 +254,7 @@ export function describeLockChange(old: Lock | undefined, now: Lock): string[] {
     else if (was.version !== is.version) lines.push(`changed ${name} ${was.version} → ${is.version}`)
     else if (was.sha256 !== is.sha256) lines.push(`changed ${name} ${is.version}: other content`)
   }
+  lines.push(...describeNodeChange(old?.node, now.node))
   for (const group of Object.keys(now.groups).sort()) {
     const old_ = new Set(old?.groups[group] ?? [])
     const new_ = new Set(now.groups[group])
@@ -224,4 +264,11 @@ export function describeLockChange(old: Lock | undefined, now: Lock): string[] {
     if (old !== undefined && gone.length > 0) lines.push(`group ${group} loses ${gone.join(', ')}`)
   }
   return lines
+}
+
+function describeNodeChange(was: LockedNode | undefined, is: LockedNode | undefined): string[] {
+  if (was === undefined) return is === undefined ? [] : [`added Node ${is.version}`]
+  if (is === undefined) return [`removed Node ${was.version}`]
+  if (was.version !== is.version) return [`changed Node ${was.version} → ${is.version}`]
+  return was.sha256 === is.sha256 ? [] : [`changed Node ${is.version}: other content`]
 }

@@ -9,6 +9,7 @@ import { firmwareOf, type Lock, packagesOf } from '../deb/lock.ts'
 import { selectModules } from '../kernel/host/modules.ts'
 import { checkKernelConfig } from '../kernel/options.ts'
 import { type KernelParts, kernelParts } from '../kernel/package.ts'
+import { nodeToPack } from '../node/host/locked.ts'
 import type { Content, FileEntry, TreeEntry } from '../rootfs/entry.ts'
 import { readContent } from '../rootfs/host/read-content.ts'
 import { together } from '../together.ts'
@@ -57,7 +58,10 @@ export async function prepareParts(
   const unpack = (group: string, title: string, signal: AbortSignal): Promise<PackageContents[]> =>
     unpackPackages(packagesOf(lock, group), debs, { ...context, xz, title, signal })
   const { binary, rest } = await together(without.signal, {
-    binary: signal => (request.isOutline ? outlineBinary(root) : buildBinary({ root, ...context, signal })),
+    binary: signal =>
+      request.isOutline
+        ? outlineBinary(root)
+        : buildBinary({ root, ...context, signal, node: nodeToPack(lock.node, { ...context, signal }) }),
     rest: async signal => {
       // The kernel goes first, because indexing its modules is the longest step and uses only one processor.
       const kernel = await unpack('kernel', 'the kernel', signal)

@@ -10,14 +10,14 @@ import { readTrustedKeys } from './release.ts'
 export const REQUEST = 'image/packages.json'
 const KEYS = 'image/keys'
 
-/** Reads the keys that may sign package indexes. */
-export async function readKeyFolder(root: string): Promise<Key[]> {
-  const names = (await readdir(join(root, KEYS))).filter(name => name.endsWith('.asc')).sort()
+/** Reads the keys of one folder, by default those that may sign package indexes. Folders below it do not count. */
+export async function readKeyFolder(root: string, folder: string = KEYS): Promise<Key[]> {
+  const names = (await readdir(join(root, folder))).filter(name => name.endsWith('.asc')).sort()
   if (names.length === 0)
-    throw new UserError(`${KEYS} holds no keys (*.asc)`, 'restore it from the repository')
+    throw new UserError(`${folder} holds no keys (*.asc)`, 'restore it from the repository')
   const files = names.map(async name => ({
-    name: `${KEYS}/${name}`,
-    text: await readData(root, `${KEYS}/${name}`),
+    name: `${folder}/${name}`,
+    text: await readData(root, `${folder}/${name}`),
   }))
   return await readTrustedKeys(await Promise.all(files))
 }

@@ -152,10 +152,11 @@ export async function refreshLock(
   return { lock, changes: describeLockChange(previous, lock) }
 }
 
-/** Makes a lock for the request of the context and for these variants. */
+/** Makes a lock for the request of the context and for these variants. It keeps the Node of the previous lock. */
 export async function lockVariants(context: RelockContext, variants: readonly Variant[]): Promise<Lock> {
   const lock = await makeLock({ ...context, request: withVariants(context.request, variants) })
-  return withVariantHashes(lock, context.request, variants)
+  const node = context.previous?.node
+  return withVariantHashes(node === undefined ? lock : { ...lock, node }, context.request, variants)
 }
 
 /** The context for locking `image/packages.json`, without variants and extensions. */

@@ -1,0 +1,114 @@
+import { execFile } from 'node:child_process'
+import { readFile, rm } from 'node:fs/promises'
+import { text } from 'node:stream/consumers'
+import { promisify } from 'node:util'
+import { describeFailure, UserError } from '#lib/errors.ts'
+import { printable } from '#lib/printable.ts'
+import { pinnedNode } from '../../bundle/host/pinned.ts'
+import { trimIcu } from '../../bundle/icu.ts'
+import { RUNTIME_FLAGS } from '../../bundle/programs.ts'
+import type { LockedNode } from '../../deb/lock.ts'
+import { withoutPassword } from '../../deb/mirrors.ts'
+import {
+  INDEX_PATH,
+  lockedFromSums,
+  type NodeRelease,
+  nodeMirror,
+  pathsOf,
+  securityReleases,
+  UPGRADE_HINT,
+} from '../layout.ts'
+import { replacingNode } from './locked.ts'
+import { fetchBounded } from './mirror.ts'
+import { verifiedSums } from './signature.ts'
+import { type NodeContext, unpackNode } from './tarball.ts'
+
+/** The index has about 350 kB, and signed sums about 4 kB. */
+const INDEX = { bytesMax: 8e6, msMax: 180_000 }
+const SUMS = { bytesMax: 100e3, msMax: 180_000 }
+/** Node starts in a fraction of a second, but the builder has the lowest priority on a machine that may be busy. */
+const START_MS_MAX = 120_000
+/** Causes quote the mirror and the new binary, so their length is bounded. */
+const CAUSE_CHARACTERS_MAX = 400
+
+export interface NodeRefresh {
+  /** The entry for the lock: the old one unless `to` differs from `from`. */
+  node: LockedNode | undefined
+  /** The versions in use before and after. */
+  from: string
+  to: string
+  /** The security releases above `from`, oldest first, whether or not the last one was taken. */
+  releases: NodeRelease[]
+  /** One line that says why Node stays as it is, and what to do. */
+  trouble?: string
+}
+
+/**
+ * Takes the newest security release of the major line in use, if it is above the Node in use, is signed by a key in
+ * image/keys/node, and runs here. Its tarball is then in the cache. A failure is returned as `trouble`, because
+ * Debian's fixes must go out all the same. With `ORLOP_NODE_MIRROR=off` nothing is asked, and that is no trouble.
+ *
+ * @param context its `now` is in seconds since the epoch
+ * @throws the reason of the signal
+ */
+export async function refreshNode(
+  root: string,
+  locked: LockedNode | undefined,
+  context: NodeContext & { now?: number },
+): Promise<NodeRefresh> {
+  const { signal, now = Date.now() / 1000 } = context
+  const from = (replacingNode(locked) ?? pinnedNode()).version
+  const kept: NodeRefresh = { node: locked, from, to: from, releases: [] }
+  try {
+    const mirror = nodeMirror(process.env)
+    if (mirror === undefined) return kept
+    const indexUrl = `${mirror}/${INDEX_PATH}`
+    const index = await fetchBounded(indexUrl, INDEX, signal, text)
+    kept.releases = securityReleases(index, from, withoutPassword(indexUrl))
+    const to = kept.releases.at(-1)?.version
+    if (to === undefined) return kept
+    const sumsUrl = `${mirror}/${pathsOf(to).sums}`
+    const name = withoutPassword(sumsUrl)
+    const sums = await verifiedSums(root, await fetchBounded(sumsUrl, SUMS, signal, text), name, now)
+    const node = lockedFromSums(sums, to, name)
+    await tryNode(node, context)
+    return { ...kept, node, to }
+  } catch (error) {
+    signal?.throwIfAborted()
+    return { ...kept, trouble: `Node stays at ${from}: ${describeTrouble(error)}` }
+  }
+}
+
+function describeTrouble(error: unknown): string {
+  const isOwn = error instanceof UserError
+  const cause = isOwn ? error.message : (describeFailure(error) ?? String(error))
+  const hint = isOwn && error.hint !== undefined ? `; ${error.hint}` : ''
+  return printable(cause.slice(0, CAUSE_CHARACTERS_MAX) + hint)
+}
+
+/** A Node that cannot be packed or started must not reach the lock, where it would stop every later build. */
+async function tryNode(node: LockedNode, context: NodeContext): Promise<void> {
+  const path = context.cache.partialPath()
+  const unfit = (problem: string) => new UserError(`Node ${node.version} ${problem}`, UPGRADE_HINT)
+  try {
+    await unpackNode(node, path, context)
+    const { stdout } = await promisify(execFile)(path, [...RUNTIME_FLAGS, '--print', 'process.version'], {
+      env: {},
+      signal: context.signal,
+      timeout: START_MS_MAX,
+      killSignal: 'SIGKILL',
+    }).catch(error => {
+      const complaint = error.stderr?.replaceAll(`${path}: `, '').trim().split('\n')[0]
+      throw unfit(`does not start: ${complaint || error.signal || `status ${error.code}`}`)
+    })
+    if (stdout.trim() !== `v${node.version}`) throw unfit(`reports the version '${stdout.trim()}'`)
+    const bytes = await readFile(path)
+    try {
+      trimIcu(bytes)
+    } catch (error) {
+      throw unfit(`cannot be packed: ${(error as Error).message}`)
+    }
+  } finally {
+    await rm(path, { force: true })
+  }
+}

@@ -1,0 +1,34 @@
+import { readCleartextMessage, verify } from 'openpgp'
+import { UserError } from '#lib/errors.ts'
+import { readKeyFolder } from '../../deb/host/keys.ts'
+import { MIRROR_HINT, UPGRADE_HINT } from '../layout.ts'
+
+/** Node's keys lie apart from Debian's, so that neither project can sign for the other. */
+const KEYS = 'image/keys/node'
+
+/**
+ * Returns the signed text of a clearsigned file, if one of Node's release keys has signed it.
+ *
+ * @param name how to call the file in messages
+ * @param now seconds since the epoch
+ * @throws UserError
+ */
+export async function verifiedSums(root: string, signed: string, name: string, now: number): Promise<string> {
+  const keys = await readKeyFolder(root, KEYS)
+  try {
+    const message = await readCleartextMessage({ cleartextMessage: signed })
+    const signers = message.getSigningKeyIDs()
+    if (signers.length > 0 && !signers.some(id => keys.some(key => key.getKeys(id).length > 0)))
+      throw new UserError(
+        `${name}: is signed by the key ${signers[0]!.toHex().toUpperCase()}, which is not in ${KEYS}`,
+        UPGRADE_HINT,
+      )
+    const { signatures, data } = await verify({ message, verificationKeys: keys, date: new Date(now * 1000) })
+    await Promise.any(signatures.map(({ verified }) => verified))
+    return data
+  } catch (error) {
+    if (error instanceof UserError) throw error
+    const cause: Error = error instanceof AggregateError ? (error.errors[0] ?? error) : error
+    throw new UserError(`${name}: invalid signature: ${cause.message}`, MIRROR_HINT)
+  }
+}
