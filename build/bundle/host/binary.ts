@@ -11,11 +11,11 @@ import type { ToolRunner } from '../../fs/runner.ts'
 import { readData } from '../../host/data.ts'
 import { BUNDLES, DAEMONS, isPackage, programFile } from '../../place.ts'
 import { asciiOnly } from '../ascii.ts'
-import { trimIcu } from '../icu.ts'
 import { type Bundles, groupPrograms, loaderSource } from '../loader.ts'
 import { multicallSource, type Programs, parsePrograms, RUNTIME_FLAGS } from '../programs.ts'
 import { threadInside } from '../thread.ts'
 import { steadyHeader } from './header.ts'
+import { trimIcuIn } from './icu.ts'
 import { type Library, librariesOf } from './notices.ts'
 import { pageInside, withoutDashboard } from './page.ts'
 import { pinnedNode } from './pinned.ts'
@@ -71,6 +71,9 @@ const SEA_CONFIG = {
   execArgv: RUNTIME_FLAGS,
 }
 
+/** All bundles of a process share one esbuild, which must not be stopped under any of them. */
+let bundlesUnderWay = 0
+
 /**
  * `buildBinary` bundles each program of image/programs.json with esbuild (the npm package ships the bundles prebuilt)
  * and packs them with pkg onto the stripped Node. The same sources give the same bytes, and the cache key
@@ -115,6 +118,9 @@ async function bundlesAndLibraries(
     return { bundles: JSON.parse(await readFile(join(root, BUNDLES, DAEMONS), 'utf8')), libraries }
   }
   const { bundles, inputs } = await bundleEach(root, programs)
+  // esbuild's process would hold half a gigabyte while pkg needs a whole one. It starts again when it is needed.
+  const { stop } = await import('esbuild')
+  if (bundlesUnderWay === 0) await stop()
   return { bundles, libraries: await librariesOf(inputs, root) }
 }
 
@@ -158,6 +164,7 @@ export async function bundleWithInputs(
   // esbuild is imported lazily because the npm package does not install it.
   const { build } = await import('esbuild')
   const pageInputs: string[] = []
+  bundlesUnderWay += 1
   try {
     const result = await build({
       stdin: { contents: multicallSource(programs), resolveDir: root, sourcefile: 'multicall.js' },
@@ -189,6 +196,8 @@ export async function bundleWithInputs(
     if (first === undefined) throw error
     const place = first.location ? `${first.location.file}:${first.location.line}: ` : ''
     throw new UserError(`${place}${first.text}`)
+  } finally {
+    bundlesUnderWay -= 1
   }
 }
 
@@ -214,9 +223,7 @@ async function prepareNode(path: string, context: BinaryContext): Promise<void> 
   await node?.write(unpacked)
   await tools.run('strip', ['-o', path, node === undefined ? pinnedNode().path : unpacked], { signal })
   await rm(unpacked, { force: true })
-  const bytes = await readFile(path)
-  trimIcu(bytes)
-  await writeFile(path, bytes)
+  await trimIcuIn(path)
   await chmod(path, 0o755)
 }
 
