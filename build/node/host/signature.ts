@@ -1,4 +1,4 @@
-import { readCleartextMessage, verify } from 'openpgp'
+import { type Key, readCleartextMessage, verify } from 'openpgp'
 import { UserError } from '#lib/errors.ts'
 import { readKeyFolder } from '../../deb/host/keys.ts'
 import { MIRROR_HINT, UPGRADE_HINT } from '../layout.ts'
@@ -14,7 +14,7 @@ const KEYS = 'image/keys/node'
  * @throws UserError
  */
 export async function verifiedSums(root: string, signed: string, name: string, now: number): Promise<string> {
-  const keys = await readKeyFolder(root, KEYS)
+  const keys = (await readKeyFolder(root, KEYS)).map(withoutExpiry)
   try {
     const message = await readCleartextMessage({ cleartextMessage: signed })
     const signers = message.getSigningKeyIDs()
@@ -29,6 +29,18 @@ export async function verifiedSums(root: string, signed: string, name: string, n
   } catch (error) {
     if (error instanceof UserError) throw error
     const cause: Error = error instanceof AggregateError ? (error.errors[0] ?? error) : error
-    throw new UserError(`${name}: invalid signature: ${cause.message}`, MIRROR_HINT)
+    const hint = cause.message.includes('in the future') ? "check the host's clock" : MIRROR_HINT
+    throw new UserError(`${name}: invalid signature: ${cause.message}`, hint)
   }
+}
+
+/**
+ * Releasers extend their keys every year or two, and our copies cannot follow, so expiry would stop the fixes of a
+ * cluster that is left alone. It would stop no thief, who can backdate a signature. The Node project's own instructions
+ * use gpgv, which ignores it too. Without a date openpgp still refuses a revoked key, and a subkey that may not sign.
+ */
+function withoutExpiry(key: Key): Key {
+  const getSigningKey = key.getSigningKey.bind(key)
+  key.getSigningKey = id => getSigningKey(id, null)
+  return key
 }
