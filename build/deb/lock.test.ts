@@ -1,6 +1,14 @@
 import t from 'tap'
 import { lockedAs } from '../../test/lib/deb/deb.ts'
-import { checkLock, describeLockChange, formatLock, type Lock, packagesOf, parseLock } from './lock.ts'
+import {
+  checkLock,
+  describeLockChange,
+  formatLock,
+  type Lock,
+  packagesOf,
+  parseLock,
+  unknownKeys,
+} from './lock.ts'
 import { parseRequest, requestHash } from './request.ts'
 
 const bytes = (text: string) => new TextEncoder().encode(text)
@@ -101,4 +109,43 @@ t.test('tells what changed', async t => {
   t.strictSame(describeLockChange(LOCK, { ...LOCK, packages: [dash, { ...bash, sha256: '0' }] }), [
     'changed bash 1: other content',
   ])
+})
+
+t.test('Node is written, checked and described', async t => {
+  const withNode = (version: string, digit = 'a'): Lock => ({
+    ...LOCK,
+    node: { sha256: digit.repeat(64), version },
+  })
+  const lock = withNode('24.30.1')
+  const text = formatLock(lock)
+  t.equal(
+    text.replace(`  "node": {"version":"24.30.1","sha256":"${'a'.repeat(64)}"},\n`, ''),
+    formatLock(LOCK),
+  )
+  t.strictSame(parseLock(text, 'lock.json').node, lock.node)
+  t.strictSame(unknownKeys(parseLock(text.replace('"node": {', '"node": {"size":1,'), 'lock.json')), [
+    'node.size',
+  ])
+  for (const node of [
+    null,
+    '24.30.1',
+    { version: '24.30.1' },
+    withNode('24.30.1/..').node,
+    withNode('24.30.1', 'x').node,
+  ])
+    t.throws(
+      broken(copy => Object.assign(copy, { node })),
+      /lock.json: node must have a version/,
+    )
+  const afters = [lock, LOCK, withNode('24.31.0'), withNode('24.30.1', 'b')]
+  t.strictSame(
+    [describeLockChange(LOCK, lock), ...afters.map(after => describeLockChange(lock, after))],
+    [
+      ['added Node 24.30.1'],
+      [],
+      ['removed Node 24.30.1'],
+      ['changed Node 24.30.1 → 24.31.0'],
+      ['changed Node 24.30.1: other content'],
+    ],
+  )
 })

@@ -82,6 +82,8 @@ export interface BuildOptions {
   mayRefresh?: boolean
   /** Packs no daemons, for a system that extensions are only checked against. Such a system cannot boot. */
   isOutline?: boolean
+  /** Builds from this lock, which was resolved for the variant and the extensions, and not from the repository's. */
+  lock?: Lock | undefined
 }
 
 export interface BuildResult {
@@ -170,7 +172,7 @@ export async function prepareSystem(options: Omit<BuildOptions, 'out'>): Promise
   const { mayRefresh = false } = options
   const note = noteOnce(progress)
   for (const line of await ignoredFiles(root)) note(line)
-  const tracked = await readLock(root, { variant, maySubstitute: mayRefresh, note })
+  const tracked = options.lock ?? (await readLock(root, { variant, maySubstitute: mayRefresh, note }))
   const supply = supplyOf(root, options)
   const all = mayRefresh
     ? await fetchImageOrRefresh(tracked, variant, { root, cache, progress, signal, supply })

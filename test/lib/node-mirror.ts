@@ -98,14 +98,16 @@ export function fakeNode(version: string): Buffer {
   return Buffer.concat([Buffer.from(`#!/bin/sh\necho v${version}\nexit\n`), icu])
 }
 
-/** The pinned Node, changed to report another version of the same length. It can be packed, and an image boots with it. */
+/** The pinned Node with another `process.version` of the same length. Unlike a `fakeNode` it can be packed and run. */
 export async function relabelledNode(version: string): Promise<Buffer> {
   const pinned = pinnedNode()
   if (version.length !== pinned.version.length)
     throw new Error(`${version} is not as long as ${pinned.version}`)
   const bytes = await readFile(pinned.path)
-  const label = `v${pinned.version}\0`
-  for (let at = bytes.indexOf(label); at !== -1; at = bytes.indexOf(label, at + 1))
-    bytes.write(version, at + 1)
+  // The label lies in the startup snapshot, after its length. Node compares its other copies, so those must stay.
+  const head = `${String.fromCharCode(version.length + 1)}\0\0\0v`
+  const at = bytes.indexOf(head + pinned.version)
+  if (at === -1) throw new Error("the pinned Node's snapshot has no process.version")
+  bytes.write(version, at + head.length)
   return bytes
 }

@@ -51,6 +51,7 @@ export const LISTED: readonly Listed[] = [
     seconds: 25,
     of: ['build/bundle'],
   },
+  { path: 'build/node/host/real.test.ts', needs: 'processes', tier: 'long', seconds: 60, of: ['build/node'] },
   {
     path: 'test/bench/user-data/validate.test.ts',
     needs: 'processes',
@@ -138,6 +139,8 @@ export const LISTED: readonly Listed[] = [
   },
   { path: 'test/dashboard/troubles.test.ts', needs: 'processes', tier: 'quick', seconds: 1, of: APPS },
   { path: 'test/dashboard/backups.test.ts', needs: 'processes', tier: 'quick', seconds: 1, of: APPS },
+  { path: 'test/dashboard/fixes.test.ts', needs: 'processes', tier: 'quick', seconds: 1, of: APPS },
+  { path: 'test/dashboard/fixes-alerts.test.ts', needs: 'processes', tier: 'quick', seconds: 1, of: APPS },
   { path: 'test/apps/sim.test.ts', needs: 'processes', tier: 'quick', seconds: 3, of: [...APPS, ...FLEET] },
   {
     path: 'test/vm/demonstration.test.ts',
@@ -178,6 +181,7 @@ export const LISTED: readonly Listed[] = [
   { path: 'test/apps/daily.test.ts', needs: 'processes', tier: 'ci', seconds: 60, of: APPS },
   { path: 'test/apps/images.test.ts', needs: 'processes', tier: 'ci', seconds: 70, of: APPS },
   { path: 'test/apps/alerts.test.ts', needs: 'processes', tier: 'ci', seconds: 130, of: APPS },
+  { path: 'test/apps/fixes.test.ts', needs: 'processes', tier: 'ci', seconds: 60, of: APPS },
   { path: 'test/apps/backup.test.ts', needs: 'processes', tier: 'ci', seconds: 100, of: APPS },
   { path: 'test/apps/backup-offsite.test.ts', needs: 'processes', tier: 'ci', seconds: 170, of: APPS },
   { path: 'test/apps/backup-trouble.test.ts', needs: 'processes', tier: 'long', seconds: 300, of: APPS },

@@ -121,3 +121,11 @@ t.test('opening removes only the partial work of a process that has ended', asyn
   await Cache.open(root)
   t.strictSame((await readdir(join(root, 'partial'))).sort(), [own, 'notes'])
 })
+
+t.test(
+  "Node's tarballs go before Debian's packages, because the Node project keeps every release",
+  async t => {
+    const { prune } = await fill(t, 'debs/old', 'node/new')
+    t.strictSame(await prune(1), ['debs/old'])
+  },
+)

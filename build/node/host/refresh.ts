@@ -1,11 +1,11 @@
 import { execFile } from 'node:child_process'
-import { readFile, rm } from 'node:fs/promises'
+import { rm } from 'node:fs/promises'
 import { text } from 'node:stream/consumers'
 import { promisify } from 'node:util'
-import { describeFailure, UserError } from '#lib/errors.ts'
+import { describeFailure, errorCode, UserError } from '#lib/errors.ts'
 import { printable } from '#lib/printable.ts'
+import { trimIcuIn } from '../../bundle/host/icu.ts'
 import { pinnedNode } from '../../bundle/host/pinned.ts'
-import { trimIcu } from '../../bundle/icu.ts'
 import { RUNTIME_FLAGS } from '../../bundle/programs.ts'
 import type { LockedNode } from '../../deb/lock.ts'
 import { withoutPassword } from '../../deb/mirrors.ts'
@@ -102,12 +102,9 @@ async function tryNode(node: LockedNode, context: NodeContext): Promise<void> {
       throw unfit(`does not start: ${complaint || error.signal || `status ${error.code}`}`)
     })
     if (stdout.trim() !== `v${node.version}`) throw unfit(`reports the version '${stdout.trim()}'`)
-    const bytes = await readFile(path)
-    try {
-      trimIcu(bytes)
-    } catch (error) {
-      throw unfit(`cannot be packed: ${(error as Error).message}`)
-    }
+    await trimIcuIn(path).catch(error => {
+      throw errorCode(error) === undefined ? unfit(`cannot be packed: ${error.message}`) : error
+    })
   } finally {
     await rm(path, { force: true })
   }
