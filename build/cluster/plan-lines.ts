@@ -35,6 +35,9 @@ export function planLines(
     ...lines,
     `Variant: ${variant}. ${etcd}`,
     `Logins: ${logins.map(({ label }) => label).join(', ')}.`,
+    settings.builder === 'cluster'
+      ? `${settings.updateServer} takes Debian's and Node's fixes every night, and has the keys that sign them. Expect a restart about every week.`
+      : 'Fixes arrive only when you run `orlop cluster update`, which belongs in cron or CI.',
     `Restarts for updates: ${when}, one machine at a time. Apps with data on it are down meanwhile.`,
   ]
 }
@@ -44,7 +47,8 @@ function serverLines(
   settings: Settings,
 ): string[] {
   const old = `${facts.system} "${facts.hostname}", ${(facts.memoryBytes / 2 ** 30).toFixed(1)} GiB, up ${span(facts.uptimeS)}`
-  const role = settings.updateServer === machine.name ? '; serves the updates' : ''
+  const verb = settings.builder === 'cluster' ? 'builds and serves' : 'serves'
+  const role = settings.updateServer === machine.name ? `; ${verb} the updates` : ''
   const head = `${machine.address}  ${STAGES[stage] || old}${role}`
   if (erased.length === 0) return [head]
   const isFresh = stage !== 'memory'

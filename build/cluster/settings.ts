@@ -40,7 +40,8 @@ export interface Settings {
   id: string
   variant: string
   extensions: string[]
-  builder: 'here'
+  /** Where releases are made: every night on the update server's machine, or by the computer that runs `update`. */
+  builder: 'cluster' | 'here'
   /** The machine that serves releases and extensions. Absent while there is no machine. */
   updateServer?: string
   /** Such as `03:00-06:00` or `Sun 03:00-06:00`, in UTC; or `any`. */
@@ -66,7 +67,7 @@ export function newSettings(id: string): Settings {
     id,
     variant: 'default',
     extensions: ['backup', 'ingress'],
-    builder: 'here',
+    builder: 'cluster',
     window: '03:00-06:00',
     machines: [],
   }
@@ -83,7 +84,7 @@ export function decodeSettings(text: string, file: string): Settings {
     id: top.text('id', /^[0-9a-f]{16}$/, '16 hex digits'),
     variant: top.text('variant', NAME, 'the name of a variant, such as default or metal'),
     extensions: top.texts('extensions'),
-    builder: top.text('builder', /^here$/, 'here') as 'here',
+    builder: top.text('builder', /^(cluster|here)$/, 'cluster or here') as Settings['builder'],
     ...(top.has('update-server') && { updateServer: top.text('update-server') }),
     window: top.text('window', WINDOW, 'two times in UTC, as in 03:00-06:00 or Sun 03:00-06:00, or any'),
     machines,
@@ -177,6 +178,11 @@ export function windowOf(window: string): { start: string; minutes: number } | u
   if (hour === undefined) return undefined
   const minutes = (Number(endHour) - Number(hour)) * 60 + Number(endMinute) - Number(minute)
   return { start: `${day ? `${day} ` : ''}${hour}:${minute}`, minutes: (minutes + DAY_MINUTES) % DAY_MINUTES }
+}
+
+/** `builderOf` returns the name of the machine that builds, if one does. */
+export function builderOf({ builder, updateServer }: Settings): string | undefined {
+  return builder === 'cluster' ? updateServer : undefined
 }
 
 /** `publicAddress` returns the address to which DNS should send a machine's visitors. */

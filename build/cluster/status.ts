@@ -1,13 +1,17 @@
+import { decodeReport } from '#lib/fixes/codec.ts'
+import { fixesLines, fixesTrouble, waitingFixes } from '#lib/fixes/judge.ts'
+import type { Fix, Report } from '#lib/fixes/report.ts'
 import { DOCKER_ENV } from '#lib/mesh-files.ts'
 import { printable } from '#lib/printable.ts'
 import type { Status as AgentStatus } from '../../update-engine/agent/status.ts'
 import type { Group, Rollout } from '../../update-engine/server/api.ts'
 import { membersWanted } from './etcd.ts'
 import { after, jsonOf, linesOf, type Script, sectionsScript } from './script.ts'
+import { REPORT_COMMAND } from './scripts/builder.ts'
 import { lockIdOf } from './scripts/members.ts'
 import { request } from './scripts/updates.ts'
-import { installed, type Machine, type Settings } from './settings.ts'
-import { CURL, type Seen, SURVEY_COMMANDS, type Surveyed, speakerOf } from './survey.ts'
+import { builderOf, installed, type Machine, type Settings } from './settings.ts'
+import { answering, CURL, type Seen, SURVEY_COMMANDS, type Surveyed, speakerOf } from './survey.ts'
 
 /** `Status` is the answer of `status --json`. */
 export interface Status {
@@ -16,6 +20,10 @@ export interface Status {
   /** The names of those who hold the reboot lock; null without a majority. */
   lock: string[] | null
   rollout: Pick<Rollout, 'version' | 'state'> | null
+  /** The builder's report; null without a builder. */
+  builder: Omit<Report, 'memory'> | null
+  /** The fixes that some machine lacks. */
+  waiting: Fix[]
   /** Each of them needs a person. */
   problems: string[]
   notes: string[]
@@ -43,6 +51,7 @@ export function statusScript(machine: Machine, settings: Settings): Script {
     peers: 'meshctl status --json',
     outside: `systemctl is-active --quiet docker.service && [ ! -e ${DOCKER_ENV} ] && echo yes`,
     agent: 'update_engine_client -status -json',
+    report: after('members', REPORT_COMMAND),
     ...(settings.updateServer === machine.name && { group: request(machine, 'GET', 'groups/stable') }),
   })
 }
@@ -52,6 +61,7 @@ export function statusOf(
   settings: Settings,
   cluster: readonly Surveyed[],
   differing: readonly string[],
+  nowMs: number = Date.now(),
 ): Status {
   const speaker = speakerOf(cluster)?.seen
   const problems: string[] = []
@@ -91,6 +101,8 @@ export function statusOf(
   const server = cluster.find(({ machine }) => machine.name === settings.updateServer)
   const group = jsonOf<Group>(server?.seen?.sections.group)
   if (server?.seen !== undefined) problems.push(...updateProblems(server.machine, group, machines))
+  const { problems: late, ...fixes } = fixesOf(settings, cluster, nowMs)
+  problems.push(...late)
   const { rollout } = group ?? {}
   const unfinished = settings.machines.filter(one => !installed(settings).includes(one))
   return {
@@ -101,8 +113,12 @@ export function statusOf(
         ? null
         : holders.map(id => settings.machines.find(({ machineId }) => machineId === id)?.name ?? id),
     rollout: rollout ? { version: printable(`${rollout.version}`), state: rollout.state } : null,
+    ...fixes,
     problems: problems.map(printable),
     notes: [
+      ...(settings.builder === 'here'
+        ? ['fixes arrive only by `orlop cluster update`; see docs/builder.md']
+        : []),
       ...unfinished.map(
         ({ name }) => `${name} is not installed; type its \`create\` or \`add\` again, or remove it`,
       ),
@@ -111,6 +127,24 @@ export function statusOf(
         : []),
     ],
   }
+}
+
+function fixesOf(
+  settings: Settings,
+  cluster: readonly Surveyed[],
+  nowMs: number,
+): Pick<Status, 'builder' | 'waiting' | 'problems'> {
+  const own = cluster.find(({ machine }) => machine.name === builderOf(settings))
+  const problems =
+    own?.seen && !own.seen.order ? [`${own.machine.name} has no builder; run \`orlop cluster apply\``] : []
+  const text = jsonOf<{ node: { value: string } }>(speakerOf(cluster)?.seen.sections.report)?.node?.value
+  const report = decodeReport(text)
+  if (report === undefined) return { builder: null, waiting: [], problems }
+  const versions = answering(cluster).map(({ seen }) => seen.version)
+  const troubles = [fixesTrouble(report, versions, nowMs) ?? [], report.warnings].flat()
+  problems.push(...troubles.map(({ what, why }) => `${what}: ${why}`))
+  const { memory: _, ...builder } = report
+  return { builder, waiting: waitingFixes(report, versions), problems }
 }
 
 function updateProblems(
@@ -147,14 +181,18 @@ function problemsOf({ machineId }: Machine, seen: Seen, cluster: readonly Survey
       ? ['has an etcd that does not answer']
       : []),
     ...(seen.etcd.hasMajority && !fleet.includes(machineId!) ? ['is not listed by fleet'] : []),
-    ...linesOf(failed).map(unit => `has the failed unit ${unit}`),
+    // The builder's report says why it has failed.
+    ...linesOf(failed).flatMap(unit =>
+      unit === 'orlop-builder.service' ? [] : `has the failed unit ${unit}`,
+    ),
     ...(seen.isUnfinished ? ['has a configuration that was applied in part; run `orlop cluster apply`'] : []),
     ...(hasFailed ? [`could not check for updates or take one: ${reason}`] : []),
   ]
 }
 
 /** `statusLines` writes a status for people. */
-export function statusLines({ machines, lock, rollout, problems, notes }: Status): string[] {
+export function statusLines(status: Status, nowMs: number = Date.now()): string[] {
+  const { machines, lock, rollout, builder, problems, notes } = status
   const rows = [
     ['NAME', 'ADDRESS', 'STATE', 'ETCD', 'VERSION'],
     ...machines.map(({ name, address, state, etcd, version, waiting }) => [
@@ -175,6 +213,13 @@ export function statusLines({ machines, lock, rollout, problems, notes }: Status
     ),
     `reboot lock: ${lock === null ? 'unknown' : lock.join(', ') || 'free'}`,
     ...(rollout === null ? [] : [`roll-out of ${rollout.version}: ${rollout.state}`]),
+    ...(builder === null
+      ? []
+      : fixesLines(
+          builder,
+          machines.flatMap(({ version }) => version ?? []),
+          nowMs,
+        )),
     ...notes.map(line => `note: ${line}`),
     ...problems.map(line => `problem: ${line}`),
   ]

@@ -5,8 +5,9 @@ import { addressFamily } from '../../daemons/cloudinit/source/address.ts'
 import { ETCD_SETTINGS, isMemberSettings, type Member, type Node } from './etcd.ts'
 import { decodeIdentity, IDENTITY_FILE, type Identity } from './identity.ts'
 import { type Applied, newest } from './lineage.ts'
-import { after, jsonOf, readSections, type Script, sectionsScript } from './script.ts'
-import { COMMAND_FILE, RECORD_FILE, UNFINISHED_FILE } from './scripts/places.ts'
+import { ORDER_FILE, type Order } from './nightly/order.ts'
+import { after, jsonOf, linesOf, readSections, type Script, sectionsScript } from './script.ts'
+import { BUILDER_FOLDER, COMMAND_FILE, RECORD_FILE, UNFINISHED_FILE } from './scripts/places.ts'
 import type { Machine } from './settings.ts'
 import { USER_DATA_FILE } from './user-data.ts'
 import { reportedVersion } from './versions.ts'
@@ -25,6 +26,10 @@ export interface Seen {
   isUnfinished: boolean
   /** A command holds the reboot lock through it. */
   isHolding: boolean
+  /** Absent unless it is set up to build. */
+  order: Order | undefined
+  /** Its memory, and the size of STATE. */
+  room: { memoryBytes: number; diskBytes: number }
   etcd: NonNullable<Node['seen']>
   /** These two are empty unless its etcd has a majority. */
   members: Member[]
@@ -53,6 +58,8 @@ export const SURVEY_COMMANDS = {
   record: `cat ${RECORD_FILE}`,
   unfinished: `ls ${UNFINISHED_FILE}`,
   holding: `[ ! -e ${COMMAND_FILE} ] || flock -sn ${COMMAND_FILE} true || echo yes`,
+  order: `cat ${BUILDER_FOLDER}/cluster/${ORDER_FILE}`,
+  room: `sed -n 's/^MemTotal: *//p' /proc/meminfo; df -Pk /var/lib | awk 'END { print $2 }'`,
   settings: `cat ${ETCD_SETTINGS}`,
   etcd: 'systemctl is-active etcd.service',
   // After a read with a majority, the member has applied every change of the list.
@@ -74,6 +81,10 @@ export function readSurvey(output: string): Seen {
   const record = jsonOf<Applied>(sections.record)
   const isRecord =
     Number.isInteger(record?.serial) && typeof record?.files === 'object' && record.files !== null
+  const [memoryBytes = 0, diskBytes = 0] = linesOf(sections.room).map(
+    line => Number.parseInt(line, 10) * 1024,
+  )
+  const order = jsonOf<Order>(sections.order)
   return {
     identity: decodeIdentity(sections.identity),
     bootId: (sections.bootId ?? '').trim(),
@@ -84,6 +95,8 @@ export function readSurvey(output: string): Seen {
     record: isRecord ? (record as Applied) : undefined,
     isUnfinished: Boolean(sections.unfinished),
     isHolding: Boolean(sections.holding),
+    order: order?.orlop === undefined ? undefined : (order as Order),
+    room: { memoryBytes, diskBytes },
     etcd: {
       settings: sections.settings ?? '',
       isRunning: /^activ(e|ating)$/m.test(sections.etcd ?? ''),

@@ -5,7 +5,8 @@ import { UserError } from '#lib/errors.ts'
 import { readYamlSettings, type YamlValue } from '#lib/text/yaml-values.ts'
 import { ETCD_SETTINGS } from './etcd.ts'
 import type { Login } from './logins.ts'
-import { type Machine, type Settings, windowOf } from './settings.ts'
+import { startOf } from './nightly/order.ts'
+import { builderOf, type Machine, type Settings, windowOf } from './settings.ts'
 
 type Fields = { [key: string]: YamlValue }
 
@@ -94,6 +95,13 @@ function coreosFields(
     '[Service]',
     `Environment="ARGS=--listen ${address}:${UPDATE_PORT}"`,
   )
+  // An empty value clears the unit's other times too.
+  const nightly = [
+    '[Timer]',
+    'OnCalendar=',
+    `OnCalendar=*-*-* ${startOf(settings.window)} UTC`,
+    'OnBootSec=30min',
+  ]
   return {
     mesh: {
       secret,
@@ -116,6 +124,7 @@ function coreosFields(
       unit('fleet.socket', '[Socket]', `ListenStream=${address}:49153`, 'FreeBind=yes'),
       unit('fleet.service'),
       ...(server.name === name ? [serving] : []),
+      ...(builderOf(settings) === name ? [unit('orlop-builder.timer', ...nightly)] : []),
     ],
   }
 }

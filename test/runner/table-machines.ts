@@ -14,10 +14,36 @@ import {
 } from './listed.ts'
 
 const SERVERS = ['build/cluster', 'update-engine/install', 'image/initrd']
+const FIXES = ['build/cluster', 'build/refresh', 'build/release', 'daemons/lib/fixes']
 const RESTARTS = [...APPS, ...SLOTS, 'daemons/locksmith']
 
 /** `ON_MACHINES` is the end of the table: the long tests in `test/vm` that boot machines. */
 export const ON_MACHINES: readonly Listed[] = [
+  {
+    path: 'test/vm/builder/refresh.test.ts',
+    needs: 'machine',
+    tier: 'long',
+    seconds: 900,
+    image: 'quick',
+    of: FIXES,
+  },
+  {
+    path: 'test/vm/builder/rehearsal.test.ts',
+    needs: 'machine',
+    tier: 'long',
+    seconds: 1200,
+    image: 'quick',
+    of: FIXES,
+  },
+  { path: 'test/vm/builder/fix.test.ts', needs: 'machines', tier: 'long', seconds: 5400, of: FIXES },
+  {
+    path: 'test/vm/builder/trouble.test.ts',
+    needs: 'machines',
+    tier: 'long',
+    seconds: 6600,
+    image: 'quick',
+    of: FIXES,
+  },
   {
     path: 'test/vm/servers/hoster.test.ts',
     needs: 'machines',

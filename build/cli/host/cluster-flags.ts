@@ -67,7 +67,7 @@ export const CLUSTER_FLAGS: Record<string, Flag> = {
   },
   rotate: {
     type: 'boolean',
-    help: "apply: replace the mesh's secret, after a login was revoked",
+    help: "apply: replace the mesh's secret and the builder's keys, after a login was revoked",
     actions: ['apply'],
   },
   overrule: {
@@ -80,12 +80,22 @@ export const CLUSTER_FLAGS: Record<string, Flag> = {
   builder: {
     type: 'string',
     value: 'PLACE',
-    help: 'where releases are made: here, by the computer that runs the command',
-    choices: ['here'],
+    help: 'create: who makes releases: a machine every night (default), or the computer that runs update',
+    choices: ['cluster', 'here'],
+    actions: ['create', 'update'],
+  },
+  locked: {
+    type: 'boolean',
+    help: 'build from the packages that came with Orlop, without the newest fixes',
     actions: BUILDING,
   },
+  'no-rehearsal': {
+    type: 'boolean',
+    help: 'update: do not try the release in a virtual machine first',
+    actions: ['update'],
+  },
   quick: { type: 'boolean', help: 'compress faster, for a trial; the image is larger', actions: BUILDING },
-  'passphrase-file': { ...KEY_FLAGS['passphrase-file']!, actions: BUILDING },
+  'passphrase-file': { ...KEY_FLAGS['passphrase-file']!, actions: [...BUILDING, 'remove', 'apply'] },
   json: { type: 'boolean', help: 'status: print JSON', actions: ['status'] },
 }
 
@@ -98,7 +108,10 @@ export const CLUSTER_EXAMPLES: Command['examples'] = [
   ['npm run orlop -- cluster remove core-02', 'drains a machine and takes it out, or shuts a dead one out'],
   ['npm run orlop -- cluster apply', 'applies your changes of the folder, such as a line in authorized_keys'],
   ['npm run orlop -- cluster status', 'lists the machines; exits with 1 if a person is needed'],
-  ['npm run orlop -- cluster update', "rolls out this computer's Orlop, one machine at a time"],
+  [
+    'npm run orlop -- cluster update',
+    "rolls out this computer's Orlop and the newest fixes, one machine at a time",
+  ],
   ['npm run orlop -- cluster ssh core-01 uptime', 'logs in; all words after the name are for ssh'],
   ['npm run orlop -- cluster fleetctl apps', 'runs fleetctl through the first machine that answers'],
   ['npm run orlop -- cluster ssh-config', 'prints the machines for ~/.ssh/config'],

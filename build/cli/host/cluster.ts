@@ -5,18 +5,20 @@ import { UserError } from '#lib/errors.ts'
 import { printable } from '#lib/printable.ts'
 import { apply } from '../../cluster/host/apply.ts'
 import { mistakesIn, pendingOf } from '../../cluster/host/configure.ts'
+import { makeDisc } from '../../cluster/host/disc.ts'
 import { Folder } from '../../cluster/host/folder.ts'
 import { grow } from '../../cluster/host/grow.ts'
 import { firstSurvey, needAnswer } from '../../cluster/host/machines.ts'
+import { packProgram } from '../../cluster/host/pack.ts'
 import { readKeyFiles } from '../../cluster/host/prepare.ts'
 import { deploy, dnsAdvice, fleetctl, ssh, unsetAdvice, whyNoDeploy } from '../../cluster/host/reach.ts'
 import { Releases } from '../../cluster/host/releases.ts'
 import { machineNamed, remove } from '../../cluster/host/remove.ts'
 import type { Session } from '../../cluster/host/session.ts'
 import { type Asker, Ssh } from '../../cluster/host/ssh.ts'
-import { makeDisc, update } from '../../cluster/host/update.ts'
+import { update } from '../../cluster/host/update.ts'
 import { nameServers, readDiskWishes } from '../../cluster/names.ts'
-import { installed, MACHINES_MAX, SETTINGS_FILE } from '../../cluster/settings.ts'
+import { installed, MACHINES_MAX, SETTINGS_FILE, type Settings } from '../../cluster/settings.ts'
 import { sshConfigOf } from '../../cluster/ssh-arguments.ts'
 import { statusLines, statusOf, statusScript } from '../../cluster/status.ts'
 import { askAt } from '../../release/host/passphrase.ts'
@@ -63,6 +65,8 @@ const ACTIONS: Record<string, Action> = {
         isNow: parsed.set('now'),
         goesBack: parsed.set('back'),
         isQuick: parsed.set('quick'),
+        isLocked: parsed.set('locked'),
+        skipsRehearsal: parsed.set('no-rehearsal'),
       }),
   },
   ssh: {
@@ -117,6 +121,11 @@ export const clusterCommand: Command = {
         `${folder.shown(SETTINGS_FILE)} is missing`,
         'name the folder with --cluster, or run `orlop cluster create`',
       )
+    if (name === 'update' && (parsed.text('builder') ?? folder.settings.builder) !== folder.settings.builder)
+      throw new UserError(
+        `${folder.shown(SETTINGS_FILE)} says "builder: ${folder.settings.builder}"`,
+        'change it there, and run `orlop cluster apply`',
+      )
     const { root, progress, signal, print } = context
     await using reach = await Ssh.open(folder.knownHosts, signal)
     const releases = new Releases(folder, await findPassphrases(parsed), progress)
@@ -126,6 +135,7 @@ export const clusterCommand: Command = {
       folder,
       reach,
       releases,
+      pack: (work: string) => packProgram(work, context),
       asker,
       by: userName(),
       progress,
@@ -168,6 +178,8 @@ async function create(session: Session, parsed: Arguments, servers: string[]): P
     erase: parsed.all('erase'),
     isDryRun,
     isQuick: parsed.set('quick'),
+    isLocked: parsed.set('locked'),
+    builder: parsed.text('builder') as Settings['builder'] | undefined,
     wayBackMinutes: parsed.count('way-back', WAY_BACK_MINUTES)!,
     refusals: async () => (words === undefined ? [] : await whyNoDeploy(words)),
   })
@@ -199,7 +211,13 @@ async function iso(session: Session, parsed: Arguments, _: string[], { out }: Cl
     throw new UserError('nobody could log in to the disc', 'name your key with --ssh-key FILE')
   await mkdir(out, { recursive: true })
   session.print(
-    await makeDisc(session, { logins, out, isQuick: parsed.set('quick'), variant: parsed.text('variant') }),
+    await makeDisc(session, {
+      logins,
+      out,
+      isQuick: parsed.set('quick'),
+      isLocked: parsed.set('locked'),
+      variant: parsed.text('variant'),
+    }),
   )
   session.progress.note('Start each server from it, and run `orlop cluster create core@ADDRESS…`, or `add`.')
 }

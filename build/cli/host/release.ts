@@ -6,6 +6,7 @@ import { releaseFolder } from '../../../update-engine/release/places.ts'
 import { checkVersion } from '../../../update-engine/release/version.ts'
 import { Cache } from '../../cache/host/cache.ts'
 import { readRecipes } from '../../deb/host/repository.ts'
+import type { Lock } from '../../deb/lock.ts'
 import { makeExtensions } from '../../extensions/host/build.ts'
 import { readData } from '../../host/data.ts'
 import { buildSlot } from '../../host/image.ts'
@@ -24,6 +25,7 @@ import { formatBytes } from '../terminal.ts'
 import { OWNER_FLAGS, ownerOf, VARIANT_FLAG } from './build.ts'
 import { OFFER_FLAGS, offerOf, showChannel } from './channel.ts'
 import { KEY_FLAGS, keyFolders, OUT_FLAG, openPublisher, PUBLISH_FLAGS } from './operator.ts'
+import { checkNotBelow, type Refreshed, refresh } from './refresh.ts'
 
 const INDEX_MAX = 1_000_000
 
@@ -31,9 +33,21 @@ export const releaseCommand: Command = {
   name: 'release',
   summary: 'build a release that machines can update to, and offer it in a channel',
   usage:
-    '[--version X.Y.Z] [--variant NAME] [--extension NAME]... [--channel NAME] [--publish HOST:DIR] [--waves LIST]',
+    '[--version X.Y.Z] [--refresh] [--variant NAME] [--extension NAME]... [--channel NAME] [--publish HOST:DIR] [--waves LIST]',
   flags: {
-    version: { type: 'string', value: 'X.Y.Z', help: 'version of the release (default: from package.json)' },
+    version: {
+      type: 'string',
+      value: 'X.Y.Z',
+      help: 'version of the release (default: from package.json; with --refresh, the date)',
+    },
+    refresh: {
+      type: 'boolean',
+      help: "take Debian's and Node's newest fixes, and make a release only if the image changes",
+    },
+    rehearse: {
+      type: 'boolean',
+      help: 'with --refresh: offer it only if a virtual machine with the former release updates to it',
+    },
     variant: VARIANT_FLAG,
     extension: {
       type: 'string',
@@ -77,37 +91,31 @@ export const releaseCommand: Command = {
       'npm run orlop -- release --version 1.5.0 --publish web:/srv/orlop',
       'also copies it to the web server that machines use as MIRROR',
     ],
+    [
+      'npm run orlop -- release --refresh --rehearse --publish web:/srv/orlop',
+      'for cron or CI, every night: signs the channel again, and releases the fixes if there are any',
+    ],
   ],
   async run(parsed, context) {
+    if (parsed.set('rehearse') && !parsed.set('refresh'))
+      throw new UsageError('release: --rehearse needs --refresh')
     const notes = await notesOf(parsed, context)
     const publisher = await openPublisher(parsed, context)
-    const isTrial = publisher.keyring.root.isForDevelopment && parsed.text('version') === undefined
-    const own = await ownVersion(context.root)
-    const version = isTrial
-      ? trialVersion(trialBase(own, await versionsIn(publisher)), Date.now())
-      : checkVersion(parsed.text('version') ?? own, '--version')
+    const given = parsed.text('version')
+    const isTrial = publisher.keyring.root.isForDevelopment && given === undefined && !parsed.set('refresh')
     const offer = offerOf(parsed)
-    const names = await extensionsFor(parsed, context.root)
-    const planned = await planRelease(publisher, {
-      version,
-      notes,
-      channel: parsed.set('no-channel') ? undefined : parsed.text('channel'),
-      trustsClock: parsed.set('trust-clock'),
-      rollbackIndex: parsed.count('rollback-index', { min: 0, max: INDEX_MAX }),
-      allowsOlder: parsed.set('allow-older'),
-    })
-    const { root, progress, signal } = context
-    const owner = await ownerOf(parsed)
-    const keys = keyFolders(parsed).folder
-    const common = { root, version, progress, signal, keys, cache: await Cache.open() }
-    const parts = await buildSlot({
-      ...common,
-      owner,
-      variant: parsed.text('variant'),
-      quick: publisher.keyring.root.isForDevelopment,
-    })
-    const extensions = await makeExtensions(names, common)
-    const release = await makeRelease(planned, { ...parts, extensions }, context)
+    const { release, needsPerson } = await make(
+      publisher,
+      { notes, isTrial, days: offer.days },
+      parsed,
+      context,
+    )
+    const status = needsPerson ? 1 : 0
+    if (release === undefined) {
+      context.print(parsed.set('json') ? 'null' : 'Nothing has changed, so there is no release.')
+      return status
+    }
+    const { version } = release
     if (parsed.set('json')) context.print(JSON.stringify(release))
     else {
       const size = release.root.size + release.boot.vmlinuz.size + release.boot.initrd.size
@@ -117,8 +125,47 @@ export const releaseCommand: Command = {
     }
     if (parsed.set('no-channel')) await publishRelease(publisher, version)
     else await offerRelease(publisher, version, { offer, isTrial }, parsed, context)
-    return 0
+    return status
   },
+}
+
+async function make(
+  publisher: Publisher,
+  { notes, isTrial, days }: { notes: string | undefined; isTrial: boolean; days: number },
+  parsed: Arguments,
+  context: CliContext,
+): Promise<Refreshed> {
+  const { root, progress, signal } = context
+  const given = parsed.text('version')
+  const wish = {
+    version: given === undefined ? undefined : checkVersion(given, '--version'),
+    notes,
+    channel: parsed.set('no-channel') ? undefined : parsed.text('channel'),
+    trustsClock: parsed.set('trust-clock'),
+    rollbackIndex: parsed.count('rollback-index', { min: 0, max: INDEX_MAX }),
+    allowsOlder: parsed.set('allow-older'),
+  }
+  const variant = parsed.text('variant')
+  const extensions = await extensionsFor(parsed, root)
+  const where = { root, progress, signal, cache: await Cache.open() }
+  const quick = publisher.keyring.root.isForDevelopment
+  let owner: ReturnType<typeof ownerOf> | undefined
+  const build = async (version: string, lock?: Lock) => {
+    owner ??= ownerOf(parsed)
+    const common = { ...where, version, lock, keys: keyFolders(parsed).folder }
+    const parts = await buildSlot({ ...common, owner: await owner, variant, quick })
+    return { ...parts, extensions: await makeExtensions(extensions, common) }
+  }
+  const use = { ...where, variant, extensions }
+  if (parsed.set('refresh'))
+    return await refresh(publisher, { wish, days, rehearses: parsed.set('rehearse'), build }, use)
+  const own = await ownVersion(root)
+  const version = isTrial
+    ? trialVersion(trialBase(own, await versionsIn(publisher)), Date.now())
+    : checkVersion(given ?? own, '--version')
+  const planned = await planRelease(publisher, { ...wish, version })
+  if (!isTrial && !wish.allowsOlder && planned.existing === undefined) await checkNotBelow(publisher, use)
+  return { release: await makeRelease(planned, await build(version), context), needsPerson: false }
 }
 
 /**

@@ -2,6 +2,8 @@
 
 import type { Extension } from '../../../update-engine/extensions/document.ts'
 import type { VerityParameters } from '../../../update-engine/slots/verity.ts'
+import type { Contents } from '../../refresh/compare.ts'
+import type { Look, LookWish } from '../../refresh/host/look.ts'
 
 /** `Job` is the builder's input. It runs in a folder with the cluster's `keys/` and `image/`. */
 export interface Job {
@@ -11,19 +13,23 @@ export interface Job {
   variant: string
   extensions: readonly string[]
   isQuick: boolean
+  /** How to find the packages, or those that an earlier job has found. */
+  packages: LookWish | Look
+  /** Ends when the packages are found. */
+  isLookOnly?: boolean
   /** The last release. If the system is still the same, nothing is built. */
-  last?: { version: string; system: string } | undefined
+  last?: { version: string; system: string; contents: Contents | undefined } | undefined
   /** Writes `DISC_FILE` with these keys, in place of the parts. */
   discKeys?: readonly string[]
 }
 
 /** `Parts` is the content of `PARTS_FILE`. */
 export interface Parts {
-  /** A hash of the system and its extensions, as they are at `version`. */
-  system: string
-  version: string
-  /** Absent if only the hash was wanted. */
+  look: Look
+  /** Absent if nothing was built. */
   slot?: {
+    /** A hash of the system and its extensions. */
+    system: string
     variant?: string | undefined
     words: string[]
     dataSize: number

@@ -1,23 +1,10 @@
 import { text } from 'node:stream/consumers'
 import { describeFailure } from '#lib/errors.ts'
-import type { Progress } from '#lib/progress.ts'
 import { buildParts } from './host/build.ts'
+import { lineProgress } from './host/progress.ts'
 import { FAILURE, type Job } from './job.ts'
 
-const told = new Set<string>()
-/** The builder's caller shows these lines on its own terminal. */
-const progress: Progress = {
-  note(line) {
-    // The system is prepared several times, and says the same each time.
-    if (!told.has(line)) process.stderr.write(`${line}\n`)
-    told.add(line)
-  },
-  begin: title => ({
-    advance: () => undefined,
-    end: summary => progress.note(summary ? `${title}: ${summary}` : title),
-  }),
-}
-
+const progress = lineProgress()
 try {
   await buildParts(JSON.parse(await text(process.stdin)) as Job, progress)
 } catch (error) {

@@ -1,8 +1,10 @@
 import { UserError } from '#lib/errors.ts'
 import { nextRecord, revisionOf } from '../lineage.ts'
 import { ROTATE } from '../scripts/members.ts'
+import { builderOf, type Settings } from '../settings.ts'
 import { answering, lastRecord, type Surveyed, speakerOf } from '../survey.ts'
 import { configure, mistakesIn, pendingLines, pendingOf } from './configure.ts'
+import { builderLines, losesKeys, replaceKeys, settleBuilder } from './equip.ts'
 import {
   announce,
   firstSurvey,
@@ -23,7 +25,7 @@ export interface ApplyOptions {
   isSure: boolean
   /** Applies a folder that has not seen the last change. */
   overrules: boolean
-  /** Replaces the mesh's secret. */
+  /** Replaces the mesh's secret, and the keys that a builder has. */
   rotates: boolean
 }
 
@@ -38,8 +40,12 @@ export async function apply(session: Session, options: ApplyOptions): Promise<vo
   needDescent(session, cluster, options.overrules)
   const pending = pendingOf(folder, cluster)
   const settles = !['done', 'wait'].includes(stepFor(session, cluster).kind)
+  const replacesKeys =
+    losesKeys(cluster, folder.settings) || (options.rotates && builderOf(folder.settings) !== undefined)
   const plan = [
     ...pendingLines(pending),
+    ...(await builderLines(session, cluster)),
+    ...(replacesKeys ? ['The keys that sign updates are replaced.'] : []),
     ...(settles ? ['etcd gets the right members.'] : []),
     ...(options.rotates ? ['The mesh gets a new secret.'] : []),
   ]
@@ -48,15 +54,23 @@ export async function apply(session: Session, options: ApplyOptions): Promise<vo
   if (speakerOf(cluster) === undefined) session.progress.note(NO_MAJORITY)
   if (!options.isDryRun && (plan.length > 0 || !isRecorded(session, cluster))) {
     if (plan.length > 0 && !options.isSure) await confirm(session, 'yes', 'add --yes')
-    await withLock(session, cluster, () => change(session, cluster, options))
+    if (replacesKeys) await session.releases.needRootKey()
+    else if (lacksBuilder(cluster, folder.settings)) await session.releases.unlock()
+    await withLock(session, cluster, () => change(session, cluster, options, replacesKeys))
     print(`Commit ${folder.shown('')} to git.`)
   }
   if (!options.rotates && pending.some(({ change }) => change.revoked.length > 0))
-    print("Whoever had a login may know the mesh's secret: replace it with `orlop cluster apply --rotate`.")
+    print(
+      "Whoever had a login may know the cluster's secrets: replace them with `orlop cluster apply --rotate`.",
+    )
   const away = cluster.flatMap(({ machine, trouble }) =>
     trouble === undefined ? [] : `${machine.name} is unreachable: ${trouble}`,
   )
   refuse(away, 'apply again when it is back, or remove it')
+}
+
+function lacksBuilder(cluster: readonly Surveyed[], settings: Settings): boolean {
+  return answering(cluster).some(({ machine, seen }) => machine.name === builderOf(settings) && !seen.order)
 }
 
 function isRecorded({ folder, by }: Session, cluster: readonly Surveyed[]): boolean {
@@ -67,7 +81,12 @@ function isRecorded({ folder, by }: Session, cluster: readonly Surveyed[]): bool
   )
 }
 
-async function change(session: Session, before: readonly Surveyed[], options: ApplyOptions): Promise<void> {
+async function change(
+  session: Session,
+  before: readonly Surveyed[],
+  options: ApplyOptions,
+  replacesKeys: boolean,
+): Promise<void> {
   const { folder } = session
   // A colleague's command may have ended while this one waited for the lock.
   const cluster = await survey(
@@ -75,6 +94,8 @@ async function change(session: Session, before: readonly Surveyed[], options: Ap
     answering(before).map(({ machine }) => machine),
   )
   needDescent(session, cluster, options.overrules)
+  // This comes before the record, which is how a command that is typed again knows who has had the keys.
+  if (replacesKeys) await replaceKeys(session, cluster, folder.settings)
   // Each machine gets the record with its change: once a login is revoked anywhere, no older clone may be applied.
   const next = await announce(session, cluster)
   const server = updateServerOf(session)
@@ -88,6 +109,7 @@ async function change(session: Session, before: readonly Surveyed[], options: Ap
       seen.secret === undefined ? machine : [],
     )
     await join(session, cluster, newcomers)
+    await settleBuilder(session, cluster)
   }
   if (options.rotates) {
     const shell = await session.reach.machine((speaker ?? answering(joined)[0]!).machine)

@@ -4,9 +4,10 @@ import { UserError } from '#lib/errors.ts'
 import { gigabytes } from '../disks.ts'
 import { meansServer } from '../names.ts'
 import { counted, planLines } from '../plan-lines.ts'
-import { answering, type Surveyed, speakerOf } from '../survey.ts'
+import { answering, lastRecord, type Surveyed, speakerOf } from '../survey.ts'
 import { commonVersion } from '../versions.ts'
 import { BUILDER_NEEDS, type Builder, builderHere, builderOn, whyNotHere } from './builders.ts'
+import { settleBuilder } from './equip.ts'
 import type { Found } from './look.ts'
 import { needDescent, record, survey, withLock } from './machines.ts'
 import { stepFor } from './members.ts'
@@ -22,6 +23,8 @@ export interface GrowOptions extends Wishes {
   erase: readonly string[]
   isDryRun: boolean
   isQuick: boolean
+  /** The first release has the packages that came with Orlop, and not the newest ones. */
+  isLocked?: boolean
   wayBackMinutes: number
   /** Reasons against what follows the command, which are told with the others. */
   refusals: () => Promise<string[]>
@@ -43,21 +46,20 @@ export async function grow(session: Session, options: GrowOptions): Promise<void
 
   const install = async (): Promise<void> => {
     await remember(session, prepared)
-    const version = await findRelease(session, prepared, options.isQuick)
+    const version = await findRelease(session, prepared, options)
     const members = answering(cluster).flatMap(({ machine, seen }) =>
       seen.secret === undefined ? [] : machine,
     )
     await takeOver(session, targets, { version, members, wayBackMinutes: options.wayBackMinutes })
   }
-  const finish = async (now: readonly Surveyed[]) =>
-    record(
-      session,
-      await join(
-        session,
-        now,
-        targets.map(({ machine }) => machine),
-      ),
-    )
+  const finish = async (now: readonly Surveyed[]) => {
+    const newcomers = targets.map(({ machine }) => machine)
+    const joined = await join(session, now, newcomers)
+    // The builder of a cluster that has one is left to `apply` and `update`.
+    if (lastRecord(joined) === undefined)
+      await settleBuilder(session, joined, { isQuick: options.isQuick, isFirst: true })
+    await record(session, joined)
+  }
   if (speakerOf(cluster) === undefined) {
     await install()
     const now = await found(session)
@@ -111,7 +113,7 @@ async function remember({ folder }: Session, { targets, settings, logins }: Prep
 async function findRelease(
   session: Session,
   { targets, cluster }: Prepared,
-  isQuick: boolean,
+  { isQuick, isLocked }: GrowOptions,
 ): Promise<string> {
   const { releases } = session
   const running = answering(cluster).map(({ seen }) => seen.version)
@@ -123,7 +125,7 @@ async function findRelease(
         session,
         targets.map(({ machine, facts, shell }) => ({ name: machine.name, facts, shell })),
       ),
-      isQuick,
+      { isQuick, packages: { isLocked } },
     )
     await releases.offer()
   }

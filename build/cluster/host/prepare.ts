@@ -9,8 +9,9 @@ import { readVariant, VARIANTS } from '../../variants/host/read.ts'
 import { variantModules } from '../../variants/inputs.ts'
 import { distinct, type Login, parseLogins, without } from '../logins.ts'
 import { nameServers, readDiskWishes } from '../names.ts'
-import { planServers, type Server } from '../plan.ts'
-import { installed, type Settings } from '../settings.ts'
+import { bestOf, canBuild, whyNoBuilder } from '../nightly/order.ts'
+import { type Planned, planServers, type Server } from '../plan.ts'
+import { installed, SETTINGS_FILE, type Settings } from '../settings.ts'
 import { type Surveyed, speakerOf } from '../survey.ts'
 import { mistakesIn } from './configure.ts'
 import { LOGINS_FILE } from './folder.ts'
@@ -25,6 +26,7 @@ export interface Wishes {
   /** `NAME=DISK[,DISK]…`. */
   disks: readonly string[]
   variant?: string | undefined
+  builder?: Settings['builder'] | undefined
   /** Files with public keys. */
   keyFiles: readonly string[]
 }
@@ -37,6 +39,9 @@ export interface Prepared {
   /** The machines that are installed already. */
   cluster: Surveyed[]
 }
+
+/** The partitions before STATE, and the records of its file system. */
+const SYSTEM_BYTES = 1.9e9
 
 /** `prepare` returns the plan. @param check adds reasons of the caller's @throws UserError with all refusals */
 export async function prepare(
@@ -57,7 +62,12 @@ export async function prepare(
   const variant = wishes.variant ?? (isMetal ? 'metal' : folder.settings.variant)
   if (variant !== folder.settings.variant && (cluster.length > 0 || found.some(({ facts }) => facts.orlop)))
     refusals.push(`--variant is for a new cluster, and this one runs ${folder.settings.variant}`)
-  const before = { ...folder.settings, variant }
+  const builder = wishes.builder ?? folder.settings.builder
+  if (builder !== folder.settings.builder && folder.history.length > 0)
+    refusals.push(
+      `--builder is for a new cluster; change "builder" in ${folder.shown(SETTINGS_FILE)}, and apply that`,
+    )
+  const before = { ...folder.settings, variant, builder }
   const servers = await Promise.all(
     found.map(async ({ name, ssh, facts }): Promise<Server> => {
       const resolved = await reach.resolve(ssh)
@@ -84,9 +94,8 @@ export async function prepare(
   const machines = [
     ...new Map([...before.machines.map(one => [one.name, one] as const), ...planned]).values(),
   ]
-  // A server that an earlier attempt named, and this one does not, cannot serve the updates.
-  const serving = [...installed(before), ...planned.values()]
-  const updateServer = (serving.find(({ name }) => name === before.updateServer) ?? serving[0])?.name
+  const { updateServer, refusal } = chooseServer(before, plan.planned)
+  if (refusal !== undefined) refusals.push(refusal)
   const settings = { ...before, machines, ...(updateServer && { updateServer }) }
 
   const { logins, problems } = await chooseLogins(session, given, found)
@@ -99,6 +108,30 @@ export async function prepare(
     settings,
     logins,
     cluster,
+  }
+}
+
+/** `chooseServer` picks the machine that serves the updates, and perhaps builds them. */
+function chooseServer(
+  settings: Settings,
+  planned: readonly Planned[],
+): { updateServer: string | undefined; refusal?: string } {
+  const { updateServer, builder } = settings
+  // A server that an earlier attempt named, and this one does not, cannot serve the updates.
+  const serving = [...installed(settings), ...planned.map(({ machine }) => machine)]
+  const kept = serving.find(({ name }) => name === updateServer)
+  if (builder === 'here' || kept?.machineId !== undefined || planned.length === 0)
+    return { updateServer: (kept ?? serving[0])?.name }
+  const servers = planned.map(({ machine, facts }) => {
+    const diskBytes = (machine.disks[0]?.size ?? facts.freeBytes) - SYSTEM_BYTES
+    return { name: machine.name, room: { memoryBytes: facts.memoryBytes, diskBytes } }
+  })
+  const best = servers.find(({ name, room }) => name === updateServer && canBuild(room)) ?? bestOf(servers)
+  if (best !== undefined) return { updateServer: best.name }
+  const way = 'rent a larger one, or add --builder here and run `orlop cluster update` from cron or CI'
+  return {
+    updateServer: serving[0]!.name,
+    refusal: `${whyNoBuilder(servers.map(({ name }) => name).join(', '))}; ${way}`,
   }
 }
 

@@ -1,26 +1,35 @@
 import { copyFile, mkdir, readFile, rename, rm } from 'node:fs/promises'
 import { homedir } from 'node:os'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { UserError } from '#lib/errors.ts'
 import { replaceFile } from '#lib/host/durable.ts'
-import { isThere } from '#lib/host/files.ts'
+import { isThere, namesIn, readIfThere } from '#lib/host/files.ts'
 import type { Progress } from '#lib/progress.ts'
+import type { Channel } from '../../../update-engine/release/channel.ts'
 import { releaseFolder } from '../../../update-engine/release/places.ts'
+import { compareVersions, VERSION } from '../../../update-engine/release/version.ts'
 import { sweep } from '../../fs/host/output.ts'
+import type { Contents } from '../../refresh/compare.ts'
+import { contentsFiles, readContents } from '../../refresh/host/contents.ts'
+import { type Look, type LookWish, lookLines } from '../../refresh/host/look.ts'
 import { publishRoots, readChannel, readReleases } from '../../release/host/folder.ts'
-import { beginKeys } from '../../release/host/keeper.ts'
-import { Keyring } from '../../release/host/keyring.ts'
+import { beginKeys, changeKeys } from '../../release/host/keeper.ts'
+import { KEY_ENDING, Keyring } from '../../release/host/keyring.ts'
 import type { Passphrases } from '../../release/host/passphrase.ts'
 import { type Publisher, publishChannels } from '../../release/host/publish.ts'
 import { makeRelease, planRelease } from '../../release/host/release.ts'
+import { encodeKeyFile } from '../../release/keyfile.ts'
 import { CHANNEL_DAYS_MAX } from '../../release/next-channel.ts'
 import { DISC_FILE, type Job, KIT_FILES, PARTS_FILE, type Parts } from '../builder/job.ts'
+import type { Settings } from '../settings.ts'
 import { nextVersion } from '../versions.ts'
 import type { Builder } from './builders.ts'
 import type { Folder } from './folder.ts'
 
 export const CHANNEL = 'stable'
 const PARTS_PREFIX = '.parts-'
+/** It has the version of a release that is not offered yet. */
+const DRAFT_FILE = '.draft'
 const ROOT_DAYS = 3650
 /** It has the hash of the release's system. */
 const SYSTEM_FILE = 'system'
@@ -30,34 +39,41 @@ export function kitFolder(version: string): string {
   return `install/${version}`
 }
 
+/** `Plan` is the part of a cluster's folder that releases need. */
+type Plan = Pick<Folder, 'keys' | 'history' | 'shown'> & {
+  settings: Pick<Settings, 'id' | 'variant' | 'extensions'>
+}
+
+export interface MakeWish {
+  isQuick: boolean
+  /** By default the newest fixes, compared with the last release. */
+  packages?: Job['packages']
+  /** Versions that are taken, besides those of the releases here. */
+  taken?: readonly string[]
+}
+
 /** `Releases` are a cluster's signing keys and releases on this computer. The update server has the releases that count. */
 export class Releases {
-  readonly #folder: Folder
+  /** The folder of the private keys, and the release folder. */
+  readonly keys: string
+  readonly path: string
+  readonly #folder: Plan
   readonly #passphrases: Passphrases
   readonly #progress: Progress
 
-  constructor(folder: Folder, passphrases: Passphrases, progress: Progress) {
+  constructor(
+    folder: Plan,
+    passphrases: Passphrases,
+    progress: Progress,
+    places?: { keys: string; path: string },
+  ) {
+    const { XDG_CONFIG_HOME: config, XDG_DATA_HOME: data } = process.env
+    const own = `orlop/clusters/${folder.settings.id}`
+    this.keys = places?.keys ?? join(config || join(homedir(), '.config'), own)
+    this.path = places?.path ?? join(data || join(homedir(), '.local/share'), own)
     this.#folder = folder
     this.#passphrases = passphrases
     this.#progress = progress
-  }
-
-  /** The folder of the private keys. */
-  get keys(): string {
-    return join(
-      process.env.XDG_CONFIG_HOME || join(homedir(), '.config'),
-      'orlop/clusters',
-      this.#folder.settings.id,
-    )
-  }
-
-  /** The release folder. */
-  get path(): string {
-    return join(
-      process.env.XDG_DATA_HOME || join(homedir(), '.local/share'),
-      'orlop/clusters',
-      this.#folder.settings.id,
-    )
   }
 
   /** Makes the keys of a new cluster, and copies root documents that the folder lacks. */
@@ -75,13 +91,7 @@ export class Releases {
 
   /** Opens the private keys, so that nobody is asked for a passphrase after minutes of work. @throws UserError */
   async unlock(): Promise<Publisher> {
-    await this.ensureKeys()
-    if (!(await isThere(join(this.keys, 'private'))))
-      throw new UserError(
-        `this computer lacks the cluster's signing keys`,
-        `copy ${this.keys} from the one that made it`,
-      )
-    const keyring = (await Keyring.read(this.#folder.keys, [this.keys]))!
+    const keyring = await this.#keyring()
     for (const role of ['release', 'channel'] as const)
       await keyring.signers(keyring.root.roles[role], `a ${role}`, this.#passphrases)
     return { out: this.path, keyring, passphrases: this.#passphrases }
@@ -95,20 +105,45 @@ export class Releases {
       : (await readReleases(this.path, keyring)).map(({ release }) => release.version)
   }
 
-  /** Makes a release of this computer's Orlop, unless the last one has the same system. Returns its version. */
-  async make(builder: Builder, isQuick: boolean): Promise<string> {
+  /** Returns what a release is made of, if it is here and says so. */
+  async contentsOf(version: string | undefined): Promise<Contents | undefined> {
+    const keyring = await Keyring.read(this.#folder.keys)
+    return version && keyring ? await readContents(this.path, version, keyring) : undefined
+  }
+
+  /** Finds the packages that the next release would have. */
+  look(builder: Builder, packages: LookWish): Promise<Look> {
+    const job = { version: '0.0.0', isQuick: false, packages, isLookOnly: true }
+    return this.#build(builder, job, async ({ look }) => look)
+  }
+
+  /**
+   * Makes a release, unless the last one has the same system. It is a draft until `offer`, and `dropDraft` deletes it.
+   *
+   * @returns its version, or that of the last one
+   */
+  async make(builder: Builder, { isQuick, packages = {}, taken = [] }: MakeWish): Promise<string> {
     const publisher = await this.unlock()
+    await this.dropDraft()
     const before = (await this.versions()).at(-1)
-    const version = nextVersion(before, Date.now())
+    const highest = [...taken, ...(before ? [before] : [])].sort(compareVersions).at(-1)
+    const version = nextVersion(highest, Date.now())
     const planned = await planRelease(publisher, { version, channel: CHANNEL })
-    const last = before === undefined ? undefined : { version: before, system: await this.#systemOf(before) }
-    return await this.#build(builder, { version, isQuick, last }, async ({ slot, system }, at) => {
+    const contents = await this.contentsOf(before)
+    // A release that is lost may be above the last one here, which machines would then never take.
+    const last = before &&
+      before === highest && { version: before, system: await this.#systemOf(before), contents }
+    const wish = 'contents' in packages ? packages : { baseline: contents, ...packages }
+    const job = { version, isQuick, packages: wish, last: last || undefined }
+    return await this.#build(builder, job, async ({ slot, look }, at) => {
+      if (wish !== packages) for (const line of lookLines(look)) this.#progress.note(line)
       if (slot === undefined) return before!
+      await replaceFile(join(this.path, DRAFT_FILE), version)
       // The release's own folder comes last, and says that all is there.
       const kit = join(this.path, kitFolder(version))
       await mkdir(kit, { recursive: true })
       for (const name of KIT_FILES) await replaceFile(join(kit, name), await readFile(at(name)))
-      await replaceFile(join(kit, SYSTEM_FILE), system)
+      await replaceFile(join(kit, SYSTEM_FILE), slot.system)
       const bytesOf = async (name: string) => ({ kind: 'bytes' as const, bytes: await readFile(at(name)) })
       const parts = {
         ...slot,
@@ -117,10 +152,24 @@ export class Releases {
         vmlinuz: await bytesOf('vmlinuz'),
         initrd: await bytesOf('initrd'),
         extensions: slot.extensions.map(extension => ({ extension, path: at(`${extension.name}.ext`) })),
+        beside: contentsFiles(version, look.contents, planned.signers),
       }
-      await makeRelease(planned, parts, { progress: this.#progress })
+      await makeRelease({ ...planned, notes: look.notes }, parts, { progress: this.#progress })
       return version
     })
+  }
+
+  /** Deletes a release that was begun and never offered. */
+  async dropDraft(): Promise<void> {
+    const draft = (await readIfThere(join(this.path, DRAFT_FILE)))?.toString()
+    if (draft !== undefined && VERSION.test(draft) && !(await this.offered()).includes(draft)) {
+      await this.forget(draft)
+      const above = dirname(join(this.path, releaseFolder(draft)))
+      // After a power cut, another process may have the id in such a name.
+      for (const name of await namesIn(above))
+        if (name.startsWith(`.${draft}.partial-`)) await rm(join(above, name), { recursive: true })
+    }
+    await rm(join(this.path, DRAFT_FILE), { force: true })
   }
 
   /** Writes the disc of a release. @throws UserError if this computer's Orlop builds another system */
@@ -129,8 +178,10 @@ export class Releases {
     job: Pick<Job, 'version' | 'isQuick' | 'discKeys'>,
     path: string,
   ): Promise<void> {
-    await this.#build(builder, job, async ({ system }, at) => {
-      if (system !== (await this.#systemOf(job.version)))
+    const contents = await this.contentsOf(job.version)
+    const packages = contents ? { contents, changes: [], notes: '', warnings: [] } : { isLocked: true }
+    await this.#build(builder, { ...job, packages }, async ({ slot }, at) => {
+      if (slot?.system !== (await this.#systemOf(job.version)))
         throw new UserError(
           `this computer builds another system than release ${job.version}`,
           'run `orlop cluster update` first',
@@ -140,20 +191,75 @@ export class Releases {
     })
   }
 
+  /** Returns the channel as it was last signed here. */
+  async channel(): Promise<Channel | undefined> {
+    const keyring = await Keyring.read(this.#folder.keys)
+    return keyring && (await readChannel(this.path, CHANNEL, keyring))
+  }
+
+  /** Lists the versions that the channel offers, rising. */
+  async offered(): Promise<string[]> {
+    return ((await this.channel())?.releases ?? []).map(({ version }) => version)
+  }
+
   /** Signs the channel for a week. It then offers all releases that are here, and those that are spent are deleted. */
-  async offer(spent: readonly string[] = []): Promise<void> {
+  async offer(spent: readonly string[] = [], trustsClock = false): Promise<void> {
     const publisher = await this.unlock()
     const add = (await this.versions()).filter(version => !spent.includes(version))
-    const offered = (await readChannel(this.path, CHANNEL, publisher.keyring))?.releases ?? []
-    const remove = offered.map(({ version }) => version).filter(version => !add.includes(version))
-    await publishChannels(publisher, CHANNEL, { days: CHANNEL_DAYS_MAX, add, remove })
+    const remove = (await this.offered()).filter(version => !add.includes(version))
+    await publishChannels(publisher, CHANNEL, {
+      days: CHANNEL_DAYS_MAX,
+      add,
+      remove,
+      trustsClock,
+      isNew: true,
+    })
+    await rm(join(this.path, DRAFT_FILE), { force: true })
     for (const version of spent) await this.forget(version)
+  }
+
+  /** Replaces the keys that sign releases and the channel. The next `offer` signs all with the new ones. */
+  async rotate(): Promise<void> {
+    await this.needRootKey()
+    // A colleague may have rotated them since this computer got its copy.
+    await publishRoots(this.keys, (await Keyring.read(this.#folder.keys))!)
+    const own = (await Keyring.read(this.keys))!
+    const add = ['release', 'channel'] as const
+    const remove = add.flatMap(role => [...own.root.roles[role].keys.keys()])
+    await changeKeys(own, { add, remove, days: ROOT_DAYS }, this.#passphrases)
+    await this.ensureKeys()
+  }
+
+  /** Opens the root key, so that a command which will need it refuses before it changes anything. */
+  async needRootKey(): Promise<void> {
+    const keyring = await this.#keyring()
+    await keyring.signers(keyring.root.roles.root, 'a new list of keys', this.#passphrases)
+  }
+
+  /** Returns the keys that sign releases and the channel, as files without a passphrase. */
+  async plainKeys(): Promise<Record<string, string>> {
+    const { keyring } = await this.unlock()
+    const files: Record<string, string> = {}
+    for (const role of ['release', 'channel'] as const)
+      for (const { key, keyid } of await keyring.signers(keyring.root.roles[role], role, this.#passphrases))
+        files[`${keyring.nameOf(keyid)}${KEY_ENDING}`] = encodeKeyFile(keyring.nameOf(keyid), key, undefined)
+    return files
   }
 
   /** Deletes a release here. Its document goes first, so that no part of it counts. */
   async forget(version: string): Promise<void> {
     for (const path of [`${releaseFolder(version)}/release.json`, releaseFolder(version), kitFolder(version)])
       await rm(join(this.path, path), { recursive: true, force: true })
+  }
+
+  async #keyring(): Promise<Keyring> {
+    await this.ensureKeys()
+    if (!(await isThere(join(this.keys, 'private'))))
+      throw new UserError(
+        `this computer lacks the cluster's signing keys`,
+        `copy ${this.keys} from the one that made it`,
+      )
+    return (await Keyring.read(this.#folder.keys, [this.keys]))!
   }
 
   #systemOf(version: string): Promise<string> {
@@ -170,7 +276,9 @@ export class Releases {
     await mkdir(this.path, { recursive: true })
     await sweep(this.path, PARTS_PREFIX)
     const out = join(this.path, `${PARTS_PREFIX}${process.pid}`)
-    const task = this.#progress.begin(`Building the variant ${variant}`)
+    const task = this.#progress.begin(
+      job.isLookOnly ? 'Looking for fixes' : `Building the variant ${variant}`,
+    )
     try {
       await builder({ ...job, out, variant, extensions }).finally(() => task.end())
       return await use(JSON.parse(await readFile(join(out, PARTS_FILE), 'utf8')), name => join(out, name))

@@ -2,13 +2,15 @@ import type { AppBody, AppsBody } from '#lib/apps/shapes.ts'
 import { describeFailure, UserError } from '#lib/errors.ts'
 import { printable } from '#lib/printable.ts'
 import { membersWanted } from '../etcd.ts'
+import { bestOf } from '../nightly/order.ts'
 import { jsonOf, type Script } from '../script.ts'
 import { APPS, drainScript, resetScript, STOP_WORK, shutOutScript } from '../scripts/members.ts'
 import { requestScript } from '../scripts/updates.ts'
-import { type Machine, publicAddress, type Settings } from '../settings.ts'
+import { builderOf, type Machine, publicAddress, type Settings } from '../settings.ts'
 import { answering, type Surveyed, speakerOf } from '../survey.ts'
 import { loginUserData } from '../user-data.ts'
 import { configure, mistakesIn, pendingLines, pendingOf } from './configure.ts'
+import { replaceKeys, settleBuilder } from './equip.ts'
 import { firstSurvey, NO_MAJORITY, needAnswer, needDescent, record, survey, withLock } from './machines.ts'
 import { settleMembers, stepFor } from './members.ts'
 import { stock } from './serve.ts'
@@ -83,18 +85,24 @@ export async function remove(session: Session, name: string, options: RemoveOpti
     `etcd then has ${membersWanted(staying.length) > 1 ? 'three members' : 'one member, and no failover'}. The mesh gets a new secret.`,
   )
   for (const line of pointsLine(listing, machine)) print(line)
-  if (moves)
-    print(
-      `${settings.updateServer} then serves the updates. A roll-out that is under way ends; \`orlop cluster update\` starts it again.`,
-    )
+  if (moves) print(moveLine(folder.settings, settings))
   for (const line of moves ? pendingLines(pendingOf(folder, staying, undefined, settings)) : []) print(line)
   print(
     `Delete the DNS records for ${publicAddress(machine)}${answers ? ' first, or visitors are sent there' : ''}.`,
   )
   if (options.isDryRun) return
   if (!options.isSure) await confirm(session, `remove ${name}`, 'add --yes')
+  if (builderOf(folder.settings) === name) await session.releases.needRootKey()
   await withLock(session, cluster, () => takeOut(session, machine, settings, speaker.machine), machine)
   print(`${name} is removed. Commit ${folder.shown('')} to git.`)
+}
+
+function moveLine(before: Settings, { builder, updateServer }: Settings): string {
+  if (builder === 'cluster') return `${updateServer} then builds and serves the updates, with new keys.`
+  const serves = `${updateServer} then serves the updates. A roll-out that is under way ends; \`orlop cluster update\` starts it again.`
+  if (before.builder === 'here') return serves
+  const way = 'add one, set "builder: cluster" and its name as "update-server" in cluster.yml, and apply that'
+  return `${serves}\nFIXES THEN ARRIVE ONLY BY THAT COMMAND: no other machine has 2 GiB of memory and a disk of 12 GB to build them. To change that, ${way}.`
 }
 
 function isLearning(cluster: readonly Surveyed[]): boolean {
@@ -107,9 +115,13 @@ function settingsWithout(
   staying: readonly Surveyed[],
 ): Settings {
   const machines = rest.machines.filter(one => one !== machine)
-  const next =
-    updateServer === machine.name ? (answering(staying)[0]?.machine ?? machines[0])?.name : updateServer
-  return { ...rest, machines, ...(next && { updateServer: next }) }
+  if (updateServer !== machine.name) return { ...rest, machines, ...(updateServer && { updateServer }) }
+  const others = answering(staying).map(({ machine, seen }) => ({ name: machine.name, room: seen.room }))
+  const able = rest.builder === 'cluster' ? bestOf(others) : undefined
+  const next = (able ?? others[0] ?? machines[0])?.name
+  // A dead builder must go before a machine can be added, so a cluster may be left without one.
+  const builder = able !== undefined || others.length === 0 ? rest.builder : 'here'
+  return { ...rest, builder, machines, ...(next && { updateServer: next }) }
 }
 
 function whyHome(
@@ -177,6 +189,8 @@ async function takeOut(
       if (!(error instanceof UserError)) throw error
       progress.note(`${describeFailure(error)}. ${advice}`)
     })
+  const wasBuilder = builderOf(folder.settings) === name
+  if (wasBuilder) await replaceKeys(session, cluster, settings)
   if (server.name !== folder.settings.updateServer) {
     await stock(session, cluster, server)
     for (const pending of pendingOf(
@@ -216,6 +230,8 @@ async function takeOut(
   await (await reach.machine(server)).run(
     requestScript(`forgetting ${name}`, server, 'DELETE', `machines/${machine.machineId}`),
   )
+  if (wasBuilder)
+    await settleBuilder(session, rest, { isQuick: cluster.some(({ seen }) => seen?.order?.isQuick) })
 }
 
 async function forget({ folder }: Session, { name }: Machine, settings: Settings): Promise<void> {

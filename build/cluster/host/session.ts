@@ -2,6 +2,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { describeFailure, UserError } from '#lib/errors.ts'
 import type { Progress } from '#lib/progress.ts'
 import type { Folder } from './folder.ts'
+import type { Archives } from './pack.ts'
 import type { Releases } from './releases.ts'
 import type { Asker, Reach } from './ssh.ts'
 
@@ -13,6 +14,8 @@ export interface Session {
   reach: Reach
   /** The cluster's releases on this computer. */
   releases: Releases
+  /** Packs this computer's Orlop into a folder, for the builder. */
+  pack(work: string): Promise<Archives>
   /** `USER@HOST`, for colleagues. */
   by: string
   /** Absent without a terminal. */

@@ -1,14 +1,18 @@
-import { join } from 'node:path'
 import { UserError } from '#lib/errors.ts'
+import { decodeReport } from '#lib/fixes/codec.ts'
 import { printable } from '#lib/printable.ts'
-import type { Group } from '../../../update-engine/server/api.ts'
-import type { Login } from '../logins.ts'
+import { compareVersions } from '../../../update-engine/release/version.ts'
+import type { Group, ReleaseList } from '../../../update-engine/server/api.ts'
+import { Cache } from '../../cache/host/cache.ts'
+import { needRehearsal } from '../../refresh/host/rehearse.ts'
 import { jsonOf, linesOf, script, sh } from '../script.ts'
+import { RUN } from '../scripts/builder.ts'
 import { RESTART_WITH_LOCK, requestScript, TAKE_UPDATE } from '../scripts/updates.ts'
-import { installed, type Machine } from '../settings.ts'
+import type { Machine } from '../settings.ts'
 import { answering, type Surveyed } from '../survey.ts'
-import { commonVersion, spentVersions } from '../versions.ts'
+import { commonVersion, reportedVersion, spentVersions } from '../versions.ts'
 import { type Builder, whyNotHere } from './builders.ts'
+import { losesKeys, settleBuilder } from './equip.ts'
 import { builderFor } from './grow.ts'
 import { firstSurvey, needAnswer, needDescent, survey, withLock } from './machines.ts'
 import { pull, push } from './mirror.ts'
@@ -24,8 +28,13 @@ export interface UpdateOptions {
   /** Returns to the release before. */
   goesBack: boolean
   isQuick: boolean
+  /** Takes the packages that came with Orlop, and asks no mirror for newer ones. */
+  isLocked?: boolean
+  skipsRehearsal?: boolean
 }
 
+/** The unit ends a run after eight hours. */
+const RUN_MS_MAX = 9 * 3_600_000
 const DOWNLOAD_MS_MAX = 3_600_000
 /** A drain takes 15 minutes at most, a version that fails 30, and the apps get 20. */
 const RESTART_MS_MAX = 65 * 60_000
@@ -34,26 +43,27 @@ const ROOM = script(
   sh`sed -n 's/^MemTotal: *//p' /proc/meminfo\ndf -Pk /home | awk 'END { print $4 }'`,
 )
 
-/** `update` builds a release with this computer's Orlop, and has the cluster's update server roll it out. */
+/** `update` makes a release of this computer's Orlop and the newest fixes, and has the update server roll it out. */
 export async function update(session: Session, options: UpdateOptions): Promise<void> {
   const { releases, folder, print } = session
   const cluster = await firstSurvey(session)
   needAnswer(cluster)
   needDescent(session, cluster)
   const server = needServer(session, cluster)
-  await releases.unlock()
+  const isHere = folder.settings.builder === 'here'
+  if (losesKeys(cluster, folder.settings))
+    throw new UserError(
+      'cluster.yml has taken the builder away or moved it',
+      'run `orlop cluster apply` first',
+    )
+  if (options.isLocked && !isHere) throw new UserError('--locked is for a cluster with "builder: here"')
+  if (isHere) await releases.unlock()
   const version = await withLock(session, cluster, async () => {
-    await pull(session, server)
-    const made = options.goesBack
-      ? undefined
-      : await releases.make(await builderIn(session, cluster), options.isQuick)
-    // A machine that is away may run any of them.
-    const running = answering(cluster).map(({ seen }) => seen.version)
-    const spent = running.length < cluster.length ? [] : spentVersions(await releases.versions(), running)
-    await releases.offer(spent)
-    await push(session, server, spent)
     await prepareUpdateServer(session, cluster)
-    return await rollOut(session, server, made, running)
+    if (isHere) await releaseHere(session, cluster, server, options)
+    else if (!options.goesBack) await releaseThere(session, cluster, server, options)
+    const running = answering(cluster).map(({ seen }) => seen.version)
+    return await rollOut(session, server, options.goesBack, running)
   })
   const behind = cluster.filter(({ seen }) => seen?.version !== version)
   if (behind.length === 0) return print(`All machines run ${version}, which is up to date.`)
@@ -72,7 +82,8 @@ export async function update(session: Session, options: UpdateOptions): Promise<
   print(`The machines run ${version}.`)
 }
 
-function needServer(session: Session, cluster: readonly Surveyed[]): Machine {
+/** `needServer` returns the machine that serves the releases. @throws UserError if it does not answer */
+export function needServer(session: Session, cluster: readonly Surveyed[]): Machine {
   const server = cluster.find(({ machine }) => machine === updateServerOf(session))
   if (server?.seen !== undefined) return server.machine
   const name = session.folder.settings.updateServer
@@ -90,36 +101,112 @@ async function builderIn(session: Session, cluster: readonly Surveyed[]): Promis
   return builderFor(session, await Promise.all(candidates))
 }
 
-/** `rollOut` sets a version in the update server, or the one before if none is given. It returns that version. */
+async function releaseHere(
+  session: Session,
+  cluster: readonly Surveyed[],
+  server: Machine,
+  { goesBack, isQuick, isLocked, skipsRehearsal }: UpdateOptions,
+): Promise<void> {
+  const { releases, root, progress, signal } = session
+  await releases.dropDraft()
+  await pull(session, server)
+  const running = answering(cluster).map(({ seen }) => seen.version)
+  try {
+    // The channel must stay valid whatever fails below.
+    await releases.offer()
+    await push(session, server)
+    if (goesBack) return
+    const offered = await releases.offered()
+    const wish = { isQuick, packages: { isLocked }, taken: running }
+    const next = await releases.make(await builderIn(session, cluster), wish)
+    const former = commonVersion(running)!
+    if (
+      !skipsRehearsal &&
+      !offered.includes(next) &&
+      offered.includes(former) &&
+      whyNotHere() === undefined
+    ) {
+      const cast = { former, next, lock: (await releases.contentsOf(next))!.lock }
+      await needRehearsal(await releases.unlock(), cast, {
+        root,
+        cache: await Cache.open(),
+        progress,
+        signal,
+      })
+    }
+    // A machine that is away may run any of them.
+    const spent = running.length < cluster.length ? [] : spentVersions(await releases.versions(), running)
+    await releases.offer(spent)
+    await push(session, server, spent)
+  } finally {
+    await releases.dropDraft()
+  }
+}
+
+/** The builder has the keys, so a colleague who lacks them can update too. */
+async function releaseThere(
+  session: Session,
+  cluster: readonly Surveyed[],
+  server: Machine,
+  { isQuick, skipsRehearsal = false }: UpdateOptions,
+): Promise<void> {
+  const { name } = server
+  await settleBuilder(session, cluster, { isQuick, run: { skipsRehearsal } })
+  let last = ''
+  const onLine = (line: string) => {
+    last = printable(line)
+    if (!line.startsWith('error: ')) session.progress.note(`${name}: ${last}`)
+  }
+  const shell = await session.reach.machine(server)
+  const text = await shown(session, `${name}: building`, () =>
+    shell.run(RUN, { onLine, timeoutMs: RUN_MS_MAX }),
+  )
+  const [{ seen }] = (await survey(session, [server])) as [Surveyed]
+  const report = decodeReport(jsonOf<{ node: { value: string } }>(text)?.node?.value)
+  const isDone = report?.failure === undefined && report?.memory?.stamp === seen?.order?.stamp
+  if (!isDone)
+    throw new UserError(
+      `${name}: ${report?.failure?.why ?? (last.replace('error: ', '') || 'the builder has not run')}`,
+      `see \`orlop cluster ssh ${name} journalctl -u orlop-builder\``,
+    )
+}
+
+/** `rollOut` sets the newest version in the update server, or the one before. It returns that version. */
 async function rollOut(
   session: Session,
   server: Machine,
-  version: string | undefined,
+  goesBack: boolean,
   running: readonly string[],
 ): Promise<string> {
   const shell = await session.reach.machine(server)
-  const ask = async (method: string, path: string, body?: object) => {
-    const text = await shell.run(
-      requestScript('asking the update server', server, method, `groups/${CHANNEL}${path}`, body),
-    )
-    const answer = jsonOf<Group & { error: string }>(text)
+  const ask = async <T extends object>(method: string, path: string, body?: object) => {
+    const text = await shell.run(requestScript('asking the update server', server, method, path, body))
+    const answer = jsonOf<T & { error: string }>(text)
     if (answer === undefined || answer.error !== undefined)
       throw new UserError(`the update server refuses: ${printable(answer?.error ?? text)}`)
     return answer
   }
-  const { rollout } = await ask('GET', '')
-  const why = `orlop cluster update, by ${session.by}`
-  if (version !== undefined) {
+  const { rollout } = await ask<Group>('GET', `groups/${CHANNEL}`)
+  const { releases = [] } = await ask<ReleaseList>('GET', `releases?group=${CHANNEL}`)
+  const versions = releases.map(({ version }) => reportedVersion(version))
+  const set = (action: string, version: string) =>
+    ask('POST', `groups/${CHANNEL}/rollout`, {
+      action,
+      version,
+      why: `orlop cluster update, by ${session.by}`,
+    })
+  if (!goesBack) {
+    const [version] = versions
+    if (version === undefined) throw new UserError('the update server has no release')
     const isSet = rollout === undefined ? running.every(one => one === version) : rollout.version === version
-    if (!isSet) await ask('POST', '/rollout', { action: 'target', version, why })
+    if (!isSet) await set('target', version)
     return version
   }
   if (rollout?.isBack) return rollout.version
-  const versions = await session.releases.versions()
-  const before =
-    rollout?.before ?? versions[versions.indexOf(rollout?.version ?? commonVersion(running)!) - 1]
+  const current = rollout?.version ?? commonVersion(running)!
+  const before = rollout?.before ?? versions.find(version => compareVersions(version, current) < 0)
   if (before === undefined) throw new UserError('there is no release before this one')
-  await ask('POST', '/rollout', { action: 'back', version: before, why })
+  await set('back', before)
   return before
 }
 
@@ -157,32 +244,4 @@ async function updateNow(session: Session, machine: Machine, version: string): P
       `${name} has rolled back to ${runs}, and no other machine was updated`,
       'see `orlop cluster status`',
     )
-}
-
-/** `makeDisc` writes the cluster's release as a disc on which these keys may log in. It returns the file's path. */
-export async function makeDisc(
-  session: Session,
-  wish: { logins: readonly Login[]; out: string; isQuick: boolean; variant: string | undefined },
-): Promise<string> {
-  const { logins, out, isQuick } = wish
-  const { folder, releases } = session
-  if (whyNotHere() !== undefined)
-    throw new UserError(`a disc is built on Linux x86-64 only, and ${whyNotHere()}`)
-  const builder = builderFor(session, [])
-  let version: string
-  if (installed(folder.settings).length === 0) {
-    const variant = wish.variant ?? (folder.isNew ? 'metal' : folder.settings.variant)
-    await folder.setSettings({ ...folder.settings, variant })
-    if (folder.logins.length === 0) await folder.setLogins(logins)
-    version = await releases.make(builder, isQuick)
-    await releases.offer()
-  } else {
-    const cluster = await firstSurvey(session)
-    needAnswer(cluster)
-    version = commonVersion(answering(cluster).map(({ seen }) => seen.version))!
-    await pull(session, needServer(session, cluster), version)
-  }
-  const path = join(out, `orlop-${folder.settings.id}-${version}.iso`)
-  await releases.makeDisc(builder, { version, isQuick, discKeys: logins.map(({ key }) => key) }, path)
-  return path
 }

@@ -19,4 +19,5 @@ export const UNDO_FOLDER = `${STATE_FOLDER}/undo`
 export const UNFINISHED_FILE = `${STATE_FOLDER}/unfinished`
 /** The command that holds the reboot lock through a machine has a flock on this file, which names its user. */
 export const COMMAND_FILE = '/run/orlop-cluster.lock'
+export const BUILDER_FOLDER = '/var/lib/orlop-builder'
 export const RELEASES_FOLDER = '/var/lib/update-server/releases'

@@ -53,6 +53,8 @@ export interface ExtensionSources {
   mayRefresh?: boolean
   /** Compresses as a quick image is, for local machines that wait for it. */
   quick?: boolean
+  /** A lock that has the extensions already, in place of the repository's. */
+  lock?: Lock | undefined
 }
 
 export interface ExtensionOptions extends ExtensionSources {
@@ -176,7 +178,8 @@ async function lockFor(
   prepared: Prepared,
 ): Promise<Lock> {
   // The user's lock cannot be extended while the system is made of other packages.
-  const lock = prepared.isRefreshed ? prepared.lock : await extendedLock(name, recipe, options)
+  const isGiven = prepared.isRefreshed || options.lock !== undefined
+  const lock = isGiven ? prepared.lock : await extendedLock(name, recipe, options)
   if (!options.mayRefresh) return lock
   return await fetchExtensionOrRefresh(lock, name, recipe, { ...options, supply: prepared.supply })
 }

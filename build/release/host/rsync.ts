@@ -46,10 +46,16 @@ export class Destination {
     this.#signal = signal
   }
 
-  /** Copies the signed documents, without images, into a folder. @throws UserError also when the folder is missing */
-  async fetchDocuments(folder: string): Promise<void> {
+  /**
+   * Copies the signed documents, without images, into a folder.
+   *
+   * @param more the paths of further files, which may be missing
+   * @throws UserError also when the folder is missing
+   */
+  async fetchDocuments(folder: string, more: readonly string[] = []): Promise<void> {
+    const patterns = [...DOCUMENTS, ...more.map(path => `/${path}`)]
     // Another host's unfinished copies begin with a dot, and may vanish at any moment.
-    const filter = ['--exclude=.*', ...DOCUMENTS.map(pattern => `--include=${pattern}`), '--exclude=*']
+    const filter = ['--exclude=.*', ...patterns.map(pattern => `--include=${pattern}`), '--exclude=*']
     await this.#run('read', ['--recursive', '--copy-links', ...filter, '--', this.#target, `${folder}/`])
   }
 

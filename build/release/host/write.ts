@@ -49,6 +49,8 @@ export interface SlotParts {
   signatures?: BootSignatures
   /** Extensions, for the machines that use them. Each path is a file system with its hash tree. */
   extensions?: readonly { extension: Extension; path: string }[]
+  /** Files that lie beside the release, and that its document does not name. */
+  beside?: Readonly<Record<string, Uint8Array>>
 }
 
 export interface ReleaseFacts {
@@ -99,6 +101,8 @@ export async function writeRelease(
     const bytes = Buffer.from(encodeEnvelope(envelope))
     // The limit of machines is on the envelope, which is a third larger than the document.
     decodeEnvelope(bytes, `the document of release ${parts.version}`)
+    for (const [name, content] of Object.entries(parts.beside ?? {}))
+      await writeFile(join(partial, name), content)
     await writeFile(join(partial, RELEASE_FILE), bytes)
     await syncDirectory(partial)
     await rename(partial, folder)

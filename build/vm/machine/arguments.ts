@@ -57,6 +57,8 @@ export interface QemuPlan {
   netboot?: Netboot | undefined
   /** The machine gets no network card, and so is reached by its console alone. */
   isOffline?: boolean | undefined
+  /** The machine reaches nothing, and only its forwarded ports reach it. */
+  isIsolated?: boolean | undefined
   /** The machine has no screen and no devices but ours, so an emulated guest need not look for any (lean.ts). */
   isLean?: boolean | undefined
   /** A second card, of the same kind, in the network that machines share. */
@@ -172,6 +174,7 @@ function networkArguments(plan: QemuPlan): string[] {
   const { networkCard, netboot, switchPort, forwards, guestPrograms } = plan
   const options = [
     'user,id=net',
+    ...(plan.isIsolated ? ['restrict=on'] : []),
     ...bootArguments(netboot),
     ...forwards.map(({ host, guest }) => `hostfwd=tcp:127.0.0.1:${host}-:${guest}`),
     ...guestPrograms.map(

@@ -34,6 +34,8 @@ export interface MachineOptions {
   netboot?: Netboot
   /** The machine gets no network card, and so is reached by its console alone. */
   isOffline?: boolean
+  /** The machine reaches nothing, and only its forwarded ports reach it. */
+  isIsolated?: boolean
   /** The machine has no screen and no devices but ours, so an emulated guest need not look for any (lean.ts). */
   isLean?: boolean
   /** Plugs a second card into the network of a cluster. */
@@ -102,6 +104,7 @@ export function planMachine(options: MachineOptions, host: PlanHost): QemuPlan {
     durable: !(options.unsafeFlush ?? options.lifetime !== 'detached'),
     networkCard: options.networkCard ?? 'virtio',
     isOffline: options.isOffline,
+    ...(options.isIsolated && { isIsolated: true }),
     isLean: options.isLean,
     netboot: options.netboot,
     switchPort: options.switchPort,

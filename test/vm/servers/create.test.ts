@@ -10,7 +10,7 @@ import type { BackupRow } from '#lib/apps/backup/shapes.ts'
 import { sha256File } from '../../../build/host/image.ts'
 import { findCompose, findDocker } from '../../compat/lib/compose.ts'
 import { ROOT } from '../lib/image.ts'
-import { installPackage, Operator, openSite, PASSPHRASE } from './lib/operator.ts'
+import { installPackage, NO_BUILDER, Operator, openSite, PASSPHRASE } from './lib/operator.ts'
 import { eventually, inOrder, siteFile } from './lib/steps.ts'
 
 /** The answer comes through the proxy, nginx and Miniflux, which asks PostgreSQL. */
@@ -69,7 +69,7 @@ await t.test('on three servers', { timeout: 0 }, async t => {
     '--acme',
     pebble.url,
   ]
-  const create = ['create', ...servers.map(({ dest }) => dest), ...deploy]
+  const create = ['create', ...servers.map(({ dest }) => dest), ...NO_BUILDER, ...deploy]
   const onAll = (operator, script) =>
     Promise.all(servers.map(({ address }) => operator.ssh(`core@${address}`, script)))
   for (const server of servers) await server.untilLogin()

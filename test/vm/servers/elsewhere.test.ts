@@ -11,7 +11,7 @@ import { readLock } from '../../../build/deb/host/repository.ts'
 import { supplyOf } from '../../../build/deb/host/supply.ts'
 import { FakeMirror } from '../../lib/deb/mirror.ts'
 import { ROOT } from '../lib/image.ts'
-import { installPackage, Operator, openSite } from './lib/operator.ts'
+import { installPackage, NO_BUILDER, Operator, openSite } from './lib/operator.ts'
 
 /** `startMirror` serves the locked packages from this host's cache, and returns its port. */
 async function startMirror(t) {
@@ -45,7 +45,7 @@ await t.test('with the local builder switched off', { timeout: 0 }, async t => {
   })
   await server.untilLogin()
   t.match(
-    await ann.said('create', server.dest, '--quick'),
+    await ann.said('create', server.dest, '--quick', ...NO_BUILDER),
     /core-01: Composing the disk.*core-01: fetching the parts/s,
   )
   t.match(await ann.said('status'), /core-01 +203\.0\.113\.11 +healthy +member/)

@@ -2,7 +2,7 @@
 
 import t from 'tap'
 import { tallyLine, underVisits } from '../apps/visitors.ts'
-import { Operator, openSite } from './lib/operator.ts'
+import { NO_BUILDER, Operator, openSite } from './lib/operator.ts'
 import { eventually, inOrder, killInEach, siteFile } from './lib/steps.ts'
 
 const URL = 'http://site.test/'
@@ -46,6 +46,7 @@ await t.test('on five servers, four at a time', { timeout: 0 }, async t => {
       await ann.said(
         'create',
         ...(await rent('core-01')),
+        ...NO_BUILDER,
         '--deploy',
         'compose.yaml',
         '--route',

@@ -4,7 +4,7 @@ import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
 import { NAME_SERVER } from './lib/addresses.ts'
-import { Operator, openSite } from './lib/operator.ts'
+import { NO_BUILDER, Operator, openSite } from './lib/operator.ts'
 import { eventually, inOrder, killInEach, siteFile } from './lib/steps.ts'
 
 /** All that an old system has, apart from what each boot writes. */
@@ -19,7 +19,15 @@ await t.test('on one server', { timeout: 0 }, async t => {
   const ann = await Operator.open(site, 'ann')
   const server = await site.rent({ key: ann.user.publicKey, network: 'static', root: 'md' })
   const core = `core@${server.address}`
-  const create = ['create', server.dest, '--deploy', 'compose.yaml', '--route', 'http://site.test=web:80']
+  const create = [
+    'create',
+    server.dest,
+    ...NO_BUILDER,
+    '--deploy',
+    'compose.yaml',
+    '--route',
+    'http://site.test=web:80',
+  ]
   const serves = (word: string) =>
     eventually(
       `the page ${word}`,

@@ -3,7 +3,7 @@
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
-import { Operator, openSite } from './lib/operator.ts'
+import { NO_BUILDER, Operator, openSite } from './lib/operator.ts'
 import { eventually, inOrder } from './lib/steps.ts'
 
 const BOOT_ID = 'cat /proc/sys/kernel/random/boot_id'
@@ -24,6 +24,7 @@ await t.test('on one server', { timeout: 0 }, async t => {
   ann.env.ORLOP_OUT = join(ann.folder, 'out')
   const said = await ann.said(
     'iso',
+    '--locked',
     '--quick',
     '--variant',
     'default',
@@ -36,7 +37,7 @@ await t.test('on one server', { timeout: 0 }, async t => {
 
   await inOrder(t, {
     async 'a blank server becomes a cluster from the disc'(t) {
-      const created = await ann.said('create', core)
+      const created = await ann.said('create', core, ...NO_BUILDER)
       t.match(created, /runs the disc.*ERASES vda, 8\.6 GB, serial server-1-disk0, empty/s)
       t.notMatch(created, /from memory|Building/)
       await ann.write({ ssh_config: await ann.said('ssh-config') })
@@ -71,7 +72,10 @@ await t.test('on one server', { timeout: 0 }, async t => {
       t.match(await ann.said('apply'), 'The machines are as the folder says.')
     },
     async 'the machine updates from its own server, and goes back'(t) {
-      t.match(await ann.said('update', '--quick'), /All machines run \d{4}\.\d+\.0, which is up to date/)
+      t.match(
+        await ann.said('update', '--quick', '--locked'),
+        /All machines run \d{4}\.\d+\.0, which is up to date/,
+      )
       const first = await ann.ssh(core, '. /etc/os-release; echo $VERSION_ID')
       await ann.write({
         'cluster/cluster.yml': (await ann.read('cluster/cluster.yml')).replace(
@@ -79,10 +83,7 @@ await t.test('on one server', { timeout: 0 }, async t => {
           '- ingress\n  - tree',
         ),
       })
-      t.match(
-        await ann.said('update', '--builder', 'here', '--quick', '--now'),
-        /The machines run \d{4}\.\d+\.\d/,
-      )
+      t.match(await ann.said('update', ...NO_BUILDER, '--quick', '--now'), /The machines run \d{4}\.\d+\.\d/)
       await ann.said('apply')
       t.not(await ann.ssh(core, '. /etc/os-release; echo $VERSION_ID'), first)
       await eventually('the new extension', async () =>

@@ -6,7 +6,12 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { freePort } from '../../bench/etcd/host/stage.ts'
 import { findIngress } from '../../compat/lib/ingress.ts'
-import type { PublicCluster } from '../apps/public.ts'
+
+interface Backends {
+  alive: readonly string[]
+  portOf(machine: string, port: 80 | 443): number
+  lab: { orlop: { home: string; until(what: string, holds: () => Promise<boolean>): Promise<unknown> } }
+}
 
 /**
  * `Balancer` is Debian's HAProxy in front of the machines. It passes connections on as they are and never tries a second
@@ -33,7 +38,7 @@ export class Balancer {
     })
   }
 
-  static async start(cluster: PublicCluster): Promise<Balancer> {
+  static async start(cluster: Backends): Promise<Balancer> {
     const ports = { 80: await freePort(), 443: await freePort() }
     const servers = (port: 80 | 443, more: (machine: string) => string): string =>
       cluster.alive

@@ -20,6 +20,8 @@ import { writeInstallFile } from '../../../kits/host/install.ts'
 import { writeIso } from '../../../kits/host/iso.ts'
 import { writeNetbootInitrd } from '../../../kits/host/netboot.ts'
 import { root } from '../../../place.ts'
+import { lockOfSame } from '../../../refresh/compare.ts'
+import { lookForFixes } from '../../../refresh/host/look.ts'
 import { readContent } from '../../../rootfs/host/read-content.ts'
 import { mergePackages } from '../../../rootfs/merge.ts'
 import { OWN_SOURCE_WORDS } from '../../scripts/jump.ts'
@@ -33,20 +35,34 @@ const DISC_WORDS_BYTES = 300
 export async function buildParts(job: Job, progress: Progress): Promise<void> {
   const cache = await Cache.open()
   const variant = variantOf({ root, variant: job.variant })
-  const common = { root, cache, progress, keys: resolve('keys'), quick: job.isQuick, mayRefresh: false }
-  const prepare = async (version: string) => {
-    const prepared = await prepareSystem({ ...common, version, variant })
-    const extensions = await makeExtensions(job.extensions, { ...common, version })
+  const where = { root, folder: resolve(), variant, extensions: job.extensions, cache, progress }
+  const look = 'contents' in job.packages ? job.packages : await lookForFixes(job.packages, where)
+  const keys = resolve('keys')
+  const common = {
+    root,
+    cache,
+    progress,
+    keys,
+    quick: job.isQuick,
+    mayRefresh: false,
+    lock: look.contents.lock,
+  }
+  const prepare = async (version: string, lock = common.lock) => {
+    const prepared = await prepareSystem({ ...common, lock, version, variant })
+    const extensions = await makeExtensions(job.extensions, { ...common, lock, version })
     const hashes = extensions.map(({ extension }) => extension.verity.rootHash)
     const inputs = JSON.stringify([identityOf(prepared.system), hashes, job.isQuick])
     return { prepared, extensions, system: createHash('sha256').update(inputs).digest('hex') }
   }
   const at = (name: string) => join(job.out, name)
-  const finish = (parts: Parts) => writeFile(at(PARTS_FILE), JSON.stringify(parts))
+  const finish = (slot?: Parts['slot']) => writeFile(at(PARTS_FILE), JSON.stringify({ look, slot }))
   await rm(job.out, { recursive: true, force: true })
   await mkdir(job.out, { recursive: true })
-  if (job.last !== undefined && (await prepare(job.last.version)).system === job.last.system)
-    return await finish(job.last)
+  if (job.isLookOnly) return await finish()
+  const { last } = job
+  const lock = last && lockOfSame(look.contents, last.contents)
+  if (lock !== undefined && (await prepare(last!.version, lock)).system === last!.system)
+    return await finish()
 
   const { version } = job
   const { prepared, extensions, system } = await prepare(version)
@@ -63,11 +79,7 @@ export async function buildParts(job: Job, progress: Progress): Promise<void> {
   await rm(at('disk'), { recursive: true })
   const { dataSize, verity } = slot.root
   const { words } = prepared.system.inputs
-  await finish({
-    system,
-    version,
-    slot: { variant, words, dataSize, verity, extensions: extensions.map(one => one.extension) },
-  })
+  await finish({ system, variant, words, dataSize, verity, extensions: extensions.map(one => one.extension) })
 }
 
 async function writeKit(out: string, { parts, context }: Built): Promise<void> {

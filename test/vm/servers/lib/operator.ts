@@ -14,13 +14,15 @@ import { SUDO_PASSWORD } from './order.ts'
 import { Site } from './site.ts'
 import type { User } from './user.ts'
 
+/** The site has no mirror unless a test brings one, and its servers are too small to build. */
+export const NO_BUILDER = ['--builder', 'here', '--locked']
 export const PASSPHRASE = 'only for this test'
 const CHECKOUT = join(ROOT, 'build/cli/orlop.mjs')
 const ERASE = '\r\x1b[K'
 /** The questions of the commands, and what a person types. */
 const ANSWERS: readonly [RegExp, string][] = [
   [/Password for sudo on \S+: $/, SUDO_PASSWORD],
-  [/(New passphrase for the keys|Repeat the passphrase|Passphrase of \S+): $/, PASSPHRASE],
+  [/(New passphrase for the (?:keys|new key)|Repeat the passphrase|Passphrase of \S+): $/, PASSPHRASE],
   [/Type "(.*)" to go on: $/, '$1'],
 ]
 

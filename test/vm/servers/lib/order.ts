@@ -15,6 +15,8 @@ export interface Order {
   /** Adds a disk with ext4 that is not mounted. */
   dataDisk?: boolean
   memoryMib?: number
+  /** 8 by default. Debian uses no more than that. */
+  diskGib?: number
   cpus?: number
   /** An ISO image. The server gets an empty disk instead of Debian, and boots the disc until the disk can boot. */
   disc?: string

@@ -102,7 +102,8 @@ export class Server {
 
   async #prepareDisks(): Promise<string[]> {
     const { laboratory } = this.#hall
-    const { disc, root = 'plain', firmware, dataDisk } = this.#order
+    const { disc, root = 'plain', firmware, dataDisk, diskGib } = this.#order
+    const size = diskGib === undefined ? DISK_BYTES : diskGib * 2 ** 30
     const bases = disc === undefined ? await systemDisks(laboratory, root) : [undefined]
     const words: string[] = []
     const attach = (id: string, format: string, more = '') => {
@@ -115,7 +116,7 @@ export class Server {
     for (const [index, base] of bases.entries()) {
       const backing = base === undefined ? [] : ['-F', 'raw', '-b', base]
       const overlay = join(this.#folder, `disk${index}.qcow2`)
-      await laboratory.tools.run('qemu-img', ['create', '-f', 'qcow2', ...backing, overlay, `${DISK_BYTES}`])
+      await laboratory.tools.run('qemu-img', ['create', '-f', 'qcow2', ...backing, overlay, `${size}`])
       // OVMF rewrites BootOrder at each boot if a device has a boot index. A real server's firmware obeys it.
       const hasIndex = firmware !== 'uefi' || disc !== undefined
       attach(`disk${index}`, 'qcow2', hasIndex ? `,bootindex=${index}` : '')

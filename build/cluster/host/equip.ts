@@ -1,0 +1,194 @@
+// Sets the builder up on the machine that the folder names, and takes it from any other.
+
+import { createHash, randomBytes } from 'node:crypto'
+import { mkdtempDisposable } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { pack as packTar } from 'tar-stream'
+import { UserError } from '#lib/errors.ts'
+import { compareVersions } from '../../../update-engine/release/version.ts'
+import { readData } from '../../host/data.ts'
+import { firstReport } from '../nightly/decide.ts'
+import { canBuild, type Order, patienceOf, whyNoBuilder } from '../nightly/order.ts'
+import {
+  DISMISS,
+  equipScript,
+  FORGET_REPORT,
+  INCOMING,
+  KEYS_PLACE,
+  RELEASES_PLACE,
+  reportScript,
+  START,
+  STOP,
+} from '../scripts/builder.ts'
+import { builderOf, decodeSettings, type Machine, SETTINGS_FILE, type Settings } from '../settings.ts'
+import { answering, ETCD, lastRecord, type Seen, type Surveyed, speakerOf } from '../survey.ts'
+import { updateUrl } from '../user-data.ts'
+import { pull, push } from './mirror.ts'
+import { type Archives, packFolder } from './pack.ts'
+import { updateServerOf } from './serve.ts'
+import { type Session, shown } from './session.ts'
+import { send } from './transfer.ts'
+
+export interface EquipWish {
+  /** Absent, the builder compresses as it has. */
+  isQuick?: boolean
+  /** A person asks for a run: the builder gets this computer's Orlop, unless its own is newer. */
+  run?: { skipsRehearsal: boolean }
+  /** This computer has just made the cluster's first release, which the builder need not make again. */
+  isFirst?: boolean
+}
+
+const EQUIP_MS_MAX = 1_800_000
+
+/** `losesKeys` tells whether a machine that has had the signing keys is no longer to have them. */
+export function losesKeys(cluster: readonly Surveyed[], settings: Settings): boolean {
+  const applied = lastRecord(cluster)?.files[SETTINGS_FILE]
+  const former = applied && builderOf(decodeSettings(applied, 'the applied cluster.yml'))
+  return Boolean(former) && former !== builderOf(settings)
+}
+
+/** `builderLines` says what `settleBuilder` would do. @throws UserError if it could not */
+export async function builderLines(session: Session, cluster: readonly Surveyed[]): Promise<string[]> {
+  const { settings } = session.folder
+  const lines: string[] = []
+  for (const { machine, seen } of answering(cluster)) {
+    const { name } = machine
+    if (name !== builderOf(settings)) {
+      if (seen.order !== undefined) lines.push(`${name} builds no more.`)
+    } else if (seen.order === undefined) {
+      if (!canBuild(seen.room))
+        throw new UserError(whyNoBuilder(name), 'name another update-server, or "builder: here"')
+      lines.push(`${name} builds the updates every night, and gets the keys that sign them.`)
+    } else {
+      await using work = await mkdtempDisposable(join(tmpdir(), 'orlop-builder-'))
+      const { differs } = await compare(session, machine, seen.order, work.path)
+      if (differs) lines.push(`${name} builds from the folder as it is now.`)
+    }
+  }
+  return lines
+}
+
+/** `settleBuilder` does nothing that is done already. It needs the private keys only for a builder that lacks them. */
+export async function settleBuilder(
+  session: Session,
+  cluster: readonly Surveyed[],
+  wish: EquipWish = {},
+): Promise<void> {
+  const wanted = builderOf(session.folder.settings)
+  for (const { machine, seen } of answering(cluster)) {
+    const shell = await session.reach.machine(machine)
+    if (machine.name === wanted) await equip(session, machine, seen, wish)
+    else if (seen.order !== undefined)
+      await shown(session, `${machine.name}: taking the builder away`, () => shell.run(DISMISS))
+  }
+}
+
+/**
+ * `replaceKeys` revokes the keys that a builder has had. A new builder signs with their successors. Without one this
+ * computer does, and the cluster stops waiting for nightly runs.
+ */
+export async function replaceKeys(
+  session: Session,
+  cluster: readonly Surveyed[],
+  settings: Settings,
+): Promise<void> {
+  const { releases, reach } = session
+  for (const { machine, seen } of answering(cluster)) {
+    if (seen.order === undefined) continue
+    await (await reach.machine(machine)).run(STOP)
+    await pull(session, machine)
+  }
+  await releases.rotate()
+  await releases.dropDraft()
+  await releases.offer()
+  session.progress.note(`The signing keys are replaced. Back ${releases.keys} up again.`)
+  const server = answering(cluster).find(({ machine }) => machine === updateServerOf(session))
+  if (server?.seen.order !== undefined) await push(session, server.machine)
+  const speaker = speakerOf(cluster)
+  if (builderOf(settings) === undefined && speaker !== undefined)
+    await (await reach.machine(speaker.machine)).run(FORGET_REPORT)
+}
+
+async function equip(
+  session: Session,
+  machine: Machine,
+  { order: old }: Seen,
+  wish: EquipWish,
+): Promise<void> {
+  const { progress, releases } = session
+  await using work = await mkdtempDisposable(join(tmpdir(), 'orlop-builder-'))
+  const { fields, differs, archives } = await compare(session, machine, old, work.path)
+  if (!differs && wish.run === undefined) return
+  const keys = old?.root === fields.root ? undefined : await releases.plainKeys()
+  const { orlop, program } = await chooseOrlop(session, old, wish, work.path)
+  const order: Order = {
+    ...fields,
+    isQuick: wish.isQuick ?? old?.isQuick ?? false,
+    orlop,
+    stamp: randomBytes(8).toString('hex'),
+    ...(wish.run?.skipsRehearsal && { skipsRehearsal: true }),
+  }
+  const shell = await session.reach.machine(machine)
+  const cargo = Object.entries({ ...program, ...archives }).map(([name, { path }]) => ({
+    there: `${INCOMING}/${name}`,
+    here: [path],
+  }))
+  await send(shell, cargo, `${machine.name}: sending the builder`, progress)
+  await shown(session, `${machine.name}: setting up the builder`, async () => {
+    await shell.run(reportScript(firstReport(order, Date.now(), wish.isFirst ? { stamp: order.stamp } : {})))
+    const brings = { program: program !== undefined, keys: keys !== undefined }
+    await shell.run(equipScript(order, brings), {
+      ...(keys && { input: archiveOf(keys) }),
+      timeoutMs: EQUIP_MS_MAX,
+    })
+    // A builder that replaces another has fixes to catch up with.
+    if (old === undefined && !wish.isFirst && wish.run === undefined) await shell.run(START)
+  })
+}
+
+async function compare({ folder }: Session, machine: Machine, old: Order | undefined, work: string) {
+  const { id, variant, extensions, window } = folder.settings
+  const archives = await packFolder(work, folder.path)
+  const root = (await folder.trusted()).length
+  if (root < (old?.root ?? 0))
+    throw new UserError(
+      `a colleague has replaced the keys, and ${folder.shown('keys/root')} lacks that`,
+      'pull it',
+    )
+  const fields = {
+    format: 1 as const,
+    ...{ name: machine.name, id, variant, extensions, patienceMs: patienceOf(window) },
+    ...{ server: updateUrl(machine), etcd: ETCD, keys: KEYS_PLACE, releases: RELEASES_PLACE },
+    root,
+    files: archives['cluster.tar']!.hash,
+  }
+  const differs = JSON.stringify({ ...old, ...fields }) !== JSON.stringify(old)
+  return { fields, differs, archives }
+}
+
+async function chooseOrlop(
+  { root, progress, pack }: Session,
+  old: Order | undefined,
+  { run }: EquipWish,
+  work: string,
+): Promise<{ orlop: Order['orlop']; program?: Archives }> {
+  if (old !== undefined && run === undefined) return { orlop: old.orlop }
+  const { version } = JSON.parse(await readData(root, 'package.json'))
+  const { date } = JSON.parse(await readData(root, 'image/packages.lock.json'))
+  if (old !== undefined && (compareVersions(version, old.orlop.version) || date - old.orlop.date) < 0) {
+    progress.note("The builder keeps its Orlop, which is newer than this computer's.")
+    return { orlop: old.orlop }
+  }
+  const program = await pack(work)
+  const hashes = Object.values(program).map(({ hash }) => hash)
+  const orlop = { hash: createHash('sha256').update(hashes.join()).digest('hex'), version, date }
+  return orlop.hash === old?.orlop.hash ? { orlop } : { orlop, program }
+}
+
+function archiveOf(files: Readonly<Record<string, string>>): AsyncIterable<Uint8Array> {
+  const archive = packTar()
+  for (const [name, text] of Object.entries(files)) archive.entry({ name, mode: 0o640 }, text)
+  archive.finalize()
+  return archive as unknown as AsyncIterable<Uint8Array>
+}

@@ -1,0 +1,141 @@
+// The decisions of a nightly run.
+
+import { waitingFixes } from '#lib/fixes/judge.ts'
+import { CVES_MAX, FIXES_MAX, type Fix, type Report, WHY_LENGTH_MAX } from '#lib/fixes/report.ts'
+import { printable } from '#lib/printable.ts'
+import type { Channel } from '../../../update-engine/release/channel.ts'
+import { compareVersions } from '../../../update-engine/release/version.ts'
+import type { Rollout } from '../../../update-engine/server/api.ts'
+import type { Change } from '../../refresh/notes.ts'
+import { isFuture } from '../../release/clock.ts'
+import { commonVersion, spentVersions } from '../versions.ts'
+import type { Order } from './order.ts'
+
+/** `Fleet` is what the update server knows. `running` has a version for each machine, also for those that are away. */
+export interface Fleet {
+  running: string[]
+  rollout: Pick<Rollout, 'version' | 'state' | 'isBack' | 'before'> | undefined
+}
+
+/** `Memory` is the builder's own part of the report. */
+export type Memory = Partial<{
+  /** The order's stamp for which the newest release was found right. */
+  stamp: string
+  /** The date of the newest release's lock, which a builder that has lost that release must not go below. */
+  date: string
+  /** The inputs of a release that has failed its rehearsal, and how. */
+  rejected: string
+  rejectedWhy: string
+  /** A release that the update server has yet to be told of. */
+  pending: string
+}>
+
+/** `firstReport` is that of a builder that has not run yet. */
+export function firstReport({ name, patienceMs }: Order, nowMs: number, memory: Memory = {}): Report {
+  return { format: 1, builder: name, ranAt: nowMs, warnings: [], fixes: [], patienceMs, memory }
+}
+
+/** `withFailure` keeps the time of the first failure in a row, unless the clock was ahead then. */
+export function withFailure(report: Report, why: string, nowMs: number): Report {
+  const since = Math.min(report.failure?.since ?? nowMs, nowMs)
+  return { ...report, failure: { why: bounded(why), since } }
+}
+
+/** `bounded` makes a text fit into a report. */
+export function bounded(text: string): string {
+  const line = printable(text)
+  return line.length > WHY_LENGTH_MAX ? `${line.slice(0, WHY_LENGTH_MAX - 1)}…`.toWellFormed() : line
+}
+
+/**
+ * `doubtsClock` tells whether the clock has jumped since the channel was signed, or the builder has been off for a week.
+ * Machines refuse a channel from the future, so Debian's index must then confirm the date first.
+ */
+export function doubtsClock(
+  channel: Pick<Channel, 'created' | 'expires'> | undefined,
+  nowMs: number,
+): boolean {
+  return (
+    channel !== undefined &&
+    (nowMs > Date.parse(channel.expires) || isFuture(Date.parse(channel.created), nowMs))
+  )
+}
+
+/** `baselineOf` returns the release that the next one follows on the machines. They never get one that was stopped. */
+export function baselineOf(offered: readonly string[], { rollout, running }: Fleet): string | undefined {
+  const usual = commonVersion(running)
+  const kept = rollout?.isBack
+    ? rollout.version
+    : rollout?.state === 'halted'
+      ? (rollout.before ?? usual)
+      : ''
+  return kept && offered.includes(kept) ? kept : offered.at(-1)
+}
+
+/** `spentOf` returns the releases to delete. A server that knows no machine yet says nothing about what they run. */
+export function spentOf(versions: readonly string[], { rollout, running }: Fleet): string[] {
+  const needed = [...running, rollout?.version ?? '', rollout?.before ?? '']
+  return running.length === 0 ? [] : spentVersions(versions, needed)
+}
+
+/**
+ * `nextFixes` adds what the mirror has above the baseline to what machines still lack. A fix that replaces a waiting one
+ * keeps its time, or daily uploads would never let the wait show.
+ */
+export function nextFixes(
+  report: Report,
+  changes: readonly Change[],
+  { baseline, running, nowMs }: { baseline: string | undefined; running: readonly string[]; nowMs: number },
+): Fix[] {
+  const waiting = running.length === 0 ? report.fixes : waitingFixes(report, running)
+  const fresh = changes.map((change): Fix => {
+    const old = waiting.find(({ source }) => source === change.source)
+    const since = Math.min(old?.since ?? nowMs, nowMs)
+    if (old?.to === change.to) return { ...old, since }
+    // The changelog of a release that is on its way is no part of these changes.
+    const before = old?.to === change.from ? old : undefined
+    const cves = [...change.cves, ...(before?.cves ?? [])].slice(0, CVES_MAX)
+    const cveCount = change.cveCount + (before?.cveCount ?? 0)
+    return { ...change, from: before?.from ?? change.from, cves, cveCount, since }
+  })
+  const isInBaseline = ({ release }: Fix) =>
+    release !== undefined && baseline !== undefined && compareVersions(release, baseline) <= 0
+  const kept = report.fixes.filter(
+    fix =>
+      isInBaseline(fix) &&
+      !changes.some(({ source }) => source === fix.source) &&
+      (waiting.includes(fix) || fix.release === report.release?.version),
+  )
+  return [...kept, ...fresh].sort((a, b) => a.since - b.since || b.cveCount - a.cveCount).slice(0, FIXES_MAX)
+}
+
+/** `releasedFixes` marks the changes as part of a release. Fixes that every machine has are dropped. */
+export function releasedFixes(
+  report: Report,
+  changes: readonly Change[],
+  { release, running }: { release: string; running: readonly string[] },
+): Fix[] {
+  const waiting = running.length === 0 ? report.fixes : waitingFixes(report, running)
+  return report.fixes.flatMap(fix =>
+    changes.some(({ source }) => source === fix.source)
+      ? { ...fix, release }
+      : waiting.includes(fix)
+        ? fix
+        : [],
+  )
+}
+
+/**
+ * `targetOf` returns the version to roll out, if any. Only a release that is new is set, so that a roll-out which has
+ * halted, or which a person has taken back, is not tried again. A new update server has no roll-out at all.
+ */
+export function targetOf(
+  memory: Memory,
+  offered: readonly string[],
+  { rollout, running }: Fleet,
+): string | undefined {
+  const newest = offered.at(-1)
+  if (newest === undefined || rollout?.state === 'paused' || rollout?.version === newest) return undefined
+  if (memory.pending === newest) return newest
+  return rollout === undefined && running.some(one => compareVersions(one, newest) < 0) ? newest : undefined
+}

@@ -1,0 +1,107 @@
+// What a nightly run uses on the builder: its folders, the update server and etcd.
+
+import { readFile, statfs } from 'node:fs/promises'
+import { join, resolve } from 'node:path'
+import { describeFailure, UserError } from '#lib/errors.ts'
+import { decodeReport } from '#lib/fixes/codec.ts'
+import { REPORT_KEY } from '#lib/fixes/report.ts'
+import { request } from '#lib/http/host/client.ts'
+import { printable } from '#lib/printable.ts'
+import type { Progress } from '#lib/progress.ts'
+import { VERSION } from '../../../../update-engine/release/version.ts'
+import type { Group, MachineList } from '../../../../update-engine/server/api.ts'
+import type { Cache } from '../../../cache/host/cache.ts'
+import { pruneCache } from '../../../cache/host/prune.ts'
+import { root } from '../../../place.ts'
+import { rehearse } from '../../../refresh/host/rehearse.ts'
+import { Passphrases } from '../../../release/host/passphrase.ts'
+import { builderHere } from '../../host/builders.ts'
+import { CHANNEL, Releases } from '../../host/releases.ts'
+import { jsonOf } from '../../script.ts'
+import type { Order } from '../order.ts'
+import type { Works } from './night.ts'
+
+/** The builder has the lowest priority, and may wait for the processor between request and answer. */
+const ANSWER_MS_MAX = 120_000
+const TRIES_MAX = 5
+const PAUSE_MS = 3_000
+const MACHINES_MAX = 1000
+
+interface Place {
+  cache: Cache
+  progress: Progress
+  signal: AbortSignal
+  /** The file with the header that the update server wants. */
+  tokenFile: string
+}
+
+/** `worksFor` builds in the current folder, which has the cluster's files. */
+export function worksFor(order: Order, { cache, progress, signal, tokenFile }: Place): Works {
+  const folder = resolve()
+  const plan = {
+    keys: join(folder, 'keys'),
+    history: ['applied'],
+    shown: (name: string) => name,
+    settings: order,
+  }
+  const places = { keys: order.keys, path: order.releases }
+  const releases = new Releases(plan, new Passphrases(undefined, undefined), progress, places)
+  const server = async <T extends object>(path: string, body?: object): Promise<T> => {
+    const authorization = (await readFile(tokenFile, 'utf8')).replace(/^Authorization: /, '').trim()
+    const sent = body && { method: 'POST', body: JSON.stringify(body) }
+    const { text } = await ask('the update server', `${order.server}/api/v1/${path}`, { authorization }, sent)
+    const answer = jsonOf<T & { error: string }>(text)
+    if (answer !== undefined && answer.error === undefined) return answer as T
+    throw new UserError(`the update server refuses: ${printable(answer?.error ?? text)}`)
+  }
+  const key = `${order.etcd}/v2/keys${REPORT_KEY}`
+  return {
+    releases,
+    builder: builderHere({ folder, progress, signal }),
+    rehearse: async cast => await rehearse(await releases.unlock(), cast, { root, cache, progress, signal }),
+    async fleet() {
+      const { rollout } = await server<Group>(`groups/${CHANNEL}`)
+      const { machines } = await server<MachineList>(`machines?group=${CHANNEL}&limit=${MACHINES_MAX}`)
+      return { rollout, running: machines.map(({ version }) => version).filter(one => VERSION.test(one)) }
+    },
+    async rollOut(version) {
+      await server(`groups/${CHANNEL}/rollout`, { action: 'target', version, why: 'the nightly run' })
+    },
+    async readReport() {
+      const { status, text } = await ask('etcd', `${key}?quorum=true`, {})
+      if (status !== 200 && status !== 404) throw new UserError(`etcd refuses: ${printable(text)}`)
+      return decodeReport(jsonOf<{ node: { value: string } }>(text)?.node?.value)
+    },
+    async writeReport(report) {
+      const body = new URLSearchParams({ value: JSON.stringify(report) }).toString()
+      const headers = { 'content-type': 'application/x-www-form-urlencoded' }
+      const { status, text } = await ask('etcd', key, headers, { method: 'PUT', body })
+      if (status >= 300) throw new UserError(`etcd refuses: ${printable(text)}`)
+    },
+    async freeBytes() {
+      const { bavail, bsize } = await statfs(cache.root)
+      return bavail * bsize
+    },
+    emptyCache: async () => void (await pruneCache(cache, { bytesMax: 0, holders: [] })),
+    note: line => progress.note(line),
+  }
+}
+
+/** `ask` tries again, because an election or a restart of the server must not cost a night. */
+async function ask(
+  who: string,
+  url: string,
+  headers: Record<string, string>,
+  sent?: { method: string; body: string },
+): Promise<{ status: number; text: string }> {
+  for (let left = TRIES_MAX; ; left--) {
+    try {
+      const { status, body } = await request({ url, headers, ...sent, timeoutMs: ANSWER_MS_MAX })
+      if (status < 500 || left === 1) return { status, text: body.toString() }
+    } catch (cause) {
+      const why = describeFailure(cause) ?? (cause as Error).message
+      if (left === 1) throw new UserError(`${who} does not answer: ${why}`, undefined, { cause })
+    }
+    await new Promise(done => setTimeout(done, PAUSE_MS))
+  }
+}

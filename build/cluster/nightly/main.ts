@@ -1,0 +1,33 @@
+// The program of orlop-builder.service. It runs in the folder that has builder.json and the cluster's files.
+
+import { readFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { describeFailure, UserError } from '#lib/errors.ts'
+import { lineProgress } from '../builder/host/progress.ts'
+import { withCache } from './host/cache.ts'
+import { type Outcome, runNight } from './host/night.ts'
+import { worksFor } from './host/works.ts'
+import { ORDER_FILE, type Order } from './order.ts'
+
+/** The unit takes 2 for a success, because only 1 should start the timer for another try. */
+const STATUS: Record<Outcome, number> = { good: 0, again: 1, failed: 2 }
+
+const progress = lineProgress()
+try {
+  const order: Order = JSON.parse(await readFile(ORDER_FILE, 'utf8'))
+  if (order.format !== 1)
+    throw new UserError(`${ORDER_FILE} has format ${order.format}`, 'run `orlop cluster update`')
+  const tokenFile = join(process.env.CREDENTIALS_DIRECTORY ?? '.', 'token')
+  // systemd ends all processes of the unit, and the next run clears up.
+  const { signal } = new AbortController()
+  const outcome = await withCache(cache =>
+    runNight(order, worksFor(order, { cache, progress, signal, tokenFile })),
+  )
+  process.exitCode = STATUS[outcome]
+} catch (error) {
+  const line = describeFailure(error)
+  if (line === undefined) throw error
+  progress.note(`error: ${line}`)
+  process.exitCode = STATUS.again
+}
+process.stderr.write('', () => process.exit())

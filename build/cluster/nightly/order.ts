@@ -1,0 +1,73 @@
+// builder.json, format 1. `orlop cluster` writes it on the builder, and each nightly run reads it.
+
+import { DAY_MS } from '../../release/time.ts'
+import { windowOf } from '../settings.ts'
+
+export const ORDER_FILE = 'builder.json'
+
+export interface Order {
+  format: 1
+  /** The machine's name, and what it builds. */
+  name: string
+  id: string
+  variant: string
+  extensions: string[]
+  isQuick: boolean
+  patienceMs: number
+  /** The URLs of the update server and of etcd. */
+  server: string
+  etcd: string
+  /** The folders of the private keys and of the releases. */
+  keys: string
+  releases: string
+  /** The version of the root document, and a hash of the cluster's other files that the builder has. */
+  root: number
+  files: string
+  /** The Orlop that builds. `date` is that of its lock. */
+  orlop: { hash: string; version: string; date: number }
+  /** It changes with all of the above, and when a person asks for a run. The next run then compares the whole system. */
+  stamp: string
+  /** The release for this stamp is not rehearsed. */
+  skipsRehearsal?: true
+}
+
+/** A machine of 2 GiB shows a little less. STATE takes a cache, four releases, a swap file and the work. */
+export const NIGHTLY_NEEDS = { memoryBytes: 1800 * 2 ** 20, diskBytes: 10e9 }
+/** The run begins this long before the window, so that its release is ready. */
+const LEAD_HOURS = 2
+/** A fix may be a day old when the builder first sees it, so it has waited three days by then. */
+const PATIENCE_MS = 2 * DAY_MS
+
+/** `canBuild` tells whether a machine may be the builder. */
+export function canBuild(room: typeof NIGHTLY_NEEDS | undefined): boolean {
+  return (
+    room !== undefined &&
+    room.memoryBytes >= NIGHTLY_NEEDS.memoryBytes &&
+    room.diskBytes >= NIGHTLY_NEEDS.diskBytes
+  )
+}
+
+/** `whyNoBuilder` says what a machine lacks. */
+export function whyNoBuilder(name: string): string {
+  return `${name} cannot build the updates, which takes 2 GiB of memory and a disk of 12 GB`
+}
+
+/** `bestOf` returns the machine with most memory that may be the builder, and the first of equal ones. */
+export function bestOf<T extends { room: typeof NIGHTLY_NEEDS | undefined }>(
+  all: readonly T[],
+): T | undefined {
+  // Equal machines differ by a few pages.
+  const size = ({ room }: T) => Math.round(room!.memoryBytes / 2 ** 28)
+  return all.filter(({ room }) => canBuild(room)).sort((a, b) => size(b) - size(a))[0]
+}
+
+/** `startOf` returns the time of the nightly run, in UTC. */
+export function startOf(window: string): string {
+  const [hour, minute] = (windowOf(window)?.start ?? '03:00').slice(-5).split(':')
+  return `${String((Number(hour) + 24 - LEAD_HOURS) % 24).padStart(2, '0')}:${minute}`
+}
+
+/** `patienceOf` is longer for a weekly window, whose owner has chosen to let fixes wait. */
+export function patienceOf(window: string): number {
+  return PATIENCE_MS + (/^[A-Z]/.test(window) ? 6 * DAY_MS : 0)
+}

@@ -1,0 +1,171 @@
+import { join } from 'node:path'
+import { gunzipSync } from 'node:zlib'
+import { UserError } from '#lib/errors.ts'
+import { namesIn } from '#lib/host/files.ts'
+import type { Progress } from '#lib/progress.ts'
+import { pinnedNode } from '../../bundle/host/pinned.ts'
+import type { Cache } from '../../cache/host/cache.ts'
+import { recipePath } from '../../deb/extensions.ts'
+import { fetchPackages } from '../../deb/host/fetch.ts'
+import { readKeyFolder } from '../../deb/host/keys.ts'
+import { XZ_ARGUMENTS } from '../../deb/host/native-xz.ts'
+import { lockVariants, readLock, readRecipe, relockContext } from '../../deb/host/repository.ts'
+import { supplyOf } from '../../deb/host/supply.ts'
+import { type PackageContents, unpackPackages } from '../../deb/host/unpack.ts'
+import { type Lock, packagesOf } from '../../deb/lock.ts'
+import type { ExtensionRecipe } from '../../extensions/recipe.ts'
+import { replacingNode } from '../../node/host/locked.ts'
+import { refreshNode } from '../../node/host/refresh.ts'
+import { compareNodeVersions } from '../../node/versions.ts'
+import { timeText } from '../../release/time.ts'
+import { readContent } from '../../rootfs/host/read-content.ts'
+import { Tools } from '../../tools/host/tools.ts'
+import { readVariant } from '../../variants/host/read.ts'
+import { cvesIn, type Entry, entriesSince, parseChangelog } from '../changelog.ts'
+import { type Contents, changesBetween, contentsOf, NEEDED_GROUPS, type Use } from '../compare.ts'
+import { type Change, changeLine, isKernel, notesOf } from '../notes.ts'
+import { type Warning, warningsOn } from '../warnings.ts'
+
+export interface LookWish {
+  /** The release to compare with. Without one, that is the lock which came with Orlop. */
+  baseline?: Contents | undefined
+  /** Takes that lock, and asks no mirror for newer packages. */
+  isLocked?: boolean | undefined
+  /** Refuses indexes from before this time, in seconds since the epoch. */
+  dateMin?: number | undefined
+}
+
+/** `Look` is what the next release would be made of. */
+export interface Look {
+  contents: Contents
+  changes: Change[]
+  notes: string
+  warnings: Warning[]
+}
+
+export interface LookContext {
+  root: string
+  /** The user's own folder. Its image/keys may have the keys of a mirror that signs by itself. */
+  folder: string
+  variant: string | undefined
+  extensions: readonly string[]
+  cache: Cache
+  progress: Progress
+  signal?: AbortSignal | undefined
+}
+
+const OLD_MIRROR = 'the mirror is behind; try again later, or use another one'
+const OLD_LOCK = "the last release has newer fixes than Orlop's lock; add --refresh, or leave --locked out"
+const CHANGELOG = /^usr\/share\/doc\/[^/]+\/changelog(\.Debian)?\.gz$/
+/** The kernel's has 3 MB. */
+const CHANGELOG_BYTES_MAX = 64 << 20
+
+/**
+ * `lookForFixes` resolves the packages in use anew, and takes Node's newest fix. It writes only to the cache.
+ *
+ * @throws UserError for a mirror that fails or cannot be verified, and for a version that goes down
+ */
+export async function lookForFixes(wish: LookWish, context: LookContext): Promise<Look> {
+  const { root, extensions } = context
+  const variant = context.variant === undefined ? undefined : await readVariant(root, context.variant)
+  const use = { variant, extensions }
+  const contentsIn = (lock: Lock) => contentsOf(lock, use, (replacingNode(lock.node) ?? pinnedNode()).version)
+  const own = async () => contentsIn(await readLock(root, { maySubstitute: true }))
+  const baseline = wish.baseline ?? (await own())
+  if (wish.isLocked) return { ...(await describe(baseline, await own(), OLD_LOCK, context)), warnings: [] }
+
+  const lock = await resolve(use, context)
+  if (lock.date < (wish.dateMin ?? 0))
+    throw new UserError(
+      `the mirror's indexes are of ${timeText(lock.date * 1000)}, and the last release had newer ones`,
+      OLD_MIRROR,
+    )
+  const { node, trouble } = await refreshNode(root, baseline.lock.node, context)
+  const contents = contentsIn({ ...lock, ...(node && { node }) })
+  const warnings = warningsOn(contents, Date.now())
+  if (trouble !== undefined) warnings.push({ key: 'node', what: "Node's fixes do not arrive", why: trouble })
+  return { ...(await describe(baseline, contents, OLD_MIRROR, context)), warnings }
+}
+
+/** `lookLines` tells a person what has changed, and what may be missing. */
+export function lookLines({ changes, warnings }: Look): string[] {
+  return [...changes.map(changeLine), ...warnings.map(({ what, why }) => `${what}: ${why}`)]
+}
+
+async function resolve({ variant, extensions }: Use, context: LookContext): Promise<Lock> {
+  const { root, folder } = context
+  const base = await relockContext(root, context)
+  const groups = Object.entries(base.request.groups).filter(([name]) => NEEDED_GROUPS.includes(name))
+  const wanted = groups.flatMap(([, group]) => group.wanted)
+  // An old suite that serves a few packages to tests leaves the mirrors one day.
+  const suites = base.request.suites.filter(
+    ({ packages }) => packages.length === 0 || packages.some(name => wanted.includes(name)),
+  )
+  const recipes = new Map<string, ExtensionRecipe>()
+  for (const name of extensions) {
+    const recipe = await readRecipe(root, name)
+    if (recipe === undefined) throw new UserError(`there is no ${recipePath(name)}`)
+    recipes.set(name, recipe)
+  }
+  const hasKeys = folder !== root && (await namesIn(join(folder, 'image/keys'))).some(isKeyFile)
+  const keys = [...base.keys, ...(hasKeys ? await readKeyFolder(folder) : [])]
+  const request = { ...base.request, suites, groups: Object.fromEntries(groups) }
+  return await lockVariants({ ...base, request, keys, extensions: recipes }, variant ? [variant] : [])
+}
+
+function isKeyFile(name: string): boolean {
+  return name.endsWith('.asc')
+}
+
+async function describe(
+  baseline: Contents,
+  contents: Contents,
+  hint: string,
+  { root, cache, progress, signal }: LookContext,
+): Promise<Omit<Look, 'warnings'>> {
+  const sources = changesBetween(baseline, contents, hint)
+  if (compareNodeVersions(contents.node, baseline.node) < 0)
+    throw new UserError(`Node would go down from ${baseline.node} to ${contents.node}`, hint)
+  const packages = sources.flatMap(one => (one.from === '' ? [] : one.packages))
+  let unpacked: PackageContents[] = []
+  if (packages.length > 0) {
+    const context = { cache, progress, signal, mirrors: supplyOf(root, { progress, signal })(contents.lock) }
+    // A mirror that is half synchronised fails here, before the build has begun.
+    const debs = await fetchPackages([...packages, ...packagesOf(contents.lock, 'tools')], context)
+    const xz = (await Tools.open(contents.lock, context)).command('xz', XZ_ARGUMENTS)
+    unpacked = await unpackPackages(packages, debs, { ...context, xz, title: 'the changed packages' })
+  }
+  const changes = sources.map(({ source, from, to, packages }) => {
+    const own = unpacked.filter(one => packages.some(({ name }) => name === one.package.name))
+    const entries = entriesSince(changelogIn(own), { from, to }, baseline.lock.date)
+    const cves = cvesIn(entries)
+    const rest = isKernel(source) ? { source: 'linux', cves: [], entries: [] } : { source, cves, entries }
+    return { ...rest, from, to, cveCount: cves.length }
+  })
+  if (contents.node !== baseline.node)
+    changes.push({
+      source: 'node',
+      from: baseline.node,
+      to: contents.node,
+      cves: [],
+      cveCount: 0,
+      entries: [],
+    })
+  return { contents, changes: changes.map(({ entries: _, ...change }) => change), notes: notesOf(changes) }
+}
+
+/** The packages of one source share a changelog, and only a native one lacks "Debian" in its name. */
+function changelogIn(packages: readonly PackageContents[]): Entry[] {
+  const files = packages.flatMap(({ entries }) =>
+    entries.flatMap(entry => (entry.type === 'file' && CHANGELOG.test(entry.path) ? entry : [])),
+  )
+  const file = files.find(({ path }) => path.includes('.Debian')) ?? files[0]
+  if (file === undefined) return []
+  const packed = readContent(file.content)
+  try {
+    return parseChangelog(gunzipSync(packed, { maxOutputLength: CHANGELOG_BYTES_MAX }).toString())
+  } catch {
+    // A fix must not wait for its notes, which still name its version.
+    return []
+  }
+}

@@ -1,0 +1,167 @@
+// The nightly program on this host, with real builds, a real rehearsal, update server and etcd, and a mirror that fails.
+
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdir, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { createInterface } from 'node:readline'
+import t from 'tap'
+import { decodeReport } from '#lib/fixes/codec.ts'
+import { fixesTrouble } from '#lib/fixes/judge.ts'
+import { REPORT_KEY } from '#lib/fixes/report.ts'
+import { silent } from '#lib/progress.ts'
+import { builderHere } from '../../../build/cluster/host/builders.ts'
+import { Folder } from '../../../build/cluster/host/folder.ts'
+import { Releases } from '../../../build/cluster/host/releases.ts'
+import { programFile } from '../../../build/place.ts'
+import { Passphrases } from '../../../build/release/host/passphrase.ts'
+import { UpdateServer } from '../../../update-engine/server/host/server.ts'
+import { makeToken } from '../../../update-engine/server/host/tokens.ts'
+import { temporaryFolder } from '../../cli/lib/folder.ts'
+import { makeKey } from '../../lib/deb/mirror.ts'
+import { MovingDebian } from '../../lib/deb/moving.ts'
+import { startOurs } from '../../lib/etcd/key-store.ts'
+import { askApi } from '../../lib/update/server.ts'
+import { inOrder } from '../servers/lib/steps.ts'
+
+const DAY_MS = 86_400_000
+
+async function put(folder, files) {
+  for (const [name, text] of Object.entries(files)) {
+    await mkdir(join(folder, name, '..'), { recursive: true })
+    await writeFile(join(folder, name), text)
+  }
+}
+
+/** It does on this host what `orlop cluster create` does for a machine. */
+async function setUp(t, debian) {
+  const top = await temporaryFolder(t, tmpdir(), 'orlop-nightly-')
+  Object.assign(process.env, debian.variables())
+  const folder = await Folder.read(join(top, 'cluster'))
+  await put(folder.path, { 'image/keys/mirror.asc': debian.key.armored })
+  const passphrases = new Passphrases({ text: 'only for this test', source: 'the test' }, undefined)
+  const places = { keys: join(top, 'laptop'), path: join(top, 'releases') }
+  const releases = new Releases(folder, passphrases, silent, places)
+  const builder = builderHere({ folder: folder.path, progress: silent, signal: new AbortController().signal })
+  await releases.make(builder, { isQuick: true })
+  await releases.offer()
+  await put(join(top, 'keys/private'), await releases.plainKeys())
+  const settings = { data: join(top, 'server'), host: '127.0.0.1', port: 0, releases: [releases.path] }
+  const server = await UpdateServer.start({ ...settings, log: () => {}, now: Date.now })
+  t.teardown(() => server.close())
+  const token = await makeToken(server.state.store.database, 'cluster', 'admin')
+  const api = async (path, body?) => (await askApi(server.url, path, { token, body })).body
+  await api('groups', { id: 'stable' })
+  const [etcd] = await startOurs(t)
+  const order = {
+    ...{ format: 1, name: 'host', ...folder.settings, isQuick: true, patienceMs: 2 * DAY_MS, stamp: 'first' },
+    ...{ server: server.url, etcd, keys: join(top, 'keys'), releases: releases.path },
+  }
+  await put(folder.path, { 'builder.json': JSON.stringify(order), token: `Authorization: Bearer ${token}\n` })
+  return { cwd: folder.path, releases, api, etcd }
+}
+
+t.setTimeout(0)
+await t.test('on this host', { timeout: 0 }, async t => {
+  const debian = await MovingDebian.start(t)
+  const { cwd, releases, api, etcd } = await setUp(t, debian)
+  const [first] = await releases.offered()
+  /** `killAt` ends it and its children without warning when it prints that. */
+  const night = async (killAt?) => {
+    const signed = (await releases.channel()).version
+    const words = ['--disable-warning=ExperimentalWarning', programFile('nightly')]
+    // The program prunes its cache to a small size, which must not be that of the other tests.
+    const env = { ...process.env, ORLOP_CACHE: join(cwd, '../cache') }
+    const child = spawn(process.execPath, words, {
+      cwd,
+      env,
+      detached: true,
+      stdio: ['ignore', 'ignore', 'pipe'],
+    })
+    const lines = []
+    createInterface({ input: child.stderr }).on('line', line => {
+      console.log(`#   ${lines[lines.push(line) - 1]}`)
+      if (killAt?.test(line) && child.exitCode === null) process.kill(-child.pid, 'SIGKILL')
+    })
+    const [status] = await once(child, 'close')
+    const report = decodeReport((await (await fetch(`${etcd}/v2/keys${REPORT_KEY}`)).json()).node.value)
+    return {
+      ...{ status, text: lines.join('\n'), report, trouble: fixesTrouble(report, [], Date.now())?.why },
+      isSigned: (await releases.channel()).version > signed,
+      offered: await releases.offered(),
+      target: (await api('groups/stable')).rollout?.version,
+    }
+  }
+  const refused = async (t, why, status = 1) => {
+    const { trouble, offered, target, ...rest } = await night()
+    t.match(trouble, why)
+    t.strictSame(
+      [offered, await releases.versions(), target],
+      [[first], [first], undefined],
+      'nothing is offered',
+    )
+    t.has(rest, { status, isSigned: true }, 'the channel is signed again')
+    return rest
+  }
+
+  await inOrder(t, {
+    async 'a mirror that is down, wrongly signed, expired or half synchronised'(t) {
+      debian.held.clear()
+      debian.isDown = true
+      await refused(t, /InRelease.*503/)
+      debian.isDown = false
+      await debian.publish({ secret: (await makeKey()).secret })
+      await refused(t, /the signature of the index is not valid/)
+      await debian.publish({ at: Date.now() - 8 * DAY_MS })
+      await refused(t, /the index expired/)
+      await debian.publish()
+      debian.lacks = '/openssl/'
+      await refused(t, /libssl3t64/)
+      debian.lacks = undefined
+    },
+    async 'a version that goes down'(t) {
+      debian.held.add('glibc')
+      await debian.publish()
+      await refused(t, /libc\S+ would go down from/)
+      debian.held.delete('glibc')
+    },
+    async 'a package that breaks the boot stops at the rehearsal, and is not tried again'(t) {
+      await debian.upload('broken')
+      const why =
+        /the rehearsal has stopped the new release: it does not start: .*dbus.*changes dbus-broker, openssl/
+      const { report } = await refused(t, why, 2)
+      t.strictSame(report.fixes.map(({ source, release }) => [source, release]).sort(), [
+        ['dbus-broker', undefined],
+        ['openssl', undefined],
+      ])
+      t.notMatch((await refused(t, why, 2)).text, /Building/)
+    },
+    async 'a run that is killed between release and offer leaves nothing, and the next good package goes through'(
+      t,
+    ) {
+      const version = await debian.upload('good')
+      const killed = await night(/^Copying release/)
+      t.strictSame([killed.status, killed.offered, killed.report.running.step], [null, [first], 'rehearse'])
+      const { status, trouble, offered, target, report } = await night()
+      t.strictSame(
+        [status, trouble, offered, await releases.versions()],
+        [0, undefined, [first, target], offered],
+      )
+      t.strictSame(report.release.unrehearsed, undefined)
+      const { notes } = (await api('releases?group=stable')).releases[0]
+      t.comment(notes)
+      t.match(notes, `→ ${version}, names CVE-2099-0002\n`)
+      t.match(notes, new RegExp(`^openssl \\S+ → ${debian.fixed('libssl3t64')}, names CVE-`, 'm'))
+    },
+    async 'the next run makes no release, and refuses a mirror that has gone back'(t) {
+      const before = await releases.offered()
+      await debian.publish()
+      const { status, offered, text, report } = await night()
+      t.strictSame([status, offered, report.warnings], [0, before, []])
+      t.match(text, 'Nothing has changed')
+      await debian.publish({ at: Date.now() - 3 * DAY_MS })
+      t.match((await night()).trouble, /the mirror's indexes are of .*the last release had newer ones/)
+    },
+  })
+})
