@@ -59,7 +59,8 @@ t.test('cluster.yml is read as it was written, and keeps its comments', async t 
     ['server: core-01', 'server: core-09', /"update-server" must name/],
     ['variant:', 'varient:', /"variant" is missing/],
     ['format: 1', 'format: 2', /needs a newer Orlop/],
-    ['builder: here', 'builder: [', /^f:\d+: /],
+    ['builder: cluster', 'builder: there', /"builder" must be cluster or here/],
+    ['builder: cluster', 'builder: [', /^f:\d+: /],
   ]
   for (const [from, to, wanted] of spoiled)
     t.throws(() => decodeSettings(text.replace(from, to), 'f'), wanted)
@@ -123,6 +124,15 @@ coreos:
             After=mesh-guard.service
             [Service]
             Environment="ARGS=--listen 10.0.0.1:2386"
+    - name: orlop-builder.timer
+      command: start
+      drop-ins:
+        - name: 30-cluster.conf
+          content: |
+            [Timer]
+            OnCalendar=
+            OnCalendar=*-*-* 01:00 UTC
+            OnBootSec=30min
 `,
   )
 })

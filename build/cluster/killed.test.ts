@@ -1,7 +1,8 @@
 import { join } from 'node:path'
 import t from 'tap'
 import { patience } from '../../test/lib/pace.ts'
-import { create, erased, Killed, members, World } from '../../test/lib/servers/world.ts'
+import { create, erased, holders, Killed, members, World } from '../../test/lib/servers/world.ts'
+import { apply } from './host/apply.ts'
 import { remove } from './host/remove.ts'
 
 t.setTimeout(patience(240_000))
@@ -32,6 +33,7 @@ t.test('create is killed after each script, typed again, and ends well', async t
     erased(world),
     members(world),
     world.foundings,
+    holders(world),
     new Set([...world.servers.values()].map(one => one.secret)).size,
   ]
   const { kills, outcomes } = await killedEverywhere(
@@ -42,7 +44,7 @@ t.test('create is killed after each script, typed again, and ends well', async t
     judge,
   )
   t.ok(kills > 100, `${kills} kills`)
-  t.strictSame(outcomes, [[Array(3).fill('/dev/sda'), ['1', '2', '3'], 1, 1]])
+  t.strictSame(outcomes, [[Array(3).fill('/dev/sda'), ['1', '2', '3'], 1, [1], 1]])
 })
 
 t.test('remove is killed after each script, typed again, and ends well', async t => {
@@ -63,15 +65,18 @@ t.test('remove is killed after each script, typed again, and ends well', async t
         const session = await world.session()
         if (!isAgain || session.folder.settings.machines.length === count)
           await remove(session, 'core-01', SURE)
+        // `status` asks for this, if the command has ended after the folder has changed.
+        else await apply(session, SURE)
       }
       const judge = async world => [
         members(world),
         world.hasMajority(),
         (await world.session()).folder.settings.updateServer,
         world.at(1).files.size === 0,
+        holders(world),
       ]
       t.strictSame((await killedEverywhere(t, count, before, command, judge)).outcomes, [
-        [left, true, 'core-02', !isDead],
+        [left, true, 'core-02', !isDead, [2]],
       ])
     })
 })

@@ -76,7 +76,7 @@ t.test('the plan names all that is lost', async t => {
   }
   t.equal(
     planLines(planned, settings, findLogins(`${keyOf('ann')} ann@laptop`)).join('\n'),
-    `core-01  203.0.113.1  Debian GNU/Linux 13 (trixie) "rented", 3.8 GiB, up 2 hours; serves the updates
+    `core-01  203.0.113.1  Debian GNU/Linux 13 (trixie) "rented", 3.8 GiB, up 2 hours; builds and serves the updates
          ERASES sda, 80 GB, serial S-sda, ext4, 1.9 GB in use
          STOPS  nginx, container db
          keeps  sdb, 80 GB, serial S-sdb, xfs data
@@ -89,6 +89,7 @@ core-02  203.0.113.2  Debian GNU/Linux 13 (trixie) "rented", 3.8 GiB, up 2 hours
          note:  it gets a new SSH host key
 Variant: default. etcd has one member, so there is no failover before a third machine.
 Logins: ann@laptop.
+core-01 takes Debian's and Node's fixes every night, and has the keys that sign them. Expect a restart about every week.
 Restarts for updates: 03:00 to 06:00 UTC, one machine at a time. Apps with data on it are down meanwhile.`,
   )
 })

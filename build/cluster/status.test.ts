@@ -1,4 +1,5 @@
 import t from 'tap'
+import { fixOf, HOUR_MS, NOW, reportWith } from '../../test/lib/fixes.ts'
 import { printed } from '../../test/lib/servers/reports.ts'
 import { newSettings } from './settings.ts'
 import { statusLines, statusOf } from './status.ts'
@@ -22,6 +23,7 @@ const WELL = {
   fleet: { machines: machines.map(({ machineId }) => ({ id: machineId })) },
   peers: { members: [] },
   group: { id: 'stable' },
+  order: { orlop: {} },
 }
 
 /** A machine without a report is down. */
@@ -31,7 +33,7 @@ function lines(...reports) {
       ? { machine, seen: readSurvey(printed({ ...WELL, ...reports[at] })) }
       : { machine, trouble: 'timed out' },
   )
-  return statusLines(statusOf(settings, cluster, []))
+  return statusLines(statusOf(settings, cluster, [], NOW), NOW)
 }
 
 t.test('a roll-out in progress needs nobody', async t => {
@@ -47,6 +49,26 @@ t.test('a roll-out in progress needs nobody', async t => {
     'reboot lock: core-02',
     'roll-out of 1.0.1: running',
   ])
+})
+
+t.test('fixes that wait are listed, and need a person only when they are late', async t => {
+  const told = more => ({
+    report: { node: { value: JSON.stringify(reportWith({ builder: 'core-01', ...more })) } },
+  })
+  const release = { version: '1.0.1', madeAt: NOW - HOUR_MS }
+  const fixes = [fixOf({ release: '1.0.1', cves: ['CVE-2026-1'], cveCount: 1 })]
+  t.strictSame(lines(told({ release, fixes }), { version: '1.0.1' }, {}).slice(5, -1), [
+    'The last run of the builder on core-01 ended at 02:00 UTC',
+    'Release 1.0.1 was made at 13:00 UTC, and was rehearsed',
+    '1 fix waits:',
+    '  openssl 3.5.9-1 → 3.5.10-1, names CVE-2026-1 (since 02:00 UTC; release 1.0.1 is missing on 2 of 3 machines)',
+  ])
+  const problems = first => lines(first, {}, {}).filter(line => line.startsWith('problem: '))
+  t.strictSame(problems(told({ fixes })), [])
+  t.match(problems(told({ fixes, patienceMs: HOUR_MS })), [/the fix of openssl has waited since 02:00/])
+  const failed = { ...told({ failure: { why: 'no mirror', since: NOW } }), failed: 'orlop-builder.service' }
+  t.strictSame(problems(failed), ['problem: the nightly run on core-01 has failed: no mirror'])
+  t.strictSame(problems({ order: '' }), ['problem: core-01 has no builder; run `orlop cluster apply`'])
 })
 
 t.test('each trouble is named once', async t => {

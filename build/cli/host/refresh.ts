@@ -40,7 +40,10 @@ export async function refresh(publisher: Publisher, job: Refresh, context: Conte
     await publishChannels(publisher, channel, { days: job.days, trustsClock })
   const last = lastOf(survey, context.variant)
   const baseline = last && (await contentsOf(publisher, survey, last.version))
-  const look = await lookForFixes({ baseline }, { ...context, folder: ownFolder(context.root) })
+  const look = await lookForFixes(
+    { baseline, isFirst: last === undefined },
+    { ...context, folder: ownFolder(context.root) },
+  )
   for (const line of lookLines(look)) context.progress.note(line)
   const needsPerson = look.warnings.length > 0
   const same = last && lockOfSame(look.contents, baseline)

@@ -133,7 +133,8 @@ export class Releases {
     // A release that is lost may be above the last one here, which machines would then never take.
     const last = before &&
       before === highest && { version: before, system: await this.#systemOf(before), contents }
-    const wish = 'contents' in packages ? packages : { baseline: contents, ...packages }
+    const wish =
+      'contents' in packages ? packages : { baseline: contents, isFirst: highest === undefined, ...packages }
     const job = { version, isQuick, packages: wish, last: last || undefined }
     return await this.#build(builder, job, async ({ slot, look }, at) => {
       if (wish !== packages) for (const line of lookLines(look)) this.#progress.note(line)

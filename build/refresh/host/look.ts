@@ -29,7 +29,9 @@ import { type Warning, warningsOn } from '../warnings.ts'
 export interface LookWish {
   /** The release to compare with. Without one, that is the lock which came with Orlop. */
   baseline?: Contents | undefined
-  /** Takes that lock, and asks no mirror for newer packages. */
+  /** There is no release yet, so nothing changes, and no version can go down. */
+  isFirst?: boolean | undefined
+  /** Takes Orlop's lock, and asks no mirror for newer packages. */
   isLocked?: boolean | undefined
   /** Refuses indexes from before this time, in seconds since the epoch. */
   dateMin?: number | undefined
@@ -84,7 +86,7 @@ export async function lookForFixes(wish: LookWish, context: LookContext): Promis
   const contents = contentsIn({ ...lock, ...(node && { node }) })
   const warnings = warningsOn(contents, Date.now())
   if (trouble !== undefined) warnings.push({ key: 'node', what: "Node's fixes do not arrive", why: trouble })
-  return { ...(await describe(baseline, contents, OLD_MIRROR, context)), warnings }
+  return { ...(await describe(wish.isFirst ? contents : baseline, contents, OLD_MIRROR, context)), warnings }
 }
 
 /** `lookLines` tells a person what has changed, and what may be missing. */

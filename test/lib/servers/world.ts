@@ -22,6 +22,7 @@ const PUT = new RegExp(`printf %s (${WORD}) > (\\S+)\\.new\\)`, 'g')
 const IDENTITY = '/etc/orlop/cluster.json'
 const USER_DATA = '/var/lib/coreos-install/user_data'
 const SETTINGS = '/etc/default/etcd'
+const ORDER = '/var/lib/orlop-builder/cluster/builder.json'
 const VERSION = '2026.101.0'
 const RELEASE = [
   ...['initrd.head', 'initrd.tail', 'install.zst', 'tools.tar'].map(name => `install/${VERSION}/${name}`),
@@ -56,6 +57,9 @@ class Server {
   secret: string | undefined
   isUnfinished = false
   isEtcdRunning = false
+  memoryKib = 4_000_000
+  /** The number of the signing keys that it has. */
+  keys: number | undefined
   address: string
 
   constructor(address: string) {
@@ -81,6 +85,7 @@ class Server {
     const orlop = { ...own, identity: this.files.get(IDENTITY), machineId: this.machineId }
     return debian(this.address, {
       bootId,
+      memory: `MemTotal: ${this.memoryKib} kB`,
       owners: this.onDisk?.get(IDENTITY),
       ...this.reports,
       ...(this.state !== 'old' && orlop),
@@ -102,6 +107,9 @@ export class World {
   /** The command is killed after so many scripts. */
   fuse = Number.POSITIVE_INFINITY
   printed: string[] = []
+  /** The number of the signing keys that are valid. */
+  keys = 1
+  hasReport = false
   #ids = 0
   #folder: string
 
@@ -130,6 +138,9 @@ export class World {
       options: new Map(),
     })
     const life = { isKilled: false }
+    const folder = await Folder.read(join(this.#folder, name))
+    folder.trusted = async () => Array(this.keys).fill('')
+    const nothing = async () => {}
     const shell = (name: string, destination: string, isCore: boolean) => ({
       run: (script: Script, options?: RunOptions) =>
         this.#run(life, name, this.servers.get(parseDestination(destination).host)!, isCore, script, options),
@@ -137,13 +148,15 @@ export class World {
     })
     const session = {
       root: join(import.meta.dirname, '../../..'),
-      folder: await Folder.read(join(this.#folder, name)),
+      folder,
+      pack: async () => ({}),
       releases: {
         path,
         make,
-        offer: async () => {},
+        ...{ offer: nothing, forget: nothing, unlock: nothing, needRootKey: nothing, dropDraft: nothing },
         versions: async () => [VERSION],
-        forget: async () => {},
+        rotate: async () => void (life.isKilled || this.keys++),
+        plainKeys: async () => ({ 'release.key': `key ${this.keys}` }),
       },
       reach: {
         resolve,
@@ -178,7 +191,10 @@ export class World {
     server.rounds.push(script.name)
     this.log.push(`${server.address} ${script.name}`)
     if (script.name === 'holding the reboot lock') return await this.#hold(script, options)
-    for await (const _ of options.input ?? []);
+    for await (const bytes of options.input ?? []) {
+      const number = /key (\d+)/.exec(`${bytes}`)?.[1]
+      if (number !== undefined) server.keys = Number(number)
+    }
     const answer = this.#answer(server, script)
     if (--this.fuse === 0) life.isKilled = true
     if (life.isKilled) throw new Killed()
@@ -228,6 +244,7 @@ export class World {
         return server.restart('disk', server.onDisk)
       case 'resetting':
         server.onDisk = undefined
+        server.keys = undefined
         return server.restart('disk')
       case 'survey':
         return printed(this.#survey(server))
@@ -248,6 +265,13 @@ export class World {
         return this.#change(text)
       case "asking for the mesh's secret":
         return server.secret
+      case 'taking the builder away':
+        server.keys = undefined
+        return void server.files.delete(ORDER)
+      case "storing the builder's report":
+      case "deleting the builder's report":
+        this.hasReport = name.startsWith('storing')
+        return ''
       case 'listing the apps':
         return JSON.stringify({ apps: this.apps, unreadable: [], backups: this.backups })
       default:
@@ -294,6 +318,8 @@ export class World {
       mesh: { secret: server.secret, addresses: [server.address] },
       record: server.files.get('/var/lib/orlop/cluster/applied.json'),
       unfinished: server.isUnfinished ? 'yes' : '',
+      order: server.files.get(ORDER),
+      room: `${server.memoryKib} kB\n70000000`,
       settings,
       etcd: server.isEtcdRunning ? 'active' : 'inactive',
       ...(answers && {
@@ -350,4 +376,9 @@ export function members(world: World): string[] {
 /** `erased` returns the disks that each server has erased. */
 export function erased(world: World): string[] {
   return [...world.servers.values()].map(server => server.erased.join(' and '))
+}
+
+/** `holders` returns the numbers of the servers that have valid signing keys. */
+export function holders(world: World): number[] {
+  return [...world.servers.values()].flatMap(({ keys }, at) => (keys === world.keys ? at + 1 : []))
 }
