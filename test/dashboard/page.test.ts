@@ -9,6 +9,7 @@ import { bundlePage } from '../../daemons/fleetctl/dashboard/host/bundle.ts'
 import { Dashboard } from '../../daemons/fleetctl/dashboard/host/server.ts'
 import { Watch } from '../../daemons/fleetctl/dashboard/host/watch.ts'
 import { LiveFleet } from '../fleet/lib/live.ts'
+import { fixOf, reportWith } from '../lib/fixes.ts'
 import { patience } from '../lib/pace.ts'
 import { openBrowser } from '../server-page/browser.ts'
 import { addUnit, appOf, HOSTILE, HOSTILE_SHOWN, idOf, seenOf, serviceOf } from './seen.ts'
@@ -53,6 +54,10 @@ function crowded() {
   seen.facts.set(idOf(2), {
     facts: { version: LONG, update: { operation: 'IDLE', hasFailed: true, reason: HOSTILE } },
   })
+  const fixes = Array.from({ length: 40 }, (_, at) =>
+    fixOf({ source: at === 0 ? HOSTILE : LONG, since: Date.now() }),
+  )
+  seen.listing.report = reportWith({ ranAt: Date.now(), fixes })
   for (let at = 0; at < 500; at++) {
     const unit = `${at % 7 === 0 ? LONG.repeat(4) : 'unit'}@${at}.service`
     addUnit(seen, unit, at % 20, ...(at % 50 === 0 ? ['failed/failed', HOSTILE] : []))
@@ -72,8 +77,10 @@ t.test('20 machines and 500 units, with long and hostile names', { timeout }, as
   const { port } = await listen(server, { host: '127.0.0.1', port: 0 })
   t.teardown(() => server.close().closeAllConnections())
   const page = await open(t, `http://127.0.0.1:${port}/#ab`)
-  for (const name of ['Show all 12', 'Show all 500']) await page.getByRole('button', { name }).press('Enter')
+  for (const name of ['Show all 12', 'Show all 40', 'Show all 500'])
+    await page.getByRole('button', { name }).press('Enter')
   await page.locator('.units li').nth(499).waitFor()
+  t.equal(await page.locator('.fixes li').count(), 40)
   const overflowing = () =>
     page.evaluate(() =>
       [...document.querySelectorAll('html, body *')]

@@ -187,7 +187,11 @@ t.test("appd tells a machine's facts and the lock's holders, while another machi
     fellBack: { version: '0.2.0', reason: 'r' },
   })
   t.ok(disk.path === '/var' && disk.usedBytes <= disk.totalBytes)
-  t.strictSame(await ask('/v1/machines'), { names: { a: 'core-01' }, lockHolders: ['a', 'b'] })
+  t.strictSame(await ask('/v1/machines'), {
+    names: { a: 'core-01' },
+    lockHolders: ['a', 'b'],
+    report: 'unreadable',
+  })
   await t.rejects(ask('/v1/machines/a/journal/a%20b?lines=1'), { status: 400 })
   socket.destroy()
   t.match(await other, /^appd on core-02 does not answer/)

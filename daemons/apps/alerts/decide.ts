@@ -3,6 +3,7 @@
 import type { Notice } from '#lib/alerts/shapes.ts'
 import { printable } from '#lib/printable.ts'
 import type { Trouble } from '#lib/troubles/shapes.ts'
+import { type Arrival, newsOf } from './news.ts'
 import type { Change, Outbox, State, Tracked } from './state.ts'
 
 const OPEN_MINUTES = { bad: 2, warn: 10 }
@@ -21,6 +22,7 @@ export interface Look {
   troubles: readonly Trouble[]
   /** The sources that could not be seen. */
   unseen: readonly string[]
+  arrival?: Arrival | undefined
   /** The time since this machine's last look; 0 for its first. */
   minutes: number
   now: number
@@ -47,14 +49,15 @@ export function afterLook(state: State, look: Look): State {
       changes.push({ kind: 'opened', notice: next.notice })
   }
   const kept = withinBound(troubles, known)
-  const news = changes.filter(
+  const followed = changes.filter(
     ({ notice }) => known.has(notice.key) || kept.some(one => one.notice === notice),
   )
   const open = kept.filter(({ opened }) => opened !== undefined)
   const { remindAt, reminders } = remind(state.remindAt, open, look)
+  const news = newsOf(look.arrival, state.announced, look.now)
   const outboxes = look.hooks.map(id => {
     const old = state.outboxes[id]
-    // A new URL is told all that is open.
+    // A new URL is told all that is open, but not of a release that has arrived before it.
     if (old === undefined)
       return [
         id,
@@ -64,9 +67,10 @@ export function afterLook(state: State, look: Look): State {
           look,
         ),
       ]
-    return [id, queue(old, [...news, ...reminders], look)]
+    return [id, queue(old, [...followed, ...reminders, ...news], look)]
   })
-  return { ...state, troubles: kept, outboxes: Object.fromEntries(outboxes), remindAt }
+  const announced = look.arrival && { announced: look.arrival.version }
+  return { ...state, ...announced, troubles: kept, outboxes: Object.fromEntries(outboxes), remindAt }
 }
 
 /** `isDue` tells whether an outbox is to be sent now. */
@@ -147,9 +151,9 @@ function remind(at: number, open: readonly Tracked[], { now, minuteMs }: Look) {
   return { remindAt: next, reminders: bad.map(({ notice }): Change => ({ kind: 'still', notice })) }
 }
 
-function queue(outbox: Outbox, news: readonly Change[], { minutes, isMuted }: Look): Outbox {
+function queue(outbox: Outbox, added: readonly Change[], { minutes, isMuted }: Look): Outbox {
   let { changes } = outbox
-  for (const change of news) {
+  for (const change of added) {
     const isOwn = ({ notice }: Change): boolean => notice.key === change.notice.key
     const others = changes.filter(one => !isOwn(one))
     const untold = changes.filter(one => isOwn(one) && one.kind === 'opened')
@@ -169,7 +173,8 @@ function queue(outbox: Outbox, news: readonly Change[], { minutes, isMuted }: Lo
 }
 
 /** What is cut from an outbox or from a message is the least important. */
-function rankOf({ kind, notice }: Change): number {
+function rankOf({ kind, notice, news }: Change): number {
+  if (news !== undefined) return 4
   return kind === 'closed' ? 3 : kind === 'still' ? 2 : notice.level === 'bad' ? 0 : 1
 }
 

@@ -18,17 +18,26 @@ export interface Post {
 
 /** `postOf` returns the message with all that an outbox has. */
 export function postOf(kind: Hook['kind'], cluster: string, { changes, dropped }: Outbox, now: number): Post {
-  const lines = changes.map(({ kind, notice }) =>
-    kind === 'closed'
-      ? `Resolved: ${notice.what}`
-      : `${kind === 'still' ? 'Still: ' : ''}${noticeLine(notice, now)}`,
-  )
+  let room = TEXT_BYTES_MAX - LAST_LINE_BYTES
+  const lines = changes.map(change => {
+    const whole = lineOf(change, now)
+    // News comes last. Where troubles have taken the room for its fixes, it still names its release.
+    const line = change.news && Buffer.byteLength(whole) >= room ? change.notice.what : whole
+    room -= Buffer.byteLength(line) + 1
+    return line
+  })
   return render(kind, cluster, lines, changes, dropped)
 }
 
 /** `testPost` returns the message that tries a URL. */
 export function testPost(kind: Hook['kind'], cluster: string, machine: string): Post {
   return render(kind, cluster, [`This is a test from ${machine}. Alerts will arrive here`], [], 0)
+}
+
+function lineOf({ kind, notice, news }: Change, now: number): string {
+  if (news !== undefined) return news.fixes === '' ? notice.what : `${notice.what}: ${news.fixes}`
+  if (kind === 'closed') return `Resolved: ${notice.what}`
+  return `${kind === 'still' ? 'Still: ' : ''}${noticeLine(notice, now)}`
 }
 
 function render(
@@ -39,10 +48,14 @@ function render(
   dropped: number,
 ): Post {
   const closed = changes.filter(change => change.kind === 'closed').map(({ notice }) => notice)
-  const opened = changes.filter(change => change.kind !== 'closed').map(({ notice }) => notice)
+  const opened = changes
+    .filter(change => change.kind !== 'closed' && !change.news)
+    .map(({ notice }) => notice)
+  const releases = changes.flatMap(({ news }) => news?.version ?? [])
   const counts = [
     opened.length > 0 && counted(opened.length, 'trouble'),
     closed.length > 0 && `${closed.length} resolved`,
+    releases.length > 0 && `release ${releases.at(-1)}`,
   ]
   const title = `${cluster}: ${counts.filter(Boolean).join(', ') || 'test'}`
   const json = (value: object): Post => ({
@@ -51,7 +64,8 @@ function render(
   })
   if (kind === 'slack') return json({ text: cut([title, ...lines].map(chatText), dropped) })
   const text = cut(lines, dropped)
-  if (kind === 'json') return json({ cluster, text, opened, closed })
+  if (kind === 'json')
+    return json({ cluster, text, opened, closed, ...(releases.length > 0 && { releases }) })
   const priority = opened.some(({ level }) => level === 'bad') ? 'high' : 'default'
   const headers = {
     'Content-Type': 'text/plain; charset=utf-8',

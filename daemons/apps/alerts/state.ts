@@ -15,6 +15,8 @@ export interface State {
   remindAt: number
   /** Why the last ping has failed. */
   pingFailure?: string
+  /** The last release that was seen on all machines. */
+  announced?: string
 }
 
 export interface Tracked {
@@ -34,6 +36,8 @@ export interface Tracked {
 export interface Change {
   kind: 'opened' | 'still' | 'closed'
   notice: Notice
+  /** It makes the change good news. A sender of an older release ignores it, and tells the notice once. */
+  news?: { version: string; fixes: string }
 }
 
 /** `Outbox` has what one URL has not been told yet. */
@@ -61,9 +65,8 @@ export function decodeState(text: string): State {
   try {
     const { format, ...state } = JSON.parse(text) as State & { format: unknown }
     const outboxes = Object.values(state.outboxes)
-    const notices = [...state.troubles, ...outboxes.flatMap(({ changes }) => changes)].map(
-      ({ notice }) => notice,
-    )
+    const queued = outboxes.flatMap(({ changes }) => changes)
+    const notices = [...state.troubles, ...queued].map(({ notice }) => notice)
     const numbers = [
       state.remindAt,
       ...notices.map(({ since }) => since),
@@ -75,7 +78,11 @@ export function decodeState(text: string): State {
         failures,
       ]),
     ]
-    const texts = notices.flatMap(({ key, level, what, why }) => [key, level, what, why])
+    const texts = [
+      state.announced ?? '',
+      ...notices.flatMap(({ key, level, what, why }) => [key, level, what, why]),
+      ...queued.flatMap(({ news }) => (news === undefined ? [] : [news.version, news.fixes])),
+    ]
     const isValid = numbers.every(Number.isFinite) && texts.every(one => typeof one === 'string')
     return format === FORMAT && isValid ? state : NO_STATE
   } catch {

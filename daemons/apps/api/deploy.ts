@@ -27,6 +27,8 @@ export interface Planning extends ImageSources {
   unreachable?(): Promise<string[]>
   /** Names the machines of a cluster that restart for updates without the reboot lock. */
   unlocked?(): Promise<string[]>
+  /** Says why the system's fixes do not arrive. */
+  warning?(): Promise<string | undefined>
   backups?: Backups | undefined
 }
 
@@ -75,7 +77,7 @@ export async function plan(request: DeployBody, planning: Planning): Promise<Pla
   const cluster = { ...(await clusterOf(request, planning)), proxies }
   const body = await planWithHolders(request, cluster, images, planning)
   const reminders = [...said.reminders, ...(body.reminders ?? [])]
-  const unlocked = (await planning.unlocked?.()) ?? []
+  const [unlocked = [], warning] = await Promise.all([planning.unlocked?.(), planning.warning?.()])
   const { revision } = planOf(request, cluster, images)
   const backups = revision?.data.length
     ? ((await planning.backups?.notesFor(cluster.app, revision)) ?? [])
@@ -84,6 +86,7 @@ export async function plan(request: DeployBody, planning: Planning): Promise<Pla
     ...body,
     notes: [...said.notes, ...said.reminders, ...body.notes, ...backups, ...lockNotes(unlocked)],
     ...(reminders.length > 0 && { reminders }),
+    ...(warning && { warning }),
     refusals: [...said.refusals, ...body.refusals],
     unsent,
     wanted,

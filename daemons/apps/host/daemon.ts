@@ -7,9 +7,10 @@ import { systemClock as clock } from '#lib/time/host/clock.ts'
 import { openAlertParts } from '../alerts/host/parts.ts'
 import { appRoutes, listing } from '../api/host/apps.ts'
 import { drainRoutes } from '../api/host/drain.ts'
+import { keepLoginWarning } from '../api/host/fixes.ts'
 import { journalRoute } from '../api/host/journal.ts'
 import { logRoutes } from '../api/host/logs.ts'
-import { machineRoutes } from '../api/host/machine.ts'
+import { machineRoutes, readVersion } from '../api/host/machine.ts'
 import { oneOffRoutes } from '../api/host/one-off.ts'
 import { ApiServer } from '../api/host/server.ts'
 import { Sites, siteRoutes } from '../api/host/sites.ts'
@@ -67,7 +68,7 @@ export async function runDaemon(
   const { ingress, restart } = await servingParts({ machineId, keys, store, fleet }, around)
   const shared = { machine, keys, etcd: settings, store, fleet, docker, data, users, signal }
   const backups = await openBackups({ ...shared, images: imageParts.forBackups }, around)
-  const parts = { machineId, store, fleet, images, data, sites, courier, ingress, mesh, backups }
+  const parts = { machineId, keys, store, fleet, images, data, sites, courier, ingress, mesh, backups }
   const apps = () => listing(parts)
   const alerts = await openAlertParts({ machineId, keys, etcd: settings, fleet, sites, apps }, around, signal)
   const watchers = [alerts, backups]
@@ -93,6 +94,7 @@ export async function runDaemon(
   void ingress.run(signal)
   void restart.run(signal)
   void monitor.run(signal)
+  void keepLoginWarning({ keys, version: () => readVersion(root) }, around, signal)
   void followForNginx({ mesh, docker, machineId, log }, signal)
   for (const address of addresses) await server.listen(address)
   const hasMoved = async (): Promise<boolean> =>

@@ -2,6 +2,7 @@ import { backupTroubles } from '#lib/apps/backup/troubles.ts'
 import { APPS_UNIT } from '#lib/apps/names.ts'
 import { troublesOf } from '#lib/troubles/troubles.ts'
 import { appRow, appTroubles, backupText, moveOf } from './apps.ts'
+import { fixesOf } from './fixes.ts'
 import { machinesOf } from './machines.ts'
 import type { Seen } from './seen.ts'
 import type { Overview, Trouble, UnitRow, UpdateRow } from './shapes.ts'
@@ -16,7 +17,7 @@ const ONLY_FLEET =
 export function overviewOf(seen: Seen, now: number): Overview {
   const { place, away, appdAway } = seen
   const [machines, units] = [machinesOf(seen), unitRows(seen)]
-  const update = updateOf(seen)
+  const [update, fixes] = [updateOf(seen), fixesOf(seen, now)]
   const apps = seen.apps?.apps.map(app => {
     const backups = seen.apps?.backups?.apps.find(({ name }) => name === app.name)
     const troubles = [...appTroubles(app, now), ...(backups ? backupTroubles({ apps: [backups] }, now) : [])]
@@ -35,6 +36,7 @@ export function overviewOf(seen: Seen, now: number): Overview {
     units,
     machines: machines.map(({ row }) => row),
     ...(update && { update }),
+    ...(fixes && { fixes }),
     ...(appdAway && !needsAppd && { note: `${ONLY_FLEET} (${appdAway.why}).` }),
   }
 }

@@ -32,6 +32,8 @@ export interface Overview {
   machines: MachineRow[]
   /** Absent while no machine takes a new version. */
   update?: UpdateRow
+  /** Absent in a cluster without a builder. */
+  fixes?: FixesRow
   /** It says what the page lacks in a cluster without appd. */
   note?: string
 }
@@ -82,6 +84,14 @@ export interface UpdateRow {
   total: number
   /** The names of those that hold the lock. */
   turn: string[]
+}
+
+export interface FixesRow {
+  /** The builder's last run, its newest release, and how many fixes wait. */
+  lines: string[]
+  /** Each fix that waits, and since when; the oldest first. */
+  waiting: string[]
+  note?: string
 }
 
 export interface UnitDetails {

@@ -7,6 +7,8 @@
  *   GET /v1/machines/ID/journal/UNIT?lines=N  lines without end, for any unit; each `progress` is `MILLISECONDS TEXT`
  */
 
+import type { Report } from '../fixes/report.ts'
+
 /** The other machine's appd may have to start first. */
 export const FACTS_MS_MAX = 10_000
 
@@ -15,6 +17,8 @@ export interface MachinesBody {
   names: Record<string, string>
   /** The IDs of the machines that hold a reboot lock, of any group. */
   lockHolders: string[]
+  /** The builder's report, without its memory. Absent without a builder, and from an appd of an older release. */
+  report?: Report | 'unreadable'
 }
 
 /** A list that cannot be read is absent. */

@@ -77,6 +77,8 @@ export interface PlanBody {
   notes: string[]
   /** Those of the notes that are shown even if there is nothing to do. */
   reminders?: string[]
+  /** A line about the cluster, and not the app: the system's fixes do not arrive. */
+  warning?: string
   refusals: string[]
   images: Record<string, ImageFacts>
   /** By service whose image the client must bring, its line in `refusals`. The client then plans again. */

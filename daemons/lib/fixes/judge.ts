@@ -1,6 +1,6 @@
 // What a builder's report means. `versions` has the version of each machine that was asked.
 
-import { clockText, counted } from '../troubles/words.ts'
+import { clockText, counted } from '../text/words.ts'
 import { VERSION } from '../update-conf/keys.ts'
 import { compareVersions } from '../update-conf/version.ts'
 import type { Fix, Report } from './report.ts'
@@ -13,8 +13,6 @@ const AHEAD_MS_MAX = 24 * HOUR_MS
 const CVES_SHOWN_MAX = 2
 const SOURCES_SHOWN_MAX = 3
 const FIX_LINES_MAX = 10
-
-export const STATUS_COMMAND = 'orlop cluster status'
 
 export interface FixesTrouble {
   level: 'bad' | 'warn'
@@ -66,7 +64,12 @@ export function fixesTrouble(
 }
 
 /** `fixesLines` tells people of the last run, the newest release and the fixes that wait. A fix's line is indented. */
-export function fixesLines(report: Report, versions: readonly string[], now: number): string[] {
+export function fixesLines(
+  report: Report,
+  versions: readonly string[],
+  now: number,
+  fixesMax = FIX_LINES_MAX,
+): string[] {
   const { builder, ranAt, hasRun, running, failure, release } = report
   const time = (at: number): string => timeText(at, now)
   const waiting = waitingFixes(report, versions)
@@ -84,9 +87,9 @@ export function fixesLines(report: Report, versions: readonly string[], now: num
   }
   if (waiting.length === 0) return [...lines, 'No fix waits']
   lines.push(waiting.length === 1 ? '1 fix waits:' : `${waiting.length} fixes wait:`)
-  for (const fix of waiting.slice(0, FIX_LINES_MAX))
+  for (const fix of waiting.slice(0, fixesMax))
     lines.push(`  ${describeFix(fix)} (since ${time(fix.since)}; ${delayOf(fix, versions)})`)
-  if (waiting.length > FIX_LINES_MAX) lines.push(`  and ${waiting.length - FIX_LINES_MAX} more`)
+  if (waiting.length > fixesMax) lines.push(`  and ${waiting.length - fixesMax} more`)
   return lines
 }
 
@@ -115,8 +118,9 @@ function stopOf(report: Report, now: number): FixesTrouble | undefined {
 /** `delayOf` says what a fix waits for. */
 function delayOf({ release }: Fix, versions: readonly string[]): string {
   if (release === undefined) return 'no release is offered yet'
+  if (versions.length === 1) return `release ${release} is not installed yet`
   const count = versions.filter(version => lacks(version, release)).length
-  return `release ${release} is missing on ${count} of ${counted(versions.length, 'machine')}`
+  return `release ${release} is missing on ${count} of ${versions.length} machines`
 }
 
 function isOlder(since: number, ageMs: number, now: number): boolean {

@@ -2,7 +2,7 @@
 
 import type { MachineFacts, Usage } from '../apps/machines.ts'
 import type { MachineBody } from '../fleet/shapes.ts'
-import { isUp, nameOf, restartingOf, type Seen } from './seen.ts'
+import { isBuilder, isUp, nameOf, restartingOf, type Seen } from './seen.ts'
 import type { Trouble } from './shapes.ts'
 import { byName } from './words.ts'
 
@@ -51,15 +51,28 @@ function absence(seen: Seen, { id, since }: KnownMachine): Trouble {
     : seen.health?.mesh?.find(member => member.id === id)?.isDown === false && since === undefined
       ? 'the mesh reaches it, but fleet does not list it'
       : 'fleet has lost its heartbeat'
-  const data = homeOf.length === 0 ? '' : `It has the data of ${homeOf.join(', ')}`
+  const name = nameOf(seen, id)
+  const roles = [
+    ...(homeOf.length === 0 ? [] : [`It has the data of ${homeOf.join(', ')}`]),
+    ...(isBuilder(seen, id) ? ['It is the builder, so no fixes arrive'] : []),
+  ].join('. ')
   const restartOf = restartingOf(seen).find(other => other === id)
+  const advice = isBuilder(seen, id)
+    ? `. If it is gone for good, orlop cluster remove ${name} replaces the builder`
+    : ''
+  // The page must not advise a removal while the machine only restarts. An alert comes when that has lasted too long.
+  const shown = restartOf === undefined ? roles + advice : roles
   return {
     key: `away ${id}`,
     level: hasLock && homeOf.length === 0 ? 'warn' : 'bad',
-    what: `${nameOf(seen, id)} is away`,
-    why: data === '' ? cause : `${cause}. ${data}`,
+    what: `${name} is away`,
+    why: roles === '' ? cause : `${cause}. ${shown}`,
     ...(since !== undefined && { since }),
-    alert: { why: data || (hasLock ? 'it holds the reboot lock' : cause), source: 'mesh', restartOf },
+    alert: {
+      why: roles + advice || (hasLock ? 'it holds the reboot lock' : cause),
+      source: 'mesh',
+      restartOf,
+    },
   }
 }
 

@@ -1,6 +1,7 @@
 import type { HealthBody, MachineFacts, MachinesBody } from '../apps/machines.ts'
 import { APPS_UNIT, homeUnit } from '../apps/names.ts'
 import type { AppsBody } from '../apps/shapes.ts'
+import type { Report } from '../fixes/report.ts'
 import { DRAINED_KEY } from '../fleet/drain.ts'
 import type { MachineBody, UnitBody, UnitStateBody } from '../fleet/shapes.ts'
 
@@ -78,6 +79,26 @@ export function lockHolderOf({ listing }: Seen): string | undefined {
 export function restartingOf({ listing, gone }: Seen): string[] {
   const drained = gone.filter(({ metadata }) => metadata?.[DRAINED_KEY] !== undefined)
   return [...(listing?.lockHolders ?? []), ...drained.map(({ id }) => id)]
+}
+
+/** `reportOf` returns the builder's report, if there is one that can be read. */
+export function reportOf({ listing }: Seen): Report | undefined {
+  return listing?.report === 'unreadable' ? undefined : listing?.report
+}
+
+/** `isBuilder` tells whether a machine makes the cluster's releases. */
+export function isBuilder(seen: Seen, id: string): boolean {
+  return reportOf(seen)?.builder === nameOf(seen, id)
+}
+
+/** `versionsOf` returns by ID the versions of the machines that are up and have answered; `''` if the answer has none. */
+export function versionsOf({ machines, facts }: Seen): Map<string, string> {
+  return new Map(
+    machines.flatMap(({ id }) => {
+      const answer = facts.get(id)?.facts
+      return answer === undefined ? [] : [[id, answer.version ?? ''] as const]
+    }),
+  )
 }
 
 /** `helpersOf` names the units that appd keeps for its own ends. The page neither lists nor counts them. */

@@ -2,6 +2,7 @@ import { backupTroubles } from '../apps/backup/troubles.ts'
 import { APPS_UNIT } from '../apps/names.ts'
 import { appTroubles, moveOf } from './apps.ts'
 import { etcdTroubles, updateTroubles } from './cluster.ts'
+import { builderTroubles } from './fixes.ts'
 import { knownMachines, machineTroubles } from './machines.ts'
 import { isUp, lockHolderOf, restartingOf, type Seen } from './seen.ts'
 import type { Trouble } from './shapes.ts'
@@ -41,6 +42,7 @@ export function troublesOf(seen: Seen, now: number): Trouble[] {
     ...ofUnits,
     ...ofBackups(seen, now),
     ...updateTroubles(seen, now),
+    ...builderTroubles(seen, now),
   ]
   // Two sentences about the ingress may have one key.
   return [...Map.groupBy(troubles.sort(byLevel), ({ key }) => key).values()].map(([first]) => first!)

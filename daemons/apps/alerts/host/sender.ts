@@ -6,6 +6,7 @@ import type { Trouble } from '#lib/troubles/shapes.ts'
 import { troublesOf, unseenOf } from '#lib/troubles/troubles.ts'
 import { afterLook, afterTry, isDue, type Look } from '../decide.ts'
 import { postOf } from '../message.ts'
+import { arrivalOf } from '../news.ts'
 import { ALERTS_KEY, hookOf, type Settings } from '../settings.ts'
 import { decodeState, encodeState, type State } from '../state.ts'
 import { Complaints, Duty, LOOKS_PER_MINUTE, type Neighbours, type Place } from './common.ts'
@@ -80,7 +81,12 @@ export class Sender {
     const old = await readKey(keys, STATE_KEY)
     const seen = await this.#observer.look()
     if (signal.aborted || !this.#duty.lease.isHeld) return
-    const found = { troubles: troublesOf(seen, Date.now()), unseen: unseenOf(seen), minutes }
+    const found = {
+      troubles: troublesOf(seen, Date.now()),
+      unseen: unseenOf(seen),
+      arrival: arrivalOf(seen),
+      minutes,
+    }
     const decided = afterLook(decodeState(old.text), this.#lookOf(settings, found))
     const written = await replaceKey(keys, STATE_KEY, old, encodeState(decided))
     if (written === undefined) return
@@ -124,7 +130,10 @@ export class Sender {
     await replaceFile(path, text, { mode: 0o600 })
   }
 
-  #lookOf({ to, mutedUntil }: Settings, found: Pick<Look, 'troubles' | 'unseen' | 'minutes'>): Look {
+  #lookOf(
+    { to, mutedUntil }: Settings,
+    found: Pick<Look, 'troubles' | 'unseen' | 'arrival' | 'minutes'>,
+  ): Look {
     const [now, hooks] = [Date.now(), to.map(url => hookOf(url).id)]
     return { ...found, now, minuteMs: this.#around.roundMs, hooks, isMuted: now < mutedUntil }
   }

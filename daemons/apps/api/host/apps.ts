@@ -17,6 +17,7 @@ import {
 } from '#lib/apps/shapes.ts'
 import { type LastLine, statusOf } from '#lib/apps/status/status.ts'
 import { UserError } from '#lib/errors.ts'
+import type { KeyStore } from '#lib/etcd/store.ts'
 import type { AppData } from '../../data/host/data.ts'
 import type { Images } from '../../docker/host/images.ts'
 import type { LocalFleet } from '../../fleet/host/fleet.ts'
@@ -28,8 +29,9 @@ import { deploy, type Planning, plan, readDeploy } from '../deploy.ts'
 import { Refusal } from '../refusal.ts'
 import { open } from './call.ts'
 import type { Exchange } from './exchange.ts'
+import { fixesWarning, readReport } from './fixes.ts'
 import type { Courier } from './images.ts'
-import { unlockedMachines } from './machine.ts'
+import { machineVersions, unlockedMachines } from './machine.ts'
 import { proxiesOf } from './proxies.ts'
 import type { Route } from './server.ts'
 import type { Sites } from './sites.ts'
@@ -52,6 +54,7 @@ export interface Parts {
   ingress: Ingress
   mesh?: Pick<Mesh, 'unreachable'>
   backups?: Backups
+  keys?: Pick<KeyStore, 'get'>
 }
 
 /** `appRoutes` returns the API for clients. */
@@ -68,6 +71,8 @@ export function appRoutes(parts: Parts): Route[] {
     proxies: () => proxiesOf(parts),
     holders: name => holdersOf(parts, name),
     backups: parts.backups,
+    warning: async () =>
+      parts.keys && fixesWarning(await readReport(parts.keys), () => machineVersions(parts)),
     unlocked: () => unlockedMachines(parts),
     unreachable: async () => (await parts.mesh?.unreachable()) ?? [],
   })

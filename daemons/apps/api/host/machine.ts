@@ -15,6 +15,7 @@ import { type FleetView, SiteAway } from '../../world.ts'
 import { Refusal } from '../refusal.ts'
 import { away, open, type Peer } from './call.ts'
 import type { Exchange } from './exchange.ts'
+import { readReport } from './fixes.ts'
 import type { Route } from './server.ts'
 
 /** Each may be on a disk of its own. */
@@ -94,9 +95,11 @@ export async function machineListing({
       if (hasCode(error, ErrorCode.keyNotFound) || hasCode(error, ErrorCode.unauthorized)) return undefined
       throw error
     })
+  const report = await readReport(keys)
   return {
     names: Object.fromEntries(machines.values().map(({ id, name }) => [id, name])),
     lockHolders: lock === undefined ? [] : holdersIn(lock.node),
+    ...(report && { report }),
   }
 }
 
@@ -111,6 +114,22 @@ export async function unlockedMachines({
     (await askFacts(sites.peer(id))).rebootStrategy === 'reboot' ? [name] : []
   const answers = await Promise.all(machines.values().map(machine => ask(machine).catch(() => [])))
   return answers.flat().sort()
+}
+
+/** `machineVersions` returns the version of each machine that answers. */
+export async function machineVersions({
+  fleet,
+  sites,
+}: Pick<MachineParts, 'fleet' | 'sites'>): Promise<string[]> {
+  const { machines } = await fleet.look()
+  const ask = async (id: string): Promise<string[]> => [(await askFacts(sites.peer(id))).version ?? '']
+  return (await Promise.all(machines.keys().map(id => ask(id).catch(() => [])))).flat()
+}
+
+/** `readVersion` returns this machine's version, or `''` if it cannot be read. */
+export async function readVersion(root: string): Promise<string> {
+  const text = await readFile(`${root}/usr/lib/os-release`, 'utf8').catch(() => '')
+  return /^VERSION_ID="?([^"\n]+)/m.exec(text)?.[1] ?? ''
 }
 
 /** `askFacts` asks another machine. @throws SiteAway, Refusal */
@@ -151,7 +170,7 @@ export async function readFacts(root: string): Promise<MachineFacts> {
       .catch(() => undefined)
   const [version, memory, disk, update, fellBack, rebootStrategy, restart, failing, stateFault] =
     await Promise.all([
-      read('/usr/lib/os-release', text => /^VERSION_ID="?([^"\n]+)/m.exec(text)?.[1]),
+      readVersion(root),
       read('/proc/meminfo', memoryOf),
       fullestDisk(root),
       read(UPDATE_STATUS, text => {

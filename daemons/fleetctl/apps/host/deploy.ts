@@ -52,6 +52,7 @@ export async function deploy(context: Context, appd: Appd): Promise<number> {
     whenAvailable(() => appd.lines<PlanBody>(`${appPath(project.name)}/plan`, request), io)
   const plan = await planWithImages(body, ask, ({ unsent, wanted }) => own.gather(read, unsent, wanted))
   requireKnownChoices(choices, plan)
+  if (plan.warning !== undefined) io.err(linesText([plan.warning]))
   if (plan.refusals.length > 0) {
     io.err(linesText([...plan.refusals, 'Nothing was changed.']))
     return 1

@@ -4,7 +4,7 @@ import type { Dot, Overview, Trouble } from '../shapes.ts'
 import { follow } from './ask.ts'
 import { Panel } from './panel.ts'
 import { Mark } from './parts.ts'
-import { Apps, Machines, Troubles, Units } from './sections.ts'
+import { Apps, Fixes, Machines, Troubles, Units } from './sections.ts'
 
 const TITLE_MARKS = { bad: '✕', warn: '!', moving: '◔', good: '●', idle: '○' } as const
 const GONE = 'it has ended, or this computer has slept. If you start it again, open its new address'
@@ -16,7 +16,7 @@ export function Page(): ComponentChild {
   const verdict = lost ? { level: lost.level, text: lost.what } : overview?.verdict
   const isStale = lost !== undefined || overview?.isStale === true
   const troubles = lost ? [lost] : (overview?.troubles ?? [])
-  const { apps, units = [], machines = [], update, note, place } = overview ?? {}
+  const { apps, units = [], machines = [], update, fixes, note, place } = overview ?? {}
   useEffect(() => {
     document.title = verdict ? `${TITLE_MARKS[verdict.level]} ${verdict.text} – Cluster` : 'Cluster'
   }, [verdict?.level, verdict?.text])
@@ -50,6 +50,7 @@ export function Page(): ComponentChild {
         apps && h(Apps, { apps, open }),
         units.length > 0 && h(Units, { units, title: apps?.length ? 'Other units' : 'Units', open }),
         machines.length > 0 && h(Machines, { machines, update }),
+        fixes && h(Fixes, fixes),
       ),
       note && h('p', { class: 'hint' }, note),
     ),

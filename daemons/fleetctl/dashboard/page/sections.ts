@@ -1,12 +1,13 @@
 import { type ComponentChild, h } from 'preact'
 import { useState } from 'preact/hooks'
 import type { Usage } from '#lib/apps/machines.ts'
-import type { AppRow, MachineRow, Trouble, UnitRow, UpdateRow } from '../shapes.ts'
+import type { AppRow, FixesRow, MachineRow, Trouble, UnitRow, UpdateRow } from '../shapes.ts'
 import { Dots, Mark, type Open, Section, timeOf, useFirst } from './parts.ts'
 
 /** The machines must stay within reach, however much is above them. */
 const TROUBLES_SHOWN = 5
 const UNITS_SHOWN = 8
+const FIXES_SHOWN = 5
 const GIB = 2 ** 30
 const FULL = 0.9
 
@@ -159,6 +160,24 @@ export function Machines({
     { id: 'machines', title: 'Machines', tools: update && progressOf(update) },
     h('table', null, h('thead', null, h('tr', null, heads)), h('tbody', null, machines.map(row))),
   )
+}
+
+/** The builder's last run, and the fixes that wait. */
+export function Fixes({ lines, waiting, note }: FixesRow): ComponentChild {
+  const [shown, more] = useFirst(waiting, FIXES_SHOWN)
+  const texts = h(
+    'div',
+    { class: 'lines' },
+    lines.map(line => h('p', null, line)),
+    shown.length > 0 &&
+      h(
+        'ul',
+        null,
+        shown.map(fix => h('li', null, fix)),
+      ),
+    note && h('p', { class: 'hint' }, note),
+  )
+  return h(Section, { id: 'fixes', title: 'Fixes' }, texts, more)
 }
 
 function progressOf({ version, done, total }: UpdateRow): ComponentChild {
