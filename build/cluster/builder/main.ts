@@ -10,7 +10,7 @@ try {
 } catch (error) {
   const line = describeFailure(error)
   if (line === undefined) throw error
-  progress.note(`${FAILURE}${line}`)
+  progress.note(`${FAILURE}${line.replaceAll(/\n\s*/g, ' ')}`)
   process.exitCode = 1
 }
 process.stderr.write('', () => process.exit())

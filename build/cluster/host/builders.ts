@@ -29,7 +29,7 @@ interface Place {
   signal: AbortSignal
 }
 
-/** The builder's peak is 1.2 GiB, and its cache and outputs take 3 GB. */
+/** The builder's peak is 1.3 GiB, and its cache and outputs take 3 GB. */
 export const BUILDER_NEEDS = { memoryBytes: 1800 * 2 ** 20, freeBytes: 4e9 }
 /** Below the home of the user who logs in. It is kept, so that the next build finds its cache. */
 const HOME = '.cache/orlop-builder'

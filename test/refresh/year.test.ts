@@ -1,0 +1,41 @@
+import t from 'tap'
+import { FAULTS, Year } from './year.ts'
+
+/** An alert of each fault has these words. A lost or hung builder and an absent etcd look alike from the report. */
+const CAUSES = {
+  'mirror down': 'status 503',
+  'mirror stale': "Debian's mirror has had nothing new",
+  'mirror half synchronised': 'not on the mirror',
+  'wrong signature': 'signature of the index',
+  'version goes down': 'sudo would go down',
+  'build fails': 'a library is missing',
+  'disk full': 'the disk of core-0 has 1.0 GB free',
+  'power cuts': 'the last run was cut off',
+  'etcd down': 'has ended no run',
+  'server down': 'server does not answer',
+  'builder hangs': 'has ended no run',
+  'builder lost': 'has ended no run',
+  'broken package': 'the rehearsal has stopped',
+  'broken package unrehearsed': 'is missing on 3 of 3 machines',
+  'machine stuck': 'is missing on 1 of 3 machines',
+  'clock a year ahead': 'clock',
+  'clock 3 days ahead': 'clock',
+  'clock a year behind': 'clock',
+}
+
+t.setTimeout(0)
+t.test('400 nights with faults', { timeout: 0 }, async t => {
+  const year = new Year(t.testdir(), Number(process.env.SEED ?? 1))
+  await year.live(400)
+  const { broken, counts, messages } = year
+  t.strictSame([...broken], [], JSON.stringify(counts))
+  t.ok(counts.releases > 60 && counts.cuts > 0 && counts.filesMax < 120)
+  const said = words => messages.filter(({ text }) => text.includes(words))
+  t.strictSame(
+    FAULTS.filter(kind => !said(CAUSES[kind]).some(({ fault }) => fault === kind)),
+    [],
+    'an alert names the cause of each fault',
+  )
+  t.ok(said('All 3 machines run').length > 50, `${said('All 3 machines run').length} releases are announced`)
+  t.equal(said('The security support of Node 24 ends').length, 1)
+})
