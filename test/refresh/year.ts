@@ -222,10 +222,8 @@ export class Year {
     if (Date.parse(this.#channel.created) > this.debian.now + 3 * DAY_MS)
       this.broken.add(`the channel is from the far future: ${kind}`)
     const paths = await readdir(this.#releases.path, { recursive: true })
-    // The signed record of the channel's changes stays, at under 1 kB for each.
-    const large = paths.filter(path => !path.startsWith('change'))
-    this.counts.filesMax = Math.max(this.counts.filesMax, large.length)
-    const kits = large.filter(path => /^install\/[^/]+$/.test(path))
+    this.counts.filesMax = Math.max(this.counts.filesMax, paths.length)
+    const kits = paths.filter(path => /^install\/[^/]+$/.test(path))
     if (Math.max(here.length, kits.length) > RELEASES_MAX)
       this.broken.add(`${here.length} releases are kept: ${kind}`)
   }

@@ -12,6 +12,7 @@ import { sweep } from '../../fs/host/output.ts'
 import type { Contents } from '../../refresh/compare.ts'
 import { contentsFiles, readContents } from '../../refresh/host/contents.ts'
 import { type Look, type LookWish, lookLines } from '../../refresh/host/look.ts'
+import { CHANGES_FOLDER, compareIds } from '../../release/changes.ts'
 import { publishRoots, readChannel, readReleases } from '../../release/host/folder.ts'
 import { beginKeys, changeKeys } from '../../release/host/keeper.ts'
 import { KEY_ENDING, Keyring } from '../../release/host/keyring.ts'
@@ -30,6 +31,7 @@ export const CHANNEL = 'stable'
 const PARTS_PREFIX = '.parts-'
 /** It has the version of a release that is not offered yet. */
 const DRAFT_FILE = '.draft'
+const CHANGES_KEPT = 16
 const ROOT_DAYS = 3650
 /** It has the hash of the release's system. */
 const SYSTEM_FILE = 'system'
@@ -206,8 +208,11 @@ export class Releases {
   /** Signs the channel for a week. It then offers all releases that are here, and those that are spent are deleted. */
   async offer(spent: readonly string[] = [], trustsClock = false): Promise<void> {
     const publisher = await this.unlock()
-    const add = (await this.versions()).filter(version => !spent.includes(version))
-    const remove = (await this.offered()).filter(version => !add.includes(version))
+    const kept = (await this.versions()).filter(version => !spent.includes(version))
+    const offered = await this.offered()
+    // Each edit leaves a record, and a plain signing must leave none.
+    const add = kept.filter(version => !offered.includes(version))
+    const remove = offered.filter(version => !kept.includes(version))
     await publishChannels(publisher, CHANNEL, {
       days: CHANNEL_DAYS_MAX,
       add,
@@ -217,6 +222,13 @@ export class Releases {
     })
     await rm(join(this.path, DRAFT_FILE), { force: true })
     for (const version of spent) await this.forget(version)
+  }
+
+  /** Deletes the old records of the channel's edits. They serve several publishers, and a builder is the only one. */
+  async forgetChanges(): Promise<void> {
+    const folder = join(this.path, CHANGES_FOLDER, CHANNEL)
+    for (const name of (await namesIn(folder)).sort(compareIds).slice(0, -CHANGES_KEPT))
+      await rm(join(folder, name))
   }
 
   /** Replaces the keys that sign releases and the channel. The next `offer` signs all with the new ones. */

@@ -119,6 +119,7 @@ class Night {
     this.#report = { ...this.#report, fixes, warnings }
     const spent = spentOf(await releases.versions(), fleet)
     if (spent.length > 0) await releases.offer(spent)
+    await releases.forgetChanges()
 
     const last = await releases.contentsOf((await releases.offered()).at(-1))
     const isSame = last !== undefined && inputsOf(last) === inputsOf(look.contents)
