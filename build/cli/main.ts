@@ -130,6 +130,8 @@ function overview(): string {
     '  ORLOP_ACCEL      kvm or tcg (default: kvm if a test guest runs with it)',
     '  ORLOP_DEBIAN_MIRROR, ORLOP_DEBIAN_SECURITY_MIRROR',
     "                   Debian's archives (default: those in apt's sources; without any of Debian, a public mirror)",
+    '  ORLOP_NODE_MIRROR',
+    "                   URL of Node's downloads, for its security fixes, or off",
     '  ORLOP_DEBIAN_SNAPSHOT',
     "                   URL of Debian's snapshot service, which has packages that left the mirrors, or off",
   ].join('\n')

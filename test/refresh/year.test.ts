@@ -1,5 +1,6 @@
 import t from 'tap'
-import { FAULTS, Year } from './year.ts'
+import { temporaryFolder } from '../cli/lib/folder.ts'
+import { FAST, FAULTS, Year } from './year.ts'
 
 /** An alert of each fault has these words. A lost or hung builder and an absent etcd look alike from the report. */
 const CAUSES = {
@@ -25,7 +26,7 @@ const CAUSES = {
 
 t.setTimeout(0)
 t.test('400 nights with faults', { timeout: 0 }, async t => {
-  const year = new Year(t.testdir(), Number(process.env.SEED ?? 1))
+  const year = new Year(await temporaryFolder(t, FAST, 'orlop-year-'), Number(process.env.SEED ?? 1))
   await year.live(400)
   const { broken, counts, messages } = year
   t.strictSame([...broken], [], JSON.stringify(counts))

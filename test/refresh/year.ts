@@ -1,7 +1,9 @@
 // A cluster that is left alone, hour by hour. The nightly run, its releases, keys and channel, the report and the alerts
 // are the real ones. Debian, the build, the update server and the machines are made up.
 
+import { existsSync } from 'node:fs'
 import { cp, readdir, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { UserError } from '#lib/errors.ts'
 import { decodeReport } from '#lib/fixes/codec.ts'
@@ -23,6 +25,8 @@ import type { Channel } from '../../update-engine/release/channel.ts'
 import { idOf, seenOf } from '../dashboard/seen.ts'
 import { MadeUpDebian, SOURCES, type Upload } from './debian.ts'
 
+/** A run syncs each file, which takes most of the time on a disk. */
+export const FAST = existsSync('/dev/shm') ? '/dev/shm' : tmpdir()
 const HOUR_MS = 3_600_000
 const BEGIN = Date.parse('2027-01-01T12:00:00Z')
 const SKEWS: Record<string, number> = {
