@@ -61,7 +61,7 @@ export function statusOf(
   settings: Settings,
   cluster: readonly Surveyed[],
   differing: readonly string[],
-  nowMs: number = Date.now(),
+  nowMs: number,
 ): Status {
   const speaker = speakerOf(cluster)?.seen
   const problems: string[] = []
@@ -104,7 +104,6 @@ export function statusOf(
   const { problems: late, ...fixes } = fixesOf(settings, cluster, nowMs)
   problems.push(...late)
   const { rollout } = group ?? {}
-  const unfinished = settings.machines.filter(one => !installed(settings).includes(one))
   return {
     id: settings.id,
     machines,
@@ -115,18 +114,19 @@ export function statusOf(
     rollout: rollout ? { version: printable(`${rollout.version}`), state: rollout.state } : null,
     ...fixes,
     problems: problems.map(printable),
-    notes: [
-      ...(settings.builder === 'here'
-        ? ['fixes arrive only by `orlop cluster update`; see docs/builder.md']
-        : []),
-      ...unfinished.map(
-        ({ name }) => `${name} is not installed; type its \`create\` or \`add\` again, or remove it`,
-      ),
-      ...(differing.length > 0
-        ? [`this folder differs from ${differing.join(', ')}; see \`orlop cluster apply --dry-run\``]
-        : []),
-    ],
+    notes: notesOf(settings, differing),
   }
+}
+
+function notesOf(settings: Settings, differing: readonly string[]): string[] {
+  const unfinished = settings.machines.filter(one => !installed(settings).includes(one))
+  return [
+    ...(settings.builder === 'here' ? ['fixes arrive only by `orlop cluster update`; see docs/builder.md'] : []),
+    ...unfinished.map(({ name }) => `${name} is not installed; type its \`create\` or \`add\` again, or remove it`),
+    ...(differing.length > 0
+      ? [`this folder differs from ${differing.join(', ')}; see \`orlop cluster apply --dry-run\``]
+      : []),
+  ]
 }
 
 function fixesOf(
@@ -191,7 +191,7 @@ function problemsOf({ machineId }: Machine, seen: Seen, cluster: readonly Survey
 }
 
 /** `statusLines` writes a status for people. */
-export function statusLines(status: Status, nowMs: number = Date.now()): string[] {
+export function statusLines(status: Status, nowMs: number): string[] {
   const { machines, lock, rollout, builder, problems, notes } = status
   const rows = [
     ['NAME', 'ADDRESS', 'STATE', 'ETCD', 'VERSION'],

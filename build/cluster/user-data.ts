@@ -5,7 +5,7 @@ import { UserError } from '#lib/errors.ts'
 import { readYamlSettings, type YamlValue } from '#lib/text/yaml-values.ts'
 import { ETCD_SETTINGS } from './etcd.ts'
 import type { Login } from './logins.ts'
-import { startOf } from './nightly/order.ts'
+import { startOf } from './order.ts'
 import { builderOf, type Machine, type Settings, windowOf } from './settings.ts'
 
 type Fields = { [key: string]: YamlValue }

@@ -11,9 +11,9 @@ import { silent } from '#lib/progress.ts'
 import { seeded } from '#lib/seeded.ts'
 import { troublesOf, unseenOf } from '#lib/troubles/troubles.ts'
 import { Releases } from '../../build/cluster/host/releases.ts'
-import { type Fleet, firstReport } from '../../build/cluster/nightly/decide.ts'
+import type { Fleet } from '../../build/cluster/nightly/decide.ts'
 import { runNight, type Works } from '../../build/cluster/nightly/host/night.ts'
-import { type Order, patienceOf } from '../../build/cluster/nightly/order.ts'
+import { firstReport, type Order, patienceOf } from '../../build/cluster/order.ts'
 import { openKeys } from '../../build/release/host/keeper.ts'
 import { Passphrases } from '../../build/release/host/passphrase.ts'
 import { DAY_MS } from '../../build/release/time.ts'
@@ -104,7 +104,7 @@ export class Year {
     this.#running = Array(3).fill(await this.#releases.make(this.debian.builder, { isQuick: true }))
     await this.#releases.offer()
     await cp(places.path, join(this.#folder, 'laptop'), { recursive: true })
-    this.#report = JSON.stringify(firstReport(this.#order, BEGIN, { stamp: this.#order.stamp }))
+    this.#report = JSON.stringify(firstReport(this.#order, BEGIN, true))
     await this.#inspect()
   }
 

@@ -198,9 +198,10 @@ async function status(session: Session, parsed: Arguments): Promise<number> {
   // A mistake in the folder must not hide the state of the machines.
   const mistakes = await mistakesIn(folder, folder.settings, folder.logins)
   const differing = mistakes.length > 0 ? [] : pendingOf(folder, cluster).map(({ machine }) => machine.name)
-  const result = statusOf(folder.settings, cluster, differing)
+  const result = statusOf(folder.settings, cluster, differing, Date.now())
   result.notes.push(...mistakes)
-  for (const line of parsed.set('json') ? [JSON.stringify(result)] : statusLines(result)) print(line)
+  for (const line of parsed.set('json') ? [JSON.stringify(result)] : statusLines(result, Date.now()))
+    print(line)
   return result.problems.length > 0 ? 1 : 0
 }
 

@@ -8,8 +8,7 @@ import { pack as packTar } from 'tar-stream'
 import { UserError } from '#lib/errors.ts'
 import { compareVersions } from '../../../update-engine/release/version.ts'
 import { readData } from '../../host/data.ts'
-import { firstReport } from '../nightly/decide.ts'
-import { canBuild, type Order, patienceOf, whyNoBuilder } from '../nightly/order.ts'
+import { canBuild, firstReport, type Order, patienceOf, whyNoBuilder } from '../order.ts'
 import {
   DISMISS,
   equipScript,
@@ -136,7 +135,7 @@ async function equip(
   }))
   await send(shell, cargo, `${machine.name}: sending the builder`, progress)
   await shown(session, `${machine.name}: setting up the builder`, async () => {
-    await shell.run(reportScript(firstReport(order, Date.now(), wish.isFirst ? { stamp: order.stamp } : {})))
+    await shell.run(reportScript(firstReport(order, Date.now(), wish.isFirst)))
     const brings = { program: program !== undefined, keys: keys !== undefined }
     await shell.run(equipScript(order, brings), {
       ...(keys && { input: archiveOf(keys) }),

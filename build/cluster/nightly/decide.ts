@@ -9,7 +9,6 @@ import type { Rollout } from '../../../update-engine/server/api.ts'
 import type { Change } from '../../refresh/notes.ts'
 import { isFuture } from '../../release/clock.ts'
 import { commonVersion, spentVersions } from '../versions.ts'
-import type { Order } from './order.ts'
 
 /** `Fleet` is what the update server knows. `running` has a version for each machine, also for those that are away. */
 export interface Fleet {
@@ -29,11 +28,6 @@ export type Memory = Partial<{
   /** A release that the update server has yet to be told of. */
   pending: string
 }>
-
-/** `firstReport` is that of a builder that has not run yet. */
-export function firstReport({ name, patienceMs }: Order, nowMs: number, memory: Memory = {}): Report {
-  return { format: 1, builder: name, ranAt: nowMs, warnings: [], fixes: [], patienceMs, memory }
-}
 
 /** `withFailure` keeps the time of the first failure in a row, unless the clock was ahead then. */
 export function withFailure(report: Report, why: string, nowMs: number): Report {

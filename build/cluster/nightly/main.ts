@@ -7,7 +7,7 @@ import { lineProgress } from '../builder/host/progress.ts'
 import { withCache } from './host/cache.ts'
 import { type Outcome, runNight } from './host/night.ts'
 import { worksFor } from './host/works.ts'
-import { ORDER_FILE, type Order } from './order.ts'
+import { ORDER_FILE, type Order } from '../order.ts'
 
 /** The unit takes 2 for a success, because only 1 should start the timer for another try. */
 const STATUS: Record<Outcome, number> = { good: 0, again: 1, failed: 2 }

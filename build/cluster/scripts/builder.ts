@@ -1,7 +1,7 @@
 // Scripts for the machine that builds. image/overlay/usr/lib/systemd/system/orlop-builder.service has the same paths.
 
 import { REPORT_KEY, type Report } from '#lib/fixes/report.ts'
-import { ORDER_FILE, type Order } from '../nightly/order.ts'
+import { ORDER_FILE, type Order } from '../order.ts'
 import { type Code, putFile, type Script, script, sh } from '../script.ts'
 import { CURL, ETCD } from '../survey.ts'
 import { BUILDER_FOLDER, RELEASES_FOLDER } from './places.ts'

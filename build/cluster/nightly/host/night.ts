@@ -16,7 +16,6 @@ import {
   bounded,
   doubtsClock,
   type Fleet,
-  firstReport,
   type Memory,
   nextFixes,
   releasedFixes,
@@ -24,7 +23,7 @@ import {
   targetOf,
   withFailure,
 } from '../decide.ts'
-import type { Order } from '../order.ts'
+import { firstReport, type Order } from '../../order.ts'
 
 /** `Works` is all that a run uses. */
 export interface Works {

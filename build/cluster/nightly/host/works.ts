@@ -18,7 +18,7 @@ import { Passphrases } from '../../../release/host/passphrase.ts'
 import { builderHere } from '../../host/builders.ts'
 import { CHANNEL, Releases } from '../../host/releases.ts'
 import { jsonOf } from '../../script.ts'
-import type { Order } from '../order.ts'
+import type { Order } from '../../order.ts'
 import type { Works } from './night.ts'
 
 /** The builder has the lowest priority, and may wait for the processor between request and answer. */

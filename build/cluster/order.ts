@@ -1,7 +1,8 @@
 // builder.json, format 1. `orlop cluster` writes it on the builder, and each nightly run reads it.
 
-import { DAY_MS } from '../../release/time.ts'
-import { windowOf } from '../settings.ts'
+import type { Report } from '#lib/fixes/report.ts'
+import { DAY_MS } from '../release/time.ts'
+import { windowOf } from './settings.ts'
 
 export const ORDER_FILE = 'builder.json'
 
@@ -70,4 +71,10 @@ export function startOf(window: string): string {
 /** `patienceOf` is longer for a weekly window, whose owner has chosen to let fixes wait. */
 export function patienceOf(window: string): number {
   return PATIENCE_MS + (/^[A-Z]/.test(window) ? 6 * DAY_MS : 0)
+}
+
+/** `firstReport` is that of a builder that has not run yet. @param isBuilt the newest release is of this very order */
+export function firstReport({ name, patienceMs, stamp }: Order, nowMs: number, isBuilt = false): Report {
+  const memory = isBuilt ? { stamp } : {}
+  return { format: 1, builder: name, ranAt: nowMs, warnings: [], fixes: [], patienceMs, memory }
 }
