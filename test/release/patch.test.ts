@@ -56,7 +56,7 @@ t.test('it fetches chunks', async t => {
   const whole = { version: '1.1.0', bytes: chunkBytes }
   t.match(await update(t, { served: null }), whole, 'when the mirror lacks the patch')
   t.match(await update(t, { entry: { from: '0'.repeat(64) } }), whole, 'when it runs another system')
-  t.match(await update(t, { entry: { format: 2 } }), whole, 'when it does not know the format')
+  t.match(await update(t, { entry: { format: 99 } }), whole, 'when it does not know the format')
   const signed = altered(({ body }) => body.fill(7))
   t.match(
     await update(t, { signed }),
@@ -74,7 +74,7 @@ t.test('a frame that its zstd packs otherwise costs only that frame', async t =>
   t.ok(bytes > 16_384 && bytes < chunkBytes / 2, `${bytes} bytes`)
 })
 
-t.test('a patch that is not the signed one is refused', async t => {
+t.test('a patch that is not the signed one is left aside', async t => {
   for (const served of [PATCH.subarray(0, -1), altered(({ body }) => body.reverse())])
-    t.match(await update(t, { served }), { version: '1.0.0', reason: /root\.\w+\.patch is damaged/ })
+    t.match(await update(t, { served }), { version: '1.1.0', bytes: chunkBytes })
 })

@@ -11,7 +11,8 @@ import { UserError } from '#lib/errors.ts'
 import { Random } from '../../test/lib/random.ts'
 import { blocksOf } from '../../test/lib/update/machine.ts'
 import { Mirror } from '../../test/lib/update/mirror.ts'
-import { packedImage } from '../../test/lib/update/packed.ts'
+import { packedImage, textOf } from '../../test/lib/update/packed.ts'
+import { applied, patchBetween, patchOf, rebuilt, streamsOf } from '../../test/lib/update/patch2.ts'
 import { decodeState, encodeState, readOrRepair } from '../slots/grubenv.ts'
 import { decodeChannel } from './channel.ts'
 import { decodeEnvelope, openEnvelope } from './envelope.ts'
@@ -45,7 +46,10 @@ const [page] = decodeHead(head, index.length, 'file').pages
 const { roles } = firstRoot(mirror.rootDocument(), 'file')
 // All files are read before the first test: tap ends the file when its queue runs empty during an await.
 const channel = payloadOf(await read('channel/amd64/stable.json'))
-const patch = await read(`release/amd64/1.1.0/${decodeRelease(release, 'file').patches[0].name}`)
+const patch = await read(`release/amd64/1.1.0/${decodeRelease(release, 'file').patches.at(-1).name}`)
+const texts = [0, 1].map(number => textOf(number).slice(0, 3000))
+const [unfixed, fixed] = [packedImage(texts), packedImage(texts.map(rebuilt))]
+const patch2 = await patchBetween(unfixed, fixed)
 const sum = (list, key) => list.reduce((total, item) => total + item[key], 0)
 
 function damageBytes(whole, random) {
@@ -73,6 +77,14 @@ function damageJson(whole, random) {
   const [holder, key] = random.pick(places)
   holder[key] = random.pick(VALUES)
   return Buffer.from(JSON.stringify(document))
+}
+
+/** Damaged bytes seldom get past zstd, so most rounds damage one stream before it is packed. */
+function damagePatch2(whole, random) {
+  if (random.below(4) === 0) return damageBytes(whole, random)
+  const streams = streamsOf(whole)
+  const at = random.below(streams.length)
+  return patchOf(streams.with(at, damageBytes(streams[at], random)))
 }
 
 function fuzz(name, whole, damage, decode) {
@@ -134,6 +146,11 @@ fuzz('a patch reads within the slot, and stays within its memory', patch, damage
   assert.equal(sum(old, 'length'), sum(decoded.old, 'length'))
   assert((applyPatch(decoded, old)?.length ?? 0) <= PLAIN_BYTES_MAX)
 })
+
+// `applied` throws a RangeError for a read or a write out of bounds.
+fuzz('a patch of format 2 stays within the slot, its base and the image', patch2, damagePatch2, bytes =>
+  applied(bytes, unfixed, Buffer.alloc(fixed.length)),
+)
 
 const slots = { order: ['a', 'b'], a: { tries: 3, good: true }, b: { tries: 0, good: false } }
 fuzz(

@@ -34,7 +34,7 @@ export interface ReleaseFile {
   sums?: { name: string; sha256: string }
 }
 
-/** `ReleasePatch` describes a shortcut for machines that run the root hash `from`. */
+/** `ReleasePatch` describes a shortcut for machines that run the root hash `from`, or whose initrd has that hash. */
 export interface ReleasePatch extends Omit<ReleaseFile, 'sums'> {
   format: number
   from: string

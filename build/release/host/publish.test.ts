@@ -221,12 +221,19 @@ t.test('a release has patches from the last three whose images are still there',
   const made = []
   for (let minor = 0; minor < 5; minor++) made.push(await make(minor))
   const hashes = made.map(({ root }) => root.verity.rootHash)
-  const sources = ({ patches = [] }) => patches.map(({ from }) => hashes.indexOf(from))
-  t.strictSame(made.map(sources), [[], [0], [0, 1], [0, 1, 2], [1, 2, 3]])
+  const sources = ({ patches = [] }) =>
+    patches.map(({ from, format }) => `${hashes.indexOf(from)}.${format}`).join(' ')
+  t.strictSame(made.map(sources), [
+    '',
+    '0.2 0.1',
+    '0.2 0.1 1.2 1.1',
+    '0.2 0.1 1.2 1.1 2.2 2.1',
+    '1.2 1.1 2.2 2.1 3.2 3.1',
+  ])
   await rm(join(own.out, 'release/amd64/1.2.0/root.img'))
   await writeFile(join(own.out, 'release/amd64/1.3.0/root.img'), 'cut short')
   const last = await make(5)
-  t.strictSame(sources(last), [4])
+  t.strictSame(sources(last), '4.2 4.1')
   const bytes = await readFile(join(own.out, 'release/amd64/1.5.0', last.patches[0].name))
   t.equal(createHash('sha256').update(bytes).digest('hex'), last.patches[0].sha256)
 })

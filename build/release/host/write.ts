@@ -29,11 +29,10 @@ import { hashOf } from '../../rootfs/content.ts'
 import type { Content } from '../../rootfs/entry.ts'
 import { readContent } from '../../rootfs/host/read-content.ts'
 import type { BootSignatures } from '../../secure-boot/host/slot.ts'
-import { describePatch } from '../diff.ts'
 import { documentBytes, type Signer, signEnvelope } from '../signing.ts'
 import { imageOfRelease, readPieces } from './chunks.ts'
 import type { StoredRelease } from './folder.ts'
-import { makePatches } from './patches.ts'
+import { makeAllPatches } from './patches.ts'
 
 export interface SlotParts {
   version: string
@@ -139,10 +138,10 @@ async function writeParts(
   const root = await writeImage(folder, 'root', parts.root, context)
   const patches: ReleasePatch[] = []
   const image = await imageOfRelease(folder, { root })
-  for (const [from, bytes] of await makePatches(image, facts.earlier ?? [], context)) {
-    const patch = describePatch(from, bytes)
-    await writeFile(join(folder, patch.name), bytes)
-    patches.push(patch)
+  const initrd = Buffer.from(readContent(parts.initrd))
+  for await (const { entry, bytes } of makeAllPatches({ image, initrd }, facts.earlier ?? [], context)) {
+    await writeFile(join(folder, entry.name), bytes)
+    patches.push(entry)
   }
   const document = {
     type: 'release',

@@ -1,7 +1,8 @@
 import { createHash, generateKeyPairSync, type KeyObject, sign } from 'node:crypto'
 import { mkdir, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { type ChunkedImage, describePatch, diffImages } from '../../../build/release/diff.ts'
+import type { ChunkedImage } from '../../../build/release/diff.ts'
+import { patchesOfInitrd, patchesOfRoot } from '../../../build/release/diff2.ts'
 import { ARCH, CHANNEL_TYPE, type Channel, type Offered } from '../../../update-engine/release/channel.ts'
 import { type Chunk, CUT_RULE, Cutter } from '../../../update-engine/release/chunks.ts'
 import { encodeEnvelope, keyIdOf, signedBytes } from '../../../update-engine/release/envelope.ts'
@@ -48,8 +49,8 @@ export interface Content {
   root: Buffer
   vmlinuz?: Buffer
   initrd?: Buffer
-  /** The release gets a patch for this system, if one is worth it. */
-  before?: { root: Buffer; rootHash: string } | undefined
+  /** The release gets the patches for this system that are worth it. */
+  before?: { root: Buffer; rootHash: string; initrd?: Buffer } | undefined
   /** File systems of extensions, by name. */
   extensions?: Record<string, Buffer>
 }
@@ -103,7 +104,7 @@ export class Mirror {
       await this.write(`${folder}/${file.sums.name}`, sums)
       return file
     }
-    const patches = content.before && (await this.#patches(folder, content.before, root))
+    const patches = content.before && (await this.#patches(folder, content.before, root, initrd))
     const release: Release = {
       type: 'release',
       product: PRODUCT,
@@ -133,12 +134,14 @@ export class Mirror {
     folder: string,
     before: NonNullable<Content['before']>,
     root: Buffer,
+    initrd: Buffer,
   ): Promise<ReleasePatch[]> {
-    const bytes = await diffImages(chunked(before.root), chunked(root))
-    if (bytes === undefined) return []
-    const patch = describePatch(before.rootHash, bytes)
-    await this.write(`${folder}/${patch.name}`, bytes)
-    return [patch]
+    const files = [
+      ...(await patchesOfRoot(chunked(before.root), before.rootHash, chunked(root))),
+      ...(await patchesOfInitrd(before.initrd ?? initrd, initrd)),
+    ]
+    for (const { entry, bytes } of files) await this.write(`${folder}/${entry.name}`, bytes)
+    return files.map(({ entry }) => entry)
   }
 
   /** Writes a file system with its index. */

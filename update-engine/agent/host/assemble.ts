@@ -73,6 +73,7 @@ async function fill(
     const at = chunk.offset - start
     let bytes = chunk.blocks * VERITY_BLOCK
     if (chunk.isThere) old.copy(fresh, at, at, at + bytes)
+    else if (chunk.stagedIn) await readFully(chunk.stagedIn, fresh.subarray(at, at + bytes), chunk.offset)
     else if (chunk.seedOffset === undefined) (chunk.patched ?? (await stream.take(chunk))).copy(fresh, at)
     else {
       // The running slot has most data in the same order, so adjacent chunks are read in one call.

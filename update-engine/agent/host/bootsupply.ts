@@ -11,12 +11,16 @@ import { REFILL, readOptional } from '../checked.ts'
 import { type ByteRange, cutRange, fromAny, joinRanges, type Source } from '../source.ts'
 import { ReadAhead } from './ahead.ts'
 import type { Machine } from './machine.ts'
-import { findPieces, holdsFile } from './pieces.ts'
+import type { Patcher } from './patcher.ts'
+import { findPieces, hashFile, holdsFile } from './pieces.ts'
 
 /** The boot loader starts these files of a release. They have the same names on the ESP. */
 export const BOOT_NAMES = ['vmlinuz', 'initrd'] as const
 
 export type BootName = (typeof BOOT_NAMES)[number]
+
+/** `WithPath` mounts the ESP for the time of `use`, and gives it the path of the running slot's file. */
+type WithPath = <T>(use: (path: string) => Promise<T>) => Promise<T>
 
 /** `Gaps` lists the ranges that a file still lacks, and the hashes of its pieces if the mirror has them. */
 interface Gaps {
@@ -43,8 +47,13 @@ export class BootSupply {
     this.#folder = folder
   }
 
-  /** `plan` finds the ranges that neither the running slot nor an earlier attempt has. @throws UpdateError */
-  async plan(machine: Pick<Machine, 'withEsp'>, running: SlotName, rangeBytesMax: number): Promise<void> {
+  /** `plan` finds the ranges that neither the running slot, a patch nor an earlier attempt has. @throws UpdateError */
+  async plan(
+    machine: Pick<Machine, 'withEsp'>,
+    running: SlotName,
+    rangeBytesMax: number,
+    patcher?: Patcher,
+  ): Promise<void> {
     const { boot } = this.#release
     const old = (esp: Esp, name: BootName): string => join(esp.folder, running, name)
     await machine.withEsp('ro', async esp => {
@@ -54,7 +63,11 @@ export class BootSupply {
     for (const name of BOOT_NAMES) {
       if (this.#unchanged.has(name) || (await holdsFile(this.pathOf(name), boot[name]))) continue
       const pieces = await this.#listPieces(name)
-      const rest = pieces && (await machine.withEsp('ro', esp => this.#reuse(name, pieces, old(esp, name))))
+      const withPath: WithPath = use => machine.withEsp('ro', esp => use(old(esp, name)))
+      const reuse = async () => pieces && (await withPath(path => this.#reuse(name, pieces, path)))
+      let rest = await reuse()
+      // A patch may also overwrite right pieces with wrong ones, so all are looked at again.
+      if (rest && patcher && (await this.#patch(name, rest, withPath, patcher))) rest = await reuse()
       const ranges = rest ? joinRanges(rest, rangeBytesMax) : cutRange(boot[name].size, rangeBytesMax)
       this.#missing.set(name, { ranges, pieces, rangeBytesMax })
     }
@@ -97,6 +110,18 @@ export class BootSupply {
     const file = { size: sumsBytesOf(size), sha256: sums.sha256 }
     const bytes = await readOptional(this.#source, this.#remotePath(sums.name), file)
     return bytes && decodeSums(bytes, size)
+  }
+
+  /** `#patch` returns whether a patch may have written to the file. Only the initrd has patches. */
+  async #patch(name: BootName, missing: Piece[], withPath: WithPath, patcher: Patcher): Promise<boolean> {
+    if (name !== 'initrd' || this.#release.patches === undefined) return false
+    // An old file that cannot be read only rules out the patch.
+    const sha256 = await withPath(path => hashFile(path).catch(() => ''))
+    await using file = await this.#open(name)
+    return await patcher.patchFile(
+      { sha256, withPath },
+      { file, size: this.#release.boot[name].size, missing },
+    )
   }
 
   /** `#fill` fetches ranges into a file, and returns whether it is right then. */

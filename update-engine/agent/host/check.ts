@@ -242,7 +242,7 @@ export class Check {
   }
 
   async #install({ running, settings, supplier }: Scene, step: StepOf<'install'>): Promise<void> {
-    const { machine, store, log, board } = this.#agent
+    const { machine, store, log, board, signal } = this.#agent
     const [release, { source }] = [this.#release!, supplier]
     const { version } = release
     const begun = performance.now()
@@ -262,6 +262,8 @@ export class Check {
       release,
       downloadMax: this.#request.from === undefined ? settings.downloadMax : 0,
       rate: settings.rate,
+      log,
+      signal,
       planned: toFetch => {
         log(`version ${version} needs ${toFetch} bytes from ${source.name}`)
         board.note({ operation: 'DOWNLOADING', toFetch })

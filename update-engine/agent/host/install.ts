@@ -7,24 +7,17 @@ import { encodeState, readOrRepair } from '../../slots/grubenv.ts'
 import { verifyRange } from '../../slots/host/verity.ts'
 import { beginInstall, finishInstall, otherSlot, type SlotName, type SlotState } from '../../slots/state.ts'
 import { treeBytes } from '../../slots/verity.ts'
-import { rangeBytesOf, type Source } from '../source.ts'
+import { rangeBytesOf } from '../source.ts'
 import { assemble } from './assemble.ts'
 import { checkBootFiles, writeBootFiles } from './bootfiles.ts'
 import { BootSupply } from './bootsupply.ts'
 import { forgetBuffers, sizeOf } from './device.ts'
-import type { Machine, Running } from './machine.ts'
-import { takePatch } from './patching.ts'
+import type { Machine } from './machine.ts'
+import { Patcher, type Patching } from './patcher.ts'
 import { ChunkStream } from './stream.ts'
 import { findWritten, listWanted, missingOf, readSeed, rootOf } from './wanted.ts'
 
-export interface Installation {
-  machine: Machine
-  running: Running
-  source: Source
-  release: Release
-  /** Download limit in bytes; 0 means unlimited. */
-  downloadMax: number
-  rate: number
+export interface Installation extends Patching {
   /** `planned` receives the download size as soon as it is known. */
   planned: (bytes: number) => void
   progress: (phase: 'downloading' | 'verifying' | 'finalizing', part: number) => void
@@ -49,7 +42,8 @@ export async function install(installation: Installation): Promise<void> {
   await using own = await open(machine.slotDevice(running.slot), 'r')
   await checkRoom(target, slot, release)
   const supply = new BootSupply(release, installation.source, join(machine.stateFolder, 'boot'))
-  const plan = await planDownload(installation, own, target, supply)
+  await using patcher = new Patcher(installation)
+  const plan = await planDownload(installation, own, target, supply, patcher)
   await changeState(machine, running.slot, state => beginInstall(state, slot))
   failpoint('update.begun')
   await assemble({
@@ -96,16 +90,17 @@ async function planDownload(
   own: FileHandle,
   target: FileHandle,
   supply: BootSupply,
+  patcher: Patcher,
 ) {
   const { machine, running, release, source, downloadMax, rate } = installation
   const image = rootOf(release)
   const wanted = await listWanted(source, image, await readSeed(own, running.dataBlocks))
   await findWritten(target, wanted)
-  const patchBytes = await takePatch(installation, own, wanted)
+  await patcher.patchRoot(own, wanted)
   const missing = missingOf(wanted)
   const stream = new ChunkStream(source, `${image.folder}/${image.root.name}`, missing, rangeBytesOf(rate))
-  await supply.plan(machine, running.slot, rangeBytesOf(rate))
-  const bytes = patchBytes + stream.bytesAhead + supply.bytesAhead
+  await supply.plan(machine, running.slot, rangeBytesOf(rate), patcher)
+  const bytes = patcher.fetched + stream.bytesAhead + supply.bytesAhead
   if (downloadMax > 0 && bytes > downloadMax)
     throw new UpdateError(
       'downloadMax',

@@ -1,4 +1,4 @@
-import { readFile } from 'node:fs/promises'
+import { readFile, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 import { UserError } from '#lib/errors.ts'
 import { readIfThere } from '#lib/host/files.ts'
@@ -35,6 +35,12 @@ export class Machine {
 
   get stateFolder(): string {
     return this.path('var/lib/update_engine')
+  }
+
+  /** `freeBytes` returns the room on STATE, without root's reserve. */
+  async freeBytes(): Promise<number> {
+    const { bavail, bsize } = await statfs(this.stateFolder)
+    return bavail * bsize
   }
 
   get runFolder(): string {

@@ -23,6 +23,8 @@ export interface Wanted extends Chunk {
   isThere: boolean
   /** A patch has made these bytes, and their hash is right. */
   patched?: Buffer
+  /** A patch has written the chunk to its offset in this file, and its hash is right. */
+  stagedIn?: FileHandle
 }
 
 /** A file system of a release, and the folder in which it is. */
@@ -109,5 +111,8 @@ export async function findWritten(target: FileHandle, wanted: readonly Wanted[])
 
 /** `missingOf` returns the chunks that must be fetched. */
 export function missingOf(wanted: readonly Wanted[]): Wanted[] {
-  return wanted.filter(({ seedOffset, isThere, patched }) => seedOffset === undefined && !isThere && !patched)
+  return wanted.filter(
+    ({ seedOffset, isThere, patched, stagedIn }) =>
+      seedOffset === undefined && !isThere && !patched && !stagedIn,
+  )
 }
