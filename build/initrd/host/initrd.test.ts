@@ -1,10 +1,12 @@
 import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { zstdDecompressSync } from 'node:zlib'
 import t from 'tap'
 import { silent } from '#lib/progress.ts'
+import { textOf } from '../../../test/lib/update/packed.ts'
 import { Cache } from '../../cache/host/cache.ts'
+import { patchesOfInitrd } from '../../release/diff2.ts'
+import { splitFrames } from '../../release/frames.ts'
 import { makeElf } from '../../rootfs/fixture-elf.ts'
 import { file, link, treeOf } from '../../rootfs/fixtures.ts'
 import { programsWithLibraries } from './closure.ts'
@@ -24,6 +26,8 @@ const root = () =>
     file(`${LIB}/libc.so.6`, makeElf({ soname: 'libc.so.6', needed: ['ld-linux-x86-64.so.2'] })),
     file(`${LIB}/libunused.so.1`, makeElf({ soname: 'libunused.so.1' })),
   )
+
+const archivesOf = (initrd: Buffer) => [...splitFrames(initrd)].map(({ plain }) => plain!.toString('latin1'))
 
 t.test('programs come with their loader and libraries, under the names they are looked for', async t => {
   const found = programsWithLibraries(root(), ['usr/sbin/dmsetup'])
@@ -71,10 +75,8 @@ t.test('the same parts give the same archive, with init and the console in it', 
   }
   const [first, second] = [await make('one'), await make('two', 'dep', 5678)]
   t.equal(first.sha256, second.sha256)
-  const archive = zstdDecompressSync(await readFile(first.path)).toString('latin1')
-  const other = zstdDecompressSync(await readFile((await make('three', 'other modules')).path)).toString(
-    'latin1',
-  )
+  const archive = archivesOf(await readFile(first.path)).join('')
+  const other = archivesOf(await readFile((await make('three', 'other modules')).path)).join('')
   const [programs] = archive.split('TRAILER!!!')
   t.ok(programs.includes('usr/sbin/e2fsck\0') && other.startsWith(programs), 'other modules move no program')
   for (const name of [
@@ -86,4 +88,23 @@ t.test('the same parts give the same archive, with init and the console in it', 
   ]) {
     t.ok(archive.includes(`${name}\0`), name)
   }
+})
+
+t.test('a large program ends its archive, and a machine can pack that again', async t => {
+  const cache = await Cache.open(t.testdir())
+  const make = async (word: string) => {
+    // More than zstd's window, since only then the way in which it is called changes the frame.
+    const busybox = { kind: 'bytes' as const, bytes: Buffer.from(word + textOf(1).repeat(30)) }
+    const parts = { busybox, root: root(), modules: [], init: { ...busybox, bytes: Buffer.from('init') } }
+    return await readFile((await makeInitrd(parts, { cache, progress: silent })).path)
+  }
+  const [before, after] = [await make('old'), await make('newer')]
+  t.strictSame(
+    archivesOf(after).map(text =>
+      text.match(/(?<=[0-9a-f]{8})(bin|bin\/busybox|usr|usr\/sbin\/e2fsck)(?=\0)/g),
+    ),
+    [['bin', 'bin/busybox'], ['usr', 'usr/sbin/e2fsck'], null],
+  )
+  const [patch] = await patchesOfInitrd(before, after)
+  t.ok(patch.bytes.length * 20 < after.length, `${patch.bytes.length} bytes for ${after.length}`)
 })

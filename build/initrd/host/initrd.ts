@@ -3,10 +3,11 @@ import { writeFile } from 'node:fs/promises'
 import { promisify } from 'node:util'
 import { constants, zstdCompress } from 'node:zlib'
 import type { Progress } from '#lib/progress.ts'
+import { packWith, WITH_CHECKSUM } from '../../../update-engine/release/patch2.ts'
 import type { Cache } from '../../cache/host/cache.ts'
 import { type CpioItem, encodeCpio } from '../../fs/cpio.ts'
 import { type Blob, fileBlob } from '../../fs/host/blob.ts'
-import { hashOf } from '../../rootfs/content.ts'
+import { hashOf, sizeOf } from '../../rootfs/content.ts'
 import type { Content, TreeEntry } from '../../rootfs/entry.ts'
 import { readContent } from '../../rootfs/host/read-content.ts'
 import type { Tree } from '../../rootfs/tree.ts'
@@ -62,9 +63,11 @@ const ZSTD_WINDOW_LOG = 24
 /** A smaller initrd is not worth the wait for a local machine. */
 const ZSTD_LEVEL_QUICK = 3
 /** Raise it when the same parts give other bytes. */
-const RECIPE_VERSION = 2
+const RECIPE_VERSION = 4
+/** An archive of programs ends after a file of this size, which keeps it well below the 4 MiB of a patch's part. */
+const LARGE_FILE_BYTES = 512 * 1024
 
-/** Makes the initrd: a zstd-compressed cpio archive, behind the microcode if there is any. Same parts, same bytes; cached. */
+/** Makes the initrd: zstd-compressed cpio archives, behind the microcode if there is any. Same parts, same bytes; cached. */
 export async function makeInitrd(
   parts: InitrdParts,
   context: { cache: Cache; progress: Progress },
@@ -72,26 +75,36 @@ export async function makeInitrd(
   const { items, key, level } = planInitrd(parts)
   const path = await context.cache.entry('initrd', key, async partial => {
     const task = context.progress.begin('Packing the initrd')
-    const archive = encodeArchives(items)
-    const packed = await compress(archive, level)
+    const { programs, modules } = encodeArchives(items)
+    const last = compress(modules, level)
+    const frames = programs.map(archive => packWith(level + WITH_CHECKSUM, archive))
+    const packed = Buffer.concat([...frames, await last])
+    const plainBytes = programs.reduce((sum, { length }) => sum + length, modules.length)
     await writeFile(partial, parts.microcode ? [readContent(parts.microcode), packed] : packed)
-    task.end(`${(packed.length / 1e6).toFixed(1)} MB of ${(archive.length / 1e6).toFixed(1)} MB`)
+    task.end(`${(packed.length / 1e6).toFixed(1)} MB of ${(plainBytes / 1e6).toFixed(1)} MB`)
   })
   return await fileBlob(path)
 }
 
 /**
- * The modules get a second archive, which the kernel unpacks over the first. A new kernel thus leaves the compressed
- * programs as they were, and machines do not fetch them again.
+ * The kernel unpacks the archives one over the other, each from its own frame. The modules come last, so a new kernel
+ * leaves the compressed programs as they were. The programs' frames are small enough for a machine to pack them again,
+ * so a fix of libc costs a patch and not the whole initrd.
  */
-function encodeArchives(items: readonly { entry: TreeEntry }[]): Buffer {
-  const programs: CpioItem[] = []
+function encodeArchives(items: readonly { entry: TreeEntry }[]): { programs: Buffer[]; modules: Buffer } {
+  const programs: CpioItem[][] = [[]]
   const modules: CpioItem[] = []
-  for (const { entry } of items) {
-    const archive = entry.path.startsWith('usr/lib/modules/') ? modules : programs
+  // In this order each folder comes before what it holds.
+  for (const { entry } of items.toSorted((a, b) => (a.entry.path < b.entry.path ? -1 : 1))) {
+    const archive = entry.path.startsWith('usr/lib/modules/') ? modules : programs.at(-1)!
     archive.push(entry.type === 'file' ? { entry, data: readContent(entry.content) } : { entry })
+    if (archive !== modules && entry.type === 'file' && sizeOf(entry.content) >= LARGE_FILE_BYTES)
+      programs.push([])
   }
-  return Buffer.concat([encodeCpio(programs), encodeCpio(modules)])
+  return {
+    programs: programs.filter(({ length }) => length > 0).map(encodeCpio),
+    modules: encodeCpio(modules),
+  }
 }
 
 /** Checks whether the cache already has the initrd for these parts. */
