@@ -13,7 +13,7 @@ import { describeHost } from './host.ts'
 import { publish, ROOT as root, runBench, saveResults } from './output.ts'
 import { formatGoals, paragraphs } from './tables.ts'
 import { type Phase, timedProgress } from './timing.ts'
-import { CASES } from './update/cases.ts'
+import { CASES, type Edit } from './update/cases.ts'
 import { casyncBytes } from './update/casync.ts'
 import {
   formatTimes,
@@ -52,6 +52,7 @@ const SOURCES = [
 interface Built {
   files: Files
   compressSeconds: number
+  versions: string | undefined
 }
 
 async function main(): Promise<void> {
@@ -89,21 +90,22 @@ async function main(): Promise<void> {
       machine: host,
     }
     const chosen = CASES.filter(({ id }) => values.case?.includes(id) ?? true)
-    for (const { base, change, isEmpty, ...one } of chosen) {
+    for (const { base, change, isEmpty, isBuiltByCopy, ...one } of chosen) {
       progress.note(one.what)
       const { files, compressSeconds } = await build('1.0.1', change)
-      const before = isEmpty ? undefined : ((base && (await build('1.0.0', base)).files) ?? old.files)
+      const earlier = base ? await build('1.0.0', base, isBuiltByCopy) : old
+      const before = isEmpty ? undefined : earlier.files
       const place = { binary, work, slotBytes: SLOT_BYTES }
       const taken = await tryUpdate(before, files, place)
-      const { bytes: chunkBytes } = before
-        ? await tryUpdate(before, files, { ...place, lacksPatch: true })
-        : taken
+      const chunks = before ? await tryUpdate(before, files, { ...place, lacksPatch: true }) : taken
       const casync = before && (await casyncBytes(allOf(before), allOf(files), work, originals))
       const fullBytes = files.root.length + files.vmlinuz.length + files.initrd.length
       const measured: UpdateCase = {
         ...one,
         ...taken,
-        chunkBytes,
+        versions: earlier.versions,
+        chunkBytes: chunks.bytes,
+        chunkMemoryMiB: chunks.memoryMiB,
         casyncBytes: casync,
         fullBytes,
         compressSeconds,
@@ -126,19 +128,27 @@ async function main(): Promise<void> {
 async function buildVersion(
   { work, cache, quick }: { work: string; cache: Cache; quick: boolean },
   version: string,
-  change?: (folder: string) => Promise<void>,
+  change?: Edit,
+  isBuiltByCopy = false,
 ): Promise<Built> {
   const copy = join(work, 'sources')
   await copySources(copy)
-  await change?.(copy)
+  const said = await change?.(copy)
   const phases: Phase[] = []
   const timed = timedProgress(phases, () => performance.now(), progress)
-  const parts = await buildSlot({ root: copy, version, cache, progress: timed, quick })
+  const build: typeof buildSlot = isBuiltByCopy
+    ? (await import(join(copy, 'build/host/image.ts'))).buildSlot
+    : buildSlot
+  const parts = await build({ root: copy, version, cache, progress: timed, quick })
   await rm(copy, { recursive: true })
   const compressSeconds = phases
     .filter(({ title }) => COMPRESSING.includes(title))
     .reduce((sum, { seconds }) => sum + seconds, 0)
-  return { files: await filesOf(parts), compressSeconds }
+  return {
+    files: await filesOf(parts),
+    compressSeconds,
+    versions: typeof said === 'string' ? said : undefined,
+  }
 }
 
 /** All that a slot holds, as one image for casync. */

@@ -3,6 +3,7 @@ import { readFile, rm, writeFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { promisify } from 'node:util'
 import type { Lock } from '../../../build/deb/lock.ts'
+import { takeBackFix, takeNode } from './fixes.ts'
 
 /** A change that releases bring, made to a copy of the sources. */
 export interface Change {
@@ -13,15 +14,22 @@ export interface Change {
   /** The slot that runs holds nothing of the new version. */
   isEmpty?: boolean
   /** Makes the old version, where that is not this checkout. */
-  base?: (folder: string) => Promise<void>
-  change?: (folder: string) => Promise<void>
+  base?: Edit
+  change?: Edit
+  /** The copy's own builder builds the old version, since the builder finds Node beside itself. */
+  isBuiltByCopy?: boolean
 }
+
+/** `Edit` changes the sources in a folder. It may return the versions that are compared, as a string. */
+export type Edit = (folder: string) => Promise<unknown>
 
 const REPOSITORY = resolve(import.meta.dirname, '../../..')
 const LOCK = 'image/packages.lock.json'
 /** Two commits whose daemons are 2,000 lines apart; the packages of the later one are older than today's. */
 const EARLIER = '20a4dda'
 const LATER = '2cebe10'
+/** The release of Node before the pinned one. */
+const NODE_BEFORE = '24.23.0'
 const run = promisify(execFile)
 
 /** Changes that are measured, in the order of the table. */
@@ -45,6 +53,25 @@ export const CASES: readonly Change[] = [
     goal: { bytes: 1e6, ofCasync: 1 / 2 },
     base: folder => takeDaemons(folder, EARLIER),
     change: folder => takeDaemons(folder, LATER),
+  },
+  {
+    id: 'libssl-fix',
+    what: "Debian's fix of libssl",
+    goal: { ofCasync: 1 / 4 },
+    base: folder => takeBackFix(folder, 'libssl3t64'),
+  },
+  {
+    id: 'libc-fix',
+    what: "Debian's fix of libc",
+    goal: { ofCasync: 1 / 4 },
+    base: folder => takeBackFix(folder, 'libc6'),
+  },
+  {
+    id: 'node-update',
+    what: 'the next release of Node',
+    goal: { ofCasync: 1 / 4 },
+    base: folder => takeNode(folder, NODE_BEFORE),
+    isBuiltByCopy: true,
   },
   {
     id: 'kernel-update',

@@ -10,6 +10,9 @@ export interface UpdateCase extends Taken {
   goal: Change['goal']
   /** `chunkBytes` counts the bytes that a machine fetches without a patch. */
   chunkBytes: number
+  chunkMemoryMiB: number
+  /** The real versions that are compared, such as `1.0 to 1.1`. */
+  versions: string | undefined
   /** `casyncBytes` counts the bytes that casync would fetch for the root. It is undefined for an empty slot. */
   casyncBytes: number | undefined
   /** Of root, kernel and initrd as they are in the release. */
@@ -38,7 +41,7 @@ export function formatUpdates({ cases, resumed, twice, machine }: UpdateResults)
   const rows = cases.map(one => [
     one.what,
     ...[one.bytes, one.chunkBytes, one.casyncBytes, one.fullBytes].map(mega),
-    whole(one.memoryMiB),
+    ...[one.memoryMiB, one.chunkMemoryMiB].map(whole),
   ])
   const headings = [
     'change',
@@ -47,8 +50,11 @@ export function formatUpdates({ cases, resumed, twice, machine }: UpdateResults)
     'casync, MB',
     'all files, MB',
     'memory, MiB',
+    'without a patch, MiB',
   ]
+  const pairs = cases.flatMap(({ what, versions }) => (versions ? `${what}, ${versions}` : []))
   const notes = [
+    pairs.length === 0 ? undefined : `The versions: ${pairs.join('; ')}.`,
     resumed &&
       `An update that is killed halfway and resumed fetches ${(resumed.bytes / resumed.wholeBytes).toFixed(3)} times the bytes of an uninterrupted one.`,
     twice &&
@@ -71,9 +77,18 @@ export function updateGoals({ cases, compressSeconds, resumed, twice }: UpdateRe
     const { bytes: most = Infinity, ofCasync = Infinity, ofAll = Infinity } = goal
     return [`${what}, bytes`, bytes, '≤', Math.min(most, ofCasync * casyncBytes, ofAll * fullBytes)]
   })
+  const memory = cases.map(
+    (one): Target => [
+      `${one.what}, memory by that without a patch`,
+      one.memoryMiB / one.chunkMemoryMiB,
+      '≤',
+      1.5,
+    ],
+  )
   const small = cases.find(({ id }) => id === 'daemon-change')
   return [
     ...fetched,
+    ...memory,
     ['compressing the root after a change of one line, s', small?.compressSeconds, '≤', compressSeconds / 3],
     [
       'bytes of a resumed update, by those of a whole one',

@@ -60,7 +60,7 @@ export async function tryUpdate(
     slotBytes: options.slotBytes,
     trusted: mirror.rootDocument(),
   })
-  const before = old && !options.lacksPatch ? { root: old.root, rootHash: machine.firstRootHash } : undefined
+  const before = old && !options.lacksPatch ? { ...old, rootHash: machine.firstRootHash } : undefined
   await mirror.channel([await mirror.release({ version: '1.0.1', ...fresh, before })])
   let bytes = 0
   let kill = (): void => {}
