@@ -187,6 +187,7 @@ export class Year {
     }
     return {
       builder: this.debian.builder,
+      signal: new AbortController().signal,
       rehearse: async ({ next }) => {
         if (kind === 'broken package unrehearsed') return { kind: 'skipped', why: 'no memory' }
         const uploads = this.debian.uploadsIn((await this.#releases.contentsOf(next))!)
@@ -258,7 +259,7 @@ export class Year {
   #alert(): string[] {
     const { now, fault } = this.debian
     const seen = seenOf(3)
-    seen.listing.report = decodeReport(this.#report)
+    seen.listing!.report = decodeReport(this.#report)!
     for (const [at, version] of this.#running.entries()) seen.facts.set(idOf(at), { facts: { version } })
     const found = { troubles: troublesOf(seen, now), unseen: unseenOf(seen), arrival: arrivalOf(seen) }
     for (const minutes of [0, 15, 15]) {

@@ -4,10 +4,10 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describeFailure, UserError } from '#lib/errors.ts'
 import { lineProgress } from '../builder/host/progress.ts'
+import { ORDER_FILE, type Order } from '../order.ts'
 import { withCache } from './host/cache.ts'
 import { type Outcome, runNight } from './host/night.ts'
 import { worksFor } from './host/works.ts'
-import { ORDER_FILE, type Order } from '../order.ts'
 
 /** The unit takes 2 for a success, because only 1 should start the timer for another try. */
 const STATUS: Record<Outcome, number> = { good: 0, again: 1, failed: 2 }
@@ -18,8 +18,9 @@ try {
   if (order.format !== 1)
     throw new UserError(`${ORDER_FILE} has format ${order.format}`, 'run `orlop cluster update`')
   const tokenFile = join(process.env.CREDENTIALS_DIRECTORY ?? '.', 'token')
-  // systemd ends all processes of the unit, and the next run clears up.
-  const { signal } = new AbortController()
+  const stop = new AbortController()
+  const { signal } = stop
+  process.once('SIGTERM', () => stop.abort())
   const outcome = await withCache(cache =>
     runNight(order, worksFor(order, { cache, progress, signal, tokenFile })),
   )

@@ -6,13 +6,13 @@ import type { Progress } from '#lib/progress.ts'
 import { pinnedNode } from '../../bundle/host/pinned.ts'
 import type { Cache } from '../../cache/host/cache.ts'
 import { recipePath } from '../../deb/extensions.ts'
-import { fetchPackages } from '../../deb/host/fetch.ts'
+import { fetchPackages, listPackages, SupersededError } from '../../deb/host/fetch.ts'
 import { readKeyFolder } from '../../deb/host/keys.ts'
 import { XZ_ARGUMENTS } from '../../deb/host/native-xz.ts'
 import { lockVariants, readLock, readRecipe, relockContext } from '../../deb/host/repository.ts'
 import { supplyOf } from '../../deb/host/supply.ts'
 import { type PackageContents, unpackPackages } from '../../deb/host/unpack.ts'
-import { type Lock, packagesOf } from '../../deb/lock.ts'
+import type { Lock } from '../../deb/lock.ts'
 import type { ExtensionRecipe } from '../../extensions/recipe.ts'
 import { replacingNode } from '../../node/host/locked.ts'
 import { refreshNode } from '../../node/host/refresh.ts'
@@ -22,7 +22,14 @@ import { readContent } from '../../rootfs/host/read-content.ts'
 import { Tools } from '../../tools/host/tools.ts'
 import { readVariant } from '../../variants/host/read.ts'
 import { cvesIn, type Entry, entriesSince, parseChangelog } from '../changelog.ts'
-import { type Contents, changesBetween, contentsOf, NEEDED_GROUPS, type Use } from '../compare.ts'
+import {
+  type Contents,
+  changesBetween,
+  contentsOf,
+  NEEDED_GROUPS,
+  type SourceChange,
+  type Use,
+} from '../compare.ts'
 import { type Change, changeLine, isKernel, notesOf } from '../notes.ts'
 import { type Warning, warningsOn } from '../warnings.ts'
 
@@ -57,6 +64,7 @@ export interface LookContext {
 }
 
 const OLD_MIRROR = 'the mirror is behind; try again later, or use another one'
+const HALF_MIRROR = 'it may be half synchronised; try again later, or use another one'
 const OLD_LOCK = "the last release has newer fixes than Orlop's lock; add --refresh, or leave --locked out"
 const CHANGELOG = /^usr\/share\/doc\/[^/]+\/changelog(\.Debian)?\.gz$/
 /** The kernel's has 3 MB. */
@@ -74,7 +82,11 @@ export async function lookForFixes(wish: LookWish, context: LookContext): Promis
   const contentsIn = (lock: Lock) => contentsOf(lock, use, (replacingNode(lock.node) ?? pinnedNode()).version)
   const own = async () => contentsIn(await readLock(root, { maySubstitute: true }))
   const baseline = wish.baseline ?? (await own())
-  if (wish.isLocked) return { ...(await describe(baseline, await own(), OLD_LOCK, context)), warnings: [] }
+  if (wish.isLocked) {
+    const contents = await own()
+    compare(baseline, contents, OLD_LOCK)
+    return { contents, changes: [], notes: '', warnings: [] }
+  }
 
   const lock = await resolve(use, context)
   if (lock.date < (wish.dateMin ?? 0))
@@ -86,7 +98,7 @@ export async function lookForFixes(wish: LookWish, context: LookContext): Promis
   const contents = contentsIn({ ...lock, ...(node && { node }) })
   const warnings = warningsOn(contents, Date.now())
   if (trouble !== undefined) warnings.push({ key: 'node', what: "Node's fixes do not arrive", why: trouble })
-  return { ...(await describe(wish.isFirst ? contents : baseline, contents, OLD_MIRROR, context)), warnings }
+  return { ...(await describe(wish.isFirst ? contents : baseline, contents, context)), warnings }
 }
 
 /** `lookLines` tells a person what has changed, and what may be missing. */
@@ -119,21 +131,30 @@ function isKeyFile(name: string): boolean {
   return name.endsWith('.asc')
 }
 
+function compare(baseline: Contents, contents: Contents, hint: string): SourceChange[] {
+  if (compareNodeVersions(contents.node, baseline.node) < 0)
+    throw new UserError(`Node would go down from ${baseline.node} to ${contents.node}`, hint)
+  return changesBetween(baseline, contents, hint)
+}
+
 async function describe(
   baseline: Contents,
   contents: Contents,
-  hint: string,
   { root, cache, progress, signal }: LookContext,
 ): Promise<Omit<Look, 'warnings'>> {
-  const sources = changesBetween(baseline, contents, hint)
-  if (compareNodeVersions(contents.node, baseline.node) < 0)
-    throw new UserError(`Node would go down from ${baseline.node} to ${contents.node}`, hint)
+  const sources = compare(baseline, contents, OLD_MIRROR)
   const packages = sources.flatMap(one => (one.from === '' ? [] : one.packages))
   let unpacked: PackageContents[] = []
   if (packages.length > 0) {
     const context = { cache, progress, signal, mirrors: supplyOf(root, { progress, signal })(contents.lock) }
     // A mirror that is half synchronised fails here, before the build has begun.
-    const debs = await fetchPackages([...packages, ...packagesOf(contents.lock, 'tools')], context)
+    const debs = await fetchPackages(contents.lock.packages, context).catch((error: unknown) => {
+      if (!(error instanceof SupersededError)) throw error
+      throw new UserError(
+        `the mirror lists ${listPackages(error.packages)}, and lacks the files`,
+        HALF_MIRROR,
+      )
+    })
     const xz = (await Tools.open(contents.lock, context)).command('xz', XZ_ARGUMENTS)
     unpacked = await unpackPackages(packages, debs, { ...context, xz, title: 'the changed packages' })
   }

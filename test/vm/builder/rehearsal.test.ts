@@ -67,8 +67,8 @@ await t.test('on this host', { timeout: 0 }, async t => {
   const debian = await MovingDebian.start(t)
   const { cwd, releases, api, etcd } = await setUp(t, debian)
   const [first] = await releases.offered()
-  /** `killAt` ends it and its children without warning when it prints that. */
-  const night = async (killAt?) => {
+  /** `killAt` ends it and its children when it prints that. */
+  const night = async (killAt?, killer = 'SIGKILL') => {
     const signed = (await releases.channel()).version
     const words = ['--disable-warning=ExperimentalWarning', programFile('nightly')]
     // The program prunes its cache to a small size, which must not be that of the other tests.
@@ -82,7 +82,7 @@ await t.test('on this host', { timeout: 0 }, async t => {
     const lines = []
     createInterface({ input: child.stderr }).on('line', line => {
       console.log(`#   ${lines[lines.push(line) - 1]}`)
-      if (killAt?.test(line) && child.exitCode === null) process.kill(-child.pid, 'SIGKILL')
+      if (killAt?.test(line) && child.exitCode === null) process.kill(-child.pid, killer)
     })
     const [status] = await once(child, 'close')
     const report = decodeReport((await (await fetch(`${etcd}/v2/keys${REPORT_KEY}`)).json()).node.value)
@@ -117,7 +117,7 @@ await t.test('on this host', { timeout: 0 }, async t => {
       await refused(t, /the index expired/)
       await debian.publish()
       debian.lacks = '/openssl/'
-      await refused(t, /libssl3t64/)
+      await refused(t, /lists libssl3t64 .*half synchronised/)
       debian.lacks = undefined
     },
     async 'a version that goes down'(t) {
@@ -141,6 +141,9 @@ await t.test('on this host', { timeout: 0 }, async t => {
       t,
     ) {
       const version = await debian.upload('good')
+      const stopped = await night(/^Choosing kernel modules/, 'SIGTERM')
+      t.strictSame([stopped.status, stopped.report.running], [2, undefined], 'a planned stop is no cut')
+      t.notMatch(stopped.trouble, /SIGTERM|abort/)
       const killed = await night(/^Copying release/)
       t.strictSame([killed.status, killed.offered, killed.report.running.step], [null, [first], 'rehearse'])
       const { status, trouble, offered, target, report } = await night()

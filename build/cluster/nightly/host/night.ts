@@ -11,6 +11,7 @@ import { timeText } from '../../../release/time.ts'
 import { gigabytes } from '../../disks.ts'
 import type { Builder } from '../../host/builders.ts'
 import type { Releases } from '../../host/releases.ts'
+import { firstReport, type Order } from '../../order.ts'
 import {
   baselineOf,
   bounded,
@@ -23,7 +24,6 @@ import {
   targetOf,
   withFailure,
 } from '../decide.ts'
-import { firstReport, type Order } from '../../order.ts'
 
 /** `Works` is all that a run uses. */
 export interface Works {
@@ -37,6 +37,8 @@ export interface Works {
   freeBytes(): Promise<number>
   emptyCache(): Promise<void>
   note(line: string): void
+  /** A planned restart or a person has stopped the run. */
+  signal: AbortSignal
 }
 
 /** `again` asks for another try within the hour. A build or a rehearsal that has failed waits for the next night. */
@@ -58,11 +60,12 @@ export async function runNight(order: Order, works: Works): Promise<Outcome> {
   const signing = await sign(works).catch((error: unknown) => ({ error }))
   const night = new Night(order, works, (await works.readReport()) ?? firstReport(order, Date.now()))
   try {
-    await night.begin()
+    night.begin()
     if (typeof signing !== 'string') throw signing.error
     await night.run(signing === 'doubtful')
     return await night.end(undefined)
   } catch (error) {
+    if (works.signal.aborted) return await night.leave()
     // A bug must reach a person too.
     if (describeFailure(error) === undefined) works.note(`${(error as Error).stack ?? error}`)
     return await night.end(describeFailure(error) ?? String(error))
@@ -95,7 +98,7 @@ class Night {
   }
 
   /** A run that is cut off each time, as by a lack of memory, never reaches its own report. */
-  async begin(): Promise<void> {
+  begin(): void {
     const { running } = this.#report
     if (running === undefined) return
     const why = `the last run was cut off while ${DOING[running.step]}, by a restart or a lack of memory`
@@ -135,6 +138,13 @@ class Night {
       note(`The roll-out of ${target} has begun.`)
     }
     if (now.rollout?.state !== 'paused') delete this.#memory.pending
+  }
+
+  /** A run that was stopped on purpose gives no alert. It has not ended either, so one that always is, is noticed. */
+  async leave(): Promise<Outcome> {
+    delete this.#report.running
+    await this.#tell()
+    return 'failed'
   }
 
   async end(why: string | undefined): Promise<Outcome> {
@@ -230,6 +240,7 @@ class Night {
   }
 
   async #enter(step: Step): Promise<void> {
+    this.#works.signal.throwIfAborted()
     this.#step = step
     this.#report = { ...this.#report, running: { step, since: Date.now() } }
     await this.#tell()

@@ -17,8 +17,8 @@ import { rehearse } from '../../../refresh/host/rehearse.ts'
 import { Passphrases } from '../../../release/host/passphrase.ts'
 import { builderHere } from '../../host/builders.ts'
 import { CHANNEL, Releases } from '../../host/releases.ts'
-import { jsonOf } from '../../script.ts'
 import type { Order } from '../../order.ts'
+import { jsonOf } from '../../script.ts'
 import type { Works } from './night.ts'
 
 /** The builder has the lowest priority, and may wait for the processor between request and answer. */
@@ -57,6 +57,7 @@ export function worksFor(order: Order, { cache, progress, signal, tokenFile }: P
   const key = `${order.etcd}/v2/keys${REPORT_KEY}`
   return {
     releases,
+    signal,
     builder: builderHere({ folder, progress, signal }),
     rehearse: async cast => await rehearse(await releases.unlock(), cast, { root, cache, progress, signal }),
     async fleet() {
