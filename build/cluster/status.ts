@@ -1,5 +1,5 @@
 import { decodeReport } from '#lib/fixes/codec.ts'
-import { fixesLines, fixesTrouble, waitingFixes } from '#lib/fixes/judge.ts'
+import { fixesLines, fixesTrouble, waitingFixes, warningsOf } from '#lib/fixes/judge.ts'
 import type { Fix, Report } from '#lib/fixes/report.ts'
 import { DOCKER_ENV } from '#lib/mesh-files.ts'
 import { printable } from '#lib/printable.ts'
@@ -121,8 +121,12 @@ export function statusOf(
 function notesOf(settings: Settings, differing: readonly string[]): string[] {
   const unfinished = settings.machines.filter(one => !installed(settings).includes(one))
   return [
-    ...(settings.builder === 'here' ? ['fixes arrive only by `orlop cluster update`; see docs/builder.md'] : []),
-    ...unfinished.map(({ name }) => `${name} is not installed; type its \`create\` or \`add\` again, or remove it`),
+    ...(settings.builder === 'here'
+      ? ['fixes arrive only by `orlop cluster update`; see docs/builder.md']
+      : []),
+    ...unfinished.map(
+      ({ name }) => `${name} is not installed; type its \`create\` or \`add\` again, or remove it`,
+    ),
     ...(differing.length > 0
       ? [`this folder differs from ${differing.join(', ')}; see \`orlop cluster apply --dry-run\``]
       : []),
@@ -141,7 +145,7 @@ function fixesOf(
   const report = decodeReport(text)
   if (report === undefined) return { builder: null, waiting: [], problems }
   const versions = answering(cluster).map(({ seen }) => seen.version)
-  const troubles = [fixesTrouble(report, versions, nowMs) ?? [], report.warnings].flat()
+  const troubles = [fixesTrouble(report, versions, nowMs) ?? [], warningsOf(report, nowMs)].flat()
   problems.push(...troubles.map(({ what, why }) => `${what}: ${why}`))
   const { memory: _, ...builder } = report
   return { builder, waiting: waitingFixes(report, versions), problems }

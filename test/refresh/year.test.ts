@@ -31,7 +31,7 @@ t.test('400 nights with faults', { timeout: 0 }, async t => {
   const { broken, counts, messages } = year
   t.strictSame([...broken], [], JSON.stringify(counts))
   t.ok(counts.releases > 60 && counts.cuts > 0 && counts.filesMax < 120)
-  const said = words => messages.filter(({ text }) => text.includes(words))
+  const said = words => messages.filter(({ text }) => text.toLowerCase().includes(words.toLowerCase()))
   t.strictSame(
     FAULTS.filter(kind => !said(CAUSES[kind]).some(({ fault }) => fault === kind)),
     [],

@@ -8,6 +8,7 @@ import { compareVersions } from '../../../update-engine/release/version.ts'
 import type { Rollout } from '../../../update-engine/server/api.ts'
 import type { Change } from '../../refresh/notes.ts'
 import { isFuture } from '../../release/clock.ts'
+import { DAY_MS } from '../../release/time.ts'
 import { commonVersion, spentVersions } from '../versions.ts'
 
 /** `Fleet` is what the update server knows. `running` has a version for each machine, also for those that are away. */
@@ -22,6 +23,8 @@ export type Memory = Partial<{
   stamp: string
   /** The date of the newest release's lock, which a builder that has lost that release must not go below. */
   date: string
+  /** The time up to which the builder has seen all fixes. */
+  seenAt: string
   /** The inputs of a release that has failed its rehearsal, and how. */
   rejected: string
   rejectedWhy: string
@@ -82,9 +85,11 @@ export function nextFixes(
   { baseline, running, nowMs }: { baseline: string | undefined; running: readonly string[]; nowMs: number },
 ): Fix[] {
   const waiting = running.length === 0 ? report.fixes : waitingFixes(report, running)
+  // After nights without a look, a fix counts from the first of them, since it may have waited that long.
+  const dueAt = Math.min(Number(report.memory?.seenAt ?? nowMs) + DAY_MS, nowMs)
   const fresh = changes.map((change): Fix => {
     const old = waiting.find(({ source }) => source === change.source)
-    const since = Math.min(old?.since ?? nowMs, nowMs)
+    const since = Math.min(old?.since ?? dueAt, nowMs)
     if (old?.to === change.to) return { ...old, since }
     // The changelog of a release that is on its way is no part of these changes.
     const before = old?.to === change.from ? old : undefined

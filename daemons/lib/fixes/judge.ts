@@ -93,6 +93,11 @@ export function fixesLines(
   return lines
 }
 
+/** `warningsOf` leaves out those of a run with a wrong clock, to which any mirror looks old. */
+export function warningsOf({ ranAt, warnings }: Report, now: number): Report['warnings'] {
+  return ranAt - now > AHEAD_MS_MAX ? [] : warnings
+}
+
 /** `stopOf` returns the trouble of the builder itself. */
 function stopOf(report: Report, now: number): FixesTrouble | undefined {
   const { builder, ranAt, running, failure, patienceMs } = report

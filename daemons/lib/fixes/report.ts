@@ -17,7 +17,7 @@ export interface Fix {
   /** The first of the CVEs that its changelog names, which is no proof that they are fixed. The kernel's are only counted. */
   cves: string[]
   cveCount: number
-  /** When the builder first saw it. */
+  /** When the builder first saw it, or would have if it had been able to look. */
   since: number
   /** The first release that has it. Absent until one is offered. */
   release?: string

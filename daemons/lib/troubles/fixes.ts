@@ -1,7 +1,7 @@
 // The troubles of the cluster's builder, and of fixes that wait.
 
 import type { MachinesBody } from '../apps/machines.ts'
-import { fixesTrouble, lacks, overdueFixes } from '../fixes/judge.ts'
+import { fixesTrouble, lacks, overdueFixes, warningsOf } from '../fixes/judge.ts'
 import { REPORT_KEY } from '../fixes/report.ts'
 import { knownMachines } from './machines.ts'
 import { isBuilder, isUp, reportOf, restartingOf, type Seen, versionsOf } from './seen.ts'
@@ -13,7 +13,7 @@ const COMMAND = 'orlop cluster status'
 export function builderTroubles(seen: Seen, now: number): Trouble[] {
   const report = reportOf(seen)
   const stop = stopTrouble(seen.listing?.report, [...versionsOf(seen).values()], now)
-  const warnings = (report?.warnings ?? []).map(
+  const warnings = (report ? warningsOf(report, now) : []).map(
     ({ key, what, why }): Trouble => ({ key: `builder ${key}`, level: 'warn', what, why, command: COMMAND }),
   )
   if (stop === undefined) return warnings

@@ -119,6 +119,9 @@ class Night {
     })
     const warnings = look.warnings.map(one => ({ ...one, why: bounded(one.why) }))
     this.#report = { ...this.#report, fixes, warnings }
+    this.#memory.seenAt = String(
+      isStale(look.contents, Date.now()) ? look.contents.lock.date * 1000 : Date.now(),
+    )
     const spent = spentOf(await releases.versions(), fleet)
     if (spent.length > 0) await releases.offer(spent)
     await releases.forgetChanges()
