@@ -97,6 +97,8 @@ const oneLine = {
   seconds: 2,
   hashSeconds: 6,
   memoryMiB: 40,
+  chunkMemoryMiB: 25,
+  versions: undefined,
   compressSeconds: 11,
 }
 const updates = {
@@ -177,7 +179,7 @@ t.test('the other tables', t => {
     'by `npm run bench:http` on 2 cores of A processor, 8000 MiB of memory, Linux 6.12.1, Node',
   )
   t.match(formatServer(server), '| latency at 5000 checks a second, p99 | 47.6 ms |')
-  t.match(formatUpdates(updates), '| one more line in a daemon | 0.160 | 0.200 | 0.600 | 170.000 | 40 |')
+  t.match(formatUpdates(updates), '| one more line in a daemon | 0.160 | 0.200 | 0.600 | 170.000 | 40 | 25 |')
   t.end()
 })
 
@@ -189,7 +191,7 @@ t.test('goals are reached or missed, if they were measured', t => {
   ])
   t.strictSame(serverGoals(server).map(isMissed), [false, true, false])
   t.strictSame(httpGoals(http).map(isMissed), [false])
-  t.strictSame(updateGoals(updates).map(isMissed), [true, false, true, false])
+  t.strictSame(updateGoals(updates).map(isMissed), [true, true, false, true, false])
   t.end()
 })
 
