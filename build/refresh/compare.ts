@@ -76,7 +76,7 @@ export function changesBetween(before: Contents, after: Contents, hint: string):
     const pairs = pairsOf(had, packages).filter(([was, is]) => was.sha256 !== is.sha256)
     for (const [was, is] of pairs)
       if (compareVersions(is.version, was.version) < 0)
-        throw new UserError(`${is.name} would go down from ${was.version} to ${is.version}`, hint)
+        throw new UserError(`the package ${is.name} would go down from ${was.version} to ${is.version}`, hint)
     // The shortest version is the source's own, without an epoch or a prefix of one package.
     const [was, is] = pairs.toSorted((a, b) => a[1].version.length - b[1].version.length)[0] ?? []
     return was === undefined ? [] : { source, from: was.version, to: is!.version, packages }

@@ -55,7 +55,7 @@ t.test('changes are grouped by source, and none may go down', async t => {
     /linux-image-6.12.99 would go down from 6.12.121-1/,
   )
   t.throws(() => changes(replaced('mount 2.41-5', 'mount 2.41-5~1')), {
-    message: /^mount would/,
+    message: /^the package mount would/,
     hint: 'wait',
   })
 })

@@ -6,7 +6,6 @@ import { releaseFolder } from '../../../update-engine/release/places.ts'
 import type { Release } from '../../../update-engine/release/release.ts'
 import { nextVersion } from '../../cluster/versions.ts'
 import type { Lock } from '../../deb/lock.ts'
-import { ownFolder } from '../../host/data.ts'
 import { type Contents, lockOfSame } from '../../refresh/compare.ts'
 import { CONTENTS_FILE, contentsFiles, readContents } from '../../refresh/host/contents.ts'
 import { type LookContext, lookForFixes, lookLines } from '../../refresh/host/look.ts'
@@ -29,10 +28,8 @@ export interface Refresh {
 /** `release` is absent if nothing has changed. `needsPerson` says that fixes may be missing, as the notes have told. */
 export type Refreshed = { release?: Release; needsPerson: boolean }
 
-type Context = Omit<LookContext, 'folder'>
-
 /** `refresh` leaves the release in the folder, and offers it nowhere. @throws UserError */
-export async function refresh(publisher: Publisher, job: Refresh, context: Context): Promise<Refreshed> {
+export async function refresh(publisher: Publisher, job: Refresh, context: LookContext): Promise<Refreshed> {
   const { channel, trustsClock } = job.wish
   const survey = await Survey.take(publisher)
   // One line in cron is then enough, and the channel stays valid whatever fails below.
@@ -40,10 +37,7 @@ export async function refresh(publisher: Publisher, job: Refresh, context: Conte
     await publishChannels(publisher, channel, { days: job.days, trustsClock })
   const last = lastOf(survey, context.variant)
   const baseline = last && (await contentsOf(publisher, survey, last.version))
-  const look = await lookForFixes(
-    { baseline, isFirst: last === undefined },
-    { ...context, folder: ownFolder(context.root) },
-  )
+  const look = await lookForFixes({ baseline, isFirst: last === undefined }, context)
   for (const line of lookLines(look)) context.progress.note(line)
   const needsPerson = look.warnings.length > 0
   const same = last && lockOfSame(look.contents, baseline)
@@ -66,12 +60,11 @@ export async function refresh(publisher: Publisher, job: Refresh, context: Conte
 }
 
 /** `checkNotBelow` keeps a release without `--refresh` from taking back the fixes of one with it. @throws UserError */
-export async function checkNotBelow(publisher: Publisher, context: Context): Promise<void> {
+export async function checkNotBelow(publisher: Publisher, context: LookContext): Promise<void> {
   const survey = await Survey.take(publisher)
   const last = lastOf(survey, context.variant)
   const baseline = last && (await contentsOf(publisher, survey, last.version))
-  if (baseline !== undefined)
-    await lookForFixes({ baseline, isLocked: true }, { ...context, folder: ownFolder(context.root) })
+  if (baseline !== undefined) await lookForFixes({ baseline, isLocked: true }, context)
 }
 
 function lastOf({ releases, revoked }: Survey, variant: string | undefined): Release | undefined {
@@ -101,7 +94,7 @@ async function rehearse(
   publisher: Publisher,
   survey: Survey,
   { release, lock }: { release: Release; lock: Lock },
-  context: Context,
+  context: LookContext,
 ): Promise<void> {
   const next = release.version
   const former = survey.local.releases

@@ -26,7 +26,7 @@ export { readKeyFolder }
 export const LOCK = 'image/packages.lock.json'
 const EXTENSIONS = 'image/extensions'
 /** The names in image/ that an installed Orlop reads from the user's own folder. */
-const OWN_NAMES = ['packages.lock.json', 'variants', 'extensions', 'accounts.json']
+const OWN_NAMES = ['packages.lock.json', 'variants', 'extensions', 'accounts.json', 'keys']
 const RELOCK = 'run `npm run orlop -- lock`'
 
 /** Reads `image/packages.json` of the repository at `root`, and what the variants of the image add to it. */
@@ -130,6 +130,8 @@ export interface RefreshContext {
   signal?: AbortSignal | undefined
   /** Defaults to the mirrors from apt's sources or the environment. */
   mirrors?: Mirrors
+  /** The user's own folder. Its image/keys may have the key of a mirror that signs by itself. */
+  folder?: string
 }
 
 /**
@@ -163,10 +165,13 @@ export async function lockVariants(context: RelockContext, variants: readonly Va
 export async function relockContext(root: string, context: RefreshContext): Promise<RelockContext> {
   const { cache, progress, signal } = context
   const note = noteOnce(progress)
+  const { folder = ownFolder(root) } = context
+  const hasKeys =
+    folder !== root && (await namesIn(join(folder, 'image/keys'))).some(one => one.endsWith('.asc'))
   return {
     request: await readBaseRequest(root),
     requestName: REQUEST,
-    keys: await readKeyFolder(root),
+    keys: [...(await readKeyFolder(root)), ...(hasKeys ? await readKeyFolder(folder) : [])],
     mirrors:
       context.mirrors ?? (await findMirrors(process.env, undefined, { root, signal, note, warn: note })),
     cache,

@@ -1,13 +1,10 @@
-import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
 import { UserError } from '#lib/errors.ts'
-import { namesIn } from '#lib/host/files.ts'
 import type { Progress } from '#lib/progress.ts'
 import { pinnedNode } from '../../bundle/host/pinned.ts'
 import type { Cache } from '../../cache/host/cache.ts'
 import { recipePath } from '../../deb/extensions.ts'
 import { fetchPackages, listPackages, SupersededError } from '../../deb/host/fetch.ts'
-import { readKeyFolder } from '../../deb/host/keys.ts'
 import { XZ_ARGUMENTS } from '../../deb/host/native-xz.ts'
 import { lockVariants, readLock, readRecipe, relockContext } from '../../deb/host/repository.ts'
 import { supplyOf } from '../../deb/host/supply.ts'
@@ -54,8 +51,8 @@ export interface Look {
 
 export interface LookContext {
   root: string
-  /** The user's own folder. Its image/keys may have the keys of a mirror that signs by itself. */
-  folder: string
+  /** The user's own folder, if it is not the usual one. */
+  folder?: string
   variant: string | undefined
   extensions: readonly string[]
   cache: Cache
@@ -107,7 +104,7 @@ export function lookLines({ changes, warnings }: Look): string[] {
 }
 
 async function resolve({ variant, extensions }: Use, context: LookContext): Promise<Lock> {
-  const { root, folder } = context
+  const { root } = context
   const base = await relockContext(root, context)
   const groups = Object.entries(base.request.groups).filter(([name]) => NEEDED_GROUPS.includes(name))
   const wanted = groups.flatMap(([, group]) => group.wanted)
@@ -121,14 +118,8 @@ async function resolve({ variant, extensions }: Use, context: LookContext): Prom
     if (recipe === undefined) throw new UserError(`there is no ${recipePath(name)}`)
     recipes.set(name, recipe)
   }
-  const hasKeys = folder !== root && (await namesIn(join(folder, 'image/keys'))).some(isKeyFile)
-  const keys = [...base.keys, ...(hasKeys ? await readKeyFolder(folder) : [])]
   const request = { ...base.request, suites, groups: Object.fromEntries(groups) }
-  return await lockVariants({ ...base, request, keys, extensions: recipes }, variant ? [variant] : [])
-}
-
-function isKeyFile(name: string): boolean {
-  return name.endsWith('.asc')
+  return await lockVariants({ ...base, request, extensions: recipes }, variant ? [variant] : [])
 }
 
 function compare(baseline: Contents, contents: Contents, hint: string): SourceChange[] {
