@@ -111,6 +111,8 @@ async function main(): Promise<void> {
         compressSeconds,
       }
       found.cases.push(measured)
+      // A whole run takes long, and one that is cut short keeps what it has.
+      await saveResults('update', found)
       if (!isEmpty) continue
       const again = await tryUpdate(undefined, files, { ...place, killAt: taken.bytes / 2 })
       found.resumed = { bytes: again.bytes, wholeBytes: taken.bytes }
