@@ -1,6 +1,10 @@
-// Three servers that build their own updates from a mirror of the test's, and run an app.
+// Servers that build their own updates from a mirror of the test's, and run an app.
 
+import { setTimeout as pause } from 'node:timers/promises'
 import type { Test } from 'tap'
+import { decodeReport } from '#lib/fixes/codec.ts'
+import { REPORT_KEY, type Report } from '#lib/fixes/report.ts'
+import { jsonOf } from '../../../build/cluster/script.ts'
 import { MovingDebian } from '../../lib/deb/moving.ts'
 import { Ntfy } from '../../lib/ntfy.ts'
 import { patience } from '../../lib/pace.ts'
@@ -10,9 +14,12 @@ import { eventually, siteFile } from '../servers/lib/steps.ts'
 import { Balancer } from '../updates/balancer.ts'
 
 export const URL = 'http://site.test/'
+/** It prints the versions of the system and of its libssl. */
+export const SYSTEM = `. /etc/os-release; echo $VERSION_ID $(jq -r '.packages[] | select(.name == "libssl3t64") | .versionInfo' /usr/share/orlop/sbom.spdx.json)`
 const TOPIC = 'cluster'
 /** An emulated machine builds for this long. */
-const NIGHT_MS_MAX = 90 * 60_000
+const NIGHT_MS_MAX = 150 * 60_000
+const LOOK_MS = 45_000
 const SOAK = { stages: [1, 10_000].map(permyriad => ({ permyriad, soakMinutes: permyriad === 1 ? 2 : 0 })) }
 
 /** Nights and checks for updates come every few minutes. */
@@ -28,10 +35,11 @@ function units(variables: Record<string, string>): string {
   ]
   const environment = Object.entries(variables).map(([name, value]) => `Environment=${name}=${value}`)
   return [
-    'coreos:\n  units:\n',
+    // These are the times of `npm start`. Shorter ones take a good part of an emulated processor.
+    'coreos:\n  etcd2:\n    heartbeat-interval: 300\n    election-timeout: 2000\n  units:\n',
     dropIn('orlop-builder.service', '[Service]', ...environment),
     dropIn('orlop-builder.timer', ...often(6)),
-    dropIn('update-engine.timer', ...often(3)),
+    dropIn('update-engine.timer', ...often(5)),
   ].join('')
 }
 
@@ -44,7 +52,7 @@ export async function openScene(t: Test, memoryMib: number[], flags: string[]) {
   const ann = await Operator.open(site, 'ann', await installPackage(t))
   Object.assign(ann.env, debian.variables())
   await ann.write({
-    ...siteFile('hello', 2),
+    ...siteFile('hello', Math.min(2, memoryMib.length)),
     'cluster/user-data.yml':
       site.userData + units(debian.variables(`http://${await site.expose(debian.port)}`)),
     'cluster/image/keys/mirror.asc': debian.key.armored,
@@ -53,7 +61,7 @@ export async function openScene(t: Test, memoryMib: number[], flags: string[]) {
   })
   const servers: Server[] = []
   for (const mib of memoryMib)
-    servers.push(await site.rent({ key: ann.user.publicKey, memoryMib: mib, diskGib: 16 }))
+    servers.push(await site.rent({ key: ann.user.publicKey, memoryMib: mib, cpus: mib / 1024, diskGib: 16 }))
   for (const server of servers) await server.untilLogin()
   const deploy = ['--deploy', 'compose.yaml', '--route', `${URL.slice(0, -1)}=web:80`]
   const created = await ann.said('create', ...servers.map(({ dest }) => dest), ...flags, ...deploy)
@@ -78,7 +86,15 @@ export async function openScene(t: Test, memoryMib: number[], flags: string[]) {
       console.log(`# message: ${message.replaceAll('\n', '\n#   ')}`)
       return message
     },
-    status: async () => JSON.parse(/^\{.*/m.exec((await ann.type(['status', '--json'])).text)![0]),
+    /** Waits for a report of the builder. `status` would take a good part of an emulated machine's processor. */
+    async reported(what: string, index: number, holds: (report: Report) => boolean) {
+      for (const endAt = Date.now() + patience(NIGHT_MS_MAX); Date.now() < endAt; await pause(LOOK_MS)) {
+        const answer = await on(index, `curl -s 127.0.0.1:2379/v2/keys${REPORT_KEY}`).catch(() => '')
+        const report = decodeReport(jsonOf<{ node: { value: string } }>(answer)?.node?.value)
+        if (report !== undefined && holds(report)) return report
+      }
+      throw new Error(`${what}: not in time`)
+    },
     balancer: () =>
       Balancer.start({
         alive: servers.map(({ name }) => name),

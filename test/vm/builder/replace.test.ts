@@ -1,39 +1,19 @@
-// A builder that cannot rehearse releases a broken package, and is then destroyed.
+// The builder of three machines is destroyed.
 
 import t from 'tap'
 import { eventually, inOrder } from '../servers/lib/steps.ts'
-import { openScene, URL } from './scene.ts'
+import { openScene, SYSTEM, URL } from './scene.ts'
 
-const VERSION = '. /etc/os-release; echo $VERSION_ID'
-const BOOT_ID = 'cat /proc/sys/kernel/random/boot_id'
 
 t.setTimeout(0)
 await t.test('on three servers', { timeout: 0 }, async t => {
-  const { site, debian, ann, servers, on, hurry, told, status } = await openScene(
+  const { site, debian, ann, servers, on, hurry, told } = await openScene(
     t,
     [2048, 1024, 2048],
     ['--quick'],
   )
-  const all = (command, machines = [0, 1, 2]) => Promise.all(machines.map(index => on(index, command)))
-  const [first] = await all(VERSION)
 
   await inOrder(t, {
-    async 'a package that breaks the boot stops at the first machine'(t) {
-      const boots = await all(BOOT_ID)
-      await debian.upload('broken')
-      await told(/fell back|roll(ed|s) back/)
-      await eventually('the halt', async () => (await status()).rollout.state === 'halted')
-      t.strictSame(await all(VERSION), [first, first, first])
-      t.equal((await all(BOOT_ID)).filter(id => !boots.includes(id)).length, 1, 'one machine has restarted')
-      const said = await ann.type(['status'])
-      t.match(said, { status: 1, text: /1 fix waits:\n +dbus-broker .*CVE-2099-0001.*is halted/s })
-    },
-    async 'the next good one goes through'(t) {
-      const version = await debian.upload('good')
-      const message = await told(/All 3 machines run/)
-      t.match(message, `→ ${version}, names CVE-2099-0002`)
-      t.strictSame(await all(VERSION), Array(3).fill(/run ([\d.]+\d)/.exec(message)[1]))
-    },
     async 'a destroyed builder is noticed, and replaced by a machine with new keys'(t) {
       const key = await on(0, 'sudo jq -r .spki /var/lib/orlop-builder/keys/private/release-1.key')
       await servers[0].powerOff()
@@ -50,7 +30,8 @@ await t.test('on three servers', { timeout: 0 }, async t => {
       t.equal(await on(2, 'sudo ls /var/lib/orlop-builder/keys/private'), 'channel-2.key\nrelease-2.key')
       const message = await told(/All 2 machines run/)
       t.match(message, `→ ${debian.fixed('libssl3t64')}`)
-      t.strictSame(await all(VERSION, [1, 2]), Array(2).fill(/run ([\d.]+\d)/.exec(message)[1]))
+      const system = `${/run ([\d.]+\d)/.exec(message)[1]} ${debian.fixed('libssl3t64')}`
+      t.strictSame([await on(1, SYSTEM), await on(2, SYSTEM)], [system, system])
       await eventually('a healthy cluster', async () => (await ann.type(['status'])).status === 0)
       t.equal((await site.visit(URL, servers[1])).body, 'hello\n')
     },
