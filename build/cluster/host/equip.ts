@@ -99,8 +99,6 @@ export async function replaceKeys(
     await pull(session, machine)
   }
   await releases.rotate()
-  await releases.dropDraft()
-  await releases.offer()
   session.progress.note(`The signing keys are replaced. Back ${releases.keys} up again.`)
   const server = answering(cluster).find(({ machine }) => machine === updateServerOf(session))
   if (server?.seen.order !== undefined) await push(session, server.machine)

@@ -231,7 +231,7 @@ export class Releases {
       await rm(join(folder, name))
   }
 
-  /** Replaces the keys that sign releases and the channel. The next `offer` signs all with the new ones. */
+  /** Replaces the keys that sign releases and the channel. What it offers is signed with the new ones. */
   async rotate(): Promise<void> {
     await this.needRootKey()
     // A colleague may have rotated them since this computer got its copy.
@@ -240,7 +240,15 @@ export class Releases {
     const add = ['release', 'channel'] as const
     const remove = add.flatMap(role => [...own.root.roles[role].keys.keys()])
     await changeKeys(own, { add, remove, days: ROOT_DAYS }, this.#passphrases)
-    await this.ensureKeys()
+    await this.renew()
+  }
+
+  /** Signs the channel as it is. A release here that it lacks is a draft, or a copy that the cluster has since deleted. */
+  async renew(): Promise<void> {
+    const offered = await this.offered()
+    await this.offer(
+      offered.length === 0 ? [] : (await this.versions()).filter(one => !offered.includes(one)),
+    )
   }
 
   /** Opens the root key, so that a command which will need it refuses before it changes anything. */

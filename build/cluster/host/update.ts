@@ -113,7 +113,7 @@ async function releaseHere(
   const running = answering(cluster).map(({ seen }) => seen.version)
   try {
     // The channel must stay valid whatever fails below.
-    await releases.offer()
+    await releases.renew()
     await push(session, server)
     if (goesBack) return
     const offered = await releases.offered()
