@@ -21,6 +21,14 @@ const HEADLINES: [what: string, section: string, quote: (row: FindRow) => string
   ['boot until all services are up', 'boot', row => whole(row('boot until the slot is marked good')[0])],
   ['build of the image with an empty cache', 'build', row => whole(row('nothing cached, with downloads')[0])],
   [
+    "download for Debian's security fix of libssl",
+    'update-fixes',
+    row => {
+      const [ours, , theirs] = row("Debian's fix of libssl")
+      return `${Number(ours).toFixed(2)} MB; ${Number(theirs).toFixed(1)} MB with casync`
+    },
+  ],
+  [
     'download for an update that changes a line of a daemon',
     'update',
     row => `${Math.round(Number(row('one more line in a daemon')[0]) * 1000)} kB`,

@@ -21,6 +21,7 @@ import {
   type UpdateCase,
   type UpdateResults,
   updateGoals,
+  updateSections,
 } from './update/report.ts'
 import { type Files, filesOf, tryUpdate } from './update/trial.ts'
 
@@ -29,7 +30,7 @@ const HELP = `Measures what updates cost: bytes beside casync, time, memory.
 usage: npm run bench:update [-- --case ID]... [-- --quick]
 
 --quick compresses with lz4, for a trial run: its numbers are not those of releases.
-Writes bench-results/update.json and, when all cases were measured, its section of docs/numbers.md.
+Writes bench-results/update.json and each section of docs/numbers.md whose cases were all measured.
 `
 const SLOT_BYTES = 512 * 1024 * 1024
 /** The two steps in which a root is compressed. */
@@ -121,7 +122,8 @@ async function main(): Promise<void> {
     const goals = formatGoals(updateGoals(found))
     process.stdout.write(`${paragraphs(formatUpdates(found), formatTimes(found), goals)}\n`)
     await saveResults('update', found)
-    if (chosen.length === CASES.length && !values.quick) await publish({ update: formatUpdates(found) })
+    const sections = updateSections(found)
+    if (Object.keys(sections).length > 0 && !values.quick) await publish(sections)
   } finally {
     await rm(work, { recursive: true, force: true })
   }

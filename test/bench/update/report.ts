@@ -1,6 +1,6 @@
 import type { HostFacts } from '../host.ts'
 import { measuredBy, paragraphs, type Target, table } from '../tables.ts'
-import type { Change } from './cases.ts'
+import { CASES, type Change } from './cases.ts'
 import type { Taken } from './trial.ts'
 
 /** Cost of one update, beside that of other ways. */
@@ -36,7 +36,27 @@ export interface UpdateResults {
 const mega = (bytes: number | undefined): string => (bytes === undefined ? '–' : (bytes / 1e6).toFixed(3))
 const whole = (value: number): string => value.toFixed(0)
 
-/** `formatUpdates` returns the section of docs/numbers.md. */
+/** The real fixes have a section of their own, so that it can be refreshed when Debian has a newer pair. */
+const FIXES = ['libssl-fix', 'libc-fix', 'node-update']
+
+/** `updateSections` returns the sections of docs/numbers.md that a run has measured completely. */
+export function updateSections(results: UpdateResults): Record<string, string> {
+  const fixes = results.cases.filter(({ id }) => FIXES.includes(id))
+  const others = results.cases.filter(({ id }) => !FIXES.includes(id))
+  const sections: Record<string, string> = {}
+  if (fixes.length === FIXES.length)
+    sections['update-fixes'] = formatUpdates({
+      ...results,
+      cases: fixes,
+      resumed: undefined,
+      twice: undefined,
+    })
+  if (others.length === CASES.length - FIXES.length)
+    sections.update = formatUpdates({ ...results, cases: others })
+  return sections
+}
+
+/** `formatUpdates` returns a table of cases. */
 export function formatUpdates({ cases, resumed, twice, machine }: UpdateResults): string {
   const rows = cases.map(one => [
     one.what,
