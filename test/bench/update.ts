@@ -119,14 +119,18 @@ async function main(): Promise<void> {
       found.resumed = { bytes: again.bytes, wholeBytes: taken.bytes }
       found.twice = await tryTwice(old.files, place)
     }
-    const goals = formatGoals(updateGoals(found))
-    process.stdout.write(`${paragraphs(formatUpdates(found), formatTimes(found), goals)}\n`)
-    await saveResults('update', found)
-    const sections = updateSections(found)
-    if (Object.keys(sections).length > 0 && !values.quick) await publish(sections)
+    await report(found, values.quick === true)
   } finally {
     await rm(work, { recursive: true, force: true })
   }
+}
+
+async function report(found: UpdateResults, isQuick: boolean): Promise<void> {
+  const goals = formatGoals(updateGoals(found))
+  process.stdout.write(`${paragraphs(formatUpdates(found), formatTimes(found), goals)}\n`)
+  await saveResults('update', found)
+  const sections = updateSections(found)
+  if (Object.keys(sections).length > 0 && !isQuick) await publish(sections)
 }
 
 async function buildVersion(
