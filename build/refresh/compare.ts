@@ -1,4 +1,4 @@
-// What differs between the packages of two releases.
+// The comparison of the packages of two releases.
 
 import { createHash } from 'node:crypto'
 import { UserError } from '#lib/errors.ts'

@@ -86,7 +86,7 @@ export class Differ {
       for (const name of STREAMS) section[name].append(own[name].bytes)
       end = group.at(-1)!.offset + group.at(-1)!.length
       left -= group.length
-      // What follows would not fit into the file.
+      // The rest would not fit into the file.
       if (lengthOf(packets) > LIMITS.fileBytes) break
     }
     flush()

@@ -1,4 +1,4 @@
-// What a builder's report means. `versions` has the version of each machine that was asked.
+// The meaning of a builder's report. `versions` has the version of each machine that was asked.
 
 import { clockText, counted } from '../text/words.ts'
 import { VERSION } from '../update-conf/keys.ts'

@@ -1,4 +1,4 @@
-// What the builder of a cluster says about its nightly runs. Times are in milliseconds since 1970.
+// The report of a cluster's builder about its nightly runs. Times are in milliseconds since 1970.
 
 /** The report is in etcd, so that the other machines notice a builder that has died, and a new one knows the past. */
 export const REPORT_KEY = '/_orlop/updates/report'
@@ -37,7 +37,7 @@ export interface Report {
   running?: { step: Step; since: number }
   /** Why the last run has failed, or why its release is held back, in one line. `since` is the first failure in a row. */
   failure?: { why: string; since: number }
-  /** What needs a person and has not stopped the run, such as a Node that cannot be verified. */
+  /** Troubles that need a person and have not stopped the run, such as a Node that cannot be verified. */
   warnings: { key: string; what: string; why: string }[]
   /** The newest release that the builder has offered. `unrehearsed` says why it was not tried in a virtual machine. */
   release?: { version: string; madeAt: number; unrehearsed?: string }

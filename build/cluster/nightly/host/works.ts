@@ -1,4 +1,4 @@
-// What a nightly run uses on the builder: its folders, the update server and etcd.
+// A nightly run on the builder uses its folders, the update server and etcd.
 
 import { readFile, statfs } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
