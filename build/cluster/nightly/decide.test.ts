@@ -3,9 +3,9 @@ import { join } from 'node:path'
 import t from 'tap'
 import { useEnvironment } from '../../../test/lib/environment.ts'
 import { fixOf, NOW, reportWith } from '../../../test/lib/fixes.ts'
+import { startOf } from '../order.ts'
 import { nextFixes, spentOf, targetOf } from './decide.ts'
 import { withCache } from './host/cache.ts'
-import { startOf } from '../order.ts'
 
 const VERSIONS = ['1.0.1', '1.0.2', '1.0.3', '1.0.4', '1.0.5', '1.0.6']
 

@@ -9,7 +9,11 @@ const BOOT_ID = 'cat /proc/sys/kernel/random/boot_id'
 
 t.setTimeout(0)
 await t.test('on three servers', { timeout: 0 }, async t => {
-  const { debian, ann, on, told, messages, reported, balancer } = await openScene(t, [2048, 1024, 1024], ['--quick'])
+  const { debian, ann, on, told, messages, reported, balancer } = await openScene(
+    t,
+    [2048, 1024, 1024],
+    ['--quick'],
+  )
   const all = command => Promise.all([0, 1, 2].map(index => on(index, command)))
   const before = await all(SYSTEM)
   let release = ''
@@ -28,7 +32,9 @@ await t.test('on three servers', { timeout: 0 }, async t => {
       t.strictSame(await all(SYSTEM), before)
       t.equal((await all(BOOT_ID)).filter(id => !boots.includes(id)).length, 1, 'one machine has restarted')
     },
-    async 'the mirror gains a real fix and a good package, and all machines come to run them, under requests'(t) {
+    async 'the mirror gains a real fix and a good package, and all machines come to run them, under requests'(
+      t,
+    ) {
       debian.held.clear()
       const good = await debian.upload('good')
       await using front = await balancer()
@@ -47,7 +53,10 @@ await t.test('on three servers', { timeout: 0 }, async t => {
       const since = Date.now()
       const report = await reported('the next run', 1, ({ ranAt }) => ranAt > since)
       t.strictSame([report.release.version, report.failure], [release, undefined])
-      t.match(await on(0, 'sudo journalctl -b -u orlop-builder'), 'Nothing has changed, so there is no release.')
+      t.match(
+        await on(0, 'sudo journalctl -b -u orlop-builder'),
+        'Nothing has changed, so there is no release.',
+      )
       t.match(await ann.said('status'), 'No fix waits')
     },
   })

@@ -14,7 +14,10 @@ await t.test('on one server', { timeout: 0 }, async t => {
     async 'the builder has two keys, which the update server cannot read'(t) {
       t.match(created, /core-01 .*; builds and serves the updates/)
       t.equal(await on(0, 'sudo ls /var/lib/orlop-builder/keys/private'), 'channel-1.key\nrelease-1.key')
-      t.match(await on(0, 'sudo runuser -u updates -- ls /var/lib/orlop-builder/keys 2>&1 || :'), 'Permission denied')
+      t.match(
+        await on(0, 'sudo runuser -u updates -- ls /var/lib/orlop-builder/keys 2>&1 || :'),
+        'Permission denied',
+      )
     },
     async 'nothing is killed'(t) {
       // The machine must not restart before it has been looked at.
@@ -22,7 +25,11 @@ await t.test('on one server', { timeout: 0 }, async t => {
       const before = await on(0, ALIVE)
       debian.held.clear()
       await debian.publish()
-      const report = await reported('a release', 0, one => !one.running && Boolean(one.release ?? one.failure))
+      const report = await reported(
+        'a release',
+        0,
+        one => !one.running && Boolean(one.release ?? one.failure),
+      )
       t.strictSame(report.failure, undefined)
       t.match(report.release.unrehearsed, 'it needs 1.5 GiB of free memory')
       t.equal(await on(0, ALIVE), before)
@@ -39,7 +46,9 @@ await t.test('on one server', { timeout: 0 }, async t => {
       await on(0, 'sudo locksmithctl unlock test')
       const [, release] = /runs ([\d.]+\d)/.exec(await told(/The machine runs/))
       t.equal(await on(0, SYSTEM), `${release} ${debian.fixed('libssl3t64')}`)
-      t.comment(await on(0, 'sudo journalctl -o cat -u update-engine -u update-engine-check --grep "were fetched"'))
+      t.comment(
+        await on(0, 'sudo journalctl -o cat -u update-engine -u update-engine-check --grep "were fetched"'),
+      )
     },
   })
 })

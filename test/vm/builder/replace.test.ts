@@ -4,14 +4,9 @@ import t from 'tap'
 import { eventually, inOrder } from '../servers/lib/steps.ts'
 import { openScene, SYSTEM, URL } from './scene.ts'
 
-
 t.setTimeout(0)
 await t.test('on three servers', { timeout: 0 }, async t => {
-  const { site, debian, ann, servers, on, hurry, told } = await openScene(
-    t,
-    [2048, 1024, 2048],
-    ['--quick'],
-  )
+  const { site, debian, ann, servers, on, hurry, told } = await openScene(t, [2048, 1024, 2048], ['--quick'])
 
   await inOrder(t, {
     async 'a destroyed builder is noticed, and replaced by a machine with new keys'(t) {
