@@ -52,7 +52,9 @@ const CONTAINER = `[ ! -e /usr/bin/docker ] || {
 
 /** `rehearse` signs a channel of its own for the machine, so that the real one never names an untried release. */
 export async function rehearse(publisher: Publisher, cast: Cast, context: Context): Promise<Rehearsal> {
-  const free = Number(/^MemAvailable: *(\d+)/m.exec(await readFile('/proc/meminfo', 'utf8'))?.[1]) * 1024
+  const available = Number(/^MemAvailable: *(\d+)/m.exec(await readFile('/proc/meminfo', 'utf8'))?.[1]) * 1024
+  // A unit or a container may have a limit below that, under which the machine would only swap.
+  const free = Math.min(available, process.constrainedMemory() || available)
   if (free < MEMORY_BYTES_MIN)
     return { kind: 'skipped', why: `it needs 1.5 GiB of free memory, and had ${(free / 2 ** 30).toFixed(1)}` }
   const { root, cache, progress, signal } = context
