@@ -10,6 +10,7 @@ import { temporaryFolder } from '../../cli/lib/folder.ts'
 import { makeKey } from '../../lib/deb/mirror.ts'
 import { MovingDebian } from '../../lib/deb/moving.ts'
 import { openNodeMirror, relabelledNode } from '../../lib/node-mirror.ts'
+import { provideRsync } from '../../lib/rsync.ts'
 import { installPackage } from '../servers/lib/operator.ts'
 import { inOrder } from '../servers/lib/steps.ts'
 
@@ -23,6 +24,7 @@ await t.test('with --publish', { timeout: 0 }, async t => {
     await installPackage(t),
   ]
   t.teardown(() => node.mirror.stop())
+  await provideRsync(t)
   const cwd = await temporaryFolder(t, tmpdir(), 'orlop-refresh-')
   const [web, out] = [join(cwd, 'web'), join(cwd, 'out')]
   for (const folder of [web, join(cwd, 'image/keys')]) await mkdir(folder, { recursive: true })
