@@ -1,4 +1,4 @@
-// Fixes reach three machines while nobody is logged in. Their builder is too small to rehearse.
+// Fixes reach three machines while nobody is logged in. Their builder is too small to rehearse, and is destroyed later.
 
 import t from 'tap'
 import { eventually, inOrder } from '../servers/lib/steps.ts'
@@ -9,11 +9,8 @@ const BOOT_ID = 'cat /proc/sys/kernel/random/boot_id'
 
 t.setTimeout(0)
 await t.test('on three servers', { timeout: 0 }, async t => {
-  const { debian, ann, on, told, messages, reported, balancer } = await openScene(
-    t,
-    [2048, 1024, 1024],
-    ['--quick'],
-  )
+  const { site, debian, ann, servers, on, hurry, halted, told, messages, reported, balancer } =
+    await openScene(t, [2048, 1024, 2048], ['--quick'])
   const all = command => Promise.all([0, 1, 2].map(index => on(index, command)))
   const before = await all(SYSTEM)
   let release = ''
@@ -22,13 +19,11 @@ await t.test('on three servers', { timeout: 0 }, async t => {
     async 'a package that breaks the boot stops at the first machine'(t) {
       const boots = await all(BOOT_ID)
       await debian.upload('broken')
-      await told(/fell back|has failed/)
-      let said = { status: 0, text: '' }
-      await eventually('the halt', async () => {
-        said = await ann.type(['status'])
-        return /roll-out of \S+: halted/.test(said.text)
+      await halted(0)
+      t.match(await ann.type(['status']), {
+        status: 1,
+        text: /1 fix waits:\n +dbus-broker .*CVE-2099-0001.*is halted/s,
       })
-      t.match(said, { status: 1, text: /1 fix waits:\n +dbus-broker .*CVE-2099-0001.*is halted/s })
       t.strictSame(await all(SYSTEM), before)
       t.equal((await all(BOOT_ID)).filter(id => !boots.includes(id)).length, 1, 'one machine has restarted')
     },
@@ -47,7 +42,9 @@ await t.test('on three servers', { timeout: 0 }, async t => {
       t.strictSame(await all(SYSTEM), Array(3).fill(`${release} ${debian.fixed('libssl3t64')}`))
       t.strictSame(failuresOf(asked), [], summaryOf(asked))
       t.equal(front.mostDown, 1, 'one machine at a time is out of service')
-      t.comment((await messages()).join('\n--\n'))
+      const sent = (await messages()).join('\n--\n')
+      t.comment(sent)
+      t.match(sent, 'fell back from version', 'the broken release has given an alert')
     },
     async 'the next run makes no release'(t) {
       const since = Date.now()
@@ -58,6 +55,33 @@ await t.test('on three servers', { timeout: 0 }, async t => {
         'Nothing has changed, so there is no release.',
       )
       t.match(await ann.said('status'), 'No fix waits')
+    },
+    async 'a destroyed builder is noticed, and replaced by a machine with new keys'(t) {
+      const key = await on(0, 'sudo jq -r .spki /var/lib/orlop-builder/keys/private/release-1.key')
+      await servers[0].powerOff()
+      t.match(await told(/core-01 is away/), /builder.*orlop cluster remove core-01/s)
+      const good = await debian.upload('good')
+      t.match(
+        await ann.said('remove', 'core-01'),
+        'core-03 then builds and serves the updates, with new keys.',
+      )
+      await hurry(2)
+      const { payload } = JSON.parse(await ann.read('cluster/keys/root/2.json'))
+      t.notMatch(atob(payload), key, 'the list of keys lacks the old one')
+      t.equal(await on(2, 'sudo ls /var/lib/orlop-builder/keys/private'), 'channel-2.key\nrelease-2.key')
+      const message = await told(/All 2 machines run/)
+      t.match(message, `→ ${good}`)
+      const system = `${/run ([\d.]+\d)/.exec(message)[1]} ${debian.fixed('libssl3t64')}`
+      t.strictSame([await on(1, SYSTEM), await on(2, SYSTEM)], [system, system])
+      await eventually('a healthy cluster', async () => (await ann.type(['status'])).status === 0)
+      t.equal((await site.visit(URL, servers[1])).body, 'hello\n')
+    },
+    async '`update` needs no key, and finds nothing to do'(t) {
+      ann.env.XDG_CONFIG_HOME = `${ann.env.TMPDIR}/none`
+      t.match(
+        await ann.said('update', '--quick'),
+        /core-03: The system is still that of .*which is up to date/s,
+      )
     },
   })
 })

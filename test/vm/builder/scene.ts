@@ -43,6 +43,15 @@ function units(variables: Record<string, string>): string {
   ].join('')
 }
 
+/** `slowly` waits through a night, and through errors. `status` would take a good part of an emulated machine's processor. */
+async function slowly<T>(what: string, find: () => Promise<T | undefined>): Promise<T> {
+  for (const endAt = Date.now() + patience(NIGHT_MS_MAX); Date.now() < endAt; await pause(LOOK_MS)) {
+    const found = await find().catch(() => undefined)
+    if (found !== undefined) return found
+  }
+  throw new Error(`${what}: not in time`)
+}
+
 /** `openScene` returns when the cluster runs. `memoryMib` has a number for each server. */
 export async function openScene(t: Test, memoryMib: number[], flags: string[]) {
   const site = await openSite(t)
@@ -67,12 +76,13 @@ export async function openScene(t: Test, memoryMib: number[], flags: string[]) {
   const created = await ann.said('create', ...servers.map(({ dest }) => dest), ...flags, ...deploy)
   await ann.said('fleetctl', 'alerts', '--to', `http://${await site.expose(ntfy.port)}/${TOPIC}`)
   const on = (index: number, command: string) => ann.ssh(`core@${servers[index]!.address}`, command)
-  /** The half hour between the first machine and the others becomes two minutes. */
-  const hurry = (index: number) =>
+  const group = (index: number, rest: string) =>
     on(
       index,
-      `sudo curl -fsS -H @/var/lib/orlop/cluster/update-token -X PATCH -d '${JSON.stringify(SOAK)}' http://${servers[index]!.address}:2386/api/v1/groups/stable/policy`,
+      `sudo curl -fsS -H @/var/lib/orlop/cluster/update-token http://${servers[index]!.address}:2386/api/v1/groups/stable${rest}`,
     )
+  /** The half hour between the first machine and the others becomes two minutes. */
+  const hurry = (index: number) => group(index, `/policy -X PATCH -d '${JSON.stringify(SOAK)}'`)
   await hurry(0)
   for (const server of servers)
     await eventually('the page', async () => (await site.visit(URL, server)).status === 200)
@@ -86,15 +96,17 @@ export async function openScene(t: Test, memoryMib: number[], flags: string[]) {
       console.log(`# message: ${message.replaceAll('\n', '\n#   ')}`)
       return message
     },
-    /** Waits for a report of the builder. `status` would take a good part of an emulated machine's processor. */
-    async reported(what: string, index: number, holds: (report: Report) => boolean) {
-      for (const endAt = Date.now() + patience(NIGHT_MS_MAX); Date.now() < endAt; await pause(LOOK_MS)) {
-        const answer = await on(index, `curl -s 127.0.0.1:2379/v2/keys${REPORT_KEY}`).catch(() => '')
+    reported: (what: string, index: number, holds: (report: Report) => boolean) =>
+      slowly(what, async () => {
+        const answer = await on(index, `curl -s 127.0.0.1:2379/v2/keys${REPORT_KEY}`)
         const report = decodeReport(jsonOf<{ node: { value: string } }>(answer)?.node?.value)
-        if (report !== undefined && holds(report)) return report
-      }
-      throw new Error(`${what}: not in time`)
-    },
+        return report !== undefined && holds(report) ? report : undefined
+      }),
+    halted: (index: number) =>
+      slowly(
+        'the halt',
+        async () => JSON.parse(await group(index, '')).rollout?.state === 'halted' || undefined,
+      ),
     balancer: () =>
       Balancer.start({
         alive: servers.map(({ name }) => name),
