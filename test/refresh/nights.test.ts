@@ -10,3 +10,13 @@ t.test('25 nights with power cuts, a broken package and a machine that stays beh
   t.strictSame([...year.broken], [], JSON.stringify(year.counts))
   t.ok(year.counts.cuts > 3 && year.counts.releases > 4)
 })
+
+t.test('releases that are lost from the disk give an alert, and fixes go on', async t => {
+  const year = new Year(await temporaryFolder(t, FAST, 'orlop-year-'), 1)
+  await year.live(18, ['release lost', 'folder lost'])
+  t.strictSame([...year.broken], [])
+  t.match(
+    year.messages.map(({ text }) => text).join('\n'),
+    /has lost release 2027.*has lost all its releases/s,
+  )
+})

@@ -19,6 +19,8 @@ const CAUSES = {
   'broken package': 'the rehearsal has stopped',
   'broken package unrehearsed': 'is missing on 3 of 3 machines',
   'machine stuck': 'is missing on 1 of 3 machines',
+  'release lost': 'core-0 has lost release 20',
+  'folder lost': 'core-0 has lost all its releases',
   'clock a year ahead': 'clock',
   'clock 3 days ahead': 'clock',
   'clock a year behind': 'clock',

@@ -37,7 +37,14 @@ const SKEWS: Record<string, number> = {
 export const FAULTS = [
   ...['mirror down', 'mirror stale', 'mirror half synchronised', 'wrong signature', 'version goes down'],
   ...['build fails', 'disk full', 'power cuts', 'etcd down', 'server down', 'builder hangs', 'builder lost'],
-  ...['broken package', 'broken package unrehearsed', 'machine stuck', ...Object.keys(SKEWS)],
+  ...[
+    'broken package',
+    'broken package unrehearsed',
+    'machine stuck',
+    'release lost',
+    'folder lost',
+    ...Object.keys(SKEWS),
+  ],
 ]
 /** The newest three, one that is being made, and one that a machine still runs. */
 const RELEASES_MAX = 5
@@ -124,6 +131,8 @@ export class Year {
       this.#rollout = undefined
       this.#againAt = debian.now
     }
+    if (kind === 'release lost') await this.#releases.forget(this.#channel.releases.at(-1)!.version)
+    if (kind === 'folder lost') await rm(this.#releases.path, { recursive: true })
     debian.fault = { kind, since: debian.now - 1 }
     // Each fault gets a fix to hold up.
     if (kind !== '') this.#upload(kind.startsWith('broken') ? 'glibc' : undefined, kind.startsWith('broken'))
@@ -216,6 +225,7 @@ export class Year {
     const { kind } = this.debian.fault
     this.#channel = (await this.#releases.channel())!
     const here = await this.#releases.versions()
+    if (this.#channel.releases.length === 0) this.broken.add(`the channel is empty: ${kind}`)
     for (const { version } of this.#channel.releases) {
       if (!here.includes(version)) this.broken.add(`a release is offered and missing: ${kind}`)
       if (this.#made.has(version)) continue

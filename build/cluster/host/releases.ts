@@ -207,21 +207,17 @@ export class Releases {
 
   /** Signs the channel for a week. It then offers all releases that are here, and those that are spent are deleted. */
   async offer(spent: readonly string[] = [], trustsClock = false): Promise<void> {
-    const publisher = await this.unlock()
-    const kept = (await this.versions()).filter(version => !spent.includes(version))
-    const offered = await this.offered()
-    // Each edit leaves a record, and a plain signing must leave none.
-    const add = kept.filter(version => !offered.includes(version))
-    const remove = offered.filter(version => !kept.includes(version))
-    await publishChannels(publisher, CHANNEL, {
-      days: CHANNEL_DAYS_MAX,
-      add,
-      remove,
+    await this.#sign(
+      (await this.versions()).filter(version => !spent.includes(version)),
       trustsClock,
-      isNew: true,
-    })
-    await rm(join(this.path, DRAFT_FILE), { force: true })
+    )
     for (const version of spent) await this.forget(version)
+  }
+
+  /** Signs the channel for a week, and takes nothing out. A folder that has lost everything gets no empty channel. */
+  async prolong(trustsClock = false): Promise<void> {
+    const all = new Set([...(await this.offered()), ...(await this.versions())])
+    if (all.size > 0) await this.#sign([...all], trustsClock)
   }
 
   /** Deletes the old records of the channel's edits. They serve several publishers, and a builder is the only one. */
@@ -271,6 +267,17 @@ export class Releases {
   async forget(version: string): Promise<void> {
     for (const path of [`${releaseFolder(version)}/release.json`, releaseFolder(version), kitFolder(version)])
       await rm(join(this.path, path), { recursive: true, force: true })
+  }
+
+  async #sign(kept: readonly string[], trustsClock: boolean): Promise<void> {
+    const publisher = await this.unlock()
+    const offered = await this.offered()
+    // Each edit leaves a record, and a plain signing must leave none.
+    const add = kept.filter(version => !offered.includes(version))
+    const remove = offered.filter(version => !kept.includes(version))
+    const edit = { days: CHANNEL_DAYS_MAX, add, remove, trustsClock, isNew: true }
+    await publishChannels(publisher, CHANNEL, edit)
+    await rm(join(this.path, DRAFT_FILE), { force: true })
   }
 
   async #keyring(): Promise<Keyring> {

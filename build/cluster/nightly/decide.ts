@@ -38,6 +38,26 @@ export function withFailure(report: Report, why: string, nowMs: number): Report 
   return { ...report, failure: { why: bounded(why), since } }
 }
 
+/** `withWarnings` adds warnings to a report, in place of those with the same keys. */
+export function withWarnings(report: Report, warnings: Report['warnings']): Report {
+  const others = report.warnings.filter(old => !warnings.some(({ key }) => key === old.key))
+  return { ...report, warnings: [...warnings.map(one => ({ ...one, why: bounded(one.why) })), ...others] }
+}
+
+/** `lossOf` returns a warning if the builder lacks releases that its channel offers, or has none at all. */
+export function lossOf(
+  builder: string,
+  offered: readonly string[],
+  here: readonly string[],
+): Report['warnings'] {
+  const lost = offered.filter(version => !here.includes(version))
+  if (lost.length === 0 && here.length > 0) return []
+  const which = here.length === 0 ? 'all its releases' : `release ${lost.join(', ')}`
+  const why =
+    'No machine can be rolled back to what is lost. The builder makes a new release if the newest is gone. Check its disk.'
+  return [{ key: 'lost-releases', what: bounded(`The builder on ${builder} has lost ${which}`), why }]
+}
+
 /** `bounded` makes a text fit into a report. */
 export function bounded(text: string): string {
   const line = printable(text)

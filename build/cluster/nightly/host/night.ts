@@ -17,12 +17,14 @@ import {
   bounded,
   doubtsClock,
   type Fleet,
+  lossOf,
   type Memory,
   nextFixes,
   releasedFixes,
   spentOf,
   targetOf,
   withFailure,
+  withWarnings,
 } from '../decide.ts'
 
 /** `Works` is all that a run uses. */
@@ -75,10 +77,10 @@ export async function runNight(order: Order, works: Works): Promise<Outcome> {
 async function sign({ releases, emptyCache }: Works): Promise<'signed' | 'doubtful'> {
   await releases.dropDraft()
   if (doubtsClock(await releases.channel(), Date.now())) return 'doubtful'
-  await releases.offer().catch(async (error: unknown) => {
+  await releases.prolong().catch(async (error: unknown) => {
     if (errorCode(error) !== 'ENOSPC') throw error
     await emptyCache()
-    await releases.offer()
+    await releases.prolong()
   })
   return 'signed'
 }
@@ -107,9 +109,14 @@ class Night {
 
   async run(doubtsClock: boolean): Promise<void> {
     const { releases, rollOut, note } = this.#works
+    const [offered, here] = [await releases.offered(), await releases.versions()]
+    const loss = lossOf(this.#order.name, offered, here)
+    for (const { what } of loss) note(`${what}.`)
+    // The report tells of a loss before the channel forgets it.
+    this.#report = withWarnings(this.#report, loss)
     await this.#enter('look')
     const fleet = await this.#works.fleet()
-    const baseline = baselineOf(await releases.offered(), fleet)
+    const baseline = baselineOf(here, fleet)
     const look = await this.#look(baseline, doubtsClock)
     for (const line of lookLines(look)) note(line)
     const fixes = nextFixes(this.#report, look.changes, {
@@ -117,18 +124,17 @@ class Night {
       running: fleet.running,
       nowMs: Date.now(),
     })
-    const warnings = look.warnings.map(one => ({ ...one, why: bounded(one.why) }))
-    this.#report = { ...this.#report, fixes, warnings }
+    this.#report = withWarnings({ ...this.#report, fixes, warnings: [] }, [...loss, ...look.warnings])
     this.#memory.seenAt = String(
       isStale(look.contents, Date.now()) ? look.contents.lock.date * 1000 : Date.now(),
     )
-    const spent = spentOf(await releases.versions(), fleet)
-    if (spent.length > 0) await releases.offer(spent)
+    const spent = spentOf(here, fleet)
+    if (spent.length > 0 || offered.some(one => !here.includes(one))) await releases.offer(spent)
     await releases.forgetChanges()
 
     const last = await releases.contentsOf((await releases.offered()).at(-1))
     const isSame = last !== undefined && inputsOf(last) === inputsOf(look.contents)
-    if (isSame && this.#memory.stamp === this.#order.stamp)
+    if (isSame && loss.length === 0 && this.#memory.stamp === this.#order.stamp)
       note('Nothing has changed, so there is no release.')
     else await this.#release(look, baseline, fleet)
 
@@ -176,7 +182,7 @@ class Night {
     const indexMs = look.contents.lock.date * 1000
     if (isStale(look.contents, Date.now()) || isFuture(indexMs, Date.now()))
       throw doubt(`Debian's index is of ${timeText(indexMs)}; set the clock`)
-    await releases.offer([], true)
+    await releases.prolong(true)
     return look
   }
 
