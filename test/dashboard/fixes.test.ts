@@ -1,4 +1,4 @@
-// What a builder's report means for people, troubles and alerts.
+// The lines, troubles and alerts of a builder's report.
 
 import t from 'tap'
 import { noticeLine } from '#lib/alerts/text.ts'
