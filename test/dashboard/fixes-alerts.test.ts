@@ -32,7 +32,7 @@ class Watched {
     const texts = []
     for (const end = this.now + minutes * MINUTE_MS; this.now < end; this.now += MINUTE_MS) {
       const { seen, now } = this
-      const found = { troubles: troublesOf(seen, now), unseen: unseenOf(seen), arrival: arrivalOf(seen) }
+      const found = { troubles: troublesOf(seen, now), unseen: unseenOf(seen, now), arrival: arrivalOf(seen) }
       const look = { ...found, now, minutes: 1, minuteMs: MINUTE_MS, hooks: ['h'], isMuted: false }
       const state = afterLook(decodeState(this.text), look)
       const outbox = state.outboxes.h
@@ -169,4 +169,19 @@ t.test('a dead builder gives one alert, and its restart hides no overdue fix', a
   restarting.lose(0)
   restarting.seen.listing.lockHolders = [idOf(0)]
   t.match(restarting.pass(2), [/^the fix of openssl has waited/])
+})
+
+t.test("a wrong clock or a damaged report does not resolve the builder's warnings", async t => {
+  const warnings = [{ key: 'end-of-node', what: 'The support of Node ends', why: 'Update Orlop.' }]
+  for (const wrong of [reportWith({ warnings, ranAt: NOW + 72 * HOUR_MS }), 'unreadable']) {
+    const cluster = new Watched(reportWith({ warnings }))
+    t.match(cluster.pass(15), [/^The support of Node ends/])
+    const texts = [wrong, reportWith({ warnings })].flatMap(report => {
+      cluster.seen.listing.report = report
+      return cluster.pass(20)
+    })
+    t.notMatch(texts.join('\n'), /support of Node/i)
+    cluster.seen.listing.report = reportWith({})
+    t.match(cluster.pass(10), [/^Resolved: the support of Node ends/i])
+  }
 })

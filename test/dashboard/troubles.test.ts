@@ -53,7 +53,7 @@ const linesOf = seen =>
 
 t.test('a dead home has two troubles, and the rest are effects', async t => {
   const seen = clusterOf()
-  t.strictSame([linesOf(seen), unseenOf(seen)], [[], []])
+  t.strictSame([linesOf(seen), unseenOf(seen, NOW)], [[], []])
   lose(seen, 2)
   const home = { id: idOf(2), name: 'core-2', isUp: false }
   const services = [
@@ -69,7 +69,7 @@ t.test('a dead home has two troubles, and the rest are effects', async t => {
     'bad | the backup of reader is overdue | no point has been made | fleetctl backups reader | effect',
     'warn | etcd on core-2 is unreachable | 2 of 3 members serve | etcdctl cluster-health | effect',
   ])
-  t.strictSame(unseenOf(seen), [`machine ${idOf(2)}`])
+  t.strictSame(unseenOf(seen, NOW), [`machine ${idOf(2)}`])
   seen.listing.lockHolders = [idOf(2)]
   const { command, alert } = troublesOf(seen, NOW).find(({ key }) => key === 'service reader db')
   t.strictSame(
@@ -98,7 +98,7 @@ t.test('a member of the mesh is missed until it is removed', async t => {
     'bad | etcd member m1 is unreachable | 2 of 3 members serve | etcdctl cluster-health',
   ])
   seen.health = { lockMinutes: {} }
-  t.strictSame(unseenOf(seen), ['mesh', 'etcd', `machine ${idOf(1)}`])
+  t.strictSame(unseenOf(seen, NOW), ['mesh', 'etcd', `machine ${idOf(1)}`])
 })
 
 t.test('a restart explains only the troubles of its machine', async t => {

@@ -74,7 +74,7 @@ export class Year {
     this.#random = seeded(seed)
   }
 
-  /** Each fault comes in its turn, lasts one to five days, and is followed by four to six good ones. */
+  /** Each fault comes in its turn, and is followed by four to six good days. It lasts five days, and later one to five. */
   async live(nights: number, faults: readonly string[] = FAULTS): Promise<void> {
     const real = Date.now
     try {
@@ -87,7 +87,9 @@ export class Year {
           const kind =
             debian.fault.kind === '' && debian.now < end - 5 * DAY_MS ? faults[turn++ % faults.length]! : ''
           await this.#change(kind)
-          changeAt = debian.now + (kind === '' ? 4 + 2 * this.#random() : 1 + 4 * this.#random()) * DAY_MS
+          // A short fault may rightly end before its alert.
+          const days = turn <= faults.length ? 5 : 1 + 4 * this.#random()
+          changeAt = debian.now + (kind === '' ? 4 + 2 * this.#random() : days) * DAY_MS
         }
         if (debian.now < end && this.#random() < 1 / 100) this.#upload()
         await this.#hour()
@@ -271,7 +273,7 @@ export class Year {
     const seen = seenOf(3)
     seen.listing!.report = decodeReport(this.#report)!
     for (const [at, version] of this.#running.entries()) seen.facts.set(idOf(at), { facts: { version } })
-    const found = { troubles: troublesOf(seen, now), unseen: unseenOf(seen), arrival: arrivalOf(seen) }
+    const found = { troubles: troublesOf(seen, now), unseen: unseenOf(seen, now), arrival: arrivalOf(seen) }
     for (const minutes of [0, 15, 15]) {
       const look = { ...found, now, minutes, minuteMs: 60_000, hooks: ['h'], isMuted: false }
       this.#alerts = afterLook(this.#alerts, look)

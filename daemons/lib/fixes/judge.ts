@@ -94,15 +94,20 @@ export function fixesLines(
 }
 
 /** `warningsOf` leaves out those of a run with a wrong clock, to which any mirror looks old. */
-export function warningsOf({ ranAt, warnings }: Report, now: number): Report['warnings'] {
-  return ranAt - now > AHEAD_MS_MAX ? [] : warnings
+export function warningsOf(report: Report, now: number): Report['warnings'] {
+  return isAhead(report, now) ? [] : report.warnings
+}
+
+/** `isAhead` tells whether the last run is of the future, so that a clock is wrong. */
+export function isAhead({ ranAt }: Report, now: number): boolean {
+  return ranAt - now > AHEAD_MS_MAX
 }
 
 /** `stopOf` returns the trouble of the builder itself. */
 function stopOf(report: Report, now: number): FixesTrouble | undefined {
   const { builder, ranAt, running, failure, patienceMs } = report
   const subject = `the builder on ${builder}`
-  if (ranAt - now > AHEAD_MS_MAX) {
+  if (isAhead(report, now)) {
     const why = `a clock is wrong, since that run ended at ${timeText(ranAt, now)}`
     return { level: 'bad', what: `${subject} reports a run in the future`, why, since: now }
   }

@@ -1,23 +1,37 @@
 // The troubles of the cluster's builder, and of fixes that wait.
 
 import type { MachinesBody } from '../apps/machines.ts'
-import { fixesTrouble, lacks, overdueFixes, warningsOf } from '../fixes/judge.ts'
+import { fixesTrouble, isAhead, lacks, overdueFixes, warningsOf } from '../fixes/judge.ts'
 import { REPORT_KEY } from '../fixes/report.ts'
 import { knownMachines } from './machines.ts'
 import { isBuilder, isUp, reportOf, restartingOf, type Seen, versionsOf } from './seen.ts'
 import type { AlertHints, Trouble } from './shapes.ts'
 
 const COMMAND = 'orlop cluster status'
+const SOURCE = 'builder'
 
 /** `builderTroubles` returns why fixes do not arrive, and then the builder's warnings. */
 export function builderTroubles(seen: Seen, now: number): Trouble[] {
   const report = reportOf(seen)
   const stop = stopTrouble(seen.listing?.report, [...versionsOf(seen).values()], now)
   const warnings = (report ? warningsOf(report, now) : []).map(
-    ({ key, what, why }): Trouble => ({ key: `builder ${key}`, level: 'warn', what, why, command: COMMAND }),
+    ({ key, what, why }): Trouble => ({
+      key: `builder ${key}`,
+      level: 'warn',
+      what,
+      why,
+      command: COMMAND,
+      alert: { source: SOURCE },
+    }),
   )
   if (stop === undefined) return warnings
   return [report === undefined ? stop : { ...stop, alert: hintsOf(seen, now) }, ...warnings]
+}
+
+/** `unseenWarnings` names the source of the builder's warnings, while its report does not tell whether they last. */
+export function unseenWarnings(seen: Seen, now: number): string[] {
+  const report = seen.listing?.report
+  return report === 'unreadable' || (report !== undefined && isAhead(report, now)) ? [SOURCE] : []
 }
 
 /** `stopTrouble` says why fixes do not reach machines with these versions, or that nobody can tell. */

@@ -2,7 +2,7 @@ import { backupTroubles } from '../apps/backup/troubles.ts'
 import { APPS_UNIT } from '../apps/names.ts'
 import { appTroubles, moveOf } from './apps.ts'
 import { etcdTroubles, updateTroubles } from './cluster.ts'
-import { builderTroubles } from './fixes.ts'
+import { builderTroubles, unseenWarnings } from './fixes.ts'
 import { knownMachines, machineTroubles } from './machines.ts'
 import { isUp, lockHolderOf, restartingOf, type Seen } from './seen.ts'
 import type { Trouble } from './shapes.ts'
@@ -49,7 +49,7 @@ export function troublesOf(seen: Seen, now: number): Trouble[] {
 }
 
 /** `unseenOf` names the sources whose troubles `troublesOf` cannot know now. */
-export function unseenOf(seen: Seen): string[] {
+export function unseenOf(seen: Seen, now: number): string[] {
   const { apps = [], unreadable = [] } = seen.apps ?? {}
   const unsettled = apps.filter(app => moveOf(app) !== undefined || app.phase === 'failed')
   return [
@@ -58,6 +58,7 @@ export function unseenOf(seen: Seen): string[] {
       .filter(({ id }) => !isUp(seen, id) || seen.facts.get(id)?.facts === undefined)
       .map(({ id }) => `machine ${id}`),
     ...[...unsettled, ...unreadable].map(({ name }) => `app ${name}`),
+    ...unseenWarnings(seen, now),
     // Another appd counts the lock's hour anew.
     ...(seen.listing?.lockHolders ?? []).map(id => `lock ${id}`),
   ]

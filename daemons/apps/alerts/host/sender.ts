@@ -83,7 +83,7 @@ export class Sender {
     if (signal.aborted || !this.#duty.lease.isHeld) return
     const found = {
       troubles: troublesOf(seen, Date.now()),
-      unseen: unseenOf(seen),
+      unseen: unseenOf(seen, Date.now()),
       arrival: arrivalOf(seen),
       minutes,
     }
