@@ -6,6 +6,12 @@ import { failuresOf, summaryOf, Traffic } from '../updates/traffic.ts'
 import { openScene, SYSTEM, URL } from './scene.ts'
 
 const BOOT_ID = 'cat /proc/sys/kernel/random/boot_id'
+/** Only the dead builder knew of `--quick`, and an emulated machine compresses fully for twenty minutes. */
+const QUICKEN = [
+  'sudo systemctl stop orlop-builder',
+  String.raw`sudo sed -i '/isQuick/s/\(isQuick": *\)false/\1true/' /var/lib/orlop-builder/cluster/builder.json`,
+  'sudo systemctl start --no-block orlop-builder',
+].join(' && ')
 
 t.setTimeout(0)
 await t.test('on three servers', { timeout: 0 }, async t => {
@@ -66,6 +72,7 @@ await t.test('on three servers', { timeout: 0 }, async t => {
         'core-03 then builds and serves the updates, with new keys.',
       )
       await hurry(2)
+      await on(2, QUICKEN)
       const { payload } = JSON.parse(await ann.read('cluster/keys/root/2.json'))
       t.notMatch(atob(payload), key, 'the list of keys lacks the old one')
       t.equal(await on(2, 'sudo ls /var/lib/orlop-builder/keys/private'), 'channel-2.key\nrelease-2.key')
