@@ -1,28 +1,88 @@
-import { setTimeout as pause } from 'node:timers/promises'
-import { getHeapSpaceStatistics } from 'node:v8'
+import { setImmediate as turn } from 'node:timers/promises'
+import { GCProfiler, getHeapSpaceStatistics, setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
 import t from 'tap'
 import { keepHeapSmall } from './heap.ts'
 
-const ROUNDS = 60
-const ROUND_OBJECTS = 20_000
-const KEPT_OBJECTS_MAX = 400_000
-/** Halves of 4 MiB, and once more what they may grow by within a turn; without the bound it is 64 MiB. */
-const SPACE_BYTES_MAX = 16 * 1024 * 1024
+/** Two semi-spaces of 4 MiB. Without the bound they reach 32 MiB each. */
+const SPACE_BYTES = 8 * 1024 * 1024
+/** A turn allocates far less than a semi-space, so each collection is looked at before the next. */
+const TURN_OBJECTS = 2000
+const TURNS = 200
+/** Less than a page of V8's heap. */
+const NEARLY_FULL_BYTES = 32 * 1024
 
-/** Allocates long-lived objects over many turns of the event loop, as requests do. */
-async function work(): Promise<number> {
-  let kept: object[] = []
-  for (let round = 0; round < ROUNDS; round++) {
-    for (let count = 0; count < ROUND_OBJECTS; count++) kept.push({ count, inner: { count, words: [count] } })
-    if (kept.length > KEPT_OBJECTS_MAX) kept = []
-    await pause(10)
-  }
-  return kept.length
+setFlagsFromString('--expose-gc')
+const collect = runInNewContext('gc')
+const newSpace = () => getHeapSpaceStatistics().find(({ space_name: name }) => name === 'new_space')
+
+/** Shrinks the new space to its first size, as V8 does in an idle process. */
+const shrink = () => collect({ type: 'major', execution: 'sync', flavor: 'last-resort' })
+
+/** Returns the list with more objects at its head. */
+function longer(list, objects) {
+  for (let count = 0; count < objects; count++) list = { list, inner: { count, words: [count] } }
+  return list
 }
 
-t.test('the space for new objects stays small, however much lives on', async t => {
-  keepHeapSmall()
+/** Allocates long-lived objects over many turns of the event loop, as requests do. */
+async function requests() {
+  let list = null
+  for (let turns = 0; turns < TURNS; turns++) {
+    list = longer(list, TURN_OBJECTS)
+    await turn()
+  }
+}
+
+/** Allocates as much in one turn, once the last collection has been looked at. Node reports it two turns late. */
+async function burst() {
+  await turn()
+  await turn()
+  longer(null, TURNS * TURN_OBJECTS)
+}
+
+/** Collects while a semi-space is full of living objects. V8 then gives all its pages to the old space. */
+function releaseHalf() {
+  let list = null
+  collect()
+  while (newSpace().space_available_size > NEARLY_FULL_BYTES) list = longer(list, 100)
+  collect()
+  return list
+}
+
+/**
+ * Returns the largest size of the new space after a scavenge of the work. At other moments the size depends on timing:
+ * V8 lets the space overflow while it marks the old one.
+ */
+async function largestDuring(work) {
+  const profiler = new GCProfiler()
+  profiler.start()
   await work()
-  const { space_size: bytes } = getHeapSpaceStatistics().find(({ space_name: name }) => name === 'new_space')!
-  t.ok(bytes <= SPACE_BYTES_MAX, `${bytes} bytes`)
+  const sizes = profiler
+    .stop()
+    .statistics.filter(({ gcType }) => gcType === 'Scavenge')
+    .flatMap(({ afterGC }) => afterGC.heapSpaceStatistics)
+    .filter(({ spaceName }) => spaceName === 'new_space')
+    .map(({ spaceSize }) => spaceSize)
+  return Math.max(...sizes)
+}
+
+// Loading tap may have grown the space already.
+shrink()
+keepHeapSmall()
+
+t.test('the space for new objects stays small, however much lives on', async t => {
+  t.equal(await largestDuring(requests), SPACE_BYTES)
+})
+
+t.test('it grows back after V8 has shrunk it', async t => {
+  shrink()
+  t.ok(newSpace().space_size < SPACE_BYTES / 2, 'it has shrunk')
+  t.equal(await largestDuring(requests), SPACE_BYTES)
+})
+
+t.test('it does not grow because one half was released', async t => {
+  releaseHalf()
+  t.equal(newSpace().space_size, SPACE_BYTES / 2, 'one half is left')
+  t.equal(await largestDuring(burst), SPACE_BYTES)
 })

@@ -11,8 +11,9 @@ const SPACE = 'new_space'
  * large one stalls clients for 10 ms and more now and then; a small one for 1 to 2 ms more often, with the same total
  * work and 90 MiB less memory. The size can be set only on the command line, but the growth factor at any time.
  *
- * The size changes only during collections, so a check after each is enough, however busy the processor is: meanwhile
- * the space can grow only by the allocations of one turn of the event loop.
+ * The capacity changes only during collections, so a check after each is enough, however busy the processor is:
+ * meanwhile it can grow only by the allocations of a turn or two of the event loop. While V8 marks the old space, it
+ * puts off copying and lets the new space overflow. The collection that ends the marking removes the overflow.
  *
  * Helper threads are turned off for so little copying. They would have to be woken, and waited for where processors are
  * few.
@@ -22,7 +23,7 @@ export function keepHeapSmall(): void {
   let mayGrow = true
   const look = (): void => {
     // V8 shrinks the space when the process is idle, so it must be allowed to grow again.
-    const isSmall = sizeOfSpace() < 2 * HALF_BYTES
+    const isSmall = 2 * capacityOfHalf() <= HALF_BYTES
     if (isSmall === mayGrow) return
     mayGrow = isSmall
     setFlagsFromString(`--semi-space-growth-factor=${isSmall ? 2 : 1}`)
@@ -48,9 +49,12 @@ export function freezeNewSpace(): void {
   setFlagsFromString('--semi-space-growth-factor=1')
 }
 
-/** Bytes of both halves. */
-function sizeOfSpace(): number {
-  for (const { space_name: name, space_size: bytes } of getHeapSpaceStatistics())
-    if (name === SPACE) return bytes
+/**
+ * Bytes that the semi-space in use can hold. `space_size` does not tell that: it counts the other half only while V8
+ * keeps it, and a full collection may release it.
+ */
+function capacityOfHalf(): number {
+  for (const space of getHeapSpaceStatistics())
+    if (space.space_name === SPACE) return space.space_used_size + space.space_available_size
   return 0
 }
