@@ -174,24 +174,28 @@ export class Upkeep {
     })
   }
 
-  #versionToAgree(): string {
+  /** @param agreed the version that an unheard member is taken to have */
+  #versionToAgree(agreed: string | undefined): string {
     const { id, options, roster, moment, holdsV3 } = this.#needs
-    const { version: agreed, members } = roster
+    const { members } = roster
     const own = options.clusterVersion
     return versionToAgree({ id, own, agreed, members, peers: moment.peers, holdsV3: holdsV3?.() === true })
   }
 
-  /** The last member of an update serves only when the version has risen, so that its first client can use v3. */
+  /**
+   * The last member of an update serves only when the version has risen, so that its first client can use v3. It may
+   * know the leader before all members have greeted it, so it expects the unheard ones to be updated too.
+   */
   #awaitsVersion(): boolean {
-    const { roster, moment } = this.#needs
-    if (this.#versionToAgree() === roster.version) return false
+    const { options, roster, moment } = this.#needs
+    if (this.#versionToAgree(options.clusterVersion) === roster.version) return false
     this.#versionAwaitedMs ??= moment.nowMs
     return moment.nowMs - this.#versionAwaitedMs < VERSION_WAIT_MS
   }
 
   #agreeOnVersion(): void {
     const { roster, proposer, log } = this.#needs
-    const version = this.#versionToAgree()
+    const version = this.#versionToAgree(roster.version)
     if (version === roster.version) return
     if (roster.version !== undefined) log(`updating the cluster version from ${roster.version} to ${version}`)
     this.#isVersioning = true

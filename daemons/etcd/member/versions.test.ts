@@ -32,6 +32,36 @@ t.test('the version rises with the last member, and falls when one goes back', a
   t.equal(types.has('ask'), false)
 })
 
+/** Updates a follower last, while the other follower has not greeted. */
+function updateBesideUnheard() {
+  const world = new V3World(THREE, OLD)
+  for (const id of ['a1', 'b2']) world.published(world.restart(id, NEW))
+  world.kill('c3')
+  const leader = world.leader()
+  const unheard = world.nodes.get(leader.id === 'a1' ? 'b2' : 'a1')
+  unheard.version = undefined
+  return { world, unheard, last: world.restart('c3', NEW) }
+}
+
+t.test('the last member serves v3 at once, also if a greeting comes after the leader is known', async t => {
+  const { world, unheard, last } = updateBesideUnheard()
+  let isCapable = false
+  world.until('its start', () => last.member !== undefined)
+  last.member.whenPublished(() => {
+    isCapable = last.member.v3.isCapable
+  })
+  world.until('a leader', () => last.member.leader !== '')
+  world.run(500)
+  unheard.version = '3.5.30'
+  world.published(last)
+  t.equal(isCapable, true)
+})
+
+t.test('the last member serves v2 if that greeting never comes', async t => {
+  const { world, last } = updateBesideUnheard()
+  t.equal(world.published(last).member.clusterVersion, '3.4.0')
+})
+
 t.test('a write that changes nothing keeps the way back open', async t => {
   const world = new V3World()
   const [node] = world.followers()
