@@ -3,6 +3,7 @@ import { availableParallelism, tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import t from 'tap'
+import { DEFAULT_ARCH, OWN_ARCH } from '#lib/architecture.ts'
 import { describeFailure, errorCode, UserError } from '#lib/errors.ts'
 import { Cache } from '../build/cache/host/cache.ts'
 import { usesRefreshedLock } from '../build/deb/host/fallback.ts'
@@ -87,6 +88,12 @@ async function main(args: string[]): Promise<number> {
     throw new UserError(`--minutes must be a number above 0, not '${values.minutes}'`, 'see --help')
   if (values.oldest && values.nearest)
     throw new UserError('--oldest and --nearest are two orders', 'give one')
+
+  if (OWN_ARCH !== DEFAULT_ARCH)
+    throw new UserError(
+      `the tests cannot run on ${OWN_ARCH}`,
+      `use an ${DEFAULT_ARCH} computer, which also tests ${OWN_ARCH}`,
+    )
 
   const proofs = await readProofs(root)
   const all = await findTests(root, proofs)

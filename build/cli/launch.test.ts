@@ -46,7 +46,7 @@ t.test('a Mac runs what neither builds nor boots, on its own Node', async t => {
   for (const words of [['build'], ['ssh', 'core-01', '--', 'ls', '-h']])
     t.match(
       orlop(words, MAC),
-      refused(/^orlop: builds run on Linux x86-64 only, .*`orlop cluster` works here.*\n$/),
+      refused(/^orlop: builds run on Linux on x86-64 or arm64 only, .*`orlop cluster` works here.*\n$/),
     )
   t.match(
     orlop(['cluster'], { ...MAC, versions: { node: '22.1.0' } }),

@@ -3,9 +3,9 @@
 import { spawnSync } from 'node:child_process'
 import { existsSync, readFileSync } from 'node:fs'
 
-/** The program that loads every binary which was built for glibc on x86-64. */
-const LOADER = '/lib64/ld-linux-x86-64.so.2'
-const ELSEWHERE = 'use an x86-64 Linux, such as a server or a cloud machine'
+/** glibc's loader by Node's name of each architecture. This file cannot import the table in daemons/lib. */
+export const LOADERS = { x64: '/lib64/ld-linux-x86-64.so.2', arm64: '/lib/ld-linux-aarch64.so.1' }
+const ELSEWHERE = 'use such a Linux, as on a server or a cloud machine'
 const CANNOT_START = 'the Node that Orlop pins cannot start here'
 const SYSTEMS = { darwin: 'macOS', win32: 'Windows', linux: 'Linux' }
 
@@ -40,21 +40,21 @@ function thisIs(platform, arch) {
   return `this is ${SYSTEMS[platform] || platform} on ${arch}`
 }
 
-/** The refusal for a system or a processor, by Node's names for them; undefined for Linux on x86-64. */
+/** The refusal for a system or a processor, by Node's names for them; undefined for a Linux that builds. */
 export function refusePlatform(platform, arch) {
-  if (platform === 'linux' && arch === 'x64') return undefined
-  const refusal = `builds run on Linux x86-64 only, and ${thisIs(platform, arch)}`
+  if (platform === 'linux' && arch in LOADERS) return undefined
+  const refusal = `builds run on Linux on x86-64 or arm64 only, and ${thisIs(platform, arch)}`
   if (arch === 'ia32') return `${refusal}; install a 64-bit Node on a 64-bit Linux`
-  if (arch !== 'x64')
-    return `${refusal}; ${ELSEWHERE}, or an emulated one (QEMU${platform === 'darwin' ? ' or UTM' : ''}, slow)`
+  if (!(arch in LOADERS)) return `${refusal}; ${ELSEWHERE}, or an emulated one (QEMU, slow)`
   if (platform === 'win32')
     return `${refusal}; run \`wsl --install\`, then install Node in WSL 2 and clone Orlop into your home there`
-  return `${refusal}; run Orlop in a Linux virtual machine (VirtualBox, VMware or Lima), or on a Linux server`
+  return `${refusal}; run Orlop in a Linux virtual machine (Lima, UTM, VirtualBox or VMware), or on a Linux server`
 }
 
 /** The refusal for a host without glibc's loader. It comes before anything is downloaded. */
 export function refuseLoader() {
-  return existsSync(LOADER) ? undefined : adviseOnLibraries(`${LOADER} is missing`, systemId())
+  const loader = LOADERS[process.arch]
+  return existsSync(loader) ? undefined : adviseOnLibraries(`${loader} is missing`, systemId())
 }
 
 /** The refusal for a host on which this Node does not start; undefined when it does. */

@@ -67,7 +67,7 @@ const COMMANDS = {
   free: `df -Pk ${WORK_PLACE} | tail -n 1`,
   used: 'df -Pk / | tail -n 1',
   container: 'systemd-detect-virt -cq || [ -e /.dockerenv ] || [ -e /proc/user_beancounters ] && echo yes',
-  virtual: 'grep -qw hypervisor /proc/cpuinfo && echo yes',
+  virtual: 'grep -qw hypervisor /proc/cpuinfo || systemd-detect-virt -vq && echo yes',
   xen: 'cat /sys/hypervisor/guest_type',
   uefi: '[ -d /sys/firmware/efi ] && echo yes',
   kexec: 'cat /proc/sys/kernel/kexec_load_disabled',

@@ -1,5 +1,6 @@
 // builder.json, format 1. `orlop cluster` writes it on the builder, and each nightly run reads it.
 
+import type { Arch } from '#lib/architecture.ts'
 import type { Report } from '#lib/fixes/report.ts'
 import { DAY_MS } from '../release/time.ts'
 import { windowOf } from './settings.ts'
@@ -11,6 +12,7 @@ export interface Order {
   /** The machine's name, and what it builds. */
   name: string
   id: string
+  architecture?: Arch | undefined
   variant: string
   extensions: string[]
   isQuick: boolean

@@ -1,6 +1,7 @@
 // What `create` and `add` do with each server, or why they do nothing at all. Each server says how far it is, so a
 // command that is typed again needs no journal.
 
+import { ARCHITECTURES, ARCHS, archCalled, DEFAULT_ARCH } from '#lib/architecture.ts'
 import type { ModuleRules } from '../kernel/rules.ts'
 import { parseDestination, type Resolved, SSH_PORT } from './destination.ts'
 import { chooseDisks, type Disk, findDisk, gigabytes, idOf } from './disks.ts'
@@ -179,15 +180,13 @@ export function disksAgain({ disks: ids }: Machine, { disks, orlop }: Facts): Di
   return isWhole ? (found as Disk[]) : undefined
 }
 
-function whyNoJump(facts: Facts, { ownBootId }: Ground): string[] {
+function whyNoJump(facts: Facts, { ownBootId, settings }: Ground): string[] {
   if (facts.bootId === ownBootId) return ['it is this computer']
   if (facts.kind === 'container')
     return ['it is a container, which cannot run a kernel; rent a virtual machine']
   if (facts.kind === 'xen-pv')
     return ['it is a Xen PV guest, which has no boot loader; rent an HVM or KVM one']
-  const reasons: string[] = []
-  if (facts.processor !== 'x86_64')
-    reasons.push(`its processor is ${facts.processor}, and Orlop needs x86_64`)
+  const reasons = whyNotProcessor(facts, settings)
   const memoryMin = isRescue(facts) ? MEMORY_MIN.rescue : MEMORY_MIN.disk
   if (facts.memoryBytes < memoryMin)
     reasons.push(`it has ${Math.floor(facts.memoryBytes / MIB)} MiB of memory, and needs ${memoryMin / MIB}`)
@@ -202,6 +201,19 @@ function whyNoJump(facts: Facts, { ownBootId }: Ground): string[] {
       `its kernel is locked down; turn Secure Boot off, install the provider's Debian, or ${WAY_AROUND}`,
     )
   return reasons
+}
+
+function whyNotProcessor({ processor, isUefi }: Facts, { architecture = DEFAULT_ARCH }: Settings): string[] {
+  const arch = archCalled(processor)
+  if (arch === undefined)
+    return [
+      `its processor is ${processor}, and Orlop needs ${ARCHS.map(one => ARCHITECTURES[one].machine).join(' or ')}`,
+    ]
+  if (arch !== architecture)
+    return [`it is ${arch}, and the cluster is ${architecture}; its builder makes one kind of release`]
+  return isUefi || ARCHITECTURES[arch].hasBios
+    ? []
+    : [`it does not start by UEFI, which Orlop needs on ${arch}`]
 }
 
 function whyNoNetwork({ name, facts: { network }, ownNetwork }: Server, stage: Stage): string[] {

@@ -2,6 +2,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { parseDocument } from 'yaml'
+import { type Arch, parseArch } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
 import { printable } from '#lib/printable.ts'
 import { readYamlSettings } from '#lib/text/yaml-values.ts'
@@ -38,6 +39,8 @@ export interface Machine {
 
 export interface Settings {
   id: string
+  /** Of all its machines. Absent: the default. */
+  architecture?: Arch | undefined
   variant: string
   extensions: string[]
   /** Where releases are made: every night on the update server's machine, or by the computer that runs `update`. */
@@ -82,6 +85,9 @@ export function decodeSettings(text: string, file: string): Settings {
   const machines = listed.names().map(name => decodeMachine(name, listed.object(name), file))
   const settings: Settings = {
     id: top.text('id', /^[0-9a-f]{16}$/, '16 hex digits'),
+    ...(top.has('architecture') && {
+      architecture: parseArch(top.text('architecture'), `${file}: "architecture"`),
+    }),
     variant: top.text('variant', NAME, 'the name of a variant, such as default or metal'),
     extensions: top.texts('extensions'),
     builder: top.text('builder', /^(cluster|here)$/, 'cluster or here') as Settings['builder'],
@@ -156,8 +162,17 @@ export function encodeSettings(settings: Settings, before: string = HEAD): strin
     if (value === undefined) document.deleteIn(path)
     else if (!isDeepStrictEqual(old, value)) document.setIn(path, document.createNode(value))
   }
-  const { id, variant, extensions, builder, updateServer, window, machines } = settings
-  const top = { format: '1', id, variant, extensions, builder, 'update-server': updateServer, window }
+  const { id, architecture, variant, extensions, builder, updateServer, window, machines } = settings
+  const top = {
+    format: '1',
+    id,
+    architecture,
+    variant,
+    extensions,
+    builder,
+    'update-server': updateServer,
+    window,
+  }
   for (const [key, value] of Object.entries(top)) set([key], value)
   if (!document.has('machines')) set(['machines'], {})
   for (const name of Object.keys(document.toJS().machines))

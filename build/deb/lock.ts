@@ -1,3 +1,4 @@
+import { ARCHS, type Arch, archSuffix, DEFAULT_ARCH } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
 import { parseJson } from '#lib/text/json.ts'
 import { type Request, requestHash } from './request.ts'
@@ -22,13 +23,15 @@ export interface LockedPackage {
 export interface LockedNode {
   /** Such as `24.25.1`. */
   version: string
-  /** Of the release's `linux-x64.tar.gz`. */
+  /** Of the release's tarball for the lock's architecture. */
   sha256: string
 }
 
 /** The content of `image/packages.lock.json`: exactly which packages the image and its tools are made of. */
 export interface Lock {
   version: 1
+  /** Absent: the default. */
+  architecture?: Arch
   /** Date of the newest index, seconds since the epoch; also the SOURCE_DATE_EPOCH of what is built. */
   date: number
   /** Identifies the request that was resolved; see `requestHash`. */
@@ -84,6 +87,7 @@ export function parseLock(text: string, fileName: string): Lock {
     throw bad(error.message.slice(fileName.length).replace(/^:? /, ''))
   }
   if (typeof lock !== 'object' || lock === null || lock.version !== 1) throw bad('is not a version 1 lock')
+  if (!ARCHS.includes(archOf(lock))) throw bad(`architecture must be ${ARCHS.join(' or ')}`)
   if (!isDate(lock.date)) throw bad('date must be a number of seconds')
   if (typeof lock.request !== 'string') throw bad('request must be a string')
   if (!Array.isArray(lock.suites)) throw bad('suites must be a list')
@@ -124,6 +128,16 @@ export function parseLock(text: string, fileName: string): Lock {
   return lock
 }
 
+/** The architecture of a lock's packages. */
+export function archOf(lock: Pick<Lock, 'architecture'>): Arch {
+  return lock.architecture ?? DEFAULT_ARCH
+}
+
+/** The path of an architecture's lock, in a checkout or in the user's own folder. */
+export function lockPath(arch?: Arch): string {
+  return `image/packages${archSuffix(arch, '.')}.lock.json`
+}
+
 /** Whether a value is the version of a release of Node, such as `24.1.0`. */
 export function isNodeVersion(value: unknown): value is string {
   return typeof value === 'string' && NODE_VERSION.test(value)
@@ -150,6 +164,7 @@ export function unknownKeys(lock: Lock): string[] {
       lock,
       [
         'version',
+        'architecture',
         'date',
         'request',
         'suites',
@@ -195,6 +210,7 @@ export function formatLock(lock: Lock): string {
   return [
     '{',
     '  "version": 1,',
+    ...(lock.architecture === undefined ? [] : [`  "architecture": "${lock.architecture}",`]),
     `  "date": ${lock.date},`,
     `  "request": ${JSON.stringify(lock.request)},`,
     `  "suites": [\n${lines(suites, '    ')}\n  ],`,

@@ -1,10 +1,11 @@
 import { createHash } from 'node:crypto'
+import { type Arch, DEFAULT_ARCH } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
-import { parseJson } from '#lib/text/json.ts'
+import { parseForArch } from '../for-arch.ts'
 
 /** The content of `image/packages.json`: the packages by their purpose, and where they come from. */
 export interface Request {
-  /** Debian's name of the machine type, such as `amd64`. */
+  /** Debian's name of the architecture. */
   architecture: string
   suites: SuiteRequest[]
   groups: Record<string, GroupRequest>
@@ -42,18 +43,18 @@ const PATTERN = /^[a-z0-9][a-z0-9+.-]*\*?$/
 const SUITE_NAME = /^[a-z][a-z0-9-]*$/
 
 /**
- * Parses `image/packages.json`.
+ * Parses `image/packages.json` for an architecture.
  *
  * @throws UserError naming the file and the key that is wrong
  */
-export function parseRequest(text: string, fileName: string): Request {
-  const data = parseJson(text, fileName)
+export function parseRequest(text: string, fileName: string, arch: Arch = DEFAULT_ARCH): Request {
+  const data = parseForArch(text, fileName, arch)
   const reader = new Reader(fileName)
   const { architecture, suites, groups } = reader.record(data, '', ['architecture', 'suites', 'groups'])
   if (!Array.isArray(suites) || suites.length === 0)
     throw reader.error('suites', 'must be a list with an item')
   const result: Request = {
-    architecture: reader.string(architecture, 'architecture', SUITE_NAME),
+    architecture: reader.string(architecture ?? arch, 'architecture', SUITE_NAME),
     suites: suites.map((suite, index) => parseSuite(reader, suite, `suites[${index}]`)),
     groups: {},
   }

@@ -1,3 +1,4 @@
+import { ARCHITECTURES, type Arch, DEFAULT_ARCH } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
 import type { Recipe } from '../rootfs/recipe.ts'
 import { type Gpt, type GptPartition, SECTOR } from './gpt.ts'
@@ -7,12 +8,12 @@ import { derivedUuid } from './uuid.ts'
 export const LABELS = ['BIOS', 'ESP', 'ROOT-A', 'ROOT-B', 'OEM', 'STATE'] as const
 export type Label = (typeof LABELS)[number]
 
-/** Partition type GUIDs by label. ROOT has the type of x86-64 roots in the Discoverable Partitions Specification. */
+/** Partition type GUIDs by label. Each architecture has its own for ROOT; these are the default's. */
 export const TYPES: Record<Label, string> = {
   BIOS: '21686148-6449-6E6F-744E-656564454649',
   ESP: 'C12A7328-F81F-11D2-BA4B-00A0C93EC93B',
-  'ROOT-A': '4F68BCE3-E8CD-4DB1-96E7-FBCAF984B709',
-  'ROOT-B': '4F68BCE3-E8CD-4DB1-96E7-FBCAF984B709',
+  'ROOT-A': ARCHITECTURES[DEFAULT_ARCH].rootType,
+  'ROOT-B': ARCHITECTURES[DEFAULT_ARCH].rootType,
   OEM: '0FC63DAF-8483-4772-8E79-3D69D8477DE4',
   STATE: '0FC63DAF-8483-4772-8E79-3D69D8477DE4',
 }
@@ -37,7 +38,7 @@ export interface Layout {
  * Lays the disk out.
  * @param seed what the identities of disk and partitions follow from: the content of the image
  */
-export function planLayout(sizes: Recipe['sizes'], seed: string): Layout {
+export function planLayout(sizes: Recipe['sizes'], seed: string, arch: Arch = DEFAULT_ARCH): Layout {
   const bytes: Record<Label, number> = {
     BIOS: BIOS_SIZE,
     ESP: sizes.esp,
@@ -55,7 +56,7 @@ export function planLayout(sizes: Recipe['sizes'], seed: string): Layout {
       throw new UserError(`partition ${label}: ${size} bytes are not whole MiB`)
     parts[label] = { offset, size }
     partitions.push({
-      type: TYPES[label],
+      type: label.startsWith('ROOT') ? ARCHITECTURES[arch].rootType : TYPES[label],
       uuid: derivedUuid(seed, `partition ${label}`),
       name: label,
       firstLba: offset / SECTOR,

@@ -1,3 +1,4 @@
+import type { Arch } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
 import { EXTENSION_NAME } from '../../update-engine/extensions/document.ts'
 import { NEED } from '../../update-engine/extensions/needs.ts'
@@ -21,8 +22,8 @@ export interface ExtensionRecipe extends ExtensionRequest {
 }
 
 /** Parses the recipe of an extension. @throws UserError naming the file and the key */
-export function parseExtensionRecipe(text: string, file: string): ExtensionRecipe {
-  const top = parseStrict(text, file)
+export function parseExtensionRecipe(text: string, file: string, arch?: Arch): ExtensionRecipe {
+  const top = parseStrict(text, file, arch)
   const excluded = top.has('exclude') ? top.object('exclude') : undefined
   const recipe = {
     summary: top.text('summary', /^[^\p{Cc}]{1,120}$/u, 'one line of at most 120 characters'),

@@ -30,7 +30,7 @@ export interface DiscRequest {
   /** Path (with slashes) → size in bytes, in disc order. */
   files: ReadonlyMap<string, number>
   /** Files that firmware starts. */
-  boot: { bios: string; uefi: string }
+  boot: { bios?: string | undefined; uefi: string }
 }
 
 export interface DiscLayout {
@@ -134,10 +134,11 @@ function encodeBootRecord(): Buffer {
   return bytes
 }
 
-/** The catalogue holds a validation entry, the BIOS entry, and a section with the UEFI entry. */
+/** The catalogue holds a validation entry, the BIOS entry, and a section with the UEFI entry; or that entry alone. */
 function encodeCatalogue({ boot, files }: DiscRequest, sectors: ReadonlyMap<string, number>): Buffer {
   const bytes = Buffer.alloc(4 * 32)
   bytes[0] = 1
+  if (boot.bios === undefined) bytes[1] = UEFI
   bytes.writeUInt16LE(0xaa55, 30)
   let sum = 0
   for (let at = 0; at < 32; at += 2) sum += bytes.readUInt16LE(at)
@@ -147,9 +148,11 @@ function encodeCatalogue({ boot, files }: DiscRequest, sectors: ReadonlyMap<stri
     bytes.writeUInt16LE(count, at + 6)
     bytes.writeUInt32LE(sectors.get(path)!, at + 8)
   }
-  entry(32, boot.bios, BIOS_SECTORS)
-  bytes.set([0x91, UEFI, 1, 0], 64)
-  entry(96, boot.uefi, files.get(boot.uefi)! / 512)
+  if (boot.bios !== undefined) {
+    entry(32, boot.bios, BIOS_SECTORS)
+    bytes.set([0x91, UEFI, 1, 0], 64)
+  }
+  entry(boot.bios === undefined ? 32 : 96, boot.uefi, files.get(boot.uefi)! / 512)
   return bytes
 }
 

@@ -1,14 +1,15 @@
 import { createHash } from 'node:crypto'
 import { stat } from 'node:fs/promises'
 import { join } from 'node:path'
+import { type Arch, archSuffix } from '#lib/architecture.ts'
 import { replaceFile } from '#lib/host/durable.ts'
 import type { Progress } from '#lib/progress.ts'
 import type { Binary } from '../bundle/host/binary.ts'
 import type { Cache } from '../cache/host/cache.ts'
-import { fetchImageOrRefresh } from '../deb/host/fallback.ts'
-import { ignoredFiles, LOCK, readLock } from '../deb/host/repository.ts'
+import { fetchImageOrRefresh, lockOfTools } from '../deb/host/fallback.ts'
+import { ignoredFiles, readLock } from '../deb/host/repository.ts'
 import { type Supply, supplyOf } from '../deb/host/supply.ts'
-import type { Lock } from '../deb/lock.ts'
+import { archOf, type Lock, lockPath } from '../deb/lock.ts'
 import { type ImageFiles, imagesOf, writeImages } from '../disk/host/images.ts'
 import type { Format, Kit } from '../formats/host/formats.ts'
 import { fileBlob } from '../fs/host/blob.ts'
@@ -26,7 +27,6 @@ import type { Content } from '../rootfs/entry.ts'
 import { BINARY_PATH, composeRoot, type Root, SBOM_PATH } from '../rootfs/host/compose.ts'
 import { readContent } from '../rootfs/host/read-content.ts'
 import { treeDigest } from '../rootfs/host/texts.ts'
-import type { Recipe } from '../rootfs/recipe.ts'
 import { signSlot } from '../secure-boot/host/slot.ts'
 import type { Owner } from '../secure-boot/owner.ts'
 import { signProgram } from '../secure-boot/program.ts'
@@ -64,6 +64,8 @@ export interface BuildOptions {
   encryptsState?: boolean
   /** The version of the image. Defaults to that of package.json. */
   version?: string | undefined
+  /** The machines' architecture; by default that of `lock`, else the default one. */
+  arch?: Arch | undefined
   /** Name of a file in image/variants; by default the image is that of image/ itself. */
   variant?: string | undefined
   /** Signs what machines with Secure Boot start, so that they start nothing else. */
@@ -142,6 +144,7 @@ export async function buildSlot(options: Omit<BuildOptions, 'out'>): Promise<Slo
   const { recipe, words } = system.inputs
   const slot = {
     version: recipe.version,
+    arch: system.inputs.arch,
     variant: options.variant,
     root,
     vmlinuz: system.vmlinuz,
@@ -165,21 +168,27 @@ export interface Prepared {
 export async function prepareSystem(options: Omit<BuildOptions, 'out'>): Promise<Prepared> {
   const { root, cache, progress, signal } = options
   const keyring = await openKeys(options.keys ?? keysFolder())
-  const inputs = await readInputs(root, options.version, options.variant)
+  const inputs = await readInputs(
+    root,
+    options.version,
+    options.variant,
+    options.lock ? archOf(options.lock) : options.arch,
+  )
   if (keyring.root.isForDevelopment) inputs.recipe.variant = 'development keys'
-  const { variant } = inputs
+  const { variant, arch } = inputs
   if (options.encryptsState && variant) checkCanEncrypt(variant)
   const { mayRefresh = false } = options
   const note = noteOnce(progress)
   for (const line of await ignoredFiles(root)) note(line)
-  const tracked = options.lock ?? (await readLock(root, { variant, maySubstitute: mayRefresh, note }))
+  const tracked = options.lock ?? (await readLock(root, { arch, variant, maySubstitute: mayRefresh, note }))
   const supply = supplyOf(root, options)
-  const all = mayRefresh
-    ? await fetchImageOrRefresh(tracked, variant, { root, cache, progress, signal, supply })
-    : tracked
+  const fallback = { root, cache, progress, signal, supply }
+  const all = mayRefresh ? await fetchImageOrRefresh(tracked, variant, fallback) : tracked
   const lock = variant ? variantLock(all, variant) : all
+  // A given lock is a refreshed one, so its tools may be too.
+  const toolsLock = await lockOfTools(lock, mayRefresh || options.lock !== undefined, fallback)
   const { context, ...parts } = await prepareParts(
-    { root, lock, inputs, isOutline: options.isOutline === true },
+    { root, lock, toolsLock, inputs, isOutline: options.isOutline === true },
     { cache, mirrors: supply(lock), progress, signal },
   )
   const composed = await composeSystem(root, lock, inputs, parts)
@@ -194,7 +203,7 @@ export async function prepareSystem(options: Omit<BuildOptions, 'out'>): Promise
     content: { kind: 'bytes', bytes: keyring.newest.bytes },
   })
   const { names, microcode } = parts.firmware
-  const kind = all !== tracked ? 'refreshed' : holderOf(root, LOCK) === root ? 'shipped' : 'own'
+  const kind = all !== tracked ? 'refreshed' : holderOf(root, lockPath(arch)) === root ? 'shipped' : 'own'
   checkFirmware(composed.tree, { names: names.all, inputs, lock: kind }, note)
   const initrd: InitrdParts = {
     busybox: parts.busybox,
@@ -229,7 +238,7 @@ async function composeSystem(root: string, lock: Lock, inputs: Inputs, parts: Pa
         name: 'node',
         version: binary.nodeVersion,
         licence: 'MIT',
-        purl: nodePurl(binary.nodeVersion, replacingNode(lock.node)),
+        purl: nodePurl(binary.nodeVersion, replacingNode(lock.node), inputs.arch),
       },
       ...(binary.libraries ?? []).map(one => ({
         ...one,
@@ -268,7 +277,7 @@ async function writeSystem(
   const microcodeBytes = system.initrd.microcode ? sizeOf(system.initrd.microcode) : 0
   const slot = { version: recipe.version, root, vmlinuz, initrd, microcodeBytes }
   const slots = options.bothSlots ? { a: slot, b: slot } : { a: slot }
-  const released = imageName(recipe, options)
+  const released = imageName(inputs, options)
   const quick = `${released}-quick`
   const name = isQuick ? quick : released
   const identity = identityOf(system)
@@ -278,6 +287,7 @@ async function writeSystem(
       name,
       identity,
       disk: {
+        arch: inputs.arch,
         sizes: recipe.sizes,
         slots,
         grubConfig,
@@ -292,7 +302,7 @@ async function writeSystem(
     context,
   )
   const { out, boxUrl } = options
-  const parts = { root: options.root, out, name, key, raw: images.raw, slot, time, boxUrl }
+  const parts = { root: options.root, out, name, key, arch: inputs.arch, raw: images.raw, slot, time, boxUrl }
   const kits = await makeKits(options.kits ?? [], parts, context)
   const sbom = join(options.out, `${name}.spdx.json`)
   await replaceFile(sbom, composed.sbom)
@@ -350,10 +360,10 @@ export function identityOf({ inputs, composed, initrd, vmlinuz }: System): strin
     .digest('hex')
 }
 
-/** `orlop-0.1.0`, `orlop-minimal-0.1.0`; with both slots filled it is another image and gets another name. */
-function imageName(recipe: Recipe, options: BuildOptions): string {
+/** `orlop-0.1.0`, `orlop-minimal-0.1.0-arm64`; with both slots filled it is another image and gets another name. */
+function imageName({ recipe, arch }: Inputs, options: BuildOptions): string {
   const variant = options.variant === undefined ? '' : `-${options.variant}`
-  return `${recipe.id}${variant}-${recipe.version}${options.bothSlots ? '-both-slots' : ''}${options.owner ? '-secure-boot' : ''}${options.encryptsState ? '-encrypted' : ''}`
+  return `${recipe.id}${variant}-${recipe.version}${archSuffix(arch)}${options.bothSlots ? '-both-slots' : ''}${options.owner ? '-secure-boot' : ''}${options.encryptsState ? '-encrypted' : ''}`
 }
 
 /** SHA-256 of a file, for people who compare builds. */

@@ -1,3 +1,4 @@
+import { type Arch, DEFAULT_ARCH } from '#lib/architecture.ts'
 import { applyArguments } from '#lib/kernel-arguments.ts'
 import { checkVersion } from '../../update-engine/release/version.ts'
 import { parseCommandLineWords } from '../kernel/cmdline.ts'
@@ -21,16 +22,22 @@ export type Inputs = Awaited<ReturnType<typeof readInputs>>
  * @param variantId of a file in image/variants; absent: the default image
  * @throws UserError that names the file
  */
-export async function readInputs(root: string, version?: string, variantId?: string) {
-  const read = async <T>(name: string, parse: (text: string, file: string) => T): Promise<T> =>
-    parse(await readData(root, name), name)
+export async function readInputs(
+  root: string,
+  version?: string,
+  variantId?: string,
+  arch: Arch = DEFAULT_ARCH,
+) {
+  const read = async <T>(name: string, parse: (text: string, file: string, arch: Arch) => T): Promise<T> =>
+    parse(await readData(root, name), name, arch)
   const recipe = await read('image/recipe.json', parseRecipe)
-  const variant = variantId === undefined ? undefined : await readVariant(root, variantId)
+  const variant = variantId === undefined ? undefined : await readVariant(root, variantId, arch)
   const modules = await read('kernel-config/modules.json', parseModuleRules)
   const words = await read('kernel-config/cmdline.json', parseCommandLineWords)
   const own = recipe.version ?? (await read('package.json', versionOf))
   const whole: Recipe = { ...recipe, version: checkVersion(version ?? own, 'the version of an image') }
   return {
+    arch,
     variant,
     recipe: variant ? variantRecipe(whole, variant) : whole,
     modules: variant ? variantModules(modules, variant) : modules,

@@ -1,15 +1,17 @@
+import { OWN_ARCH } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
 import type { Progress } from '#lib/progress.ts'
-import { type Binary, buildBinary, outlineBinary } from '../bundle/host/binary.ts'
+import { type Binary, buildBinary, type OtherNode, outlineBinary } from '../bundle/host/binary.ts'
 import type { Cache } from '../cache/host/cache.ts'
 import { fetchPackages, type Servers } from '../deb/host/fetch.ts'
 import { XZ_ARGUMENTS } from '../deb/host/native-xz.ts'
 import { type PackageContents, unpackPackages } from '../deb/host/unpack.ts'
-import { firmwareOf, type Lock, packagesOf } from '../deb/lock.ts'
+import { archOf, firmwareOf, type Lock, lockPath, packagesOf } from '../deb/lock.ts'
 import { selectModules } from '../kernel/host/modules.ts'
 import { checkKernelConfig } from '../kernel/options.ts'
 import { type KernelParts, kernelParts } from '../kernel/package.ts'
 import { nodeToPack } from '../node/host/locked.ts'
+import { pinnedNodeOf } from '../node/host/npm.ts'
 import type { Content, FileEntry, TreeEntry } from '../rootfs/entry.ts'
 import { readContent } from '../rootfs/host/read-content.ts'
 import { together } from '../together.ts'
@@ -17,8 +19,8 @@ import { Tools } from '../tools/host/tools.ts'
 import { type Firmware, prepareFirmware } from './firmware.ts'
 import type { Inputs } from './inputs.ts'
 
-/** No part depends on the accounts. */
-type PartInputs = Omit<Inputs, 'accounts'> & Partial<Pick<Inputs, 'accounts'>>
+/** No part depends on the accounts, and the lock tells the architecture. */
+type PartInputs = Omit<Inputs, 'accounts' | 'arch'> & Partial<Inputs>
 
 export interface BuildContext {
   cache: Cache
@@ -42,26 +44,33 @@ export interface Parts {
 
 /** Fetches, unpacks and packs whatever the cache lacks of the parts. */
 export async function prepareParts(
-  request: { root: string; lock: Lock; inputs: PartInputs; isOutline?: boolean },
+  request: { root: string; lock: Lock; inputs: PartInputs; isOutline?: boolean; toolsLock?: Lock },
   without: Omit<BuildContext, 'tools'>,
 ): Promise<Parts & { context: BuildContext }> {
-  const { root, lock, inputs } = request
+  const { root, lock, inputs, toolsLock = lock } = request
+  const arch = archOf(lock)
   const groups = ['root', 'kernel', 'initrd'] as const
   const wanted = new Map(groups.flatMap(group => packagesOf(lock, group)).map(item => [item.sha256, item]))
   // The tools' packages are included, so that everything is fetched, or reported missing, in one go.
   const debs = await fetchPackages(
-    [...wanted.values(), ...firmwareOf(lock), ...packagesOf(lock, 'tools')],
+    [...wanted.values(), ...firmwareOf(lock), ...packagesOf(toolsLock, 'tools')],
     without,
   )
-  const context = { ...without, tools: await Tools.open(lock, without) }
+  const context = { ...without, tools: await Tools.open(toolsLock, without) }
   const xz = context.tools.command('xz', XZ_ARGUMENTS)
   const unpack = (group: string, title: string, signal: AbortSignal): Promise<PackageContents[]> =>
     unpackPackages(packagesOf(lock, group), debs, { ...context, xz, title, signal })
   const { binary, rest } = await together(without.signal, {
-    binary: signal =>
-      request.isOutline
-        ? outlineBinary(root)
-        : buildBinary({ root, ...context, signal, node: nodeToPack(lock.node, { ...context, signal }) }),
+    binary: async signal => {
+      const source = { ...context, arch, signal }
+      const node =
+        nodeToPack(lock.node, source) ?? (arch === OWN_ARCH ? undefined : await pinnedNodeOf(arch, source))
+      if (!request.isOutline) return await buildBinary({ root, ...source, node })
+      return await outlineBinary(
+        root,
+        node && arch !== OWN_ARCH ? await plainNode(node, context.cache) : undefined,
+      )
+    },
     rest: async signal => {
       // The kernel goes first, because indexing its modules is the longest step and uses only one processor.
       const kernel = await unpack('kernel', 'the kernel', signal)
@@ -80,6 +89,11 @@ export async function prepareParts(
   return { binary, ...rest, context }
 }
 
+/** An outline is checked for the libraries that its Node needs, so this host's cannot stand for a foreign one. */
+async function plainNode(node: OtherNode, cache: Cache): Promise<{ version: string; path: string }> {
+  return { version: node.version, path: await cache.entry('node', `${node.sha256}-plain`, node.write) }
+}
+
 async function prepareKernel(
   contents: PackageContents[],
   inputs: PartInputs,
@@ -88,7 +102,7 @@ async function prepareKernel(
   const found = contents.find(item => item.entries.some(entry => entry.path.startsWith('boot/vmlinuz-')))
   if (found === undefined) {
     throw new UserError(
-      'group kernel of image/packages.lock.json holds no kernel',
+      `group kernel of ${lockPath(inputs.arch)} holds no kernel`,
       'run `npm run orlop -- lock`',
     )
   }

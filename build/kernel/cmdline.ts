@@ -1,12 +1,13 @@
+import type { Arch } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
-import { parseJson } from '#lib/text/json.ts'
+import { parseForArch } from '../for-arch.ts'
 
-/** The longest command line that an x86 kernel accepts: COMMAND_LINE_SIZE minus the terminator. */
+/** The longest command line that the kernel accepts: COMMAND_LINE_SIZE minus the terminator. */
 export const COMMAND_LINE_BYTES = 2047
 
 /** Reads `kernel-config/cmdline.json` into the words of the command line, in order. */
-export function parseCommandLineWords(text: string, file: string): string[] {
-  const data = parseJson(text, file)
+export function parseCommandLineWords(text: string, file: string, arch?: Arch): string[] {
+  const data = parseForArch(text, file, arch)
   if (!Array.isArray(data)) throw new UserError(`${file}: must be a list`)
   return data.map((item: unknown, index) => {
     const { word, why, ...rest } = (item ?? {}) as Record<string, unknown>

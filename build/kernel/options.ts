@@ -1,5 +1,6 @@
+import type { Arch } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
-import { parseJson } from '#lib/text/json.ts'
+import { parseForArch } from '../for-arch.ts'
 import { nearest } from './nearest.ts'
 
 /** Options with the reason for them, without the prefix `CONFIG_`. */
@@ -21,8 +22,8 @@ export interface OptionRules {
 const SECTIONS = ['required', 'builtin', 'forbidden'] as const
 
 /** Reads the rules; `file` is named in errors. */
-export function parseOptionRules(text: string, file: string): OptionRules {
-  const data = parseJson(text, file)
+export function parseOptionRules(text: string, file: string, arch?: Arch): OptionRules {
+  const data = parseForArch(text, file, arch)
   if (typeof data !== 'object' || data === null || Array.isArray(data))
     throw new UserError(`${file}: must be an object`)
   const object = data as Record<string, unknown>

@@ -1,5 +1,6 @@
+import type { Arch } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
-import { parseJson } from '#lib/text/json.ts'
+import { parseForArch } from '../for-arch.ts'
 import { checkPatterns, compileGlob, expandBraces, isGlob } from '../rootfs/glob.ts'
 import type { FirmwareWaiver } from './firmware.ts'
 import { closeOverDependencies, type ModuleIndex, moduleName } from './index.ts'
@@ -37,8 +38,8 @@ export interface ModuleRules {
 }
 
 /** Reads `kernel-config/modules.json`; `file` is named in errors. */
-export function parseModuleRules(text: string, file: string): ModuleRules {
-  const data = parseJson(text, file)
+export function parseModuleRules(text: string, file: string, arch?: Arch): ModuleRules {
+  const data = parseForArch(text, file, arch)
   const object = asObject(data, file)
   rejectUnknown(object, ['image', 'initrd', 'waivedFirmware'], file)
   const rules = {

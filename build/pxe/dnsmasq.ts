@@ -1,20 +1,20 @@
+import { ARCHITECTURES, type Arch, DEFAULT_ARCH } from '#lib/architecture.ts'
+
 export interface Card {
   name: string
   address: string
   netmask: string
 }
 
-/** Client architectures of the PXE standard, and which iPXE of Debian's package starts each. */
-const LOADERS = { x86PC: 'undionly.kpxe', BC_EFI: 'snponly.efi', 'X86-64_EFI': 'snponly.efi' }
 const LOADERS_FOLDER = '/usr/lib/ipxe'
 
 /**
  * The configuration by which dnsmasq sends machines to the boot server. It gives out no addresses: the DHCP server that
  * is there already does.
  */
-export function dnsmasqConfig(card: Card, port: number): string {
+export function dnsmasqConfig(card: Card, port: number, arch: Arch = DEFAULT_ARCH): string {
   const network = networkOf(card.address, card.netmask)
-  const kinds = Object.entries(LOADERS)
+  const kinds = Object.entries(ARCHITECTURES[arch].pxeLoaders)
   return [
     '# Sends machines that start from the network to `orlop pxe`, beside the DHCP server that is there.',
     `# Needs Debian's packages dnsmasq and ipxe.`,

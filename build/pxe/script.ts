@@ -1,3 +1,4 @@
+import { type Arch, consoleWords } from '#lib/architecture.ts'
 import type { Caller, Profile } from './machines.ts'
 
 /** The inputs of a script apart from the machine's profile. */
@@ -6,10 +7,9 @@ export interface Place {
   base: string
   /** The name of the image, such as `orlop-0.1.0`. */
   image: string
+  arch?: Arch | undefined
 }
 
-/** The same parameters as on an image's disk, except that the initial file system needs room for the root image. */
-export const MEMORY_WORDS = 'rootfstype=ramfs console=tty0 console=ttyS0,115200n8 panic=5 quiet loglevel=4 ro'
 /** Seconds that a message stays on a screen before the machine tries its next device. */
 const MESSAGE_SECONDS = 30
 
@@ -28,6 +28,11 @@ export function firstScript(base: string): string {
   )
 }
 
+/** The same parameters as on an image's disk, except that the initial file system needs room for the root image. */
+export function memoryWords(arch?: Arch): string {
+  return `rootfstype=ramfs console=tty0 ${consoleWords(arch)} panic=5 quiet loglevel=4 ro`
+}
+
 /** The script of one machine. */
 export function machineScript(profile: Profile, caller: Caller, place: Place): string {
   return profile.boot === 'disk' ? diskScript() : kernelScript(profile, caller, place)
@@ -43,8 +48,8 @@ function diskScript(): string {
   )
 }
 
-function kernelScript(profile: Profile, caller: Caller, { base, image }: Place): string {
-  const words = [`initrd=${image}.initrd`, MEMORY_WORDS, ...configuration(profile, caller, base)]
+function kernelScript(profile: Profile, caller: Caller, { base, image, arch }: Place): string {
+  const words = [`initrd=${image}.initrd`, memoryWords(arch), ...configuration(profile, caller, base)]
   if (profile.hostname !== undefined) words.push(`systemd.hostname=${profile.hostname}`)
   if (profile.kernel !== '') words.push(profile.kernel)
   return lines(

@@ -5,6 +5,7 @@ import { UserError } from '#lib/errors.ts'
 import { groupOfExtension } from '../deb/extensions.ts'
 import { FIRMWARE, type Lock, type LockedPackage } from '../deb/lock.ts'
 import { compareVersions } from '../deb/version.ts'
+import { TARGET_GROUP } from '../tools/cross.ts'
 import { variantLock } from '../variants/lock.ts'
 import type { Variant } from '../variants/variant.ts'
 
@@ -34,7 +35,7 @@ export interface SourceChange {
 
 const SHIPPED_GROUPS = ['root', 'kernel', 'initrd', FIRMWARE]
 /** The groups of image/packages.json that a release needs. Those of tests must not be able to stop one. */
-export const NEEDED_GROUPS = [...SHIPPED_GROUPS, 'tools', 'takeover']
+export const NEEDED_GROUPS = [...SHIPPED_GROUPS, 'tools', TARGET_GROUP, 'takeover']
 
 /** `contentsOf` picks the packages that reach machines. */
 export function contentsOf(lock: Lock, { variant, extensions }: Use, node: string): Contents {

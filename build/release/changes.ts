@@ -15,8 +15,8 @@ import { compareVersions, VERSION } from '../../update-engine/release/version.ts
 import { type ChannelEdit, withTerms } from './next-channel.ts'
 
 export const CHANGE_TYPE = 'application/vnd.orlop.change+json'
-/** The folder of a release folder that has the changes, by channel. Machines never read it. */
-export const CHANGES_FOLDER = `change/${ARCH}`
+/** The changes of the default architecture. */
+export const CHANGES_FOLDER: string = changesFolder()
 
 /** A channel lists this many of its latest changes. It includes all earlier ones. */
 const LISTED_MAX = 256
@@ -26,6 +26,8 @@ const ID = /^\d{1,16}-[0-9a-f]{32}$/
 export interface Change {
   type: 'change'
   channel: string
+  /** Absent: the default. */
+  arch?: string
   /** Orders the changes: seconds since 1970, or the highest number plus 1. It is 0 for what the channel had before. */
   number: number
   /** A release that the channel offers already stays as it is. */
@@ -43,6 +45,11 @@ export interface NamedChange {
   change: Change
 }
 
+/** The folder of a release folder that has an architecture's changes, by channel. Machines never read it. */
+export function changesFolder(arch: string = ARCH): string {
+  return `change/${arch}`
+}
+
 /** Parses a document whose signatures the caller has verified. @throws UserError */
 export function decodeChange(payload: Uint8Array, what: string): NamedChange {
   const fields = new Fields(parseStrict(payload, what), what)
@@ -55,6 +62,7 @@ export function decodeChange(payload: Uint8Array, what: string): NamedChange {
     revoke: fields.texts('revoke', VERSIONS_MAX, VERSION, 'a version'),
     minRollbackIndex: fields.integer('minRollbackIndex', 0),
   }
+  if (fields.has('arch')) change.arch = fields.text('arch', /^[a-z0-9_]{1,32}$/, 'an architecture')
   if (fields.has('terms'))
     change.terms = readOffered((parseStrict(payload, what) as Change).terms, `${what}: terms`)
   return { id: `${change.number}-${createHash('sha256').update(payload).digest('hex').slice(0, 32)}`, change }
@@ -119,6 +127,7 @@ export function changeOf(
   const change: Change = {
     type: 'change',
     channel: after.channel,
+    ...archField(after.arch),
     number,
     add: after.releases.filter(({ version }) => add.includes(version)),
     remove: [...new Set([...remove, ...dropped])].filter(version => !revoke.includes(version)),
@@ -141,7 +150,7 @@ export function changeOf(
  * @param revoked the versions whose revocation no change of any channel records
  */
 export function baselineOf(
-  { channel, releases, minRollbackIndex }: Channel,
+  { channel, arch, releases, minRollbackIndex }: Channel,
   changes: readonly NamedChange[],
   revoked: readonly string[],
 ): Change | undefined {
@@ -150,6 +159,7 @@ export function baselineOf(
   const change: Change = {
     type: 'change',
     channel,
+    ...archField(arch),
     number: 0,
     add: releases.filter(({ version }) => !added.has(version)),
     remove: [],
@@ -157,6 +167,10 @@ export function baselineOf(
     minRollbackIndex: isRecorded ? 0 : minRollbackIndex,
   }
   return isEmpty(change) ? undefined : change
+}
+
+function archField(arch: string): Pick<Change, 'arch'> {
+  return arch === ARCH ? {} : { arch }
 }
 
 function isEmpty({ add, remove, revoke, terms, minRollbackIndex }: Change): boolean {

@@ -67,7 +67,7 @@ export function nextChannel(
     // The version follows the clock, so that it still rises after the folder was lost and recreated.
     version: Math.max((before?.version ?? 0) + 1, Math.floor(nowMs / 1000)),
     channel: name,
-    arch: ARCH,
+    arch: before?.arch ?? ARCH,
     created: timeText(nowMs),
     expires: timeText(nowMs + edit.days * DAY_MS),
     minRollbackIndex,

@@ -12,9 +12,6 @@ export interface Elf {
   runpath: string[]
 }
 
-/** e_machine of x86-64. */
-export const MACHINE_X86_64 = 62
-
 const HEADER_BYTES = 64
 const PROGRAM_HEADERS_MAX = 128
 /** A file with a larger dynamic section or string table counts as broken. */

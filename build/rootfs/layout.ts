@@ -1,3 +1,4 @@
+import type { Arch } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
 import type { Accounts } from './accounts.ts'
 import type { Content } from './entry.ts'
@@ -16,8 +17,8 @@ export interface Layout {
 }
 
 /** Parses image/layout.json. Modes are octal texts such as "0755"; every item may have a `reason`. */
-export function parseLayout(text: string, file: string): Layout {
-  const top = parseStrict(text, file)
+export function parseLayout(text: string, file: string, arch?: Arch): Layout {
+  const top = parseStrict(text, file, arch)
   const each = <T>(key: string, read: (item: StrictObject) => T): T[] =>
     top.objects(key).map(item => {
       const result = read(item)

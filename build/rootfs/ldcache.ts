@@ -6,12 +6,9 @@ export interface CachedLibrary {
   name: string
   /** The absolute path. */
   path: string
-  /** The library's type; see FLAGS_X86_64. */
+  /** The library's type; see `libraryFlags` of an architecture. */
   flags: number
 }
-
-/** ELF, glibc 2, 64-bit x86: FLAG_ELF_LIBC6 | FLAG_X8664_LIB64 of glibc's ldconfig.h. */
-export const FLAGS_X86_64 = 0x0303
 
 // Layout, from glibc's sysdeps/generic/dl-cache.h (struct cache_file_new), all little-endian:
 //   0  "glibc-ld.so.cache" "1.1"      20 u32 number of libraries        24 u32 bytes of strings

@@ -1,3 +1,4 @@
+import type { Arch } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
 import { expandBraces } from './glob.ts'
 import { parseStrict } from './strict.ts'
@@ -18,8 +19,8 @@ export interface PruneRule {
  * Parses image/prune.json:
  * `{ "rules": [{ "remove": […], "keep"?: […], "reason": "…", "optional"?: true, "extensions"?: true }] }`.
  */
-export function parsePruneRules(text: string, file: string): PruneRule[] {
-  const top = parseStrict(text, file)
+export function parsePruneRules(text: string, file: string, arch?: Arch): PruneRule[] {
+  const top = parseStrict(text, file, arch)
   const rules = top.objects('rules').map(item => {
     const rule = {
       remove: item.patterns('remove'),

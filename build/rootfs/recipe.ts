@@ -1,3 +1,4 @@
+import type { Arch } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
 import { VERSION } from '../../update-engine/release/version.ts'
 import { parseStrict, type StrictObject } from './strict.ts'
@@ -48,8 +49,8 @@ const SIZES_MIB = { esp: [40, 1024], slot: [64, 16384], oem: [4, 4096], state: [
  *
  * @throws UserError naming the file and the key for anything unknown, missing or out of bounds
  */
-export function parseRecipe(text: string, file: string): WrittenRecipe {
-  const top = parseStrict(text, file)
+export function parseRecipe(text: string, file: string, arch?: Arch): WrittenRecipe {
+  const top = parseStrict(text, file, arch)
   const sizes = top.object('sizes')
   const erofs = top.object('erofs')
   const partition = (key: keyof typeof SIZES_MIB) => {

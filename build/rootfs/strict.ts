@@ -1,7 +1,8 @@
+import type { Arch } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
 import { printable } from '#lib/printable.ts'
-import { parseJson } from '#lib/text/json.ts'
 import { nearest } from '#lib/text/nearest.ts'
+import { parseForArch } from '../for-arch.ts'
 import { checkPatterns, EXPANSIONS_MAX } from './glob.ts'
 
 /**
@@ -136,9 +137,9 @@ export class StrictObject {
   }
 }
 
-/** Parses JSON text into a strict object. */
-export function parseStrict(text: string, file: string): StrictObject {
-  return new StrictObject(parseJson(text, file), file)
+/** Parses JSON text, as it applies to an architecture, into a strict object. */
+export function parseStrict(text: string, file: string, arch?: Arch): StrictObject {
+  return new StrictObject(parseForArch(text, file, arch), file)
 }
 
 /** The known word that the user most likely meant, or undefined when none is near. */

@@ -1,5 +1,7 @@
+import { libraryFolder, OWN_ARCH } from '#lib/architecture.ts'
+
 /** The library that answers a program's questions about users from files of our choice. */
-export const USERS_LIBRARY = 'usr/lib/x86_64-linux-gnu/libnss_wrapper.so'
+export const USERS_LIBRARY: string = `${libraryFolder(OWN_ARCH)}/libnss_wrapper.so`
 
 /**
  * These programs stop when they cannot look up their user. The tree's libc cannot ask the host's LDAP, SSSD or
@@ -34,7 +36,7 @@ export function userFiles({ uid, gid, name, home }: User): { passwd: string; gro
  * other settings; each variable here points one of them into the tree, or at nothing.
  */
 export function toolEnvironment(tree: string): Record<string, string> {
-  const libraries = `${tree}/usr/lib/x86_64-linux-gnu`
+  const libraries = `${tree}/${libraryFolder(OWN_ARCH)}`
   return {
     PATH: `${tree}/bin:/usr/bin:/bin`,
     HOME: '/nonexistent',

@@ -1,11 +1,13 @@
-/** The dynamic loader within a tree of Debian's amd64 packages. */
-export const LOADER = 'usr/lib64/ld-linux-x86-64.so.2'
+import { ARCHITECTURES, libraryFolder, OWN_ARCH } from '#lib/architecture.ts'
+
+/** The dynamic loader within a tree of Debian's packages for this host. */
+export const LOADER: string = `usr${ARCHITECTURES[OWN_ARCH].loader}`
 
 /** Folders of shared libraries within the tree. */
-export const LIBRARY_FOLDERS = ['usr/lib/x86_64-linux-gnu', 'usr/lib'] as const
+export const LIBRARY_FOLDERS = [libraryFolder(OWN_ARCH), 'usr/lib'] as const
 
 /** Library folders that programs refer to by absolute path, which would point outside the tree. */
-const OWN_LIBRARY_FOLDERS = ['usr/lib/x86_64-linux-gnu/systemd', 'usr/lib/x86_64-linux-gnu/swtpm'] as const
+const OWN_LIBRARY_FOLDERS = ['systemd', 'swtpm'].map(name => `${libraryFolder(OWN_ARCH)}/${name}`)
 
 /** Folders in which a program is looked for when it is named without one. */
 export const PROGRAM_FOLDERS = ['usr/bin', 'usr/sbin'] as const

@@ -1,3 +1,4 @@
+import { type Arch, parseArch } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
 import type { KernelArguments } from '#lib/kernel-arguments.ts'
 import { VARIANT_NAME } from '#lib/update-conf/keys.ts'
@@ -46,6 +47,8 @@ export interface Variant {
   waivedFirmware?: Choice[]
   /** Kernel arguments, beside or in place of those of kernel-config/cmdline.json. */
   cmdline?: KernelArguments
+  /** The one architecture that it is for. */
+  only?: Arch
   /** Its machines refuse releases of other variants. */
   ownUpdates?: boolean
   /** Files that are compressed otherwise than in the default image. */
@@ -62,8 +65,8 @@ const UNIT = /^[A-Za-z0-9:_.\\@-]+\.(service|socket|target|timer|path|mount|auto
  *
  * @throws UserError naming the file and the key
  */
-export function parseVariant(text: string, file: string, id: string): Variant {
-  const top = parseStrict(text, file)
+export function parseVariant(text: string, file: string, id: string, arch?: Arch): Variant {
+  const top = parseStrict(text, file, arch)
   top.text('why', /\S/, 'a sentence')
   const name = top.text('name', /^[A-Za-z0-9][A-Za-z0-9 .-]{0,60}$/, 'a name of letters, digits and spaces')
   const drop = top.has('drop') ? top.object('drop') : undefined
@@ -84,6 +87,7 @@ export function parseVariant(text: string, file: string, id: string): Variant {
   if (top.has('waivedFirmware')) variant.waivedFirmware = choicesIn(top, file, 'waivedFirmware')
   if (add?.has('cmdline') || drop?.has('cmdline'))
     variant.cmdline = { add: wordsIn(add, file, 'add.cmdline'), remove: wordsIn(drop, file, 'drop.cmdline') }
+  if (top.has('only')) variant.only = parseArch(top.text('only'), `${file}: "only"`)
   if (top.flag('ownUpdates')) variant.ownUpdates = true
   for (const object of [drop, add, top]) object?.end()
   return variant

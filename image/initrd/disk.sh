@@ -2,7 +2,7 @@
 
 # MODULES lists the modules that every machine needs, and faster checksums that only some processors support. The
 # kernel asks for most of them itself by /sbin/modprobe, one process each.
-MODULES="crc32c_generic erofs dm_verity overlay ext4 vfat nls_cp437 nls_ascii sha256_ssse3 crc32c_intel"
+MODULES="crc32c_generic erofs dm_verity overlay ext4 vfat nls_cp437 nls_ascii sha256_ssse3 crc32c_intel sha2_ce"
 
 # Drivers for every device that has shown itself. Called again only when new ones have.
 load_drivers() {

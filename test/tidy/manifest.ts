@@ -1,3 +1,4 @@
+import { ARCHS, nodePackage } from '#lib/architecture.ts'
 import { importsOf } from './scan.ts'
 import { isCode, type Source } from './sources.ts'
 
@@ -69,7 +70,7 @@ function workspacesOf(
 
 /** Imported, resolved, or run from its folder in node_modules. */
 function isUsed(name: string, imported: Set<string | undefined>, code: Source[]): boolean {
-  if (imported.has(name)) return true
+  if (imported.has(name) || ARCHS.map(nodePackage).includes(name)) return true
   const signs = [`node_modules/${WRAPPERS.get(name) ?? name}/`, `resolve('${name}`, `require('${name}`]
   return code.some(({ text }) => signs.some(sign => text.includes(sign)))
 }

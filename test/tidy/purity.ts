@@ -31,9 +31,12 @@ const COMPUTING = new Set([
   '@bufbuild/protobuf/wire',
   'yaml',
 ])
-/** `OUTSIDE` matches uses of the clock, randomness, the process, the network, or a later turn of the event loop. */
+/**
+ * `OUTSIDE` matches uses of the clock, randomness, the process, the network, or a later turn of the event loop.
+ * `process.arch` is a constant of the program, and architectures.ts keeps it to one file.
+ */
 const OUTSIDE =
-  /(?<![.\w])(Date\.now|new Date\(\s*\)|Math\.random|random(Bytes|UUID|Int|FillSync|Fill)\(|(setTimeout|setInterval|setImmediate|queueMicrotask|fetch)\(|(performance|process|console|globalThis)\.)/
+  /(?<![.\w])(Date\.now|new Date\(\s*\)|Math\.random|random(Bytes|UUID|Int|FillSync|Fill)\(|(setTimeout|setInterval|setImmediate|queueMicrotask|fetch)\(|(performance|console|globalThis)\.|process\.(?!arch\b))/
 const REMEDY = 'take it as an argument, or move the file into host/'
 
 /** `checkPurity` reports each import and each word by which a file outside `host/` reaches the outside. */

@@ -7,6 +7,7 @@ import { promisify } from 'node:util'
 import t from 'tap'
 import { readApt } from '../../build/deb/host/apt.ts'
 import { candidatesOf, DEFAULT_MIRRORS, namedMirror, parseAptProxy } from '../../build/deb/mirrors.ts'
+import { checkArchitectures } from './architectures.ts'
 import { checkArrows, checkDataFolders, checkPrograms } from './arrows.ts'
 import { checkAssertions } from './assertions.ts'
 import { checkManifest } from './manifest.ts'
@@ -131,6 +132,20 @@ t.test('one rule decides on redirects', t => {
   for (const [text, isWrong] of planted)
     t.equal(checkRedirects([file('build/a.ts', text)]).length, isWrong ? 1 : 0, text)
   t.strictSame(checkRedirects(sources), [])
+  t.end()
+})
+
+t.test('one table names the architectures', t => {
+  const planted: [text: string, isWrong: boolean][] = [
+    ["const folder = 'usr/lib/x86_64-linux-gnu'", true],
+    ["const words = 'console=ttyS0'", true],
+    ['if (process.arch === other) run()', true],
+    ["const program = 'EFI/BOOT/BOOTAA64.EFI'", true],
+    ['// As on arm64.\nconst mask = 0x64', false],
+  ]
+  for (const [text, isWrong] of planted)
+    t.equal(checkArchitectures([file('build/a.ts', text)]).length, isWrong ? 1 : 0, text)
+  t.strictSame(checkArchitectures(sources), [])
   t.end()
 })
 

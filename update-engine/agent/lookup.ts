@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto'
-import { ARCH, CHANNEL_TYPE, type Channel, decodeChannel, type Offered } from '../release/channel.ts'
+import { DEFAULT_ARCH, OWN_ARCH } from '#lib/architecture.ts'
+import { CHANNEL_TYPE, type Channel, decodeChannel, type Offered } from '../release/channel.ts'
 import { openEnvelope } from '../release/envelope.ts'
 import { UpdateError, withCode } from '../release/failure.ts'
 import { DOCUMENT_BYTES_MAX } from '../release/json.ts'
@@ -114,19 +115,23 @@ export async function readChannel(look: Look, root: Root): Promise<Channel> {
 }
 
 async function fetchChannel(mirror: Source, root: Root, group: string): Promise<Signed> {
-  const path = channelPath(group)
+  const path = channelPath(group, OWN_ARCH)
   const what = `${mirror.name}/${path}`
   const envelope = await mirror.read(path, DOCUMENT_BYTES_MAX)
   if (envelope === undefined)
     throw new UpdateError(
       'channelSignature',
       `${what} is missing`,
-      'are GROUP and MIRROR in update.conf right?',
+      `are GROUP and MIRROR in update.conf right${OWN_ARCH === DEFAULT_ARCH ? '' : `, and was it released with --arch ${OWN_ARCH}`}?`,
     )
   const channel = openChannel(root, envelope, what)
   if (channel.channel !== group)
     throw new UpdateError('channelSignature', `${what} belongs to the channel ${channel.channel}`)
-  if (channel.arch !== ARCH) throw new UpdateError('channelSignature', `${what} is for ${channel.arch}`)
+  if (channel.arch !== OWN_ARCH)
+    throw new UpdateError(
+      'channelSignature',
+      `${what} is for ${channel.arch}, and this machine is ${OWN_ARCH}`,
+    )
   return { channel, envelope, what }
 }
 

@@ -1,3 +1,4 @@
+import { ARCHITECTURES, ARCHS, type Arch, DEFAULT_ARCH } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
 import { type OmahaEvent, plainCode } from './events.ts'
 import { escapeXml, openTag, readXml, type XmlElement } from './xml.ts'
@@ -46,6 +47,16 @@ export interface Check {
   waiting?: string
   /** Our addition: versions that were left by hand on this machine, the latest first. */
   left?: string[]
+}
+
+/** What the protocol calls an architecture. */
+export function boardOf(arch: Arch): string {
+  return `${arch}-usr`
+}
+
+/** The architecture of a board. A machine that names none, or an unknown one, has the default. */
+export function archOfBoard(board: string): Arch {
+  return ARCHS.find(arch => boardOf(arch) === board) ?? DEFAULT_ARCH
 }
 
 /** Reads a request. Unknown attributes and elements are ignored. @throws UserError */
@@ -140,11 +151,12 @@ export function encodeRequest({ client, isOnDemand, apps }: OmahaRequest): strin
     installsource: source,
     ismachine: '1',
   }
-  const platform = `${apps[0]?.version ?? ''}_x86_64`
+  const { machine, node } = ARCHITECTURES[archOfBoard(apps[0]?.board ?? '')]
+  const platform = `${apps[0]?.version ?? ''}_${machine}`
   return [
     '<?xml version="1.0" encoding="UTF-8"?>',
     `${openTag('request', root)}>`,
-    ` <os platform="Orlop" version="Chateau" sp="${escapeXml(platform)}" arch="x64"/>`,
+    ` <os platform="Orlop" version="Chateau" sp="${escapeXml(platform)}" arch="${node}"/>`,
     ...apps.map(writeApp),
     '</request>\n',
   ].join('\n')

@@ -1,3 +1,4 @@
+import { DEFAULT_ARCH } from '#lib/architecture.ts'
 import { CHANNEL_NAME } from '#lib/update-conf/keys.ts'
 import { Fields, SHA256 } from './fields.ts'
 import { parseStrict } from './json.ts'
@@ -5,8 +6,8 @@ import { VERSION } from './version.ts'
 
 export const CHANNEL_TYPE = 'application/vnd.orlop.channel+json'
 export { CHANNEL_NAME }
-/** The architecture in paths and documents. */
-export const ARCH = 'amd64'
+/** The architecture in paths and documents where none is named. */
+export const ARCH: string = DEFAULT_ARCH
 
 /** Machines refuse a channel that offers more releases. */
 export const RELEASES_MAX = 64

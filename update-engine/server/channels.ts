@@ -1,3 +1,5 @@
+import { type Arch, archWords, DEFAULT_ARCH, forArch } from '#lib/architecture.ts'
+import { boardOf } from '../omaha/request.ts'
 import type { Channel } from '../release/channel.ts'
 import { channelPath } from '../release/places.ts'
 import { compareVersions } from '../release/version.ts'
@@ -15,6 +17,10 @@ export interface Stock {
   root: { version: number; expires: string } | undefined
   /** Folders and documents that are missing or invalid. */
   problems: readonly string[]
+  /** The part of each architecture, of which the fields above are the union. Absent when there is only the default. */
+  parts?: ReadonlyMap<Arch, Stock>
+  /** Set in a part. */
+  arch?: Arch
 }
 
 const DAY_MS = 86_400_000
@@ -24,9 +30,15 @@ const CHANNEL_WARN_MS = 3 * DAY_MS
 const ROOT_WARN_MS = 30 * DAY_MS
 
 /** Says whether a channel expires soon. One that is signed for a short time gets its warning after half of that. */
-export function channelExpiry({ channel, created, expires }: Channel, now: number): Expiry {
+export function channelExpiry({ channel, arch, created, expires }: Channel, now: number): Expiry {
   const warnMs = Math.min(CHANNEL_WARN_MS, (Date.parse(expires) - Date.parse(created)) / 2)
-  return expiryOf(`channel ${channel}`, expires, warnMs, now, `sign it again: orlop channel ${channel}`)
+  return expiryOf(
+    `channel ${channel}${forArch(arch)}`,
+    expires,
+    warnMs,
+    now,
+    `sign it again: orlop channel ${channel}${archWords(arch)}`,
+  )
 }
 
 /** Says whether the root document expires soon. */
@@ -57,30 +69,48 @@ export function utcMinute(time: string): string {
  * version is no such reason: machines with a mirror may have a newer channel than this server.
  */
 export function barOf(stock: Stock, group: string, version: string): string | undefined {
+  return partsOf(stock, group)
+    .map(part => barIn(part, group, version))
+    .find(bar => bar !== undefined)
+}
+
+/** A group has one version, so each architecture that has its channel must be able to take that. */
+function partsOf(stock: Stock, group: string): Stock[] {
+  const parts = [...(stock.parts?.values() ?? [])].filter(({ channels }) => channels.has(group))
+  return parts.length > 0 ? parts : [stock]
+}
+
+function barIn(stock: Stock, group: string, version: string): string | undefined {
   const product = productOfGroup(group)
   if (stock.folders.length === 0)
     return product === 'flatcar'
       ? "this server needs --release with Flatcar's files to offer them"
       : undefined
   if (product === 'orlop' && stock.channels.get(group)?.revoked.includes(version))
-    return `version ${version} is revoked in channel ${group}; set another version`
+    return `version ${version} is revoked in channel ${group}${forArch(stock.arch)}; set another version`
   if (stock.releases[product].has(version)) return undefined
-  return `there is no release ${version} on this server; copy it to a --release folder`
+  return `there is no release ${version}${forArch(stock.arch)} on this server; copy it to a --release folder`
 }
 
 /** Says why a version cannot be set for a group, and what to do. Undefined when nothing known prevents it. */
 export function obstacleOf(stock: Stock, group: string, version: string): string | undefined {
-  const bar = barOf(stock, group, version)
-  if (bar !== undefined) return bar
+  const obstacles = partsOf(stock, group).map(
+    part => barIn(part, group, version) ?? channelObstacle(part, group, version),
+  )
+  return obstacles.find(obstacle => obstacle !== undefined)
+}
+
+function channelObstacle(stock: Stock, group: string, version: string): string | undefined {
+  const name = `${group}${forArch(stock.arch)}`
   // Without any channel here, machines get theirs from a mirror, and nothing can be checked.
   if (productOfGroup(group) === 'flatcar' || stock.channels.size === 0) return undefined
   const channel = stock.channels.get(group)
-  const add = `run orlop channel ${group} --add ${version}, and copy ${channelPath(group)} to this server`
+  const add = `run orlop channel ${group}${archWords(stock.arch)} --add ${version}, and copy ${channelPath(group, stock.arch)} to this server`
   if (channel === undefined) return `there is no channel ${group}; ${add}`
   const offered = channel.releases.find(release => release.version === version)
-  if (offered === undefined) return `channel ${group} does not offer version ${version}; ${add}`
+  if (offered === undefined) return `channel ${name} does not offer version ${version}; ${add}`
   if (offered.rollbackIndex < channel.minRollbackIndex)
-    return `version ${version} is below the minimum rollback index of channel ${group}; set a later version`
+    return `version ${version} is below the minimum rollback index of channel ${name}; set a later version`
   return undefined
 }
 
@@ -112,7 +142,9 @@ export function listReleases(stock: Stock, group: string | undefined, now: numbe
 
 function hintFor(stock: Stock, group: string, count: number, now: number): string | undefined {
   if (productOfGroup(group) === 'flatcar')
-    return count > 0 ? undefined : "copy Flatcar's files to amd64-usr/VERSION/ in a --release folder"
+    return count > 0
+      ? undefined
+      : `copy Flatcar's files to ${boardOf(DEFAULT_ARCH)}/VERSION/ in a --release folder`
   if (stock.releases.orlop.size === 0) return `there is no release in ${stock.folders.join(' or ')}`
   if (stock.channels.size === 0)
     return `this server has no channels, so it cannot check that channel ${group} offers the version`

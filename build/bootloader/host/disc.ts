@@ -1,6 +1,7 @@
 import { mkdtempDisposable, readFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { ARCHITECTURES, type Arch, DEFAULT_ARCH, efiProgram } from '#lib/architecture.ts'
 import { DISC_SECTOR } from '../../fs/iso9660.ts'
 import type { ToolRunner } from '../../fs/runner.ts'
 import type { Content } from '../../rootfs/entry.ts'
@@ -63,13 +64,17 @@ export function placeDiscGrub(grub: DiscGrub, sector: number): DiscGrub {
 }
 
 /** Returns the UEFI loader files by path: Debian's signed shim, and the GRUB that searches for a disc. */
-export async function discLoader(tools: ToolRunner): Promise<Map<string, Content>> {
+export async function discLoader(
+  tools: ToolRunner,
+  arch: Arch = DEFAULT_ARCH,
+): Promise<Map<string, Content>> {
+  const { efi, grub } = ARCHITECTURES[arch]
   const read = async (path: string): Promise<Content> => ({
     kind: 'bytes',
     bytes: await readFile(tools.path(path)),
   })
   return new Map([
-    ['EFI/BOOT/BOOTX64.EFI', await read('usr/lib/shim/shimx64.efi.signed')],
-    ['EFI/BOOT/grubx64.efi', await read('usr/lib/grub/x86_64-efi-signed/gcdx64.efi.signed')],
+    [efiProgram(arch), await read(`usr/lib/shim/shim${efi}.efi.signed`)],
+    [`EFI/BOOT/grub${efi}.efi`, await read(`usr/lib/grub/${grub}-signed/gcd${efi}.efi.signed`)],
   ])
 }

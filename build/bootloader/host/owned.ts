@@ -1,6 +1,7 @@
 import { mkdtempDisposable, readFile, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { ARCHITECTURES, type Arch, DEFAULT_ARCH, efiProgram } from '#lib/architecture.ts'
 import type { ToolRunner } from '../../fs/runner.ts'
 import type { Content } from '../../rootfs/entry.ts'
 import { openPgpKey } from '../../secure-boot/openpgp.ts'
@@ -14,7 +15,6 @@ const MODULES = [
   'serial', 'terminal', 'minicmd', 'boot', 'test', 'efi_gop', 'all_video', 'pgp', 'gcry_rsa',
   'gcry_sha1', 'gcry_sha256',
 ]
-const PLATFORM = 'x86_64-efi'
 const PREFIX = '/grub'
 /**
  * `CONFIGURATION` runs before GRUB reads anything. It locks the prompt behind a user who has no password, because the
@@ -23,7 +23,6 @@ const PREFIX = '/grub'
 const CONFIGURATION = `set superusers=nobody
 export superusers
 `
-const PATH = 'EFI/BOOT/BOOTX64.EFI'
 /** Firmware and shim recognise revoked boot loaders by these SBAT generations. The first line is part of the format. */
 const GENERATIONS = `sbat,1,SBAT Version,sbat,1,https://github.com/rhboot/shim/blob/main/SBAT.md
 grub,5,Free Software Foundation,grub,2.12,https://www.gnu.org/software/grub/
@@ -33,7 +32,12 @@ grub,5,Free Software Foundation,grub,2.12,https://www.gnu.org/software/grub/
  * The boot loader of machines that trust their owner alone, by its path on the ESP: GRUB, signed for the firmware,
  * which reads nothing that the owner has not signed.
  */
-export async function ownedLoader(tools: ToolRunner, owner: SigningKey): Promise<Map<string, Content>> {
+export async function ownedLoader(
+  tools: ToolRunner,
+  owner: SigningKey,
+  arch: Arch = DEFAULT_ARCH,
+): Promise<Map<string, Content>> {
+  const platform = ARCHITECTURES[arch].grub
   await using work = await mkdtempDisposable(join(tmpdir(), 'orlop-grub-'))
   const output = join(work.path, 'grub.efi')
   const write = async (name: string, content: string | Uint8Array): Promise<string> => {
@@ -42,12 +46,12 @@ export async function ownedLoader(tools: ToolRunner, owner: SigningKey): Promise
   }
   // biome-ignore format: a flag and its value belong on one line
   await tools.run('grub-mkimage', [
-    '-d', tools.path(`usr/lib/grub/${PLATFORM}`), '-O', PLATFORM, '-p', PREFIX, '-o', output,
+    '-d', tools.path(`usr/lib/grub/${platform}`), '-O', platform, '-p', PREFIX, '-o', output,
     // There is no shim, so the firmware itself checks the kernel.
     '--pubkey', await write('boot.gpg', openPgpKey(owner)), '--disable-shim-lock',
     '--sbat', await write('sbat.csv', GENERATIONS), '-c', await write('first.cfg', CONFIGURATION),
     ...MODULES,
   ])
   const bytes = signProgram(await readFile(output), 'GRUB', owner)
-  return new Map([[PATH, { kind: 'bytes', bytes }]])
+  return new Map([[efiProgram(arch), { kind: 'bytes', bytes }]])
 }

@@ -1,4 +1,5 @@
 import { readFile } from 'node:fs/promises'
+import { ARCHITECTURES, type Arch, DEFAULT_ARCH, efiProgram } from '#lib/architecture.ts'
 import type { Content } from '../../rootfs/entry.ts'
 
 /**
@@ -12,24 +13,30 @@ configfile $prefix/grub.cfg
 `
 
 /**
- * `FILES` maps paths on the ESP to paths in the tools tree. Firmware starts shim, which Microsoft has signed; shim
+ * `filesOf` maps paths on the ESP to paths in the tools tree. Firmware starts shim, which Microsoft has signed; shim
  * starts GRUB, and GRUB the kernel, which Debian has signed.
  */
-const FILES = {
-  'EFI/BOOT/BOOTX64.EFI': 'usr/lib/shim/shimx64.efi.signed',
-  'EFI/BOOT/grubx64.efi': 'usr/lib/grub/x86_64-efi-signed/grubx64.efi.signed',
-  // Shim starts this file when a signature is wrong. Without it, shim would only report the missing file.
-  'EFI/BOOT/mmx64.efi': 'usr/lib/shim/mmx64.efi.signed',
-  // grub.cfg needs this module when Secure Boot is off, and the signed GRUB lacks it.
-  'grub/hashsum.mod': 'usr/lib/grub/x86_64-efi/hashsum.mod',
+function filesOf(arch: Arch): Record<string, string> {
+  const { efi, grub } = ARCHITECTURES[arch]
+  return {
+    [efiProgram(arch)]: `usr/lib/shim/shim${efi}.efi.signed`,
+    [`EFI/BOOT/grub${efi}.efi`]: `usr/lib/grub/${grub}-signed/grub${efi}.efi.signed`,
+    // Shim starts this file when a signature is wrong. Without it, shim would only report the missing file.
+    [`EFI/BOOT/mm${efi}.efi`]: `usr/lib/shim/mm${efi}.efi.signed`,
+    // grub.cfg needs this module when Secure Boot is off, and the signed GRUB lacks it.
+    'grub/hashsum.mod': `usr/lib/grub/${grub}/hashsum.mod`,
+  }
 }
 
 /** The files by which machines with UEFI start, with Secure Boot on or off, by their paths on the ESP. */
-export async function signedLoader(tools: { path(relative: string): string }): Promise<Map<string, Content>> {
+export async function signedLoader(
+  tools: { path(relative: string): string },
+  arch: Arch = DEFAULT_ARCH,
+): Promise<Map<string, Content>> {
   const files = new Map<string, Content>([
     ['EFI/debian/grub.cfg', { kind: 'bytes', bytes: Buffer.from(CONFIGURATION) }],
   ])
-  for (const [path, source] of Object.entries(FILES))
+  for (const [path, source] of Object.entries(filesOf(arch)))
     files.set(path, { kind: 'bytes', bytes: await readFile(tools.path(source)) })
   return files
 }

@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto'
 import { chmod, mkdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import pkg from '@yao-pkg/pkg/package.json' with { type: 'json' }
+import { type Arch, OWN_ARCH } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
 import type { Progress } from '#lib/progress.ts'
 import type { Cache } from '../../cache/host/cache.ts'
@@ -10,6 +11,7 @@ import { fileBlob } from '../../fs/host/blob.ts'
 import type { ToolRunner } from '../../fs/runner.ts'
 import { readData } from '../../host/data.ts'
 import { BUNDLES, DAEMONS, isPackage, programFile } from '../../place.ts'
+import { binutil, emulatorWords } from '../../tools/cross.ts'
 import { asciiOnly } from '../ascii.ts'
 import { type Bundles, groupPrograms, loaderSource } from '../loader.ts'
 import { multicallSource, type Programs, parsePrograms, RUNTIME_FLAGS } from '../programs.ts'
@@ -30,6 +32,8 @@ export interface BinaryContext {
   signal?: AbortSignal | undefined
   /** Takes the place of the pinned Node. */
   node?: OtherNode | undefined
+  /** Of `node`. For another one than this host's, `tools` must be those of a cross build. */
+  arch?: Arch | undefined
 }
 
 export interface OtherNode {
@@ -125,10 +129,10 @@ async function bundlesAndLibraries(
 }
 
 /** `outlineBinary` describes the binary without packing it: the plain Node, which needs the same libraries, and the names. */
-export async function outlineBinary(root: string): Promise<Binary> {
+export async function outlineBinary(root: string, node?: { version: string; path: string }): Promise<Binary> {
   const listFile = 'image/programs.json'
   const programs = [...parsePrograms(await readData(root, listFile), listFile).keys()].sort()
-  const { version: nodeVersion, path } = pinnedNode()
+  const { version: nodeVersion, path } = node ?? pinnedNode()
   const sha256 = createHash('sha256').update(`outline of Node ${nodeVersion}`).digest('hex')
   return { path, size: (await stat(path)).size, sha256, bundleBytes: 0, programs, nodeVersion }
 }
@@ -207,7 +211,7 @@ async function pack({ loader, texts }: Bundles, folder: string, context: BinaryC
   await writeFile(join(work, 'orlop.cjs'), loader)
   for (const [name, text] of Object.entries(texts)) await writeFile(join(work, 'assets', `${name}.cjs`), text)
   await prepareNode(join(work, 'node'), context)
-  await runPacker(work, context.signal)
+  await runPacker(work, context)
   const binary = join(work, 'orlop')
   await steadyHeader(binary)
   await writeFile(join(folder, 'sha256'), `${(await fileBlob(binary)).sha256}\n`)
@@ -218,21 +222,26 @@ async function pack({ loader, texts }: Bundles, folder: string, context: BinaryC
 
 /** Node is stripped before packing, because stripping afterwards would cut the program off. */
 async function prepareNode(path: string, context: BinaryContext): Promise<void> {
-  const { node, tools, signal } = context
+  const { node, tools, signal, arch = OWN_ARCH } = context
   const unpacked = `${path}.whole`
   await node?.write(unpacked)
-  await tools.run('strip', ['-o', path, node === undefined ? pinnedNode().path : unpacked], { signal })
+  await tools.run(binutil('strip', arch), ['-o', path, node === undefined ? pinnedNode().path : unpacked], {
+    signal,
+  })
   await rm(unpacked, { force: true })
   await trimIcuIn(path)
   await chmod(path, 0o755)
 }
 
 /** pkg changes the working directory and keeps global state, so it runs in a separate process. */
-async function runPacker(work: string, signal: AbortSignal | undefined): Promise<void> {
+async function runPacker(work: string, { tools, signal, arch = OWN_ARCH }: BinaryContext): Promise<void> {
   const environment = { PATH: process.env.PATH ?? '', HOME: work, TMPDIR: work, TZ: 'UTC', LC_ALL: 'C' }
   const child = spawn(
     process.execPath,
-    [programFile('packer'), JSON.stringify({ work, seaConfig: SEA_CONFIG })],
+    [
+      programFile('packer'),
+      JSON.stringify({ work, seaConfig: SEA_CONFIG, emulator: emulatorWords(tools.folder, arch) }),
+    ],
     {
       env: environment,
       stdio: ['ignore', 'pipe', 'pipe'],

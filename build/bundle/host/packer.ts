@@ -6,12 +6,15 @@ import { appendFile, readdir, stat } from 'node:fs/promises'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
+import { ARCHITECTURES, OWN_ARCH } from '#lib/architecture.ts'
 import type { SeaConfig } from '../../../node_modules/@yao-pkg/pkg/lib-es5/sea.js'
 import { BUNDLE_PARAMETERS } from '../loader.ts'
 
 interface Order {
   work: string
   seaConfig: SeaConfig
+  /** The words that run WORK/node, if it is of another architecture. */
+  emulator: string[]
 }
 
 /**
@@ -35,6 +38,7 @@ const COMPILER = `for (const filename of process.argv.slice(1)) {
 const ASSET_STEP_BYTES = 8192
 
 const order: Order = JSON.parse(process.argv[2] ?? '')
+const execute = promisify(execFile)
 const require = createRequire(import.meta.url)
 const assets = await makeAssets(join(order.work, 'assets'), join(order.work, 'node'))
 seedGenerator()
@@ -47,7 +51,15 @@ const { default: sea } = await import('../../../node_modules/@yao-pkg/pkg/lib-es
 // host, so it is given relative to that folder.
 const seaConfig = { ...order.seaConfig, main: '../orlop.cjs', assets }
 await sea.default(join(order.work, 'orlop.cjs'), {
-  targets: [{ nodeRange: 'node24', platform: 'linux', arch: 'x64', output: join(order.work, 'orlop') }],
+  // pkg runs the given Node only if the target is said to be the host's. The architecture decides nothing else.
+  targets: [
+    {
+      nodeRange: 'node24',
+      platform: 'linux',
+      arch: ARCHITECTURES[OWN_ARCH].node as never,
+      output: join(order.work, 'orlop'),
+    },
+  ],
   nodePath: join(order.work, 'node'),
   seaConfig,
 })
@@ -57,7 +69,7 @@ async function makeAssets(folder: string, node: string): Promise<Record<string, 
   const bundles = (await readdir(folder)).sort()
   // A cache is valid only for a text of the same length, so the texts are padded first.
   for (const name of bundles) await pad(join(folder, name))
-  await promisify(execFile)(node, [GENERATOR_FLAG, '--eval', COMPILER, ...bundles], { cwd: folder })
+  await generate(node, ['--eval', COMPILER, ...bundles], folder)
   const names = (await readdir(folder)).sort()
   for (const name of names) await pad(join(folder, name))
   return Object.fromEntries(names.map(name => [name, join(folder, name)]))
@@ -71,9 +83,13 @@ async function pad(path: string): Promise<void> {
 /** pkg starts Node to compile the program but cannot pass it a flag, so `seedGenerator` patches `execFile`. */
 function seedGenerator(): void {
   const childProcess: { execFile: unknown } = require('node:child_process')
-  const execute = promisify(execFile)
-  const seeded = (file: string, args: readonly string[]) => execute(file, [GENERATOR_FLAG, ...args])
-  childProcess.execFile = Object.assign(() => undefined, { [promisify.custom]: seeded })
+  childProcess.execFile = Object.assign(() => undefined, { [promisify.custom]: generate })
+}
+
+/** `generate` runs the Node that is packed. */
+function generate(node: string, args: readonly string[], cwd?: string): Promise<unknown> {
+  const [file, ...words] = [...order.emulator, node, GENERATOR_FLAG, ...args]
+  return execute(file!, words, { cwd })
 }
 
 /** pkg runs the host's ldd to tell glibc from musl, and fails on a host without ldd and /lib. Our Node is built for glibc. */

@@ -8,6 +8,7 @@ import type { Owner } from '../../secure-boot/owner.ts'
 import { unlessAborted } from '../../vm/machine/host/deadline.ts'
 import { type Arguments, type CliContext, type Command, type Flag, UsageError } from '../command.ts'
 import { formatBytes } from '../terminal.ts'
+import { ARCH_FLAG, archOption } from './arch.ts'
 import { findPassphrases, KEY_FLAGS } from './operator.ts'
 
 export const VERSION_FLAG = {
@@ -50,9 +51,10 @@ export async function ownerOf(parsed: Arguments): Promise<Owner | undefined> {
 export const buildCommand: Command = {
   name: 'build',
   summary: 'build the image',
-  usage: `[--version X.Y.Z] [--variant NAME] [--format ${[...FORMATS, ...KITS].join('|')}]... [--user-data FILE] [--encrypt-state] [--quick] [--both-slots] [--json]`,
+  usage: `[--version X.Y.Z] [--arch NAME] [--variant NAME] [--format ${[...FORMATS, ...KITS].join('|')}]... [--user-data FILE] [--encrypt-state] [--quick] [--both-slots] [--json]`,
   flags: {
     version: VERSION_FLAG,
+    arch: ARCH_FLAG,
     variant: {
       ...VARIANT_FLAG,
       help: 'build image/variants/NAME.json (default: the full image, `default`; metal for pxe and iso)',
@@ -97,6 +99,10 @@ export const buildCommand: Command = {
     ['npm run orlop -- build --format qcow2 --user-data cluster.yml', 'embeds the configuration'],
     ['npm run orlop -- build --format ova', 'an appliance to import into VirtualBox or VMware'],
     ['npm run orlop -- build --format vagrant', 'Vagrant boxes and a folder for `vagrant up`'],
+    [
+      'npm run orlop -- build --arch arm64',
+      'builds out/orlop-VERSION-arm64.raw, for arm64 machines with UEFI',
+    ],
     ['npm run orlop -- build --variant minimal', 'a smaller image: containerd without Docker'],
     [
       'npm run orlop -- build --secure-boot ~/.config/orlop/keys/secure-boot',
@@ -141,6 +147,7 @@ async function build(
     )
   return await buildOutputs({
     root: context.root,
+    arch: archOption(parsed),
     userData,
     encryptsState,
     withoutAgent: parsed.set('no-agent'),

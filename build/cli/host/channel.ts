@@ -1,3 +1,4 @@
+import { ARCHS, DEFAULT_ARCH, forArch } from '#lib/architecture.ts'
 import type { Channel } from '../../../update-engine/release/channel.ts'
 import { checkVersion } from '../../../update-engine/release/version.ts'
 import { checkChannelName } from '../../release/host/folder.ts'
@@ -6,6 +7,7 @@ import { Survey } from '../../release/host/survey.ts'
 import { CHANNEL_DAYS_MAX, type ChannelEdit } from '../../release/next-channel.ts'
 import { describeWaves, parseWaves } from '../../release/waves.ts'
 import { type Arguments, asUsage, type CliContext, type Command, type Flag, UsageError } from '../command.ts'
+import { ARCH_FLAG } from './arch.ts'
 import { KEY_FLAGS, OUT_FLAG, openPublisher, PUBLISH_FLAGS } from './operator.ts'
 
 /** Which machines of a channel may install a release, and when. */
@@ -47,7 +49,8 @@ export const channelCommand: Command = {
   flags: {
     out: OUT_FLAG,
     ...PUBLISH_FLAGS,
-    all: { type: 'boolean', help: 're-sign or show all channels without changing them' },
+    arch: ARCH_FLAG,
+    all: { type: 'boolean', help: 're-sign or show all channels of all architectures without changing them' },
     new: { type: 'boolean', help: 'create the channel if it does not exist, even without a release' },
     add: { ...VERSIONS_FLAG, help: 'offer these releases from the release folder' },
     remove: { ...VERSIONS_FLAG, help: 'stop offering these releases' },
@@ -99,17 +102,25 @@ export const channelCommand: Command = {
     if (name === undefined && single !== undefined)
       throw new UsageError(`channel: --all cannot be used with ${single}`, 'name one channel to change it')
     const publisher = await openPublisher(parsed, context)
-    const channels = parsed.set('show')
-      ? await readShown(publisher, name)
-      : await publishChannels(publisher, name, {
-          ...offerOf(parsed),
-          version: parsed.text('version'),
-          add: versionsIn(parsed, 'add'),
-          remove: versionsIn(parsed, 'remove'),
-          revoke: versionsIn(parsed, 'revoke'),
-          minRollbackIndex: parsed.count('min-rollback-index', { min: 0, max: 1_000_000 }),
-          isNew: parsed.set('new'),
-        })
+    const edit = {
+      ...offerOf(parsed),
+      version: parsed.text('version'),
+      add: versionsIn(parsed, 'add'),
+      remove: versionsIn(parsed, 'remove'),
+      revoke: versionsIn(parsed, 'revoke'),
+      minRollbackIndex: parsed.count('min-rollback-index', { min: 0, max: 1_000_000 }),
+      isNew: parsed.set('new'),
+    }
+    const channels: Channel[] = []
+    const failures: unknown[] = []
+    // One architecture's trouble must not let the channels of the other expire.
+    for (const one of name === undefined ? await withChannels(publisher) : [publisher])
+      await (parsed.set('show') ? readShown(one, name) : publishChannels(one, name, edit)).then(
+        found => channels.push(...found),
+        error => failures.push(error),
+      )
+    if (failures.length > 0) throw failures[0]
+    if (name !== undefined) await noteOthers(publisher, edit.revoke)
     if (channels.length === 0)
       context.print(
         `no ${name === undefined ? 'channels' : `channel ${name}`} in ${publisher.destination?.name ?? publisher.out}`,
@@ -119,6 +130,27 @@ export const channelCommand: Command = {
     for (const channel of shown) showChannel(channel, publisher, parsed, context)
     return 0
   },
+}
+
+/** A publisher for each architecture that has channels, unless one is named. */
+async function withChannels(publisher: Publisher): Promise<Publisher[]> {
+  const found: Publisher[] = []
+  for (const arch of publisher.arch === undefined ? ARCHS : [])
+    if ((await Survey.take({ ...publisher, arch })).names.length > 0) found.push({ ...publisher, arch })
+  return found.length > 0 ? found : [publisher]
+}
+
+/** A revocation holds for one architecture, and the same version of another may have the same fault. */
+async function noteOthers(publisher: Publisher, revoked: readonly string[]): Promise<void> {
+  for (const arch of revoked.length === 0 ? [] : ARCHS) {
+    if (arch === (publisher.arch ?? DEFAULT_ARCH)) continue
+    const { releases, revoked: gone } = await Survey.take({ ...publisher, arch })
+    for (const { release } of releases)
+      if (revoked.includes(release.version) && !gone.has(release.version))
+        publisher.note?.(
+          `${release.version} for ${arch} is not revoked: run the command again with --arch ${arch}`,
+        )
+  }
 }
 
 /** Returns a channel as machines get it, or all of them. @throws UserError when one is invalid */
@@ -161,7 +193,7 @@ export function showChannel(
     return
   }
   context.print(
-    `channel ${channel.channel} in ${destination?.name ?? out}, expires on ${channel.expires.slice(0, 10)}`,
+    `channel ${channel.channel}${forArch(channel.arch)} in ${destination?.name ?? out}, expires on ${channel.expires.slice(0, 10)}`,
   )
   for (const { version, waves, critical, from, rollbackIndex } of channel.releases.toReversed()) {
     const facts = [critical ? 'critical: all machines at once' : describeWaves(waves, Date.now())]

@@ -1,4 +1,5 @@
 import { extname, resolve } from 'node:path'
+import type { Arch } from '#lib/architecture.ts'
 import { Cache } from '../../cache/host/cache.ts'
 import { buildImage } from '../../host/image.ts'
 import type { DiskFormat } from '../../vm/machine/arguments.ts'
@@ -21,7 +22,7 @@ const FORMATS: Readonly<Record<string, DiskFormat>> = {
  * The image that the command line names, else that of this checkout: the released one if `orlop build` has made it,
  * else one that is quick to build.
  */
-export async function chooseImage(parsed: Arguments, context: CliContext): Promise<ChosenImage> {
+export async function chooseImage(parsed: Arguments, context: CliContext, arch?: Arch): Promise<ChosenImage> {
   const given = parsed.text('image')
   if (given !== undefined) {
     const format = FORMATS[extname(given)]
@@ -34,6 +35,7 @@ export async function chooseImage(parsed: Arguments, context: CliContext): Promi
   const { images, twins } = await buildImage({
     root,
     out,
+    arch,
     cache: await Cache.open(),
     progress,
     signal,

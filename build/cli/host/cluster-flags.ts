@@ -1,4 +1,5 @@
 import type { Command, Flag } from '../command.ts'
+import { ARCH_FLAG } from './arch.ts'
 import { KEY_FLAGS } from './operator.ts'
 
 const GROWING = ['create', 'add']
@@ -37,6 +38,7 @@ export const CLUSTER_FLAGS: Record<string, Flag> = {
     help: 'create, iso: the variant of a new cluster (default: metal for real hardware and discs)',
     actions: ['create', 'iso'],
   },
+  arch: { ...ARCH_FLAG, help: `iso: ${ARCH_FLAG.help}`, actions: ['iso'] },
   disk: {
     type: 'string',
     value: 'NAME=DISK',

@@ -23,6 +23,7 @@ import { sshConfigOf } from '../../cluster/ssh-arguments.ts'
 import { statusLines, statusOf, statusScript } from '../../cluster/status.ts'
 import { askAt } from '../../release/host/passphrase.ts'
 import { type Arguments, asUsage, type CliContext, type Command, UsageError } from '../command.ts'
+import { archOption } from './arch.ts'
 import { CLUSTER_EXAMPLES, CLUSTER_FLAGS } from './cluster-flags.ts'
 import { findPassphrases } from './operator.ts'
 
@@ -135,7 +136,7 @@ export const clusterCommand: Command = {
       folder,
       reach,
       releases,
-      pack: (work: string) => packProgram(work, context),
+      pack: (work: string) => packProgram(work, context, folder.settings.architecture),
       asker,
       by: userName(),
       progress,
@@ -218,6 +219,7 @@ async function iso(session: Session, parsed: Arguments, _: string[], { out }: Cl
       isQuick: parsed.set('quick'),
       isLocked: parsed.set('locked'),
       variant: parsed.text('variant'),
+      arch: archOption(parsed),
     }),
   )
   session.progress.note('Start each server from it, and run `orlop cluster create core@ADDRESS…`, or `add`.')

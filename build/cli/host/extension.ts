@@ -1,6 +1,7 @@
 import { mkdir, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
+import { archWords } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
 import { replaceFile } from '#lib/host/durable.ts'
 import { namesIn } from '#lib/host/files.ts'
@@ -11,11 +12,12 @@ import { Cache } from '../../cache/host/cache.ts'
 import { recipePath } from '../../deb/extensions.ts'
 import { readRecipe } from '../../deb/host/repository.ts'
 import { type BuiltExtension, buildExtensions, type ExtensionOptions } from '../../extensions/host/build.ts'
-import { installFiles, removeNamed } from '../../extensions/host/deliver.ts'
+import { type Guest, installFiles, removeNamed } from '../../extensions/host/deliver.ts'
 import { checkExtensionName, formatExtensionRecipe } from '../../extensions/recipe.ts'
 import { listData, ownFolder } from '../../host/data.ts'
 import { openKeys } from '../../release/host/keeper.ts'
 import { type Arguments, asUsage, type CliContext, type Command, suggest, UsageError } from '../command.ts'
+import { ARCH_FLAG, archOption } from './arch.ts'
 import { type Job, onMachines, reportOutcomes } from './extension-machines.ts'
 import { findPassphrases, KEY_FLAGS, keyFolders } from './operator.ts'
 
@@ -46,6 +48,7 @@ export const extensionCommand: Command = {
       help: 'Orlop version to build it for (default: from package.json)',
       actions: ['build'],
     },
+    arch: { ...ARCH_FLAG, actions: ['build'] },
     out: {
       type: 'string',
       value: 'DIR',
@@ -85,7 +88,7 @@ export const extensionCommand: Command = {
     await readNeeds(names, parsed, context)
     const out = parsed.text('out') ?? join(context.out, 'extensions')
     const build = await openBuilder(names, parsed, context)
-    const built = (await build({ out, version: parsed.text('version') }))[0]!
+    const built = (await build({ out, version: parsed.text('version'), arch: archOption(parsed) }))[0]!
     report(built, parsed, context)
     if (parsed.text('version') === undefined) await noteReleases(built, context)
     return 0
@@ -94,14 +97,14 @@ export const extensionCommand: Command = {
 
 /** Says how to build for machines that have taken a release, since they refuse a file for the checkout's version. */
 async function noteReleases({ extension }: BuiltExtension, { out, progress }: CliContext): Promise<void> {
-  const released = (await namesIn(dirname(join(out, 'releases', releaseFolder('0.0.0'))))).filter(name =>
-    VERSION.test(name),
-  )
+  const released = (
+    await namesIn(dirname(join(out, 'releases', releaseFolder('0.0.0', extension.arch))))
+  ).filter(name => VERSION.test(name))
   const newest = released.sort(compareVersions).at(-1)
   if (newest === undefined || newest === extension.version) return
   progress.note(
     `Only machines that run ${extension.version} accept this file. For those that run your release ${newest}: ` +
-      `npm run orlop -- extension build ${extension.name} --version ${newest}`,
+      `npm run orlop -- extension build ${extension.name} --version ${newest}${archWords(extension.arch)}`,
   )
 }
 
@@ -133,7 +136,7 @@ async function openBuilder(
   names: readonly string[],
   parsed: Arguments,
   { root, progress, signal }: CliContext,
-): Promise<(how: Pick<ExtensionOptions, 'out' | 'version' | 'quick'>) => Promise<BuiltExtension[]>> {
+): Promise<(how: Pick<ExtensionOptions, 'out' | 'version' | 'arch' | 'quick'>) => Promise<BuiltExtension[]>> {
   const { folder, others } = keyFolders(parsed)
   const keyring = await openKeys(folder, others)
   const passphrases = await findPassphrases(parsed)
@@ -157,19 +160,20 @@ async function install(names: readonly string[], parsed: Arguments, context: Cli
   // These files are compressed quickly, so they must not replace those of `build`.
   const out = await mkdtemp(join(tmpdir(), 'orlop-extensions-'))
   const files = new Map<string, BuiltExtension[]>()
+  const systemOf = ({ version, arch }: Guest) => `${version} ${arch}`
   const job: Job = {
     needs,
     async prepare(targets) {
       const build = await openBuilder(names, parsed, context)
-      for (const version of new Set(targets.map(({ guest }) => guest.version)))
-        files.set(version, await build({ out, version, quick: true }))
+      for (const [key, { version, arch }] of new Map(targets.map(({ guest }) => [systemOf(guest), guest])))
+        files.set(key, await build({ out, version, arch, quick: true }))
       if (parsed.all('package').length === 0) return
       for (const deed of [...files.values()][0]![0]!.advice) context.progress.note(`${UNDONE}: ${deed}`)
     },
     change: ({ machine, guest }) =>
       installFiles(
         machine.ssh,
-        { machine: machine.name, guest, files: files.get(guest.version)! },
+        { machine: machine.name, guest, files: files.get(systemOf(guest))! },
         context.progress,
       ),
   }

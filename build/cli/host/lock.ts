@@ -1,22 +1,28 @@
 import { existsSync } from 'node:fs'
 import { access, constants } from 'node:fs/promises'
 import { join } from 'node:path'
+import { ARCHS, type Arch, DEFAULT_ARCH } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
 import { Cache } from '../../cache/host/cache.ts'
-import { ignoredFiles, LOCK, refreshLock } from '../../deb/host/repository.ts'
+import { ignoredFiles, refreshLock } from '../../deb/host/repository.ts'
+import { lockPath } from '../../deb/lock.ts'
 import { ownFolder } from '../../host/data.ts'
 import type { Command } from '../command.ts'
+import { ARCH_FLAG, archOption } from './arch.ts'
 
 export const lockCommand: Command = {
   name: 'lock',
   summary: 'update the locked versions of the Debian packages in the image',
-  usage: '[--json]',
-  flags: { json: { type: 'boolean', help: 'print the changes as JSON' } },
+  usage: '[--arch NAME] [--json]',
+  flags: {
+    arch: { ...ARCH_FLAG, help: 'update only this architecture (default: each that has a lock here)' },
+    json: { type: 'boolean', help: 'print the changes as JSON' },
+  },
   operands: { min: 0, max: 0 },
   examples: [
     [
       'npm run orlop -- lock',
-      'run it after Debian updates or a change to image/packages.json, then commit image/packages.lock.json',
+      'run it after Debian updates or a change to image/packages.json, then commit the locks in image/',
     ],
   ],
   async run(parsed, context) {
@@ -26,23 +32,35 @@ export const lockCommand: Command = {
       const hint = own === context.root ? 'run this as its owner' : 'run this in a folder of your own'
       throw new UserError(`cannot write the lock in ${folder}`, hint, { cause })
     })
-    const { lock, changes } = await refreshLock(context.root, {
-      cache: await Cache.open(),
-      progress: context.progress,
-      signal: context.signal,
-    })
-    for (const line of await ignoredFiles(context.root)) context.progress.note(line)
-    if (own !== context.root && existsSync(join(own, LOCK)))
-      context.progress.note(`${join(own, LOCK)} applies to commands that are run in ${own}`)
+    const { root, progress, signal } = context
+    const cache = await Cache.open()
+    const only = archOption(parsed)
+    const locks: { arch: Arch; date: number; packages: number; changes: string[] }[] = []
+    for (const arch of only === undefined ? archsInUse(own) : [only]) {
+      const { lock, changes } = await refreshLock(root, { arch, cache, progress, signal })
+      locks.push({ arch, date: lock.date, packages: lock.packages.length, changes })
+      const path = join(own, lockPath(arch))
+      if (own !== root && existsSync(path))
+        progress.note(`${path} applies to commands that are run in ${own}`)
+    }
+    for (const line of await ignoredFiles(root)) progress.note(line)
     if (parsed.set('json')) {
-      context.print(JSON.stringify({ date: lock.date, packages: lock.packages.length, changes }))
+      const [first, ...others] = locks
+      context.print(JSON.stringify({ ...first, others }))
       return 0
     }
-    for (const change of changes) context.print(change)
-    const date = new Date(lock.date * 1000).toISOString().slice(0, 10)
-    context.print(
-      `${lock.packages.length} packages as of ${date}, ${changes.length === 0 ? 'nothing changed' : `${changes.length} changes`}`,
-    )
+    for (const { arch, date, packages, changes } of locks) {
+      const prefix = arch === DEFAULT_ARCH ? '' : `${arch}: `
+      const day = new Date(date * 1000).toISOString().slice(0, 10)
+      const outcome = changes.length === 0 ? 'nothing changed' : `${changes.length} changes`
+      for (const line of [...changes, `${packages} packages as of ${day}, ${outcome}`])
+        context.print(prefix + line)
+    }
     return 0
   },
+}
+
+/** A user who builds only for the default architecture needs no second lock, and may have a mirror without it. */
+function archsInUse(own: string): Arch[] {
+  return ARCHS.filter(arch => arch === DEFAULT_ARCH || existsSync(join(own, lockPath(arch))))
 }

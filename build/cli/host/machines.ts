@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { join, resolve } from 'node:path'
+import { type Arch, OWN_ARCH } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
 import { namesIn } from '#lib/host/files.ts'
 import { Cache } from '../../cache/host/cache.ts'
@@ -114,11 +115,16 @@ export async function stopShared(): Promise<void> {
 /** The programs for machines, fetched when they are missing. */
 export async function openTools(
   context: CliContext,
+  arch: Arch = OWN_ARCH,
 ): Promise<{ cache: Cache; tools: Tools; host: MachineHost }> {
   const { progress, signal } = context
   const cache = await Cache.open()
-  const tools = await openLockedTools(context.root, { cache, progress, signal })
-  return { cache, tools, host: { programs: choosePrograms(tools, process.env), cacheFolder: cache.root } }
+  const tools = await openLockedTools(context.root, { cache, progress, signal }, arch)
+  return {
+    cache,
+    tools,
+    host: { programs: choosePrograms(tools, process.env, arch), cacheFolder: cache.root },
+  }
 }
 
 /** The record of a machine and whether it runs. */

@@ -7,6 +7,7 @@ import type { Publisher } from '../../release/host/publish.ts'
 import { Destination } from '../../release/host/rsync.ts'
 import { DAY_MS } from '../../release/time.ts'
 import type { Arguments, CliContext, Flag } from '../command.ts'
+import { archOption } from './arch.ts'
 
 /** The warning comes early because root keys that are stored elsewhere take time to fetch. */
 const WARN_DAYS = 90
@@ -88,6 +89,7 @@ export async function openPublisher(parsed: Arguments, context: CliContext): Pro
   const place = parsed.text('publish')
   return {
     out: releasesFolder(parsed, context),
+    arch: archOption(parsed),
     keyring,
     passphrases: await findPassphrases(parsed),
     destination: place === undefined ? undefined : new Destination(place, context.signal),

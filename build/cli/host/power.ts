@@ -1,3 +1,4 @@
+import { DEFAULT_ARCH } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
 import type { Cluster } from '../../vm/cluster/host/cluster.ts'
 import { TimeoutError, unlessAborted } from '../../vm/machine/host/deadline.ts'
@@ -167,7 +168,7 @@ export async function shareForSaved(machines: readonly NamedMachine[], cluster: 
 
 /** Resumes a machine that was suspended to disk. The shared services must be running. */
 export async function wakeSaved({ name, folder }: NamedMachine, context: CliContext): Promise<void> {
-  const { host } = await openTools(context)
+  const { host } = await openTools(context, (await lookUp(folder))?.record.arch ?? DEFAULT_ARCH)
   const machine = await Machine.resume(folder, host, 'detached').catch((error: unknown) => {
     if (!(error instanceof UserError)) throw error
     const way = `\`npm run orlop -- halt --force ${name}\` discards its saved memory, and \`up\` boots it`

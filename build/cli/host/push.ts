@@ -1,5 +1,6 @@
 import { join } from 'node:path'
 import { Writable } from 'node:stream'
+import { type Arch, archWords, DEFAULT_ARCH, forArch } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
 import { readIfThere } from '#lib/host/files.ts'
 import type { Progress } from '#lib/progress.ts'
@@ -16,7 +17,7 @@ import { describeRestart, type Restart, restartOf } from '../../release/restart.
 import { describeOperation, StatusReader, type UpdateStatus } from '../../release/status.ts'
 import type { Ssh } from '../../vm/machine/host/ssh.ts'
 import type { Arguments, CliContext, Command } from '../command.ts'
-import { machineCalled, openMachine } from './machines.ts'
+import { lookUp, machineCalled, openMachine } from './machines.ts'
 import { releasesFolder } from './operator.ts'
 
 /** Where the release lies on the machine during installation. The agent cannot see the temporary folders. */
@@ -59,7 +60,8 @@ export const pushCommand: Command = {
   async run(parsed, context) {
     const name = parsed.operands[0]!
     const source = releasesFolder(parsed, context, 'release')
-    const version = await chooseVersion(source, parsed)
+    const arch = (await lookUp(machineCalled(name).folder))?.record.arch ?? DEFAULT_ARCH
+    const version = await chooseVersion(source, arch, parsed)
     await using machine = await openMachine(machineCalled(name), context)
     const ssh = machine.ssh
     const running = await askRunning(ssh)
@@ -72,6 +74,7 @@ export const pushCommand: Command = {
     const delivery = {
       source,
       version,
+      arch,
       place: PLACE,
       running: parsed.set('whole') ? undefined : running.rootHash,
     }
@@ -87,12 +90,15 @@ export const pushCommand: Command = {
 }
 
 /** The release to push, of those that the channel offers. */
-async function chooseVersion(source: string, parsed: Arguments): Promise<string> {
+async function chooseVersion(source: string, arch: Arch, parsed: Arguments): Promise<string> {
   const name = checkChannelName(parsed.text('channel')!)
-  const file = join(source, channelPath(name))
+  const file = join(source, channelPath(name, arch))
   const bytes = await readIfThere(file)
   if (bytes === undefined)
-    throw new UserError(`there is no channel ${name} in ${source}`, 'make it with `npm run orlop -- release`')
+    throw new UserError(
+      `there is no channel ${name}${forArch(arch)} in ${source}`,
+      `make it with \`npm run orlop -- release${archWords(arch)}\``,
+    )
   const envelope = decodeEnvelope(bytes, file)
   if (envelope.payloadType !== CHANNEL_TYPE) throw new UserError(`${file} is not a channel document`)
   const versions = decodeChannel(envelope.payload, file).releases.map(({ version }) => version)

@@ -2,6 +2,7 @@ import { once } from 'node:events'
 import { isIPv4 } from 'node:net'
 import { networkInterfaces } from 'node:os'
 import { join } from 'node:path'
+import { archSuffix, archWords } from '#lib/architecture.ts'
 import { errorCode, UserError } from '#lib/errors.ts'
 import { isThere } from '#lib/host/files.ts'
 import { readAddress } from '../../../update-engine/server/options.ts'
@@ -13,6 +14,7 @@ import { type Machines, NO_FILE, readMachines } from '../../pxe/host/read.ts'
 import { openSecret } from '../../pxe/host/secret.ts'
 import { type BootOptions, startBootServer } from '../../pxe/host/server.ts'
 import { type Arguments, asUsage, type CliContext, type Command, UsageError } from '../command.ts'
+import { ARCH_FLAG, archOption } from './arch.ts'
 import { VARIANT_FLAG } from './build.ts'
 import { homeFolder } from './machines.ts'
 
@@ -25,7 +27,7 @@ export const pxeCommand: Command = {
   name: 'pxe',
   summary: 'run an iPXE boot server for machines that boot from the network',
   usage:
-    '--listen ADDRESS:PORT [--machines FILE] [--secret-file FILE] [--variant NAME] [--image VERSION] [--allow-host NAME]... [--dnsmasq]',
+    '--listen ADDRESS:PORT [--machines FILE] [--secret-file FILE] [--arch NAME] [--variant NAME] [--image VERSION] [--allow-host NAME]... [--dnsmasq]',
   flags: {
     listen: {
       type: 'string',
@@ -43,6 +45,7 @@ export const pxeCommand: Command = {
       value: 'FILE',
       help: 'holds what replaces <secret> in user-data; made if absent (default: ~/.local/state/orlop/pxe/secret)',
     },
+    arch: ARCH_FLAG,
     variant: {
       ...VARIANT_FLAG,
       help: 'serve image/variants/NAME.json, or `default` for the full image (default: metal)',
@@ -102,7 +105,7 @@ function printDnsmasq(
   context: CliContext,
 ): void {
   if (port === 0) throw new UsageError('pxe: --dnsmasq needs a fixed port', DNSMASQ_HINT)
-  context.print(dnsmasqConfig(interfaceOf(host), port))
+  context.print(dnsmasqConfig(interfaceOf(host), port, archOption(parsed)))
   for (const flag of ['machines', 'secret-file', 'variant', 'image', 'allow-host'])
     if (parsed.all(flag).length > 0)
       log(`warning: --${flag} is ignored with --dnsmasq, which starts no server`)
@@ -125,6 +128,7 @@ async function serve(
     ...address,
     names,
     image,
+    arch: archOption(parsed),
     files,
     machines,
     installed,
@@ -165,6 +169,7 @@ async function secretFor({ needsSecret }: Machines, parsed: Arguments): Promise<
 async function filesOf(parsed: Arguments, context: CliContext): Promise<string[]> {
   const { root, out, progress, signal } = context
   const [version, variant] = [parsed.text('image'), parsed.text('variant')]
+  const arch = archOption(parsed)
   if (version === undefined) {
     const built = await buildBootKits(['pxe'], {
       root,
@@ -172,6 +177,7 @@ async function filesOf(parsed: Arguments, context: CliContext): Promise<string[]
       cache: await Cache.open(),
       progress,
       signal,
+      arch,
       variant,
     })
     return built.kits.pxe!
@@ -180,11 +186,13 @@ async function filesOf(parsed: Arguments, context: CliContext): Promise<string[]
   if (named !== variant)
     log(`warning: --variant ${variant} is ignored: --image serves the files as they were built`)
   const name = named === undefined ? `orlop-${version}` : `orlop-${named}-${version}`
-  const files = [KERNEL, '.initrd', '.install.zst', '.install.json'].map(end => join(out, `${name}${end}`))
+  const files = [KERNEL, '.initrd', '.install.zst', '.install.json'].map(end =>
+    join(out, `${name}${archSuffix(arch)}${end}`),
+  )
   const there = await Promise.all(files.map(isThere))
   const missing = files.find((_, index) => index < 2 && !there[index])
   if (missing === undefined) return files.filter((_, index) => there[index])
-  const flags = `--version ${version}${variant === undefined ? '' : ` --variant ${variant}`}`
+  const flags = `--version ${version}${archWords(arch)}${variant === undefined ? '' : ` --variant ${variant}`}`
   throw new UserError(`${missing} does not exist`, `build it: orlop build --format pxe ${flags}`)
 }
 

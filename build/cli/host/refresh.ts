@@ -79,14 +79,14 @@ function isNamed({ changes }: Survey, version: string): boolean {
 /** A job in CI starts with an empty folder, and only the destination has the last release. */
 async function contentsOf(
   { out, destination }: Publisher,
-  { keyring, published }: Survey,
+  { keyring, published, arch }: Survey,
   version: string,
 ): Promise<Contents | undefined> {
   if (!published?.releases.some(({ release }) => release.version === version))
-    return await readContents(out, version, keyring)
+    return await readContents(out, version, keyring, arch)
   return await withScratch(async folder => {
-    await destination!.fetchDocuments(folder, [`${releaseFolder(version)}/${CONTENTS_FILE}`])
-    return await readContents(folder, version, keyring)
+    await destination!.fetchDocuments(folder, [`${releaseFolder(version, arch)}/${CONTENTS_FILE}`])
+    return await readContents(folder, version, keyring, arch)
   })
 }
 
@@ -106,7 +106,8 @@ async function rehearse(
     await needRehearsal(publisher, { former: former.version, next, lock }, context)
   } catch (error) {
     // With --version it may be one that was offered before.
-    if (!isNamed(survey, next)) await rm(join(publisher.out, releaseFolder(next)), { recursive: true })
+    if (!isNamed(survey, next))
+      await rm(join(publisher.out, releaseFolder(next, publisher.arch)), { recursive: true })
     throw error
   }
 }

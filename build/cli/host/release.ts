@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
+import { archWords } from '#lib/architecture.ts'
 import { readText } from '#lib/host/text.ts'
 import { releaseFolder } from '../../../update-engine/release/places.ts'
 import { checkVersion } from '../../../update-engine/release/version.ts'
@@ -22,6 +23,7 @@ import { readVariant } from '../../variants/host/read.ts'
 import { takesExtensions } from '../../variants/variant.ts'
 import { type Arguments, type CliContext, type Command, UsageError } from '../command.ts'
 import { formatBytes } from '../terminal.ts'
+import { ARCH_FLAG, archOption } from './arch.ts'
 import { OWNER_FLAGS, ownerOf, VARIANT_FLAG } from './build.ts'
 import { OFFER_FLAGS, offerOf, showChannel } from './channel.ts'
 import { KEY_FLAGS, keyFolders, OUT_FLAG, openPublisher, PUBLISH_FLAGS } from './operator.ts'
@@ -33,7 +35,7 @@ export const releaseCommand: Command = {
   name: 'release',
   summary: 'build a release that machines can update to, and offer it in a channel',
   usage:
-    '[--version X.Y.Z] [--refresh] [--variant NAME] [--extension NAME]... [--channel NAME] [--publish HOST:DIR] [--waves LIST]',
+    '[--version X.Y.Z] [--refresh] [--arch NAME] [--variant NAME] [--extension NAME]... [--channel NAME] [--publish HOST:DIR] [--waves LIST]',
   flags: {
     version: {
       type: 'string',
@@ -48,6 +50,7 @@ export const releaseCommand: Command = {
       type: 'boolean',
       help: 'with --refresh: offer it only if a virtual machine with the former release updates to it',
     },
+    arch: ARCH_FLAG,
     variant: VARIANT_FLAG,
     extension: {
       type: 'string',
@@ -91,6 +94,7 @@ export const releaseCommand: Command = {
       'npm run orlop -- release --version 1.5.0 --publish web:/srv/orlop',
       'also copies it to the web server that machines use as MIRROR',
     ],
+    ['npm run orlop -- release --version 1.5.0 --arch arm64', 'adds the same version for arm64 machines'],
     [
       'npm run orlop -- release --refresh --rehearse --publish web:/srv/orlop',
       'for cron or CI, every night: signs the channel again, and releases the fixes if there are any',
@@ -120,7 +124,7 @@ export const releaseCommand: Command = {
     else {
       const size = release.root.size + release.boot.vmlinuz.size + release.boot.initrd.size
       context.print(
-        `release ${version}, ${formatBytes(size)}: ${join(publisher.out, releaseFolder(version))}`,
+        `release ${version}, ${formatBytes(size)}: ${join(publisher.out, releaseFolder(version, publisher.arch))}`,
       )
     }
     if (parsed.set('no-channel')) await publishRelease(publisher, version)
@@ -147,7 +151,7 @@ async function make(
   }
   const variant = parsed.text('variant')
   const extensions = await extensionsFor(parsed, root)
-  const where = { root, progress, signal, cache: await Cache.open() }
+  const where = { root, arch: publisher.arch, progress, signal, cache: await Cache.open() }
   const quick = publisher.keyring.root.isForDevelopment
   let owner: ReturnType<typeof ownerOf> | undefined
   const build = async (version: string, lock?: Lock) => {
@@ -175,7 +179,7 @@ async function make(
 async function extensionsFor(parsed: Arguments, root: string): Promise<string[]> {
   const named = parsed.all('extension')
   const id = parsed.text('variant')
-  const fits = id === undefined || takesExtensions(await readVariant(root, id))
+  const fits = id === undefined || takesExtensions(await readVariant(root, id, archOption(parsed)))
   if (named.length > 0 && (!fits || parsed.set('no-extensions')))
     throw new UsageError(
       'release: --extension cannot be used with --no-extensions, or with a --variant that drops something or adds packages',
@@ -195,12 +199,15 @@ async function offerRelease(
   const name = parsed.text('channel')!
   const old = isTrial ? await unusedTrials(publisher, name, version) : []
   const channels = await publishChannels(publisher, name, { ...offer, version, add: [version], remove: old })
-  for (const gone of old) await rm(join(out, releaseFolder(gone)), { recursive: true })
+  for (const gone of old) await rm(join(out, releaseFolder(gone, publisher.arch)), { recursive: true })
   if (parsed.set('json')) return
   for (const channel of channels) showChannel(channel, publisher, parsed, context)
   if (destination !== undefined) return
   if (keyring.root.isForDevelopment) context.print('  npm run orlop -- push core-01')
-  else context.print(`To publish it: npm run orlop -- channel ${name} --publish HOST:FOLDER`)
+  else
+    context.print(
+      `To publish it: npm run orlop -- channel ${name}${archWords(publisher.arch)} --publish HOST:FOLDER`,
+    )
 }
 
 async function notesOf(parsed: Arguments, { progress }: CliContext): Promise<string | undefined> {

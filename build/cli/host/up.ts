@@ -1,4 +1,5 @@
 import { resolve } from 'node:path'
+import { ARCHS, type Arch, DEFAULT_ARCH, OWN_ARCH } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
 import { INSTANCES_MAX } from '../../vm/cluster/config.ts'
 import { type Arrival, admit, type Launch } from '../../vm/cluster/host/admission.ts'
@@ -11,14 +12,16 @@ import { DISK_BUSES, FIRMWARES, NETWORK_CARDS } from '../../vm/machine/arguments
 import { unlessAborted } from '../../vm/machine/host/deadline.ts'
 import { beganFrom, hasDisk, startOrDiscard } from '../../vm/machine/host/disk.ts'
 import { accelerationFor, Machine } from '../../vm/machine/host/machine.ts'
-import type { MachineOptions } from '../../vm/machine/plan.ts'
-import type { MachineRecord } from '../../vm/machine/record.ts'
+import { firmwareOf, type MachineOptions } from '../../vm/machine/plan.ts'
 import { chooseRegistry } from '../../vm/registry/host/applications.ts'
 import type { Arguments, CliContext, Command } from '../command.ts'
+import { ARCH_FLAG, archOption } from './arch.ts'
 import { watchBoot } from './boot.ts'
 import { VERSION_FLAG } from './build.ts'
 import { type ChosenImage, chooseImage } from './choose-image.ts'
 import { waitHealthy } from './health.ts'
+import { archOfMachine } from './machine-arch.ts'
+import { machineShape } from './machine-shape.ts'
 import {
   CONFIG_FLAG,
   clusterNames,
@@ -32,8 +35,10 @@ import { shareForSaved, wakeSaved } from './power.ts'
 import { askMachine } from './secret.ts'
 import { machineStatus } from './status.ts'
 
+export { machineShape }
+
 /** The flags that take effect when a machine starts. */
-const START_FLAGS = ['user-data', 'memory', 'cpus', 'firmware', 'disk', 'nic', 'version', 'image']
+const START_FLAGS = ['user-data', 'arch', 'memory', 'cpus', 'firmware', 'disk', 'nic', 'version', 'image']
 
 export const upCommand: Command = {
   name: 'up',
@@ -61,6 +66,7 @@ export const upCommand: Command = {
       value: 'N',
       help: 'processors per machine (default: as last time, else from the config, else 1)',
     },
+    arch: { ...ARCH_FLAG, help: `${ARCHS.join(' or ')} (default: as last time, else this host's)` },
     firmware: {
       type: 'string',
       value: 'KIND',
@@ -93,6 +99,7 @@ export const upCommand: Command = {
     ['npm start', 'builds, and starts core-01, core-02 and core-03, which form a closed cluster'],
     ['npm start -- --instances 1', 'starts a cluster of one machine'],
     ['npm run orlop -- up core-02', 'starts core-02 again after `halt` or `destroy`'],
+    ['npm run orlop -- up core-03 --arch arm64', 'starts a new core-03 as an arm64 machine'],
     [
       'npm run orlop -- up two --memory 512 --firmware uefi',
       'any other name starts a standalone machine without user-data',
@@ -129,7 +136,7 @@ export function besideJson(parsed: Arguments, context: CliContext): CliContext {
 
 /** Checks the numbers on the command line before any work, and returns that of `--instances`. @throws UsageError */
 export function checkStart(parsed: Arguments): number | undefined {
-  machineShape(parsed, undefined)
+  firmwareOf({ ...machineShape(parsed, undefined), arch: archOption(parsed) ?? OWN_ARCH })
   return parsed.count('instances', { min: 1, max: INSTANCES_MAX })
 }
 
@@ -178,15 +185,18 @@ class Start {
     const members = machines.map(({ name }) => cluster.member(name)).filter(member => member !== undefined)
     const path = userDataPath(this.#parsed)
     const userData = members.length > 0 || path !== undefined ? await cluster.userData(path) : ''
-    const common = await this.#common()
+    const commons = await this.#commons(machines)
     const fresh = machines.filter(({ folder }) => !hasDisk(folder)).map(({ name }) => name)
     const count = this.#instances ?? cluster.config.numInstances
-    const { accelerator, note } = await unlessAborted(
-      accelerationFor(common.disk, common.host),
-      this.#context.signal,
-    )
-    if (note !== undefined) this.#context.progress.note(note)
-    const isEmulated = accelerator === 'tcg'
+    let isEmulated = false
+    for (const { disk, host, arch } of new Set(commons.values())) {
+      const { accelerator, note } = await unlessAborted(
+        accelerationFor(disk, host, arch),
+        this.#context.signal,
+      )
+      if (note !== undefined) this.#context.progress.note(note)
+      isEmulated ||= accelerator === 'tcg'
+    }
     const shared: Map<string, Partial<MachineOptions>> = members.length === 0
       ? new Map()
       : await cluster.prepare(members, userData, { count, fresh, isEmulated })
@@ -194,7 +204,7 @@ class Start {
     const began = performance.now()
     const starts: Promise<void>[] = []
     const start = async (name: string, given: Partial<MachineOptions> | undefined) =>
-      print(await this.#start(machineCalled(name), { ...common, ...given }, machines.length - 1))
+      print(await this.#start(machineCalled(name), { ...commons.get(name)!, ...given }, machines.length - 1))
     const launch: Launch = async (names, fill) => {
       const wave = names.map(name =>
         start(
@@ -248,16 +258,25 @@ class Start {
       )
   }
 
-  async #common(): Promise<Common> {
-    const { disk, twins } = await chooseImage(this.#parsed, this.#context)
-    const { cache, tools, host } = await openTools(this.#context)
+  /** The options of each machine by its name. Machines of one architecture share theirs. */
+  async #commons(machines: readonly NamedMachine[]): Promise<Map<string, Common>> {
+    const archs = await Promise.all(machines.map(machine => archOfMachine(machine, this.#parsed)))
+    const byArch = new Map<Arch, Common>()
+    for (const arch of new Set(archs)) byArch.set(arch, await this.#common(arch))
+    return new Map(machines.map(({ name }, index) => [name, byArch.get(archs[index]!)!]))
+  }
+
+  async #common(arch: Arch): Promise<Common> {
+    const { disk, twins } = await chooseImage(this.#parsed, this.#context, arch)
+    const { cache, tools, host } = await openTools(this.#context, arch)
     return {
+      arch,
       host,
       disk,
       twins,
       lifetime: 'detached',
       isLean: true,
-      registry: await chooseRegistry(tools, { ...this.#context, cache }),
+      registry: await chooseRegistry(tools, { ...this.#context, cache }, arch),
       // Autologin is safe: anyone who can reach this machine's console owns its disk file anyway.
       credentials: { 'agetty.autologin': 'core', 'login.noauth': 'yes' },
     }
@@ -283,12 +302,13 @@ class Start {
       this.#context.progress.note(
         `${name} is open, because its release has no mesh, and an update would cut it off from machines that stay open; take coreos.mesh out of the user-data, and start the cluster anew`,
       )
+    const kind = options.arch === DEFAULT_ARCH ? (shape.firmware ?? 'bios') : options.arch
     const at = member === undefined ? '' : ` at ${member.address}`
-    return `Machine ${name} is up${at}: Orlop ${boot.version}, slot ${boot.slot}, ${shape.firmware ?? 'bios'}, ${machine.accelerator}.`
+    return `Machine ${name} is up${at}: Orlop ${boot.version}, slot ${boot.slot}, ${kind}, ${machine.accelerator}.`
   }
 }
 
-/** The options shared by all machines that start together. */
+/** The options shared by the machines of one architecture that start together. */
 type Common = Omit<MachineOptions, 'name' | 'folder'> & {
   host: Parameters<typeof Machine.start>[1]
   twins: ChosenImage['twins']
@@ -317,35 +337,9 @@ async function beganFromOneOf(folder: string, images: readonly string[]): Promis
   return false
 }
 
-type Shape = Pick<MachineOptions, 'memoryMiB' | 'cpus' | 'firmware' | 'diskBus' | 'networkCard'>
-
-/**
- * `machineShape` takes each setting from the command line, else the machine's record, else the config, else the
- * defaults.
- */
-export function machineShape(
-  parsed: Arguments,
-  before: MachineRecord | undefined,
-  config: { vmMemory?: number; vmCpus?: number } = {},
-): Shape {
-  const memoryMiB =
-    parsed.count('memory', { min: 256, max: 1024 * 1024 }) ?? before?.memoryMiB ?? config.vmMemory
-  const cpus = parsed.count('cpus', { min: 1, max: 64 }) ?? before?.cpus ?? config.vmCpus
-  const firmware = choice(parsed, 'firmware', FIRMWARES) ?? before?.firmware
-  const diskBus = choice(parsed, 'disk', DISK_BUSES) ?? before?.diskBus
-  const networkCard = choice(parsed, 'nic', NETWORK_CARDS) ?? before?.networkCard
-  // Unset keys stay absent, because the result is spread over other options.
-  const shape = Object.entries({ memoryMiB, cpus, firmware, diskBus, networkCard })
-  return Object.fromEntries(shape.filter(([, value]) => value !== undefined))
-}
-
 function userDataPath(parsed: Arguments): string | undefined {
   const path = parsed.text('user-data')
   return path === undefined ? undefined : resolve(path)
-}
-
-function choice<T extends string>(parsed: Arguments, flag: string, of: readonly T[]): T | undefined {
-  return of.find(item => item === parsed.text(flag))
 }
 
 function printNextSteps(name: string, context: CliContext): void {

@@ -1,5 +1,6 @@
 // The builder makes the parts of a release, here or on a server. It gets no private key: the parts are signed afterwards.
 
+import type { Arch } from '#lib/architecture.ts'
 import type { Extension } from '../../../update-engine/extensions/document.ts'
 import type { VerityParameters } from '../../../update-engine/slots/verity.ts'
 import type { Contents } from '../../refresh/compare.ts'
@@ -10,6 +11,7 @@ export interface Job {
   /** The folder for the parts. */
   out: string
   version: string
+  arch?: Arch | undefined
   variant: string
   extensions: readonly string[]
   isQuick: boolean

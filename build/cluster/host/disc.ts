@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import { ARCHITECTURES, type Arch, DEFAULT_ARCH } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
 import type { Login } from '../logins.ts'
 import { installed } from '../settings.ts'
@@ -20,17 +21,26 @@ export async function makeDisc(
     isQuick: boolean
     isLocked: boolean
     variant: string | undefined
+    arch?: Arch | undefined
   },
 ): Promise<string> {
   const { logins, out, isQuick, isLocked } = wish
   const { folder, releases } = session
-  if (whyNotHere() !== undefined)
-    throw new UserError(`a disc is built on Linux x86-64 only, and ${whyNotHere()}`)
+  if (whyNotHere() !== undefined) throw new UserError(`a disc is built on Linux only, and ${whyNotHere()}`)
   const builder = builderFor(session, [])
+  const own = folder.settings.architecture ?? DEFAULT_ARCH
+  const { arch = own } = wish
+  if (arch !== own && installed(folder.settings).length > 0)
+    throw new UserError(`--arch is for a new cluster, and this one is ${own}`)
   let version: string
   if (installed(folder.settings).length === 0) {
-    const variant = wish.variant ?? (folder.isNew ? 'metal' : folder.settings.variant)
-    await folder.setSettings({ ...folder.settings, variant })
+    const isMetal = folder.isNew && ARCHITECTURES[arch].hasBios
+    const variant = wish.variant ?? (isMetal ? 'metal' : folder.settings.variant)
+    await folder.setSettings({
+      ...folder.settings,
+      architecture: arch === DEFAULT_ARCH ? undefined : arch,
+      variant,
+    })
     if (folder.logins.length === 0) await folder.setLogins(logins)
     version = await releases.make(builder, { isQuick, packages: { isLocked } })
     await releases.offer()

@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { pack as packTar } from 'tar-stream'
 import { UserError } from '#lib/errors.ts'
 import { compareVersions } from '../../../update-engine/release/version.ts'
+import { lockPath } from '../../deb/lock.ts'
 import { readData } from '../../host/data.ts'
 import { canBuild, firstReport, type Order, patienceOf, whyNoBuilder } from '../order.ts'
 import {
@@ -145,7 +146,7 @@ async function equip(
 }
 
 async function compare({ folder }: Session, machine: Machine, old: Order | undefined, work: string) {
-  const { id, variant, extensions, window } = folder.settings
+  const { id, architecture, variant, extensions, window } = folder.settings
   const archives = await packFolder(work, folder.path)
   const root = (await folder.trusted()).length
   if (root < (old?.root ?? 0))
@@ -155,7 +156,7 @@ async function compare({ folder }: Session, machine: Machine, old: Order | undef
     )
   const fields = {
     format: 1 as const,
-    ...{ name: machine.name, id, variant, extensions, patienceMs: patienceOf(window) },
+    ...{ name: machine.name, id, architecture, variant, extensions, patienceMs: patienceOf(window) },
     ...{ server: updateUrl(machine), etcd: ETCD, keys: KEYS_PLACE, releases: RELEASES_PLACE },
     root,
     files: archives['cluster.tar']!.hash,
@@ -165,14 +166,14 @@ async function compare({ folder }: Session, machine: Machine, old: Order | undef
 }
 
 async function chooseOrlop(
-  { root, progress, pack }: Session,
+  { root, folder, progress, pack }: Session,
   old: Order | undefined,
   { run }: EquipWish,
   work: string,
 ): Promise<{ orlop: Order['orlop']; program?: Archives }> {
   if (old !== undefined && run === undefined) return { orlop: old.orlop }
   const { version } = JSON.parse(await readData(root, 'package.json'))
-  const { date } = JSON.parse(await readData(root, 'image/packages.lock.json'))
+  const { date } = JSON.parse(await readData(root, lockPath(folder.settings.architecture)))
   if (old !== undefined && (compareVersions(version, old.orlop.version) || date - old.orlop.date) < 0) {
     progress.note("The builder keeps its Orlop, which is newer than this computer's.")
     return { orlop: old.orlop }

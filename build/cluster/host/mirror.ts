@@ -55,7 +55,7 @@ async function listHere(folder: string): Promise<Listing> {
 
 /** `lacking` returns the files to copy. Each document comes after all that it names. */
 function lacking(from: Listing, to: Listing): string[] {
-  const rank = (path: string) => (path === channelPath(CHANNEL) ? 2 : path.endsWith('.json') ? 1 : 0)
+  const rank = (path: string) => (path.startsWith('channel/') ? 2 : path.endsWith('.json') ? 1 : 0)
   return [...from]
     .filter(([path, { size, hash }]) => to.get(path)?.size !== size || to.get(path)?.hash !== hash)
     .map(([path]) => path)
@@ -71,7 +71,7 @@ export async function pull(session: Session, server: Machine, only?: string): Pr
   const { releases, reach, progress } = session
   const there = await listThere(session, server)
   const documentOf = (listing: Listing, version: string) =>
-    listing.get(`${releaseFolder(version)}/${RELEASE_FILE}`)?.hash
+    listing.get(`${releaseFolder(version, releases.arch)}/${RELEASE_FILE}`)?.hash
   const isWanted = (version: string | undefined) =>
     version === undefined
       ? only === undefined
@@ -98,7 +98,7 @@ export async function push(session: Session, server: Machine, spent: readonly st
   const shell = await reach.machine(server)
   const paths = lacking(await listHere(releases.path), await listThere(session, server))
   const folders = spent.flatMap(version =>
-    [releaseFolder(version), kitFolder(version)].map(one => `${RELEASES_FOLDER}/${one}`),
+    [releaseFolder(version, releases.arch), kitFolder(version)].map(one => `${RELEASES_FOLDER}/${one}`),
   )
   await shell.run(script('making room', MAKE_FOLDER))
   const cargo = paths.map(path => ({
@@ -115,13 +115,13 @@ export async function copyOwnRoot(
   server: Machine,
   version: string,
 ): Promise<void> {
-  const path = `${releaseFolder(version)}/root.img`
+  const path = `${releaseFolder(version, releases.arch)}/root.img`
   const info = await unlessAbsent(stat(join(releases.path, path)))
   if (info === undefined) return
   const hash = await sha256File(join(releases.path, path))
   const copy = sh`${MAKE_FOLDER}
-mkdir -p ${`${RELEASES_FOLDER}/${releaseFolder(version)}`}
-cd ${`${RELEASES_FOLDER}/${releaseFolder(version)}`}
+mkdir -p ${`${RELEASES_FOLDER}/${releaseFolder(version, releases.arch)}`}
+cd ${`${RELEASES_FOLDER}/${releaseFolder(version, releases.arch)}`}
 [ ! -e root.img ] || exit 0
 trap 'rm -f .root.img.part' EXIT
 head -c ${info.size} "/run/orlop/dev/root-$(sed -E 's/.*orlop.slot=(.).*/\\1/' /proc/cmdline)" > .root.img.part
@@ -133,5 +133,5 @@ mv .root.img.part root.img`
 
 /** `hasChannel` tells whether a machine has releases to serve. */
 export async function hasChannel(session: Session, server: Machine): Promise<boolean> {
-  return (await listThere(session, server)).has(channelPath(CHANNEL))
+  return (await listThere(session, server)).has(channelPath(CHANNEL, session.releases.arch))
 }

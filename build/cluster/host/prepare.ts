@@ -1,6 +1,7 @@
 // Look and plan, for `create` and `add`. Nothing here changes anything, on a server or on this computer.
 
 import { join } from 'node:path'
+import { ARCHITECTURES, archCalled, DEFAULT_ARCH } from '#lib/architecture.ts'
 import { isThere, readIfThere } from '#lib/host/files.ts'
 import { readText } from '#lib/host/text.ts'
 import { readData } from '../../host/data.ts'
@@ -58,16 +59,7 @@ export async function prepare(
   needDescent(session, cluster)
   if (folder.history.length > 0 && speakerOf(cluster) === undefined) refusals.push(NO_MAJORITY)
 
-  const isMetal = folder.isNew && found.some(({ facts }) => facts.kind === 'metal')
-  const variant = wishes.variant ?? (isMetal ? 'metal' : folder.settings.variant)
-  if (variant !== folder.settings.variant && (cluster.length > 0 || found.some(({ facts }) => facts.orlop)))
-    refusals.push(`--variant is for a new cluster, and this one runs ${folder.settings.variant}`)
-  const builder = wishes.builder ?? folder.settings.builder
-  if (builder !== folder.settings.builder && folder.history.length > 0)
-    refusals.push(
-      `--builder is for a new cluster; change "builder" in ${folder.shown(SETTINGS_FILE)}, and apply that`,
-    )
-  const before = { ...folder.settings, variant, builder }
+  const before = chooseKind(session, wishes, { found, cluster }, refusals)
   const servers = await Promise.all(
     found.map(async ({ name, ssh, facts }): Promise<Server> => {
       const resolved = await reach.resolve(ssh)
@@ -86,7 +78,7 @@ export async function prepare(
   const ground = {
     settings: before,
     trusted: await folder.trusted(),
-    modules: await modulesOf(session, before.variant),
+    modules: await modulesOf(session, before),
     ownBootId,
   }
   const plan = planServers(servers, ground)
@@ -108,6 +100,36 @@ export async function prepare(
     settings,
     logins,
     cluster,
+  }
+}
+
+/** `chooseKind` returns the settings with the architecture, the variant and the builder. It adds to `refusals`. */
+function chooseKind(
+  { folder }: Session,
+  wishes: Wishes,
+  { found, cluster }: { found: readonly Found[]; cluster: readonly Surveyed[] },
+  refusals: string[],
+): Settings {
+  const isBlank = folder.history.length + cluster.length === 0 && !found.some(({ facts }) => facts.orlop)
+  const arch =
+    (isBlank ? archCalled(found[0]?.facts.processor) : undefined) ??
+    folder.settings.architecture ??
+    DEFAULT_ARCH
+  const isMetal =
+    folder.isNew && ARCHITECTURES[arch].hasBios && found.some(({ facts }) => facts.kind === 'metal')
+  const variant = wishes.variant ?? (isMetal ? 'metal' : folder.settings.variant)
+  if (variant !== folder.settings.variant && (cluster.length > 0 || found.some(({ facts }) => facts.orlop)))
+    refusals.push(`--variant is for a new cluster, and this one runs ${folder.settings.variant}`)
+  const builder = wishes.builder ?? folder.settings.builder
+  if (builder !== folder.settings.builder && folder.history.length > 0)
+    refusals.push(
+      `--builder is for a new cluster; change "builder" in ${folder.shown(SETTINGS_FILE)}, and apply that`,
+    )
+  return {
+    ...folder.settings,
+    architecture: arch === DEFAULT_ARCH ? undefined : arch,
+    variant,
+    builder,
   }
 }
 
@@ -181,11 +203,11 @@ async function chooseLogins(
 
 async function modulesOf(
   { root, folder }: Session,
-  variant: string,
+  { variant, architecture: arch = DEFAULT_ARCH }: Settings,
 ): Promise<ReturnType<typeof parseModuleRules>> {
   const file = 'kernel-config/modules.json'
-  const rules = parseModuleRules(await readData(root, file), file)
+  const rules = parseModuleRules(await readData(root, file), file, arch)
   const isOwn = await isThere(join(folder.path, VARIANTS, `${variant}.json`))
   if (variant === 'default' && !isOwn) return rules
-  return variantModules(rules, await readVariant(isOwn ? folder.path : root, variant))
+  return variantModules(rules, await readVariant(isOwn ? folder.path : root, variant, arch))
 }

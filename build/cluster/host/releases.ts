@@ -1,6 +1,7 @@
 import { copyFile, mkdir, readFile, rename, rm } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { dirname, join } from 'node:path'
+import type { Arch } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
 import { replaceFile } from '#lib/host/durable.ts'
 import { isThere, namesIn, readIfThere } from '#lib/host/files.ts'
@@ -12,7 +13,7 @@ import { sweep } from '../../fs/host/output.ts'
 import type { Contents } from '../../refresh/compare.ts'
 import { contentsFiles, readContents } from '../../refresh/host/contents.ts'
 import { type Look, type LookWish, lookLines } from '../../refresh/host/look.ts'
-import { CHANGES_FOLDER, compareIds } from '../../release/changes.ts'
+import { changesFolder, compareIds } from '../../release/changes.ts'
 import { publishRoots, readChannel, readReleases } from '../../release/host/folder.ts'
 import { beginKeys, changeKeys } from '../../release/host/keeper.ts'
 import { KEY_ENDING, Keyring } from '../../release/host/keyring.ts'
@@ -43,7 +44,7 @@ export function kitFolder(version: string): string {
 
 /** `Plan` is the part of a cluster's folder that releases need. */
 type Plan = Pick<Folder, 'keys' | 'history' | 'shown'> & {
-  settings: Pick<Settings, 'id' | 'variant' | 'extensions'>
+  settings: Pick<Settings, 'id' | 'architecture' | 'variant' | 'extensions'>
 }
 
 export interface MakeWish {
@@ -78,6 +79,11 @@ export class Releases {
     this.#progress = progress
   }
 
+  /** Of the cluster's machines. Undefined: the default. */
+  get arch(): Arch | undefined {
+    return this.#folder.settings.architecture
+  }
+
   /** Makes the keys of a new cluster, and copies root documents that the folder lacks. */
   async ensureKeys(): Promise<void> {
     let own = await Keyring.read(this.keys)
@@ -96,7 +102,7 @@ export class Releases {
     const keyring = await this.#keyring()
     for (const role of ['release', 'channel'] as const)
       await keyring.signers(keyring.root.roles[role], `a ${role}`, this.#passphrases)
-    return { out: this.path, keyring, passphrases: this.#passphrases }
+    return { out: this.path, arch: this.arch, keyring, passphrases: this.#passphrases }
   }
 
   /** Lists the releases that are here, by rising version. @throws UserError for one that the cluster has not signed */
@@ -104,13 +110,13 @@ export class Releases {
     const keyring = await Keyring.read(this.#folder.keys)
     return keyring === undefined
       ? []
-      : (await readReleases(this.path, keyring)).map(({ release }) => release.version)
+      : (await readReleases(this.path, keyring, undefined, this.arch)).map(({ release }) => release.version)
   }
 
   /** Returns what a release is made of, if it is here and says so. */
   async contentsOf(version: string | undefined): Promise<Contents | undefined> {
     const keyring = await Keyring.read(this.#folder.keys)
-    return version && keyring ? await readContents(this.path, version, keyring) : undefined
+    return version && keyring ? await readContents(this.path, version, keyring, this.arch) : undefined
   }
 
   /** Finds the packages that the next release would have. */
@@ -150,6 +156,7 @@ export class Releases {
       const bytesOf = async (name: string) => ({ kind: 'bytes' as const, bytes: await readFile(at(name)) })
       const parts = {
         ...slot,
+        arch: this.arch,
         version,
         root: { path: at('root.img'), dataSize: slot.dataSize, verity: slot.verity },
         vmlinuz: await bytesOf('vmlinuz'),
@@ -167,7 +174,7 @@ export class Releases {
     const draft = (await readIfThere(join(this.path, DRAFT_FILE)))?.toString()
     if (draft !== undefined && VERSION.test(draft) && !(await this.offered()).includes(draft)) {
       await this.forget(draft)
-      const above = dirname(join(this.path, releaseFolder(draft)))
+      const above = dirname(join(this.path, releaseFolder(draft, this.arch)))
       // After a power cut, another process may have the id in such a name.
       for (const name of await namesIn(above))
         if (name.startsWith(`.${draft}.partial-`)) await rm(join(above, name), { recursive: true })
@@ -197,7 +204,7 @@ export class Releases {
   /** Returns the channel as it was last signed here. */
   async channel(): Promise<Channel | undefined> {
     const keyring = await Keyring.read(this.#folder.keys)
-    return keyring && (await readChannel(this.path, CHANNEL, keyring))
+    return keyring && (await readChannel(this.path, CHANNEL, keyring, this.arch))
   }
 
   /** Lists the versions that the channel offers, rising. */
@@ -222,7 +229,7 @@ export class Releases {
 
   /** Deletes the old records of the channel's edits. They serve several publishers, and a builder is the only one. */
   async forgetChanges(): Promise<void> {
-    const folder = join(this.path, CHANGES_FOLDER, CHANNEL)
+    const folder = join(this.path, changesFolder(this.arch), CHANNEL)
     for (const name of (await namesIn(folder)).sort(compareIds).slice(0, -CHANGES_KEPT))
       await rm(join(folder, name))
   }
@@ -265,7 +272,8 @@ export class Releases {
 
   /** Deletes a release here. Its document goes first, so that no part of it counts. */
   async forget(version: string): Promise<void> {
-    for (const path of [`${releaseFolder(version)}/release.json`, releaseFolder(version), kitFolder(version)])
+    const folder = releaseFolder(version, this.arch)
+    for (const path of [`${folder}/release.json`, folder, kitFolder(version)])
       await rm(join(this.path, path), { recursive: true, force: true })
   }
 
@@ -308,7 +316,7 @@ export class Releases {
       job.isLookOnly ? 'Looking for fixes' : `Building the variant ${variant}`,
     )
     try {
-      await builder({ ...job, out, variant, extensions }).finally(() => task.end())
+      await builder({ ...job, out, arch: this.arch, variant, extensions }).finally(() => task.end())
       return await use(JSON.parse(await readFile(join(out, PARTS_FILE), 'utf8')), name => join(out, name))
     } finally {
       await rm(out, { recursive: true, force: true })

@@ -19,7 +19,7 @@ export async function stock(session: Session, cluster: readonly Surveyed[], serv
     ({ machine, seen }) => machine.name !== server.name && seen.userData.includes('update-server.service'),
   )
   if (former !== undefined) await pull(session, former.machine)
-  if (!(await isThere(join(session.releases.path, channelPath(CHANNEL)))))
+  if (!(await isThere(join(session.releases.path, channelPath(CHANNEL, session.releases.arch)))))
     return session.progress.note(
       `${server.name} has no release to serve; run \`orlop cluster update\` before you add a machine.`,
     )

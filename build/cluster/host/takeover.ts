@@ -17,8 +17,8 @@ import {
 } from '../proof.ts'
 import { readSections } from '../script.ts'
 import {
-  ADD_BOOT_ENTRY,
   adoptScript,
+  bootEntryScript,
   bootOrderScript,
   eraseScript,
   type Job,
@@ -130,7 +130,8 @@ async function prepare(
 async function jump(session: Session, target: Target, { version, wayBackMinutes }: Takeover): Promise<Facts> {
   const { folder, releases, progress } = session
   const { machine, shell } = target
-  const [release, kit] = [releaseFolder(version), kitFolder(version)].map(path =>
+  const { id, architecture: arch } = folder.settings
+  const [release, kit] = [releaseFolder(version, arch), kitFolder(version)].map(path =>
     join(releases.path, path),
   ) as [string, string]
   const cargo = [
@@ -144,7 +145,7 @@ async function jump(session: Session, target: Target, { version, wayBackMinutes 
   await shell.run(CLEAR_JUMP)
   await send(shell, cargo, `${machine.name}: sending Orlop ${version}`, progress)
   return await shown(session, `${machine.name}: starting Orlop from memory`, async () => {
-    const load = loadScript(target, { id: folder.settings.id, logins: folder.logins, wayBackMinutes })
+    const load = loadScript(target, { id, arch, logins: folder.logins, wayBackMinutes })
     const said = await shell.run(load).catch((error: unknown) => {
       if (!(error instanceof UserError) || error instanceof Unreachable) throw error
       throw new UserError(
@@ -237,9 +238,11 @@ async function restart(session: Session, target: Target): Promise<void> {
 }
 
 /** Most firmware finds the disk without an entry, so a failure here is only told. */
-async function addBootEntry({ progress }: Session, { name }: Machine, shell: Shell): Promise<void> {
+async function addBootEntry({ folder, progress }: Session, { name }: Machine, shell: Shell): Promise<void> {
   try {
-    const [esp = '', partitions = '', ...listing] = (await shell.run(ADD_BOOT_ENTRY)).split('\n')
+    const [esp = '', partitions = '', ...listing] = (
+      await shell.run(bootEntryScript(folder.settings.architecture))
+    ).split('\n')
     const order = bootOrder(listing.join('\n'), esp, partitions.split(' '))
     if (order === undefined) throw new UserError(`${name}: the firmware has not stored the boot entry`)
     await shell.run(bootOrderScript(order))

@@ -1,5 +1,6 @@
 // From memory to the disk. Only `eraseScript` writes to a disk, and only to those that it is given.
 
+import { type Arch, DEFAULT_ARCH, efiProgram } from '#lib/architecture.ts'
 import { IDENTITY_FILE } from '../identity.ts'
 import { type Code, putFile, type Script, script, sh } from '../script.ts'
 import { OWN_SOURCE_WORDS, toolOf } from './jump.ts'
@@ -83,18 +84,21 @@ systemd-run --quiet --wait --collect --same-dir --unit ${INSTALL_UNIT} \\
   )
 }
 
-/** `ADD_BOOT_ENTRY` prints the ESP's UUID, those of all partitions, and the firmware's entries. */
-export const ADD_BOOT_ENTRY: Script = script(
-  'adding a boot entry',
-  sh`cd ${JOB_FOLDER}
+/** `bootEntryScript` prints the ESP's UUID, those of all partitions, and the firmware's entries. */
+export function bootEntryScript(arch: Arch = DEFAULT_ARCH): Script {
+  const program = `/${efiProgram(arch)}`.replaceAll('/', '\\')
+  return script(
+    'adding a boot entry',
+    sh`cd ${JOB_FOLDER}
 disk=/dev/$(head -n 1 erasing)
 esp=$(lsblk -nro PARTLABEL,PARTUUID "$disk" | sed -n 's/^ESP //p')
 ${toolOf(JOB_FOLDER, 'efibootmgr')} -v | grep -qiF "GPT,$esp" ||
-  ${toolOf(JOB_FOLDER, 'efibootmgr')} -q -C -d "$disk" -p ${ESP_NUMBER} -L Orlop -l '\\EFI\\BOOT\\BOOTX64.EFI'
+  ${toolOf(JOB_FOLDER, 'efibootmgr')} -q -C -d "$disk" -p ${ESP_NUMBER} -L Orlop -l ${program}
 echo "$esp"
 lsblk -nro PARTUUID | xargs
 ${toolOf(JOB_FOLDER, 'efibootmgr')} -v`,
-)
+  )
+}
 
 /** `bootOrderScript` stores the order of the firmware's entries. */
 export function bootOrderScript(order: readonly string[]): Script {

@@ -1,6 +1,7 @@
 // From the old system into Orlop in memory. Nothing is installed there, and it starts again after any restart.
 
-import { MEMORY_WORDS } from '../../pxe/script.ts'
+import type { Arch } from '#lib/architecture.ts'
+import { memoryWords } from '../../pxe/script.ts'
 import { SSH_PORT } from '../destination.ts'
 import { encodeIdentity, IDENTITY_FILE, NETWORK_FOLDER } from '../identity.ts'
 import type { Login } from '../logins.ts'
@@ -17,7 +18,7 @@ const SEED = `${JUMP_FOLDER}/seed`
 
 /** `toolOf` returns the command for a program of tools.tar, which brings its own loader and libraries. */
 export function toolOf(folder: string, name: string): Code {
-  return sh`${`${folder}/ld-linux-x86-64.so.2`} --inhibit-cache --library-path ${folder} ${`${folder}/${name}`}`
+  return sh`${folder}/ld-linux-* --inhibit-cache --library-path ${folder} ${`${folder}/${name}`}`
 }
 
 /** `ownFiles` returns the files in /etc that make a system this machine. They go into the seed, and then on the disk. */
@@ -48,12 +49,12 @@ export const CLEAR_JUMP: Script = script(
 /** `loadScript` appends the seed to the initrd, has the kernel load both, and prints the public host key. */
 export function loadScript(
   planned: Planned,
-  cluster: { id: string; logins: readonly Login[]; wayBackMinutes: number },
+  cluster: { id: string; arch?: Arch | undefined; logins: readonly Login[]; wayBackMinutes: number },
 ): Script {
   const inSeed = (path: string) => `${SEED}${path.replace(/^\/etc\//, '/etc.upper/')}`
   const files = Object.entries({ ...ownFiles(planned, cluster.id), ...wayBack(cluster.wayBackMinutes) })
   const key = inSeed(HOST_KEY)
-  const line = [MEMORY_WORDS, ...OWN_SOURCE_WORDS].join(' ')
+  const line = [memoryWords(cluster.arch), ...OWN_SOURCE_WORDS].join(' ')
   const load = (call: string) =>
     sh`${toolOf(JUMP_FOLDER, 'kexec')} ${call} -l vmlinuz --initrd=initrd --command-line=${line}`
   return script(

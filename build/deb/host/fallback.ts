@@ -1,27 +1,38 @@
 import { createHash } from 'node:crypto'
 import { mkdir, readFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
+import { type Arch, OWN_ARCH } from '#lib/architecture.ts'
 import { describeFailure, UserError } from '#lib/errors.ts'
 import { replaceFile } from '#lib/host/durable.ts'
 import type { Progress } from '#lib/progress.ts'
 import type { Cache } from '../../cache/host/cache.ts'
+import { crossLock, HOST_GROUPS, TARGET_GROUP } from '../../tools/cross.ts'
 import { Tools } from '../../tools/host/tools.ts'
 import { readValidVariants } from '../../variants/host/read.ts'
 import { fitsRequest, variantLock } from '../../variants/lock.ts'
 import type { Variant } from '../../variants/variant.ts'
 import { type ExtensionRequest, extensionHash, groupOfExtension } from '../extensions.ts'
-import { firmwareOf, formatLock, type Lock, type LockedPackage, packagesOf, parseLock } from '../lock.ts'
+import {
+  archOf,
+  firmwareOf,
+  formatLock,
+  type Lock,
+  type LockedPackage,
+  lockPath,
+  packagesOf,
+  parseLock,
+} from '../lock.ts'
 import { compareVersions } from '../version.ts'
 import { counted, fetchPackages, isCached, listPackages, SupersededError } from './fetch.ts'
 import { extendLock, type RelockContext } from './relock.ts'
-import { LOCK, lockVariants, readLock, relockContext } from './repository.ts'
+import { lockVariants, readLock, relockContext } from './repository.ts'
 import { type Supply, supplyOf } from './supply.ts'
 
 /** The kind of cache entries that stand in for a lock, by the hash of that lock. An entry is replaced when it goes stale. */
 const LOCKS = 'locks'
 /** A mirror that is in the middle of an update may lack packages of its own index, so one refresh is not always enough. */
 const REFRESHES_MAX = 4
-const IMAGE_GROUPS = ['root', 'kernel', 'initrd', 'tools']
+const IMAGE_GROUPS = ['root', 'kernel', 'initrd']
 
 export interface FallbackContext {
   root: string
@@ -67,13 +78,45 @@ export async function fetchImageOrRefresh(
 export async function openLockedTools(
   root: string,
   given: Pick<FallbackContext, 'cache' | 'progress' | 'signal'>,
+  arch: Arch = OWN_ARCH,
 ): Promise<Tools> {
   const context = { ...given, root, supply: supplyOf(root, given) }
-  const tracked = await readLock(root, { maySubstitute: true })
-  const fetch = (lock: Lock): Promise<Tools> => Tools.open(lock, { ...given, mirrors: context.supply(lock) })
+  const tracked = await readLock(root, { arch, maySubstitute: true })
+  const fetch = (lock: Lock): Promise<Tools> => openToolsFor(lock, context)
   return await fetch(
     await settle({ ...imageNeed(tracked, undefined, context), fetch, isQuiet: true }, context),
   )
+}
+
+/** Opens the tools that build and run the images of a lock on this host. */
+export async function openToolsFor(
+  target: Lock,
+  given: Omit<FallbackContext, 'supply'> & { supply?: Supply },
+): Promise<Tools> {
+  const context = { ...given, supply: given.supply ?? supplyOf(given.root, given) }
+  const lock = await lockOfTools(target, true, context)
+  return await Tools.open(lock, { ...context, mirrors: context.supply(lock) })
+}
+
+/**
+ * The lock whose group `tools` builds the images of `target` on this host.
+ *
+ * @param mayRefresh lets a refreshed lock stand in for the host's, as in `fetchImageOrRefresh`
+ */
+export async function lockOfTools(
+  target: Lock,
+  mayRefresh: boolean,
+  context: FallbackContext,
+): Promise<Lock> {
+  if (archOf(target) === OWN_ARCH) return target
+  const tracked = await readLock(context.root, { arch: OWN_ARCH, maySubstitute: true })
+  if (!mayRefresh) return crossLock(tracked, target)
+  const packages = (lock: Lock): LockedPackage[] => [
+    ...new Set(HOST_GROUPS.flatMap(group => packagesOf(lock, group))),
+  ]
+  const fetch = (lock: Lock) => fetchPackages(packages(lock), { ...context, mirrors: context.supply(lock) })
+  const need = { ...imageNeed(tracked, undefined, context), purpose: 'cross', packages, fetch, isQuiet: true }
+  return crossLock(await settle(need, context), target)
 }
 
 /** Like `fetchImageOrRefresh` for an extension. The image's packages stay as `base` has them, even if it lacks the extension. */
@@ -104,7 +147,7 @@ export async function fetchExtensionOrRefresh(
 
 /** Whether a quick build of the default image would use a refreshed lock from the cache. */
 export async function usesRefreshedLock(root: string, cache: Cache): Promise<boolean> {
-  const need = imageNeed(await readLock(root, { maySubstitute: true }), undefined, { root })
+  const need = imageNeed(await readLock(root, { arch: OWN_ARCH, maySubstitute: true }), undefined, { root })
   return (await earlierStandIn(need, cache)) !== undefined
 }
 
@@ -118,11 +161,12 @@ function imageNeed(
     purpose: 'image',
     packages: all => {
       const lock = variant ? variantLock(all, variant) : all
-      return [...IMAGE_GROUPS.flatMap(group => packagesOf(lock, group)), ...firmwareOf(lock)]
+      const tools = archOf(lock) === OWN_ARCH ? 'tools' : TARGET_GROUP
+      return [...[...IMAGE_GROUPS, tools].flatMap(group => packagesOf(lock, group)), ...firmwareOf(lock)]
     },
     covers: lock => variant === undefined || lock === tracked || sameVariant(lock, tracked, variant),
     refresh: async relock => {
-      const { variants } = await readValidVariants(root)
+      const { variants } = await readValidVariants(root, archOf(tracked))
       // A variant that was never locked may ask for anything, and must not stop another image.
       return await lockVariants(
         relock,
@@ -179,7 +223,10 @@ async function refresh(
   context: FallbackContext,
 ): Promise<Lock> {
   const mirrors = await context.supply(previous)()
-  const relock = { ...(await relockContext(context.root, { ...context, mirrors })), previous }
+  const relock = {
+    ...(await relockContext(context.root, { ...context, mirrors, arch: archOf(previous) })),
+    previous,
+  }
   const lock = await need.refresh(relock)
   const listed = gone.filter(item => lock.packages.some(({ sha256 }) => sha256 === item.sha256))
   if (listed.length === 0) return lock
@@ -236,6 +283,6 @@ function describeStandIn(need: Need, lock: Lock, cause: SupersededError | undefi
   const risk = older.length === 0 ? '' : ` (older than locked: ${listPackages(older)})`
   return (
     `${cause?.message ?? 'locked packages have left the mirror (superseded)'}: using a refreshed lock from the cache, ` +
-    `with ${count}${risk}; \`npm run orlop -- lock\` updates ${LOCK}`
+    `with ${count}${risk}; \`npm run orlop -- lock\` updates ${lockPath(archOf(lock))}`
   )
 }

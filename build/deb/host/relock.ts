@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto'
 import { readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Key } from 'openpgp'
+import { archCalled, DEFAULT_ARCH } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
 import type { Progress } from '#lib/progress.ts'
 import type { Cache } from '../../cache/host/cache.ts'
@@ -82,8 +83,10 @@ export async function makeLock(context: RelockContext): Promise<Lock> {
       if (!packages.has(item.name) && Object.values(groups).some(names => names.includes(item.name)))
         packages.set(item.name, item)
     task.end(`${packages.size} of ${index.size} packages`)
+    const architecture = archCalled(request.architecture) ?? DEFAULT_ARCH
     const lock: Lock = {
       version: 1,
+      ...(architecture === DEFAULT_ARCH ? {} : { architecture }),
       date: Math.max(...suites.map(suite => suite.date)),
       request: requestHash(request),
       suites,

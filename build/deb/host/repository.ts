@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs'
 import { mkdir } from 'node:fs/promises'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
+import { ARCHS, type Arch, DEFAULT_ARCH } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
 import { replaceFile } from '#lib/host/durable.ts'
 import type { Progress } from '#lib/progress.ts'
@@ -13,7 +14,15 @@ import { readValidVariants, readVariants } from '../../variants/host/read.ts'
 import { fitsRequest, withVariantHashes, withVariants } from '../../variants/lock.ts'
 import type { Variant } from '../../variants/variant.ts'
 import { recipePath } from '../extensions.ts'
-import { describeLockChange, formatLock, type Lock, parseLock, unknownKeys } from '../lock.ts'
+import {
+  archOf,
+  describeLockChange,
+  formatLock,
+  type Lock,
+  lockPath,
+  parseLock,
+  unknownKeys,
+} from '../lock.ts'
 import type { Mirrors } from '../mirrors.ts'
 import { parseRequest, type Request } from '../request.ts'
 import { findMirrors } from './apt.ts'
@@ -22,23 +31,29 @@ import { extendLock, makeLock, type RelockContext } from './relock.ts'
 
 export { readKeyFolder }
 
-/** The path of the lock, in a checkout or in the user's own folder. */
-export const LOCK = 'image/packages.lock.json'
+/** The path of the default architecture's lock. */
+export const LOCK: string = lockPath()
 const EXTENSIONS = 'image/extensions'
 /** The names in image/ that an installed Orlop reads from the user's own folder. */
-const OWN_NAMES = ['packages.lock.json', 'variants', 'extensions', 'accounts.json', 'keys']
-const RELOCK = 'run `npm run orlop -- lock`'
+const OWN_NAMES = [
+  ...ARCHS.map(arch => basename(lockPath(arch))),
+  'variants',
+  'extensions',
+  'accounts.json',
+  'keys',
+]
 
 /** Reads `image/packages.json` of the repository at `root`, and what the variants of the image add to it. */
-export async function readRequest(root: string): Promise<Request> {
-  return withVariants(await readBaseRequest(root), await readVariants(root))
+export async function readRequest(root: string, arch?: Arch): Promise<Request> {
+  return withVariants(await readBaseRequest(root, arch), await readVariants(root, arch))
 }
 
-async function readBaseRequest(root: string): Promise<Request> {
-  return parseRequest(await readData(root, REQUEST), REQUEST)
+async function readBaseRequest(root: string, arch: Arch | undefined): Promise<Request> {
+  return parseRequest(await readData(root, REQUEST), REQUEST, arch)
 }
 
 export interface LockOptions {
+  arch?: Arch | undefined
   /** The lock must cover this variant too. Other variants do not matter. */
   variant?: Variant | undefined
   /** Takes the package's lock when the user's own was made for another version of Orlop. */
@@ -47,37 +62,40 @@ export interface LockOptions {
 }
 
 /**
- * Reads `image/packages.lock.json` and makes sure that it matches `image/packages.json`.
+ * Reads an architecture's lock and makes sure that it matches `image/packages.json`.
  *
  * @throws UserError when it is missing, broken or outdated
  */
 export async function readLock(root: string, options: LockOptions = {}): Promise<Lock> {
-  const holder = holderOf(root, LOCK)
-  if (!existsSync(join(holder, LOCK))) throw new UserError(`${LOCK} is missing`, `${RELOCK} to make it`)
-  let lock = parseLock(await readData(holder, LOCK), LOCK)
+  const { arch = DEFAULT_ARCH } = options
+  const path = lockPath(arch)
+  const relock = 'run `npm run orlop -- lock`'
+  const holder = holderOf(root, path)
+  if (!existsSync(join(holder, path))) throw new UserError(`${path} is missing`, `${relock} to make it`)
+  let lock = parseLock(await readData(holder, path), path)
   const [unknown, ...more] = unknownKeys(lock)
   if (unknown !== undefined)
     options.note?.(
-      `${LOCK}: ignored the unknown key ${JSON.stringify(unknown)}${more.length > 0 ? ` and ${more.length} more` : ''}`,
+      `${path}: ignored the unknown key ${JSON.stringify(unknown)}${more.length > 0 ? ` and ${more.length} more` : ''}`,
     )
-  const request = await readBaseRequest(root)
-  const { variants } = await readValidVariants(root)
+  const request = await readBaseRequest(root, arch)
+  const { variants } = await readValidVariants(root, arch)
   if (holder !== root) {
-    const shipped = parseLock(await readData(root, LOCK), join(root, LOCK))
-    const cure = `${RELOCK}, or delete it`
+    const shipped = parseLock(await readData(root, path), join(root, path))
+    const cure = `${relock}, or delete it`
     if (!fitsRequest(lock, request, variants)) {
-      const problem = `${join(holder, LOCK)} was made for another version of Orlop`
+      const problem = `${join(holder, path)} was made for another version of Orlop`
       if (!options.maySubstitute) throw new UserError(problem, cure)
       options.note?.(`${problem}: using the lock that came with this one; ${cure}`)
       lock = shipped
     } else if (lock.date < shipped.date)
-      options.note?.(`${join(holder, LOCK)} has older packages than this version of Orlop came with; ${cure}`)
+      options.note?.(`${join(holder, path)} has older packages than this version of Orlop came with; ${cure}`)
   }
   if (!fitsRequest(lock, request, variants))
-    throw new UserError(`${LOCK}: was made for another list of wanted packages`, `${RELOCK} to regenerate it`)
+    throw new UserError(`${path}: was made for another list of wanted packages`, `${relock} to regenerate it`)
   const { variant } = options
   if (variant !== undefined && !fitsRequest(lock, request, variants, variant))
-    throw new UserError(`${LOCK} does not match the packages that variant ${variant.id} adds`, RELOCK)
+    throw new UserError(`${path} does not match the packages that variant ${variant.id} adds`, relock)
   return lock
 }
 
@@ -98,17 +116,21 @@ export async function ignoredFiles(root: string): Promise<string[]> {
 }
 
 /** The recipes of extensions, by their names. @throws UserError naming the file */
-export async function readRecipes(root: string): Promise<Map<string, ExtensionRecipe>> {
+export async function readRecipes(root: string, arch?: Arch): Promise<Map<string, ExtensionRecipe>> {
   const recipes = new Map<string, ExtensionRecipe>()
-  for (const name of (await listRecipes(root)).names) recipes.set(name, (await readRecipe(root, name))!)
+  for (const name of (await listRecipes(root)).names) recipes.set(name, (await readRecipe(root, name, arch))!)
   return recipes
 }
 
 /** The recipe of one extension, or undefined when there is none. @throws UserError naming the file */
-export async function readRecipe(root: string, name: string): Promise<ExtensionRecipe | undefined> {
+export async function readRecipe(
+  root: string,
+  name: string,
+  arch?: Arch,
+): Promise<ExtensionRecipe | undefined> {
   if (!(await listRecipes(root)).names.includes(name)) return undefined
   const path = recipePath(name)
-  return parseExtensionRecipe(await readData(holderOf(root, path), path), path)
+  return parseExtensionRecipe(await readData(holderOf(root, path), path), path, arch)
 }
 
 function listRecipes(root: string): ReturnType<typeof listData> {
@@ -117,14 +139,15 @@ function listRecipes(root: string): ReturnType<typeof listData> {
 
 /** Adds to the lock what the recipes of extensions ask for, and leaves all else as it is. */
 export async function lockRecipes(root: string, context: RefreshContext): Promise<Lock> {
-  const before = await readLock(root)
-  const extensions = await readRecipes(root)
+  const before = await readLock(root, { arch: context.arch })
+  const extensions = await readRecipes(root, context.arch)
   const lock = await extendLock(before, { ...(await relockContext(root, context)), extensions })
-  await writeLock(root, formatLock(lock))
+  await writeLock(root, lock)
   return lock
 }
 
 export interface RefreshContext {
+  arch?: Arch | undefined
   cache: Cache
   progress: Progress
   signal?: AbortSignal | undefined
@@ -144,13 +167,13 @@ export async function refreshLock(
   context: RefreshContext,
 ): Promise<{ lock: Lock; changes: string[] }> {
   // A broken lock must not keep anybody from making a new one.
-  const old = await readData(holderOf(root, LOCK), LOCK).catch(() => undefined)
+  const path = lockPath(context.arch)
+  const old = await readData(holderOf(root, path), path).catch(() => undefined)
   const previous = parseOld(old)
-  const variants = await readVariants(root)
-  const extensions = await readRecipes(root)
+  const variants = await readVariants(root, context.arch)
+  const extensions = await readRecipes(root, context.arch)
   const lock = await lockVariants({ ...(await relockContext(root, context)), extensions, previous }, variants)
-  const text = formatLock(lock)
-  if (text !== old) await writeLock(root, text)
+  if (formatLock(lock) !== old) await writeLock(root, lock)
   return { lock, changes: describeLockChange(previous, lock) }
 }
 
@@ -169,7 +192,7 @@ export async function relockContext(root: string, context: RefreshContext): Prom
   const hasKeys =
     folder !== root && (await namesIn(join(folder, 'image/keys'))).some(one => one.endsWith('.asc'))
   return {
-    request: await readBaseRequest(root),
+    request: await readBaseRequest(root, context.arch),
     requestName: REQUEST,
     keys: [...(await readKeyFolder(root)), ...(hasKeys ? await readKeyFolder(folder) : [])],
     mirrors:
@@ -181,9 +204,9 @@ export async function relockContext(root: string, context: RefreshContext): Prom
   }
 }
 
-async function writeLock(root: string, text: string): Promise<void> {
+async function writeLock(root: string, lock: Lock): Promise<void> {
   await mkdir(join(ownFolder(root), 'image'), { recursive: true })
-  await replaceFile(join(ownFolder(root), LOCK), text)
+  await replaceFile(join(ownFolder(root), lockPath(archOf(lock))), formatLock(lock))
 }
 
 function parseOld(text: string | undefined): Lock | undefined {

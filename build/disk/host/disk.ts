@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto'
 import { type FileHandle, open } from 'node:fs/promises'
+import { ARCHITECTURES, type Arch, DEFAULT_ARCH } from '#lib/architecture.ts'
 import type { Progress } from '#lib/progress.ts'
 import { encodeChecksums } from '../../../update-engine/slots/checksums.ts'
 import { encodeState } from '../../../update-engine/slots/grubenv.ts'
@@ -38,6 +39,7 @@ export interface SlotContent {
 export interface DiskRequest {
   /** Path of the raw image. */
   out: string
+  arch?: Arch | undefined
   sizes: Recipe['sizes']
   /** An empty slot b is what is shipped; tests fill both. */
   slots: { a: SlotContent; b?: SlotContent }
@@ -73,8 +75,10 @@ const ENCRYPTION_REQUEST = 'orlop-encrypt-tpm2'
  */
 export async function composeDisk(request: DiskRequest, context: DiskContext): Promise<Layout> {
   const slots = [request.slots.a, ...(request.slots.b ? [request.slots.b] : [])]
-  const { owner } = request
-  const loader = owner ? await ownedLoader(context.tools, owner) : await signedLoader(context.tools)
+  const { owner, arch = DEFAULT_ARCH } = request
+  const loader = owner
+    ? await ownedLoader(context.tools, owner, arch)
+    : await signedLoader(context.tools, arch)
   const loaderSize = [...loader.values()].reduce((sum, file) => sum + sizeOf(file), 0)
   for (const slot of slots) {
     checkSlotSize(request.sizes.slot, slot.root.size, request.isQuick ? 1 : GROWTH_FACTOR)
@@ -86,8 +90,9 @@ export async function composeDisk(request: DiskRequest, context: DiskContext): P
     )
   }
   const seed = seedOf(request)
-  const layout = planLayout(request.sizes, seed)
-  const grub = await makeGrub(context.tools)
+  const layout = planLayout(request.sizes, seed, arch)
+  // Without a BIOS its partition stays empty, so that the others have the same numbers on all machines.
+  const grub = ARCHITECTURES[arch].hasBios ? await makeGrub(context.tools) : undefined
   const task = context.progress.begin('Composing the disk')
   await writeOutput(request.out, async partial => {
     const file = await open(partial, 'w')
@@ -128,15 +133,16 @@ function seedOf(request: DiskRequest): string {
   return createHash('sha256').update(JSON.stringify(content)).digest('hex')
 }
 
-async function writeTables(file: FileHandle, layout: Layout, grub: Grub): Promise<void> {
+async function writeTables(file: FileHandle, layout: Layout, grub: Grub | undefined): Promise<void> {
   const table = encodeGpt(layout.gpt)
+  await writeFully(file, table.mbrTail, BOOT_CODE_BYTES)
+  await writeFully(file, table.primary, SECTOR)
+  await writeFully(file, table.backup, layout.size - table.backup.length)
+  if (grub === undefined) return
   const bios = layout.parts.BIOS
   const { bootCode, core } = placeBiosGrub(grub, bios.offset / SECTOR, bios.size / SECTOR)
   await writeFully(file, bootCode, 0)
-  await writeFully(file, table.mbrTail, BOOT_CODE_BYTES)
-  await writeFully(file, table.primary, SECTOR)
   await writeFully(file, core, bios.offset)
-  await writeFully(file, table.backup, layout.size - table.backup.length)
 }
 
 async function makeFileSystems(

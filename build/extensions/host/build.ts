@@ -1,6 +1,7 @@
 import { createReadStream, existsSync } from 'node:fs'
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
+import { type Arch, archSuffix } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
 import { replaceFile } from '#lib/host/durable.ts'
 import type { Progress } from '#lib/progress.ts'
@@ -11,7 +12,6 @@ import {
   imageBytes,
 } from '../../../update-engine/extensions/document.ts'
 import { encodeTrailer } from '../../../update-engine/extensions/file.ts'
-import { ARCH } from '../../../update-engine/release/channel.ts'
 import { encodeEnvelope } from '../../../update-engine/release/envelope.ts'
 import type { Cache } from '../../cache/host/cache.ts'
 import { checkExtensionLock, groupOfExtension, recipePath } from '../../deb/extensions.ts'
@@ -46,6 +46,7 @@ export interface ExtensionSources {
   cache: Cache
   /** The version of the system that they are built for. Defaults to that of package.json. */
   version?: string | undefined
+  arch?: Arch | undefined
   keys: string
   progress: Progress
   signal?: AbortSignal | undefined
@@ -97,7 +98,10 @@ export async function buildExtensions(
   const built: BuiltExtension[] = []
   for (const name of names) {
     const { extension, path: image, packages, supplied = '' } = await make(name, options, prepared)
-    const path = join(options.out, `${name}-${extension.version}.ext`)
+    const path = join(
+      options.out,
+      `${name}-${extension.version}${archSuffix(prepared.system.inputs.arch)}.ext`,
+    )
     await mkdir(options.out, { recursive: true })
     await writeExtension(path, image, extension, options.signers)
     const scripts = await scriptsOf(packages, prepared.context)
@@ -121,7 +125,7 @@ export async function makeExtensions(
 
 async function make(name: string, options: ExtensionSources, prepared: Prepared): Promise<MadeExtension> {
   const { root, cache, progress, signal } = options
-  const recipe = await readRecipe(root, name)
+  const recipe = await readRecipe(root, name, prepared.system.inputs.arch)
   if (recipe === undefined)
     throw new UserError(`there is no ${recipePath(name)}`, 'create it by naming packages with --package')
   const { system, supply } = prepared
@@ -143,7 +147,7 @@ async function make(name: string, options: ExtensionSources, prepared: Prepared)
     type: 'extension',
     name,
     version: system.inputs.recipe.version,
-    arch: ARCH,
+    arch: system.inputs.arch,
     summary: recipe.summary,
     verity: image.verity,
     units: recipe.enable,
@@ -186,7 +190,10 @@ async function lockFor(
 
 /** Returns the lock, after adding the recipe if the lock does not cover it yet. */
 async function extendedLock(name: string, recipe: ExtensionRecipe, options: ExtensionSources): Promise<Lock> {
-  const lock = await readLock(options.root, { maySubstitute: options.mayRefresh === true })
+  const lock = await readLock(options.root, {
+    arch: options.arch,
+    maySubstitute: options.mayRefresh === true,
+  })
   try {
     checkExtensionLock(lock, name, recipe)
     return lock
@@ -213,8 +220,8 @@ async function compose(
   context: Context,
 ): Promise<Tree> {
   const { name, recipe, packages, lock, system } = parts
-  const read = async <T>(file: string, parse: (text: string, file: string) => T) =>
-    parse(await readData(root, file), file)
+  const read = async <T>(file: string, parse: (text: string, file: string, arch: Arch) => T) =>
+    parse(await readData(root, file), file, system.inputs.arch)
   const own = join(holderOf(root, `image/extensions/${name}`), 'image/extensions', name)
   return composeExtension({
     name,

@@ -1,9 +1,13 @@
+import { ARCHITECTURES, type Arch } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
 import { nearest } from '#lib/text/nearest.ts'
 import type { PackageContents } from '../../deb/host/unpack.ts'
+import { fillArch } from '../../for-arch.ts'
+import { archOfTree } from '../../rootfs/architecture.ts'
 import type { TreeEntry } from '../../rootfs/entry.ts'
 import { compileGlob } from '../../rootfs/glob.ts'
 import { presetLinks } from '../../rootfs/host/presets.ts'
+import { readText } from '../../rootfs/host/read-content.ts'
 import type { AccountsFile } from '../../rootfs/host/users.ts'
 import { keepLicences } from '../../rootfs/licences.ts'
 import { mergePackages } from '../../rootfs/merge.ts'
@@ -53,6 +57,7 @@ export function releasePath(name: string): string {
  */
 export function composeExtension(input: ExtensionInput): Tree {
   const { name, file, recipe, packages, image, time } = input
+  const arch = archOfTree(image.tree)
   const tree = mergePackages(packages, time)
   const maker = new Maker(tree, time)
   keepLicences(
@@ -62,7 +67,7 @@ export function composeExtension(input: ExtensionInput): Tree {
   pruneTree(tree, input.rules, 'image/prune.json')
   pruneTree(tree, [{ remove: recipe.remove, keep: [], reason: '"remove"', optional: false }], file)
   for (const path of recipe.restore) tree.put(leftOut(path, input))
-  for (const entry of input.own) tree.put(entry)
+  for (const entry of input.own) tree.put(withArch(entry, arch))
   restoreLibraries(tree, image, time)
   putUsers(maker, name, image)
   enableUnits(maker, recipe.enable, file)
@@ -71,10 +76,18 @@ export function composeExtension(input: ExtensionInput): Tree {
   leaveImage(tree, image.tree, file)
   maker.file(
     releasePath(name),
-    `ID=${input.id}\nVERSION_ID=${input.version}\nARCHITECTURE=x86-64\nEXTENSION_RELOAD_MANAGER=1\n`,
+    `ID=${input.id}\nVERSION_ID=${input.version}\nARCHITECTURE=${ARCHITECTURES[arch].title}\nEXTENSION_RELOAD_MANAGER=1\n`,
   )
   checkBeside(tree, { ...image, linked }, file, origin => adviceFor(origin, recipe.wanted, packages))
   return tree
+}
+
+/** tmpfiles.d has no specifier for the folder of libraries, so it gets the placeholders of recipes. */
+function withArch(entry: TreeEntry, arch: Arch): TreeEntry {
+  if (entry.type !== 'file' || !entry.path.startsWith('usr/lib/tmpfiles.d/')) return entry
+  const text = readText(entry.content)
+  const filled = fillArch(text, arch)
+  return filled === text ? entry : { ...entry, content: { kind: 'bytes', bytes: Buffer.from(filled) } }
 }
 
 /** A file that the image's packages have, and the image has not. */

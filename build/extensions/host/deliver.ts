@@ -1,5 +1,6 @@
 import { createReadStream } from 'node:fs'
 import { stat } from 'node:fs/promises'
+import { type Arch, archCalled } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
 import type { Progress } from '#lib/progress.ts'
 import type { Extension } from '../../../update-engine/extensions/document.ts'
@@ -11,6 +12,7 @@ const COMMAND_MS_MAX = 900_000
 
 export interface Guest {
   version: string
+  arch?: Arch | undefined
   extensions: { extension: Pick<Extension, 'name' | 'verity'>; state: string }[]
 }
 
@@ -34,14 +36,16 @@ export async function askGuest(ssh: Shell, needs: ReadonlyMap<string, readonly s
   const command = [
     '. /etc/os-release',
     'echo "$NAME"',
-    'echo "$VERSION_ID"',
+    'echo "$VERSION_ID" $(uname -m)',
     ...probes,
     'extensionctl list --json',
   ]
-  const [system = '', version = '', ...lines] = (await call(ssh, command.join('; '))).stdout.split('\n')
+  const [system = '', runs = '', ...lines] = (await call(ssh, command.join('; '))).stdout.split('\n')
   const unmet = all.find((_, index) => lines[index] !== '0')
   if (unmet !== undefined) throw unmetNeed(unmet.name, unmet.need, system)
-  return { version, extensions: JSON.parse(lines[all.length]!) }
+  const [version = '', machine] = runs.split(' ')
+  const arch = archCalled(machine)
+  return { version, ...(arch && { arch }), extensions: JSON.parse(lines[all.length]!) }
 }
 
 /**

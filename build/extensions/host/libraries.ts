@@ -1,9 +1,9 @@
+import { libraryFolder } from '#lib/architecture.ts'
 import type { PackageContents } from '../../deb/host/unpack.ts'
+import { archOfTree } from '../../rootfs/architecture.ts'
 import type { TreeEntry } from '../../rootfs/entry.ts'
 import { readElfFiles } from '../../rootfs/host/libraries.ts'
 import { nameOf, parentOf, Tree } from '../../rootfs/tree.ts'
-
-const LIBRARIES = 'usr/lib/x86_64-linux-gnu'
 
 /**
  * Adds the libraries that an extension is linked with and that the image has pruned from its own packages. No
@@ -14,9 +14,10 @@ export function restoreLibraries(
   image: { tree: Tree; packages: PackageContents[] },
   time: number,
 ): void {
+  const folder = libraryFolder(archOfTree(image.tree))
   const pruned = new Map<string, TreeEntry>()
   for (const entry of image.packages.flatMap(contents => contents.entries))
-    if (parentOf(entry.path) === LIBRARIES && !image.tree.has(entry.path) && !tree.has(entry.path))
+    if (parentOf(entry.path) === folder && !image.tree.has(entry.path) && !tree.has(entry.path))
       pruned.set(nameOf(entry.path), { ...entry, mtime: Math.min(entry.mtime, time) })
   const neededBy = (files: Tree) => [...readElfFiles(files).values()].flatMap(elf => elf.needed)
   // The set grows while it is walked: a name is a link to a library, which may need further ones.

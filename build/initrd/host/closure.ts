@@ -1,11 +1,10 @@
+import { libraryFolder } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
+import { archOfTree } from '../../rootfs/architecture.ts'
 import { readElf } from '../../rootfs/elf.ts'
 import type { FileEntry } from '../../rootfs/entry.ts'
 import { withReader } from '../../rootfs/host/read-content.ts'
 import type { Tree } from '../../rootfs/tree.ts'
-
-/** The folders that the loader searches without a cache. The initrd has no cache. */
-const LIBRARY_FOLDERS = ['usr/lib/x86_64-linux-gnu', 'usr/lib']
 
 /** A file of the root under the path at which the loader will look for it. */
 export interface Needed {
@@ -18,6 +17,8 @@ export interface Needed {
  * there is nothing else: no links between library names, no loader cache.
  */
 export function programsWithLibraries(root: Tree, programs: string[]): Needed[] {
+  // The folders that the loader searches without a cache.
+  const folders = [libraryFolder(archOfTree(root)), 'usr/lib']
   const found = new Map<string, FileEntry>()
   const queue = programs.map(path => ({ path, file: fileAt(root, path, 'the initrd') }))
   for (let next = queue.pop(); next !== undefined; next = queue.pop()) {
@@ -35,9 +36,7 @@ export function programsWithLibraries(root: Tree, programs: string[]): Needed[] 
       })
     }
     for (const name of elf.needed) {
-      const folder = LIBRARY_FOLDERS.find(
-        candidate => root.resolve(`${candidate}/${name}`).entry?.type === 'file',
-      )
+      const folder = folders.find(candidate => root.resolve(`${candidate}/${name}`).entry?.type === 'file')
       if (folder === undefined)
         throw new UserError(`${path} in the initrd needs ${name}, which the root does not have`)
       queue.push({ path: `${folder}/${name}`, file: fileAt(root, `${folder}/${name}`, path) })

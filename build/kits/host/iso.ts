@@ -1,5 +1,6 @@
 import { type FileHandle, open, stat, truncate, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { ARCHITECTURES, type Arch, consoleWords, DEFAULT_ARCH } from '#lib/architecture.ts'
 import { writeFully } from '#lib/host/files.ts'
 import { discLoader, makeDiscGrub, placeDiscGrub } from '../../bootloader/host/disc.ts'
 import { BOOT_CODE_BYTES, encodeGpt, SECTOR, SECTORS_BEHIND } from '../../disk/gpt.ts'
@@ -23,8 +24,9 @@ const BIOS_IMAGE = 'boot/grub/bios.img'
 const UEFI_IMAGE = 'boot/grub/uefi.img'
 
 export interface IsoParts extends NetbootParts {
+  arch?: Arch | undefined
   raw: string
-  /** `image/boot/disc.cfg`, where VERSION and SIZE are filled in. */
+  /** `image/boot/disc.cfg`, where VERSION, SIZE and CONSOLES are filled in. */
   menu: string
 }
 
@@ -39,15 +41,19 @@ export async function writeIso(out: string, parts: IsoParts, context: BuildConte
       label: LABEL,
       time: parts.time,
       files: new Map(sizes),
-      boot: { bios: BIOS_IMAGE, uefi: UEFI_IMAGE },
+      boot: { bios: files.has(BIOS_IMAGE) ? BIOS_IMAGE : undefined, uefi: UEFI_IMAGE },
     })
-    const { image, mbr } = placeDiscGrub(await makeDiscGrub(context.tools), layout.sectors.get(BIOS_IMAGE)!)
-    await writeFile(files.get(BIOS_IMAGE)!, image)
+    const sector = layout.sectors.get(BIOS_IMAGE)
+    const grub = sector === undefined ? undefined : placeDiscGrub(await makeDiscGrub(context.tools), sector)
+    if (grub !== undefined) await writeFile(files.get(BIOS_IMAGE)!, grub.image)
     await writeOutput(out, async partial => {
       await using file = await open(partial, 'w')
       await writeFully(file, layout.head, 16 * DISC_SECTOR)
       for (const [name, path] of files) await copySparse(path, file, layout.sectors.get(name)! * DISC_SECTOR)
-      await writeTables(file, layout, { mbr, seed: parts.slot.root.sha256 })
+      await writeTables(file, layout, {
+        mbr: grub?.mbr ?? Buffer.alloc(BOOT_CODE_BYTES),
+        seed: parts.slot.root.sha256,
+      })
     })
   })
 }
@@ -58,14 +64,15 @@ async function makeFiles(
   folder: string,
   context: BuildContext,
 ): Promise<Map<string, string>> {
-  const { slot, menu, time } = parts
+  const { slot, menu, time, arch = DEFAULT_ARCH } = parts
+  const { hasBios } = ARCHITECTURES[arch]
   // The file has the same name that machines request from a server.
   const install = `orlop-${slot.version}.install.zst`
   const names = {
     // The signed GRUB recognises the medium by this file.
     '.disk/info': 'info',
     'boot/grub/grub.cfg': 'menu',
-    [BIOS_IMAGE]: 'bios',
+    ...(hasBios && { [BIOS_IMAGE]: 'bios' }),
     [UEFI_IMAGE]: 'uefi',
     'orlop/install.zst': install,
     'orlop/vmlinuz': 'vmlinuz',
@@ -73,18 +80,28 @@ async function makeFiles(
   }
   const at = (name: string) => join(folder, name)
   await writeFile(at('info'), `Orlop ${slot.version}\n`)
-  await writeFile(at('bios'), (await makeDiscGrub(context.tools)).image)
-  await makeEfi(at('uefi'), time, context)
+  if (hasBios) await writeFile(at('bios'), (await makeDiscGrub(context.tools)).image)
+  await makeEfi(at('uefi'), { time, arch }, context)
   const pieces = await writeInstallFile(at(install), parts, context)
   await writeNetbootKernel(at('vmlinuz'), parts)
   await writeNetbootInitrd(at('initrd'), { ...parts, pieces })
   const loaded = (await stat(at('vmlinuz'))).size + (await stat(at('initrd'))).size
   const size = `${Math.round(loaded / 1e6)} MB`
-  await writeFile(at('menu'), menu.replaceAll('VERSION', slot.version).replaceAll(/\bSIZE\b/g, size))
+  await writeFile(
+    at('menu'),
+    menu
+      .replace('CONSOLES', consoleWords(arch))
+      .replaceAll('VERSION', slot.version)
+      .replaceAll(/\bSIZE\b/g, size),
+  )
   return new Map(Object.entries(names).map(([name, file]) => [name, at(file)]))
 }
 
-async function makeEfi(path: string, time: number, { tools }: BuildContext): Promise<void> {
+async function makeEfi(
+  path: string,
+  { time, arch }: { time: number; arch: Arch },
+  { tools }: BuildContext,
+): Promise<void> {
   await writeFile(path, '')
   await truncate(path, EFI_BYTES)
   await makeFat(tools, {
@@ -95,7 +112,7 @@ async function makeEfi(path: string, time: number, { tools }: BuildContext): Pro
     serial: '4F524C50',
     time,
     isSmall: true,
-    files: await discLoader(tools),
+    files: await discLoader(tools, arch),
   })
 }
 

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto'
 import { join } from 'node:path'
+import type { Arch } from '#lib/architecture.ts'
 import { replaceFile } from '#lib/host/durable.ts'
 import type { SlotContent } from '../../disk/host/disk.ts'
 import type { Kit } from '../../formats/host/formats.ts'
@@ -20,6 +21,7 @@ export interface KitParts {
   name: string
   /** A hash of all inputs that determine the raw image's bytes. */
   key: string
+  arch?: Arch | undefined
   raw: string
   /** Contents of its first slot. */
   slot: SlotContent

@@ -1,3 +1,5 @@
+import { DEFAULT_ARCH } from '#lib/architecture.ts'
+
 /** The files that Vagrant reads beside a disk: the description of a box, and the catalogue of several. Pure. */
 
 export type Provider = 'virtualbox' | 'libvirt'
@@ -9,7 +11,7 @@ export interface Box {
   sha256: string
 }
 
-const ARCHITECTURE = 'amd64'
+const ARCHITECTURE = DEFAULT_ARCH
 const GIB = 1024 ** 3
 /** VirtualBox's vendor prefix, the first half of a MAC address. */
 const VIRTUALBOX_MAC = '080027'

@@ -31,6 +31,13 @@ const START_MS_MAX = 120_000
 /** Causes quote the mirror and the new binary, so their length is bounded. */
 const CAUSE_CHARACTERS_MAX = 400
 
+interface RefreshContext extends NodeContext {
+  /** Seconds since the epoch. */
+  now?: number
+  /** The words that run a program of another architecture here. */
+  emulator?: () => Promise<string[]>
+}
+
 export interface NodeRefresh {
   /** The entry for the lock: the old one unless `to` differs from `from`. */
   node: LockedNode | undefined
@@ -48,13 +55,12 @@ export interface NodeRefresh {
  * image/keys/node, and runs here. Its tarball is then in the cache. A failure is returned as `trouble`, because
  * Debian's fixes must go out all the same. With `ORLOP_NODE_MIRROR=off` nothing is asked, and that is no trouble.
  *
- * @param context its `now` is in seconds since the epoch
  * @throws the reason of the signal
  */
 export async function refreshNode(
   root: string,
   locked: LockedNode | undefined,
-  context: NodeContext & { now?: number },
+  context: RefreshContext,
 ): Promise<NodeRefresh> {
   const { signal, now = Date.now() / 1000 } = context
   const from = (replacingNode(locked) ?? pinnedNode()).version
@@ -70,7 +76,7 @@ export async function refreshNode(
     const sumsUrl = `${mirror}/${pathsOf(to).sums}`
     const name = withoutPassword(sumsUrl)
     const sums = await verifiedSums(root, await fetchBounded(sumsUrl, SUMS, signal, text), name, now)
-    const node = lockedFromSums(sums, to, name)
+    const node = lockedFromSums(sums, to, name, context.arch)
     await tryNode(node, context)
     return { ...kept, node, to }
   } catch (error) {
@@ -87,17 +93,22 @@ function describeTrouble(error: unknown): string {
 }
 
 /** A Node that cannot be packed or started must not reach the lock, where it would stop every later build. */
-async function tryNode(node: LockedNode, context: NodeContext): Promise<void> {
+async function tryNode(node: LockedNode, context: RefreshContext): Promise<void> {
   const path = context.cache.partialPath()
   const unfit = (problem: string) => new UserError(`Node ${node.version} ${problem}`, UPGRADE_HINT)
   try {
     await unpackNode(node, path, context)
-    const { stdout } = await promisify(execFile)(path, [...RUNTIME_FLAGS, '--print', 'process.version'], {
-      env: {},
-      signal: context.signal,
-      timeout: START_MS_MAX,
-      killSignal: 'SIGKILL',
-    }).catch(error => {
+    const [file, ...words] = [...((await context.emulator?.()) ?? []), path]
+    const { stdout } = await promisify(execFile)(
+      file!,
+      [...words, ...RUNTIME_FLAGS, '--print', 'process.version'],
+      {
+        env: {},
+        signal: context.signal,
+        timeout: START_MS_MAX,
+        killSignal: 'SIGKILL',
+      },
+    ).catch(error => {
       const complaint = error.stderr?.replaceAll(`${path}: `, '').trim().split('\n')[0]
       throw unfit(`does not start: ${complaint || error.signal || `status ${error.code}`}`)
     })

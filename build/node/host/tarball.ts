@@ -3,6 +3,7 @@ import { rm } from 'node:fs/promises'
 import { pipeline } from 'node:stream/promises'
 import { createGunzip } from 'node:zlib'
 import { extract } from 'tar-stream'
+import type { Arch } from '#lib/architecture.ts'
 import { describeFailure, UserError } from '#lib/errors.ts'
 import type { Progress } from '#lib/progress.ts'
 import type { Cache } from '../../cache/host/cache.ts'
@@ -19,6 +20,8 @@ const TARBALL = { bytesMax: 200e6, msMax: 30 * 60_000 }
 const BINARY_BYTES_MAX = 400e6
 
 export interface NodeContext {
+  /** Of the Node; by default the default architecture. */
+  arch?: Arch | undefined
   cache: Cache
   progress: Progress
   signal?: AbortSignal | undefined
@@ -35,7 +38,7 @@ export async function unpackNode(node: LockedNode, target: string, context: Node
   if (cache.has(KIND, node.sha256) && (await fileBlob(tarball)).sha256 !== node.sha256)
     await rm(tarball, { force: true })
   await cache.entry(KIND, node.sha256, partial => download(node, partial, context))
-  const { binary } = pathsOf(node.version)
+  const { binary } = pathsOf(node.version, context.arch)
   const isFound = await extractFile(tarball, binary, target, signal).catch(error => {
     signal?.throwIfAborted()
     if (describeFailure(error) !== undefined) throw error
@@ -44,14 +47,18 @@ export async function unpackNode(node: LockedNode, target: string, context: Node
   if (!isFound) throw new UserError(`the tarball of Node ${node.version} lacks ${binary}`, UPGRADE_HINT)
 }
 
-async function download(node: LockedNode, path: string, { progress, signal }: NodeContext): Promise<void> {
+async function download(
+  node: LockedNode,
+  path: string,
+  { arch, progress, signal }: NodeContext,
+): Promise<void> {
   const mirror = nodeMirror(process.env)
   if (mirror === undefined)
     throw new UserError(
       `the lock's Node ${node.version} is not in the cache, and ORLOP_NODE_MIRROR is off`,
       'name a mirror, or delete "node" from the lock',
     )
-  const url = `${mirror}/${pathsOf(node.version).tarball}`
+  const url = `${mirror}/${pathsOf(node.version, arch).tarball}`
   const task = progress.begin(`Downloading Node ${node.version}`)
   try {
     await fetchBounded(url, TARBALL, signal, body => pipeline(body, createWriteStream(path)))
@@ -63,8 +70,8 @@ async function download(node: LockedNode, path: string, { progress, signal }: No
     throw new UserError(`${withoutPassword(url)}: its SHA-256 is ${sha256}, not ${node.sha256}`, MIRROR_HINT)
 }
 
-/** @returns whether the archive has a regular file of that name */
-async function extractFile(
+/** Writes one file of a gzipped tar archive. @returns whether it has a regular file of that name */
+export async function extractFile(
   tarball: string,
   name: string,
   target: string,

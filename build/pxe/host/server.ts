@@ -1,4 +1,5 @@
 import { basename, dirname } from 'node:path'
+import type { Arch } from '#lib/architecture.ts'
 import { describeFailure } from '#lib/errors.ts'
 import { headerBlock } from '#lib/http/header.ts'
 import { createServer } from '#lib/http/host/server.ts'
@@ -22,6 +23,8 @@ export interface BootOptions {
   names?: readonly string[]
   /** The name of the image, such as `orlop-0.1.0`. */
   image: string
+  /** Its architecture. */
+  arch?: Arch | undefined
   /** Paths of its files, all in one folder. */
   files: readonly string[]
   machines: Machines
@@ -140,7 +143,7 @@ async function answerMachine(
   }
   const profile: Profile = isDone ? { ...found, boot: 'disk' } : found
   log(`${name} ${STARTS[profile.boot]}`)
-  const place = { base: baseOf(options, request), image: options.image }
+  const place = { base: baseOf(options, request), image: options.image, arch: options.arch }
   return { status: 200, headers: TEXT, body: machineScript(profile, caller, place) }
 }
 

@@ -1,11 +1,12 @@
 // contents.json lies beside a release's document. Machines do not read it: the next release is compared with it.
 
 import { join } from 'node:path'
+import { type Arch, DEFAULT_ARCH, forArch } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
 import { readIfThere } from '#lib/host/files.ts'
 import { decodeEnvelope, encodeEnvelope } from '../../../update-engine/release/envelope.ts'
 import { releaseFolder } from '../../../update-engine/release/places.ts'
-import { parseLock } from '../../deb/lock.ts'
+import { archOf, parseLock } from '../../deb/lock.ts'
 import { isSigned } from '../../release/host/folder.ts'
 import type { Keyring } from '../../release/host/keyring.ts'
 import { type Signer, signEnvelope } from '../../release/signing.ts'
@@ -33,8 +34,9 @@ export async function readContents(
   out: string,
   version: string,
   keyring: Keyring,
+  arch: Arch = DEFAULT_ARCH,
 ): Promise<Contents | undefined> {
-  const file = join(out, releaseFolder(version), CONTENTS_FILE)
+  const file = join(out, releaseFolder(version, arch), CONTENTS_FILE)
   const bytes = await readIfThere(file)
   if (bytes === undefined) return undefined
   const envelope = decodeEnvelope(bytes, file)
@@ -43,6 +45,10 @@ export async function readContents(
     throw new UserError(`${file} is not signed by any of your release keys`, 'restore it, or delete it')
   const { format, version: its, lock, shipped, node } = JSON.parse(Buffer.from(envelope.payload).toString())
   if (format !== FORMAT) throw new UserError(`${file} has format ${format}`, 'use a newer Orlop')
-  if (its !== version) throw new UserError(`${file} belongs to release ${its}`, 'restore it, or delete it')
+  if (its !== version || archOf(lock) !== arch)
+    throw new UserError(
+      `${file} belongs to release ${its}${forArch(archOf(lock))}`,
+      'restore it, or delete it',
+    )
   return { lock: parseLock(JSON.stringify(lock), file), shipped, node }
 }

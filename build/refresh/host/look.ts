@@ -1,9 +1,11 @@
 import { gunzipSync } from 'node:zlib'
+import { type Arch, DEFAULT_ARCH, OWN_ARCH } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
 import type { Progress } from '#lib/progress.ts'
 import { pinnedNode } from '../../bundle/host/pinned.ts'
 import type { Cache } from '../../cache/host/cache.ts'
 import { recipePath } from '../../deb/extensions.ts'
+import { openToolsFor } from '../../deb/host/fallback.ts'
 import { fetchPackages, listPackages, SupersededError } from '../../deb/host/fetch.ts'
 import { XZ_ARGUMENTS } from '../../deb/host/native-xz.ts'
 import { lockVariants, readLock, readRecipe, relockContext } from '../../deb/host/repository.ts'
@@ -16,7 +18,7 @@ import { refreshNode } from '../../node/host/refresh.ts'
 import { compareNodeVersions } from '../../node/versions.ts'
 import { timeText } from '../../release/time.ts'
 import { readContent } from '../../rootfs/host/read-content.ts'
-import { Tools } from '../../tools/host/tools.ts'
+import { emulatorWords } from '../../tools/cross.ts'
 import { readVariant } from '../../variants/host/read.ts'
 import { cvesIn, type Entry, entriesSince, parseChangelog } from '../changelog.ts'
 import {
@@ -53,6 +55,7 @@ export interface LookContext {
   root: string
   /** The user's own folder, if it is not the usual one. */
   folder?: string
+  arch?: Arch | undefined
   variant: string | undefined
   extensions: readonly string[]
   cache: Cache
@@ -73,11 +76,11 @@ const CHANGELOG_BYTES_MAX = 64 << 20
  * @throws UserError for a mirror that fails or cannot be verified, and for a version that goes down
  */
 export async function lookForFixes(wish: LookWish, context: LookContext): Promise<Look> {
-  const { root, extensions } = context
-  const variant = context.variant === undefined ? undefined : await readVariant(root, context.variant)
+  const { root, extensions, arch = DEFAULT_ARCH } = context
+  const variant = context.variant === undefined ? undefined : await readVariant(root, context.variant, arch)
   const use = { variant, extensions }
   const contentsIn = (lock: Lock) => contentsOf(lock, use, (replacingNode(lock.node) ?? pinnedNode()).version)
-  const own = async () => contentsIn(await readLock(root, { maySubstitute: true }))
+  const own = async () => contentsIn(await readLock(root, { arch, maySubstitute: true }))
   const baseline = wish.baseline ?? (await own())
   if (wish.isLocked) {
     const contents = await own()
@@ -91,7 +94,9 @@ export async function lookForFixes(wish: LookWish, context: LookContext): Promis
       `the mirror's indexes are of ${timeText(lock.date * 1000)}, and the last release had newer ones`,
       OLD_MIRROR,
     )
-  const { node, trouble } = await refreshNode(root, baseline.lock.node, context)
+  const emulator = async () =>
+    arch === OWN_ARCH ? [] : emulatorWords((await openToolsFor(lock, context)).folder, arch)
+  const { node, trouble } = await refreshNode(root, baseline.lock.node, { ...context, emulator })
   const contents = contentsIn({ ...lock, ...(node && { node }) })
   const warnings = warningsOn(contents, Date.now())
   if (trouble !== undefined) warnings.push({ key: 'node', what: "Node's fixes do not arrive", why: trouble })
@@ -114,7 +119,7 @@ async function resolve({ variant, extensions }: Use, context: LookContext): Prom
   )
   const recipes = new Map<string, ExtensionRecipe>()
   for (const name of extensions) {
-    const recipe = await readRecipe(root, name)
+    const recipe = await readRecipe(root, name, context.arch)
     if (recipe === undefined) throw new UserError(`there is no ${recipePath(name)}`)
     recipes.set(name, recipe)
   }
@@ -146,7 +151,10 @@ async function describe(
         HALF_MIRROR,
       )
     })
-    const xz = (await Tools.open(contents.lock, context)).command('xz', XZ_ARGUMENTS)
+    const xz = (await openToolsFor(contents.lock, { root, cache, progress, signal })).command(
+      'xz',
+      XZ_ARGUMENTS,
+    )
     unpacked = await unpackPackages(packages, debs, { ...context, xz, title: 'the changed packages' })
   }
   const changes = sources.map(({ source, from, to, packages }) => {

@@ -2,20 +2,21 @@
 
 import { appendFile, copyFile, mkdir, open, readFile, rm, symlink } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
+import { parseArch } from '#lib/architecture.ts'
 import { describeFailure, UserError } from '#lib/errors.ts'
 import type { Progress } from '#lib/progress.ts'
 import { releaseFolder } from '../../../update-engine/release/places.ts'
 import { hashRange } from '../../../update-engine/slots/host/verity.ts'
 import type { Cache } from '../../cache/host/cache.ts'
-import { supplyOf } from '../../deb/host/supply.ts'
-import type { Lock } from '../../deb/lock.ts'
+import { openToolsFor } from '../../deb/host/fallback.ts'
+import { archOf, type Lock } from '../../deb/lock.ts'
 import { composeDisk } from '../../disk/host/disk.ts'
 import { fileBlob } from '../../fs/host/blob.ts'
 import { readInputs } from '../../host/inputs.ts'
 import { readRelease } from '../../release/host/chunks.ts'
 import { deliver } from '../../release/host/deliver.ts'
 import { type Publisher, publishChannels } from '../../release/host/publish.ts'
-import { Tools } from '../../tools/host/tools.ts'
+import type { Tools } from '../../tools/host/tools.ts'
 import { TimeoutError } from '../../vm/machine/host/deadline.ts'
 import { Machine } from '../../vm/machine/host/machine.ts'
 import { choosePrograms } from '../../vm/machine/host/programs.ts'
@@ -57,21 +58,25 @@ export async function rehearse(publisher: Publisher, cast: Cast, context: Contex
   const free = Math.min(available, process.constrainedMemory() || available)
   if (free < MEMORY_BYTES_MIN)
     return { kind: 'skipped', why: `it needs 1.5 GiB of free memory, and had ${(free / 2 ** 30).toFixed(1)}` }
-  const { root, cache, progress, signal } = context
-  const mirrors = supplyOf(root, context)(cast.lock)
-  const tools = await Tools.open(cast.lock, { cache, progress, signal, mirrors })
+  const { cache, progress, signal } = context
+  const arch = archOf(cast.lock)
+  const tools = await openToolsFor(cast.lock, context)
+  const folderOf = (version: string) => releaseFolder(version, arch)
   const work = cache.partialPath()
   try {
     const source = join(work, 'releases')
-    await mkdir(dirname(join(source, releaseFolder(cast.next))), { recursive: true })
+    await mkdir(dirname(join(source, folderOf(cast.next))), { recursive: true })
     for (const version of [cast.former, cast.next])
-      await symlink(resolve(publisher.out, releaseFolder(version)), join(source, releaseFolder(version)))
+      await symlink(resolve(publisher.out, folderOf(version)), join(source, folderOf(version)))
     const { keyring, passphrases } = publisher
-    await publishChannels({ out: source, keyring, passphrases }, 'stable', { days: 1, add: [cast.next] })
-    const { base, running } = await writeDisk(work, join(source, releaseFolder(cast.former)), tools, context)
+    await publishChannels({ out: source, arch, keyring, passphrases }, 'stable', {
+      days: 1,
+      add: [cast.next],
+    })
+    const { base, running } = await writeDisk(work, join(source, folderOf(cast.former)), tools, context)
     await using machine = await Machine.start(
-      { name: 'rehearsal', folder: join(work, 'vm'), disk: { base, format: 'raw' }, isIsolated: true },
-      { programs: choosePrograms(tools, process.env), cacheFolder: cache.root },
+      { name: 'rehearsal', arch, folder: join(work, 'vm'), disk: { base, format: 'raw' }, isIsolated: true },
+      { programs: choosePrograms(tools, process.env, arch), cacheFolder: cache.root },
     )
     using _ = onAbort(signal, () => void machine.kill())
     const task = progress.begin(`Rehearsing the update from ${cast.former} to ${cast.next}`)
@@ -96,7 +101,7 @@ export async function needRehearsal(publisher: Publisher, cast: Cast, context: C
 
 async function play(
   machine: Machine,
-  { source, running, former, next }: Cast & { source: string; running: string },
+  { source, running, former, next, lock }: Cast & { source: string; running: string },
   context: Context,
 ): Promise<Rehearsal> {
   const beganAt = performance.now()
@@ -113,7 +118,7 @@ async function play(
       throw new UserError((stderr.trim() || stdout.trim()).split('\n').at(-1) || `status ${code}`)
   }
   const update = () => run(`sudo update_engine_client -update -from=${PLACE} -target=${next}`)
-  await deliver({ source, version: next, place: PLACE, running }, machine.ssh, context)
+  await deliver({ source, version: next, arch: archOf(lock), place: PLACE, running }, machine.ssh, context)
   const steps: [failure: string, step: () => Promise<void>][] = [
     ['is not installed', update],
     ['does not start', () => restart(machine, next, timeoutMs)],
@@ -162,11 +167,21 @@ async function writeDisk(work: string, folder: string, tools: Tools, { root, pro
     vmlinuz: await boot('vmlinuz'),
     initrd: await boot('initrd'),
   }
-  const { recipe, grubConfig } = await readInputs(root, release.version, release.variant)
+  const arch = parseArch(release.arch, folder)
+  const { recipe, grubConfig } = await readInputs(root, release.version, release.variant, arch)
   const base = join(work, 'disk.raw')
   const time = Math.floor(Date.parse(release.created) / 1000)
   await composeDisk(
-    { out: base, sizes: recipe.sizes, slots: { a }, grubConfig, words: release.words, time, isQuick: true },
+    {
+      out: base,
+      arch,
+      sizes: recipe.sizes,
+      slots: { a },
+      grubConfig,
+      words: release.words,
+      time,
+      isQuick: true,
+    },
     { tools, progress, signal },
   )
   await rm(path)

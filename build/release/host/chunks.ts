@@ -60,8 +60,13 @@ export interface KnownSystem {
 }
 
 /** Finds the system of that root hash among the releases of a folder, and among what was built on this host. */
-export async function findSystem(rootHash: string, source: string, cache: Cache): Promise<KnownSystem> {
-  const above = dirname(join(source, releaseFolder('0.0.0')))
+export async function findSystem(
+  rootHash: string,
+  source: string,
+  cache: Cache,
+  arch?: string,
+): Promise<KnownSystem> {
+  const above = dirname(join(source, releaseFolder('0.0.0', arch)))
   for (const name of await namesIn(above)) {
     const release = await readRelease(join(above, name))
     if (release?.root.verity.rootHash !== rootHash) continue

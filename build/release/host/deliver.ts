@@ -16,6 +16,7 @@ export interface Delivery {
   /** The release folder on this host. */
   source: string
   version: string
+  arch?: string | undefined
   /** The destination folder on the machine. */
   place: string
   /** Root hash of what the machine runs. */
@@ -39,13 +40,13 @@ const PIECES_MAX = 64
  * has already; that is left out here too, as holes in the file.
  */
 export async function deliver(
-  { source, version, place, running }: Delivery,
+  { source, version, arch, place, running }: Delivery,
   ssh: Pick<Ssh, 'output'>,
   context: { cache: Cache; progress: Progress; signal?: AbortSignal | undefined },
 ): Promise<void> {
-  const folders = ['root', dirname(channelPath('x')), releaseFolder(version)]
-  const known = running === undefined ? undefined : await findSystem(running, source, context.cache)
-  const cargo = await load(source, folders, version, known)
+  const folders = ['root', dirname(channelPath('x', arch)), releaseFolder(version, arch)]
+  const known = running === undefined ? undefined : await findSystem(running, source, context.cache, arch)
+  const cargo = await load(source, folders, releaseFolder(version, arch), known)
   const total = cargo.reduce((sum, one) => sum + bytesOf(one), 0)
   const task = context.progress.begin(`Copying release ${version}`, { total, unit: 'bytes' })
   const places = folders.map(above => shellQuote(join(place, above))).join(' ')
@@ -62,10 +63,9 @@ export async function deliver(
 async function load(
   source: string,
   folders: readonly string[],
-  version: string,
+  folder: string,
   known: KnownSystem | undefined,
 ): Promise<Cargo[]> {
-  const folder = releaseFolder(version)
   const release = await readRelease(join(source, folder))
   if (release === undefined) throw new UserError(`${join(source, folder)} has no release`)
   const { root, boot } = release

@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { UserError } from '#lib/errors.ts'
 import { isThere, namesIn } from '#lib/host/files.ts'
 import {
+  ARCH,
   CHANNEL_NAME,
   CHANNEL_TYPE,
   type Channel,
@@ -10,8 +11,8 @@ import {
 } from '../../../update-engine/release/channel.ts'
 import { decodeEnvelope } from '../../../update-engine/release/envelope.ts'
 import { channelPath, rootPath } from '../../../update-engine/release/places.ts'
-import { CHANGE_TYPE, CHANGES_FOLDER, decodeChange, listedIn, type NamedChange } from '../changes.ts'
-import { channelNames, checkRoots, isSigned, readReleases, type StoredRelease } from './folder.ts'
+import { CHANGE_TYPE, changesFolder, decodeChange, listedIn, type NamedChange } from '../changes.ts'
+import { channelNames, checkArch, checkRoots, isSigned, readReleases, type StoredRelease } from './folder.ts'
 import type { Keyring } from './keyring.ts'
 
 /** A document that a channel key has signed. */
@@ -53,6 +54,7 @@ export async function readDocuments(
   folder: string,
   keyring: Keyring,
   isPublished = false,
+  arch: string = ARCH,
 ): Promise<Documents> {
   await checkRoots(folder, keyring)
   const ignored: string[] = []
@@ -62,6 +64,7 @@ export async function readDocuments(
       folder,
       keyring,
       isPublished ? error => ignored.push(error.message) : undefined,
+      arch,
     ),
     channels: new Map(),
     invalid: new Map(),
@@ -70,22 +73,29 @@ export async function readDocuments(
   }
   for (const { root } of keyring.roots)
     if (await isThere(join(folder, rootPath(root.version)))) found.roots.add(root.version)
-  for (const name of await channelNames(folder)) {
+  for (const name of await channelNames(folder, arch)) {
     try {
-      const { payload, ...signed } = await readSigned(join(folder, channelPath(name)), CHANNEL_TYPE, keyring)
+      const { payload, ...signed } = await readSigned(
+        join(folder, channelPath(name, arch)),
+        CHANNEL_TYPE,
+        keyring,
+      )
       const channel = decodeChannel(payload, signed.file)
       if (channel.channel !== name)
         throw new UserError(`${signed.file} belongs to channel ${channel.channel}`)
+      checkArch(signed.file, channel, arch)
       found.channels.set(name, { ...signed, channel, listed: listedIn(payload, signed.file) })
     } catch (error) {
       if (!(error instanceof UserError)) throw error
       found.invalid.set(name, error)
     }
   }
-  for (const file of await changeFiles(folder)) {
+  for (const file of await changeFiles(folder, arch)) {
     try {
       const { payload, ...signed } = await readSigned(file, CHANGE_TYPE, keyring)
-      found.changes.push({ ...signed, ...decodeChange(payload, file) })
+      const named = decodeChange(payload, file)
+      checkArch(file, named.change, arch)
+      found.changes.push({ ...signed, ...named })
     } catch (error) {
       if (!(error instanceof UserError)) throw error
       found.ignored.push(error.message)
@@ -96,11 +106,11 @@ export async function readDocuments(
 
 /** Returns the path of a change in a release folder. */
 export function changePath({ id, change }: NamedChange): string {
-  return `${CHANGES_FOLDER}/${change.channel}/${id}.json`
+  return `${changesFolder(change.arch)}/${change.channel}/${id}.json`
 }
 
-async function changeFiles(folder: string): Promise<string[]> {
-  const above = join(folder, CHANGES_FOLDER)
+async function changeFiles(folder: string, arch: string): Promise<string[]> {
+  const above = join(folder, changesFolder(arch))
   const files: string[] = []
   for (const name of (await namesIn(above)).filter(one => CHANNEL_NAME.test(one)))
     for (const file of await namesIn(join(above, name)))

@@ -41,15 +41,16 @@ export async function readReleases(
   out: string,
   keyring: Keyring,
   onInvalid?: (error: UserError) => void,
+  arch: string = ARCH,
 ): Promise<StoredRelease[]> {
-  const above = dirname(join(out, releaseFolder('0.0.0')))
+  const above = dirname(join(out, releaseFolder('0.0.0', arch)))
   const versions = (await namesIn(above)).filter(name => VERSION.test(name)).sort(compareVersions)
   const found: StoredRelease[] = []
   for (const version of versions) {
-    const file = join(out, releaseFolder(version), RELEASE_FILE)
+    const file = join(out, releaseFolder(version, arch), RELEASE_FILE)
     const bytes = await readIfThere(file)
     try {
-      if (bytes !== undefined) found.push(openRelease(bytes, file, version, keyring))
+      if (bytes !== undefined) found.push(openRelease(bytes, file, { version, arch }, keyring))
     } catch (error) {
       if (!(error instanceof UserError) || onInvalid === undefined) throw error
       onInvalid(error)
@@ -58,19 +59,35 @@ export async function readReleases(
   return found
 }
 
-function openRelease(bytes: Uint8Array, file: string, version: string, keyring: Keyring): StoredRelease {
+function openRelease(
+  bytes: Uint8Array,
+  file: string,
+  { version, arch }: Pick<Release, 'version' | 'arch'>,
+  keyring: Keyring,
+): StoredRelease {
   const envelope = decodeEnvelope(bytes, file)
   if (envelope.payloadType !== RELEASE_TYPE) throw new UserError(`${file} is not a release document`)
   if (!keyring.roots.some(({ root }) => isSigned(envelope, root.roles.release)))
     throw new UserError(`${file} is not signed by any of your release keys`, 'name another folder with --out')
   const release = decodeRelease(envelope.payload, file)
   if (release.version !== version) throw new UserError(`${file} is the document of ${release.version}`)
+  checkArch(file, release, arch)
   return { release, envelope, file, sha256: sha256Of(envelope.payload) }
 }
 
+/** @throws UserError when a document lies among those of another architecture */
+export function checkArch(file: string, { arch = ARCH }: { arch?: string }, wanted: string): void {
+  if (arch !== wanted) throw new UserError(`${file} is for ${arch}, not for ${wanted}`, 'move it back')
+}
+
 /** The document of a channel that was published last, signed by a channel key that was valid at the time. */
-export async function readChannel(out: string, name: string, keyring: Keyring): Promise<Channel | undefined> {
-  const file = join(out, channelPath(checkChannelName(name)))
+export async function readChannel(
+  out: string,
+  name: string,
+  keyring: Keyring,
+  arch?: string,
+): Promise<Channel | undefined> {
+  const file = join(out, channelPath(checkChannelName(name), arch))
   const bytes = await readIfThere(file)
   if (bytes === undefined) return undefined
   const envelope = decodeEnvelope(bytes, file)
@@ -83,8 +100,8 @@ export async function readChannel(out: string, name: string, keyring: Keyring): 
 }
 
 /** The channels in a folder. */
-export async function channelNames(out: string): Promise<string[]> {
-  const files = await namesIn(dirname(join(out, channelPath('x', ARCH))))
+export async function channelNames(out: string, arch?: string): Promise<string[]> {
+  const files = await namesIn(dirname(join(out, channelPath('x', arch))))
   return files
     .filter(file => file.endsWith('.json'))
     .map(file => file.slice(0, -'.json'.length))

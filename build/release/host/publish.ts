@@ -1,3 +1,4 @@
+import { type Arch, forArch } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
 import { CHANNEL_TYPE, type Channel, decodeChannel } from '../../../update-engine/release/channel.ts'
 import { decodeEnvelope, encodeEnvelope } from '../../../update-engine/release/envelope.ts'
@@ -19,6 +20,8 @@ const REPAIRS_MAX = 5
 
 export interface Publisher {
   out: string
+  /** Of the releases and channels that it reads and signs. */
+  arch?: Arch | undefined
   keyring: Keyring
   passphrases: Passphrases
   /** The folder that machines get. Signing starts from its channels, and copies the result there. */
@@ -125,7 +128,7 @@ export function checkAsked(
   name: string | undefined,
   { add = [], isNew }: Partial<ChannelEdit>,
 ): void {
-  const place = destination?.name ?? out
+  const place = `${destination?.name ?? out}${forArch(survey.arch)}`
   const where = destination === undefined ? 'name the published folder with --publish' : 'check --publish'
   if (name === undefined) {
     if (survey.names.length === 0) throw new UserError(`there is no channel in ${place}`, where)

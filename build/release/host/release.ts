@@ -1,4 +1,5 @@
 import { dirname } from 'node:path'
+import { DEFAULT_ARCH } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
 import type { Progress } from '#lib/progress.ts'
 import type { Release } from '../../../update-engine/release/release.ts'
@@ -89,6 +90,8 @@ export async function makeRelease(
 ): Promise<Release> {
   const { existing, earlier, version, rollbackIndex, notes, signers, publisher } = planned
   if (parts.version !== version) throw new Error(`${parts.version} was built for ${version}`)
+  if ((parts.arch ?? DEFAULT_ARCH) !== (publisher.arch ?? DEFAULT_ARCH))
+    throw new Error('it was built for another architecture')
   if (existing === undefined) {
     const facts = { rollbackIndex, notes, earlier, created: timeText(Date.now()) }
     return await writeRelease(publisher.out, parts, facts, signers, context)

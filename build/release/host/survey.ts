@@ -1,5 +1,6 @@
+import { type Arch, DEFAULT_ARCH } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
-import { ARCH, type Channel } from '../../../update-engine/release/channel.ts'
+import type { Channel } from '../../../update-engine/release/channel.ts'
 import { compareVersions } from '../../../update-engine/release/version.ts'
 import { catchUp, compareIds, lackedBy } from '../changes.ts'
 import { isFuture } from '../clock.ts'
@@ -14,6 +15,8 @@ import { type Destination, withScratch } from './rsync.ts'
 export class Survey {
   /** The keys, with the roots that other hosts have published. */
   readonly keyring: Keyring
+  /** Each architecture has releases, channels and revocations of its own. */
+  readonly arch: Arch
   readonly local: Documents
   readonly published: Documents | undefined
   /** The releases of both folders, by rising version. */
@@ -23,8 +26,9 @@ export class Survey {
   /** Each revoked version, with the channel that revoked it, from the earliest to the latest. */
   readonly revoked = new Map<string, string>()
 
-  private constructor(keyring: Keyring, local: Documents, published: Documents | undefined) {
+  private constructor(keyring: Keyring, arch: Arch, local: Documents, published: Documents | undefined) {
     this.keyring = keyring
+    this.arch = arch
     this.local = local
     this.published = published
     const changes = new Map([...(published?.changes ?? []), ...local.changes].map(one => [one.id, one]))
@@ -48,12 +52,13 @@ export class Survey {
   }
 
   /** Reads both folders, and writes nothing. @throws UserError */
-  static async take({ out, keyring, destination }: Publisher): Promise<Survey> {
-    if (destination === undefined) return new Survey(keyring, await readDocuments(out, keyring), undefined)
-    const fetched = await fetchPublished(destination, keyring)
-    const local = await readDocuments(out, fetched.keyring)
+  static async take({ out, keyring, destination, arch = DEFAULT_ARCH }: Publisher): Promise<Survey> {
+    if (destination === undefined)
+      return new Survey(keyring, arch, await readDocuments(out, keyring, false, arch), undefined)
+    const fetched = await fetchPublished(destination, keyring, arch)
+    const local = await readDocuments(out, fetched.keyring, false, arch)
     ignoreRetired(fetched.documents, local, fetched.keyring)
-    return new Survey(fetched.keyring, local, fetched.documents)
+    return new Survey(fetched.keyring, arch, local, fetched.documents)
   }
 
   /** The folder whose channels count. */
@@ -95,7 +100,7 @@ export class Survey {
       type: 'channel',
       version: Math.max(0, ...counted.map(({ channel }) => channel.version)),
       channel: name,
-      arch: ARCH,
+      arch: this.arch,
       created: start?.channel.created ?? timeText(nowMs),
       expires: start?.channel.expires ?? timeText(nowMs),
       minRollbackIndex: indexes.reduce((highest, one) => Math.max(highest, one.minRollbackIndex), 0),
@@ -124,6 +129,7 @@ export class Survey {
 async function fetchPublished(
   destination: Destination,
   own: Keyring,
+  arch: Arch,
 ): Promise<{ keyring: Keyring; documents: Documents }> {
   return await withScratch(async folder => {
     // Messages name the published file, not its temporary copy.
@@ -131,7 +137,7 @@ async function fetchPublished(
     try {
       await destination.fetchDocuments(folder)
       const keyring = await own.followed(folder)
-      const documents = await readDocuments(folder, keyring, true)
+      const documents = await readDocuments(folder, keyring, true, arch)
       for (const one of [...documents.releases, ...documents.channels.values(), ...documents.changes])
         one.file = named(one.file)
       for (const [name, { message }] of documents.invalid)

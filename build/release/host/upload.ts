@@ -17,7 +17,11 @@ export interface Batch {
 }
 
 /** Writes a batch into the local folder, with the changes of other hosts. Machines may read it, so channels go last. */
-export async function store(out: string, { local, keyring, changes }: Survey, batch: Batch): Promise<void> {
+export async function store(
+  out: string,
+  { local, keyring, changes, arch }: Survey,
+  batch: Batch,
+): Promise<void> {
   for (const { release, envelope, file } of local.releases) {
     const fresh = batch.releases.get(release.version)
     if (fresh === undefined || isSigned(envelope, keyring.root.roles.release)) continue
@@ -27,7 +31,7 @@ export async function store(out: string, { local, keyring, changes }: Survey, ba
   const stored = new Set(local.changes.map(({ id }) => id))
   for (const one of [...changes, ...batch.changes])
     if (!stored.has(one.id)) await publish(join(out, changePath(one)), one.bytes)
-  for (const [name, bytes] of batch.channels) await publish(join(out, channelPath(name)), bytes)
+  for (const [name, bytes] of batch.channels) await publish(join(out, channelPath(name, arch)), bytes)
 }
 
 /** Copies what the destination lacks of a batch. Each step has arrived before the next one names it. */
@@ -37,13 +41,13 @@ export async function upload(
   survey: Survey,
   batch: Batch,
 ): Promise<void> {
-  const { truth, keyring } = survey
+  const { truth, keyring, arch } = survey
   const images: string[] = []
   const releases = new Map<string, Uint8Array>()
   for (const [version, envelope] of batch.releases) {
     const there = truth.releases.find(({ release }) => release.version === version)
     if (there !== undefined && isSigned(there.envelope, keyring.root.roles.release)) continue
-    const folder = releaseFolder(version)
+    const folder = releaseFolder(version, arch)
     releases.set(`${folder}/${RELEASE_FILE}`, Buffer.from(encodeEnvelope(envelope)))
     for (const name of there === undefined ? await readdir(join(out, folder)) : [])
       if (name !== RELEASE_FILE && !name.startsWith('.')) images.push(`${folder}/${name}`)
@@ -60,5 +64,5 @@ export async function upload(
     if (!published.has(one.id) && batch.channels.has(one.change.channel))
       records.set(changePath(one), one.bytes)
   await destination.put(records)
-  await destination.put(new Map([...batch.channels].map(([name, bytes]) => [channelPath(name), bytes])))
+  await destination.put(new Map([...batch.channels].map(([name, bytes]) => [channelPath(name, arch), bytes])))
 }

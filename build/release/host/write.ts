@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { mkdir, open, rename, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
+import type { Arch } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
 import { syncDirectory } from '#lib/host/durable.ts'
 import { writeFully } from '#lib/host/files.ts'
@@ -35,6 +36,7 @@ import type { StoredRelease } from './folder.ts'
 import { makeAllPatches } from './patches.ts'
 
 export interface SlotParts {
+  arch?: Arch | undefined
   version: string
   /** The default image has none. */
   variant?: string | undefined
@@ -85,7 +87,7 @@ export async function writeRelease(
   signers: readonly Signer[],
   context: { progress: Progress; signal?: AbortSignal | undefined },
 ): Promise<Release> {
-  const folder = join(out, releaseFolder(parts.version))
+  const folder = join(out, releaseFolder(parts.version, parts.arch))
   if (existsSync(folder))
     throw new UserError(`${folder} exists but has no ${RELEASE_FILE}`, 'delete it, and release again')
   const above = dirname(folder)
@@ -146,7 +148,7 @@ async function writeParts(
   const document = {
     type: 'release',
     product: PRODUCT,
-    arch: ARCH,
+    arch: parts.arch ?? ARCH,
     version,
     variant: parts.variant,
     rollbackIndex: facts.rollbackIndex,

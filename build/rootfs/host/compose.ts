@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { readText } from '#lib/host/text.ts'
 import type { PackageContents } from '../../deb/host/unpack.ts'
-import type { Lock } from '../../deb/lock.ts'
+import { archOf, type Lock } from '../../deb/lock.ts'
 import { changeTree } from '../../variants/host/tree.ts'
 import type { Variant } from '../../variants/variant.ts'
 import { componentSizes } from '../components.ts'
@@ -78,8 +78,8 @@ export async function composeRoot(input: RootInput): Promise<Root> {
     layout: named('layout.json'),
     accounts: named('accounts.json'),
   }
-  const layout = parseLayout(await files.layout.text(), files.layout.name)
-  const rules = parsePruneRules(await files.prune.text(), files.prune.name)
+  const layout = parseLayout(await files.layout.text(), files.layout.name, archOf(lock))
+  const rules = parsePruneRules(await files.prune.text(), files.prune.name, archOf(lock))
   const ownAccounts = input.accounts ?? parseAccountsFile(await files.accounts.text(), files.accounts.name)
 
   const tree = mergePackages(input.packages, lock.date)

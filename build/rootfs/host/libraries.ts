@@ -1,13 +1,12 @@
+import { ARCHITECTURES } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
+import { archOfTree } from '../architecture.ts'
 import { sizeOf } from '../content.ts'
-import { type Elf, MACHINE_X86_64, readElf } from '../elf.ts'
+import { type Elf, readElf } from '../elf.ts'
 import type { FileEntry } from '../entry.ts'
-import { type CachedLibrary, encodeCache, FLAGS_X86_64 } from '../ldcache.ts'
+import { type CachedLibrary, encodeCache } from '../ldcache.ts'
 import { nameOf, type Tree } from '../tree.ts'
 import { readText, withReader } from './read-content.ts'
-
-/** The folders that the loader searches by default, before and after the cache: the multiarch folders of amd64. */
-const SYSTEM_FOLDERS = ['lib/x86_64-linux-gnu', 'usr/lib/x86_64-linux-gnu', 'lib', 'usr/lib']
 
 const INCLUDE_DEPTH_MAX = 4
 
@@ -35,7 +34,9 @@ function mayBeElf(entry: FileEntry): boolean {
 
 /** The folders that ld.so.conf names with its includes, then those the loader knows by itself; each once. */
 export function libraryFolders(tree: Tree): string[] {
-  const folders = [...configured(tree, 'etc/ld.so.conf', 0), ...SYSTEM_FOLDERS]
+  const { multiarch } = ARCHITECTURES[archOfTree(tree)]
+  const own = [`lib/${multiarch}`, `usr/lib/${multiarch}`, 'lib', 'usr/lib']
+  const folders = [...configured(tree, 'etc/ld.so.conf', 0), ...own]
   return [...new Set(folders)]
 }
 
@@ -61,6 +62,7 @@ function configured(tree: Tree, path: string, depth: number): string[] {
 export function libraryCache(tree: Tree, elfs: Map<string, Elf>): Uint8Array {
   const libraries = new Map<string, CachedLibrary>()
   const seen = new Set<string>()
+  const { elfMachine, libraryFlags } = ARCHITECTURES[archOfTree(tree)]
   for (const folder of libraryFolders(tree)) {
     const { path: real } = tree.resolve(folder)
     if (seen.has(real)) continue
@@ -69,12 +71,12 @@ export function libraryCache(tree: Tree, elfs: Map<string, Elf>): Uint8Array {
       const name = nameOf(child.path)
       if (!/^(lib|ld-).*\.so/.test(name)) continue
       const elf = elfs.get(tree.resolve(child.path).path)
-      if (elf === undefined || elf.bits !== 64 || elf.machine !== MACHINE_X86_64) continue
+      if (elf === undefined || elf.bits !== 64 || elf.machine !== elfMachine) continue
       const soname = elf.soname ?? name
       // a development link (libx.so → libx.so.1) is no name that programs ask for
       if (name !== soname) continue
       if (!libraries.has(soname))
-        libraries.set(soname, { name: soname, path: `/${folder}/${name}`, flags: FLAGS_X86_64 })
+        libraries.set(soname, { name: soname, path: `/${folder}/${name}`, flags: libraryFlags })
     }
   }
   return encodeCache([...libraries.values()])

@@ -1,3 +1,4 @@
+import { ARCHITECTURES, type Arch, DEFAULT_ARCH } from '#lib/architecture.ts'
 import type { Accelerator } from './host/accelerator.ts'
 import { leanArguments } from './lean.ts'
 import { longSliceArguments } from './slices.ts'
@@ -41,6 +42,7 @@ export interface Netboot {
 /** Everything that decides QEMU's command line. Relative paths are in the machine's folder. */
 export interface QemuPlan {
   name: string
+  arch?: Arch | undefined
   accelerator: Accelerator
   cpus: number
   memoryMiB: number
@@ -113,7 +115,9 @@ export function qemuArguments(plan: QemuPlan): string[] {
 }
 
 /** `boardOf` leaves out controllers that have nothing attached, because an emulated guest takes seconds to probe them. */
-function boardOf({ diskBus, accelerator, extra }: QemuPlan): string {
+function boardOf(plan: QemuPlan): string {
+  const { diskBus, accelerator, extra } = plan
+  if (!isPc(plan.arch)) return `virt,gic-version=${accelerator === 'kvm' ? 'host' : 3}`
   // Only the older board has an IDE controller.
   if (diskBus === 'ide') return 'pc'
   // Extra arguments may attach anything.
@@ -125,10 +129,10 @@ function machineArguments(plan: QemuPlan): string[] {
   const accelerator = plan.accelerator === 'kvm' ? 'kvm' : `tcg,thread=multi,tb-size=${TRANSLATION_CACHE_MIB}`
   // biome-ignore format: a flag and its value belong on one line
   return [
-    '-machine', boardOf(plan), '-accel', accelerator, '-cpu', cpuModel(plan.accelerator),
+    '-machine', boardOf(plan), '-accel', accelerator, '-cpu', cpuModel(plan.accelerator, plan.arch),
     '-smp', String(plan.cpus), '-m', String(plan.memoryMiB),
     ...(plan.accelerator === 'tcg' ? longSliceArguments() : []),
-    ...(plan.accelerator === 'tcg' && plan.isLean ? leanArguments() : []),
+    ...(plan.accelerator === 'tcg' && plan.isLean ? leanArguments(plan.arch) : []),
     ...(plan.ovmf ? [
       '-drive', `if=pflash,unit=0,format=raw,readonly=on,file=${comma(plan.ovmf.code)}`,
       '-drive', `if=pflash,unit=1,format=raw,file=${comma(plan.ovmf.variables)}`,
@@ -137,16 +141,30 @@ function machineArguments(plan: QemuPlan): string[] {
 }
 
 /**
- * `EMULATED_PROCESSOR` offers the features that current programs need (x86-64-v3), but identifies as a model that the
+ * `EMULATED_PROCESSOR` offers the features that current programs need (level v3), but identifies as a model that the
  * kernel knows does not speculate. An emulated processor never speculates, so return thunks would only cost time.
  * Together with interrupts that are acknowledged without leaving translated code (x2apic), a boot takes 7 % less of the
  * host's time. Features that cost more than they give are not there: with `max` a guest needs a tenth longer to boot.
  */
 const EMULATED_PROCESSOR = 'EPYC,+x2apic,vendor=GenuineIntel,family=6,model=54,stepping=1'
 
+/** The core of the cheapest rented servers. It has no pointer authentication, which is slow to emulate. */
+const EMULATED_ARM_PROCESSOR = 'neoverse-n1'
+
 /** The processor the guest sees, as QEMU's `-cpu`. */
-export function cpuModel(accelerator: Accelerator): string {
-  return accelerator === 'kvm' ? 'host' : EMULATED_PROCESSOR
+export function cpuModel(accelerator: Accelerator, arch?: Arch): string {
+  if (accelerator === 'kvm') return 'host'
+  return isPc(arch) ? EMULATED_PROCESSOR : EMULATED_ARM_PROCESSOR
+}
+
+/** `isPc` tells whether QEMU's board for an architecture is a PC, which has a BIOS, IDE and SATA. */
+export function isPc(arch: Arch = DEFAULT_ARCH): boolean {
+  return ARCHITECTURES[arch].hasBios
+}
+
+/** The name of QEMU's program for an architecture. */
+export function qemuProgram(arch: Arch = DEFAULT_ARCH): string {
+  return `qemu-system-${ARCHITECTURES[arch].machine}`
 }
 
 function diskArguments({ disk, diskBus, durable }: QemuPlan): string[] {

@@ -1,11 +1,14 @@
-import type {
-  DiskBus,
-  DiskFormat,
-  Firmware,
-  Netboot,
-  NetworkCard,
-  QemuPlan,
-  SwitchPort,
+import type { Arch } from '#lib/architecture.ts'
+import { UserError } from '#lib/errors.ts'
+import {
+  type DiskBus,
+  type DiskFormat,
+  type Firmware,
+  isPc,
+  type Netboot,
+  type NetworkCard,
+  type QemuPlan,
+  type SwitchPort,
 } from './arguments.ts'
 import { type GuestFile, tmpfilesLines } from './credentials.ts'
 
@@ -25,6 +28,8 @@ export interface MachineOptions {
   /** Holds its disk, sockets, keys and logs, and is created if missing. Each machine needs its own. */
   folder: string
   disk: DiskOptions
+  /** The host's programs must be those for it. */
+  arch?: Arch
   firmware?: Firmware
   memoryMiB?: number
   cpus?: number
@@ -84,15 +89,30 @@ export interface PlanHost {
   registryCommand: readonly string[]
 }
 
+/** The firmware that a machine gets. @throws UserError when its architecture lacks the firmware or the disk bus */
+export function firmwareOf({
+  arch,
+  firmware,
+  diskBus,
+}: Pick<MachineOptions, 'arch' | 'firmware' | 'diskBus'>): Firmware {
+  if (isPc(arch)) return firmware ?? 'bios'
+  if (firmware === 'bios') throw new UserError(`${arch} machines have no BIOS`, 'use --firmware uefi')
+  if (diskBus === 'ide' || diskBus === 'ahci')
+    throw new UserError(`${arch} machines have no ${diskBus} controller`, 'use --disk virtio or nvme')
+  return 'uefi'
+}
+
 /** The plan of QEMU's command line. */
 export function planMachine(options: MachineOptions, host: PlanHost): QemuPlan {
-  const { memoryMiB = MEMORY_MIB, cpus = CPUS, firmware = 'bios' } = options
+  const { memoryMiB = MEMORY_MIB, cpus = CPUS } = options
+  const firmware = firmwareOf(options)
   if (!Number.isInteger(memoryMiB) || memoryMiB < MEMORY_MIB_MIN)
     throw new RangeError(`memoryMiB must be a whole number from ${MEMORY_MIB_MIN} on, not ${memoryMiB}`)
   if (!Number.isInteger(cpus) || cpus < 1 || cpus > CPUS_MAX)
     throw new RangeError(`cpus must be from 1 to ${CPUS_MAX}, not ${cpus}`)
   return {
     name: options.name,
+    ...(options.arch && { arch: options.arch }),
     accelerator: host.accelerator,
     cpus,
     memoryMiB,

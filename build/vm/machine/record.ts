@@ -1,3 +1,4 @@
+import { ARCHS, type Arch } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
 import {
   DISK_BUSES,
@@ -15,6 +16,8 @@ export const RECORD = 'machine.json'
 export interface MachineRecord {
   version: 1
   name: string
+  /** Absent: the default. */
+  arch?: Arch
   memoryMiB: number
   cpus: number
   firmware: Firmware
@@ -90,6 +93,7 @@ export function parseRecord(text: string, path: string): MachineRecord {
   return {
     version: 1,
     name: words('name'),
+    ...(fields.arch === undefined ? {} : { arch: one('arch', ARCHS) }),
     memoryMiB: count('memoryMiB'),
     cpus: count('cpus'),
     firmware: one('firmware', FIRMWARES),

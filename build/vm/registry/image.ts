@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto'
 import { gzipSync } from 'node:zlib'
 import { type Header, pack } from 'tar-stream'
+import { type Arch, DEFAULT_ARCH } from '#lib/architecture.ts'
 
 /** A blob or manifest as a registry names it: `sha256:HEX`. */
 export type Digest = string
@@ -51,9 +52,10 @@ export async function busyboxImage(
   busybox: Uint8Array,
   applets: readonly string[],
   epoch: number,
+  arch: Arch = DEFAULT_ARCH,
 ): Promise<RegistryImage> {
   const settings = { Env: ['PATH=/bin:/usr/bin'], Cmd: ['sh'] }
-  return await imageOf(busyboxFiles(busybox, applets), settings, 'busybox-static', epoch)
+  return await imageOf(busyboxFiles(busybox, applets), settings, 'busybox-static', epoch, arch)
 }
 
 /**
@@ -68,12 +70,13 @@ export async function imageOf(
   settings: object,
   origin: string,
   epoch: number,
+  arch: Arch = DEFAULT_ARCH,
 ): Promise<RegistryImage> {
   const layer = await layerTar(files, epoch)
   const packed = gzipSync(layer, { level: layer.length > LARGE_BYTES ? 4 : 9 })
   const created = new Date(epoch * 1000).toISOString()
   const config = json({
-    architecture: 'amd64',
+    architecture: arch,
     os: 'linux',
     created,
     config: settings,

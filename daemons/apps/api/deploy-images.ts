@@ -6,13 +6,14 @@ import type { ImageFacts, Revision } from '#lib/apps/revision.ts'
 import type { DeployBody, WantedImage } from '#lib/apps/shapes.ts'
 import { own } from '#lib/apps/translate/field.ts'
 import { type ProjectImage, projectImagesOf } from '#lib/apps/translate/images.ts'
+import type { Arch } from '#lib/architecture.ts'
 import { describeFailure } from '#lib/errors.ts'
 import { ImageUnavailable, PullFailed } from '../docker/image.ts'
 import type { PulledFacts } from '../docker/marks.ts'
 
 export interface ImageSources {
   /** Pulls an image, and returns its facts. */
-  pull(name: string): Promise<ImageFacts>
+  pull(name: string, arch?: Arch): Promise<ImageFacts>
   /** Keeps an image that this machine has until the plan is deployed. */
   keep?(reference: string): Promise<void>
   /** In milliseconds since 1970. Without it, no digest is too old. */

@@ -6,6 +6,7 @@ import type { ImageFacts } from '#lib/apps/revision.ts'
 import { headForDeploy, touchesData } from '#lib/apps/rollout/begin.ts'
 import type { AppState, FleetView } from '#lib/apps/rollout/view.ts'
 import type { DeployBody, PlanBody } from '#lib/apps/shapes.ts'
+import { DEFAULT_ARCH } from '#lib/architecture.ts'
 import { printable } from '#lib/printable.ts'
 import type { AppStore } from '../store/store.ts'
 import type { Backups } from '../world.ts'
@@ -69,11 +70,15 @@ export function readDeploy(name: string, value: unknown): DeployBody {
 /** `plan` says what a deploy would do. It pulls each image whose digest is not known, or is to be looked up anew. */
 export async function plan(request: DeployBody, planning: Planning): Promise<PlanBody> {
   const before = await clusterOf(request, planning)
-  const { isRefused, needsProxy } = outline(request, before)
+  const { isRefused, needsProxy, arch = DEFAULT_ARCH } = outline(request, before)
   const proxies = needsProxy ? await planning.proxies() : undefined
   if (isRefused || (proxies?.having.length === 0 && proxies.lacking.length > 0))
     return planOf(request, { ...before, proxies }, {}).body
-  const { images, unsent, wanted, ...said } = await planImages(request, runningOf(before.app), planning)
+  const running = runningOf(before.app)
+  // An app that changes its architecture keeps none of its images.
+  const kept = (running?.arch ?? DEFAULT_ARCH) === arch ? running : undefined
+  const sources = { ...planning, pull: (name: string) => planning.pull(name, arch) }
+  const { images, unsent, wanted, ...said } = await planImages(request, kept, sources)
   const cluster = { ...(await clusterOf(request, planning)), proxies }
   const body = await planWithHolders(request, cluster, images, planning)
   const reminders = [...said.reminders, ...(body.reminders ?? [])]

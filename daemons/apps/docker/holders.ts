@@ -3,6 +3,8 @@
 import { unitName } from '#lib/apps/names.ts'
 import type { Image, Service } from '#lib/apps/revision.ts'
 import type { AppState, FleetView } from '#lib/apps/rollout/view.ts'
+import { DEFAULT_ARCH } from '#lib/architecture.ts'
+import { archOfMachine } from '#lib/fleet/architecture.ts'
 import { parseUnit } from '#lib/fleet/unit/file.ts'
 import { matchesMetadata, readRequirements } from '#lib/fleet/unit/requirements.ts'
 
@@ -28,10 +30,11 @@ export function imagesHeldBy(machineId: string, apps: readonly AppState[], machi
  * fleet may move an instance to any machine that meets its constraints, so all of those hold its image: a digest
  * does not survive `docker save`, so no machine could pass the image on. If that is only one, the next by ID joins it.
  */
-function holdersOf({ name: app, head }: AppState, service: Service, machines: Machines): string[] {
+function holdersOf({ name: app, head, revisions }: AppState, service: Service, machines: Machines): string[] {
   const unit = unitName({ app, service: service.name, since: service.since, index: 1 })
   const { metadata } = readRequirements(unit, parseUnit(service.unit))
-  const ids = [...machines.keys()].sort()
+  const arch = revisions.get(head.good)?.arch ?? DEFAULT_ARCH
+  const ids = [...machines.keys()].filter(id => archOfMachine(machines.get(id)!) === arch).sort()
   const places =
     service.isAtHome && head.home !== undefined
       ? [head.home.id]

@@ -1,5 +1,6 @@
 // Configurations for other systems resize, encrypt and reformat the root, and give /var a partition. STATE is both here.
 
+import { ARCHITECTURES } from '#lib/architecture.ts'
 import { whyNoArgument, whyNoArguments } from '#lib/kernel-arguments.ts'
 import type { View } from '../cloudconfig/view.ts'
 import {
@@ -32,7 +33,9 @@ export function bootSteps(config: View, findings: Finding[]): Step[] {
     steps.push({ kind: 'kernel-arguments', ...change, origin: section.origin })
   const device = config.map('boot_device')
   const luks = device.map('luks')
-  if ((device.text('layout') ?? 'x86_64') !== 'x86_64') error('layout must be x86_64', device.at('layout'))
+  const layouts = Object.values(ARCHITECTURES).map(({ machine }) => machine)
+  if (!layouts.includes(device.text('layout') ?? layouts[0]!))
+    error(`layout must be ${layouts.join(' or ')}`, device.at('layout'))
   if ((luks.integer('threshold') ?? 1) > 1)
     error('threshold must be 1: the TPM is the only pin', luks.at('threshold'))
   if (luks.flag('tpm2') === true) steps.push({ kind: 'encrypted-state', origin: luks.origin })

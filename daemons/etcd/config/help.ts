@@ -1,3 +1,4 @@
+import { OWN_ARCH } from '#lib/architecture.ts'
 import type { FlagSpec } from '#lib/cli/flags.ts'
 import { describeFlags } from '#lib/cli/help.ts'
 import { FLAG_GROUPS } from './flags.ts'
@@ -39,5 +40,5 @@ function byFirstName(spec: FlagSpec): FlagSpec {
 
 /** The text of `--version`, in the four lines that tools read. */
 export function versionText(runtime: string): string {
-  return `etcd Version: ${VERSION}\nGit SHA: orlop\nGo Version: ${runtime}\nGo OS/Arch: linux/amd64\n`
+  return `etcd Version: ${VERSION}\nGit SHA: orlop\nGo Version: ${runtime}\nGo OS/Arch: linux/${OWN_ARCH}\n`
 }

@@ -4,9 +4,13 @@
  * an answer.
  */
 
+import type { Arch } from '../architecture.ts'
+
 export interface Revision {
   app: string
   number: number
+  /** Of its images and machines. Absent: the default. */
+  arch?: Arch
   choices: Choices
   /** Sorted by name. */
   services: Service[]
@@ -105,6 +109,8 @@ export interface Image {
 /** `ImageFacts` holds the properties of an image that decide about its units. */
 export interface ImageFacts {
   reference: string
+  /** Absent: the default. */
+  arch?: Arch
   /** Paths of its `VOLUME`s. */
   volumes: string[]
   hasHealthCheck: boolean

@@ -1,3 +1,4 @@
+import type { Arch } from '../architecture.ts'
 import type { BackupsBody } from './backup/shapes.ts'
 import type { Home, Phase, RolloutFailure, Seed } from './head.ts'
 import type { ChoiceChanges, Project } from './project.ts'
@@ -70,6 +71,8 @@ export interface DeployBody {
 export interface PlanBody {
   app: string
   revision: number
+  /** Of the images that the client is to bring. Absent: the default. */
+  arch?: Arch
   /** The head's index; 0 for a new app. */
   index: number
   /** Empty if there is nothing to do. */

@@ -1,8 +1,9 @@
+import { OWN_ARCH } from '#lib/architecture.ts'
 import { describeFailure, UserError } from '#lib/errors.ts'
 import { ClientAgent, ClientError, request } from '#lib/http/host/client.ts'
 import { ANSWER_BYTES_MAX } from '../../omaha/answer.ts'
 import { eventOf, type OmahaEvent, type Step } from '../../omaha/events.ts'
-import { type Check, encodeRequest } from '../../omaha/request.ts'
+import { boardOf, type Check, encodeRequest } from '../../omaha/request.ts'
 import { CODES, UpdateError } from '../../release/failure.ts'
 import { leftVersions } from '../leaving.ts'
 import { type Offer, readOffer } from '../offer.ts'
@@ -129,7 +130,7 @@ export class Reporter {
       appId,
       version: this.#running.version,
       track: group,
-      board: 'amd64-usr',
+      board: boardOf(OWN_ARCH),
       machineId: await read('etc/machine-id'),
       bootId: await read('proc/sys/kernel/random/boot_id'),
       alias: alias ?? (await read('etc/hostname')),

@@ -1,9 +1,10 @@
 import { stat } from 'node:fs/promises'
+import { OWN_ARCH } from '#lib/architecture.ts'
 import { unlessAbsent } from '#lib/host/files.ts'
 import { withLock } from '#lib/host/flock.ts'
 import { OEM_EXTENSIONS, OemExtensions } from '../../extensions/host/oem.ts'
 import { EXTENSIONS, EXTENSIONS_LOCK, ExtensionStore } from '../../extensions/host/store.ts'
-import { ARCH, type Channel, type Offered } from '../../release/channel.ts'
+import type { Channel, Offered } from '../../release/channel.ts'
 import type { Release } from '../../release/release.ts'
 import type { Root } from '../../release/root.ts'
 import { CLOCK_TOLERANCE_MS } from '../dates.ts'
@@ -82,7 +83,7 @@ export class Supplier {
   /** `prepare` fetches a release's document and this machine's extensions for it. @throws UpdateError */
   async prepare(offered: Offered, running: string): Promise<Release> {
     const { source, root } = this.#found!
-    const release = await readRelease(source, root, offered, ARCH)
+    const release = await readRelease(source, root, offered, OWN_ARCH)
     checkVariant(release, this.#settings.variant)
     await this.#bringExtensions(release, running)
     return release

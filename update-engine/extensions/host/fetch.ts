@@ -1,3 +1,4 @@
+import { OWN_ARCH } from '#lib/architecture.ts'
 import { errorCode, UserError } from '#lib/errors.ts'
 import { readText } from '#lib/host/text.ts'
 import { PROXY_VARIABLES } from '#lib/http/proxy.ts'
@@ -8,7 +9,6 @@ import { mirrorsOf, settingsOf } from '../../agent/host/read-update-conf.ts'
 import { Store } from '../../agent/host/store.ts'
 import { WebSource } from '../../agent/host/web.ts'
 import { fromAny, type Source } from '../../agent/source.ts'
-import { ARCH } from '../../release/channel.ts'
 import { openEnvelope } from '../../release/envelope.ts'
 import { UpdateError, withCode } from '../../release/failure.ts'
 import { DOCUMENT_BYTES_MAX } from '../../release/json.ts'
@@ -82,7 +82,7 @@ async function proxyEnvironment(machine: Machine, warn: Place['warn']): Promise<
 
 /** Reads the release document of the running version, even if no channel offers it any more. */
 async function readOwnRelease(source: Source, root: Root, version: string): Promise<Release> {
-  const path = `${releaseFolder(version)}/${RELEASE_FILE}`
+  const path = `${releaseFolder(version, OWN_ARCH)}/${RELEASE_FILE}`
   const what = `${source.name}/${path}`
   const envelope = await source.read(path, DOCUMENT_BYTES_MAX)
   if (envelope === undefined)
@@ -94,7 +94,7 @@ async function readOwnRelease(source: Source, root: Root, version: string): Prom
   const release = withCode('releaseSignature', () =>
     decodeRelease(openEnvelope(envelope, RELEASE_TYPE, root.roles.release, what), what),
   )
-  if (release.version === version && release.arch === ARCH) return release
+  if (release.version === version && release.arch === OWN_ARCH) return release
   throw new UpdateError(
     'releaseSignature',
     `${what} describes version ${release.version} for ${release.arch}`,

@@ -1,7 +1,7 @@
+import { OWN_ARCH } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
 import { Machine } from '../../agent/host/machine.ts'
 import { Store } from '../../agent/host/store.ts'
-import { ARCH } from '../../release/channel.ts'
 import { firstRoot } from '../../release/root.ts'
 import { checkFits, EXTENSION_NAME, type Extension } from '../document.ts'
 import { probeOf, unmetNeed } from '../needs.ts'
@@ -60,7 +60,7 @@ export class Manager {
     const files = new Map<string, Extension>()
     for (const path of words.filter(word => !names.includes(word))) {
       const extension = await this.open(path)
-      checkFits(extension, { version, arch: ARCH })
+      checkFits(extension, { version, arch: OWN_ARCH })
       files.set(path, extension)
     }
     const all = [...names, ...[...files.values()].map(({ name }) => name)]

@@ -1,10 +1,11 @@
 import { createHash } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
+import { ARCHS, type Arch, DEFAULT_ARCH } from '#lib/architecture.ts'
 import { describeFailure, errorCode, UserError } from '#lib/errors.ts'
 import { readBounded } from '#lib/host/text.ts'
 import type { OmahaPackage } from '../../omaha/answer.ts'
-import { ARCH, CHANNEL_TYPE, type Channel, decodeChannel } from '../../release/channel.ts'
+import { CHANNEL_TYPE, type Channel, decodeChannel } from '../../release/channel.ts'
 import { decodeEnvelope } from '../../release/envelope.ts'
 import { RELEASE_FILE, releaseFolder, rootPath } from '../../release/places.ts'
 import { decodeRelease, RELEASE_TYPE } from '../../release/release.ts'
@@ -27,10 +28,21 @@ export interface Offerable {
 export interface Catalog extends Stock {
   /** By system and rising version. */
   releases: Readonly<Record<Product, ReadonlyMap<string, Offerable>>>
+  parts?: ReadonlyMap<Arch, Part>
   /** For each release, the lowest version that may update to it. */
   floors: ReadonlyMap<string, string | undefined>
   /** Lines for the log: the problems, and the documents that expire soon. */
   warnings: string[]
+}
+
+/** What the folders have for one architecture. */
+export type Part = Omit<Catalog, 'floors' | 'warnings'>
+
+/** The part of a catalog that the machines of an architecture are served from. */
+export function partOf(catalog: Catalog, arch: Arch): Part {
+  const own = catalog.parts?.get(arch)
+  if (own !== undefined) return own
+  return arch === DEFAULT_ARCH ? catalog : { ...emptyCatalog(catalog.folders), arch }
 }
 
 /** The catalog of folders that were not read yet. */
@@ -51,10 +63,10 @@ export function emptyCatalog(folders: readonly string[]): Catalog {
  * The offer of a version. A server without folders names no files: Orlop's machines need none, because they read the
  * signed documents at their mirror.
  */
-export function offerableOf(catalog: Catalog, product: Product, version: string): Offerable | undefined {
+export function offerableOf(catalog: Part, product: Product, version: string): Offerable | undefined {
   const known = catalog.releases[product].get(version)
   if (known !== undefined || product !== 'orlop' || catalog.folders?.length !== 0) return known
-  return { version, path: `${releaseFolder(version)}/`, packages: [] }
+  return { version, path: `${releaseFolder(version, catalog.arch)}/`, packages: [] }
 }
 
 /**
@@ -63,49 +75,99 @@ export function offerableOf(catalog: Catalog, product: Product, version: string)
  */
 export async function readCatalog(folders: readonly string[], now: number): Promise<Catalog> {
   const problems: string[] = []
-  const orlop = new Map<string, Offerable>()
-  const flatcar = new Map<string, Offerable>()
-  const channels = new Map<string, Channel>()
+  const found: Found[] = []
   let root: Catalog['root']
   for (const folder of folders) {
-    const found = await attempt(problems, () => readFolder(folder, problems))
-    if (found === undefined) continue
-    for (const release of found.orlop) if (!orlop.has(release.version)) orlop.set(release.version, release)
-    for (const release of found.flatcar)
-      if (!flatcar.has(release.version)) flatcar.set(release.version, release)
-    for (const channel of found.channels)
-      if (!channels.has(channel.channel)) channels.set(channel.channel, channel)
-    if ((found.root?.version ?? 0) > (root?.version ?? 0)) root = found.root
+    const read = await attempt(problems, () => readFolder(folder, problems))
+    found.push(...(read?.found ?? []))
+    if ((read?.root?.version ?? 0) > (root?.version ?? 0)) root = read?.root
   }
-  const floors = new Map<string, string | undefined>([...orlop.keys()].map(version => [version, undefined]))
-  for (const { releases } of channels.values())
-    for (const { version, from } of releases) if (from !== undefined) floors.set(version, from)
-  const releases = { orlop: byVersion(orlop), flatcar: byVersion(flatcar) }
-  const stock = { folders, releases, channels, root, problems }
+  const common = { folders, root, problems }
+  const parts = new Map(
+    ARCHS.map(arch => [arch, { ...common, arch, ...unite(found.filter(one => one.arch === arch)) }]),
+  )
+  const all = [...parts.values()].flatMap(({ channels }) => [...channels.values()])
+  // Of channels with one name, the page shows the one that expires first.
+  const channels = firstOf(
+    all.toSorted((a, b) => Date.parse(a.expires) - Date.parse(b.expires)),
+    one => one.channel,
+  )
+  const { releases } = unite(found)
+  const floors = new Map<string, string | undefined>(
+    [...releases.orlop.keys()].map(version => [version, undefined]),
+  )
+  for (const { version, from } of all.flatMap(channel => channel.releases))
+    if (from !== undefined) floors.set(version, from)
+  const isMixed = found.some(one => one.arch !== DEFAULT_ARCH)
+  const stock = {
+    ...common,
+    releases,
+    ...(isMixed ? { channels, parts } : { channels: unite(found).channels }),
+  }
   const listed = listChannels(stock, now)
   const expiries = [...listed.channels, listed.root].flatMap(expiry => expiry?.warning ?? [])
   return { ...stock, floors, warnings: [...problems, ...expiries] }
 }
 
+/** What one folder has for one architecture. */
+interface Found extends Record<Product, Offerable[]> {
+  arch: Arch
+  channels: Channel[]
+}
+
+function unite(found: readonly Found[]): Pick<Catalog, 'releases' | 'channels'> {
+  const releasesOf = (product: Product) =>
+    byVersion(
+      firstOf(
+        found.flatMap(one => one[product]),
+        one => one.version,
+      ),
+    )
+  return {
+    releases: { orlop: releasesOf('orlop'), flatcar: releasesOf('flatcar') },
+    channels: firstOf(
+      found.flatMap(one => one.channels),
+      one => one.channel,
+    ),
+  }
+}
+
+function firstOf<T>(items: readonly T[], keyOf: (item: T) => string): Map<string, T> {
+  return new Map([...Map.groupBy(items, keyOf)].map(([key, [first]]) => [key, first!]))
+}
+
 async function readFolder(folder: string, problems: string[]) {
   if (!existsSync(folder))
     throw new UserError(`--release ${folder} does not exist`, 'it is read as soon as it does')
+  const found: Found[] = []
+  for (const arch of ARCHS) {
+    const one = await readArch(folder, arch, problems)
+    if (one.orlop.length + one.channels.length + one.flatcar.length > 0) found.push(one)
+  }
+  if (found.length === 0)
+    problems.push(`--release ${folder} has no releases; name the folder that has release/ and channel/ in it`)
+  return { found, root: await attempt(problems, () => readRoot(folder)) }
+}
+
+async function readArch(folder: string, arch: Arch, problems: string[]): Promise<Found> {
   const orlop: Offerable[] = []
-  for (const version of await namesIn(join(folder, 'release', ARCH))) {
+  for (const version of await namesIn(join(folder, 'release', arch))) {
     if (!VERSION.test(version)) continue
-    const release = await attempt(problems, () => readOfferable(folder, version, problems))
+    const release = await attempt(problems, () => readOfferable(folder, version, arch, problems))
     if (release !== undefined) orlop.push(release)
   }
   const channels: Channel[] = []
-  for (const name of await namesIn(join(folder, 'channel', ARCH))) {
+  for (const name of await namesIn(join(folder, 'channel', arch))) {
     if (!name.endsWith('.json') || name.startsWith('.')) continue
-    const channel = await attempt(problems, () => readChannel(join(folder, 'channel', ARCH), name))
+    const channel = await attempt(problems, () => readChannel(join(folder, 'channel', arch), name, arch))
     if (channel !== undefined) channels.push(channel)
   }
-  const flatcar = await readFlatcar(folder, problem => problems.push(problem))
-  if (orlop.length + channels.length + flatcar.length === 0)
-    problems.push(`--release ${folder} has no releases; name the folder that has release/ and channel/ in it`)
-  return { orlop, flatcar, channels, root: await attempt(problems, () => readRoot(folder)) }
+  return {
+    arch,
+    orlop,
+    channels,
+    flatcar: await readFlatcar(folder, problem => problems.push(problem), arch),
+  }
 }
 
 /** One invalid or unreadable file must not hide the others. */
@@ -127,9 +189,10 @@ function byVersion(releases: ReadonlyMap<string, Offerable>): Map<string, Offera
 async function readOfferable(
   folder: string,
   version: string,
+  arch: Arch,
   problems: string[],
 ): Promise<Offerable | undefined> {
-  const path = releaseFolder(version)
+  const path = releaseFolder(version, arch)
   const file = join(folder, path, RELEASE_FILE)
   let bytes: Buffer
   try {
@@ -143,17 +206,24 @@ async function readOfferable(
   const offerable = { version, path: `${path}/`, packages: [document] }
   // A release that is newer than this server may be unreadable here, and still suit the machines.
   const release = await attempt(problems, () => decodeRelease(payloadOf(bytes, RELEASE_TYPE, file), file))
+  if (release !== undefined) checkArch(file, release.arch, arch)
   return release === undefined ? offerable : { ...offerable, notes: release.notes, created: release.created }
 }
 
-async function readChannel(folder: string, name: string): Promise<Channel> {
+async function readChannel(folder: string, name: string, arch: Arch): Promise<Channel> {
   const file = join(folder, name)
   const channel = decodeChannel(payloadOf(await readBounded(file), CHANNEL_TYPE, file), file)
+  checkArch(file, channel.arch, arch)
   if (name === `${channel.channel}.json`) return channel
   throw new UserError(
     `${file} is signed as channel ${channel.channel}, and is ignored`,
     'make a channel with orlop channel, not by copying another one',
   )
+}
+
+function checkArch(file: string, signed: string, arch: Arch): void {
+  if (signed !== arch)
+    throw new UserError(`${file} is for ${signed}, and is ignored`, `release with --arch ${arch}`)
 }
 
 async function readRoot(folder: string): Promise<Catalog['root']> {

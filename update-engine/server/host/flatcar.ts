@@ -2,15 +2,15 @@ import { createHash } from 'node:crypto'
 import { createReadStream } from 'node:fs'
 import { readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
+import { type Arch, DEFAULT_ARCH } from '#lib/architecture.ts'
 import { errorCode } from '#lib/errors.ts'
 import { isAbsent } from '#lib/host/files.ts'
 import { printable } from '#lib/printable.ts'
 import type { OmahaPackage } from '../../omaha/answer.ts'
+import { boardOf } from '../../omaha/request.ts'
 import { VERSION } from '../../release/version.ts'
 import type { Offerable } from './catalog.ts'
 
-/** `FOLDER` is where Flatcar's own server has its updates: a copy of that folder beside our releases will do. */
-const FOLDER = 'amd64-usr'
 const PAYLOAD = 'flatcar_production_update.gz'
 /** The names that `files/host/answer.ts` serves. */
 const SERVED = /^[\w-][\w.-]*$/
@@ -20,15 +20,16 @@ const EXTRAS_MAX = 1000
 /** Files that were hashed, by path: each has up to some hundred megabytes. */
 const known = new Map<string, { stamp: string; hashed: OmahaPackage }>()
 
-/** The updates of Flatcar in a folder of releases. */
+/** The updates of Flatcar in a folder of releases. They lie in a folder for each board, as on Flatcar's own server. */
 export async function readFlatcar(
   folder: string,
   warn: (line: string) => void = () => {},
+  arch: Arch = DEFAULT_ARCH,
 ): Promise<Offerable[]> {
   const found: Offerable[] = []
-  for (const version of await namesIn(join(folder, FOLDER))) {
+  for (const version of await namesIn(join(folder, boardOf(arch)))) {
     if (!VERSION.test(version)) continue
-    const path = `${FOLDER}/${version}/`
+    const path = `${boardOf(arch)}/${version}/`
     const packages = await readPackages(join(folder, path), warn)
     if (packages[0]?.name === PAYLOAD) found.push({ version, path, packages })
   }

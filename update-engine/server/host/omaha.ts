@@ -3,12 +3,13 @@ import { headerBlock } from '#lib/http/header.ts'
 import { type Reply, textError } from '#lib/http/reply.ts'
 import type { Request } from '#lib/http/request.ts'
 import { type AppAnswer, type CheckAnswer, encodeAnswer } from '../../omaha/answer.ts'
-import { type AppRequest, decodeRequest } from '../../omaha/request.ts'
+import { type AppRequest, archOfBoard, decodeRequest } from '../../omaha/request.ts'
 import { CHANNEL_NAME } from '../../release/channel.ts'
+import { barOf } from '../channels.ts'
 import type { Decision } from '../rollout/decide.ts'
 import type { Fleet } from '../rollout/fleet.ts'
 import { groupOf, type Product, productOfApp } from '../rollout/product.ts'
-import { type Catalog, offerableOf } from './catalog.ts'
+import { type Catalog, offerableOf, type Part, partOf } from './catalog.ts'
 import type { Store } from './store.ts'
 
 export interface OmahaDesk {
@@ -57,6 +58,7 @@ function answerApp(app: AppRequest, isOnDemand: boolean, desk: OmahaDesk): AppAn
   const track = app.track || DEFAULT_GROUP
   const group = groupOf(product, track)
   if (group === undefined || !CHANNEL_NAME.test(track)) return refuse('error-unknownApplicationOrGroup')
+  const part = partOf(desk.catalog, archOfBoard(app.board))
   const decision = desk.fleet.ask(
     {
       machineId: app.machineId,
@@ -71,18 +73,19 @@ function answerApp(app: AppRequest, isOnDemand: boolean, desk: OmahaDesk): AppAn
       pin: check?.targetVersionPrefix,
       waiting: check?.waiting,
       left: check?.left,
+      obstacle: version => barOf(part, group, version),
     },
     desk.now,
   )
   if (decision === undefined) return refuse('error-instanceRegistrationFailed')
   const said = { appId, status: 'ok', events: events.length, hasPing }
   if (decision === 'heard') return said
-  const answer = answerCheck(decision, product, desk)
+  const answer = answerCheck(decision, product, part, desk.base)
   desk.checked('reason' in decision ? decision.reason.code : answer.status === 'ok' ? 'offer' : 'missing')
   return { ...said, check: answer }
 }
 
-function answerCheck(decision: Decision, product: Product, { catalog, base }: OmahaDesk): CheckAnswer {
+function answerCheck(decision: Decision, product: Product, catalog: Part, base: string): CheckAnswer {
   if ('reason' in decision) return { status: 'noupdate', reason: decision.reason.text }
   const release = offerableOf(catalog, product, decision.offer)
   if (release === undefined)

@@ -1,5 +1,6 @@
 import type { DatabaseSync } from 'node:sqlite'
 import type { SecureContextOptions, TlsOptions } from 'node:tls'
+import { ARCHS } from '#lib/architecture.ts'
 import { headerBlock } from '#lib/http/header.ts'
 import { createServer, type HttpServer } from '#lib/http/host/server.ts'
 import { methodNotAllowed, movedPermanently, notFound, type Reply, textError } from '#lib/http/reply.ts'
@@ -7,7 +8,7 @@ import type { Request } from '#lib/http/request.ts'
 import type { Response } from '#lib/http/response.ts'
 import { METRICS_TYPE } from '#lib/metrics/metrics.ts'
 import { answerFile } from '../../files/host/answer.ts'
-import { REQUEST_BYTES_MAX } from '../../omaha/request.ts'
+import { boardOf, REQUEST_BYTES_MAX } from '../../omaha/request.ts'
 import { addressOf, baseOf, hostOf, isHttps, isLocalHost, prefixOf } from '../proxy.ts'
 import { identify } from './access.ts'
 import { answerApi, json } from './api.ts'
@@ -35,10 +36,13 @@ export interface ServerSettings extends StateSettings {
 const CATALOG_MS = 30_000
 const TICK_MS = 1000
 const CLOSE_MS = 3000
-const FILES = /^\/(?:root|channel|release|amd64-usr)\//
+const BOARDS = ARCHS.map(boardOf).join('|')
+const FILES = new RegExp(`^/(?:root|channel|release|${BOARDS})/`)
 const API = '/api/v1/'
 /** The paths of this server, apart from those of the page. */
-const OWN = /^\/(?:v1\/update|api\/v1\/|root\/\d|(?:channel|release)\/amd64\/|amd64-usr\/\d)/
+const OWN = new RegExp(
+  `^/(?:v1/update|api/v1/|root/\\d|(?:channel|release)/(?:${ARCHS.join('|')})/|(?:${BOARDS})/\\d)`,
+)
 const PLAIN = ['/health', '/metrics']
 const HIDDEN_HOST =
   'a proxy hides the host name of this server, so machines would download from localhost; set --url to the URL of the proxy'

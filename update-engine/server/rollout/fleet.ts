@@ -26,6 +26,8 @@ export type { FleetEvent, FleetEvents }
 
 export interface Asked extends Told {
   isOnDemand: boolean
+  /** What keeps a version from this machine's architecture. */
+  obstacle?: (version: string) => string | undefined
 }
 
 /** The most machines and groups that a server tracks. It refuses requests that would add more. */
@@ -202,7 +204,11 @@ export class Fleet {
     return decision
   }
 
-  #decide(machine: Machine, now: number, asked?: Pick<Asked, 'isOnDemand' | 'waiting'>): Decision {
+  #decide(
+    machine: Machine,
+    now: number,
+    asked?: Pick<Asked, 'isOnDemand' | 'waiting' | 'obstacle'>,
+  ): Decision {
     const group = this.groups.get(machine.group)!
     const { floors, obstacle } = this.#rules(group.id)
     return decide({
@@ -211,7 +217,7 @@ export class Fleet {
       place: group.rollout === undefined ? 0 : this.count(group.id).place(machine.id, group.rollout.version),
       tally: this.#tally(group.id, now),
       floors,
-      obstacle,
+      obstacle: version => obstacle(version) ?? asked?.obstacle?.(version),
       now,
       isOnDemand: asked?.isOnDemand ?? false,
       pin: machine.pin,

@@ -35,7 +35,15 @@ const DISC_WORDS_BYTES = 300
 export async function buildParts(job: Job, progress: Progress): Promise<void> {
   const cache = await Cache.open()
   const variant = variantOf({ root, variant: job.variant })
-  const where = { root, folder: resolve(), variant, extensions: job.extensions, cache, progress }
+  const where = {
+    root,
+    folder: resolve(),
+    arch: job.arch,
+    variant,
+    extensions: job.extensions,
+    cache,
+    progress,
+  }
   const look = 'contents' in job.packages ? job.packages : await lookForFixes(job.packages, where)
   const keys = resolve('keys')
   const common = {
@@ -94,7 +102,7 @@ async function writeKit(out: string, { parts, context }: Built): Promise<void> {
   await pipeline(createReadStream(whole, { start }), createWriteStream(join(out, 'initrd.tail')))
 }
 
-/** `writeTools` packs the programs with their loader and libraries, so that they run on any x86-64 Linux. */
+/** `writeTools` packs the programs with their loader and libraries, so that they run on any Linux of their architecture. */
 async function writeTools(path: string, { lock, context }: Prepared): Promise<void> {
   const packages = packagesOf(lock, 'takeover')
   const contents = await unpackPackages(packages, await fetchPackages(packages, context), context)
@@ -117,6 +125,6 @@ async function writeDisc(path: string, { parts, context }: Built, keys: readonly
     )
   const menu = (await readData(root, 'image/boot/disc.cfg')).replace(/^ *\$load .*$/m, line => `${line} KEYS`)
   // writeIso fills in words that a key may contain, so the keys are split by quotes, which GRUB joins again.
-  const safe = words.replaceAll(/VERSION|SIZE/g, word => `${word[0]}""${word.slice(1)}`)
+  const safe = words.replaceAll(/VERSION|SIZE|CONSOLES/g, word => `${word[0]}""${word.slice(1)}`)
   await writeIso(path, { ...parts, menu: menu.replace('KEYS', () => safe) }, context)
 }

@@ -2,10 +2,11 @@ import { spawn } from 'node:child_process'
 import { mkdir, mkdtemp, open, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { type Arch, DEFAULT_ARCH, OWN_ARCH } from '#lib/architecture.ts'
 import { replaceFile } from '#lib/host/durable.ts'
 import { readUpTo } from '#lib/host/files.ts'
 import { decodePrimary, SECTOR, SECTORS_BEHIND } from '../../../disk/gpt.ts'
-import { comma } from '../arguments.ts'
+import { comma, isPc, qemuProgram } from '../arguments.ts'
 import {
   adviseOnProbe,
   type KvmProblem,
@@ -55,7 +56,8 @@ export async function chooseAccelerator(
 }
 
 /**
- * KVM if it really runs guests here, else TCG. `ORLOP_ACCEL` (kvm or tcg) overrides.
+ * KVM if it really runs guests here, else TCG. `ORLOP_ACCEL` (kvm or tcg) overrides. The probes are programs for a PC:
+ * on other hosts a usable /dev/kvm is trusted.
  *
  * @param image a raw image; one that is not ours is not tried
  */
@@ -63,13 +65,16 @@ export async function chooseAcceleration(
   programs: Programs,
   cacheFolder: string,
   image: string | undefined,
+  arch: Arch = DEFAULT_ARCH,
 ): Promise<Acceleration> {
+  if (arch !== OWN_ARCH)
+    return { accelerator: 'tcg', note: `This host is ${OWN_ARCH}, so ${arch} machines are emulated.` }
   const chosen = process.env.ORLOP_ACCEL
   if (chosen === 'kvm') return { accelerator: chosen }
   const problem =
     chosen === 'tcg'
       ? SWITCHED_OFF
-      : ((await deviceProblem()) ?? (await tryOnce(programs, cacheFolder, image)))
+      : ((await deviceProblem()) ?? (isPc(arch) ? await tryOnce(programs, cacheFolder, image) : undefined))
   const notes = [settingProblem(chosen), problem && kvmLine(problem)].filter(note => note !== undefined)
   const accelerator = problem === undefined ? 'kvm' : 'tcg'
   return notes.length === 0 ? { accelerator } : { accelerator, note: notes.join('\n') }
@@ -80,7 +85,7 @@ function tryOnce(
   cacheFolder: string,
   image: string | undefined,
 ): Promise<KvmProblem | undefined> {
-  const key = JSON.stringify([programs.command('qemu-system-x86_64', []).file, cacheFolder, image])
+  const key = JSON.stringify([programs.command(qemuProgram(), []).file, cacheFolder, image])
   if (!tried.has(key)) tried.set(key, tryKvm(programs, cacheFolder, image))
   return tried.get(key)!
 }
@@ -97,7 +102,7 @@ export async function tryKvm(
   cacheFolder: string,
   image: string | undefined,
 ): Promise<KvmProblem | undefined> {
-  const question = `${await thisBoot()} ${programs.command('qemu-system-x86_64', []).file}`
+  const question = `${await thisBoot()} ${programs.command(qemuProgram(), []).file}`
   const path = join(cacheFolder, ANSWER)
   const text = await readFile(path, 'utf8').catch(() => '')
   const known = parseAnswer(text, question)
@@ -208,7 +213,7 @@ function runProbe(
   more: readonly string[],
 ): Promise<ProbeFailure | undefined> {
   // biome-ignore format: a flag and its value belong on one line
-  const { file, args, env } = programs.command('qemu-system-x86_64', [
+  const { file, args, env } = programs.command(qemuProgram(), [
     ...programs.dataFolders.flatMap(data => ['-L', data]),
     '-accel', accelerator, '-cpu', cpu, '-machine', 'pc', '-m', String(memoryMiB),
     '-nodefaults', '-no-user-config', '-display', 'none', ...more,

@@ -1,11 +1,12 @@
 import { mkdir, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
+import type { Arch } from '#lib/architecture.ts'
 import { errorCode, UserError } from '#lib/errors.ts'
 import { replaceFile } from '#lib/host/durable.ts'
 import { readIfThere } from '#lib/host/files.ts'
 import { holdFor } from '../../../cache/host/users.ts'
 import { QmpClient } from '../../qmp/host/client.ts'
-import { FILES } from '../arguments.ts'
+import { FILES, qemuProgram } from '../arguments.ts'
 import { type DiskOptions, type MachineOptions, parseForwards } from '../plan.ts'
 import { formatRecord, type MachineRecord, parseRecord, RECORD } from '../record.ts'
 import type { Boot } from '../transcript.ts'
@@ -89,7 +90,7 @@ export class Machine {
   static async #start(options: MachineOptions, host: MachineHost): Promise<Machine> {
     const { folder } = options
     await checkIdle(folder, options.name)
-    const accelerator = await acceleratorFor(options.disk, host)
+    const accelerator = await acceleratorFor(options.disk, host, options.arch)
     const { args, record } = await prepareMachine(options, host.programs, accelerator)
     // A fresh start keeps the disk and discards any saved memory.
     await rm(join(folder, MEMORY_FILE), { force: true })
@@ -134,7 +135,11 @@ export class Machine {
   ): Promise<Machine> {
     for (const name of [FILES.console, FILES.control, FILES.visitors])
       await rm(join(folder, name), { force: true })
-    const emulator = await Emulator.start(folder, host.programs.command('qemu-system-x86_64', args), attached)
+    const emulator = await Emulator.start(
+      folder,
+      host.programs.command(qemuProgram(record.arch), args),
+      attached,
+    )
     try {
       // Written before anything can fail, so that a process that goes on is never lost.
       await writeRecord(folder, { ...record, process: emulator.identity })
@@ -328,14 +333,22 @@ async function checkIdle(folder: string, name: string): Promise<void> {
 }
 
 /** Chooses the accelerator for a machine with this disk. */
-export async function acceleratorFor(disk: DiskOptions, host: MachineHost): Promise<Accelerator> {
-  return (await accelerationFor(disk, host)).accelerator
+export async function acceleratorFor(
+  disk: DiskOptions,
+  host: MachineHost,
+  arch?: Arch,
+): Promise<Accelerator> {
+  return (await accelerationFor(disk, host, arch)).accelerator
 }
 
 /** Chooses the accelerator for a machine with this disk, and says why it is not KVM. */
-export async function accelerationFor(disk: DiskOptions, host: MachineHost): Promise<Acceleration> {
+export async function accelerationFor(
+  disk: DiskOptions,
+  host: MachineHost,
+  arch?: Arch,
+): Promise<Acceleration> {
   const image = 'base' in disk && disk.format === 'raw' ? disk.base : undefined
-  return await chooseAcceleration(host.programs, host.cacheFolder, image)
+  return await chooseAcceleration(host.programs, host.cacheFolder, image, arch)
 }
 
 /** The record of the machine in this folder, or undefined when there is none. */

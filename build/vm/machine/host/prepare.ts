@@ -1,12 +1,20 @@
 import { existsSync } from 'node:fs'
 import { chmod, copyFile, mkdir, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
+import { DEFAULT_ARCH } from '#lib/architecture.ts'
 import { replaceFile } from '#lib/host/durable.ts'
 import { unlessAbsent } from '#lib/host/files.ts'
 import { programFile } from '../../../place.ts'
 import { FILES, qemuArguments } from '../arguments.ts'
 import { firmwareFiles } from '../credentials.ts'
-import { CPUS, type MachineOptions, MEMORY_MIB, machineCredentials, planMachine } from '../plan.ts'
+import {
+  CPUS,
+  firmwareOf,
+  type MachineOptions,
+  MEMORY_MIB,
+  machineCredentials,
+  planMachine,
+} from '../plan.ts'
 import type { MachineRecord } from '../record.ts'
 import type { Accelerator } from './accelerator.ts'
 import { prepareDisk } from './disk.ts'
@@ -28,7 +36,7 @@ export async function prepareMachine(
     options.firmwareFiles ?? {},
   )
   const variables = 'ovmf-variables.fd'
-  if (options.firmware === 'uefi' && !existsSync(join(folder, variables))) {
+  if (firmwareOf(options) === 'uefi' && !existsSync(join(folder, variables))) {
     await copyFile(programs.ovmf.variables, join(folder, variables))
     await chmod(join(folder, variables), 0o600)
   }
@@ -44,6 +52,7 @@ export async function prepareMachine(
   const record: MachineRecord = {
     version: 1,
     name: options.name,
+    ...(options.arch && options.arch !== DEFAULT_ARCH && { arch: options.arch }),
     memoryMiB: options.memoryMiB ?? MEMORY_MIB,
     cpus: options.cpus ?? CPUS,
     firmware: plan.firmware,

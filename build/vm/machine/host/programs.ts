@@ -1,7 +1,9 @@
 import { existsSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
+import { ARCHITECTURES, type Arch, DEFAULT_ARCH, OWN_ARCH } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
 import type { Tools } from '../../../tools/host/tools.ts'
+import { qemuProgram } from '../arguments.ts'
 
 /** A program ready for `spawn`. */
 export interface ProgramCommand {
@@ -20,16 +22,15 @@ export interface Programs {
   ovmf: { code: string; variables: string }
 }
 
-const OVMF = { code: 'OVMF/OVMF_CODE_4M.fd', variables: 'OVMF/OVMF_VARS_4M.fd' }
-
 /** The programs of the locked tools tree: the same everywhere. */
-export function toolPrograms(tools: Tools): Programs {
+export function toolPrograms(tools: Tools, arch: Arch = DEFAULT_ARCH): Programs {
+  const { folder, code, variables } = ARCHITECTURES[arch].firmware
   return {
     command: (program, args) => tools.command(program, args),
-    dataFolders: ['usr/share/qemu', 'usr/share/seabios'].map(folder => tools.path(folder)),
+    dataFolders: ['usr/share/qemu', 'usr/share/seabios'].map(path => tools.path(path)),
     ovmf: {
-      code: tools.path(`usr/share/${OVMF.code}`),
-      variables: tools.path(`usr/share/${OVMF.variables}`),
+      code: tools.path(`usr/share/${folder}/${code}`),
+      variables: tools.path(`usr/share/${folder}/${variables}`),
     },
   }
 }
@@ -46,7 +47,7 @@ export function hostPrograms(environment: Record<string, string | undefined>): P
   const ovmfFolder = environment.ORLOP_OVMF ?? '/usr/share/OVMF'
   return {
     command: (program, args) => {
-      const chosen = program === 'qemu-system-x86_64' ? environment.ORLOP_QEMU : undefined
+      const chosen = program === qemuProgram(OWN_ARCH) ? environment.ORLOP_QEMU : undefined
       const file = chosen ?? folders.map(folder => join(folder, program)).find(path => existsSync(path))
       if (file !== undefined && existsSync(file)) return { file, args: [...args], env }
       throw new UserError(
@@ -62,15 +63,19 @@ export function hostPrograms(environment: Record<string, string | undefined>): P
   }
 }
 
-/** The host's QEMU where `ORLOP_QEMU` asks for it, else the tools'. Everything else comes from the tools. */
-export function choosePrograms(tools: Tools, environment: Record<string, string | undefined>): Programs {
-  const locked = toolPrograms(tools)
-  if (!environment.ORLOP_QEMU) return locked
+/** The host's QEMU where `ORLOP_QEMU` asks for it and the guests are of its architecture, else the tools'. Everything else comes from the tools. */
+export function choosePrograms(
+  tools: Tools,
+  environment: Record<string, string | undefined>,
+  arch: Arch = DEFAULT_ARCH,
+): Programs {
+  const locked = toolPrograms(tools, arch)
+  if (!environment.ORLOP_QEMU || arch !== OWN_ARCH) return locked
   const host = hostPrograms(environment)
   return {
     ...locked,
     dataFolders: [],
     command: (program, args) =>
-      program === 'qemu-system-x86_64' ? host.command(program, args) : locked.command(program, args),
+      program === qemuProgram(OWN_ARCH) ? host.command(program, args) : locked.command(program, args),
   }
 }

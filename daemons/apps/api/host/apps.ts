@@ -16,6 +16,7 @@ import {
   WAIT_MS_MAX,
 } from '#lib/apps/shapes.ts'
 import { type LastLine, statusOf } from '#lib/apps/status/status.ts'
+import { OWN_ARCH } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
 import type { KeyStore } from '#lib/etcd/store.ts'
 import type { AppData } from '../../data/host/data.ts'
@@ -30,6 +31,7 @@ import { Refusal } from '../refusal.ts'
 import { open } from './call.ts'
 import type { Exchange } from './exchange.ts'
 import { fixesWarning, readReport } from './fixes.ts'
+import { pullFor, pullRoute } from './foreign.ts'
 import type { Courier } from './images.ts'
 import { machineVersions, unlockedMachines } from './machine.ts'
 import { proxiesOf } from './proxies.ts'
@@ -64,7 +66,7 @@ export function appRoutes(parts: Parts): Route[] {
     store,
     apps: () => allApps(store),
     look: () => fleet.look(),
-    pull: name => images.facts(name, progress, signal, app),
+    pull: (name, arch = OWN_ARCH) => pullFor({ app, name, arch }, parts, progress, signal),
     keep: reference => images.keepForPlan(app, reference),
     now: () => Date.now(),
     secure: reference => courier.secure(reference, progress),
@@ -82,6 +84,7 @@ export function appRoutes(parts: Parts): Route[] {
     answer: (exchange: Exchange, name: string) => Promise<void>,
   ): Route => ({ method, path, answer })
   return [
+    pullRoute(parts),
     route('GET', '/v1/apps', async exchange => exchange.send(await listing(parts))),
     route('GET', '/v1/apps/*', async (exchange, name) => exchange.send(await show(parts, name, exchange))),
     route('POST', '/v1/apps/*/plan', async (exchange, name) => {

@@ -5,6 +5,8 @@ import { runningOf } from '#lib/apps/plan/plan.ts'
 import type { Service } from '#lib/apps/revision.ts'
 import { type AppState, type FleetView, namesOf, reportsOf, stateOf } from '#lib/apps/rollout/view.ts'
 import type { OneOffBody, RunBody } from '#lib/apps/shapes.ts'
+import { DEFAULT_ARCH } from '#lib/architecture.ts'
+import { archOfMachine } from '#lib/fleet/architecture.ts'
 import type { LocalFleet } from '../../fleet/host/fleet.ts'
 import type { AppStore } from '../../store/store.ts'
 import type { Units } from '../../units/host/units.ts'
@@ -76,10 +78,17 @@ function requireSoleWriter({ name }: AppState, service: Service, view: FleetView
 }
 
 /** A machine with an instance has the image, and meets the constraints. */
-function machineFor({ name, head: { home } }: AppState, service: Service, view: FleetView, own: string) {
+function machineFor(app: AppState, service: Service, view: FleetView, own: string) {
+  const {
+    name,
+    head: { home },
+  } = app
+  const arch = runningOf(app)?.arch ?? DEFAULT_ARCH
+  const fitting = [...view.machines.values()].filter(one => archOfMachine(one) === arch).map(({ id }) => id)
+  const any = fitting.includes(own) ? own : (fitting[0] ?? '')
   const running = namesOf(name, service).flatMap(unit => reportsOf(view, unit))
   const machine = view.machines.get(
-    service.isAtHome ? (home?.id ?? '') : (running.find(Boolean)?.machineID ?? own),
+    service.isAtHome ? (home?.id ?? '') : (running.find(Boolean)?.machineID ?? any),
   )
   if (machine !== undefined) return machine
   throw new Refusal(

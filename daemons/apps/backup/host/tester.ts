@@ -3,6 +3,7 @@ import { isWithin } from '#lib/apps/archive/manifest.ts'
 import type { Stored } from '#lib/apps/backup/points.ts'
 import type { RestoreTest } from '#lib/apps/backup/shapes.ts'
 import type { Service } from '#lib/apps/revision.ts'
+import { DEFAULT_ARCH, OWN_ARCH } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
 import { systemClock as clock } from '#lib/time/host/clock.ts'
 import type { ContainerRequest } from '../../docker/shapes.ts'
@@ -138,7 +139,7 @@ export class Tester {
     const { app, revision, data } = unpacked.manifest
     for (const service of revision.services.filter(one => one.data.length > 0 && one.kind !== 'job')) {
       test.services[service.name] = 'files only'
-      if (!isTriable(service, data)) continue
+      if (!isTriable(service, data) || (revision.arch ?? DEFAULT_ARCH) !== OWN_ARCH) continue
       progress?.(`starting ${service.name} on it, without a network`)
       try {
         await getImage(this.#context, service.image, repository, point.id)

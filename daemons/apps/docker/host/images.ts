@@ -3,6 +3,7 @@ import { factsOf } from '#lib/apps/images/image.ts'
 import { normalName, registryOf } from '#lib/apps/images/reference.ts'
 import type { ImageFacts } from '#lib/apps/revision.ts'
 import type { LoginBody } from '#lib/apps/shapes.ts'
+import { OWN_ARCH } from '#lib/architecture.ts'
 import { describeFailure, UserError } from '#lib/errors.ts'
 import type { Clock } from '#lib/time/clock.ts'
 import { systemClock } from '#lib/time/host/clock.ts'
@@ -73,7 +74,7 @@ export class Images {
     if (details === undefined) throw new UserError(`${name} was removed just after its pull`, 'try again')
     this.#lift(normalName(reference))
     const facts: PulledFacts = {
-      ...factsOf(reference, details),
+      ...factsOf(reference, details, OWN_ARCH),
       pulledAt: Date.now(),
       bytes: details.Size ?? 0,
     }

@@ -1,6 +1,7 @@
 import { type DockerCommand, runDocker } from '#lib/apps/images/host/command.ts'
 import { factsOf, sentParts } from '#lib/apps/images/image.ts'
 import type { HeldBody, LayersBody } from '#lib/apps/shapes.ts'
+import { archCalled } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
 import type { Docker } from './docker.ts'
 import { ImageRecords, type WatchedApps } from './records.ts'
@@ -45,7 +46,8 @@ export class SentImages {
     try {
       if (details === undefined || !isGenuine(reference, details.Id))
         throw new UserError(`the archive is not that of ${reference}`)
-      factsOf(reference, details)
+      // Any machine keeps a copy for the others. The plan refuses an image of another architecture than the app's.
+      factsOf(reference, details, archCalled(details.Architecture))
     } catch (error) {
       await this.#docker.removeImage(reference)
       throw error

@@ -1,6 +1,8 @@
 import { readFile, readlink } from 'node:fs/promises'
 import { availableParallelism, networkInterfaces, totalmem } from 'node:os'
+import { DEFAULT_ARCH, OWN_ARCH } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
+import { ARCH_KEY } from '#lib/fleet/architecture.ts'
 import type { Machine } from '#lib/fleet/model.ts'
 import { FLEET_VERSION } from '#lib/fleet/version.ts'
 import { defaultInterface, isGlobalUnicast } from '../address.ts'
@@ -23,7 +25,7 @@ export class LocalMachine {
     this.id = id
     this.#boot = boot
     this.#publicIp = options.publicIp
-    this.#metadata = options.metadata
+    this.#metadata = { ...options.metadata, ...(OWN_ARCH !== DEFAULT_ARCH && { [ARCH_KEY]: OWN_ARCH }) }
   }
 
   /** @throws UserError without a machine ID */

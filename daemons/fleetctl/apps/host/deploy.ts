@@ -50,7 +50,9 @@ export async function deploy(context: Context, appd: Appd): Promise<number> {
   await using own = new OwnImages(io)
   const ask = (request: DeployBody) =>
     whenAvailable(() => appd.lines<PlanBody>(`${appPath(project.name)}/plan`, request), io)
-  const plan = await planWithImages(body, ask, ({ unsent, wanted }) => own.gather(read, unsent, wanted))
+  const plan = await planWithImages(body, ask, ({ unsent, wanted, arch }) =>
+    own.gather(read, unsent, wanted, arch),
+  )
   requireKnownChoices(choices, plan)
   if (plan.warning !== undefined) io.err(linesText([plan.warning]))
   if (plan.refusals.length > 0) {

@@ -5,11 +5,12 @@ import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { SavedImage } from '#lib/apps/images/host/saved.ts'
 import { type Receiver, sendImage } from '#lib/apps/images/host/send.ts'
-import { factsOf, PLATFORM, sentName } from '#lib/apps/images/image.ts'
+import { factsOf, platformOf, sentName } from '#lib/apps/images/image.ts'
 import type { ImageFacts } from '#lib/apps/revision.ts'
 import type { PlanBody, WantedImage } from '#lib/apps/shapes.ts'
 import { own } from '#lib/apps/translate/field.ts'
 import { type ProjectImage, projectImagesOf } from '#lib/apps/translate/images.ts'
+import type { Arch } from '#lib/architecture.ts'
 import { describeFailure } from '#lib/errors.ts'
 import type { Context } from '../../command.ts'
 import { Failure } from '../../io.ts'
@@ -34,6 +35,8 @@ export class OwnImages {
   readonly #saved = new Map<string, SavedImage>()
   /** By service, the image that it is to run, and the name that this computer gives it. */
   readonly #uses = new Map<string, { image: SavedImage; reference: string }>()
+  /** Of the app's machines, which this computer's need not be. */
+  #arch: Arch | undefined
 
   constructor(io: Context['io']) {
     this.#io = io
@@ -48,7 +51,9 @@ export class OwnImages {
     { project, compose }: ReadProject,
     unsent: Readonly<Record<string, string>>,
     wanted: PlanBody['wanted'] = {},
+    arch?: Arch,
   ): Promise<Gathered> {
+    this.#arch = arch
     const asked = projectImagesOf(project).flatMap(image => {
       const service = image.services.find(one => Object.hasOwn(unsent, one))
       if (service === undefined) return []
@@ -81,9 +86,14 @@ export class OwnImages {
     const { env } = this.#io
     const first = services[0]!
     try {
-      const image = await SavedImage.save({ words: ['docker'], env }, name, env.TMPDIR || '/var/tmp')
+      const image = await SavedImage.save(
+        { words: ['docker'], env },
+        name,
+        env.TMPDIR || '/var/tmp',
+        this.#arch,
+      )
       this.#saved.set(first, image)
-      const facts = { ...factsOf(name, image.config), reference: sentName(app, first, image.id) }
+      const facts = { ...factsOf(name, image.config, this.#arch), reference: sentName(app, first, image.id) }
       for (const service of services) this.#uses.set(service, { image, reference: facts.reference })
       return { facts, instead: isBuilt ? 'it is built here instead' : "this computer's copy is used instead" }
     } catch (error) {
@@ -140,7 +150,7 @@ export class OwnImages {
     this.#io.err(`building ${services.join(', ')}\n`)
     const child = spawn(program!, [...words, 'build', ...services], {
       stdio: ['ignore', 'pipe', 'pipe'],
-      env: { ...this.#io.env, PWD: process.cwd(), DOCKER_DEFAULT_PLATFORM: PLATFORM },
+      env: { ...this.#io.env, PWD: process.cwd(), DOCKER_DEFAULT_PLATFORM: platformOf(this.#arch) },
     })
     for (const input of [child.stdout, child.stderr])
       createInterface({ input }).on('line', line => line.trim() && this.#io.err(linesText([`  ${line}`])))

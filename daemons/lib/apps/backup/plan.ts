@@ -1,6 +1,8 @@
 // The plans of restore, move and recover: docs/backups.md.
 
 import { isDeepStrictEqual } from 'node:util'
+import { DEFAULT_ARCH } from '../../architecture.ts'
+import { archOfMachine, hasMetadata } from '../../fleet/architecture.ts'
 import { isWithin } from '../archive/manifest.ts'
 import type { Head, Home, Transfer } from '../head.ts'
 import { lastMounts, mountsOf } from '../mounted.ts'
@@ -111,13 +113,12 @@ export function uncovered(revision: Revision): string[] {
   return [...new Set(mountsOf(revision).flatMap(({ kind, key }) => (kind === 'unmanaged' ? key : [])))]
 }
 
-/** `fitsHome` tells whether a machine has the metadata that the services with data ask for. */
+/** `fitsHome` tells whether a machine has the architecture and the metadata that the services with data ask for. */
 export function fitsHome(
-  { homeMetadata = [] }: Revision,
+  { homeMetadata = [], arch = DEFAULT_ARCH }: Revision,
   metadata: Readonly<Record<string, string>>,
 ): boolean {
-  const pairs = Object.entries(metadata).map(([key, value]) => `${key}=${value}`)
-  return homeMetadata.every(pair => pairs.includes(pair))
+  return archOfMachine({ metadata }) === arch && hasMetadata(metadata, homeMetadata)
 }
 
 /** The generation rises at the start and again at the end, so that no two tries have the same. */
@@ -153,7 +154,12 @@ function refusalsOf({ app, apps, view, home }: Scene, revision: Revision, keys: 
         .filter(key => head.made.some(other => overlaps(other, key)))
         .map(key => `${key} is also data of ${name} on ${head.home!.name}. Copy it by fleetctl export`),
     )
-  const fits = fitsHome(revision, view.machines.get(home.id)?.metadata ?? {})
-  const lack = `${home.name} lacks the metadata ${revision.homeMetadata?.join(', ')}. Choose another machine`
+  const metadata = view.machines.get(home.id)?.metadata ?? {}
+  const [has, needs] = [archOfMachine({ metadata }), revision.arch ?? DEFAULT_ARCH]
+  const why =
+    has === needs
+      ? `lacks the metadata ${revision.homeMetadata?.join(', ')}`
+      : `is ${has}, and ${revision.app} is ${needs}`
+  const [fits, lack] = [fitsHome(revision, metadata), `${home.name} ${why}. Choose another machine`]
   return [busyReason(app) ?? [], fits ? [] : lack, shared].flat()
 }

@@ -1,8 +1,10 @@
+import { type Arch, DEFAULT_ARCH } from '../../architecture.ts'
 import { UserError } from '../../errors.ts'
 import { printable } from '../../printable.ts'
 import type { ImageFacts } from '../revision.ts'
 
-export const PLATFORM = 'linux/amd64'
+/** The platform of the default architecture. */
+export const PLATFORM: string = platformOf()
 const ID_DIGITS = 12
 const SENT = /^localhost\/([a-z0-9][a-z0-9_-]*)\/[a-z0-9][a-z0-9._-]*:([0-9a-f]{12})$/
 const REASON_LENGTH_MAX = 500
@@ -25,6 +27,11 @@ export interface ImageConfig {
   } | null
 }
 
+/** `platformOf` returns Docker's name for the images that an architecture runs. */
+export function platformOf(arch: Arch = DEFAULT_ARCH): string {
+  return `linux/${arch}`
+}
+
 /** `sentName` names an image that travels without a registry. @param id the hash of its configuration, in hex */
 export function sentName(app: string, service: string, id: string): string {
   // Docker's names have stricter rules for dots and underscores than a service's.
@@ -38,16 +45,21 @@ export function sentParts(reference: string): { app: string; id: string } | unde
   return app === undefined ? undefined : { app, id: id! }
 }
 
-/** `factsOf` reads an image's configuration. @throws UserError if the machines cannot run it */
-export function factsOf(reference: string, { Os, Architecture, Config }: ImageConfig): ImageFacts {
-  if (`${Os}/${Architecture}` !== PLATFORM)
+/** `factsOf` reads an image's configuration. @throws UserError if machines of that architecture cannot run it */
+export function factsOf(
+  reference: string,
+  { Os, Architecture, Config }: ImageConfig,
+  arch: Arch = DEFAULT_ARCH,
+): ImageFacts {
+  if (`${Os}/${Architecture}` !== platformOf(arch))
     throw new UserError(
       `${reference.split('@')[0]} is an image for ${printable(`${Os}/${Architecture}`)}`,
-      `use one for ${PLATFORM}`,
+      `use one for ${platformOf(arch)}`,
     )
   const check = Config?.Healthcheck
   return {
     reference,
+    ...(arch !== DEFAULT_ARCH && { arch }),
     volumes: Object.keys(Config?.Volumes ?? {}).sort(),
     hasHealthCheck: (check?.Test?.[0] ?? 'NONE') !== 'NONE',
     startPeriodMs: Math.ceil((check?.StartPeriod ?? 0) / 1e6),

@@ -1,5 +1,6 @@
 // The rules of --home, --restore and --empty (docs/apps-data.md).
 
+import { hasMetadata } from '../../fleet/architecture.ts'
 import { isWithin, matchArchive, parseManifest } from '../archive/manifest.ts'
 import type { Home } from '../head.ts'
 import { dataFolder } from '../names.ts'
@@ -59,9 +60,7 @@ export function planHome(
     )
   const candidates = machine === undefined ? [...view.machines.values()] : [machine]
   const wanted = revision.homeMetadata
-  const fits = ({ metadata }: (typeof candidates)[number]): boolean =>
-    wanted.every(pair => Object.entries(metadata).some(([key, value]) => pair === `${key}=${value}`))
-  if (!candidates.some(fits))
+  if (!candidates.some(({ metadata }) => hasMetadata(metadata, wanted)))
     plan.refusals.push(
       `the services with data need the metadata ${wanted.join(', ')}, which ${machine === undefined ? 'no machine has' : `${machine.name} lacks`}. Set it in fleet's metadata, or take the constraint out`,
     )

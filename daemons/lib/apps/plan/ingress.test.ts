@@ -9,7 +9,7 @@ const WEB = { healthcheck: { test: ['CMD', 'true'] }, scale: 0 }
 const VIEW = {
   units: new Map(),
   states: new Map(),
-  machines: new Map([['aa', { id: 'aa', name: 'core-1' }]]),
+  machines: new Map([['aa', { id: 'aa', name: 'core-1', metadata: {} }]]),
 }
 
 /** Returns an app that runs these routes, whatever a deploy would say to them now. */

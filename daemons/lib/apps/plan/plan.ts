@@ -1,3 +1,5 @@
+import { type Arch, DEFAULT_ARCH } from '../../architecture.ts'
+import { ARCH_KEY } from '../../fleet/architecture.ts'
 import { parseUnit } from '../../fleet/unit/file.ts'
 import { matchesMetadata, readRequirements } from '../../fleet/unit/requirements.ts'
 import { isWithin } from '../archive/manifest.ts'
@@ -49,12 +51,16 @@ export function runningOf(app: AppState | undefined): Revision | undefined {
 }
 
 /** `outline` plans without images, so that a mistake is told before gigabytes are pulled or built. */
-export function outline(request: DeployBody, cluster: Cluster): { isRefused: boolean; needsProxy: boolean } {
+export function outline(
+  request: DeployBody,
+  cluster: Cluster,
+): { isRefused: boolean; needsProxy: boolean; arch?: Arch } {
   const { revision, refusals } = translated(request, cluster, {})
   if (revision === undefined) return { isRefused: true, needsProxy: false }
   return {
     isRefused: refusals.length + clashes(revision, cluster.apps).length > 0,
     needsProxy: needsProxy(revision),
+    ...(revision.arch && { arch: revision.arch }),
   }
 }
 
@@ -91,6 +97,7 @@ export function planOf(request: DeployBody, cluster: Cluster, images: Images): P
   const proxy = proxyRemarks(revision, cluster.proxies)
   const body = {
     ...base,
+    ...(revision.arch && { arch: revision.arch }),
     changes,
     notes: [
       ...notes,
@@ -118,7 +125,7 @@ export function planOf(request: DeployBody, cluster: Cluster, images: Images): P
 
 function translated(
   { project, choices: changes, send = [], emptyData = [] }: DeployBody,
-  { app, apps }: Cluster,
+  { app, apps, view }: Cluster,
   images: Images,
 ): Translation {
   const running = runningOf(app)
@@ -133,6 +140,7 @@ function translated(
     neighbours: neighboursOf(
       apps.flatMap(other => (other.name === project.name ? [] : (runningOf(other) ?? []))),
     ),
+    machines: [...view.machines.values()],
     dataKeys,
     send,
     emptyData,
@@ -161,7 +169,9 @@ function unmetConstraints({ app, number, services }: Revision, { machines }: Fle
     if (isAtHome || since !== number || count === 0) return []
     const { metadata } = readRequirements(unitName({ app, service: name, since, index: 1 }), parseUnit(unit))
     if (machines.values().some(machine => matchesMetadata(metadata, machine.metadata))) return []
-    const pairs = [...metadata].flatMap(([key, values]) => [...values].map(value => `${key}=${value}`))
+    const pairs = [...metadata]
+      .flatMap(([key, values]) => [...values].map(value => `${key}=${value}`))
+      .filter((pair, _, all) => pair !== `${ARCH_KEY}=${DEFAULT_ARCH}` || all.length === 1)
     return [
       `services.${name}.deploy.placement.constraints: no machine has the metadata ${pairs.join(', ')}. Set it in fleet's metadata, or take the constraint out`,
     ]

@@ -1,3 +1,4 @@
+import type { Arch } from '../../architecture.ts'
 import type { TranslateInput } from '../project.ts'
 import type { Datum, SentMount, Volume } from '../revision.ts'
 import type { Field } from './field.ts'
@@ -18,6 +19,8 @@ export interface Context {
   isAllAtHome: boolean
   /** As in `Revision`. */
   networkNames?: Set<string>
+  /** The keys that ask for an architecture. */
+  archWishes?: { arch: Arch; field: Field }[]
   /** The paths on the client that are mounted as data. */
   bound?: string[]
   /** New data whose source the client lacks. `home` is its path on the home. */

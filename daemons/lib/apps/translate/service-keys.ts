@@ -1,3 +1,6 @@
+import { archCalled } from '../../architecture.ts'
+import { ARCH_KEY } from '../../fleet/architecture.ts'
+import { readPlatform, wishArch } from './architecture.ts'
 import { CONTAINER_KEYS, LIMIT_KEYS, NO_GPU, OF_ANOTHER, readCommand } from './container-keys.ts'
 import { type Draft, ignored } from './draft.ts'
 import { type Field, type Keys, own, skip } from './field.ts'
@@ -9,7 +12,7 @@ import { readSecrets } from './sent.ts'
 export const INSTANCES_MAX = 20
 
 const IMAGE = /^[A-Za-z0-9][\w./:@[\]-]{0,399}$/
-const PLATFORM = /^(linux|(linux\/)?(amd64|x86_64)(\/v1)?)$/
+const ARCH_CONSTRAINT = /^node\.platform\.arch *== *(\w+)$/
 const LABEL_CONSTRAINT = /^node\.labels\.([\w./:@-]{1,200}) *== *([\w./:@-]{1,200})$/
 const RESTARTS: Readonly<Record<string, Draft['restart']>> = {
   always: 'always',
@@ -112,10 +115,7 @@ export const SERVICE_KEYS: Keys<Draft> = {
   develop: skip,
   attach: skip,
 
-  platform: field => {
-    if (!PLATFORM.test(field.text()))
-      field.refuse('the machines run only linux/amd64', 'Use an image for that platform')
-  },
+  platform: readPlatform,
   runtime: field => {
     if (field.text() !== 'runc') field.refuse('the machines have only runc', 'Run this service elsewhere')
   },
@@ -134,7 +134,9 @@ function readConstraints(field: Field, draft: Draft): void {
   for (const constraint of field.texts().map(text => text.trim())) {
     const [, key, value] = LABEL_CONSTRAINT.exec(constraint) ?? []
     const [, about] = /^(node\.(?:role|platform))\b/.exec(constraint) ?? []
-    if (key !== undefined) draft.metadata.push(`${key}=${value}`)
+    const arch = key === ARCH_KEY ? value : ARCH_CONSTRAINT.exec(constraint)?.[1]
+    if (arch !== undefined) wishArch(archCalled(arch), field, draft)
+    else if (key !== undefined) draft.metadata.push(`${key}=${value}`)
     else if (about !== undefined)
       field.report.noteFor(draft.name, `a constraint on ${about} is ignored: all machines are alike`)
     else

@@ -239,7 +239,7 @@ t.test('all refusals come at once, each with its way out', async t => {
   const services = {
     a: {
       runtime: 'nvidia',
-      platform: 'linux/arm64',
+      platform: 'linux/s390x',
       gpus: [{}],
       volumes_from: ['b'],
       mac_address: 'x',

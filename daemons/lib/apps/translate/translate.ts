@@ -1,6 +1,9 @@
+import { DEFAULT_ARCH } from '../../architecture.ts'
+import { ARCH_KEY } from '../../fleet/architecture.ts'
 import { isAppName, isServiceName, NAME_BYTES_MAX, SERVICE_BYTES_MAX } from '../names.ts'
 import type { TranslateInput, Translation } from '../project.ts'
 import { keyOf, type Revision } from '../revision.ts'
+import { kindsOf, settleArch } from './architecture.ts'
 import { checkBinds } from './binds.ts'
 import { type Context, type Draft, newDraft } from './draft.ts'
 import { Field, isMapping, own } from './field.ts'
@@ -49,6 +52,7 @@ function revisionOf(input: TranslateInput, report: Report): Revision | undefined
   settleImages(drafts, project)
   linkServices(drafts)
   applyScale(context, drafts)
+  const arch = settleArch(context, [...drafts.values()])
   checkSentSize(context)
   // Names can send the whole app home, so they are settled before any unit is written.
   const networks = [...drafts.values()].map(settleNames)
@@ -63,11 +67,14 @@ function revisionOf(input: TranslateInput, report: Report): Revision | undefined
 
   const atHome = services.filter(service => service.isAtHome).map(service => drafts.get(service.name)!)
   for (const service of services) if (!service.isAtHome) metadataOf([drafts.get(service.name)!])
-  const home = atHome.length > 0 && { homeMetadata: metadataOf(atHome) }
+  // The home's unit has no image, so fleet must be told its architecture wherever there is a choice.
+  const kind = kindsOf(context).some(other => other !== arch) ? [`${ARCH_KEY}=${arch}`] : []
+  const home = atHome.length > 0 && { homeMetadata: [...new Set([...metadataOf(atHome), ...kind])].sort() }
   const named = [...context.networkNames!].sort()
   const revision = {
     app,
     number,
+    ...(arch !== DEFAULT_ARCH && { arch }),
     choices,
     services,
     data,
@@ -97,6 +104,7 @@ function contextOf(input: TranslateInput, file: Field): Context {
     sentBytes: new Map(),
     isAllAtHome: false,
     networkNames: new Set(),
+    archWishes: [],
     bound: [],
     missing: [],
     systemPaths: [],

@@ -1,3 +1,5 @@
+import { DEFAULT_ARCH } from '../../architecture.ts'
+import { ARCH_KEY, metadataValue } from '../architecture.ts'
 import type { Capacity, UnitOption } from '../model.ts'
 import { compileGlob, type Glob } from './glob.ts'
 import { splitName } from './name.ts'
@@ -85,10 +87,17 @@ export function knownOptions(): readonly string[] {
 export function readRequirements(name: string, options: readonly UnitOption[]): Requirements {
   const fleet = new FleetOptions(options, name)
   const spread = readPatterns(fleet.all('Spread'))
+  const metadata = readMetadata(fleet.all('MachineMetadata'))
+  // An app's image is of one architecture. Its units name none if that is the default, as all did before there were two.
+  if (
+    !metadata.has(ARCH_KEY) &&
+    options.some(({ section, name }) => section === 'X-Container' && name === 'Image')
+  )
+    metadata.set(ARCH_KEY, new Set([DEFAULT_ARCH]))
   return {
     machineId: fleet.first('MachineID'),
     peers: fleet.all('MachineOf'),
-    metadata: readMetadata(fleet.all('MachineMetadata')),
+    metadata,
     conflicts: readPatterns(fleet.all('Conflicts')),
     replaces: fleet.all('Replaces').map(compileGlob),
     isGlobal: isTruthy(fleet.all('Global').at(-1)),
@@ -108,7 +117,7 @@ export function matchesMetadata(
   has: Readonly<Record<string, string>>,
 ): boolean {
   for (const [key, values] of wanted) {
-    const value = has[key]
+    const value = metadataValue(has, key)
     if (value === undefined || !values.has(value)) return false
   }
   return true

@@ -1,10 +1,11 @@
 import { createHash, randomUUID } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
+import { DEFAULT_ARCH } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
 import { ClientAgent, ClientError, request } from '#lib/http/host/client.ts'
 import { seeded } from '#lib/seeded.ts'
 import { decodeAnswer } from '../../../omaha/answer.ts'
-import { encodeRequest, ORLOP_APP } from '../../../omaha/request.ts'
+import { boardOf, encodeRequest, ORLOP_APP } from '../../../omaha/request.ts'
 import { FakeMachine } from '../machine.ts'
 
 export interface PlaySettings {
@@ -131,7 +132,7 @@ function describe(machine: FakeMachine, number: number) {
     appId: ORLOP_APP,
     version,
     track: 'stable',
-    board: 'amd64-usr',
+    board: boardOf(DEFAULT_ARCH),
     machineId: machine.id,
     bootId,
     alias: `${NAMES[number % NAMES.length]}-${String(number).padStart(5, '0')}`,

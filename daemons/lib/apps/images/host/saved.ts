@@ -4,6 +4,7 @@ import { posix } from 'node:path'
 import { Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { extract, pack } from 'tar-stream'
+import type { Arch } from '../../../architecture.ts'
 import { UserError } from '../../../errors.ts'
 import type { ImageConfig } from '../image.ts'
 import { partsOf } from '../layout.ts'
@@ -40,7 +41,7 @@ export class SavedImage {
   }
 
   /** @param folder it must be on a disk, since an image may be larger than memory */
-  static async save(docker: DockerCommand, name: string, folder: string): Promise<SavedImage> {
+  static async save(docker: DockerCommand, name: string, folder: string, arch?: Arch): Promise<SavedImage> {
     const path = `${folder}/orlop-image-${randomBytes(8).toString('hex')}`
     const file = await open(path, 'wx+', 0o600)
     try {
@@ -48,7 +49,7 @@ export class SavedImage {
       // Without a tag, Docker would save all that the name has.
       const tagged = /[:@][^/]*$/.test(name) ? name : `${name}:latest`
       await runDocker(docker, ['save', '--', tagged], { output: file.fd })
-      return await SavedImage.#read(file).catch(error => {
+      return await SavedImage.#read(file, arch).catch(error => {
         throw new UserError(`docker save ${name} gave no whole image (${error.message})`)
       })
     } catch (error) {
@@ -57,7 +58,7 @@ export class SavedImage {
     }
   }
 
-  static async #read(file: FileHandle): Promise<SavedImage> {
+  static async #read(file: FileHandle, arch: Arch | undefined): Promise<SavedImage> {
     const spans = new Map<string, Span | string>()
     const tar = extract().on('entry', ({ name, type, size, linkname }, entry, next) => {
       // Docker before 25 writes a layer that comes twice as a link.
@@ -80,10 +81,13 @@ export class SavedImage {
       if (spanOf(name).size > JSON_BYTES_MAX) throw new Error(`${name} is too large`)
       return Buffer.concat(await Readable.from(chunksOf(file, spanOf(name))).toArray())
     }
-    const { config, layers } = await partsOf({
-      has,
-      json: async name => JSON.parse(`${await bytesOf(name)}`),
-    })
+    const { config, layers } = await partsOf(
+      {
+        has,
+        json: async name => JSON.parse(`${await bytesOf(name)}`),
+      },
+      arch,
+    )
     return new SavedImage(file, await bytesOf(config), layers.map(spanOf))
   }
 
