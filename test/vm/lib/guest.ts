@@ -29,7 +29,14 @@ export async function startMachine(
 ): Promise<Machine> {
   const folder = options.folder ?? (await machineFolder(t))
   const machine = await Machine.start(
-    { name: 'test', cpus: GUEST_CPUS, registry: laboratory.registry, ...options, folder },
+    {
+      name: 'test',
+      arch: laboratory.arch,
+      cpus: GUEST_CPUS,
+      registry: laboratory.registry,
+      ...options,
+      folder,
+    },
     laboratory.host,
   )
   t.teardown(() => machine.close())

@@ -1,4 +1,5 @@
 import { resolve } from 'node:path'
+import { type Arch, DEFAULT_ARCH } from '#lib/architecture.ts'
 import { silent } from '#lib/progress.ts'
 import { Cache } from '../../../build/cache/host/cache.ts'
 import { openLockedTools } from '../../../build/deb/host/fallback.ts'
@@ -7,6 +8,7 @@ import { type BuildResult, buildImage } from '../../../build/host/image.ts'
 import type { Tools } from '../../../build/tools/host/tools.ts'
 import type { MachineHost } from '../../../build/vm/machine/host/machine.ts'
 import { choosePrograms } from '../../../build/vm/machine/host/programs.ts'
+import { busyboxOf } from '../../../build/vm/registry/host/applications.ts'
 import { busyboxRegistry } from '../../../build/vm/registry/host/busybox.ts'
 
 /** The repository. */
@@ -14,6 +16,8 @@ export const ROOT = resolve(import.meta.dirname, '../../..')
 
 /** `Laboratory` holds the resources that every VM test needs. */
 export interface Laboratory {
+  /** Of the machines. */
+  arch: Arch
   cache: Cache
   tools: Tools
   host: MachineHost
@@ -22,11 +26,12 @@ export interface Laboratory {
 }
 
 /** Opens the tools; fetches and makes what is missing. */
-export async function openLaboratory(): Promise<Laboratory> {
+export async function openLaboratory(arch: Arch = DEFAULT_ARCH): Promise<Laboratory> {
   const cache = await Cache.open()
-  const tools = await openLockedTools(ROOT, { cache, progress: silent })
-  const host = { programs: choosePrograms(tools, process.env), cacheFolder: cache.root }
-  return { cache, tools, host, registry: await busyboxRegistry(tools, cache) }
+  const tools = await openLockedTools(ROOT, { cache, progress: silent }, arch)
+  const host = { programs: choosePrograms(tools, process.env, arch), cacheFolder: cache.root }
+  const busybox = await busyboxOf(arch, tools, { root: ROOT, cache, progress: silent })
+  return { arch, cache, tools, host, registry: await busyboxRegistry(tools, cache, busybox) }
 }
 
 /**
@@ -34,7 +39,13 @@ export async function openLaboratory(): Promise<Laboratory> {
  * system into slot b, so that there is something to fall back to. `quick` asks for the image that `npm start` boots.
  */
 export async function testImage(
-  options: { bothSlots?: boolean; quick?: boolean; formats?: ('qcow2' | 'vmdk')[]; kits?: Kit[] } = {},
+  options: {
+    arch?: Arch
+    bothSlots?: boolean
+    quick?: boolean
+    formats?: ('qcow2' | 'vmdk')[]
+    kits?: Kit[]
+  } = {},
 ): Promise<BuildResult> {
   return await buildImage({
     root: ROOT,

@@ -1,6 +1,7 @@
 // Test machines get these releases, which are signed with the keys that test images trust.
 
 import { mkdir } from 'node:fs/promises'
+import type { Arch } from '#lib/architecture.ts'
 import { silent } from '#lib/progress.ts'
 import { Cache } from '../../../build/cache/host/cache.ts'
 import { makeExtensions } from '../../../build/extensions/host/build.ts'
@@ -45,6 +46,11 @@ export class Releases {
     return new Releases(folder, publisher, await serveFolder(folder))
   }
 
+  /** `of` returns the releases of another architecture, in the same folder and on the same server. */
+  of(arch: Arch): Releases {
+    return new Releases(this.folder, { ...this.#publisher, arch }, { url: this.mirror, close: this.#close })
+  }
+
   /**
    * `offer` builds a release and adds it to the channel.
    *
@@ -62,6 +68,7 @@ export class Releases {
     const parts = await buildSlot({
       root: ROOT,
       version,
+      arch: this.#publisher.arch,
       progress: silent,
       quick: true,
       cache,
@@ -76,7 +83,15 @@ export class Releases {
   /** `offerWith` offers this checkout with some extensions. `words` join its kernel command line. */
   async offerWith(version: string, names: string[], words: readonly string[] = []): Promise<void> {
     const [cache, keys] = [await Cache.open(), this.#publisher.keyring.folder]
-    const sources = { root: ROOT, cache, keys, progress: silent, version, quick: true }
+    const sources = {
+      root: ROOT,
+      cache,
+      keys,
+      progress: silent,
+      version,
+      quick: true,
+      arch: this.#publisher.arch,
+    }
     const extensions = await makeExtensions(names, sources)
     await this.offer(version, parts => ({ ...parts, extensions, words: [...parts.words, ...words] }))
   }

@@ -55,7 +55,7 @@ export async function applicationRegistry(
 }
 
 /** For another architecture than this host's, it is the one in the initrd of a quick build. */
-async function busyboxOf(arch: Arch, tools: Tools, context: Context): Promise<Busybox> {
+export async function busyboxOf(arch: Arch, tools: Tools, context: Context): Promise<Busybox> {
   if (arch === OWN_ARCH) return await ownBusybox(tools)
   const supply = supplyOf(context.root, context)
   const tracked = await readLock(context.root, { arch, maySubstitute: true })

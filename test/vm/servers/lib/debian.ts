@@ -5,6 +5,7 @@ import { createHash } from 'node:crypto'
 import { copyFile, mkdir, rm, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
+import { ARCHITECTURES, type Arch, consoleWords, OWN_ARCH } from '#lib/architecture.ts'
 import { silent } from '#lib/progress.ts'
 import { fetchPackages } from '../../../../build/deb/host/fetch.ts'
 import { readLock } from '../../../../build/deb/host/repository.ts'
@@ -18,10 +19,11 @@ export const ARRAY_UUID = '5a1d0c3e7b2f4e688c1190d2a4b6c8e0'
 export const SETUP_FILE = 'opt/test.hoster/setup'
 
 const ROOT_UUID = '0d9f6c52-3b1a-4c7e-9a55-6e2f8b41d7c3'
+const ELF_MACHINE_AT = 18
 const OUTPUT_BYTES_MAX = 16 * 2 ** 20
 
 /** These files are there before the packages are configured. */
-const FILES = {
+const filesOf = (arch: Arch) => ({
   'etc/fstab': `UUID=${ROOT_UUID} / ext4 errors=remount-ro 0 1\n`,
   'etc/initramfs-tools/conf.d/hoster': 'MODULES=list\nRESUME=none\n',
   'usr/share/initramfs-tools/modules.d/hoster': 'virtio_pci\nvirtio_blk\next4\nraid1\n',
@@ -45,14 +47,21 @@ WantedBy=sysinit.target
   'boot/grub/grub.cfg': `set timeout=0
 menuentry 'Debian GNU/Linux' {
   search --no-floppy --fs-uuid --set=root ${ROOT_UUID}
-  linux /vmlinuz root=UUID=${ROOT_UUID} ro console=tty0 console=ttyS0,115200 quiet
+  linux /vmlinuz root=UUID=${ROOT_UUID} ro console=tty0 ${consoleWords(arch)} quiet
   initrd /initrd.img
 }
 `,
-}
+})
 
-/** `ENTER` runs in new namespaces. They have only one user, so fakeroot remembers the owners of files. */
+/**
+ * `ENTER` runs in new namespaces. They have only one user, so fakeroot remembers the owners of files. From Linux 6.7 on
+ * they have their own binfmt_misc, by which QEMU runs the programs of another architecture.
+ */
 const ENTER = `root=$1 out=$2
+if [ -n "$4" ]; then
+  mount -t binfmt_misc binfmt_misc "$root/mnt"
+  printf %s "$4" > "$root/mnt/register"
+fi
 mount --bind "$root" "$root/mnt"
 mount --bind "$out" "$root/media"
 mount -t proc proc "$root/proc"
@@ -64,7 +73,12 @@ ln -s /proc/self/fd "$root/dev/fd"
 exec unshare --root="$root" /usr/bin/env -i PATH=/usr/sbin:/usr/bin DEBIAN_FRONTEND=noninteractive \\
   FAKEROOTDONTTRYCHOWN=1 fakeroot-sysv sh -ec "$3"`
 
-const INSTALL = `ln -s mawk /usr/bin/awk
+const INSTALL_FOR_BIOS = `cp -r /usr/lib/grub/i386-pc /boot/grub/
+cp /usr/lib/grub/i386-pc/boot.img .
+grub-mkimage -O i386-pc -o plain.img -p '(,gpt3)/boot/grub' biosdisk part_gpt ext2
+grub-mkimage -O i386-pc -o md.img -p '(mduuid/${ARRAY_UUID})/boot/grub' biosdisk part_gpt ext2 mdraid1x`
+
+const installScript = (arch: Arch) => `ln -s mawk /usr/bin/awk
 printf '#!/bin/sh\\nexit 101\\n' > /usr/sbin/policy-rc.d
 chmod +x /usr/sbin/policy-rc.d
 echo debian > /etc/hostname
@@ -85,19 +99,19 @@ systemctl mask apt-daily.timer apt-daily-upgrade.timer dpkg-db-backup.timer e2sc
 /usr/lib/systemd/systemd-update-done
 
 cd /media
-cp -r /usr/lib/grub/i386-pc /usr/lib/grub/x86_64-efi /boot/grub/
-cp /usr/lib/grub/i386-pc/boot.img .
-grub-mkimage -O i386-pc -o plain.img -p '(,gpt3)/boot/grub' biosdisk part_gpt ext2
-grub-mkimage -O i386-pc -o md.img -p '(mduuid/${ARRAY_UUID})/boot/grub' biosdisk part_gpt ext2 mdraid1x
-grub-mkimage -O x86_64-efi -o grubx64.efi -p '(,gpt3)/boot/grub' part_gpt ext2
+cp -r /usr/lib/grub/${ARCHITECTURES[arch].grub} /boot/grub/
+grub-mkimage -O ${ARCHITECTURES[arch].grub} -o grub.efi -p '(,gpt3)/boot/grub' part_gpt ext2
+${ARCHITECTURES[arch].hasBios ? INSTALL_FOR_BIOS : ''}
 mke2fs -q -t ext4 -U ${ROOT_UUID} -E lazy_itable_init=0 -d /mnt root.ext4 ${ROOT_MIB}M`
 
 /** `installDebian` returns a folder of the cache with `root.ext4` and the images of GRUB that boot it. */
-export async function installDebian({ cache, tools }: Laboratory): Promise<string> {
-  const lock = await readLock(ROOT)
+export async function installDebian(laboratory: Laboratory): Promise<string> {
+  const { arch, cache, tools } = laboratory
+  const [files, install] = [filesOf(arch), installScript(arch)]
+  const lock = await readLock(ROOT, { arch })
   const system = packagesOf(lock, 'debian-server')
   const packages = [...system, ...packagesOf(lock, 'kernel')]
-  const inputs = JSON.stringify([packages.map(one => one.sha256), FILES, ENTER, INSTALL])
+  const inputs = JSON.stringify([packages.map(one => one.sha256), files, ENTER, install])
   return await cache.entry('debian-server', createHash('sha256').update(inputs).digest('hex'), async out => {
     const context = { cache, progress: silent }
     const debs = await fetchPackages(packages, { ...context, mirrors: supplyOf(ROOT, context)(lock) })
@@ -108,14 +122,23 @@ export async function installDebian({ cache, tools }: Laboratory): Promise<strin
       await copyFile(debs.get(sha256)!, join(out, 'debs', `${name}.deb`))
     // dpkg and the maintainer scripts need their programs before anything is installed.
     for (const { sha256 } of system) await tools.run('busybox', ['dpkg-deb', '-x', debs.get(sha256)!, root])
-    for (const [path, text] of Object.entries(FILES)) {
+    for (const [path, text] of Object.entries(files)) {
       await mkdir(dirname(join(root, path)), { recursive: true })
       await writeFile(join(root, path), text)
     }
     const namespaces = ['--map-root-user', '--mount', '--net', '--ipc', '--uts', '--pid', '--kill-child']
-    await promisify(execFile)('unshare', [...namespaces, 'sh', '-ec', ENTER, 'sh', root, out, INSTALL], {
+    const words = ['sh', '-ec', ENTER, 'sh', root, out, install, emulationRule(laboratory)]
+    await promisify(execFile)('unshare', [...namespaces, ...words], {
       maxBuffer: OUTPUT_BYTES_MAX,
     })
     for (const folder of ['debs', 'root']) await rm(join(out, folder), { recursive: true })
   })
+}
+
+/** `emulationRule` returns the line for binfmt_misc that hands ELF programs of the servers to QEMU, if they need that. */
+function emulationRule({ arch, tools }: Laboratory): string {
+  if (arch === OWN_ARCH) return ''
+  const { machine, elfMachine } = ARCHITECTURES[arch]
+  const magic = `\\x${elfMachine.toString(16)}\\x00`
+  return `:${machine}:M:${ELF_MACHINE_AT}:${magic}::${tools.path(`usr/bin/qemu-${machine}`)}:F`
 }

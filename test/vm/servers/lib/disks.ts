@@ -3,6 +3,7 @@
 import { createHash } from 'node:crypto'
 import { mkdir, open, readFile, writeFile } from 'node:fs/promises'
 import { basename, join } from 'node:path'
+import { ARCHITECTURES, efiProgram } from '#lib/architecture.ts'
 import { placeBiosGrub } from '../../../../build/bootloader/host/grub.ts'
 import { encodeGpt, SECTOR } from '../../../../build/disk/gpt.ts'
 import { derivedUuid } from '../../../../build/disk/uuid.ts'
@@ -37,7 +38,7 @@ export async function systemDisks(laboratory: Laboratory, kind: RootKind): Promi
   const folder = await laboratory.cache.entry('debian-disks', key.digest('hex'), async path => {
     await mkdir(path)
     for (const [index, name] of names.entries())
-      await writeDisk(laboratory.tools, debian, join(path, name), kind, index)
+      await writeDisk(laboratory, debian, join(path, name), kind, index)
   })
   return names.map(name => join(folder, name))
 }
@@ -50,7 +51,14 @@ export async function writeDataDisk(tools: Tools, path: string): Promise<void> {
   await tools.run('mke2fs', ['-q', '-t', 'ext4', '-L', 'data', '-d', content, path, DATA_DISK])
 }
 
-async function writeDisk(tools: Tools, debian: string, path: string, kind: RootKind, index: number) {
+async function writeDisk(
+  laboratory: Laboratory,
+  debian: string,
+  path: string,
+  kind: RootKind,
+  index: number,
+) {
+  const { tools, arch } = laboratory
   const partitions = (['bios', 'esp', kind] as const).map(name => {
     const { type, startMib, sizeMib } = PARTITIONS[name]
     const [firstLba, lastLba] = [startMib * MIB_SECTORS, (startMib + sizeMib) * MIB_SECTORS - 1]
@@ -58,11 +66,13 @@ async function writeDisk(tools: Tools, debian: string, path: string, kind: RootK
   })
   const diskUuid = derivedUuid(`${kind} ${index}`, 'disk')
   const table = encodeGpt({ diskUuid, sectors: DISK_BYTES / SECTOR, partitions })
-  const grub = {
-    boot: await readFile(join(debian, 'boot.img')),
-    core: await readFile(join(debian, `${kind}.img`)),
-  }
-  const { bootCode, core } = placeBiosGrub(grub, partitions[0]!.firstLba, MIB_SECTORS)
+  const { bootCode, core } = ARCHITECTURES[arch].hasBios
+    ? placeBiosGrub(
+        { boot: await readFile(join(debian, 'boot.img')), core: await readFile(join(debian, `${kind}.img`)) },
+        partitions[0]!.firstLba,
+        MIB_SECTORS,
+      )
+    : { bootCode: Buffer.alloc(SECTOR - table.mbrTail.length), core: Buffer.alloc(0) }
   const rootStart = PARTITIONS[kind].startMib * MIB
   const pieces: [number, Uint8Array][] = [
     [0, Buffer.concat([bootCode, table.mbrTail, table.primary])],
@@ -77,17 +87,17 @@ async function writeDisk(tools: Tools, debian: string, path: string, kind: RootK
   const target = `driver=raw,offset=${rootStart + (kind === 'md' ? MIB : 0)},file.filename=${comma(path)}`
   const sparsely = ['-n', '--target-is-zero', '--target-image-opts']
   await tools.run('qemu-img', ['convert', '-f', 'raw', ...sparsely, join(debian, 'root.ext4'), target])
-  if (kind === 'plain') await writeEsp(tools, debian, path)
+  if (kind === 'plain') await writeEsp(laboratory, debian, path)
 }
 
 /** `writeEsp` adds a fallback loader for the first boot, which replaces it with a boot entry. */
-async function writeEsp(tools: Tools, debian: string, disk: string): Promise<void> {
+async function writeEsp({ tools, arch }: Laboratory, debian: string, disk: string): Promise<void> {
   const { startMib, sizeMib } = PARTITIONS.esp
   const image = ['-i', `${disk}@@${startMib * MIB}`]
   await tools.run('mformat', [...image, '-F', '-T', `${sizeMib * MIB_SECTORS}`, '-h', '64', '-s', '32', '::'])
   await tools.run('mmd', [...image, '::EFI', '::EFI/BOOT', '::EFI/debian'])
-  for (const name of ['BOOT/BOOTX64.EFI', 'debian/grubx64.efi'])
-    await tools.run('mcopy', [...image, join(debian, 'grubx64.efi'), `::EFI/${name}`])
+  for (const name of [efiProgram(arch), `EFI/debian/grub${ARCHITECTURES[arch].efi}.efi`])
+    await tools.run('mcopy', [...image, join(debian, 'grub.efi'), `::${name}`])
 }
 
 /** `mirrorSuperblock` describes one of two members of a clean RAID1: `mdp_superblock_1` of Linux's md_p.h. */

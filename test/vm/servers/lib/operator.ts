@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { promisify, stripVTControlCharacters } from 'node:util'
 import type { Test } from 'tap'
+import type { Arch } from '#lib/architecture.ts'
 import { Terminal } from '../../../../build/vm/machine/host/terminal.ts'
 import { temporaryFolder } from '../../../cli/lib/folder.ts'
 import { findCompose } from '../../../compat/lib/compose.ts'
@@ -33,8 +34,8 @@ export interface Typed {
 }
 
 /** `openSite` starts a hoster that ends with the test. */
-export async function openSite(t: Test): Promise<Site> {
-  const site = await Site.open(await temporaryFolder(t, tmpdir(), 'orlop-site-'))
+export async function openSite(t: Test, arch?: Arch): Promise<Site> {
+  const site = await Site.open(await temporaryFolder(t, tmpdir(), 'orlop-site-'), arch)
   t.teardown(() => site[Symbol.asyncDispose]())
   return site
 }

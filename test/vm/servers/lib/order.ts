@@ -1,3 +1,4 @@
+import { ARCHITECTURES, type Arch } from '#lib/architecture.ts'
 import type { Firmware } from '../../../../build/vm/machine/arguments.ts'
 import { type Link, NAME_SERVER, type NetworkKind } from './addresses.ts'
 import type { RootKind } from './disks.ts'
@@ -32,19 +33,19 @@ const ADD_ADMIN = `useradd --create-home --shell /bin/bash --groups sudo admin
 echo 'admin:${SUDO_PASSWORD}' | chpasswd --crypt-method SHA512
 echo 'PermitRootLogin no' > /etc/ssh/sshd_config.d/hoster.conf`
 
-const ADD_BOOT_ENTRY = `mkdir -p /boot/efi
+const addBootEntry = (arch: Arch) => `mkdir -p /boot/efi
 echo "UUID=$(blkid -o value -s UUID /dev/vda2) /boot/efi vfat umask=0077 0 0" >> /etc/fstab
 mount /boot/efi
 mountpoint -q /sys/firmware/efi/efivars || mount -t efivarfs efivarfs /sys/firmware/efi/efivars
-efibootmgr --quiet --create --disk /dev/vda --part 2 --label debian --loader '\\EFI\\debian\\grubx64.efi'
+efibootmgr --quiet --create --disk /dev/vda --part 2 --label debian --loader '\\EFI\\debian\\grub${ARCHITECTURES[arch].efi}.efi'
 rm -r /boot/efi/EFI/BOOT`
 
 /** `setupScript` returns the shell script with which a server's first boot applies the order. */
-export function setupScript(order: Order, name: string, link: Link, hostKey: string): string {
+export function setupScript(order: Order, name: string, link: Link, hostKey: string, arch: Arch): string {
   const [user, home] = order.login === 'sudo' ? ['admin', '/home/admin'] : ['root', '/root']
   const write = (path: string, text: string) => `cat > ${path} <<'END'\n${text.trim()}\nEND`
   return `${order.login === 'sudo' ? ADD_ADMIN : ''}
-${order.firmware === 'uefi' ? ADD_BOOT_ENTRY : ''}
+${order.firmware === 'uefi' ? addBootEntry(arch) : ''}
 echo ${name} > /etc/hostname
 echo ${name} > /proc/sys/kernel/hostname
 ${write('/etc/hosts', `127.0.0.1 localhost\n127.0.1.1 ${name}\n::1 localhost`)}

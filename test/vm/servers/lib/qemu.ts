@@ -1,7 +1,8 @@
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
-import type { Programs } from '../../../../build/vm/machine/host/programs.ts'
+import { qemuProgram } from '../../../../build/vm/machine/arguments.ts'
+import type { Laboratory } from '../../lib/image.ts'
 
 const HARMLESS = /warning: (TCG doesn't support requested feature|hub 0 with no nics)/
 
@@ -11,8 +12,8 @@ export class Qemu {
   readonly #closed: Promise<unknown>
 
   /** Relative paths in `words` are in `folder`, which keeps those of sockets short. */
-  constructor(programs: Programs, folder: string, words: readonly string[]) {
-    const { file, args, env } = programs.command('qemu-system-x86_64', [
+  constructor({ arch, host: { programs } }: Laboratory, folder: string, words: readonly string[]) {
+    const { file, args, env } = programs.command(qemuProgram(arch), [
       ...['-nodefaults', '-no-user-config', '-display', 'none'],
       ...programs.dataFolders.flatMap(path => ['-L', path]),
       ...words,

@@ -4,8 +4,9 @@ import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { connect } from 'node:net'
 import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { comma, cpuModel } from '../../../../build/vm/machine/arguments.ts'
-import { type Accelerator, chooseAccelerator } from '../../../../build/vm/machine/host/accelerator.ts'
+import type { Arch } from '#lib/architecture.ts'
+import { comma, cpuModel, isPc } from '../../../../build/vm/machine/arguments.ts'
+import { type Accelerator, chooseAcceleration } from '../../../../build/vm/machine/host/accelerator.ts'
 import { longSliceArguments } from '../../../../build/vm/machine/slices.ts'
 import type { Laboratory } from '../../lib/image.ts'
 import type { Link } from './addresses.ts'
@@ -62,12 +63,13 @@ export class Server {
   static async install(hall: Hall, name: string, link: Link, order: Order): Promise<Server> {
     if (order.root === 'md' && order.firmware === 'uefi') throw new Error(`${name}: a root on md needs BIOS`)
     const server = new Server(hall, name, link, order)
-    const { programs, cacheFolder } = hall.laboratory.host
+    const { arch, host } = hall.laboratory
+    const { accelerator } = await chooseAcceleration(host.programs, host.cacheFolder, undefined, arch)
     await mkdir(server.#folder)
     await writeFile(server.consoleFile, '')
     await hall.router.addServer(join(server.#folder, 'net.sock'), link)
     server.#words = [
-      ...boardArguments(await chooseAccelerator(programs, cacheFolder, undefined), name, link, order),
+      ...boardArguments({ arch, accelerator }, name, link, order),
       ...(await server.#prepareDisks()),
       ...(await server.#prepareFirmware()),
     ]
@@ -81,7 +83,7 @@ export class Server {
 
   async powerOn(): Promise<void> {
     if (this.#qemu?.isRunning) return
-    this.#qemu = new Qemu(this.#hall.laboratory.host.programs, this.#folder, this.#words)
+    this.#qemu = new Qemu(this.#hall.laboratory, this.#folder, this.#words)
     await once(this.#qemu.child, 'spawn')
   }
 
@@ -133,10 +135,10 @@ export class Server {
   }
 
   async #prepareFirmware(): Promise<string[]> {
-    const { tools, host } = this.#hall.laboratory
+    const { arch, tools, host } = this.#hall.laboratory
     const hostKey = join(this.#folder, 'host-key')
     await tools.run('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-C', this.name, '-f', hostKey])
-    const script = setupScript(this.#order, this.name, this.link, await readFile(hostKey, 'utf8'))
+    const script = setupScript(this.#order, this.name, this.link, await readFile(hostKey, 'utf8'), arch)
     await writeFile(join(this.#folder, 'setup.sh'), script)
     const setup = ['-fw_cfg', `name=${SETUP_FILE},file=setup.sh`]
     if (this.#order.firmware !== 'uefi') return setup
@@ -149,12 +151,17 @@ export class Server {
   }
 }
 
-function boardArguments(accelerator: Accelerator, name: string, link: Link, order: Order): string[] {
+function boardArguments(
+  { arch, accelerator }: { arch: Arch; accelerator: Accelerator },
+  name: string,
+  link: Link,
+  order: Order,
+): string[] {
   // An emulated guest takes seconds to probe controllers that have nothing attached.
-  const board = `q35,sata=${order.disc === undefined ? 'off' : 'on'},smbus=off,i8042=off,vmport=off`
+  const pc = `q35,sata=${order.disc === undefined ? 'off' : 'on'},smbus=off,i8042=off,vmport=off`
   // biome-ignore format: a flag and its value belong on one line
   return [
-    '-name', name, '-uuid', randomUUID(), '-machine', board, '-cpu', cpuModel(accelerator),
+    '-name', name, '-uuid', randomUUID(), '-machine', isPc(arch) ? pc : 'virt,gic-version=3', '-cpu', cpuModel(accelerator, arch),
     ...(accelerator === 'kvm' ? ['-accel', 'kvm'] : ['-accel', 'tcg,thread=multi,tb-size=512', ...longSliceArguments()]),
     '-smp', `${order.cpus ?? 1}`, '-m', `${order.memoryMib ?? MEMORY_MIB}`,
     '-netdev', 'stream,id=net,server=off,addr.type=unix,addr.path=net.sock',

@@ -9,6 +9,7 @@ import { mkdir } from 'node:fs/promises'
 import { type AddressInfo, connect, createServer, type Server as Listener } from 'node:net'
 import { join, resolve } from 'node:path'
 import { pipeline } from 'node:stream'
+import type { Arch } from '#lib/architecture.ts'
 import { silent } from '#lib/progress.ts'
 import { TIME_FACTOR_FILE } from '#lib/time/factor.ts'
 import { applicationRegistry } from '../../../../build/vm/registry/host/applications.ts'
@@ -41,14 +42,16 @@ export class Site {
     this.#endings = endings
   }
 
-  /** `open` starts the network. `path` must be short, because it holds sockets; the caller removes it. */
-  static async open(path: string): Promise<Site> {
+  /** `open` starts the network for servers of one architecture. `path` must be short, because it holds sockets; the caller removes it. */
+  static async open(path: string, arch?: Arch): Promise<Site> {
     const folder = resolve(path)
     await mkdir(folder, { recursive: true })
     console.log(`# The site is in ${folder}. Log in with ${join(folder, 'USER/bin/ssh')} root@ADDRESS`)
-    const laboratory = await openLaboratory()
+    const laboratory = await openLaboratory(arch)
     const { tools, cache } = laboratory
-    const registry = registryServer(await applicationRegistry(tools, { root: ROOT, cache, progress: silent }))
+    const registry = registryServer(
+      await applicationRegistry(tools, { root: ROOT, cache, progress: silent }, arch),
+    )
     await using endings = new AsyncDisposableStack()
     const router = endings.use(new Router())
     const uplink = endings.use(await Uplink.start(laboratory, folder, router))

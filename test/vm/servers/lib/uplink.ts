@@ -30,9 +30,9 @@ export class Uplink {
   readonly #hostPorts = new Map<string, number>()
   #exposed = 0
 
-  private constructor({ host, tools }: Laboratory, folder: string) {
+  private constructor(laboratory: Laboratory, folder: string) {
     this.#folder = folder
-    this.#busybox = tools.path('usr/bin/busybox')
+    this.#busybox = laboratory.tools.path('usr/bin/busybox')
     const user = [
       `user,id=user,restrict=on,ipv6=off,net=${OUTSIDE_NETWORK},host=${USER_COMPUTER}`,
       ...ADDRESSES.flatMap(address =>
@@ -47,7 +47,7 @@ export class Uplink {
       'hubport,id=to-router,hubid=0,netdev=router',
     ]
     const words = ['-machine', 'none', '-monitor', 'stdio', ...netdevs.flatMap(netdev => ['-netdev', netdev])]
-    this.#qemu = new Qemu(host.programs, folder, words)
+    this.#qemu = new Qemu(laboratory, folder, words)
   }
 
   static async start(laboratory: Laboratory, folder: string, router: Router): Promise<Uplink> {
