@@ -1,6 +1,7 @@
 import { cp } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
+import type { Arch } from '#lib/architecture.ts'
 import { patience } from '../../lib/pace.ts'
 import type { Lab } from '../apps/lab.ts'
 import { useDockerOf } from '../apps/laptop.ts'
@@ -31,29 +32,31 @@ export interface MachineState {
 export class Site {
   readonly cluster: PublicCluster
   readonly lab: Lab
-  readonly #releases: Releases
+  readonly releases: Releases
+  readonly #arch: Arch | undefined
 
-  private constructor(cluster: PublicCluster, releases: Releases) {
+  private constructor(cluster: PublicCluster, releases: Releases, arch: Arch | undefined) {
     this.cluster = cluster
     this.lab = cluster.lab
-    this.#releases = releases
+    this.releases = arch === undefined ? releases : releases.of(arch)
+    this.#arch = arch
   }
 
   /** Boots nothing yet, so that releases can be built while the processors are free. */
-  static async open(machines: readonly string[]): Promise<Site> {
+  static async open(machines: readonly string[], arch?: Arch): Promise<Site> {
     const cluster = await PublicCluster.open()
     cluster.alive = machines
-    return new Site(cluster, await Releases.open(join(cluster.lab.orlop.home, 'releases')))
+    return new Site(cluster, await Releases.open(join(cluster.lab.orlop.home, 'releases')), arch)
   }
 
   /** Publishes this checkout as a release with the extension ingress. `words` join its kernel command line. */
   async offer(version: string, words: readonly string[] = []): Promise<void> {
-    await this.#releases.offerWith(version, ['ingress'], words)
+    await this.releases.offerWith(version, ['ingress'], words)
   }
 
   /** Boots the image of this checkout, and installs the extension. */
   async boot(): Promise<void> {
-    await this.cluster.boot((await testImage({ quick: true })).images.raw)
+    await this.cluster.boot((await testImage({ quick: true, arch: this.#arch })).images.raw)
     await this.lab.installIngress(this.cluster.alive)
   }
 
@@ -87,7 +90,7 @@ export class Site {
 
   /** Has a machine install a version. Its locksmithd then does the rest. */
   async install(machine: string, version: string): Promise<void> {
-    const said = await this.lab.script(machine, this.#releases.installScript(version))
+    const said = await this.lab.script(machine, this.releases.installScript(version))
     if (!said.includes('NEED_REBOOT')) throw new Error(`${machine} has not installed ${version}: ${said}`)
     this.note(`${machine} has installed ${version}`)
   }
@@ -148,7 +151,7 @@ export class Site {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.#releases.close()
+    await this.releases.close()
     await this.cluster[Symbol.asyncDispose]()
   }
 }
