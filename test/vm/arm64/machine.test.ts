@@ -1,5 +1,6 @@
 // The arm64 image: its bytes, its boot, an app, what it refuses, an update and a fall back.
 
+import { once } from 'node:events'
 import { copyFile, readFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -7,11 +8,13 @@ import t from 'tap'
 import { Cache } from '../../../build/cache/host/cache.ts'
 import { sha256File } from '../../../build/host/image.ts'
 import { keysFolder } from '../../../build/release/host/keyring.ts'
+import { HOST_FROM_GUEST } from '../../../build/vm/cluster/host/discovery.ts'
+import { registryServer } from '../../../build/vm/registry/host/folder.ts'
 import { channelPath } from '../../../update-engine/release/places.ts'
 import { NO_MIRROR } from '../../cli/lib/answer.ts'
 import { copyCheckout, runOrlop, shareDownloads } from '../../cli/lib/checkout.ts'
 import { temporaryFolder } from '../../cli/lib/folder.ts'
-import { ROOT, testImage } from '../lib/image.ts'
+import { openLaboratory, ROOT, testImage } from '../lib/image.ts'
 import { inOrder } from '../servers/lib/steps.ts'
 import { HELLO, Site } from '../updates/site.ts'
 
@@ -77,13 +80,21 @@ await t.test('on an arm64 machine', { timeout: 0 }, async t => {
     },
 
     'an app or an image for amd64 is refused': async t => {
-      await run('tar -c -T /dev/null | docker import --platform linux/amd64 - foreign')
+      const registry = registryServer((await openLaboratory('amd64')).registry)
+      await once(registry.listen(0, '127.0.0.1'), 'listening')
+      t.teardown(() => registry.close())
+      // Docker takes plain HTTP only from the machine itself.
+      const relay = `/usr/lib/systemd/systemd-socket-proxyd ${HOST_FROM_GUEST}:${registry.address().port}`
+      await run(`systemd-run --socket-property=ListenStream=127.0.0.1:5000 ${relay}`)
       await lab.write({
         'named/compose.yaml': 'services:\n  web: {image: busybox, platform: linux/amd64}\n',
-        'image/compose.yaml': 'services:\n  web: {image: foreign, pull_policy: never}\n',
+        'image/compose.yaml': 'services:\n  web: {image: "localhost:5000/library/busybox"}\n',
       })
       t.match(await lab.shown('deploy', '--yes', 'named/compose.yaml'), /^1 .*run only linux\/arm64/s)
-      t.match(await lab.shown('deploy', '--yes', 'image/compose.yaml'), /^1 .*foreign.*linux\/amd64/s)
+      t.match(
+        await lab.shown('deploy', '--yes', 'image/compose.yaml'),
+        /^1 .*busybox is an image for linux\/amd64/s,
+      )
       t.notMatch(await lab.said('apps'), /named|image/)
     },
 

@@ -40,7 +40,7 @@ export async function openLaboratory(arch: Arch = DEFAULT_ARCH): Promise<Laborat
  */
 export async function testImage(
   options: {
-    arch?: Arch
+    arch?: Arch | undefined
     bothSlots?: boolean
     quick?: boolean
     formats?: ('qcow2' | 'vmdk')[]
