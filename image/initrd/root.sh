@@ -20,7 +20,7 @@ read_ahead() {
   (
     trap - EXIT
     cd /sysroot/usr && exec cat lib/*-gnu/systemd/*.so lib/*-gnu/libcrypto.so.? lib/*-gnu/libstdc++.so.? bin/udevadm \
-      lib/systemd/systemd-*d sbin/sshd lib/openssh/sshd-* bin/bash bin/containerd
+      lib/systemd/systemd-*d sbin/sshd lib/openssh/sshd-* bin/bash
   ) < /dev/null > /dev/null 2>&1 &
 }
 

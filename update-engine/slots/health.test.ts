@@ -84,6 +84,20 @@ t.test('a healthy machine', async t => {
     t.notOk(existsSync(join(vm.folder, folder, '.orlop-health')), 'no probe stays behind')
 })
 
+t.test('containerd is checked unless its first client is to start it', async t => {
+  const vm = machine(t)
+  const answers = wanted =>
+    SYSTEMCTL.replace(
+      'status=3',
+      `status=3\n[ "$1" != orlop-containerd-wanted.service ] || { echo ${wanted}; exit 3; }`,
+    )
+  vm.write('inactive', 'containerd.service\n')
+  for (const [wanted, status] of Object.entries({ inactive: 0, active: 1, failed: 1 })) {
+    vm.write('bin/systemctl', answers(wanted))
+    t.equal(vm.run('health').status, status, wanted)
+  }
+})
+
 t.test('each fault is named', async t => {
   const faults: [string, (vm: ReturnType<typeof machine>) => void, string | RegExp][] = [
     ['containerd', vm => vm.write('inactive', 'containerd.service\n'), 'containerd.service is failed\n'],
