@@ -47,7 +47,8 @@ const VALUES = [
   { toString: 1 },
 ]
 const KEYS = [...WORDS, ...Object.keys(SERVICE_KEYS)]
-const OUR_LINE = /^Exec\w+=-?\/(usr\/)?bin\/(true|sleep 3|appctl \w+ %n|(docker|meshctl) [a-z -]+ %p\.%i)$/
+const OUR_LINE =
+  /^ExecSearchPath=[a-z/:]+$|^Exec\w+=(-?\/(usr\/)?bin\/)?(true|sleep 3|appctl \w+ %n|(docker|meshctl) [a-z -]+ %p\.%i)$/
 
 const web = {
   environment: { A: 'b' },

@@ -3,7 +3,7 @@ import type { Image, Route, Service } from '../revision.ts'
 import { usesWrittenPath } from './binds.ts'
 import type { Draft } from './draft.ts'
 import { isMapping, own } from './field.ts'
-import { unitTextOf } from './unit-text.ts'
+import { LIGHT_ATTACH, unitTextOf } from './unit-text.ts'
 
 /** `serviceOf` finishes a draft, once the whole app has been read. `names` are those of all services. */
 export function serviceOf(
@@ -91,11 +91,12 @@ function stopsFirst(draft: Draft): string {
 }
 
 /**
- * Neither the order of keys nor the place of the project on the client makes a new version. Nor does the journal
- * namespace, which the units of older releases lack: it is not worth the restart of a database.
+ * Neither the order of keys nor the place of the project on the client makes a new version. Nor do the journal
+ * namespace and the script that attaches, which the units of older releases lack: they are not worth the restart of a
+ * database.
  */
 function versionOf({ container, files, unit, volumes }: Service): string {
-  const text = unit.replace(/^LogNamespace=.*\n/m, '')
+  const text = unit.replace(/^LogNamespace=.*\n/m, '').replace(LIGHT_ATTACH, 'ExecStart=/usr/bin/docker')
   const parts = [container, files.map(({ target, entries }) => [target, entries]), text, volumes]
   return JSON.stringify(parts, (_, value: unknown) =>
     isMapping(value) ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1))) : value,

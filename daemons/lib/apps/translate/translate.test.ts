@@ -339,3 +339,14 @@ t.test('the manual names each key of a service', async t => {
     [],
   )
 })
+
+t.test("a service that runs Docker's own attach is not restarted for the script", async t => {
+  const running = revisionOf({ web: {} })
+  const [old] = running.services
+  old.unit = old.unit
+    .replace(/^(ExecSearchPath|OpenFile)=.*\n/gm, '')
+    .replace('=docker ', '=/usr/bin/docker ')
+  t.match(old.unit, /^ExecStartPre=.*\nExecStart=\/usr\/bin\/docker start --attach/m)
+  t.strictSame(serviceOf({}, { running }), old)
+  t.match(serviceOf({ command: ['new'] }, { running }).unit, /^ExecStart=docker /m)
+})

@@ -5,6 +5,14 @@ import type { Draft } from './draft.ts'
 const LINE_BYTES_MAX = 500
 /** Beyond its grace period, a stop needs time to drain the container and to remove it. */
 const STOP_EXTRA_SECONDS = 30
+/**
+ * With these lines `docker start --attach` is the image's small script, which gets two connections to Docker. A machine
+ * of an older release lacks its folder, and runs Docker's command.
+ */
+export const LIGHT_ATTACH = `ExecSearchPath=/usr/lib/orlop/apps:/usr/bin
+OpenFile=/run/docker.sock:output:graceful
+OpenFile=/run/docker.sock:end:graceful
+ExecStart=docker`
 const REMAINING = ['Type=oneshot', 'RemainAfterExit=yes']
 
 /**
@@ -32,7 +40,7 @@ export function unitTextOf(draft: Draft, image: string, isAtHome: boolean, names
 }
 
 function serviceLines({ isJob, graceSeconds, restart }: Draft): string[] {
-  const start = ['ExecStartPre=/usr/bin/appctl create %n', 'ExecStart=/usr/bin/docker start --attach %p.%i']
+  const start = ['ExecStartPre=/usr/bin/appctl create %n', `${LIGHT_ATTACH} start --attach %p.%i`]
   const end = [
     // systemd skips ExecStop after a start that failed or was cancelled.
     'ExecStopPost=-/usr/bin/docker stop %p.%i',

@@ -1,0 +1,112 @@
+// The script that stands in for `docker start --attach` in the units of apps.
+
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { chmodSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { buffer, text } from 'node:stream/consumers'
+import t from 'tap'
+import { seeded } from '#lib/seeded.ts'
+
+const SCRIPT = join(import.meta.dirname, '../../image/overlay/usr/lib/orlop/apps/docker')
+const DOCKER = `#!/bin/sh
+echo "$*" >> "$ORLOP_HEALTH_ROOT/calls"
+[ "$1" != kill ] || echo killed >&5
+[ "$2" != broken ] || { echo 'port is already allocated' >&2; exit 1; }
+`
+const upgraded = kind =>
+  `HTTP/1.1 101 UPGRADED\r\nContent-Type: application/vnd.docker.${kind}-stream\r\n\r\n`
+const WAITING = 'HTTP/1.0 200 OK\r\nContent-Type: application/json\r\n\r\n'
+
+function frame(bytes, stream = 1) {
+  const head = Buffer.of(stream, 0, 0, 0, 0, 0, 0, 0)
+  head.writeUInt32BE(bytes.length, 4)
+  return Buffer.concat([head, Buffer.from(bytes)])
+}
+
+/** Starts the script. The test plays Docker on `output` and `end`. */
+function attach(t, { name = 'web.1', heads = [upgraded('multiplexed'), WAITING], env = {} } = {}) {
+  const root = t.testdir({ usr: { bin: { docker: DOCKER } }, calls: '' })
+  chmodSync(join(root, 'usr/bin/docker'), 0o755)
+  const child = spawn(SCRIPT, ['start', '--attach', name], {
+    env: { PATH: process.env.PATH, LANG: 'C.UTF-8', ORLOP_HEALTH_ROOT: root, LISTEN_FDS: '2', ...env },
+    stdio: ['ignore', 'pipe', 'pipe', 'pipe', 'pipe', 'pipe'],
+  })
+  const [, , , output, end, kills] = child.stdio
+  const asked = ['', '']
+  for (const [at, socket] of [output, end].entries())
+    socket
+      .on('error', () => {})
+      .on('data', bytes => (asked[at] += bytes))
+      .write(heads[at])
+  const ended = async (status?: number) => {
+    output.end()
+    end.end(status === undefined ? '' : `{"StatusCode":${status}}\n`)
+    const [out, err, [code]] = await Promise.all([
+      buffer(child.stdout),
+      text(child.stderr),
+      once(child, 'exit'),
+    ])
+    return { out: out.toString('latin1'), err, code, calls: readFileSync(join(root, 'calls'), 'utf8') }
+  }
+  return { child, output, kills, asked, ended }
+}
+
+t.test('it starts the container, copies both streams, and exits with its status', async t => {
+  const { output, asked, ended } = attach(t)
+  output.write(Buffer.concat([frame('one %s \\n\n'), frame('  tw', 2), frame(''), frame('o\n\n')]))
+  t.strictSame(await ended(7), { out: 'one %s \\n\n  two\n\n', err: '', code: 7, calls: 'start web.1\n' })
+  t.match(asked, [
+    /^POST \/containers\/web\.1\/attach\?/,
+    /^POST \/containers\/web\.1\/wait\?condition=next-exit /,
+  ])
+})
+
+t.test('any bytes in frames of any size arrive, and a zero ends a line', async t => {
+  const random = seeded(57)
+  const sizes = [1, 1, 2, 10, 39, 92, 127, 128, 255, 256, 257, 2047, 2048, 2560, 32_768, 65_536, 3]
+  const pieces = [0.9, 0.01].flatMap(zeros =>
+    sizes.map(size =>
+      Buffer.from(Array.from({ length: size }, () => (random() < zeros ? 0 : random() * 256))),
+    ),
+  )
+  pieces.push(Buffer.from(Array.from({ length: 256 }, (_, byte) => byte)), Buffer.from('grüße 日本\n'))
+  const { output, ended } = attach(t)
+  for (const piece of pieces) output.write(frame(piece))
+  const { out, err } = await ended(0)
+  t.ok(out === Buffer.concat(pieces).toString('latin1').replaceAll('\0', '\n'))
+  t.equal(err, '')
+})
+
+t.test('the output of a terminal is copied as it is', async t => {
+  const { output, ended } = attach(t, { heads: [upgraded('raw'), WAITING] })
+  output.write('no frames\r\n')
+  t.match(await ended(0), { out: /^no frames\r\n$/, code: 0 })
+})
+
+t.test('a signal goes to the container, also in the middle of a frame', async t => {
+  const { child, output, kills, ended } = attach(t)
+  const last = frame('stopping\n')
+  output.write(Buffer.concat([frame('up\n'), last.subarray(0, 11)]))
+  await once(child.stdout, 'readable')
+  child.kill('SIGTERM')
+  await once(kills, 'data')
+  output.write(last.subarray(11))
+  t.match(await ended(143), { out: /^up\nstopping\n$/, code: 143, calls: /kill --signal TERM web\.1\n$/ })
+})
+
+t.test('failures', async t => {
+  await t.test('of the start', async t =>
+    t.match(await attach(t, { name: 'broken' }).ended(), { err: /^port is already allocated\n$/, code: 1 }),
+  )
+  await t.test('of Docker, in the middle of a frame', async t => {
+    const { output, ended } = attach(t)
+    output.write(frame('never whole\n').subarray(0, 13))
+    t.match(await ended(), { out: /^never$/, err: /has not told how web\.1 ended/, code: 125 })
+  })
+  const refusal = 'HTTP/1.0 404 Not Found\r\n\r\n{}'
+  for (const odd of [{ heads: [refusal, WAITING] }, { heads: ['', refusal] }, { env: { LISTEN_FDS: '' } }])
+    await t.test("before the start are left to Docker's command", async t =>
+      t.equal((await attach(t, odd).ended()).calls, 'start --attach web.1\n'),
+    )
+})
