@@ -9,6 +9,26 @@ export interface Bundles {
 /** The variables that a bundle gets, as a CommonJS module does. */
 export const BUNDLE_PARAMETERS = ['exports', 'require', 'module', '__filename', '__dirname']
 
+/**
+ * Node loads these modules when a program first uses them, which most never do. Together they cost 2 MiB, and an
+ * emulated machine half a second. Those that most programs need are not here: once a program has set a flag of V8, Node
+ * cannot use its own code cache any more. Nor is one that is itself a function, which the stand-in could not be.
+ */
+const LATE_MODULES = 'dns dns/promises http2 https inspector/promises readline tls v8 zlib'
+  .split(' ')
+  .map(name => `node:${name}`)
+
+/** The stand-in asks its prototype once for each name, and is a plain object from then on. */
+const LATE_REQUIRE = `const late = new Set(${JSON.stringify(LATE_MODULES)})
+const lateRequire = id => !late.has(id) ? require(id) : Object.create(new Proxy({}, {
+  get(_, key, standIn) {
+    if (key === '__esModule') return undefined
+    const value = require(id)[key]
+    Reflect.defineProperty(standIn, key, { value })
+    return value
+  },
+}))`
+
 /** `groupPrograms` returns the programs of each bundle. Names of one module share a bundle, named after the first. */
 export function groupPrograms(programs: Programs): Map<string, Programs> {
   const sorted = [...programs].sort(([a], [b]) => (a < b ? -1 : 1))
@@ -24,6 +44,7 @@ export function loaderSource(groups: ReadonlyMap<string, Programs>): string {
   const pairs = [...groups].flatMap(([bundle, programs]) => [...programs.keys()].map(name => [name, bundle]))
   return `'use strict'
 const bundles = new Map(${JSON.stringify(pairs)})
+${LATE_REQUIRE}
 const called = require('node:path').basename(process.argv0)
 // Called by the binary's own name, the first word is the program.
 const name = bundles.has(called) ? called : (process.argv[2] ?? '')
@@ -37,7 +58,7 @@ if (bundle === undefined) {
   const text = Buffer.from(getRawAsset(filename)).toString()
   const cachedData = Buffer.from(getRawAsset(bundle + '.cache'))
   const start = require('node:vm').compileFunction(text, ${JSON.stringify(BUNDLE_PARAMETERS)}, { filename, cachedData })
-  start(exports, require, module, __filename, __dirname)
+  start(exports, lateRequire, module, __filename, __dirname)
 }
 `
 }

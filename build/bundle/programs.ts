@@ -50,13 +50,16 @@ export function parsePrograms(text: string, file: string): Programs {
  * `main` and reports its failure.
  */
 export function multicallSource(programs: Programs): string {
-  const table = [...programs]
+  const sorted = [...programs]
     .sort(([a], [b]) => (a < b ? -1 : 1))
-    .map(([name, module]) => `  ${JSON.stringify(name)}: () => import(${JSON.stringify(`./${module}`)}),`)
+    .map(([name, module]) => [name, `./${module}`].map(word => JSON.stringify(word)))
+  // A code cache holds only the top level, and esbuild wraps each module that is imported late in a function.
+  const isOne = new Set(programs.values()).size === 1
+  const table = sorted.map(([name, path]) => `  ${name}: () => ${isOne ? 'only' : `import(${path})`},`)
   return `import { writeFileSync } from 'node:fs'
 import { basename } from 'node:path'
 import { describeFailure } from '#lib/errors.ts'
-
+${isOne ? `import * as only from ${sorted[0]![1]}` : ''}
 const programs = {
 ${table.join('\n')}
 }

@@ -61,7 +61,7 @@ export interface Binary {
 export const DAEMON_LIBRARIES = 'daemons.libraries.json'
 
 /** Raise it when the packing method changes and the versions in the cache key do not. */
-const FORMAT = 7
+const FORMAT = 8
 
 /**
  * `SEA_CONFIG` sets how Node reads the blob in the binary.
@@ -187,7 +187,6 @@ export async function bundleWithInputs(
       minifySyntax: true,
       // esbuild assigns short names by frequency, so one more use of a name would rename many across the bundle.
       minifyIdentifiers: false,
-      keepNames: true,
       legalComments: 'inline',
       logLevel: 'silent',
       plugins: [withoutDashboard, pageInside(pageInputs), threadInside(), markModules],
