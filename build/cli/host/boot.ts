@@ -13,9 +13,15 @@ const TIMEOUT_PER_OTHER_MS = BOOT_TIMEOUT_MS / 2
  * Reports the progress of a machine's boot, until it is complete.
  *
  * @param beside how many others boot at the same time
+ * @param ssh it also waits until SSH lets the user in
  * @throws UserError when it fails, takes too long, or is interrupted; the machine is left as it is
  */
-export async function watchBoot(machine: Machine, beside: number, context: CliContext): Promise<Boot> {
+export async function watchBoot(
+  machine: Machine,
+  beside: number,
+  context: CliContext,
+  ssh = true,
+): Promise<Boot> {
   const { name } = machine
   const task = context.progress.begin(`Booting ${name}`)
   const off = machine.console.onMarker(marker => {
@@ -24,7 +30,7 @@ export async function watchBoot(machine: Machine, beside: number, context: CliCo
   })
   try {
     const timeoutMs = TIMEOUT_MS + beside * TIMEOUT_PER_OTHER_MS
-    return await unlessAborted(machine.waitBoot({ timeoutMs }), context.signal)
+    return await unlessAborted(machine.waitBoot({ timeoutMs, ssh }), context.signal)
   } catch (error) {
     if (context.signal.aborted) throw leftBooting(name, 'stopped waiting')
     if (error instanceof UserError) throw error

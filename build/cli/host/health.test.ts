@@ -62,7 +62,7 @@ for (const [name, answer] of Object.entries({
   t.test(`etcdctl in the guest decides where the local etcd ${name}`, async t => {
     const { ssh, commands } = await guest(t, (_, response) => answer(response))
     t.equal(await askHealth(ssh, 1, PATIENT), HEALTHY)
-    t.strictSame(commands, ['etcdctl cluster-health'])
+    t.match(commands.join('\n'), /^[^\n]*is-system-running --wait\netcdctl cluster-health$/)
   })
 }
 
@@ -80,10 +80,27 @@ t.test('an interruption ends a question of the host, and the answer before it is
   )
 })
 
+t.test('a guest that is still starting is spared etcdctl', async t => {
+  let rounds = 0
+  const { ssh } = await guest(t, (asked, response) => {
+    if (!asked.endsWith('/members')) response.end('{"health":"true"}')
+    else if (++rounds < 3) response.destroy()
+    else response.end(list('http://172.17.8.101:2379'))
+  })
+  const signals = []
+  const exec = (_, { signal }) => once(signals[signals.push(signal) - 1], 'abort')
+  t.equal(await askHealth({ exec, connect: address => ssh.connect(address) }, 1, PATIENT), HEALTHY)
+  t.strictSame(
+    signals.map(({ aborted }) => aborted),
+    [true],
+    'one wait, which ends with the question',
+  )
+})
+
 t.test('a slow guest is asked once', async t => {
   const bounds = []
-  const exec = async (_, { timeoutMs }) => {
-    bounds.push(timeoutMs)
+  const exec = async (command, { timeoutMs }) => {
+    if (command.startsWith('etcdctl')) bounds.push(timeoutMs)
     return { stdout: HEALTHY, stderr: '', code: 0 }
   }
   // The echo of a request is no answer.
@@ -94,7 +111,7 @@ t.test('a slow guest is asked once', async t => {
 
 t.test('an interruption ends etcdctl, and the answer before it is kept', async t => {
   const stop = new AbortController()
-  const scripts = ['echo cluster is degraded; exit 5', 'exec sleep 3600']
+  const scripts = ['echo running', 'echo cluster is degraded; exit 5', 'exec sleep 3600']
   const command = (_, words) => {
     if (words[0] === '-W') return { file: '/bin/false', args: [], env: {} }
     if (scripts.length === 1) setImmediate(() => stop.abort())

@@ -1,3 +1,4 @@
+import { setTimeout as pause } from 'node:timers/promises'
 import { EtcdClient } from '#lib/etcd/host/client.ts'
 import { checkMember, verdictLine } from '#lib/etcd/host/health.ts'
 import { Ssh } from '../../vm/machine/host/ssh.ts'
@@ -10,6 +11,8 @@ const HEALTHY_MS = 180_000
 const PAUSE_MS = 1000
 /** The longest that a hanging member can delay one round of checks. */
 const MEMBER_MS = 10_000
+/** etcd is among the units that a boot waits for, but others may take longer. */
+const UNTIL_STARTED = 'timeout 90 systemctl is-system-running --wait'
 const LOCAL_ETCD = 'http://127.0.0.1:2379'
 
 /** `startsEtcd` tells whether user-data starts an etcd on each machine. */
@@ -69,11 +72,20 @@ export async function askHealth(
   { timeoutMs, signal }: { timeoutMs: number; signal: AbortSignal },
 ): Promise<string> {
   const endMs = performance.now() + timeoutMs
-  const over = AbortSignal.any([signal, AbortSignal.timeout(timeoutMs)])
-  const fromGuest = async (): Promise<string | undefined> => {
+  const done = new AbortController()
+  const over = AbortSignal.any([signal, done.signal, AbortSignal.timeout(timeoutMs)])
+  const inGuest = async (command: string): Promise<string | undefined> => {
     const options = { timeoutMs: Math.max(endMs - performance.now(), 1), signal: over }
-    const answer = await ssh.exec('etcdctl cluster-health', options).catch(() => undefined)
+    const answer = await ssh.exec(command, options).catch(() => undefined)
     return answer && answer.stdout + answer.stderr
+  }
+  // While etcd has yet to start, etcdctl would only take the processor from it.
+  let started: Promise<unknown> | undefined
+  let isStarted = false
+  const fromGuest = async (): Promise<string | undefined> => {
+    if (isStarted) return await inGuest('etcdctl cluster-health')
+    started ??= inGuest(UNTIL_STARTED).then(() => (isStarted = true))
+    return undefined
   }
   let output = ''
   while (!over.aborted) {
@@ -81,8 +93,9 @@ export async function askHealth(
     if (over.aborted) break
     output = report ?? output
     if (isHealthy(output, count)) break
-    await new Promise(resolve => setTimeout(resolve, PAUSE_MS))
+    await pause(PAUSE_MS)
   }
+  done.abort()
   return output
 }
 

@@ -204,7 +204,7 @@ class Start {
     const began = performance.now()
     const starts: Promise<void>[] = []
     const start = async (name: string, given: Partial<MachineOptions> | undefined) =>
-      print(await this.#start(machineCalled(name), { ...commons.get(name)!, ...given }, machines.length - 1))
+      print(await this.#start(machineCalled(name), { ...commons.get(name)!, ...given }, machines))
     const launch: Launch = async (names, fill) => {
       const wave = names.map(name =>
         start(
@@ -285,7 +285,7 @@ class Start {
   async #start(
     { name, folder }: NamedMachine,
     { host, twins, ...options }: Common,
-    beside: number,
+    all: readonly NamedMachine[],
   ): Promise<string> {
     const before = await lookUp(folder)
     const member = this.#cluster.member(name)
@@ -297,7 +297,9 @@ class Start {
     await using machine = await startOrDiscard(folder, () =>
       Machine.start({ ...options, name, folder, ...shape }, host),
     )
-    const boot = await watchBoot(machine, beside, this.#context)
+    // A first login costs an emulated machine seconds. Members have one user-data, so the first stands for all.
+    const isTried = member === undefined || name === all.find(one => this.#cluster.member(one.name))!.name
+    const boot = await watchBoot(machine, all.length - 1, this.#context, isTried)
     if (this.#parsed.text('image') !== undefined && (await ignoresMesh(machine.ssh, options.firmwareFiles)))
       this.#context.progress.note(
         `${name} is open, because its release has no mesh, and an update would cut it off from machines that stay open; take coreos.mesh out of the user-data, and start the cluster anew`,

@@ -57,6 +57,8 @@ function sshOptions(target: SshTarget): Record<string, string> {
     StrictHostKeyChecking: 'accept-new',
     HostKeyAlias: 'machine',
     CheckHostIP: 'no',
+    // An emulated processor runs it nine times faster than ChaCha20. The usual ones follow.
+    Ciphers: '^aes128-gcm@openssh.com',
     LogLevel: 'ERROR',
     ConnectTimeout: String(CONNECT_TIMEOUT_S),
     ServerAliveInterval: String(ALIVE_INTERVAL_S),
