@@ -2,6 +2,7 @@ import { mkdtemp, rm, stat } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
+import { UserError } from '#lib/errors.ts'
 import type { Progress } from '#lib/progress.ts'
 import { measureBinary } from '../../build/bundle/host/measure.ts'
 import { Cache } from '../../build/cache/host/cache.ts'
@@ -14,10 +15,12 @@ import { chooseAccelerator } from '../../build/vm/machine/host/accelerator.ts'
 import type { MachineHost } from '../../build/vm/machine/host/machine.ts'
 import { choosePrograms } from '../../build/vm/machine/host/programs.ts'
 import { type BootTimes, measureBoot } from './boots.ts'
-import { describeHost } from './host.ts'
+import { describeHost, type HostFacts } from './host.ts'
 import { publish, ROOT as root, runBench, saveResults } from './output.ts'
 import { formatResults, type ImageResults, imageGoals, imageSections } from './report.ts'
-import { formatGoals } from './tables.ts'
+import { type Comparison, measureAgainst } from './start/against.ts'
+import { startGoals, startSection, unitTable } from './start/report.ts'
+import { formatGoals, paragraphs } from './tables.ts'
 import { median, type Phase, timedProgress } from './timing.ts'
 import { measureVariants } from './variants.ts'
 
@@ -30,6 +33,11 @@ usage: npm run bench:image [-- FLAG...]
   --no-variants   measure the default image alone
   --no-zstd       skip the compressed sizes
   --no-boot       boot no machine
+
+  --against COMMIT   instead compare the cluster of npm start with that of a commit, in turns: processor time, memory
+                     and size; and ten containers of an app with ten of docker run. Takes about 40 minutes.
+  --rounds N         start each cluster so often (default: 3)
+  --no-memory        skip the memory. With --no-zstd and --rounds 1 a comparison takes 5 minutes.
 
 With --no-cold --no-variants it refreshes sizes, boot and memory of the default image in a few minutes.
 Writes bench-results/image.json, and the sections of docs/numbers.md that it measured completely.
@@ -47,6 +55,9 @@ async function main(): Promise<void> {
       'no-variants': { type: 'boolean' },
       'no-zstd': { type: 'boolean' },
       'no-boot': { type: 'boolean' },
+      against: { type: 'string' },
+      rounds: { type: 'string' },
+      'no-memory': { type: 'boolean' },
       help: { type: 'boolean', short: 'h' },
     },
   })
@@ -60,6 +71,15 @@ async function main(): Promise<void> {
   const machine = await describeHost(await chooseAccelerator(host.programs, cache.root, undefined))
   const work = await mkdtemp(join(tmpdir(), 'orlop-bench-'))
   try {
+    if (values.against !== undefined) {
+      const sizeOf = values['no-zstd'] ? undefined : (raw: string) => compressedSize(raw, work, tools)
+      const wishes = {
+        commit: values.against,
+        rounds: Number(values.rounds ?? BOOTS),
+        hasMemory: !values['no-memory'],
+      }
+      return await compare({ ...wishes, sizeOf, work, host, progress }, machine)
+    }
     const { result, ...times } = await measureBuilds(work, cache, values['no-cold'] !== true)
     const boots = values['no-boot'] !== true
     const sizeOf = async (raw: string) =>
@@ -80,6 +100,17 @@ async function main(): Promise<void> {
   } finally {
     await rm(work, { recursive: true, force: true })
   }
+}
+
+async function compare(comparison: Comparison, machine: HostFacts): Promise<void> {
+  const { rounds, hasMemory, sizeOf } = comparison
+  if (!(Number.isInteger(rounds) && rounds > 0))
+    throw new UserError('--rounds must be a whole number above 0')
+  const results = { ...(await measureAgainst(comparison)), machine }
+  const section = startSection(results)
+  process.stdout.write(`${paragraphs(section, unitTable(results), formatGoals(startGoals(results)))}\n`)
+  await saveResults('start', results)
+  if (rounds >= BOOTS && hasMemory && sizeOf !== undefined) await publish({ start: section })
 }
 
 /** Cold: a cache of its own, empty. Warm: the same call once more. */
