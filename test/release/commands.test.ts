@@ -67,6 +67,47 @@ t.test('the key that goes elsewhere gets a passphrase of its own', async t => {
   t.strictSame((await readdir(join(folder, 'out/releases/root'))).sort(), ['1.json', '2.json'])
 })
 
+t.test('each architecture has its own channels, and the daily job signs all', async t => {
+  const env = { ORLOP_PASSPHRASE: 'for the daily job', ORLOP_OUT: join(folder, 'both') }
+  const versions = () =>
+    Promise.all(
+      ['amd64', 'arm64'].map(async arch => {
+        const { payload } = JSON.parse(
+          await readFile(join(env.ORLOP_OUT, `releases/channel/${arch}/beta.json`), 'utf8'),
+        )
+        const signed = JSON.parse(atob(payload))
+        t.equal(signed.arch, arch)
+        return signed.version
+      }),
+    )
+  await orlop('channel beta --new', env)
+  saysOneLine(t, await orlop('channel beta --arch arm64', env), /there is no channel beta in .* for arm64/)
+  await orlop('channel beta --new --arch arm64', env)
+  const before = await versions()
+  t.equal((await orlop('channel --all', env)).code, 0)
+  t.strictSame(
+    (await versions()).map((version, at) => version > before[at]),
+    [true, true],
+  )
+})
+
+t.test('what an architecture lacks is refused before any work', async t => {
+  for (const [words, line] of [
+    ['build --arch riscv64', /--arch.*amd64 or arm64/],
+    ['build --arch arm64 --format ova', /arm64/],
+    ['build --arch arm64 --format vagrant', /arm64/],
+    ['build --arch arm64 --variant metal', /metal.*arm64|arm64.*metal/],
+    ['up one --arch arm64 --firmware bios', /arm64 machines have no BIOS/],
+  ]) {
+    const { code, stdout, stderr } = await orlop(words, { ORLOP_HOME: join(folder, 'home') })
+    t.match(
+      { fails: code > 0, stdout, lines: stderr.trim().split('\n').length },
+      { fails: true, stdout: /^$/, lines: 1 },
+    )
+    t.match(stderr, line, stderr)
+  }
+})
+
 t.test('mistakes in a channel say what to do, and change nothing', async t => {
   const env = { ORLOP_PASSPHRASE: 'for the daily job' }
   const file = join(folder, 'out/releases/channel/amd64/beta.json')

@@ -18,6 +18,8 @@ export interface AppOptions {
   variables?: Record<string, string>
   dataPaths?: string[]
   images?: Record<string, ImageFacts>
+  /** The metadata of each machine. */
+  machines?: Record<string, string>[]
 }
 
 export const FOLDER = '/projects/shop'
@@ -55,6 +57,7 @@ export function translationOf(services: Services, options: AppOptions = {}): Tra
     dataPaths,
     images,
     ...(running && { running }),
+    ...(options.machines && { machines: options.machines.map(metadata => ({ metadata })) }),
   })
 }
 

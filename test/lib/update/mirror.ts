@@ -88,7 +88,7 @@ export class Mirror {
   /** `release` writes a release and returns its channel entry. */
   async release(content: Content, change: Partial<Release> = {}): Promise<Offered> {
     const { version, root, vmlinuz = Buffer.from('kernel'), initrd = Buffer.from('initrd') } = content
-    const folder = releaseFolder(version)
+    const folder = releaseFolder(version, change.arch)
     const extensions: ReleaseExtension[] = []
     for (const [name, bytes] of Object.entries(content.extensions ?? {})) {
       const image = await this.#image(folder, name, bytes)
@@ -175,7 +175,7 @@ export class Mirror {
       revoked: [],
       ...change,
     }
-    await this.write(channelPath(document.channel), seal(CHANNEL_TYPE, document, [this.key]))
+    await this.write(channelPath(document.channel, document.arch), seal(CHANNEL_TYPE, document, [this.key]))
   }
 
   async write(path: string, bytes: Uint8Array): Promise<void> {
