@@ -109,8 +109,8 @@ async function compare(comparison: Comparison, machine: HostFacts): Promise<void
   const results = { ...(await measureAgainst(comparison)), machine }
   const section = startSection(results)
   process.stdout.write(`${paragraphs(section, unitTable(results), formatGoals(startGoals(results)))}\n`)
-  await saveResults('start', results)
-  if (rounds >= BOOTS && hasMemory && sizeOf !== undefined) await publish({ start: section })
+  await saveResults('against', results)
+  if (rounds >= BOOTS && hasMemory && sizeOf !== undefined) await publish({ against: section })
 }
 
 /** Cold: a cache of its own, empty. Warm: the same call once more. */
