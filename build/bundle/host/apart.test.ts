@@ -4,8 +4,9 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
 import { patience } from '../../../test/lib/pace.ts'
+import { groupPrograms } from '../loader.ts'
 import { parsePrograms } from '../programs.ts'
-import { bundleEach } from './binary.ts'
+import { bundleEach, bundleWithInputs } from './binary.ts'
 
 t.setTimeout(patience(120_000))
 
@@ -20,16 +21,17 @@ const FOLDERS = {
   meshd: ['daemons/mesh'],
 }
 
-/** esbuild labels each module that it wraps with its path. */
-function modulesIn(text: string): string[] {
-  return text.match(/(?<=\{")(daemons|update-engine)\/[^"]+\.ts(?="\(\))/g) ?? []
+const sources = {}
+for (const [name, group] of groupPrograms(programs)) {
+  const { inputs } = await bundleWithInputs(root, group)
+  sources[name] = inputs.filter(path => /^(daemons|update-engine)\/.*\.ts$/.test(path))
 }
 
 t.test('a bundle holds its own program and no other', async t => {
   const mains = new Set(programs.values())
   t.equal(Object.keys(texts).length, mains.size)
-  for (const [name, text] of Object.entries(texts)) {
-    const held = modulesIn(text).filter(module => mains.has(module))
+  for (const name of Object.keys(texts)) {
+    const held = sources[name].filter(module => mains.has(module))
     t.strictSame(held, [programs.get(name)], name)
   }
   t.ok(loader.length < 2000, 'nor does the loader hold any')
@@ -38,7 +40,7 @@ t.test('a bundle holds its own program and no other', async t => {
 t.test('a daemon takes no code from the folder of another', async t => {
   for (const [name, folders] of Object.entries(FOLDERS)) {
     const allowed = ['daemons/lib', ...folders]
-    const foreign = modulesIn(texts[name]).filter(path => !allowed.some(one => path.startsWith(`${one}/`)))
+    const foreign = sources[name].filter(path => !allowed.some(one => path.startsWith(`${one}/`)))
     t.strictSame(foreign, [], name)
   }
 })
@@ -49,9 +51,7 @@ t.test('a character of a bundle takes one byte of memory', async t => {
 
 t.test("the image's fleetctl has no dashboard, and says where that runs", async t => {
   t.strictSame(
-    modulesIn(texts.fleetctl).filter(
-      path => path.includes('/dashboard/') && !/(elsewhere|run)\.ts$/.test(path),
-    ),
+    sources.fleetctl.filter(path => path.includes('/dashboard/') && !/(elsewhere|run)\.ts$/.test(path)),
     [],
   )
   t.match(texts.fleetctl, 'the dashboard runs beside your browser')

@@ -24,11 +24,15 @@ const tools = {
   },
 }
 
-const TALKER = `import { UserError } from '#lib/errors.ts'
+const TALKER = `import { gunzipSync, gzipSync } from 'node:zlib'
+import tls from 'node:tls'
+import { UserError } from '#lib/errors.ts'
+const loaded = () => process.moduleLoadList.filter(name => /^NativeModule (zlib|tls)$/.test(name)).length
 export async function main(args: string[]): Promise<number> {
   if (args[0] === 'user-error') throw new UserError('no such thing', 'try another')
   if (args[0] === 'heap') return await printHeap()
   if (args[0] === 'cache') return await tryCache(args[1])
+  if (args[0] === 'late') console.error(loaded(), String(gunzipSync(gzipSync('a'))), loaded(), typeof tls.connect, loaded())
   if (args[0] === 'bug') throw new TypeError('a bug')
   console.log(JSON.stringify({ args, execArgv: process.execArgv, coverage: process.env['NODE_V8_COVERAGE'] ?? null }))
   return args[0] === 'seven' ? 7 : 0
@@ -124,6 +128,10 @@ t.test('the single binary', async t => {
     })
   })
 
+  t.test('loads a large module of Node when the program first uses it', async t => {
+    t.equal(run(link, ['late']).stderr, '0 a 1 function 2\n')
+  })
+
   t.test('reads only the bundle of the program that it runs', async t => {
     const { stdout } = run(link, ['heap'])
     t.strictSame([stdout.includes('"talker.cjs"'), stdout.includes('"loud.cjs"')], [true, false])
@@ -188,7 +196,7 @@ t.test('a program that does not compile is named with its line', async t => {
 })
 
 t.test('the bundle is the same when node_modules is a link', async t => {
-  const folder = t.testdir({ one: { node_modules: { word: { 'index.js': 'exports.main = () => 0' } } } })
+  const folder = t.testdir({ one: { node_modules: { word: { 'index.js': 'exports.main = () => 42' } } } })
   const roots = [await makeRepository(join(folder, 'one')), await makeRepository(join(folder, 'a/b'))]
   await symlink(join(roots[0], 'node_modules'), join(roots[1], 'node_modules'))
   const bundles = []
@@ -198,6 +206,6 @@ t.test('the bundle is the same when node_modules is a link', async t => {
       Buffer.from(await bundlePrograms(root, new Map([['talker', 'daemons/talker.ts']]))).toString(),
     )
   }
-  t.match(bundles[0], '"node_modules/word/index.js"')
+  t.match(bundles[0], 'main=()=>42')
   t.equal(bundles[1], bundles[0])
 })
