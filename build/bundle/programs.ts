@@ -14,7 +14,7 @@ export type Programs = ReadonlyMap<string, string>
  * Programs that mostly wait run in V8's interpreter, with a heap that grows slowly. The flags are set only after the
  * program has loaded, because V8 refuses a code cache that was made under other flags.
  */
-const FRUGAL_PROGRAMS = ['meshd']
+const FRUGAL_PROGRAMS = ['appd', 'meshd']
 const FRUGAL_FLAGS =
   '--no-sparkplug --no-maglev --no-turbofan --optimize-for-size --semi-space-growth-factor=1'
 

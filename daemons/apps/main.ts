@@ -1,4 +1,5 @@
 import { describeFailure } from '#lib/errors.ts'
+import { giveBackWhenQuiet } from '#lib/host/collect.ts'
 import { printable } from '#lib/printable.ts'
 import { passedSockets } from '../fleet/client.ts'
 import { runDaemon } from './host/daemon.ts'
@@ -22,6 +23,7 @@ export async function main(args: string[]): Promise<number> {
     process[wantsHelp ? 'stdout' : 'stderr'].write(HELP)
     return wantsHelp ? 0 : 2
   }
+  giveBackWhenQuiet()
   const ending = new AbortController()
   for (const signal of ['SIGTERM', 'SIGINT']) process.once(signal, () => ending.abort())
   try {

@@ -1,6 +1,7 @@
 import { describeFailure, errorCode, UserError } from '#lib/errors.ts'
 import { plainText } from '#lib/fleet/text.ts'
 import { FLEET_VERSION } from '#lib/fleet/version.ts'
+import { giveBackWhenQuiet } from '#lib/host/collect.ts'
 import { keepHeapSmall } from '#lib/host/heap.ts'
 import { readBounded } from '#lib/host/text.ts'
 import type { Address } from '#lib/http/host/listen.ts'
@@ -48,6 +49,7 @@ export async function main(args: string[]): Promise<number> {
 
 async function run(file: string | undefined): Promise<number> {
   keepHeapSmall()
+  giveBackWhenQuiet()
   const { settings, warnings } = await read(file)
   const log = stderrLog(settings.verbosity)
   for (const warning of warnings) log.error(warning)
