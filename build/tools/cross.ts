@@ -1,4 +1,4 @@
-// What a host needs to build and run images of another architecture.
+// The tools with which a host builds and runs images of another architecture.
 
 import { ARCHITECTURES, type Arch, libraryFolder, OWN_ARCH } from '#lib/architecture.ts'
 import { archOf, type Lock, type LockedPackage, packagesOf } from '../deb/lock.ts'

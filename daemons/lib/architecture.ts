@@ -3,7 +3,7 @@ import { UserError } from './errors.ts'
 /** Debian's and Docker's name of an architecture. Flags, paths and signed documents use it too. */
 export type Arch = 'amd64' | 'arm64'
 
-/** What other projects call an architecture, and how its machines differ. */
+/** The names of an architecture in other projects, and the ways in which its machines differ. */
 export interface Architecture {
   /** In sentences, and in systemd's files. */
   title: string
@@ -99,17 +99,17 @@ export function parseArch(name: string, place: string): Arch {
   throw new UserError(`${place}: unknown architecture ${JSON.stringify(name)}`, `use ${ARCHS.join(' or ')}`)
 }
 
-/** What the names of an architecture's files have more than those of the default: `-arm64`, or nothing. */
+/** The suffix of an architecture's file names: `-arm64`, or nothing. */
 export function archSuffix(arch: Arch = DEFAULT_ARCH, separator = '-'): string {
   return arch === DEFAULT_ARCH ? '' : `${separator}${arch}`
 }
 
-/** What a command needs for an architecture: ` --arch arm64`, or nothing. */
+/** The flag that a command needs for an architecture: ` --arch arm64`, or nothing. */
 export function archWords(arch: string = DEFAULT_ARCH): string {
   return arch === DEFAULT_ARCH ? '' : ` --arch ${arch}`
 }
 
-/** What a sentence says of an architecture: ` for arm64`, or nothing. */
+/** The words that name an architecture in a sentence: ` for arm64`, or nothing. */
 export function forArch(arch: string = DEFAULT_ARCH): string {
   return arch === DEFAULT_ARCH ? '' : ` for ${arch}`
 }

@@ -77,7 +77,9 @@ async function start(t: Test, folder: string, config: string, disks: readonly st
   const extra = await attach(folder, disks, 16)
   const disk = { base: images.raw, format: 'raw' } as const
   const firmwareFiles = { 'opt/io.orlop/config': config, 'opt/io.orlop/metadata': '{"hostname": "platform"}' }
-  const machine = await startMachine(t, laboratory, { folder, disk, firmwareFiles, extra })
+  // A new machine would not start containerd, and so have none to restart for its settings.
+  const credentials = { 'systemd.unit-dropin.multi-user.target': '[Unit]\nWants=containerd.service\n' }
+  const machine = await startMachine(t, laboratory, { folder, disk, firmwareFiles, extra, credentials })
   // The card may be renamed until then.
   await machine.console.waitFor('applied butane', { timeoutMs: patience(300_000) })
   await machine.waitBoot({ count: 1 })

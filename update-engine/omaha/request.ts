@@ -49,7 +49,7 @@ export interface Check {
   left?: string[]
 }
 
-/** What the protocol calls an architecture. */
+/** The protocol's name of an architecture. */
 export function boardOf(arch: Arch): string {
   return `${arch}-usr`
 }

@@ -80,11 +80,11 @@ export async function askHealth(
     return answer && answer.stdout + answer.stderr
   }
   // While etcd has yet to start, etcdctl would only take the processor from it.
-  let started: Promise<unknown> | undefined
-  let isStarted = false
+  let boot: 'unknown' | 'awaited' | 'over' = 'unknown'
   const fromGuest = async (): Promise<string | undefined> => {
-    if (isStarted) return await inGuest('etcdctl cluster-health')
-    started ??= inGuest(UNTIL_STARTED).then(() => (isStarted = true))
+    if (boot === 'over') return await inGuest('etcdctl cluster-health')
+    if (boot === 'unknown') void inGuest(UNTIL_STARTED).then(() => (boot = 'over'))
+    boot = 'awaited'
     return undefined
   }
   let output = ''

@@ -21,7 +21,7 @@ export interface Comparison {
 /** `measureAgainst` starts the clusters of a commit and of this checkout in turns, because the host's speed drifts. */
 export async function measureAgainst(comparison: Comparison): Promise<Omit<StartResults, 'machine'>> {
   const { commit, rounds, hasMemory, sizeOf, work, host, progress } = comparison
-  const results: Omit<StartResults, 'machine'> = { commit, then: { starts: [] }, now: { starts: [] } }
+  const results: Omit<StartResults, 'machine'> = { commit, earlier: { starts: [] }, now: { starts: [] } }
   const prepare = async (name: string, checkout: string, side: Side) => {
     const task = progress.begin(`Building ${name}`)
     const out = join(work, `out-${name}`)
@@ -35,7 +35,7 @@ export async function measureAgainst(comparison: Comparison): Promise<Omit<Start
     return { name, checkout, side, out }
   }
   const both = [
-    await prepare(commit, await layReleased(join(work, 'then'), commit), results.then),
+    await prepare(commit, await layReleased(join(work, 'then'), commit), results.earlier),
     await prepare('today', ROOT, results.now),
   ]
   for (let round = 1; round <= rounds; round++)

@@ -25,7 +25,7 @@ export type Cost = Record<'one' | 'all', number>
 
 export interface StartResults {
   commit: string
-  then: Side
+  earlier: Side
   now: Side
   containers?: Record<'docker' | 'app', Cost>
   machine: HostFacts
@@ -43,12 +43,12 @@ type Row = [
   limit?: number,
 ]
 
-function startRows({ then, now }: StartResults): Row[] {
+function startRows({ earlier, now }: StartResults): Row[] {
   const row = (what: string, unit: string, of: (side: Side) => number | undefined, limit?: number): Row => [
     what,
     unit,
     of(now),
-    of(then),
+    of(earlier),
     ...(limit === undefined ? ([] as const) : ([limit] as const)),
   ]
   const typical = (of: (start: Start) => number) => (side: Side) => median(side.starts.map(of))
@@ -107,12 +107,12 @@ export function startSection(results: StartResults): string {
 }
 
 /** `unitTable` shows where the guests' time goes. */
-export function unitTable({ commit, then, now }: StartResults): string {
+export function unitTable({ commit, earlier, now }: StartResults): string {
   const seconds = ({ starts }: Side, unit: string): number =>
     median(starts.map(one => one.unitSeconds[unit] ?? 0))
-  const units = new Set([then, now].flatMap(({ starts }) => Object.keys(starts[0]!.unitSeconds)))
+  const units = new Set([earlier, now].flatMap(({ starts }) => Object.keys(starts[0]!.unitSeconds)))
   const rows = [...units]
-    .map(unit => ({ unit, both: [seconds(now, unit), seconds(then, unit)] }))
+    .map(unit => ({ unit, both: [seconds(now, unit), seconds(earlier, unit)] }))
     .sort((a, b) => Math.max(...b.both) - Math.max(...a.both))
     .slice(0, UNITS_SHOWN)
   return table(
