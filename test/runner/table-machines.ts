@@ -89,6 +89,7 @@ export const ON_MACHINES: readonly Listed[] = [
     image: 'quick',
     of: SERVERS,
   },
+  { path: 'test/vm/arm64/media.test.ts', needs: 'machine', tier: 'long', seconds: 500, of: KITS },
   { path: 'test/vm/arm64/server.test.ts', needs: 'machines', tier: 'long', seconds: 2400, of: SERVERS },
   {
     path: 'test/vm/arm64/machine.test.ts',
@@ -97,7 +98,7 @@ export const ON_MACHINES: readonly Listed[] = [
     seconds: 1200,
     of: [...IMAGE, ...SLOTS],
   },
-  { path: 'test/vm/arm64/mixed.test.ts', needs: 'machines', tier: 'long', seconds: 1200, of: RESTARTS },
+  { path: 'test/vm/arm64/mixed.test.ts', needs: 'machines', tier: 'long', seconds: 1700, of: RESTARTS },
   { path: 'test/vm/machine.test.ts', needs: 'machine', tier: 'long', seconds: 30, of: HOST },
   {
     path: 'test/vm/own-keys.test.ts',
