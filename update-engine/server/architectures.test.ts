@@ -15,7 +15,8 @@ async function atOnce({ api }) {
 t.test('each machine is sent to the release of its own architecture', async t => {
   const scene = await setUpServer(t)
   const { api, ask, mirror, release, restart, server } = scene
-  await mirror.channel([], { arch: 'arm64' })
+  mirror.arch = 'arm64'
+  await mirror.channel([])
   await restart()
   await ask('pc')
   await ask('arm', ARM)
@@ -25,7 +26,7 @@ t.test('each machine is sent to the release of its own architecture', async t =>
     body: { error: /no release 1\.1\.0 for arm64/ },
   })
 
-  await mirror.channel([await release('1.1.0', { arch: 'arm64' })], { arch: 'arm64' })
+  await mirror.channel([await release('1.1.0')])
   await restart()
   t.equal((await api('groups/stable/rollout', TARGET)).status, 200)
   for (const [id, board, arch] of [

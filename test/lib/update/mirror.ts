@@ -60,6 +60,8 @@ export class Mirror {
   readonly folder: string
   readonly key: TestKey = makeKey()
   channelVersion = 0
+  /** Of all that it writes from now on. A `change` alters only the document, not its place. */
+  arch: string = ARCH
 
   constructor(folder: string) {
     this.folder = folder
@@ -88,11 +90,11 @@ export class Mirror {
   /** `release` writes a release and returns its channel entry. */
   async release(content: Content, change: Partial<Release> = {}): Promise<Offered> {
     const { version, root, vmlinuz = Buffer.from('kernel'), initrd = Buffer.from('initrd') } = content
-    const folder = releaseFolder(version, change.arch)
+    const folder = releaseFolder(version, this.arch)
     const extensions: ReleaseExtension[] = []
     for (const [name, bytes] of Object.entries(content.extensions ?? {})) {
       const image = await this.#image(folder, name, bytes)
-      const rest = { arch: ARCH, summary: name, units: [], packages: [] }
+      const rest = { arch: this.arch, summary: name, units: [], packages: [] }
       extensions.push({
         image,
         extension: { type: 'extension', name, version, verity: image.verity, ...rest },
@@ -108,7 +110,7 @@ export class Mirror {
     const release: Release = {
       type: 'release',
       product: PRODUCT,
-      arch: ARCH,
+      arch: this.arch,
       version,
       rollbackIndex: 1,
       created: new Date().toISOString(),
@@ -167,7 +169,7 @@ export class Mirror {
       type: 'channel',
       version: ++this.channelVersion,
       channel: 'stable',
-      arch: ARCH,
+      arch: this.arch,
       created: new Date(now - 1000).toISOString(),
       expires: new Date(now + 7 * 86_400_000).toISOString(),
       minRollbackIndex: 0,
@@ -175,7 +177,7 @@ export class Mirror {
       revoked: [],
       ...change,
     }
-    await this.write(channelPath(document.channel, document.arch), seal(CHANNEL_TYPE, document, [this.key]))
+    await this.write(channelPath(document.channel, this.arch), seal(CHANNEL_TYPE, document, [this.key]))
   }
 
   async write(path: string, bytes: Uint8Array): Promise<void> {
