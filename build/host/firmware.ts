@@ -45,7 +45,15 @@ export async function prepareFirmware(
  */
 export function checkFirmware(
   root: Tree,
-  { names, inputs, lock }: { names: FirmwareNames; inputs: Inputs; lock: 'shipped' | 'own' | 'refreshed' },
+  {
+    names,
+    inputs,
+    lock,
+  }: {
+    names: FirmwareNames
+    inputs: Pick<Inputs, 'variant' | 'modules'>
+    lock: 'shipped' | 'own' | 'refreshed'
+  },
   note: (line: string) => void,
 ): void {
   const { variant, modules } = inputs
