@@ -10,9 +10,9 @@ export interface Bundles {
 export const BUNDLE_PARAMETERS = ['exports', 'require', 'module', '__filename', '__dirname']
 
 /**
- * Node loads these modules when a program first uses them, which most never do. Together they cost 2 MiB, and an
- * emulated machine half a second. Those that most programs need are not here: once a program has set a flag of V8, Node
- * cannot use its own code cache any more. Nor is one that is itself a function, which the stand-in could not be.
+ * Node loads these modules when a program first uses them. Most programs never do, and save the time and the memory.
+ * Modules that most programs need are not here: once a program has set a flag of V8, Node cannot use its own code cache
+ * any more. Nor is one that is itself a function, which the stand-in could not be.
  */
 const LATE_MODULES = 'dns dns/promises http2 https inspector/promises readline tls v8 zlib'
   .split(' ')

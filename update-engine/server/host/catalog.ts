@@ -35,7 +35,7 @@ export interface Catalog extends Stock {
   warnings: string[]
 }
 
-/** What the folders have for one architecture. */
+/** The releases and channels of one architecture, from all folders. */
 export type Part = Omit<Catalog, 'floors' | 'warnings'>
 
 /** The part of a catalog that the machines of an architecture are served from. */
@@ -109,7 +109,7 @@ export async function readCatalog(folders: readonly string[], now: number): Prom
   return { ...stock, floors, warnings: [...problems, ...expiries] }
 }
 
-/** What one folder has for one architecture. */
+/** The releases and channels of one architecture in one folder. */
 interface Found extends Record<Product, Offerable[]> {
   arch: Arch
   channels: Channel[]

@@ -26,7 +26,7 @@ export type { FleetEvent, FleetEvents }
 
 export interface Asked extends Told {
   isOnDemand: boolean
-  /** What keeps a version from this machine's architecture. */
+  /** Returns the reason why this machine's architecture cannot get a version, if there is one. */
   obstacle?: (version: string) => string | undefined
 }
 
