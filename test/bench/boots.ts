@@ -57,7 +57,9 @@ export async function measureIdleMemory(machine: Machine): Promise<number> {
   await machine.ssh.waitReady(BOOT_TIMEOUT_MS)
   const loop = `for i in $(seq ${SAMPLES}); do sleep ${SAMPLE_SECONDS}; cat /proc/meminfo; done`
   const script = `(${loop}) > /run/idle.part; mv /run/idle.part /run/idle`
-  await machine.ssh.output(`sudo systemd-run --quiet --collect --unit=idle-memory sh -c '${script}'`)
+  // The file of an earlier measurement would be read in place of this one's.
+  const begin = `sudo rm -f /run/idle; sudo systemd-run --quiet --collect --unit=idle-memory sh -c '${script}'`
+  await machine.ssh.output(begin)
   // A fixed pause: polling by SSH would be counted in the samples.
   await new Promise(resolve => setTimeout(resolve, SAMPLE_SECONDS * SAMPLES * 1000))
   const text = await machine.ssh.output('until test -e /run/idle; do sleep 1; done; cat /run/idle', {

@@ -2,6 +2,7 @@ import { join } from 'node:path'
 import type { Progress } from '#lib/progress.ts'
 import type { BuildResult } from '../../../build/host/image.ts'
 import type { MachineHost } from '../../../build/vm/machine/host/machine.ts'
+import { shareDownloads } from '../../cli/lib/checkout.ts'
 import { layReleased } from '../../lib/released.ts'
 import { ROOT } from '../output.ts'
 import { BenchCluster, orlopOf } from './cluster.ts'
@@ -22,27 +23,30 @@ export interface Comparison {
 export async function measureAgainst(comparison: Comparison): Promise<Omit<StartResults, 'machine'>> {
   const { commit, rounds, hasMemory, sizeOf, work, host, progress } = comparison
   const results: Omit<StartResults, 'machine'> = { commit, earlier: { starts: [] }, now: { starts: [] } }
+  // A newcomer boots the quick image. `up` prefers the fully compressed one wherever the cache has it, and that one
+  // is slower to read. So the machines get a cache in which neither commit has one.
+  const cache = join(work, 'cache')
+  await shareDownloads(host.cacheFolder, cache)
   const prepare = async (name: string, checkout: string, side: Side) => {
     const task = progress.begin(`Building ${name}`)
-    const out = join(work, `out-${name}`)
-    const build = (words: string[], folder: string) =>
-      orlopOf<BuildResult>(checkout, words, { ORLOP_OUT: folder })
-    // A newcomer boots the quick image, and `up` would prefer the other one if it lay there.
-    if (sizeOf !== undefined)
-      side.imageBytesZstd = await sizeOf((await build(['build'], `${out}-full`)).images.raw)
-    await build(['build', '--quick'], out)
+    const env = { ORLOP_OUT: join(work, `out-${name}`), ORLOP_CACHE: cache }
+    if (sizeOf !== undefined) {
+      const { images } = await orlopOf<BuildResult>(checkout, ['build'], { ORLOP_OUT: join(work, 'full') })
+      side.imageBytesZstd = await sizeOf(images.raw)
+    }
+    await orlopOf(checkout, ['build', '--quick'], env)
     task.end()
-    return { name, checkout, side, out }
+    return { name, checkout, side, env }
   }
   const both = [
     await prepare(commit, await layReleased(join(work, 'then'), commit), results.earlier),
     await prepare('today', ROOT, results.now),
   ]
   for (let round = 1; round <= rounds; round++)
-    for (const { name, checkout, side, out } of round % 2 === 1 ? both : both.toReversed()) {
+    for (const { name, checkout, side, env } of round % 2 === 1 ? both : both.toReversed()) {
       const task = progress.begin(`Three machines of ${name}, round ${round} of ${rounds}`)
       await using cluster = await BenchCluster.open(host)
-      const start = await cluster.start(checkout, out)
+      const start = await cluster.start(checkout, env)
       side.starts.push(start)
       if (hasMemory && round === rounds) {
         side.idleMemoryMiB = await cluster.memory()

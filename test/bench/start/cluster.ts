@@ -46,12 +46,12 @@ export class BenchCluster {
   }
 
   /** The checkout's own command starts the machines, because its choices for QEMU are part of the cost. */
-  async start(checkout: string, out: string): Promise<Start> {
+  async start(checkout: string, env: NodeJS.ProcessEnv): Promise<Start> {
     const began = performance.now()
     const { machines, isEtcdHealthy } = await orlopOf<{ machines: MachineStatus[]; isEtcdHealthy: boolean }>(
       checkout,
       ['up'],
-      { ...this.#lab.env, ORLOP_OUT: out },
+      { ...this.#lab.env, ...env },
     )
     const micros = await Promise.all(machines.map(({ pid }) => cpuMicros(pid!)))
     const wallSeconds = (performance.now() - began) / 1000
