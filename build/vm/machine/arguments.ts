@@ -143,8 +143,8 @@ function machineArguments(plan: QemuPlan): string[] {
 /**
  * `EMULATED_PROCESSOR` offers the features that current programs need (level v3), but identifies as a model that the
  * kernel knows does not speculate. An emulated processor never speculates, so return thunks would only cost time.
- * Together with interrupts that are acknowledged without leaving translated code (x2apic), a boot takes 7 % less of the
- * host's time. Features that cost more than they give are not there: with `max` a guest needs a tenth longer to boot.
+ * Features that cost more than they give are not there: with `max` a guest needs a tenth longer to boot. Linux declines
+ * x2apic on this board; the flag stays because saved machines must find the processor that they had.
  */
 const EMULATED_PROCESSOR = 'EPYC,+x2apic,vendor=GenuineIntel,family=6,model=54,stepping=1'
 

@@ -18,15 +18,22 @@ const coldplug = (serial: string, button: string): string[] => [
   `exec ${TRIGGER} /dev/${serial} ${DEVICES.join(' ')} /sys/bus/acpi/devices/${button}`,
 ]
 
+/** systemd's own command, with a pause. A login starts a second systemd, for the user, and most consoles are never used. */
+const GETTY = `/sbin/agetty --login-pause -o '-- \\\\u' --noreset --noclear --keep-baud 115200,57600,38400,9600 - \${TERM}`
+const NEVER = '[Unit]\nConditionVirtualization=no\n'
+
 /**
- * `leanArguments` spares a guest the work for hardware that it lacks, which is a tenth of an emulated boot: udev hears
- * of some 60 devices in place of 500, and nobody is logged in on the screen.
+ * `leanArguments` spares a guest the work for hardware and people that are not there: udev hears of some 60 devices in
+ * place of 500, nobody is logged in on the screen, and the serial console logs in only after Enter.
  */
 export function leanArguments(arch: Arch = DEFAULT_ARCH): string[] {
   const { consoles, hasBios } = ARCHITECTURES[arch]
-  const script = coldplug(consoles.at(-1)!, hasBios ? BUTTONS.pc : BUTTONS.other).join('; ')
+  const serial = consoles.at(-1)!
+  const script = coldplug(serial, hasBios ? BUTTONS.pc : BUTTONS.other).join('; ')
   return smbiosArguments({
     'systemd.unit-dropin.systemd-udev-trigger.service': `[Service]\nExecStart=\nExecStart=-/bin/sh -c "${script}"\n`,
-    'systemd.unit-dropin.getty@tty1.service': '[Unit]\nConditionVirtualization=no\n',
+    'systemd.unit-dropin.getty@tty1.service': NEVER,
+    'systemd.unit-dropin.orlop-addresses.service': NEVER,
+    [`systemd.unit-dropin.serial-getty@${serial}.service`]: `[Service]\nExecStart=\nExecStart=-${GETTY}\n`,
   })
 }

@@ -32,6 +32,7 @@ t.test('boots are read from a console, however it is cut', async t => {
 
 t.test('lines', async t => {
   t.strictSame(parseMarker('orlop login: '), { kind: 'login' })
+  t.strictSame(parseMarker('[press ENTER to login]'), { kind: 'login' })
   t.equal(parseMarker('Last login: Monday'), undefined)
   t.equal(parseMarker('ORLOP: boot'), undefined)
   t.equal(parseMarker('echo slot=a tries=2'), undefined)

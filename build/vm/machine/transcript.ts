@@ -43,7 +43,7 @@ export function parseMarker(line: string): Marker | undefined {
   if (complete) return { kind: 'complete', slot: complete[1]!, version: complete[2]! }
   const failed = /ORLOP: boot failed slot=(\w+) reason=(.*)/.exec(line)
   if (failed) return { kind: 'failed', slot: failed[1]!, reason: failed[2]!.trim() }
-  return /^(?!Last )\S+ login: /.test(line) ? { kind: 'login' } : undefined
+  return /^((?!Last )\S+ login: |\[press ENTER to login\])/.test(line) ? { kind: 'login' } : undefined
 }
 
 /** Adds a marker to the boots seen before it; a GRUB marker begins the next one. */
