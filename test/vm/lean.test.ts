@@ -31,6 +31,8 @@ t.test('a lean machine', async t => {
   await machine.console.write('\r')
   await machine.console.waitFor('$ ', { timeoutMs: FILE_TIMEOUT_MS })
   t.match(await sessions(), 'ttyS0', 'Enter logs in on the console')
+  t.equal(await said(machine, 'systemctl show -P ActiveState user@500'), 'inactive')
+  await said(machine, 'sudo loginctl enable-linger core')
 
   await said(
     machine,
@@ -38,4 +40,5 @@ t.test('a lean machine', async t => {
   )
   await restart(machine)
   t.match(await modeOf('-L /dev/mine'), / tty$/, "a user's rule sees every device")
+  t.equal(await said(machine, 'systemctl --user is-system-running --wait'), 'running')
 })

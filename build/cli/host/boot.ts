@@ -41,7 +41,8 @@ export async function watchBoot(
   }
 }
 
-function leftBooting(name: string, reason: string): UserError {
+/** `leftBooting` returns the error for a machine that did not come up, and still runs. */
+export function leftBooting(name: string, reason: string): UserError {
   return new UserError(
     `machine ${name}: ${reason}`,
     `it was not stopped: see \`npm run orlop -- console ${name}\`, or remove it with \`npm run orlop -- destroy ${name}\``,

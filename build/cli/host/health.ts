@@ -1,13 +1,16 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { EtcdClient } from '#lib/etcd/host/client.ts'
 import { checkMember, verdictLine } from '#lib/etcd/host/health.ts'
+import { unlessAborted } from '../../vm/machine/host/deadline.ts'
 import { Ssh } from '../../vm/machine/host/ssh.ts'
 import { type Connect, TunnelTransport } from '../../vm/machine/host/tunnel.ts'
 import type { CliContext } from '../command.ts'
+import { leftBooting } from './boot.ts'
 import { lookUp, type NamedMachine, openTools } from './machines.ts'
 
 /** Members of a new cluster wait for one another, and the last one may only just have booted. */
 const HEALTHY_MS = 180_000
+const LOGIN_MS = 60_000
 const PAUSE_MS = 1000
 /** The longest that a hanging member can delay one round of checks. */
 const MEMBER_MS = 10_000
@@ -32,12 +35,14 @@ export function isHealthy(output: string, count: number): boolean {
  * Waits until the machines have formed a cluster, when their user-data has them do so, and shows what etcd says of it.
  * A timeout is reported but is not a failure, because the machines are up.
  *
+ * @param mustLogIn nobody has logged in since the start, so an SSH that stays closed is a failure
  * @returns whether etcd is healthy; undefined when the user-data starts none
  */
 export async function waitHealthy(
   machines: readonly NamedMachine[],
   userData: string,
   context: CliContext,
+  mustLogIn = false,
 ): Promise<boolean | undefined> {
   if (!startsEtcd(userData)) return undefined
   const { host } = await openTools(context)
@@ -46,6 +51,12 @@ export async function waitHealthy(
   if (port === undefined) return false
   const ssh = new Ssh(first!.folder, host.programs, { user: 'core', port, isShared: true })
   const task = context.progress.begin('Waiting for the etcd cluster')
+  if (mustLogIn)
+    await unlessAborted(ssh.waitReady(LOGIN_MS), context.signal).catch(error => {
+      task.end()
+      context.signal.throwIfAborted()
+      throw leftBooting(first!.name, error.message)
+    })
   const output = await askHealth(ssh, machines.length, { timeoutMs: HEALTHY_MS, signal: context.signal })
   await ssh.hangUp()
   context.signal.throwIfAborted()

@@ -19,7 +19,7 @@ import { ARCH_FLAG, archOption } from './arch.ts'
 import { watchBoot } from './boot.ts'
 import { VERSION_FLAG } from './build.ts'
 import { type ChosenImage, chooseImage } from './choose-image.ts'
-import { waitHealthy } from './health.ts'
+import { startsEtcd, waitHealthy } from './health.ts'
 import { archOfMachine } from './machine-arch.ts'
 import { machineShape } from './machine-shape.ts'
 import {
@@ -120,7 +120,7 @@ export const upCommand: Command = {
     const first = machines[0]!.name
     const isWhole = cluster.member(first) !== undefined && parsed.operands.length === 0
     const isEtcdHealthy = isWhole
-      ? await waitHealthy(machines, await cluster.userData(userDataPath(parsed)), context)
+      ? await waitHealthy(machines, await cluster.userData(userDataPath(parsed)), context, wanted.length > 0)
       : undefined
     if (parsed.set('json'))
       given.print(JSON.stringify({ machines: await Promise.all(machines.map(machineStatus)), isEtcdHealthy }))
@@ -203,8 +203,18 @@ class Start {
     this.#warnOfGuard(members, userData)
     const began = performance.now()
     const starts: Promise<void>[] = []
+    // A login delays an emulated machine, and all members wait for the slowest. They have one user-data, so one login
+    // stands for all: that of `waitHealthy`, if it follows.
+    const tried = this.#parsed.operands.length === 0 && startsEtcd(userData) ? undefined : members[0]?.name
     const start = async (name: string, given: Partial<MachineOptions> | undefined) =>
-      print(await this.#start(machineCalled(name), { ...commons.get(name)!, ...given }, machines))
+      print(
+        await this.#start(
+          machineCalled(name),
+          { ...commons.get(name)!, ...given },
+          machines.length - 1,
+          tried,
+        ),
+      )
     const launch: Launch = async (names, fill) => {
       const wave = names.map(name =>
         start(
@@ -285,7 +295,8 @@ class Start {
   async #start(
     { name, folder }: NamedMachine,
     { host, twins, ...options }: Common,
-    all: readonly NamedMachine[],
+    beside: number,
+    tried: string | undefined,
   ): Promise<string> {
     const before = await lookUp(folder)
     const member = this.#cluster.member(name)
@@ -297,9 +308,7 @@ class Start {
     await using machine = await startOrDiscard(folder, () =>
       Machine.start({ ...options, name, folder, ...shape }, host),
     )
-    // A first login costs an emulated machine seconds. Members have one user-data, so the first stands for all.
-    const isTried = member === undefined || name === all.find(one => this.#cluster.member(one.name))!.name
-    const boot = await watchBoot(machine, all.length - 1, this.#context, isTried)
+    const boot = await watchBoot(machine, beside, this.#context, member === undefined || name === tried)
     if (this.#parsed.text('image') !== undefined && (await ignoresMesh(machine.ssh, options.firmwareFiles)))
       this.#context.progress.note(
         `${name} is open, because its release has no mesh, and an update would cut it off from machines that stay open; take coreos.mesh out of the user-data, and start the cluster anew`,
