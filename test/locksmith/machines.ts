@@ -3,6 +3,7 @@
 import { rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Test } from 'tap'
+import { replaceFile } from '#lib/host/durable.ts'
 import { Daemon } from '../../daemons/locksmith/core/daemon.ts'
 import type { StoreSettings } from '../../daemons/locksmith/core/locksmith-flags.ts'
 import { Coordinator } from '../../daemons/locksmith/host/coordinator.ts'
@@ -104,10 +105,13 @@ export async function restartTwo(t: Test, { settings, call, semaphore }: Etcd): 
     /^Available: 1\nMax: 1\n\nFAILED VERSION .*\n1\.5\.0 +a +\S+ +etcd did not come up\n$/,
   )
 
-  t.match(await call('retry', '1.5.0'), { status: 0 })
-  await writeFile(b.machine.files.need, '{"version":"1.5.1","slot":"b"}')
+  // The daemon is running, and would take a half-written file for an update without a version.
+  await replaceFile(b.machine.files.need, '{"version":"1.5.1","slot":"b"}')
   await until('b restarts into the next version', b.isRestarting)
   t.match(await b.machine.holding(), { need: { version: '1.5.1' } })
+  // Any earlier, this would let b restart into 1.5.0.
+  t.match(await call('retry', '1.5.0'), { status: 0 })
+  t.match((await call('status')).out, /^Available: 0\nMax: 1\n\nMACHINE ID\nb\n\nHELD SINCE .*\n.*b\n$/)
   waiting.daemon.stop()
   await waiting.over
 }
