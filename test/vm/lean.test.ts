@@ -24,6 +24,7 @@ t.test('a lean machine', async t => {
   t.equal(await modeOf('/dev/watchdog0'), '600 root', 'the driver of the watchdog is loaded')
   t.match(await said(machine, 'cat /sys/class/input/input*/name'), 'Power Button')
   t.equal(await said(machine, 'systemctl show -P ActiveState getty@tty1'), 'inactive')
+  t.equal(await said(machine, 'systemctl --user is-system-running --wait'), 'running', 'a user has a systemd')
 
   const sessions = () => said(machine, 'loginctl list-sessions')
   await machine.console.waitFor('[press ENTER to login]', { timeoutMs: FILE_TIMEOUT_MS, from: 0 })
@@ -31,8 +32,6 @@ t.test('a lean machine', async t => {
   await machine.console.write('\r')
   await machine.console.waitFor('$ ', { timeoutMs: FILE_TIMEOUT_MS })
   t.match(await sessions(), 'ttyS0', 'Enter logs in on the console')
-  t.equal(await said(machine, 'systemctl show -P ActiveState user@500'), 'inactive')
-  await said(machine, 'sudo loginctl enable-linger core')
 
   await said(
     machine,
@@ -40,5 +39,4 @@ t.test('a lean machine', async t => {
   )
   await restart(machine)
   t.match(await modeOf('-L /dev/mine'), / tty$/, "a user's rule sees every device")
-  t.equal(await said(machine, 'systemctl --user is-system-running --wait'), 'running')
 })

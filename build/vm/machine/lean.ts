@@ -18,18 +18,13 @@ const coldplug = (serial: string, button: string): string[] => [
   `exec ${TRIGGER} /dev/${serial} ${DEVICES.join(' ')} /sys/bus/acpi/devices/${button}`,
 ]
 
-/** systemd's own command, with a pause, because most consoles are never used. */
+/** systemd's own command, with a pause. A login starts a second systemd, for the user, and most consoles are never used. */
 const GETTY = `/sbin/agetty --login-pause -o '-- \\\\u' --noreset --noclear --keep-baud 115200,57600,38400,9600 - \${TERM}`
-/** A first login would start a second systemd, for the user's own units. That is most of its cost. */
-const IF_USER_UNITS = ['/var/lib/systemd/linger', '/etc/systemd/user', '/home/core/.config/systemd']
-  .map(folder => `ConditionDirectoryNotEmpty=|${folder}\n`)
-  .join('')
 const NEVER = '[Unit]\nConditionVirtualization=no\n'
 
 /**
  * `leanArguments` spares a guest the work for hardware and people that are not there: udev hears of some 60 devices in
- * place of 500, nobody is logged in on the screen, the serial console logs in only after Enter, and a user
- * without units gets no systemd.
+ * place of 500, nobody is logged in on the screen, and the serial console logs in only after Enter.
  */
 export function leanArguments(arch: Arch = DEFAULT_ARCH): string[] {
   const { consoles, hasBios } = ARCHITECTURES[arch]
@@ -38,7 +33,6 @@ export function leanArguments(arch: Arch = DEFAULT_ARCH): string[] {
   return smbiosArguments({
     'systemd.unit-dropin.systemd-udev-trigger.service': `[Service]\nExecStart=\nExecStart=-/bin/sh -c "${script}"\n`,
     'systemd.unit-dropin.getty@tty1.service': NEVER,
-    'systemd.unit-dropin.user@500.service': `[Unit]\n${IF_USER_UNITS}`,
     'systemd.unit-dropin.orlop-addresses.service': NEVER,
     [`systemd.unit-dropin.serial-getty@${serial}.service`]: `[Service]\nExecStart=\nExecStart=-${GETTY}\n`,
   })
