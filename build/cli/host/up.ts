@@ -119,8 +119,10 @@ export const upCommand: Command = {
     if (wanted.length > 0) await new Start(parsed, context, cluster, instances).run(wanted)
     const first = machines[0]!.name
     const isWhole = cluster.member(first) !== undefined && parsed.operands.length === 0
+    // The check logs in on the first of these, and must try one that has just started.
+    const asked = [...new Set([...wanted, ...machines])]
     const isEtcdHealthy = isWhole
-      ? await waitHealthy(machines, await cluster.userData(userDataPath(parsed)), context, wanted.length > 0)
+      ? await waitHealthy(asked, await cluster.userData(userDataPath(parsed)), context, wanted.length > 0)
       : undefined
     if (parsed.set('json'))
       given.print(JSON.stringify({ machines: await Promise.all(machines.map(machineStatus)), isEtcdHealthy }))
