@@ -3,7 +3,8 @@ import { partsOf } from './layout.ts'
 
 const blob = name => `blobs/sha256/${name}`
 const to = (name, platform) => ({ digest: `sha256:${name}`, platform })
-const partsIn = files => partsOf({ has: name => name in files, json: async name => files[name] })
+const partsIn = (files, arch = undefined) =>
+  partsOf({ has: name => name in files, json: async name => files[name] }, arch)
 const parts = name => ({ config: blob(`${name}-config`), layers: [blob(`${name}-layer`)] })
 const image = (name, os, architecture) => ({
   [blob(name)]: { config: to(`${name}-config`), layers: [to(`${name}-layer`)] },
@@ -26,6 +27,14 @@ const saved = () => ({
 
 t.test('of an image for several platforms, that of the machines is taken', async t => {
   t.strictSame(await partsIn(saved()), parts('amd'))
+  const manifests = [to('amd'), to('v9', { variant: 'v9' }), to('arm', { variant: 'v8' })]
+  const onPc = {
+    ...saved(),
+    ...image('v9', 'linux', 'arm64'),
+    'manifest.json': [{ Config: blob('amd-config'), Layers: [blob('amd-layer')] }],
+    [blob('index')]: { manifests },
+  }
+  t.strictSame(await partsIn(onPc, 'arm64'), parts('arm'))
 })
 
 t.test('manifest.json counts if it fits, or if the index has nothing better', async t => {
