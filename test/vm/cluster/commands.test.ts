@@ -1,5 +1,7 @@
 // These tests check the configuration of a cluster's machines, and the commands, shells and console that reach them.
 
+import { readFile, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
 import t from 'tap'
 import { DETACH_KEY } from '../../../build/vm/machine/host/attach.ts'
 import { patience } from '../../lib/pace.ts'
@@ -71,4 +73,15 @@ t.test('machines are put aside with their memory, and go on', async t => {
   await orlop.shown('suspend', '--to-disk', 'core-03')
   t.match(await orlop.shown('halt', '--force', 'core-03'), 'is not running')
   t.match(await orlop.shown('status', 'core-03'), 'stopped', 'its memory is given up')
+})
+
+t.test('`up` logs in on a machine that it has started, and fails if SSH stays closed', async t => {
+  const machines = JSON.parse(await orlop.shown('status', '--json'))
+  const [other, , key] = machines.map(({ folder }) => join(folder, 'id_ed25519'))
+  const own = await readFile(key)
+  await writeFile(key, await readFile(other))
+  t.match(await orlop.refused('up', '--image', image), /machine core-03: ssh to port \d+: .*was not stopped/s)
+  await writeFile(key, own)
+  t.match(await orlop.shown('up', '--image', image), 'cluster is healthy')
+  t.match(await said('core-03', 'hostname'), 'core-03')
 })
