@@ -94,11 +94,18 @@ function tableOf(headings: readonly string[], rows: readonly Row[]): string {
   return table([...headings, 'ratio'], cells)
 }
 
+/** The ratio of two medians hides how far the host's speed drifts within a run. */
+function roundsLine({ earlier, now }: StartResults): string {
+  const ratios = now.starts.map(({ cpuSeconds }, at) => cpuSeconds / earlier.starts[at]!.cpuSeconds)
+  return `The ratio of processor time in each round: ${ratios.map(ratio => ratio.toFixed(2)).join(', ')}.`
+}
+
 /** `startSection` returns the tables for docs/numbers.md. */
 export function startSection(results: StartResults): string {
   return paragraphs(
     measuredBy(`image -- --against ${results.commit}`, results.machine),
     tableOf(['what', 'today', results.commit], startRows(results)),
+    roundsLine(results),
     tableOf(
       ['memory above that of an idle member', 'as an app', 'by `docker run -d`'],
       containerRows(results),
