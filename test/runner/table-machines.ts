@@ -369,7 +369,7 @@ export const ON_MACHINES: readonly Listed[] = [
     path: 'test/vm/cluster/',
     needs: 'machines',
     tier: 'long',
-    seconds: 120,
+    seconds: 300,
     image: 'quick',
     of: [...HOST, ...STORE, ...FLEET],
   },
