@@ -4,6 +4,17 @@ import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ROOT } from './image.ts'
 
+/**
+ * The keeper reads its order from stdin, and gets none if the test has died. Every `orlop` command, `destroy` too, deletes
+ * a dead process's folders in the cache's partial/. So the keeper first gives such a home its own PID.
+ */
+const SCRIPT = `read -r order
+case $order:$ORLOP_HOME in
+  release:*) exit ;;
+  :*/partial/*) own=$(dirname "$ORLOP_HOME")/$$-machines; mv "$ORLOP_HOME" "$own" && ORLOP_HOME=$own ;;
+esac
+exec "$@"`
+
 /** `Keeper` cleans up the machines in an ORLOP_HOME, unless the caller takes them over. */
 export interface Keeper {
   /** Destroys them and removes the home. */
@@ -20,20 +31,19 @@ export interface Keeper {
  */
 export function keepMachines(home: string): Keeper {
   const destroy = [process.execPath, join(ROOT, 'build/cli/main.ts'), 'destroy', '--force']
-  // A line on stdin releases the machines. EOF without a line means that this process died or wants them destroyed.
-  const keeper = spawn('/bin/sh', ['-c', 'read -r line || "$@"', 'sh', ...destroy], {
+  const keeper = spawn('/bin/sh', ['-c', SCRIPT, 'sh', ...destroy], {
     stdio: ['pipe', 'ignore', 'ignore'],
     detached: true,
     env: { ...process.env, ORLOP_HOME: home },
   })
   return {
     async end() {
-      keeper.stdin.end()
+      keeper.stdin.end('destroy\n')
       await once(keeper, 'exit')
       await rm(home, { recursive: true, force: true })
     },
     async release() {
-      keeper.stdin.end('released\n')
+      keeper.stdin.end('release\n')
       await once(keeper, 'exit')
     },
   }
