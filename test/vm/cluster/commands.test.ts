@@ -80,7 +80,10 @@ t.test('`up` logs in on a machine that it has started, and fails if SSH stays cl
   const [other, , key] = machines.map(({ folder }) => join(folder, 'id_ed25519'))
   const own = await readFile(key)
   await writeFile(key, await readFile(other))
-  t.match(await orlop.refused('up', '--image', image), /machine core-03: ssh to port \d+: .*was not stopped/s)
+  t.match(
+    await orlop.refused('up', '--image', image),
+    /machine core-03: ssh to port \d+: .*Permission denied.*was not stopped/,
+  )
   await writeFile(key, own)
   t.match(await orlop.shown('up', '--image', image), 'cluster is healthy')
   t.match(await said('core-03', 'hostname'), 'core-03')

@@ -160,13 +160,19 @@ export class Ssh {
    */
   async waitReady(timeoutMs: number): Promise<void> {
     const deadline = performance.now() + timeoutMs
+    let last = 'no answer'
     for (;;) {
       const left = deadline - performance.now()
-      const { code, stderr } = await this.exec('true', { timeoutMs: Math.max(left, 1) })
-      if (code === 0) return
-      if (code !== SSH_FAILED || performance.now() + RETRY_PAUSE_MS > deadline)
+      // The deadline usually falls within a try, and then only the one before can tell the reason.
+      const answer = await this.exec('true', { timeoutMs: Math.max(left, 1) }).catch(error => {
+        if (!(error instanceof TimeoutError)) throw error
+      })
+      if (answer?.code === 0) return
+      if (answer)
+        last = `last status ${answer.code}: ${answer.stderr.trim().split(/\r?\n/).at(-1) || 'no message'}`
+      if (answer?.code !== SSH_FAILED || performance.now() + RETRY_PAUSE_MS > deadline)
         throw new TimeoutError(
-          `ssh to port ${this.#target.port}: timed out after ${timeoutMs / 1000} s, last status ${code}: ${stderr.trim() || 'no message'}`,
+          `ssh to port ${this.#target.port}: timed out after ${timeoutMs / 1000} s, ${last}`,
         )
       await new Promise(resolve => setTimeout(resolve, RETRY_PAUSE_MS))
     }
