@@ -4,6 +4,7 @@
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import t, { type Test } from 'tap'
+import { smbiosArguments } from '../../build/vm/machine/credentials.ts'
 import type { Machine } from '../../build/vm/machine/host/machine.ts'
 import { patience } from '../lib/pace.ts'
 import { apply, asRoot, attach, finish, JOURNAL } from './lib/disks.ts'
@@ -74,12 +75,14 @@ systemd:
 const WITNESS = 'first 262144 777 POSIX /run/made /sys/class/net/lan0 /sys/module/dummy /mnt/fast app.conf'
 
 async function start(t: Test, folder: string, config: string, disks: readonly string[]): Promise<Machine> {
-  const extra = await attach(folder, disks, 16)
   const disk = { base: images.raw, format: 'raw' } as const
   const firmwareFiles = { 'opt/io.orlop/config': config, 'opt/io.orlop/metadata': '{"hostname": "platform"}' }
   // A new machine would not start containerd, and so have none to restart for its settings.
-  const credentials = { 'systemd.unit-dropin.multi-user.target': '[Unit]\nWants=containerd.service\n' }
-  const machine = await startMachine(t, laboratory, { folder, disk, firmwareFiles, extra, credentials })
+  const wanted = smbiosArguments({
+    'systemd.unit-dropin.multi-user.target': '[Unit]\nWants=containerd.service\n',
+  })
+  const extra = [...(await attach(folder, disks, 16)), ...wanted]
+  const machine = await startMachine(t, laboratory, { folder, disk, firmwareFiles, extra })
   // The card may be renamed until then.
   await machine.console.waitFor('applied butane', { timeoutMs: patience(300_000) })
   await machine.waitBoot({ count: 1 })
