@@ -209,6 +209,14 @@ export const ON_MACHINES: readonly Listed[] = [
     of: IMAGE,
   },
   {
+    path: 'test/vm/first-client.test.ts',
+    needs: 'machine',
+    tier: 'long',
+    seconds: 120,
+    image: 'quick',
+    of: IMAGE,
+  },
+  {
     path: 'test/vm/full-state.test.ts',
     needs: 'machine',
     tier: 'long',

@@ -22,7 +22,7 @@ const machine = await startMachine(t, await openLaboratory(), {
 await machine.waitBoot({ timeoutMs: BOOT_MS })
 const run = script => asRoot(machine, script)
 // From its first use on, containerd starts at every boot.
-await run('ctr version')
+await machine.ssh.output('sudo systemctl start containerd', { timeoutMs: BOOT_MS })
 
 async function restartFull(t, fill, report) {
   const boots = machine.boots.length
