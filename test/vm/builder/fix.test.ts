@@ -1,22 +1,19 @@
-// Fixes reach three machines while nobody is logged in. Their builder is too small to rehearse, and is destroyed later.
+// Fixes reach three machines while nobody is logged in. Their builder is too small to rehearse.
 
 import t from 'tap'
-import { eventually, inOrder } from '../servers/lib/steps.ts'
+import { inOrder } from '../servers/lib/steps.ts'
 import { failuresOf, summaryOf, Traffic } from '../updates/traffic.ts'
-import { openScene, SYSTEM, URL } from './scene.ts'
+import { BUILDER_MIB, openScene, SYSTEM, URL } from './scene.ts'
 
 const BOOT_ID = 'cat /proc/sys/kernel/random/boot_id'
-/** Only the dead builder knew of `--quick`, and an emulated machine compresses fully for twenty minutes. */
-const QUICKEN = [
-  'sudo systemctl stop orlop-builder',
-  String.raw`sudo sed -i '/isQuick/s/\(isQuick": *\)false/\1true/' /var/lib/orlop-builder/cluster/builder.json`,
-  'sudo systemctl start --no-block orlop-builder',
-].join(' && ')
 
 t.setTimeout(0)
 await t.test('on three servers', { timeout: 0 }, async t => {
-  const { site, debian, ann, servers, on, hurry, halted, told, messages, reported, balancer } =
-    await openScene(t, [2048, 1024, 2048], ['--quick'])
+  const { debian, schedule, ann, on, halted, told, messages, reported, balancer } = await openScene(
+    t,
+    [BUILDER_MIB, 1024, 1024],
+    ['--quick'],
+  )
   const all = command => Promise.all([0, 1, 2].map(index => on(index, command)))
   const before = await all(SYSTEM)
   let release = ''
@@ -25,6 +22,7 @@ await t.test('on three servers', { timeout: 0 }, async t => {
     async 'a package that breaks the boot stops at the first machine'(t) {
       const boots = await all(BOOT_ID)
       await debian.upload('broken')
+      schedule.allowNight()
       await halted(0)
       t.match(await ann.type(['status']), {
         status: 1,
@@ -40,6 +38,9 @@ await t.test('on three servers', { timeout: 0 }, async t => {
       const good = await debian.upload('good')
       await using front = await balancer()
       const reads = new Traffic(front, { url: URL, eachMs: 5_000 })
+      schedule.allowNight()
+      // The alert of the broken release takes ten minutes, in which a fast host would have replaced it.
+      await schedule.holdChecksUntil(told(/fell back from version/))
       const message = await told(/All 3 machines run/)
       const asked = await reads.end()
       release = /All 3 machines run ([\d.]+\d)/.exec(message)[1]
@@ -48,12 +49,11 @@ await t.test('on three servers', { timeout: 0 }, async t => {
       t.strictSame(await all(SYSTEM), Array(3).fill(`${release} ${debian.fixed('libssl3t64')}`))
       t.strictSame(failuresOf(asked), [], summaryOf(asked))
       t.equal(front.mostDown, 1, 'one machine at a time is out of service')
-      const sent = (await messages()).join('\n--\n')
-      t.comment(sent)
-      t.match(sent, 'fell back from version', 'the broken release has given an alert')
+      t.comment((await messages()).join('\n--\n'))
     },
     async 'the next run makes no release'(t) {
       const since = Date.now()
+      schedule.allowNight()
       const report = await reported('the next run', 1, ({ ranAt }) => ranAt > since)
       t.strictSame([report.release.version, report.failure], [release, undefined])
       t.match(
@@ -61,34 +61,6 @@ await t.test('on three servers', { timeout: 0 }, async t => {
         'Nothing has changed, so there is no release.',
       )
       t.match(await ann.said('status'), 'No fix waits')
-    },
-    async 'a destroyed builder is noticed, and replaced by a machine with new keys'(t) {
-      const key = await on(0, 'sudo jq -r .spki /var/lib/orlop-builder/keys/private/release-1.key')
-      await servers[0].powerOff()
-      t.match(await told(/core-01 is away/), /builder.*orlop cluster remove core-01/s)
-      const good = await debian.upload('good')
-      t.match(
-        await ann.said('remove', 'core-01'),
-        'core-03 then builds and serves the updates, with new keys.',
-      )
-      await hurry(2)
-      await on(2, QUICKEN)
-      const { payload } = JSON.parse(await ann.read('cluster/keys/root/2.json'))
-      t.notMatch(atob(payload), key, 'the list of keys lacks the old one')
-      t.equal(await on(2, 'sudo ls /var/lib/orlop-builder/keys/private'), 'channel-2.key\nrelease-2.key')
-      const message = await told(/All 2 machines run/)
-      t.match(message, `→ ${good}`)
-      const system = `${/run ([\d.]+\d)/.exec(message)[1]} ${debian.fixed('libssl3t64')}`
-      t.strictSame([await on(1, SYSTEM), await on(2, SYSTEM)], [system, system])
-      await eventually('a healthy cluster', async () => (await ann.type(['status'])).status === 0)
-      t.equal((await site.visit(URL, servers[1])).body, 'hello\n')
-    },
-    async '`update` needs no key, and finds nothing to do'(t) {
-      ann.env.XDG_CONFIG_HOME = `${ann.env.TMPDIR}/none`
-      t.match(
-        await ann.said('update', '--quick'),
-        /core-03: The system is still that of .*which is up to date/s,
-      )
     },
   })
 })

@@ -8,7 +8,7 @@ const ALIVE = `systemctl show -p InvocationID -p NRestarts etcd fleet mesh; dock
 
 t.setTimeout(0)
 await t.test('on one server', { timeout: 0 }, async t => {
-  const { site, debian, servers, created, on, told, reported } = await openScene(t, [2048], [])
+  const { site, debian, schedule, servers, created, on, told, reported } = await openScene(t, [2048], [])
 
   await inOrder(t, {
     async 'the builder has two keys, which the update server cannot read'(t) {
@@ -25,6 +25,7 @@ await t.test('on one server', { timeout: 0 }, async t => {
       const before = await on(0, ALIVE)
       debian.held.clear()
       await debian.publish()
+      schedule.allowNight()
       const report = await reported(
         'a release',
         0,

@@ -1,5 +1,6 @@
 // Servers that build their own updates from a mirror of the test's, and run an app.
 
+import { readFile } from 'node:fs/promises'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Test } from 'tap'
 import { decodeReport } from '#lib/fixes/codec.ts'
@@ -12,44 +13,43 @@ import { installPackage, Operator, openSite } from '../servers/lib/operator.ts'
 import type { Server } from '../servers/lib/server.ts'
 import { eventually, siteFile } from '../servers/lib/steps.ts'
 import { Balancer } from '../updates/balancer.ts'
+import { Schedule, scheduledUnits } from './schedule.ts'
 
 export const URL = 'http://site.test/'
 /** It prints the versions of the system and of its libssl. */
 export const SYSTEM = `. /etc/os-release; echo $VERSION_ID $(jq -r '.packages[] | select(.name == "libssl3t64") | .versionInfo' /usr/share/orlop/sbom.spdx.json)`
+/** A builder of this size does not rehearse, and need not swap. */
+export const BUILDER_MIB = 3072
 const TOPIC = 'cluster'
 /** An emulated machine builds for this long. */
 const NIGHT_MS_MAX = 150 * 60_000
-const LOOK_MS = 45_000
-const SOAK = { stages: [1, 10_000].map(permyriad => ({ permyriad, soakMinutes: permyriad === 1 ? 2 : 0 })) }
+/** A login takes seconds of an emulated processor, and a look at this host's files or servers next to nothing. */
+const LOGIN_EACH_MS = 45_000
+const LOOK_EACH_MS = 3_000
+const SOAK = { stages: [1, 10_000].map(permyriad => ({ permyriad, soakMinutes: permyriad === 1 ? 1 : 0 })) }
 
-/** Nights and checks for updates come every few minutes. */
-function units(variables: Record<string, string>): string {
-  const dropIn = (name: string, ...lines: string[]) =>
-    `    - name: ${name}\n      drop-ins:\n        - name: 40-test.conf\n          content: ${JSON.stringify(`${lines.join('\n')}\n`)}\n`
-  const often = (minutes: number) => [
-    '[Timer]',
-    'OnBootSec=',
-    `OnBootSec=${minutes}min`,
-    `OnUnitInactiveSec=${minutes}min`,
-    'RandomizedDelaySec=0',
-  ]
-  const environment = Object.entries(variables).map(([name, value]) => `Environment=${name}=${value}`)
-  return [
-    // These are the times of `npm start`. Shorter ones take a good part of an emulated processor.
-    'coreos:\n  etcd2:\n    heartbeat-interval: 300\n    election-timeout: 2000\n  units:\n',
-    dropIn('orlop-builder.service', '[Service]', ...environment),
-    dropIn('orlop-builder.timer', ...often(6)),
-    dropIn('update-engine.timer', ...often(5)),
-  ].join('')
+function units(schedule: string, variables: Record<string, string>): string {
+  const dropIns = scheduledUnits(schedule)
+  for (const [name, value] of Object.entries(variables))
+    dropIns['orlop-builder.service']!.push(`Environment=${name}=${value}`)
+  const items = Object.entries(dropIns).map(
+    ([name, lines]) =>
+      `    - name: ${name}\n      drop-ins:\n        - name: 40-test.conf\n          content: ${JSON.stringify(`${lines.join('\n')}\n`)}\n`,
+  )
+  // These are the times of `npm start`. Shorter ones take a good part of an emulated processor.
+  return `coreos:\n  etcd2:\n    heartbeat-interval: 300\n    election-timeout: 2000\n  units:\n${items.join('')}`
 }
 
-/** `slowly` waits through a night, and through errors. `status` would take a good part of an emulated machine's processor. */
-async function slowly<T>(what: string, find: () => Promise<T | undefined>): Promise<T> {
-  for (const endAt = Date.now() + patience(NIGHT_MS_MAX); Date.now() < endAt; await pause(LOOK_MS)) {
-    const found = await find().catch(() => undefined)
+/** `slowly` waits through a night, and through errors. */
+async function slowly<T>(what: string, eachMs: number, find: () => Promise<T | undefined>): Promise<T> {
+  let last: unknown
+  for (const endAt = Date.now() + patience(NIGHT_MS_MAX); Date.now() < endAt; await pause(eachMs)) {
+    const found = await find().catch(error => {
+      last = error
+    })
     if (found !== undefined) return found
   }
-  throw new Error(`${what}: not in time`)
+  throw new Error(`${what}: not in time; last error: ${last}`)
 }
 
 /** `openScene` returns when the cluster runs. `memoryMib` has a number for each server. */
@@ -57,20 +57,24 @@ export async function openScene(t: Test, memoryMib: number[], flags: string[]) {
   const site = await openSite(t)
   const debian = await MovingDebian.start(t)
   const ntfy = await Ntfy.start()
-  t.teardown(() => ntfy.stop())
+  t.teardown(() => ntfy.close())
+  const schedule = await Schedule.start(t)
   const ann = await Operator.open(site, 'ann', await installPackage(t))
   Object.assign(ann.env, debian.variables())
   await ann.write({
     ...siteFile('hello', Math.min(2, memoryMib.length)),
     'cluster/user-data.yml':
-      site.userData + units(debian.variables(`http://${await site.expose(debian.port)}`)),
+      site.userData +
+      units(await site.expose(schedule.port), debian.variables(`http://${await site.expose(debian.port)}`)),
     'cluster/image/keys/mirror.asc': debian.key.armored,
     'cluster/cluster.yml':
       'format: 1\nid: "00000000000000aa"\nvariant: default\nextensions: [ingress]\nbuilder: cluster\nwindow: any\nmachines: {}\n',
   })
   const servers: Server[] = []
   for (const mib of memoryMib)
-    servers.push(await site.rent({ key: ann.user.publicKey, memoryMib: mib, cpus: mib / 1024, diskGib: 16 }))
+    servers.push(
+      await site.rent({ key: ann.user.publicKey, memoryMib: mib, cpus: mib > 1024 ? 2 : 1, diskGib: 16 }),
+    )
   for (const server of servers) await server.untilLogin()
   const deploy = ['--deploy', 'compose.yaml', '--route', `${URL.slice(0, -1)}=web:80`]
   const created = await ann.said('create', ...servers.map(({ dest }) => dest), ...flags, ...deploy)
@@ -81,32 +85,39 @@ export async function openScene(t: Test, memoryMib: number[], flags: string[]) {
       index,
       `sudo curl -fsS -H @/var/lib/orlop/cluster/update-token http://${servers[index]!.address}:2386/api/v1/groups/stable${rest}`,
     )
-  /** The half hour between the first machine and the others becomes two minutes. */
+  /** The half hour between the first machine and the others becomes a minute. */
   const hurry = (index: number) => group(index, `/policy -X PATCH -d '${JSON.stringify(SOAK)}'`)
   await hurry(0)
   for (const server of servers)
     await eventually('the page', async () => (await site.visit(URL, server)).status === 200)
   const messages = async () => (await ntfy.messages(TOPIC)).map(({ message }) => message)
+  const restarts = async () => {
+    const consoles = await Promise.all(servers.map(({ consoleFile }) => readFile(consoleFile, 'latin1')))
+    return consoles.join().split('reboot: Restarting system').length - 1
+  }
   return {
-    ...{ site, debian, ann, servers, created, on, hurry, messages },
+    ...{ site, debian, schedule, ann, servers, created, on, hurry, messages },
     /** Returns the first message that matches. */
     async told(pattern: RegExp) {
-      const all = await ntfy.awaitMessage(TOPIC, pattern, patience(NIGHT_MS_MAX))
-      const { message } = all.find(one => pattern.test(one.message))!
+      const message = await slowly(`the message ${pattern}`, LOOK_EACH_MS, async () =>
+        (await messages()).find(one => pattern.test(one)),
+      )
       console.log(`# message: ${message.replaceAll('\n', '\n#   ')}`)
       return message
     },
     reported: (what: string, index: number, holds: (report: Report) => boolean) =>
-      slowly(what, async () => {
+      slowly(what, LOGIN_EACH_MS, async () => {
         const answer = await on(index, `curl -s 127.0.0.1:2379/v2/keys${REPORT_KEY}`)
         const report = decodeReport(jsonOf<{ node: { value: string } }>(answer)?.node?.value)
         return report !== undefined && holds(report) ? report : undefined
       }),
-    halted: (index: number) =>
-      slowly(
-        'the halt',
-        async () => JSON.parse(await group(index, '')).rollout?.state === 'halted' || undefined,
-      ),
+    /** Nobody logs in before a machine has restarted. */
+    async halted(index: number) {
+      const before = await restarts()
+      await slowly('a restart', LOOK_EACH_MS, async () => (await restarts()) > before || undefined)
+      const isHalted = async () => JSON.parse(await group(index, '')).rollout?.state === 'halted' || undefined
+      await slowly('the halt', LOGIN_EACH_MS, isHalted)
+    },
     balancer: () =>
       Balancer.start({
         alive: servers.map(({ name }) => name),
