@@ -1,5 +1,6 @@
 import { TapFile } from 'tap'
 import { type End, pause, type Start, startProgram, waitForEnd } from './group.ts'
+import { keepLog } from './log.ts'
 import { type Failure, failureText, type Outcome } from './outcome.ts'
 import { Tally } from './tally.ts'
 
@@ -14,6 +15,8 @@ export interface FileRun extends Start {
   name: string
   /** After this the file is ended and has failed. */
   timeoutMs: number
+  /** The path of a file that gets all output. */
+  log?: string | undefined
 }
 
 /** `OUTPUT_BYTES_MAX` limits the output other than TAP that a failure report keeps. */
@@ -37,6 +40,7 @@ export async function runFile(run: FileRun): Promise<Outcome> {
   const { totals, parts, skips, refusals } = new Tally(reader.parser)
   reader.parser.on('extra', (text: string) => output.add(text))
   const read = new Promise<void>(resolve => reader.main(resolve))
+  if (run.log !== undefined) keepLog(run.log, [child.stdout, child.stderr])
   const end = await waitForEnd(child, run.timeoutMs)
   await Promise.race([read, pause(DRAIN_MS)])
   child.stdout.destroy()

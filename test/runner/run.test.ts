@@ -11,7 +11,7 @@ const root = mkdtempSync(join(tmpdir(), 'orlop-runner-'))
 t.setTimeout(0)
 t.teardown(() => rmSync(root, { recursive: true }))
 
-for (const path of ['package.json', 'test/run.ts', 'test/runner'])
+for (const path of ['.gitignore', 'package.json', 'test/run.ts', 'test/runner'])
   cpSync(join(ROOT, path), join(root, path), { recursive: true, filter: name => !name.endsWith('.test.ts') })
 for (const path of ['node_modules', 'build/cache', 'build/deb/host/fallback.ts', 'daemons/lib', 'test/lib']) {
   mkdirSync(dirname(join(root, path)), { recursive: true })
@@ -56,6 +56,15 @@ t.test('a pass and a skip are recorded, and a file without a pass is named but f
 }
 `,
   )
+})
+
+t.test('the log has the lines of a file while it runs', async t => {
+  const log = `out/test-logs/${pathOf('a')}.log`
+  const hasBoth = `process.getBuiltinModule('fs').readFileSync('${log}', 'utf8').match(/ # (out|err)$/gm)?.length === 2`
+  const wait = `while (!(${hasBoth})) await new Promise(done => setTimeout(done, 10))`
+  commit({ a: `t.comment('out'); console.error('# err'); t.pass(); ${wait}` })
+  t.equal(run('etcd/a').status, 0)
+  t.match(readFileSync(join(root, log), 'utf8'), /^\d\d:\d\d:\d\d ok 1/m)
 })
 
 t.test('the oldest comes first', async t => {

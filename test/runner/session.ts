@@ -5,6 +5,7 @@ import { type Check, runCheck } from './checks.ts'
 import { imageFor, imageOf, limitMsOf, widthFor } from './choose.ts'
 import type { TestFile } from './discover.ts'
 import { runFile } from './file.ts'
+import { LOGS } from './log.ts'
 import type { Outcome } from './outcome.ts'
 import { precompile } from './precompile.ts'
 import type { Recorder } from './recorder.ts'
@@ -116,14 +117,14 @@ export class Session {
     if (failed.length > AGAIN_MAX) return
     for (const { file, before } of failed) {
       if (before.hangs || performance.now() + file.seconds * 1000 > this.#endMs) continue
-      const again = await this.#runFile(file, CORES)
+      const again = await this.#runFile(file, CORES, '.again.log')
       this.#settings.show(again)
       if (again.failed === 0)
         this.outcomes[this.outcomes.indexOf(before)] = { ...again, unsteady: before.details }
     }
   }
 
-  async #runFile(file: TestFile, cores: number): Promise<Outcome> {
+  async #runFile(file: TestFile, cores: number, ending = '.log'): Promise<Outcome> {
     const { root, home } = this.#settings
     const pace = currentPace()
     this.running.add(file.path)
@@ -141,6 +142,7 @@ export class Session {
         NODE_COMPILE_CACHE: join(home, COMPILED),
       },
       timeoutMs: limitMsOf(file) * pace,
+      log: file.listed && join(root, LOGS, file.path + ending),
     })
     this.running.delete(file.path)
     return outcome
