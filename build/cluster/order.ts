@@ -2,6 +2,7 @@
 
 import type { Arch } from '#lib/architecture.ts'
 import type { Report } from '#lib/fixes/report.ts'
+import { compareVersions } from '../../update-engine/release/version.ts'
 import { DAY_MS } from '../release/time.ts'
 import { windowOf } from './settings.ts'
 
@@ -75,8 +76,24 @@ export function patienceOf(window: string): number {
   return PATIENCE_MS + (/^[A-Z]/.test(window) ? 6 * DAY_MS : 0)
 }
 
+type Age = Omit<Order['orlop'], 'hash'>
+
+/** `isOlderOrlop` goes by the lock's date where the versions are equal, as those of two checkouts often are. */
+export function isOlderOrlop(one: Age, other: Age): boolean {
+  return (compareVersions(one.version, other.version) || one.date - other.date) < 0
+}
+
+/** `memoryOfOrlop` returns the fields by which a report remembers the Orlop of the newest release. */
+export function memoryOfOrlop({ version, date }: Age): { orlop: string; orlopDate: string } {
+  return { orlop: version, orlopDate: String(date) }
+}
+
 /** `firstReport` is that of a builder that has not run yet. @param isBuilt the newest release is of this very order */
-export function firstReport({ name, patienceMs, stamp }: Order, nowMs: number, isBuilt = false): Report {
-  const memory = isBuilt ? { stamp } : {}
+export function firstReport(
+  { name, patienceMs, stamp, orlop }: Order,
+  nowMs: number,
+  isBuilt = false,
+): Report {
+  const memory = isBuilt ? { stamp, ...memoryOfOrlop(orlop) } : {}
   return { format: 1, builder: name, ranAt: nowMs, warnings: [], fixes: [], patienceMs, memory }
 }

@@ -25,6 +25,8 @@ export interface Upload {
 export class MadeUpDebian {
   readonly uploads: Upload[] = []
   fault = { kind: '', since: 0 }
+  /** The newest security release of Node. */
+  node = '24.24.0'
   /** The true time, whatever the builder's clock says. */
   now: number
 
@@ -78,11 +80,19 @@ export class MadeUpDebian {
     const date = Math.floor(dateMs / 1000)
     const suites = [{ name: 'trixie', archive: 'main' as const, date }]
     const lock = { version: 1 as const, date, request: '', suites, groups: { root: SOURCES }, packages }
-    const contents = contentsOf(lock, { variant: undefined, extensions: [] }, '24.24.0')
+    const node = kind === 'node down' ? baseline!.node : this.node
+    const contents = contentsOf(lock, { variant: undefined, extensions: [] }, node)
     const sources = changesBetween(baseline ?? contents, contents, 'the mirror is behind')
     if (kind === 'mirror half synchronised' && sources.length > 0)
       throw new UserError('a package is not on the mirror')
     const changes = sources.map(({ source, from, to }) => ({ source, from, to, cves: [], cveCount: 1 }))
-    return { contents, changes, notes: '', warnings: warningsOn(contents, Date.now()) }
+    const warnings = warningsOn(contents, Date.now())
+    if (kind === 'node down')
+      warnings.push({
+        key: 'node',
+        what: "Node's fixes do not arrive",
+        why: `Node stays at ${node}: status 503`,
+      })
+    return { contents, changes, notes: '', warnings }
   }
 }

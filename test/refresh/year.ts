@@ -58,7 +58,12 @@ export class Year {
   readonly #folder: string
   readonly #random: () => number
   #releases!: Releases
-  #order = { name: 'core-0', stamp: 'first', patienceMs: patienceOf('03:00-06:00') } as Order
+  #order = {
+    name: 'core-0',
+    stamp: 'first',
+    orlop: { version: '0.1.0', date: 0 },
+    patienceMs: patienceOf('03:00-06:00'),
+  } as Order
   #report = ''
   #channel!: Channel
   #rollout: Fleet['rollout']
@@ -128,7 +133,7 @@ export class Year {
       // A person has replaced it, from a computer that has only the first release.
       await rm(this.#releases.path, { recursive: true })
       await cp(join(this.#folder, 'laptop'), this.#releases.path, { recursive: true })
-      await this.#releases.offer([], true)
+      await this.#releases.renew()
       this.#order = { ...this.#order, stamp: `${debian.now}` }
       this.#rollout = undefined
       this.#againAt = debian.now

@@ -128,6 +128,13 @@ export const LISTED: readonly Listed[] = [
     of: ['build/cluster'],
   },
   { path: 'test/refresh/keys.test.ts', needs: 'processes', tier: 'quick', seconds: 2, of: ['build/cluster'] },
+  {
+    path: 'test/refresh/replaced.test.ts',
+    needs: 'processes',
+    tier: 'quick',
+    seconds: 3,
+    of: ['build/cluster'],
+  },
   { path: 'test/release/mirrors.test.ts', needs: 'processes', tier: 'ci', seconds: 12, of: DOWNLOADS },
   {
     path: 'test/release/client.test.ts',

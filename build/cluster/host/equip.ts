@@ -6,10 +6,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pack as packTar } from 'tar-stream'
 import { UserError } from '#lib/errors.ts'
-import { compareVersions } from '../../../update-engine/release/version.ts'
 import { lockPath } from '../../deb/lock.ts'
 import { readData } from '../../host/data.ts'
-import { canBuild, firstReport, type Order, patienceOf, whyNoBuilder } from '../order.ts'
+import { canBuild, firstReport, isOlderOrlop, type Order, patienceOf, whyNoBuilder } from '../order.ts'
 import {
   DISMISS,
   equipScript,
@@ -174,7 +173,7 @@ async function chooseOrlop(
   if (old !== undefined && run === undefined) return { orlop: old.orlop }
   const { version } = JSON.parse(await readData(root, 'package.json'))
   const { date } = JSON.parse(await readData(root, lockPath(folder.settings.architecture)))
-  if (old !== undefined && (compareVersions(version, old.orlop.version) || date - old.orlop.date) < 0) {
+  if (old !== undefined && isOlderOrlop({ version, date }, old.orlop)) {
     progress.note("The builder keeps its Orlop, which is newer than this computer's.")
     return { orlop: old.orlop }
   }

@@ -6,9 +6,11 @@ import { printable } from '#lib/printable.ts'
 import type { Channel } from '../../../update-engine/release/channel.ts'
 import { compareVersions } from '../../../update-engine/release/version.ts'
 import type { Rollout } from '../../../update-engine/server/api.ts'
+import { compareNodeVersions } from '../../node/versions.ts'
 import type { Change } from '../../refresh/notes.ts'
 import { isFuture } from '../../release/clock.ts'
-import { DAY_MS } from '../../release/time.ts'
+import { DAY_MS, timeText } from '../../release/time.ts'
+import { isOlderOrlop, type Order } from '../order.ts'
 import { commonVersion, spentVersions } from '../versions.ts'
 
 /** `Fleet` is what the update server knows. `running` has a version for each machine, also for those that are away. */
@@ -23,6 +25,10 @@ export type Memory = Partial<{
   stamp: string
   /** The date of the newest release's lock, which a builder that has lost that release must not go below. */
   date: string
+  /** The same for its Node, and for the version and the lock's date of the Orlop that made it. */
+  node: string
+  orlop: string
+  orlopDate: string
   /** The time up to which the builder has seen all fixes. */
   seenAt: string
   /** The inputs of a release that has failed its rehearsal, and how. */
@@ -56,6 +62,28 @@ export function lossOf(
   const why =
     'No machine can be rolled back to what is lost. The builder makes a new release if the newest is gone. Check its disk.'
   return [{ key: 'lost-releases', what: bounded(`The builder on ${builder} has lost ${which}`), why }]
+}
+
+/**
+ * `whyDowngrade` says what the next release would take back, if anything. A new builder has the releases and the Orlop
+ * of the computer that set it up, so only the report knows how far the machines have come.
+ */
+export function whyDowngrade(
+  { builder, release, warnings, memory }: Report,
+  next: { orlop: Order['orlop']; node: string },
+  here: readonly string[],
+): string | undefined {
+  const { node, orlop, orlopDate }: Memory = memory ?? {}
+  if (orlop !== undefined && isOlderOrlop(next.orlop, { version: orlop, date: Number(orlopDate) })) {
+    const wanted = `${orlop} with a lock of ${timeText(Number(orlopDate) * 1000)}`
+    return `${builder} has an older Orlop than the last release, which has ${wanted}; run \`orlop cluster update\` with that or a newer one`
+  }
+  // A builder that has the release compares with its baseline, and so may drop a Node whose roll-out has halted.
+  if (release === undefined || here.includes(release.version)) return undefined
+  if (node === undefined || compareNodeVersions(next.node, node) >= 0) return undefined
+  const cause =
+    warnings.find(({ key }) => key === 'node')?.why ?? 'Set ORLOP_NODE_MIRROR to a mirror that has it'
+  return `Node would go down from ${node} in the lost release ${release.version}. ${cause}`
 }
 
 /** `bounded` makes a text fit into a report. */

@@ -57,6 +57,7 @@ async function setUp(t, debian) {
   const order = {
     ...{ format: 1, name: 'host', ...folder.settings, isQuick: true, patienceMs: 2 * DAY_MS, stamp: 'first' },
     ...{ server: server.url, etcd, keys: join(top, 'keys'), releases: releases.path },
+    orlop: { version: '0.1.0', date: 0 },
   }
   await put(folder.path, { 'builder.json': JSON.stringify(order), token: `Authorization: Bearer ${token}\n` })
   return { cwd: folder.path, releases, api, etcd }

@@ -11,7 +11,7 @@ import { timeText } from '../../../release/time.ts'
 import { gigabytes } from '../../disks.ts'
 import type { Builder } from '../../host/builders.ts'
 import type { Releases } from '../../host/releases.ts'
-import { firstReport, type Order } from '../../order.ts'
+import { firstReport, memoryOfOrlop, type Order } from '../../order.ts'
 import {
   baselineOf,
   bounded,
@@ -23,6 +23,7 @@ import {
   releasedFixes,
   spentOf,
   targetOf,
+  whyDowngrade,
   withFailure,
   withWarnings,
 } from '../decide.ts'
@@ -131,6 +132,8 @@ class Night {
     const spent = spentOf(here, fleet)
     if (spent.length > 0 || offered.some(one => !here.includes(one))) await releases.offer(spent)
     await releases.forgetChanges()
+    const downgrade = whyDowngrade(this.#report, { orlop: this.#order.orlop, node: look.contents.node }, here)
+    if (downgrade !== undefined) throw new UserError(downgrade)
 
     const last = await releases.contentsOf((await releases.offered()).at(-1))
     const isSame = last !== undefined && inputsOf(last) === inputsOf(look.contents)
@@ -237,7 +240,9 @@ class Night {
     // The report goes first. If the run ends here, the draft is dropped, and the next run makes a release again.
     const fixes = releasedFixes(this.#report, look.changes, { release: version, running })
     const release = { version, madeAt: Date.now(), ...(unrehearsed && { unrehearsed }) }
-    Object.assign(this.#memory, { pending: version, date: String(look.contents.lock.date) })
+    const { lock, node } = look.contents
+    const floors = { date: String(lock.date), node, ...memoryOfOrlop(this.#order.orlop) }
+    Object.assign(this.#memory, { pending: version, ...floors })
     delete this.#memory.rejected
     delete this.#memory.rejectedWhy
     this.#report = { ...this.#report, fixes, release }
