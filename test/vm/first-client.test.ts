@@ -16,6 +16,7 @@ t.test('ctr waits for a containerd that is slow to start', async t => {
   const machine = await startMachine(t, await openLaboratory(), { disk: { base: images.raw, format: 'raw' } })
   await machine.waitBoot({ timeoutMs: BOOT_MS })
   t.equal(await asRoot(machine, `${SLOW_START}; systemctl is-active containerd`), 'inactive')
-  t.match(await asRoot(machine, 'ctr version'), /Server:\s+Version:/)
+  // A new data disk brings an empty folder.
+  t.match(await asRoot(machine, 'mkdir -p /var/lib/containerd; ctr version'), /Server:\s+Version:/)
   t.match(await asRoot(machine, 'ctr --connect-timeout 5s version'), /Server:\s+Version:/, 'once it runs')
 })
