@@ -1,4 +1,4 @@
-// The builder of three machines is destroyed.
+// The builder of three machines is destroyed. test/refresh/replaced.test.ts has one that takes releases with it.
 
 import t from 'tap'
 import { eventually, inOrder } from '../servers/lib/steps.ts'
@@ -40,7 +40,8 @@ await t.test('on three servers', { timeout: 0 }, async t => {
       t.equal((await site.visit(URL, servers[1])).body, 'hello\n')
     },
     async '`update` needs no key, and finds nothing to do'(t) {
-      await on(2, 'sudo systemctl stop orlop-builder.timer')
+      // The timer would take the run that is allowed for the command.
+      await on(2, 'sudo systemctl stop orlop-builder.timer orlop-builder.service')
       schedule.allowNight()
       ann.env.XDG_CONFIG_HOME = `${ann.env.TMPDIR}/none`
       t.match(
