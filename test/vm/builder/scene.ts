@@ -52,6 +52,11 @@ async function slowly<T>(what: string, eachMs: number, find: () => Promise<T | u
   throw new Error(`${what}: not in time; last error: ${last}`)
 }
 
+async function restartsOf(servers: readonly Server[]): Promise<number> {
+  const consoles = await Promise.all(servers.map(({ consoleFile }) => readFile(consoleFile, 'latin1')))
+  return consoles.join().split('reboot: Restarting system').length - 1
+}
+
 /** `openScene` returns when the cluster runs. `memoryMib` has a number for each server. */
 export async function openScene(t: Test, memoryMib: number[], flags: string[]) {
   const site = await openSite(t)
@@ -91,10 +96,6 @@ export async function openScene(t: Test, memoryMib: number[], flags: string[]) {
   for (const server of servers)
     await eventually('the page', async () => (await site.visit(URL, server)).status === 200)
   const messages = async () => (await ntfy.messages(TOPIC)).map(({ message }) => message)
-  const restarts = async () => {
-    const consoles = await Promise.all(servers.map(({ consoleFile }) => readFile(consoleFile, 'latin1')))
-    return consoles.join().split('reboot: Restarting system').length - 1
-  }
   return {
     ...{ site, debian, schedule, ann, servers, created, on, hurry, messages },
     /** Returns the first message that matches. */
@@ -113,8 +114,8 @@ export async function openScene(t: Test, memoryMib: number[], flags: string[]) {
       }),
     /** Nobody logs in before a machine has restarted. */
     async halted(index: number) {
-      const before = await restarts()
-      await slowly('a restart', LOOK_EACH_MS, async () => (await restarts()) > before || undefined)
+      const before = await restartsOf(servers)
+      await slowly('a restart', LOOK_EACH_MS, async () => (await restartsOf(servers)) > before || undefined)
       const isHalted = async () => JSON.parse(await group(index, '')).rollout?.state === 'halted' || undefined
       await slowly('the halt', LOGIN_EACH_MS, isHalted)
     },
