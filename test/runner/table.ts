@@ -135,6 +135,7 @@ export const LISTED: readonly Listed[] = [
     seconds: 3,
     of: ['build/cluster'],
   },
+  { path: 'test/refresh/room.test.ts', needs: 'processes', tier: 'quick', seconds: 3, of: ['build/cluster'] },
   { path: 'test/release/mirrors.test.ts', needs: 'processes', tier: 'ci', seconds: 12, of: DOWNLOADS },
   {
     path: 'test/release/client.test.ts',

@@ -48,7 +48,9 @@ export interface Works {
 export type Outcome = 'good' | 'again' | 'failed'
 
 /** A build with an empty cache takes 3.5 GB. With less, it would fill the disk of etcd and the apps. */
-const FREE_BYTES_MIN = 4e9
+const BUILD_BYTES_MIN = 4e9
+/** A look that finds a fix downloads all packages and unpacks the tools, which takes half of this. */
+const LOOK_BYTES_MIN = 2e9
 const DOING: Record<Step, string> = {
   sign: 'signing the channel',
   look: 'looking for fixes',
@@ -71,6 +73,8 @@ export async function runNight(order: Order, works: Works): Promise<Outcome> {
     if (works.signal.aborted) return await night.leave()
     // A bug must reach a person too.
     if (describeFailure(error) === undefined) works.note(`${(error as Error).stack ?? error}`)
+    // The disk may have filled up during the run, and etcd needs it for the report.
+    await makeRoom(works, LOOK_BYTES_MIN).catch(cause => works.note(`The cache stays: ${cause}`))
     return await night.end(describeFailure(error) ?? String(error))
   }
 }
@@ -84,6 +88,12 @@ async function sign({ releases, emptyCache }: Works): Promise<'signed' | 'doubtf
     await releases.prolong()
   })
   return 'signed'
+}
+
+/** `makeRoom` empties the cache if less is free. It returns the bytes that are free then. */
+async function makeRoom({ freeBytes, emptyCache }: Works, bytesMin: number): Promise<number> {
+  if ((await freeBytes()) < bytesMin) await emptyCache()
+  return await freeBytes()
 }
 
 class Night {
@@ -115,6 +125,7 @@ class Night {
     for (const { what } of loss) note(`${what}.`)
     // The report tells of a loss before the channel forgets it.
     this.#report = withWarnings(this.#report, loss)
+    await this.#needRoom(LOOK_BYTES_MIN)
     await this.#enter('look')
     const fleet = await this.#works.fleet()
     const baseline = baselineOf(here, fleet)
@@ -190,19 +201,13 @@ class Night {
   }
 
   async #release(look: Look, baseline: string | undefined, { running }: Fleet): Promise<void> {
-    const { releases, builder, freeBytes, note } = this.#works
+    const { releases, builder, note } = this.#works
     const { stamp, isQuick } = this.#order
     const inputs = `${inputsOf(look.contents)} ${stamp}`
     this.#step = 'build'
     if (this.#memory.rejected === inputs)
       throw new UserError(this.#memory.rejectedWhy ?? 'the rehearsal has failed')
-    if ((await freeBytes()) < FREE_BYTES_MIN) await this.#works.emptyCache()
-    const free = await freeBytes()
-    if (free < FREE_BYTES_MIN)
-      throw new UserError(
-        `the disk of ${this.#order.name} has ${gigabytes(free)} free, and a build needs ${gigabytes(FREE_BYTES_MIN)}`,
-        'make room',
-      )
+    await this.#needRoom(BUILD_BYTES_MIN)
     await this.#enter('build')
     const offered = await releases.offered()
     const taken = [...running, ...(this.#report.release ? [this.#report.release.version] : [])]
@@ -251,6 +256,15 @@ class Night {
     this.#works.note(
       `Release ${version} is offered${unrehearsed ? `, without a rehearsal: ${unrehearsed}` : ''}.`,
     )
+  }
+
+  async #needRoom(bytesMin: number): Promise<void> {
+    const free = await makeRoom(this.#works, bytesMin)
+    if (free < bytesMin)
+      throw new UserError(
+        `the disk of ${this.#order.name} has ${gigabytes(free)} free, and a build needs ${gigabytes(BUILD_BYTES_MIN)}`,
+        'make room',
+      )
   }
 
   async #enter(step: Step): Promise<void> {
