@@ -57,7 +57,7 @@ function kernelScript(profile: Profile, caller: Caller, { base, image, arch }: P
     `kernel ${base}/files/${image}.vmlinuz ${words.join(' ')}`,
     `initrd ${base}/files/${image}.initrd`,
     'boot ||',
-    // docs/network.md, "UEFI with little memory"
+    // docs/pxe.md, "UEFI with little memory"
     'echo Orlop: the kernel did not start. If memory ran out, give this machine 1 GiB, or kernel: mem=1T in machines.yml.',
     `sleep ${MESSAGE_SECONDS}`,
     'exit 1',

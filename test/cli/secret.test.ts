@@ -112,6 +112,6 @@ t.test('the boot server takes a new secret by the command of the manual', async 
   const served = async () => parse(await (await fetch(url)).text()).coreos.mesh.secret
   t.match(await served(), SECRET)
   const told = 'b'.repeat(64)
-  execFileSync('sh', ['-c', `ssh() { echo ${told}; }; ${typed('network.md', 'ssh core@10.0.0.11')}`], { env })
+  execFileSync('sh', ['-c', `ssh() { echo ${told}; }; ${typed('pxe.md', 'ssh core@10.0.0.11')}`], { env })
   t.equal(await served(), told)
 })

@@ -34,8 +34,8 @@ const type = async line => (await run('sh', ['-c', line], { cwd: ROOT, env, maxB
 const { version } = JSON.parse(await type('cat package.json'))
 
 for (const [line, file] of [
-  [typed('virtualbox.md', 'npm run orlop -- build --format ova'), 'VERSION.ova'],
-  [typed('network.md', 'npm run orlop -- build --format pxe'), 'VERSION.initrd'],
+  [typed('vagrant.md', 'npm run orlop -- build --format ova'), 'VERSION.ova'],
+  [typed('pxe.md', 'npm run orlop -- build --format pxe'), 'VERSION.initrd'],
   [typed('install.md', 'npm run orlop -- build --format iso'), 'VERSION.iso'],
   [typed('variants.md', 'npm run orlop -- build --variant minimal'), 'minimal-VERSION.raw'],
 ])

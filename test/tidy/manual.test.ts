@@ -4,7 +4,7 @@ import t from 'tap'
 import { commandsOf, typed } from '../lib/manual.ts'
 import { listSources } from './sources.ts'
 
-const PAGES = ['vagrant.md', 'virtualbox.md', 'network.md', 'install.md', 'secure-boot.md', 'variants.md']
+const PAGES = ['vagrant.md', 'pxe.md', 'install.md', 'secure-boot.md', 'variants.md']
 /** Commands that no test can run, by their beginning. */
 const LEFT_OUT = {
   'sudo apt install ': 'changes the host',

@@ -67,7 +67,7 @@ async function loaderFor(t: Test, script: string): Promise<Netboot['tftp']> {
 for (const firmware of ['bios', 'uefi'] as const)
   t.test(`a machine with 512 MiB runs from memory (${firmware})`, async t => {
     const mac = '52:54:00:00:00:01'
-    // docs/network.md, "UEFI with little memory"
+    // docs/pxe.md, "UEFI with little memory"
     const kernel = firmware === 'uefi' ? ' kernel: mem=1T,' : ''
     const machines = `machines:\n  - {mac: "${mac}",${kernel} hostname: core-07, user_data: user-data, vars: {rack: a3}}\n`
     const script = await serve(t, await machineFolder(t), machines)

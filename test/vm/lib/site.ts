@@ -63,7 +63,7 @@ const wordsOf = (line: string): string[] =>
     .replace(/^.* orlop -- /, '')
     .replace('10.0.0.2:8080', `${OURS}:${PORT}`)
     .split(' ')
-const printed = typed('network.md', 'npm run --silent orlop -- pxe').replace(/ \|.*/, '')
+const printed = typed('pxe.md', 'npm run --silent orlop -- pxe').replace(/ \|.*/, '')
 const configuration = await orlop.shown(...wordsOf(printed))
 // Debian's package ipxe puts the programs there when it is installed.
 const text = configuration.replaceAll('\r', '').replace('/usr/lib/ipxe', programs.path('usr/lib/ipxe'))
@@ -72,7 +72,7 @@ startDnsmasq([`--conf-file=${join(folder, 'dnsmasq.conf')}`])
 await writeFile(join(folder, 'user-data'), '#cloud-config\nhostname: {{hostname}}\n')
 const machines = join(folder, 'machines.yml')
 await writeFile(machines, `machines:\n  - {mac: "${MAC}", hostname: core-07, user_data: user-data}\n`)
-const line = typed('network.md', 'npm run orlop -- pxe').replace('machines.yml', machines)
+const line = typed('pxe.md', 'npm run orlop -- pxe').replace('machines.yml', machines)
 const server = orlop.open(...wordsOf(line), '--image', version)
 await server.waitFor('is served at', { timeoutMs: patience(60_000) })
 
