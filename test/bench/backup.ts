@@ -13,7 +13,7 @@ The two parts take about 25 and 12 minutes on two cores.
 
 usage: npm run bench:backup -- [--no-points] [--no-memory]
 
-Writes bench-results/backup-PART.json, and its sections of docs/numbers.md. Run it on an idle host.
+Writes bench-results/backup-PART.json, and its section of docs/measurements.md. Run it on an idle host.
 `
 
 async function main(): Promise<void> {
@@ -35,7 +35,8 @@ async function main(): Promise<void> {
     const section = paragraphs(measuredBy('backup', machine), text)
     process.stdout.write(`${paragraphs(section, formatGoals(goals))}\n`)
     await saveResults(`backup-${part}`, { results, machine })
-    await publish({ [`backup-${part}`]: section })
+    // The memory is compared with that of an old commit, which tells a user nothing.
+    if (part === 'points') await publish({ 'backup-points': section })
   }
 }
 

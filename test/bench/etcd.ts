@@ -46,7 +46,7 @@ cases: ${CASE_IDS.join(' ')
   .replaceAll(/(.{1,104})(?: |$)/g, '$1\n       ')
   .trimEnd()}
 
-Writes bench-results/etcd.json and etcd-v3.json. Each API has a section in docs/numbers.md, which is written only when
+Writes bench-results/etcd.json and etcd-v3.json. Each API has a section in docs/measurements.md, which is written only when
 all its cases were measured. ORLOP_ETCD names the command of another server to measure in place of ours (words
 separated by spaces); nothing is written then. Run it on an idle machine.
 `
@@ -69,7 +69,7 @@ const OPTIONS = {
 
 /** `Part` is the comparison in one API. */
 interface Part {
-  /** The name of its section of docs/numbers.md, and of its file of results. */
+  /** The name of its section of docs/measurements.md, and of its file of results. */
   name: string
   ids: readonly string[]
   seconds: number

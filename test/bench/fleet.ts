@@ -33,7 +33,7 @@ usage: npm run bench:fleet [-- --no-machines] [-- --original] [-- --json]
 For each size: the engine's own time to place all units and to react to the loss of a machine, the same through a real
 etcd, the requests of a machine while nothing changes, and the memory of the daemon that leads. Then the machines of
 \`npm start\` are booted, and a hundred units are started on them.
-Writes bench-results/fleet.json, fleet-original.json and their sections of docs/numbers.md. Run it on an idle machine.
+Writes bench-results/fleet.json, fleet-original.json and their sections of docs/measurements.md. Run it on an idle machine.
 `
 const SIZES = [3, 100, 1000]
 const MACHINES_ON_ORIGINAL = 100

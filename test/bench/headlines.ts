@@ -1,10 +1,12 @@
-// The figures at the top of docs/numbers.md and in the README are derived from the page's tables, never typed.
+// The figures in docs/numbers.md and the README are derived from the tables of docs/measurements.md, never typed.
 
 import { replaceTable, sectionOf } from './report.ts'
 import { paragraphs, table } from './tables.ts'
 
 /** Finds the row that begins with the given cells, and returns its other cells. */
 type FindRow = (...start: string[]) => string[]
+
+const ORIGIN = /^Measured by `[^`]+` (at \w+ on [^,]+),/
 
 const grouped = (value: number): string => value.toLocaleString('en-US')
 const hundreds = (cell: string | undefined): string => grouped(Math.round(Number(cell) / 100) * 100)
@@ -17,9 +19,15 @@ const HEADLINES: [what: string, section: string, quote: (row: FindRow) => string
     row => `${whole(row('raw image, zstd -19')[0])}, reproducible bit for bit`,
   ],
   ['`npm start` from a clean clone to a cluster of three', 'start', row => row('the whole start')[0]!],
-  ['memory of an idle machine', 'boot', row => row('memory in use when idle, of 1 GiB')[0]!],
-  ['boot until all services are up', 'boot', row => whole(row('boot until the slot is marked good')[0])],
-  ['build of the image with an empty cache', 'build', row => whole(row('nothing cached, with downloads')[0])],
+  [
+    'memory of a cluster member',
+    'start',
+    row => {
+      const idle = Number.parseFloat(row('memory of an idle member')[0]!)
+      const more = Number.parseFloat(row('the first container, with the daemons that it needs')[0]!)
+      return `${idle.toFixed(0)} MiB idle; ${(idle + more).toFixed(0)} MiB with Docker and a small app`
+    },
+  ],
   [
     "download for Debian's security fix of libssl",
     'update-fixes',
@@ -29,16 +37,6 @@ const HEADLINES: [what: string, section: string, quote: (row: FindRow) => string
     },
   ],
   [
-    'download for an update that changes a line of a daemon',
-    'update',
-    row => `${Math.round(Number(row('one more line in a daemon')[0]) * 1000)} kB`,
-  ],
-  [
-    'update checks that the server answers on one core',
-    'update-server',
-    row => `${hundreds(row('checks a second, at full load')[0])} a second`,
-  ],
-  [
     'v3 puts to three members of etcd, 64 connections',
     'etcd-v3',
     row => {
@@ -46,31 +44,6 @@ const HEADLINES: [what: string, section: string, quote: (row: FindRow) => string
       return `${hundreds(ours)} a second; ${hundreds(theirs)} with etcd 3.5 in the same run`
     },
   ],
-  [
-    'v2 writes to three members of etcd, 64 connections',
-    'etcd',
-    row => {
-      const [ours, theirs] = row('PUT', '3', '64')
-      return `${hundreds(ours)} a second; ${hundreds(theirs)} with etcd 3.4 in the same run`
-    },
-  ],
-  [
-    "pause in writes when etcd's leader is killed, median",
-    'etcd',
-    row => {
-      const [ours, theirs] = row('leader killed, until the first write, median')
-      return `${ours}; ${theirs} with etcd 3.4 in the same run`
-    },
-  ],
-  [
-    'GET requests that our HTTP server answers',
-    'http',
-    row => {
-      const [ours, theirs] = row('GET')
-      return `${hundreds(ours)} a second; ${hundreds(theirs)} with \`node:http\` in the same run`
-    },
-  ],
-  ['fleet places 10,000 units on 1,000 machines', 'fleet', row => row('1000', '10000')[1]!],
 ]
 
 /** `headlinesOf` returns the headlines of a page. A section that is still empty has none. */
@@ -81,34 +54,35 @@ export function headlinesOf(page: string): [what: string, measured: string][] {
     const row: FindRow = (...start) => {
       const line = section.split('\n').find(line => line.startsWith(`| ${start.join(' | ')} | `))
       if (line === undefined)
-        throw new Error(`docs/numbers.md: bench:${name} has no row '${start.join(' | ')}' for a headline`)
+        throw new Error(
+          `docs/measurements.md: bench:${name} has no row '${start.join(' | ')}' for a headline`,
+        )
       return line.slice(2, -2).split(' | ').slice(start.length)
     }
     return [[what, quote(row)]]
   })
 }
 
-/** `withHeadlines` returns the page with headlines that agree with its tables. */
-export function withHeadlines(page: string): string {
-  const hosts = new Set(
-    [...page.matchAll(/^Measured by `[^`]+` on (.+?), (?:\d+ MiB|Linux)/gm)].map(([, host]) => host),
-  )
-  const where = `On ${[...hosts].join(' or ')}${page.includes('guests under TCG') ? ', without KVM' : ''}:`
-  return replaceTable(page, paragraphs(where, table(['what', 'measured'], headlinesOf(page))), 'headlines')
+/** `originOf` returns the commit and the host of the headlines' sections, if all have the same. */
+function originOf(measurements: string): string | undefined {
+  const origins = HEADLINES.map(([, name]) => ORIGIN.exec(sectionOf(measurements, name))?.[1])
+  return new Set(origins).size === 1 ? origins[0] : undefined
 }
 
-/**
- * `withFigures` returns the README with the page's figures in its table below "Figures".
- *
- * @throws Error if the table is missing, or has a row that is not a headline
- */
+/** `withHeadlines` returns a page with new headlines, or unchanged if they would mix commits or hosts. */
+export function withHeadlines(page: string, measurements = page): string {
+  const origin = originOf(measurements)
+  if (origin === undefined) return page
+  const isEmulated = sectionOf(measurements, 'start').includes('guests under TCG')
+  const where = `Measured ${origin}${isEmulated ? ', without KVM' : ''}:`
+  return replaceTable(
+    page,
+    paragraphs(where, table(['what', 'measured'], headlinesOf(measurements))),
+    'headlines',
+  )
+}
+
+/** `withFigures` returns the README with the headlines of a page. */
 export function withFigures(readme: string, page: string): string {
-  const headlines = new Map(headlinesOf(page))
-  const rows = /^## Figures\n[^#]*?^\|-.*\n((?:\|.*\n)+)/m.exec(readme)?.[1]
-  if (rows === undefined) throw new Error('README.md has no table below "Figures"')
-  const fresh = rows.replaceAll(/^\| (.+?) \|.*/gm, (_, what: string) => {
-    if (!headlines.has(what)) throw new Error(`README.md: '${what}' is not a headline of docs/numbers.md`)
-    return `| ${what} | ${headlines.get(what)} |`
-  })
-  return readme.replace(rows, () => fresh)
+  return replaceTable(readme, sectionOf(page, 'headlines'), 'headlines')
 }

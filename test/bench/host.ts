@@ -1,5 +1,7 @@
 import { readFile } from 'node:fs/promises'
 import { cpus, loadavg, release, totalmem } from 'node:os'
+import { cleanCommit } from '../runner/history.ts'
+import { ROOT } from './output.ts'
 
 /** The machine that numbers were measured on. It holds nothing that identifies the host. */
 export interface HostFacts {
@@ -9,6 +11,8 @@ export interface HostFacts {
   kernel: string
   accelerator: string
   node: string
+  /** Absent if the sources differ from their commit. */
+  commit?: string | undefined
   /** Load of the last minute before measuring began; much above 0 means that others worked there too. */
   loadBefore: number
 }
@@ -23,6 +27,8 @@ export async function describeHost(accelerator: string): Promise<HostFacts> {
     kernel: release().replace(/^(\d+\.\d+(\.\d+)?).*$/, '$1'),
     accelerator,
     node: process.versions.node,
+    // An earlier bench may have written to these.
+    commit: await cleanCommit(ROOT, 'docs', 'README.md'),
     loadBefore: Math.round(loadavg()[0]! * 100) / 100,
   }
 }

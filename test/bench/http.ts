@@ -18,7 +18,7 @@ usage: npm run bench:http [-- --quick]
 
   --quick   one round of one second; writes nothing
 
-Writes bench-results/http.json and its section of docs/numbers.md. Run it on an idle machine.
+Writes bench-results/http.json and its section of docs/measurements.md. Run it on an idle machine.
 `
 const CONNECTIONS = 64
 const OPERATIONS: readonly Operation[] = ['get', 'put']

@@ -40,7 +40,7 @@ usage: npm run bench:image [-- FLAG...]
   --no-memory        skip the memory. With --no-zstd and --rounds 1 a comparison takes 5 minutes.
 
 With --no-cold --no-variants it refreshes sizes, boot and memory of the default image in a few minutes.
-Writes bench-results/image.json, and the sections of docs/numbers.md that it measured completely.
+Writes bench-results/image.json, and the sections of docs/measurements.md that it measured completely.
 Run it on an idle machine: boots under TCG take all cores.
 `
 const BOOTS = 3
@@ -103,14 +103,13 @@ async function main(): Promise<void> {
 }
 
 async function compare(comparison: Comparison, machine: HostFacts): Promise<void> {
-  const { rounds, hasMemory, sizeOf } = comparison
+  const { rounds } = comparison
   if (!(Number.isInteger(rounds) && rounds > 0))
     throw new UserError('--rounds must be a whole number above 0')
   const results = { ...(await measureAgainst(comparison)), machine }
   const section = startSection(results)
   process.stdout.write(`${paragraphs(section, unitTable(results), formatGoals(startGoals(results)))}\n`)
   await saveResults('against', results)
-  if (rounds >= BOOTS && hasMemory && sizeOf !== undefined) await publish({ against: section })
 }
 
 /** Cold: a cache of its own, empty. Warm: the same call once more. */

@@ -17,7 +17,7 @@ It starts three machines, and takes about 15 minutes on two cores.
 
 usage: npm run bench:ingress
 
-Writes bench-results/ingress.json, and its section of docs/numbers.md. Run it on an idle host.
+Writes bench-results/ingress.json, and its section of docs/measurements.md. Run it on an idle host.
 `
 /** The host's speed varies from second to second, so the turns are short and many. */
 const ROUNDS = 16
@@ -55,11 +55,10 @@ async function main(): Promise<void> {
   }
   const rows = Object.entries(turns).map(([where, { routed, fixed }]) => ({
     where,
-    rates: [routed, fixed].map(rates => Math.round(median(rates))),
     ratio: median(routed.map((rate, round) => rate / fixed[round]!)),
   }))
-  const cells = rows.map(({ where, rates, ratio }) => [where, ...rates, ratio.toFixed(2)])
-  const headings = ['requests a second, to an instance', 'by a route', 'by a fixed server', 'ratio']
+  const cells = rows.map(({ where, ratio }) => [where, ratio.toFixed(2)])
+  const headings = ['requests a second, to an instance', 'a route, divided by a fixed server']
   const ingress = paragraphs(measuredBy('ingress', machine), table(headings, cells))
   const goals = rows.map(({ where, ratio }): Target => [`an instance ${where}`, ratio, '≥', RATIO_MIN])
   process.stdout.write(`${paragraphs(ingress, formatGoals(goals))}\n`)

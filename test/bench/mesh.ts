@@ -25,7 +25,7 @@ usage: npm run bench:mesh [-- --no-memory | --only-closed]
   --no-memory     measure the throughput alone, on one cluster
   --only-closed   print the idle memory of a closed cluster's members, and write nothing; takes about 5 minutes
 
-Writes bench-results/mesh.json, and its sections of docs/numbers.md. Run it on an idle host.
+Writes bench-results/mesh.json, and its sections of docs/measurements.md. Run it on an idle host.
 `
 /** The last release without the mesh. */
 const BEFORE = '6acda97'
@@ -68,7 +68,7 @@ async function printClosed(): Promise<void> {
     return await idleMemory(lab)
   })
   process.stdout.write(
-    `idle members of a closed cluster: ${each.join(', ')} MiB; compare with docs/numbers.md\n`,
+    `idle members of a closed cluster: ${each.join(', ')} MiB; compare with docs/measurements.md\n`,
   )
 }
 

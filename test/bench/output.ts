@@ -14,14 +14,20 @@ export async function saveResults(bench: string, results: object): Promise<void>
   process.stderr.write(`wrote bench-results/${bench}.json\n`)
 }
 
-/** `publish` replaces sections of docs/numbers.md, and refreshes its headlines and the README's figures. */
+/** `publish` replaces sections of docs/measurements.md, and refreshes the headlines in docs/numbers.md and the README. */
 export async function publish(sections: Readonly<Record<string, string>>, root = ROOT): Promise<void> {
-  const [pagePath, readmePath] = [join(root, 'docs/numbers.md'), join(root, 'README.md')]
-  let page = await readFile(pagePath, 'utf8')
-  for (const [name, text] of Object.entries(sections)) page = replaceTable(page, text, name)
-  await replaceFile(pagePath, withHeadlines(page))
-  await replaceFile(readmePath, withFigures(await readFile(readmePath, 'utf8'), page))
-  process.stderr.write(`refreshed docs/numbers.md (${Object.keys(sections).join(', ')}) and README.md\n`)
+  const edit = async (path: string, change: (text: string) => string): Promise<string> => {
+    const before = await readFile(join(root, path), 'utf8')
+    const after = change(before)
+    await replaceFile(join(root, path), after)
+    process.stderr.write(`${after === before ? 'unchanged:' : 'refreshed'} ${path}\n`)
+    return after
+  }
+  const measurements = await edit('docs/measurements.md', page =>
+    Object.entries(sections).reduce((all, [name, text]) => replaceTable(all, text, name), page),
+  )
+  const numbers = await edit('docs/numbers.md', page => withHeadlines(page, measurements))
+  await edit('README.md', readme => withFigures(readme, numbers))
 }
 
 /** `runBench` runs a bench and ends the process, whatever it left open. A user's mistake is one line. */

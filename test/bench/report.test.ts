@@ -14,7 +14,8 @@ import {
   sectionOf,
 } from './report.ts'
 import { formatServer, serverGoals } from './server/report.ts'
-import { formatGoals, isMissed } from './tables.ts'
+import { firstStartSection } from './start/report.ts'
+import { formatGoals, isMissed, measuredBy } from './tables.ts'
 import { median, type Phase, timedProgress } from './timing.ts'
 import { formatUpdates, updateGoals } from './update/report.ts'
 
@@ -108,47 +109,55 @@ const updates = {
   twice: undefined,
   machine,
 }
-const [page, readme] = await Promise.all([
-  readFile(join(ROOT, 'docs/numbers.md'), 'utf8'),
-  readFile(join(ROOT, 'README.md'), 'utf8'),
-])
-
-t.test('the headlines and the README agree with the tables', t => {
-  t.equal(page, withHeadlines(page), 'docs/numbers.md')
-  t.equal(readme, withFigures(readme, page), 'README.md')
-  t.throws(() => withHeadlines(replaceTable(page, 'another form', 'boot')), /bench:boot has no row 'memory/)
-  t.throws(
-    () => withFigures('## Figures\n\n| a | b |\n|---|---|\n| speed | 1 |\n', page),
-    /'speed' is not a headline/,
+const pagesIn = root =>
+  Promise.all(
+    ['docs/measurements.md', 'docs/numbers.md', 'README.md'].map(path => readFile(join(root, path), 'utf8')),
   )
-  t.throws(() => withFigures('## Figures\n\n## Limits\n\n| a |\n|---|\n| b |\n', page), /no table/)
-  t.end()
+const [page, numbers, readme] = await pagesIn(ROOT)
+const checkout = { 'README.md': readme, docs: { 'measurements.md': page, 'numbers.md': numbers } }
+
+t.test('the headlines and the README agree with the tables', async t => {
+  t.equal(numbers, withHeadlines(numbers, page), 'docs/numbers.md')
+  t.equal(readme, withFigures(readme, numbers), 'README.md')
 })
 
-t.test('a bench refreshes its sections, the headlines and the README, and writes no goal', async t => {
-  const root = t.testdir({ 'README.md': readme, docs: { 'numbers.md': page } })
+t.test('a bench refreshes its sections, and writes no goal', async t => {
+  const root = t.testdir(checkout)
   const others = {
     'update-server': formatServer(server),
     http: formatHttp(http),
     update: formatUpdates(updates),
   }
   await publish({ ...imageSections(whole), ...others }, root)
-  const fresh = await readFile(join(root, 'docs/numbers.md'), 'utf8')
-  const headlines = sectionOf(fresh, 'headlines')
-  for (const figure of [
-    '181 MB,',
-    '99 MiB |',
-    '26 s |',
-    '100 s |',
-    '160 kB |',
-    '7,500 a',
-    '80,000 a second; 40,000',
-  ])
-    t.match(headlines, `| ${figure}`)
-  t.match(headlines, /^On .*2 cores of A processor/)
+  const [fresh] = await pagesIn(root)
+  t.equal(sectionOf(fresh, 'http'), others.http)
   t.equal(sectionOf(fresh, 'etcd'), sectionOf(page, 'etcd'))
   t.notMatch(fresh, /goal|reached|missed|undefined|NaN/)
-  t.match(await readFile(join(root, 'README.md'), 'utf8'), '| memory of an idle machine | 99 MiB |')
+})
+
+t.test('the headlines change only when all are of one commit and one host', async t => {
+  const root = t.testdir(checkout)
+  const here = { ...machine, commit: '0123abcd' }
+  const again = name => sectionOf(page, name).replace(/.*/, measuredBy(name, here))
+  const containers = { app: { one: 70.4, all: 150 }, docker: { one: 60, all: 120 } }
+  const start = machine =>
+    firstStartSection({ seconds: 200.2, idleMemoryMiB: [1, 150.3, 900], containers, machine })
+  const { image } = imageSections({ ...whole, machine: here })
+  await publish({ image, 'update-fixes': again('update-fixes'), 'etcd-v3': again('etcd-v3') }, root)
+  for (const other of [{ commit: '4567abcd' }, { commit: undefined }, { cpu: 'Another' }]) {
+    await publish({ start: start({ ...here, ...other }) }, root)
+    t.strictSame((await pagesIn(root)).slice(1), [numbers, readme], JSON.stringify(other))
+  }
+  await publish({ start: start(here) }, root)
+  for (const text of (await pagesIn(root)).slice(1))
+    t.match(
+      text,
+      /at 0123abcd on 2 cores of A processor, without KVM:.* 181 MB,.* 200 s .* 150 MiB idle; 221 MiB /s,
+    )
+  await t.rejects(
+    publish({ start: measuredBy('start', here) }, root),
+    /bench:start has no row 'the whole start'/,
+  )
 })
 
 t.test('a run replaces only the sections that it measured completely', t => {

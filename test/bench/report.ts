@@ -49,7 +49,7 @@ const COMPONENTS_MAX = 14
 const SIZES_BY = 'Measured by `npm run bench:image`.'
 
 /**
- * `imageSections` returns the sections of docs/numbers.md that the run measured completely. The others keep their
+ * `imageSections` returns the sections of docs/measurements.md that the run measured completely. The others keep their
  * figures, and with them the line that says where those were measured.
  */
 export function imageSections(results: ImageResults): Record<string, string> {
@@ -93,7 +93,7 @@ export function replaceTable(page: string, text: string, bench = 'image'): strin
 function boundsOf(page: string, bench: string): [begin: number, end: number] {
   const [first, last] = [`<!-- bench:${bench} -->`, `<!-- /bench:${bench} -->`]
   const [begin, end] = [page.indexOf(first), page.indexOf(last)]
-  if (begin < 0 || end < begin) throw new Error(`docs/numbers.md lacks ${first} … ${last}`)
+  if (begin < 0 || end < begin) throw new Error(`the page lacks ${first} … ${last}`)
   return [begin + first.length, end]
 }
 
@@ -109,7 +109,7 @@ function sizeSection(results: ImageResults): string {
   ]
   const components = componentRows(results.components).map(([name, bytes]) => [name, megabytes(bytes)])
   return paragraphs(
-    SIZES_BY,
+    measuredBy('image', results.machine),
     table(['what', 'size'], sizes),
     table(['in the root, uncompressed', 'size'], components),
   )

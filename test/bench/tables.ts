@@ -1,4 +1,4 @@
-// The forms that the benches share: tables for docs/numbers.md, and goals for the terminal.
+// The forms that the benches share: tables for docs/measurements.md, and goals for the terminal.
 
 import type { HostFacts } from './host.ts'
 
@@ -7,10 +7,10 @@ export type Target = [what: string, measured: number | undefined, bound: '≤' |
 
 /** `measuredBy` returns the line that stands above a bench's figures. */
 export function measuredBy(bench: string, machine: HostFacts): string {
-  const { cores, cpu, memoryMiB, kernel, accelerator, node, loadBefore } = machine
+  const { cores, cpu, memoryMiB, kernel, accelerator, node, commit, loadBefore } = machine
   const guests = accelerator === 'none' ? '' : `guests under ${accelerator.toUpperCase()}, `
   return (
-    `Measured by \`npm run bench:${bench}\` on ${cores} cores of ${cpu}, ${memoryMiB} MiB of memory, ` +
+    `Measured by \`npm run bench:${bench}\`${commit ? ` at ${commit}` : ''} on ${cores} cores of ${cpu}, ${memoryMiB} MiB of memory, ` +
     `Linux ${kernel}, ${guests}Node ${node}; load before the run ${loadBefore}.`
   )
 }

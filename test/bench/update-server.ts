@@ -23,7 +23,7 @@ const HELP = `Measures the update server on one core: update checks a second, an
 usage: npm run bench:update-server [-- --machines 10000] [-- --seconds 20]
 
 It runs at full load, then at a steady 5,000 checks a second while lists of machines are requested.
-Writes bench-results/update-server.json and, with 10,000 machines, its section of docs/numbers.md. Run it on an idle machine.
+Writes bench-results/update-server.json and, with 10,000 machines, its section of docs/measurements.md. Run it on an idle machine.
 `
 const RATE = 5000
 const CONNECTIONS = 32

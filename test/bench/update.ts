@@ -30,7 +30,7 @@ const HELP = `Measures what updates cost: bytes beside casync, time, memory.
 usage: npm run bench:update [-- --case ID]... [-- --quick]
 
 --quick compresses with lz4, for a trial run: its numbers are not those of releases.
-Writes bench-results/update.json and each section of docs/numbers.md whose cases were all measured.
+Writes bench-results/update.json and each section of docs/measurements.md whose cases were all measured.
 `
 const SLOT_BYTES = 512 * 1024 * 1024
 /** The two steps in which a root is compressed. */

@@ -27,8 +27,8 @@ export async function recentChanges(root: string): Promise<{ changes: Changes; c
   }
 }
 
-/** `cleanCommit` names the commit that is checked out, unless a file other than `except` differs from it. */
-export async function cleanCommit(root: string, except: string): Promise<string | undefined> {
+/** `cleanCommit` names the commit that is checked out, unless a file other than those in `except` differs from it. */
+export async function cleanCommit(root: string, ...except: string[]): Promise<string | undefined> {
   try {
     const changes = await git(
       root,
@@ -37,7 +37,7 @@ export async function cleanCommit(root: string, except: string): Promise<string 
       '--untracked-files=normal',
       '--',
       '.',
-      `:!${except}`,
+      ...except.map(path => `:!${path}`),
     )
     return changes === '' ? (await git(root, 'rev-parse', '--short=8', 'HEAD')).trim() : undefined
   } catch {

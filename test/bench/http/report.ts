@@ -20,7 +20,7 @@ export interface HttpResults {
   machine: HostFacts
 }
 
-/** `formatHttp` returns the section of docs/numbers.md. */
+/** `formatHttp` returns the section of docs/measurements.md. */
 export function formatHttp({ cases, connections, rounds, seconds, machine }: HttpResults): string {
   const rows = cases.map(({ method, turns }) => [
     method,

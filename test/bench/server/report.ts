@@ -17,7 +17,7 @@ export interface ServerResults {
   machine: HostFacts
 }
 
-/** `formatServer` returns the section of docs/numbers.md. */
+/** `formatServer` returns the section of docs/measurements.md. */
 export function formatServer(results: ServerResults): string {
   const { machine, steady, machines, checksPerSecond, p99Ms, listMs, rssMiB, cpuMicrosPerCheck } = results
   const atRate = `at ${steady.rate} checks a second`

@@ -45,6 +45,11 @@ export class BenchCluster {
     return new BenchCluster(await Lab.open(await mkdtemp(join(tmpdir(), 'orlop-bench-'))), host)
   }
 
+  /** The ORLOP_HOME of the machines. */
+  get home(): string {
+    return this.#lab.orlop.home
+  }
+
   /** The checkout's own command starts the machines, because its choices for QEMU are part of the cost. */
   async start(checkout: string, env: NodeJS.ProcessEnv): Promise<Start> {
     const began = performance.now()

@@ -33,6 +33,7 @@ export interface StartResults {
 
 export const CONTAINERS = 10
 const UNITS_SHOWN = 15
+const CONTAINER_HEADINGS = ['memory above that of an idle member', 'as an app', 'by `docker run -d`']
 
 /** A figure, that with which it is compared, and the goal of their ratio. */
 type Row = [
@@ -74,7 +75,7 @@ function startRows({ earlier, now }: StartResults): Row[] {
   ]
 }
 
-function containerRows({ containers }: StartResults): Row[] {
+function containerRows({ containers }: Pick<StartResults, 'containers'>): Row[] {
   if (containers === undefined) return []
   const { app, docker } = containers
   const further = ({ one, all }: Cost): number => (all - one) / (CONTAINERS - 1)
@@ -100,16 +101,28 @@ function roundsLine({ earlier, now }: StartResults): string {
   return `The ratio of processor time in each round: ${ratios.map(ratio => ratio.toFixed(2)).join(', ')}.`
 }
 
-/** `startSection` returns the tables for docs/numbers.md. */
+/** `firstStartSection` returns the tables for docs/measurements.md. */
+export function firstStartSection(
+  results: Pick<StartResults, 'containers' | 'machine'> & { seconds: number; idleMemoryMiB: number[] },
+): string {
+  const rows = [
+    ['the whole start', `${results.seconds.toFixed(0)} s`],
+    ['memory of an idle member', `${median(results.idleMemoryMiB).toFixed(1)} MiB`],
+  ]
+  return paragraphs(
+    measuredBy('start', results.machine),
+    table(['what', 'measured'], rows),
+    tableOf(CONTAINER_HEADINGS, containerRows(results)),
+  )
+}
+
+/** `startSection` returns the tables that compare two commits. */
 export function startSection(results: StartResults): string {
   return paragraphs(
     measuredBy(`image -- --against ${results.commit}`, results.machine),
     tableOf(['what', 'today', results.commit], startRows(results)),
     roundsLine(results),
-    tableOf(
-      ['memory above that of an idle member', 'as an app', 'by `docker run -d`'],
-      containerRows(results),
-    ),
+    tableOf(CONTAINER_HEADINGS, containerRows(results)),
   )
 }
 

@@ -39,7 +39,7 @@ const whole = (value: number): string => value.toFixed(0)
 /** The real fixes have a section of their own, so that it can be refreshed when Debian has a newer pair. */
 const FIXES = ['libssl-fix', 'libc-fix', 'node-update']
 
-/** `updateSections` returns the sections of docs/numbers.md that a run has measured completely. */
+/** `updateSections` returns the sections of docs/measurements.md that a run has measured completely. */
 export function updateSections(results: UpdateResults): Record<string, string> {
   const fixes = results.cases.filter(({ id }) => FIXES.includes(id))
   const others = results.cases.filter(({ id }) => !FIXES.includes(id))

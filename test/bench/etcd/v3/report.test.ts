@@ -34,7 +34,6 @@ t.test('the tables have a row for each result, and no other', async t => {
     '| range | 1 | 64 × 1 | 19000 | 10000 | 1.90 | 1.00 / 3.00 | 2.00 / 4.00 | 0.75 | 20 / 50 | 40 / 25 |',
     '| writing 20,000 keys of 1 KiB | 300 ms | 200 ms | 1.50 |',
     '| memory with them (RSS) | 500 MiB | 1000 MiB | 0.50 |',
-    '| RSS | 63.5 MiB | 60.0 MiB | 3.5 MiB |',
   ])
 })
 

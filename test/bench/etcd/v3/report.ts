@@ -21,34 +21,22 @@ const LOAD_HEADINGS = [
 
 const grouped = (count: number): string => count.toLocaleString('en-US')
 
-/** `formatV3Results` returns the section of docs/numbers.md; `keys` is the number that `v3-memory` stored. */
+/** `formatV3Results` returns the section of docs/measurements.md; `keys` is the number that `v3-memory` stored. */
 export function formatV3Results(results: EtcdResults, keys: number): string {
   const found: Found = new Map(results.cases.map(result => [result.id, result]))
-  const rows = (names: [id: string, name: string][], compare: (result: CaseResult) => string) =>
-    names.flatMap(([id, name]) => {
-      const one = found.get(id)
-      return one === undefined
-        ? []
-        : [[name, withUnit(one.ours, one.unit), withUnit(one.theirs, one.unit), compare(one)]]
-    })
-  const idle: [string, string][] = [
-    ['v3-idle', 'RSS'],
-    ['v3-idle-anonymous', 'anonymous'],
-  ]
+  const rows = namesOf(keys).flatMap(([id, name]) => {
+    const one = found.get(id)
+    return one === undefined
+      ? []
+      : [[name, withUnit(one.ours, one.unit), withUnit(one.theirs, one.unit), ratioText(one.ratio)]]
+  })
   return paragraphs(
     describeRun(results),
     table(
       LOAD_HEADINGS,
       V3_LOADS.flatMap(load => loadRow(load, found)),
     ),
-    table(
-      ['what', 'ours', 'theirs', 'ratio'],
-      rows(namesOf(keys), ({ ratio }) => ratioText(ratio)),
-    ),
-    table(
-      ['memory of an idle member that never saw v3', 'ours', `ours without v3 (${BEFORE_V3})`, 'more'],
-      rows(idle, ({ ours, theirs }) => withUnit(ours - theirs, 'MiB')),
-    ),
+    table(['what', 'ours', 'theirs', 'ratio'], rows),
   )
 }
 
