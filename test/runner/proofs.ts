@@ -25,7 +25,7 @@ export type Proofs = Readonly<Record<string, Proof>>
 
 /** These settings say where things are, or how to wait for them. Any other may filter a test, or change its size. */
 const HARMLESS =
-  /^ORLOP_(ACCEL|CACHE(_MAX)?|COMPOSE(_CASES)?|DEBIAN_\w+|HOME|IGNITION_VALIDATE|KEYS|KUBE_APISERVER|NODE_MIRROR|OUT|TEST_(CORES|PACE))$/
+  /^ORLOP_(ACCEL|APP_CASES|CACHE(_MAX)?|COMPOSE(_CASES)?|DEBIAN_\w+|HOME|IGNITION_VALIDATE|KEYS|KUBE_APISERVER|NODE_MIRROR|OUT|TEST_(CORES|PACE))$/
 const SETTING = /^(ORLOP_\w+|TAP_(GREP|INVERT|ONLY|SNAPSHOT))$/
 
 /** `alteringSetting` names a variable with which a file does not run as it is written, if there is one. */

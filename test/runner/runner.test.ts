@@ -94,7 +94,10 @@ t.test('only a whole pass at the first try is recorded as one', async t => {
     ).map(({ path }) => path),
     ['c', 'b', 'a'],
   )
-  t.equal(alteringSetting({ ORLOP_CACHE: '/x', TAP_TIMEOUT: '9', TAP_GREP: '' }), undefined)
+  t.equal(
+    alteringSetting({ ORLOP_CACHE: '/x', ORLOP_APP_CASES: '/y', TAP_TIMEOUT: '9', TAP_GREP: '' }),
+    undefined,
+  )
   for (const name of ['TAP_GREP', 'ORLOP_SIM_MINUTES']) t.equal(alteringSetting({ [name]: '1' }), name)
 })
 
