@@ -68,6 +68,13 @@ export const ON_MACHINES: readonly Listed[] = [
     of: SERVERS,
   },
   {
+    path: 'test/vm/servers/page.test.ts',
+    needs: 'machines',
+    tier: 'long',
+    seconds: 4500,
+    of: ['docs', ...SERVERS],
+  },
+  {
     path: 'test/vm/servers/grow.test.ts',
     needs: 'machines',
     tier: 'long',
@@ -252,9 +259,9 @@ export const ON_MACHINES: readonly Listed[] = [
     path: 'test/vm/tutorial.test.ts',
     needs: 'machines',
     tier: 'long',
-    seconds: 600,
+    seconds: 900,
     image: 'quick',
-    of: ['docs', ...FLEET, ...MESH],
+    of: ['docs', ...APPS],
   },
   {
     path: 'test/vm/production.test.ts',

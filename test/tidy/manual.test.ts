@@ -33,3 +33,21 @@ t.test('the manual is what tests type', async t => {
       t.ok(isTyped || isLeftOut, `docs/${page} says '${command}', which a test has to run by typed()`)
     }
 })
+
+t.test('the first pages have no command outside the sessions that tests type', async t => {
+  const texts = new Map(
+    (await listSources()).map(({ path, text }) => [path, text.replaceAll(/ \\\n +/g, ' ')]),
+  )
+  const untyped = path =>
+    texts
+      .get(path)
+      .replaceAll(/^```console\n.*?^```$/gms, '')
+      .match(/^ *(\$|orlop|fleetctl|npm) .*/gm) ?? []
+  for (const path of ['docs/tutorial.md', 'docs/production.md']) t.strictSame(untyped(path), [], path)
+  const [, create] = /^\$ (.*)/m.exec(texts.get('docs/production.md'))
+  t.strictSame(
+    untyped('README.md'),
+    [create],
+    "the README's command for real servers is that of production.md",
+  )
+})

@@ -1,5 +1,5 @@
-// These tests type the README's commands in their order: three machines find one another, agree, run containers, and go on
-// without one of them.
+// These tests type the README's commands in their order: three machines find one another, run an app, and go on without
+// one of them. servers/page.test.ts types the command for real servers.
 
 import { mkdtemp } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -7,9 +7,9 @@ import { join } from 'node:path'
 import t from 'tap'
 import type { MachineStatus } from '../../build/cli/host/status.ts'
 import { patience } from '../lib/pace.ts'
-import { testImage } from './lib/image.ts'
 import { keepMachines } from './lib/keeper.ts'
 import { Orlop } from './lib/orlop.ts'
+import { openReader } from './lib/reader.ts'
 import { Readme } from './lib/readme.ts'
 
 const UP_MS = 400_000
@@ -21,9 +21,9 @@ const home = await mkdtemp(join(tmpdir(), 'orlop-home-'))
 const orlop = new Orlop(home)
 const keeper = keepMachines(home)
 t.teardown(() => keeper.end())
-const readme = new Readme(orlop)
-// Built here, so that the bound on the boots does not count the build.
-await testImage({ quick: true })
+const readme = new Readme(await openReader(home))
+/** The machine on which the app starts. */
+let first = ''
 
 t.test('before there is a machine', async t => {
   t.match(await orlop.shown('status'), 'No machines')
@@ -40,12 +40,11 @@ t.test('before there is a machine', async t => {
 
 t.test('three machines find one another', async t => {
   // This checkout is the clone. test/vm/stranger.test.ts begins with a fresh one.
-  readme.next('git clone')
   const start = readme.next('npm start')
   const up = readme.open(start)
   await up.waitFor('boot loader chose slot a', { timeoutMs: patience(UP_MS) })
-  const [first] = JSON.parse(await orlop.shown('status', 'core-01', '--json')) as MachineStatus[]
-  t.equal(first?.state, 'booting')
+  const [booting] = JSON.parse(await orlop.shown('status', 'core-01', '--json')) as MachineStatus[]
+  t.equal(booting?.state, 'booting')
   await up.waitFor('cluster is healthy', { timeoutMs: patience(UP_MS) })
   t.strictSame((await readme.run(start, up)).missing, [])
   const all = JSON.parse(await orlop.shown('status', '--json')) as MachineStatus[]
@@ -54,42 +53,26 @@ t.test('three machines find one another', async t => {
     [1, 2, 3].map(number => [`core-0${number}`, 'up', `172.17.8.10${number}`]),
   )
   // etcd may be healthy a moment before each machine has polled the others.
-  const status = readme.next('meshctl status')
-  await orlop.until('three machines in the mesh', async () => {
-    await readme.open(status).ended
-    return readme.missing(status).length === 0
-  })
-  for (const command of ['set', 'get', 'put']) await askEtcd(t, `etcdctl ${command}`)
+  await orlop.until('three machines in a closed mesh', async () =>
+    /closed.*core-02 [^\n]* up.*core-03 [^\n]* up/s.test(await orlop.said('core-01', 'meshctl status')),
+  )
   t.match(
     await orlop.said('core-01', 'systemctl is-system-running; systemctl --failed --no-legend'),
     'running',
   )
-  // Docker starts on first use, and fleet may choose any machine. Starts one after another would leave a core idle.
-  const beside = NAMES.slice(1).map(name => orlop.said(name, 'docker run busybox /bin/echo hello world'))
-  const [, ...texts] = await Promise.all([type(t, 'docker run'), ...beside])
-  for (const text of texts) t.match(text, 'hello world')
 })
 
-t.test('a container finds another by its name', async t => {
-  await type(t, '--name web')
-  await type(t, 'ping')
+t.test('an app runs, and a version that fails is rolled back', async t => {
+  for (const words of ['alias', 'mkdir', 'cat > compose.yaml']) await readme.type(t, words)
+  first = /web: healthy on (core-0\d)/.exec(await readme.type(t, 'deploy', { anyMachine: true }))[1]
+  for (const words of ['curl', 'sed']) await readme.type(t, words)
+  await readme.type(t, 'broken.yaml', { anyMachine: true, status: 1 })
 })
 
-t.test('a unit runs somewhere, and elsewhere when its machine is lost', async t => {
-  await type(t, 'hello.service')
-  const start = readme.next('fleetctl start')
-  const { text: started } = await readme.run(start)
-  const first = machineOf(started)
+t.test('it runs elsewhere when its machine is lost', async t => {
   const [other, third] = NAMES.filter(name => name !== first)
   readme.roles = [other, first, third].map(name => name.at(-1))
-  t.strictSame(readme.missing(start), [])
-  await orlop.until('a container that speaks', () => speaks(first))
-  t.match(
-    await orlop.said(other, 'fleetctl status hello.service'),
-    /Hello World[\s\S]*Active: active \(running\)/,
-  )
-
-  await type(t, 'suspend')
+  await readme.type(t, 'suspend')
   t.match(await orlop.shown('status', first), 'suspended')
   const list = readme.next('fleetctl list-units')
   let listed = ''
@@ -104,32 +87,30 @@ t.test('a unit runs somewhere, and elsewhere when its machine is lost', async t 
   const second = machineOf(listed)
   readme.roles = [other, first, second].map(name => name.at(-1))
   t.strictSame(readme.missing(list), [])
-  await orlop.until('its container there', () => speaks(second))
+  await orlop.until('its page', async () =>
+    (await orlop.run('ssh', other, '--', 'curl -sS -m 20 web.shop.cluster.internal')).text.includes('Hello'),
+  )
   await orlop.until('a write without the lost machine', async () => {
     return (await orlop.run('ssh', other, '--', 'etcdctl set /while held')).status === 0
   })
 
-  t.match(await type(t, 'resume'), `Machine ${first} is running`)
+  t.match(await readme.type(t, 'resume'), `Machine ${first} is running`)
   await orlop.until('the first machine to catch up', async () =>
     (await orlop.run('ssh', first, '--', 'etcdctl get /while')).text.includes('held'),
   )
-  t.match(await orlop.said(other, 'fleetctl destroy hello.service'), 'Destroyed hello.service')
+})
+
+t.test('etcd and Docker', async t => {
+  readme.roles = ['1', '2', '3']
+  for (const command of ['put', 'get']) await askEtcd(t, `etcdctl ${command}`)
+  await readme.type(t, 'docker run')
 })
 
 t.test('all of it goes', async t => {
-  t.match(await type(t, 'destroy'), /core-03 is gone/)
+  t.match(await readme.type(t, 'destroy'), /core-03 is gone/)
   t.match(await orlop.shown('status'), 'No machines')
   t.strictSame(readme.left, [], 'every command of the README was typed')
 })
-
-/** Types the README's next command, which must print what the README shows. */
-async function type(t, words) {
-  const step = readme.next(words)
-  const { text, missing } = await readme.run(step)
-  t.comment(`$ ${step.line}\n${text}`)
-  t.strictSame(missing, [], step.line)
-  return text
-}
 
 /** A starved host makes etcd lose its leader, so a command that times out is typed again. Any other error is final. */
 async function askEtcd(t, words) {
@@ -142,10 +123,6 @@ async function askEtcd(t, words) {
     return status === 0 || !TIMED_OUT.test(terminal.text)
   })
   t.strictSame([status, readme.missing(step)], [0, []], step.line)
-}
-
-async function speaks(name) {
-  return (await orlop.run('ssh', name, '--', 'docker logs hello')).text.includes('Hello World')
 }
 
 /** The machine that a list of one unit names by its address. */

@@ -57,8 +57,8 @@ async function restartsOf(servers: readonly Server[]): Promise<number> {
   return consoles.join().split('reboot: Restarting system').length - 1
 }
 
-/** `openScene` returns when the cluster runs. `memoryMib` has a number for each server. */
-export async function openScene(t: Test, memoryMib: number[], flags: string[]) {
+/** `rentServers` returns when the servers run Debian. `memoryMib` has a number for each. */
+export async function rentServers(t: Test, memoryMib: number[]) {
   const site = await openSite(t)
   const debian = await MovingDebian.start(t)
   const ntfy = await Ntfy.start()
@@ -67,13 +67,10 @@ export async function openScene(t: Test, memoryMib: number[], flags: string[]) {
   const ann = await Operator.open(site, 'ann', await installPackage(t))
   Object.assign(ann.env, debian.variables())
   await ann.write({
-    ...siteFile('hello', Math.min(2, memoryMib.length)),
     'cluster/user-data.yml':
       site.userData +
       units(await site.expose(schedule.port), debian.variables(`http://${await site.expose(debian.port)}`)),
     'cluster/image/keys/mirror.asc': debian.key.armored,
-    'cluster/cluster.yml':
-      'format: 1\nid: "00000000000000aa"\nvariant: default\nextensions: [ingress]\nbuilder: cluster\nwindow: any\nmachines: {}\n',
   })
   const servers: Server[] = []
   for (const mib of memoryMib)
@@ -81,6 +78,17 @@ export async function openScene(t: Test, memoryMib: number[], flags: string[]) {
       await site.rent({ key: ann.user.publicKey, memoryMib: mib, cpus: mib > 1024 ? 2 : 1, diskGib: 16 }),
     )
   for (const server of servers) await server.untilLogin()
+  return { site, debian, ntfy, schedule, ann, servers }
+}
+
+/** `openScene` returns when the cluster runs. */
+export async function openScene(t: Test, memoryMib: number[], flags: string[]) {
+  const { site, debian, ntfy, schedule, ann, servers } = await rentServers(t, memoryMib)
+  await ann.write({
+    ...siteFile('hello', Math.min(2, memoryMib.length)),
+    'cluster/cluster.yml':
+      'format: 1\nid: "00000000000000aa"\nvariant: default\nextensions: [ingress]\nbuilder: cluster\nwindow: any\nmachines: {}\n',
+  })
   const deploy = ['--deploy', 'compose.yaml', '--route', `${URL.slice(0, -1)}=web:80`]
   const created = await ann.said('create', ...servers.map(({ dest }) => dest), ...flags, ...deploy)
   await ann.said('fleetctl', 'alerts', '--to', `http://${await site.expose(ntfy.port)}/${TOPIC}`)

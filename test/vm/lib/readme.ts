@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { stripVTControlCharacters } from 'node:util'
+import type { Test } from 'tap'
 import type { Terminal } from '../../../build/vm/machine/host/terminal.ts'
 import { ROOT } from './image.ts'
 import type { Orlop } from './orlop.ts'
@@ -16,6 +17,10 @@ const VARYING: readonly [RegExp, string][] = [
   [/\b[0-9a-f]{8}\.\.\./g, 'ID'],
   [/\b(tcg|kvm)\b/g, 'ACCELERATOR'],
   [/\b[A-Z][a-z]{2} \d\d \d\d:\d\d:\d\d\b/g, 'TIME'],
+  [/\b(\d{4}-\d\d-\d\d )?\d\d:\d\d UTC\b/g, 'TIME'],
+  [/\b\d{4}\.\d{3,4}\.\d+\b/g, 'RELEASE'],
+  [/\b[\d+]+ MiB\b/g, 'MEMORY'],
+  [/\bpoint \d+\b/g, 'POINT'],
   [/\[\d+\]:/g, '[PID]:'],
   // Machines lease their blocks in the order in which Docker starts.
   [/\b10\.184\.\d+\.\d+\b/g, 'CONTAINER'],
@@ -25,7 +30,13 @@ const VARYING: readonly [RegExp, string][] = [
 const BLOCK = /(?:Save this as `([^`]+)`:\n\n```\w*|^```console)\n(.*?)^```$/gms
 const MACHINE = /(?<=core-0|172\.17\.8\.10)[1-3]/g
 
-/** The commands of the README or of another page, typed one after another. */
+interface Expected {
+  /** The output names machines of the cluster's choice. */
+  anyMachine?: boolean
+  status?: number
+}
+
+/** The commands of the README or of another page, typed one after another. In their output, `…` stands for any text. */
 export class Readme {
   /** The steps that were not typed yet. */
   readonly left: Step[] = []
@@ -35,13 +46,15 @@ export class Readme {
   /** The last output of each step, with the carriage returns by which a line replaces a progress bar. */
   readonly #printed = new Map<Step, string>()
 
-  constructor(orlop: Pick<Orlop, 'shell'>, page = 'README.md') {
+  /** @param own what the reader puts in place of the page's examples */
+  constructor(orlop: Pick<Orlop, 'shell'>, page = 'README.md', own: Readonly<Record<string, string>> = {}) {
     this.#orlop = orlop
-    const text = readFileSync(join(ROOT, page), 'utf8')
+    let text = readFileSync(join(ROOT, page), 'utf8')
+    for (const [example, value] of Object.entries(own)) text = text.replaceAll(example, value)
     for (const [, name, block] of text.matchAll(BLOCK)) {
       if (name !== undefined) this.left.push({ line: `cat > ${name} <<'END'\n${block}END`, output: [] })
       else
-        for (const line of block!.trimEnd().split('\n')) {
+        for (const line of block!.trimEnd().split(/(?<!\\)\n/)) {
           if (line.startsWith('$ ')) this.left.push({ line: line.slice(2), output: [] })
           else if (line !== '…') this.left.at(-1)!.output.push(line)
         }
@@ -69,12 +82,29 @@ export class Readme {
     return { text: terminal.text, missing: this.missing(step) }
   }
 
+  /** Types the next command, which must print what the page shows, and returns its output. */
+  async type(t: Test, words: string, { status = 0, ...expected }: Expected = {}): Promise<string> {
+    const step = this.next(words)
+    const terminal = this.open(step)
+    const ended = await terminal.ended
+    t.comment(`$ ${step.line.split('\n')[0]}\n${terminal.text}`)
+    if (ended !== status) throw new Error(`${step.line} exited with status ${ended}`)
+    t.strictSame(this.missing(step, expected), [], words)
+    return terminal.text
+  }
+
   /** The page's lines of a step that its last run did not print. */
   missing(step: Step, { anyMachine = false } = {}): string[] {
     const plain = (line: string): string => steady(anyMachine ? line.replace(MACHINE, 'N') : line)
     const text = stripVTControlCharacters(this.#printed.get(step) ?? '')
-    const printed = new Set(text.split(/[\r\n]/).map(plain))
-    return step.output.filter(line => !printed.has(plain(this.#cast(line))))
+    const printed = text
+      .split(/[\r\n]/)
+      .map(plain)
+      .join('\n')
+    return step.output.filter(line => {
+      const parts = plain(this.#cast(line)).split('…')
+      return !new RegExp(`^${parts.map(RegExp.escape).join('.*')}$`, 'm').test(printed)
+    })
   }
 
   #cast(text: string): string {

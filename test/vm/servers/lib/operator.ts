@@ -50,6 +50,13 @@ export async function installPackage(t: Test): Promise<string> {
   return join(place, 'node_modules/.bin/orlop')
 }
 
+function answer(terminal: Terminal, lastLine: string): void {
+  for (const [question, reply] of ANSWERS) {
+    const [asked] = question.exec(lastLine) ?? []
+    if (asked !== undefined) terminal.write(`${asked.replace(question, reply)}\r`)
+  }
+}
+
 /** `Operator` has a home, an SSH key, and a project folder. */
 export class Operator {
   readonly user: User
@@ -131,15 +138,27 @@ export class Operator {
         if (pid === 0) pid = Number(line)
         else console.log(`#   ${lines[lines.push(line) - 1]}`)
       }
-      for (const [question, answer] of ANSWERS) {
-        const [asked] = question.exec(open) ?? []
-        if (asked !== undefined) terminal.write(`${asked.replace(question, answer)}\r`)
-      }
+      answer(terminal, open)
     })
     const status = await terminal.ended
     clearTimeout(killer)
     if (status !== 0) console.log(`#   status ${status}`)
     return { status, text: lines.join('\n') }
+  }
+
+  /** Types a line of shell, in which `orlop` is the installed command, and answers its questions. */
+  shell(line: string): Terminal {
+    const env = { ...this.env, PATH: `${this.env.PATH}:${dirname(this.#command)}` }
+    const terminal = Terminal.spawn(
+      { file: 'sh', args: ['-c', line], env },
+      { cwd: this.folder, columns: 200 },
+    )
+    let open = ''
+    terminal.onData(data => {
+      open = (open + data).split('\n').at(-1)!.split(ERASE).at(-1)!
+      answer(terminal, open)
+    })
+    return terminal
   }
 
   /** Returns the screen of a command that must succeed. */
